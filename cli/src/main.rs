@@ -9,9 +9,10 @@ mod output;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-/// A node allocates for every message and every key it touches; this allocator does so at a fraction of the cost.
+/// A node allocates for every message and every key it touches; this allocator does so cheaply, and uses large buffers
+/// again instead of asking the system for fresh ones.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
     let words: Vec<OsString> = std::env::args_os().collect();

@@ -8,7 +8,7 @@ use witan_types::{Hash, Key, sha256};
 
 /// As in a node: how memory is given back and taken again is a good part of what a tree takes.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// Blocks until as many are kept as ever will be.
 const FIRST_ROUNDS: usize = PROOF_WINDOW;

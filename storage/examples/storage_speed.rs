@@ -20,7 +20,7 @@ use witan_types::{
 
 /// As in a node.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 const KEYS_PER_BLOCK: u32 = 1000;
 const VALUE_BYTES: usize = 200;
