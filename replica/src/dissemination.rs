@@ -11,7 +11,7 @@ use crate::faults::PlantedFault;
 use crate::intake::parts;
 use crate::message::{MAX_BATCHES_ASKED, Message};
 use crate::replica::{Replica, outgoing};
-use crate::stretch::USUAL_MOST;
+use crate::stretch::{self, USUAL_MOST};
 use crate::verify::JudgedBatch;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -112,7 +112,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             true => usual.saturating_mul(self.stretch).min(LONGEST_GATHER),
             false => GATHER_TRUSTED,
         };
-        let left = wait.saturating_sub(now.tick.0.saturating_sub((*left)?.0));
+        let left = stretch::left_of(wait, (*left)?, now, self.stretch);
         (!left.is_zero()).then_some(left)
     }
 

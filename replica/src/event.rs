@@ -67,7 +67,7 @@ pub enum Timer {
 pub enum Event {
     /// A peer's message, judged by [`crate::MessageVerifier`].
     Message(Source, VerifiedMessage),
-    /// Clients' transactions, their form, chain and signatures judged. Answered by [`Effects::admissions`].
+    /// Clients' transactions, their form, chain and signatures judged. Answered in the same step, by [`Effects::admissions`].
     Submit(Ticket, Vec<IdentifiedTransaction>),
     /// A timer fired.
     Timer(Timer),

@@ -181,12 +181,17 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
 
     /// Whether a block made now could name a batch that none of these is.
     fn has_ready_batch(&self, now: Now, carried: &[Hash]) -> bool {
+        self.fresh_batches(now, carried).next().is_some()
+    }
+
+    /// All such batches, oldest first.
+    fn fresh_batches(&self, now: Now, carried: &[Hash]) -> impl Iterator<Item = BatchName> {
         let clock_ms = self.catch_up.median_clock(now, &self.validators);
         let latest = clock_ms.saturating_add(self.ledger.parameters().max_tx_lifetime_ms);
-        let is_news = |name: &BatchName| {
+        let is_news = move |name: &BatchName| {
             (clock_ms..=latest).contains(&name.until_ms) && !carried.contains(&name.digest)
         };
-        self.batches.ready().any(|known| is_news(&known.name))
+        self.batches.ready().map(|known| known.name).filter(is_news)
     }
 
     /// What goes into a block at this turn.

@@ -1,6 +1,7 @@
 //! How long blocks and batches wait for more to carry. Each costs every member messages, signatures and writes, whatever it carries; so
 //! where a host's processor is short, and the more groups share it, fewer of them are made.
 
+use crate::event::Now;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_consensus::engine::Tick;
@@ -10,10 +11,16 @@ use witan_types::GroupId;
 const COUNTS_FOR: Duration = Duration::from_millis(500);
 /// The usual distance of blocks. What transactions wait for the processor is counted in it.
 const USUAL: Duration = Duration::from_millis(40);
-/// Blocks wait no more than so many times as long as usual, unless several groups are at work and transactions wait for long.
+/// Blocks wait no more than so many times as long as usual, unless the host is crowded.
 pub(crate) const USUAL_MOST: u32 = 5;
-/// Then they wait no longer than so many times as long as transactions did.
-const BY_WAITING: u32 = 4;
+/// Then they wait so many times as long, the same on every host, so that all keep one beat.
+const CROWDED: u32 = 10;
+/// A host is crowded where so many groups are at work,
+const CROWDED_GROUPS: usize = 3;
+/// and transactions wait so long for the processor.
+const CROWDED_WAIT: Duration = Duration::from_millis(120);
+/// That counts for several beats: between two of them nothing may be seen.
+const CROWDED_FOR: Duration = Duration::from_secs(2);
 
 /// What a host sees of its processor and its groups, and what these were last told.
 #[derive(Debug)]
@@ -24,12 +31,20 @@ pub struct Stretch {
     longest_wait: (Tick, Duration),
     /// When each group last wrote to the ledger.
     wrote: BTreeMap<GroupId, Tick>,
+    /// When it was last seen to be crowded.
+    crowded: Option<Tick>,
     told: u32,
 }
 
 impl Default for Stretch {
     fn default() -> Stretch {
-        Stretch { short: None, longest_wait: Default::default(), wrote: BTreeMap::new(), told: 1 }
+        Stretch {
+            short: None,
+            longest_wait: Default::default(),
+            wrote: BTreeMap::new(),
+            crowded: None,
+            told: 1,
+        }
     }
 }
 
@@ -41,6 +56,9 @@ impl Stretch {
         if waited >= longest || !is_recent(seen, now) {
             self.longest_wait = (now, waited);
         }
+        if waited >= CROWDED_WAIT && self.at_work(now) >= CROWDED_GROUPS {
+            self.crowded = Some(now);
+        }
     }
 
     /// A group made progress.
@@ -50,18 +68,37 @@ impl Stretch {
 
     /// How many times as long as usual blocks and batches are to wait, if that is not what groups were told. While the processor is
     /// short, once more for each group at work, or so that they wait about as long as transactions did before, if that is longer,
-    /// within the bounds above. It is for [`Event::Stretch`](crate::Event::Stretch).
+    /// within the bounds above; longest on a crowded host. It is for [`Event::Stretch`](crate::Event::Stretch).
     pub fn changed(&mut self, now: Tick) -> Option<u32> {
-        let at_work = self.wrote.values().filter(|moment| is_recent(**moment, now)).count();
-        let for_groups = u32::try_from(at_work).unwrap_or(u32::MAX).saturating_add(1);
+        let for_groups = u32::try_from(self.at_work(now)).unwrap_or(u32::MAX).saturating_add(1);
         let waited = u32::try_from(self.longest_wait.1.as_millis() / USUAL.as_millis()).unwrap_or(u32::MAX);
-        let stretch = match self.short.is_some_and(|moment| is_recent(moment, now)) {
-            true => {
-                for_groups.min(waited.saturating_mul(BY_WAITING).max(USUAL_MOST)).max(waited.min(USUAL_MOST))
-            }
-            false => 1,
+        let stretch = if self.crowded.is_some_and(|seen| now.0.saturating_sub(seen.0) < CROWDED_FOR) {
+            CROWDED
+        } else if self.short.is_some_and(|seen| is_recent(seen, now)) {
+            for_groups.max(waited).min(USUAL_MOST)
+        } else {
+            1
         };
         (std::mem::replace(&mut self.told, stretch) != stretch).then_some(stretch)
+    }
+
+    fn at_work(&self, now: Tick) -> usize {
+        self.wrote.values().filter(|moment| is_recent(**moment, now)).count()
+    }
+}
+
+/// What is left of a wait that began at `since`. On a crowded host it ends on the beat, at the next multiple of its
+/// length by the wall clock: then all groups, on all members, speak at the same moments, and share packets, syncs and batches of
+/// signatures. Whatever that clock does, it takes no longer than its length.
+pub(crate) fn left_of(wait: Duration, since: Tick, now: Now, stretch: u32) -> Duration {
+    let waited = now.tick.0.saturating_sub(since.0);
+    let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
+    let since_beat = now.wall_ms.checked_rem(wait_ms).filter(|_| stretch > USUAL_MOST);
+    match since_beat.map(Duration::from_millis) {
+        // One that began just before a beat, as clocks differ, does not end with it.
+        Some(since_beat) if waited > since_beat + wait / 8 => Duration::ZERO,
+        Some(since_beat) => wait.saturating_sub(since_beat.max(waited)),
+        None => wait.saturating_sub(waited),
     }
 }
 
@@ -114,10 +151,48 @@ mod tests {
 
     #[test]
     fn several_groups_wait_once_more_for_each_and_longest_where_transactions_do() {
-        for (groups, waited, expected) in [(3, 0, 4), (8, 0, 5), (8, 1, 5), (8, 2, 8), (8, 50, 9), (3, 50, 5)]
+        for (groups, waited, expected) in
+            [(3, 0, 4), (8, 0, 5), (8, 2, 5), (8, 3, 10), (3, 50, 10), (2, 50, 5)]
         {
             let told = told(&mut Stretch::default(), Duration::from_secs(9), groups, USUAL * waited);
             assert_eq!(told, Some(expected), "{groups} groups, {waited}");
+        }
+    }
+
+    #[test]
+    fn a_host_stays_crowded_between_beats_and_not_for_long() {
+        let (mut stretch, start) = (Stretch::default(), Duration::from_secs(9));
+        assert_eq!(told(&mut stretch, start, 8, CROWDED_WAIT), Some(CROWDED));
+        assert_eq!(stretch.changed(Tick(start + USUAL * CROWDED * 2)), None);
+        assert_eq!(stretch.changed(Tick(start + CROWDED_FOR)), Some(1));
+    }
+
+    /// After how many milliseconds a wait of 400 is over that is looked at whenever it says, where `wall_ms` tells the clock after so many.
+    fn over_after(stretch: u32, wall_ms: impl Fn(u64) -> u64) -> u64 {
+        let mut waited_ms = 0;
+        loop {
+            let now = Now { tick: Tick(Duration::from_millis(waited_ms)), wall_ms: wall_ms(waited_ms) };
+            match left_of(Duration::from_millis(400), Tick::default(), now, stretch).as_millis() {
+                0 => return waited_ms,
+                left => waited_ms += u64::try_from(left).unwrap(),
+            }
+        }
+    }
+
+    #[test]
+    fn on_a_crowded_host_waits_end_on_the_beat_whenever_they_began() {
+        for began in 4_000..4_350 {
+            assert_eq!(began + over_after(CROWDED, |waited| began + waited), 4_400);
+            assert_eq!(over_after(USUAL_MOST, |waited| began + waited), 400, "and only there");
+        }
+        assert_eq!(over_after(CROWDED, |waited| 4_390 + waited), 400, "no second block for the same beat");
+    }
+
+    #[test]
+    fn no_clock_makes_a_wait_longer() {
+        for began in 4_000..4_400 {
+            assert!(over_after(CROWDED, |_| began) <= 400, "one that stands still");
+            assert!(over_after(CROWDED, |waited| began - waited) <= 400, "one that runs backwards");
         }
     }
 }

@@ -2,9 +2,10 @@
 
 use crate::event::{Effects, Now, Timer};
 use crate::replica::Replica;
+use crate::stretch;
 use std::time::Duration;
 use witan_consensus::engine::{Engine, Turn};
-use witan_ledger::Store;
+use witan_ledger::{MAX_NAMED_BATCHES, Store};
 use witan_types::{FaultModel, IdentifiedTransaction};
 
 /// When blocks keep a distance, so that each carries what comes meanwhile: it costs every member the same, whatever it carries.
@@ -137,8 +138,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         (left > 0).then(|| Duration::from_millis(left.min(gap)))
     }
 
-    /// What is left of the distance that blocks keep under load, or where the processor is short, by this node's own clock: who made the
-    /// parent has no say in it. A lost round was distance enough.
+    /// What is left of the distance that blocks keep under load, or where the processor is short, by this node's own clocks: who made the
+    /// parent has no say in it. A lost round was distance enough, and a full block keeps none.
     fn pace_left(&self, now: Now, turn: &Turn) -> Option<Duration> {
         let pace = match self.committee.faults() {
             FaultModel::Byzantine => SIGNED_PACE,
@@ -149,8 +150,15 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let is_kept = !turn.at_once && pace.is_kept(self.stretch > 1, in_parent, undecided, fresh);
         let timeout = Duration::from_millis(self.ledger.parameters().base_timeout_ms / TIMEOUT_BY_GAP);
         let gap = pace.gap.saturating_mul(self.stretch).min(LONGEST_GAP).min(timeout);
-        let left = gap.saturating_sub(now.tick.0.saturating_sub(parent.0));
-        (is_kept && !left.is_zero()).then_some(left)
+        let left = stretch::left_of(gap, parent, now, self.stretch);
+        (is_kept && !left.is_zero() && !self.is_block_full(now)).then_some(left)
+    }
+
+    /// Whether batches that no ancestor of the turn carries fill a block: it would carry no more later.
+    fn is_block_full(&self, now: Now) -> bool {
+        let carried = self.proposing.carried_batches();
+        let fresh = self.fresh_batches(now, &carried).take(MAX_NAMED_BATCHES);
+        fresh.map(|name| u64::from(name.bytes)).sum::<u64>() >= self.ledger.parameters().max_block_bytes
     }
 
     /// How many transactions at least wait, those in batches left out, that no ancestor of the turn carries.

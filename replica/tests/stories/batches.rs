@@ -75,6 +75,22 @@ fn many_transactions_travel_once_and_blocks_carry_their_name() {
 }
 
 #[test]
+fn a_full_block_waits_for_nothing_more() {
+    let mut cluster = Cluster::running(4, 0);
+    (0..4).for_each(|place| cluster.step(place, Event::Stretch(5)));
+    let in_a_block = cluster.genesis.parameters.max_block_bytes / cluster.put(0).size() as u64;
+    let list: Vec<SignedTransaction> = (0..in_a_block * 7 / 2).map(|salt| cluster.put(salt)).collect();
+    let before = cluster.height(0);
+    submit_all(&mut cluster, 1, &list);
+    // A quarter of the distance that blocks keep.
+    cluster.run(Duration::from_millis(50));
+    assert!(cluster.height(0) - before >= 3, "{} blocks", cluster.height(0) - before);
+    assert!(cluster.status(0).mempool_count > 0, "what fills no block waits for more");
+    cluster.run(Duration::from_secs(1));
+    all_have(&cluster, &list);
+}
+
+#[test]
 fn a_few_transactions_go_into_the_block_themselves() {
     let mut cluster = Cluster::running(4, 0);
     cluster.execute(1, 1);
