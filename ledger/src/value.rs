@@ -25,7 +25,9 @@ const ENTRY: &[u8] = b"witan entry";
 const RECEIPT: &[u8] = b"witan receipt";
 
 fn hashed_text<T: BorshSerialize>(domain: &[u8], value: &T) -> Vec<u8> {
-    let mut text = domain.to_vec();
+    // Room for most of them.
+    let mut text = Vec::with_capacity(512);
+    text.extend_from_slice(domain);
     encode_onto(value, &mut text);
     text
 }
