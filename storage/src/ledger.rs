@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::{fmt, iter};
 use witan_ledger::{BlockCommit, Parties};
 use witan_types::codec::encode_onto;
-use witan_types::{Account, Epoch, GroupId, Height, Seal, Wire};
+use witan_types::{Account, Epoch, GroupId, Height, IdentifiedTransaction, Seal, Wire};
 
 pub(crate) const FAMILIES: [Family; 11] = [
     ("default", Shape::Small),
@@ -65,6 +65,8 @@ const TIP: &[u8] = b"tip";
 /// Prefix of the height of a group's newest sealed block, in the default family.
 const SEALED_TIP: &[u8] = b"sealed";
 
+/// About the bytes of a block beside its transactions, where it hears of no other group.
+const AROUND_TRANSACTIONS: usize = 1_024;
 /// What a block writes takes so many times its own bytes, or somewhat less.
 const BATCH_TO_BLOCK: usize = 4;
 
@@ -154,7 +156,9 @@ impl LedgerStore {
     fn block_batch(&self, commit: &BlockCommit) -> WriteBatch {
         let (block, height) = (&commit.block, commit.block.header.height);
         let at_height = keys::at_height(self.group, height);
-        let block_bytes = block.encode();
+        let carried: usize = block.payload.transactions().map(IdentifiedTransaction::size).sum();
+        let mut block_bytes = Vec::with_capacity(carried.saturating_add(AROUND_TRANSACTIONS));
+        encode_onto(&**block, &mut block_bytes);
         let mut batch = WriteBatch::with_capacity_bytes(block_bytes.len().saturating_mul(BATCH_TO_BLOCK));
         self.put_changes(&mut batch, height, &commit.changes);
         self.put_receipts(&mut batch, commit);

@@ -16,6 +16,8 @@ pub(crate) const FAMILIES: [Family; 4] =
 const RECORDS: &str = "records";
 /// By group, epoch and number: batches of transactions that this node holds for its group.
 const BATCHES: &str = "batches";
+/// Room in a write for lengths and for what it forgets, so that what it adds is not copied to make more.
+const SPARE_BYTES: usize = 2_048;
 
 /// Changes to the log, of any number of groups, that become durable together.
 #[derive(Clone, Debug, Default)]
@@ -98,7 +100,8 @@ impl ConsensusLog {
     /// If the disk refuses. Then nothing that rests on the records may leave the node, and the node stops.
     pub fn commit(&self, writes: LogBatch) -> Result<(), StorageError> {
         let family = self.instance.family(RECORDS);
-        let mut batch = WriteBatch::new();
+        let added = writes.batches.iter().chain(&writes.appends).map(|(key, value)| key.len() + value.len());
+        let mut batch = WriteBatch::with_capacity_bytes(added.sum::<usize>() + SPARE_BYTES);
         evidence::put(&self.instance, &mut batch, writes.evidence)?;
         let held = self.instance.family(BATCHES);
         for (key, held_batch) in writes.batches {

@@ -1,11 +1,11 @@
-//! How the two instances are tuned. Together they take about 60 MB: the shared block cache, the write buffers, and the indexes and
+//! How the two instances are tuned. Together they take about 70 MB: the shared block cache, the write buffers, and the indexes and
 //! filters of the state, which stay outside the cache since every block needs them. Those of what grows with the chain come and go in the
 //! cache, in pieces, so that they take hardly more as it grows.
 
 use crate::error::StorageError;
 use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamilyDescriptor, DB, DBCompactionStyle,
-    DBCompressionType, DBRecoveryMode, LogLevel,
+    DBCompressionType, DBRecoveryMode, LogLevel, UniversalCompactOptions,
 };
 use std::fmt;
 use std::process;
@@ -27,8 +27,9 @@ const RANDOM_BUFFER_BYTES: usize = 512 * 1024;
 const RANDOM_BUFFERS_A_FLUSH: i32 = 4;
 /// The most of them, those that wait for their flush included.
 const MAX_RANDOM_BUFFERS: i32 = 10;
-/// One write buffer of the consensus log; there are at most two.
-const LOG_BUFFER_BYTES: usize = 2 * 1024 * 1024;
+/// One write buffer of the consensus log; there are at most two. It lasts for seconds under full load, so that most of what it took is deleted
+/// again before it is flushed.
+const LOG_BUFFER_BYTES: usize = 8 * 1024 * 1024;
 /// One write buffer of a column family that holds little.
 const SMALL_BUFFER_BYTES: usize = 1024 * 1024;
 /// What the write-ahead logs of one instance may take on disk before buffers are flushed.
@@ -45,6 +46,12 @@ const DATA_BLOCK_BYTES: usize = 8 * 1024;
 const MIN_APART_BYTES: u64 = 256;
 /// So many files are merged.
 const MERGED_FILES: i32 = 8;
+/// Of entries at random places so many files may stand side by side: a read may look at each.
+const MERGED_RANDOM_FILES: i32 = 16;
+/// At least so many of them are merged at once,
+const LEAST_MERGED: i32 = 4;
+/// and an older one joins them that is at most so many percent larger than they are together.
+const LARGER_BY_PERCENT: i32 = 50;
 /// Writes wait a little once merging is so many files behind: a minute under full load.
 const SLOW_AT_FILES: i32 = 64;
 /// And until it has caught up once it is so many behind.
@@ -202,7 +209,10 @@ fn family(shape: Shape, cache: &Cache) -> rocksdb::Options {
     if matches!(shape, Shape::State | Shape::Lookup) {
         table.set_bloom_filter(BLOOM_BITS_PER_KEY, false);
     }
-    let mut options = rocksdb::Options::default();
+    let mut options = match shape {
+        Shape::State | Shape::Lookup | Shape::Order => inserting_from_the_last(),
+        Shape::Log | Shape::Sequence | Shape::Small => rocksdb::Options::default(),
+    };
     options.set_block_based_table_factory(&table);
     options.set_write_buffer_size(shape.buffer_bytes());
     options.set_max_write_buffer_number(2);
@@ -213,6 +223,7 @@ fn family(shape: Shape, cache: &Cache) -> rocksdb::Options {
         }
         Shape::State | Shape::Lookup | Shape::Order => {
             merge_by_size(&mut options);
+            merge_seldom(&mut options);
             flush_several_buffers(&mut options);
         }
         Shape::Log | Shape::Small => {}
@@ -242,10 +253,26 @@ fn merge_by_size(options: &mut rocksdb::Options) {
     options.set_ttl(0);
 }
 
+/// With room for few files the newest two or three would be merged again and again.
+fn merge_seldom(options: &mut rocksdb::Options) {
+    let mut merging = UniversalCompactOptions::default();
+    merging.set_min_merge_width(LEAST_MERGED);
+    merging.set_size_ratio(LARGER_BY_PERCENT);
+    options.set_universal_compaction_options(&merging);
+    options.set_level_zero_file_num_compaction_trigger(MERGED_RANDOM_FILES);
+}
+
 /// Small entries at random places have small buffers.
 fn flush_several_buffers(options: &mut rocksdb::Options) {
     options.set_min_write_buffer_number_to_merge(RANDOM_BUFFERS_A_FLUSH);
     options.set_max_write_buffer_number(MAX_RANDOM_BUFFERS);
+}
+
+/// A block's entries come in the order of their keys, so the place of each is looked for from that of the one before in its group, whose
+/// number takes the first four bytes. The library takes this option as text alone.
+fn inserting_from_the_last() -> rocksdb::Options {
+    let hint = "memtable_insert_with_hint_prefix_extractor=rocksdb.CappedPrefix.4";
+    rocksdb::Options::default().get_options_from_string(hint).expect("RocksDB knows the option")
 }
 
 /// Values that come in the order of their keys go to files of their own, and are not written again when their keys are merged: the
