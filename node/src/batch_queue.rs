@@ -8,10 +8,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 use witan_types::NodeId;
 
-/// As many transactions as are worth waiting for: with twice as many a signature costs hardly less.
+/// As many transactions as are worth waiting for: with twice as many a signature costs little less.
 const FULL: usize = 400;
-/// Once there are so many, no more join them.
-const MOST: usize = 1_024;
+/// Once there are so many, no more join them. So many wait only where the processor is the limit, and there every bit counts.
+const MOST: usize = 4_096;
 /// The longest that a batch is waited for.
 const PATIENCE: Duration = Duration::from_millis(50);
 /// Who waits for more sleeps so long before it looks again.

@@ -6,18 +6,22 @@ use crate::event_loop::Command;
 use crate::inbound::Judge;
 use crate::priority::{self, give_way};
 use crate::shortage::Shortage;
-use crate::signatures::{Verdict, judge_chains, judge_signatures};
+use crate::signatures::Refused;
+use crate::submission::{Routed, Submission, Submitted};
 use crate::wire;
+use std::sync::Arc;
 use std::time::Duration;
 use std::{io, thread};
-use tokio::sync::oneshot;
+use tokio::sync::Semaphore;
 use witan_p2p::LinkRoom;
-use witan_replica::{MessageVerifier, ReadMessage, SignatureCache, Source, learn_together};
-use witan_types::{ChainId, IdentifiedTransaction, NodeId, Scheme, SignedTransaction};
+use witan_replica::{MessageVerifier, ReadMessage, SignatureCache, Source, learn_together, wrong_signatures};
+use witan_types::{ChainId, IdentifiedTransaction, NodeId, Scheme};
 
 /// Lists of clients that may wait, and frames of all validators together. What comes on top of its share of the frames a validator
 /// loses, and sends again if it took it in.
 const ROOM: usize = 1_024;
+/// Clients' transactions that are not answered yet: in those lists, being verified, or waiting for the loop.
+const MAX_UNANSWERED: u16 = 32_768;
 /// Each validator's share of the frames is no less than this, however many validators there are.
 const LEAST_SHARE: usize = 64;
 /// How often what is verified together is halved because of wrong signatures.
@@ -31,27 +35,35 @@ pub(crate) enum Load {
     /// A validator's frame.
     Frame { from: NodeId, bytes: Vec<u8> },
     /// A client's list.
-    List { transactions: Vec<SignedTransaction>, answer: oneshot::Sender<Vec<Verdict>> },
+    List(Submission),
 }
 
 /// The same once it is read, its signatures not verified yet.
 enum Read<'a> {
     Frame { verifier: &'a MessageVerifier, message: Box<ReadMessage> },
-    List { verdicts: Vec<Verdict>, answer: oneshot::Sender<Vec<Verdict>> },
+    List(Submission),
 }
 
 /// Where clients' lists go.
 #[derive(Debug)]
 pub(crate) struct ClientJudge {
+    chain: ChainId,
     lists: Entrance<Load>,
+    room: Arc<Semaphore>,
 }
 
 impl ClientJudge {
-    /// A verdict for each, in order; none if too much waits.
-    pub(crate) async fn judge(&self, transactions: Vec<SignedTransaction>) -> Option<Vec<Verdict>> {
-        let (answer, verdicts) = oneshot::channel();
-        self.lists.offer(Load::List { transactions, answer }).then_some(())?;
-        verdicts.await.ok()
+    /// Sends transactions on their way to their groups, where those arrive that are signed for this chain; none if too much waits.
+    pub(crate) fn submit(&self, transactions: impl IntoIterator<Item = Routed>) -> Option<Submitted> {
+        let judge_chain = |(group, known): Routed| match known.transaction.chain == self.chain {
+            true => Ok((group, known)),
+            false => Err(Refused::WrongChain),
+        };
+        let transactions: Vec<_> = transactions.into_iter().map(judge_chain).collect();
+        let count = u16::try_from(transactions.len()).unwrap_or(u16::MAX).clamp(1, MAX_UNANSWERED);
+        let room = Arc::clone(&self.room).try_acquire_many_owned(count.into()).ok()?;
+        let (submission, submitted) = Submission::new(transactions, Some(room));
+        self.lists.offer(Load::List(submission)).then_some(submitted)
     }
 }
 
@@ -71,13 +83,13 @@ pub(crate) fn start(
             give_way(priority::SIGNATURES);
             let mut shortage = Shortage::default();
             while let Some(taken) = queue.next() {
-                if judge_together(&judge, chain, &mut shortage, taken).is_none() {
+                if judge_together(&judge, &mut shortage, taken).is_none() {
                     return;
                 }
             }
         })?;
     }
-    Ok((frames, ClientJudge { lists }))
+    Ok((frames, ClientJudge { chain, lists, room: Arc::new(Semaphore::new(MAX_UNANSWERED.into())) }))
 }
 
 impl Load {
@@ -85,7 +97,7 @@ impl Load {
     fn sender(&self) -> Option<NodeId> {
         match self {
             Load::Frame { from, .. } => Some(*from),
-            Load::List { .. } => None,
+            Load::List(_) => None,
         }
     }
 }
@@ -94,26 +106,29 @@ impl Load {
 fn weigh(load: &Load) -> usize {
     match load {
         Load::Frame { bytes, .. } => bytes.len() / SMALL_TRANSACTION_BYTES + 1,
-        Load::List { transactions, .. } => transactions.len(),
+        Load::List(list) => list.transactions.len(),
     }
 }
 
 /// None once the loop is gone.
 fn judge_together(
     judge: &Judge,
-    chain: ChainId,
     shortage: &mut Shortage,
     (taken, waited): (Vec<Load>, Duration),
 ) -> Option<()> {
-    let read: Vec<Read<'_>> = taken.into_iter().filter_map(|load| read(judge, chain, load)).collect();
+    let read: Vec<Read<'_>> = taken.into_iter().filter_map(|load| read(judge, load)).collect();
     if shortage.watched(|| learn(judge.signatures.as_ref(), &read, HALVINGS)) {
         // A loop that has too much to do as it is hears it the next time.
         drop(judge.commands.try_send(Command::ProcessorShort { waited }));
     }
-    // Clients first: they are to be answered even if the loop is gone.
-    let (lists, frames): (Vec<_>, Vec<_>) =
-        read.into_iter().partition(|read| matches!(read, Read::List { .. }));
-    lists.into_iter().chain(frames).try_for_each(|read| answer(judge, read))
+    let mut lists = Vec::new();
+    for read in read {
+        match read {
+            Read::List(list) => lists.push(without_forgeries(judge.signatures.as_ref(), list)),
+            Read::Frame { verifier, message } => pass_on(judge, verifier, *message)?,
+        }
+    }
+    if lists.is_empty() { Some(()) } else { judge.commands.send(Command::Submit(lists)).ok() }
 }
 
 /// Verifies all signatures together, and if one is wrong, those of each half by itself: who brings a wrong one makes it dear for few others.
@@ -130,11 +145,9 @@ fn learn(signatures: &dyn SignatureCache, read: &[Read<'_>], halvings: u32) {
     }
 }
 
-fn read(judge: &Judge, chain: ChainId, load: Load) -> Option<Read<'_>> {
+fn read(judge: &Judge, load: Load) -> Option<Read<'_>> {
     match load {
-        Load::List { transactions, answer } => {
-            Some(Read::List { verdicts: judge_chains(chain, transactions), answer })
-        }
+        Load::List(list) => Some(Read::List(list)),
         Load::Frame { from, bytes } => {
             let (group, message) = wire::split(&bytes)?;
             let Some(verifier) = judge.verifiers.get(&group) else {
@@ -147,24 +160,29 @@ fn read(judge: &Judge, chain: ChainId, load: Load) -> Option<Read<'_>> {
     }
 }
 
-fn answer(judge: &Judge, read: Read<'_>) -> Option<()> {
-    let cache = judge.signatures.as_ref();
-    match read {
-        Read::List { mut verdicts, answer } => {
-            judge_signatures(cache, &mut verdicts);
-            // Nobody waits any more if the client hung up.
-            drop(answer.send(verdicts));
+/// Refuses those whose signature is wrong. The signatures that are not known to be right are verified as one batch.
+fn without_forgeries(cache: &dyn SignatureCache, mut list: Submission) -> Submission {
+    let wrong = wrong_signatures(Scheme::Ed25519, cache, &unrefused(&list));
+    for (place, routed) in list.transactions.iter_mut().filter(|routed| routed.is_ok()).enumerate() {
+        if wrong.binary_search(&place).is_ok() {
+            *routed = Err(Refused::BadSignature);
         }
-        Read::Frame { verifier, message } => {
-            let from = message.from();
-            match verifier.verify_read(cache, *message) {
-                Ok(message) => judge
-                    .commands
-                    .send(Command::Message(Source::Node(from), message, LinkRoom::default()))
-                    .ok()?,
-                Err(rejection) => judge.refuse(from, &rejection),
-            }
+    }
+    list
+}
+
+fn unrefused(list: &Submission) -> Vec<&IdentifiedTransaction> {
+    list.transactions.iter().flatten().map(|(_, known)| known).collect()
+}
+
+/// Hands a validator's message to the loop, unless it is refused. None once the loop is gone.
+fn pass_on(judge: &Judge, verifier: &MessageVerifier, message: ReadMessage) -> Option<()> {
+    let from = message.from();
+    match verifier.verify_read(judge.signatures.as_ref(), message) {
+        Ok(message) => {
+            judge.commands.send(Command::Message(Source::Node(from), message, LinkRoom::default())).ok()?
         }
+        Err(rejection) => judge.refuse(from, &rejection),
     }
     Some(())
 }
@@ -173,7 +191,7 @@ impl Read<'_> {
     fn to_verify(&self) -> Vec<&IdentifiedTransaction> {
         match self {
             Read::Frame { message, .. } => message.to_verify().iter().collect(),
-            Read::List { verdicts, .. } => verdicts.iter().flatten().collect(),
+            Read::List(list) => unrefused(list),
         }
     }
 }

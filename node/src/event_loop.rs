@@ -4,9 +4,10 @@
 use crate::metrics::{self, Meter};
 use crate::rehearsal::Liar;
 use crate::shared::Shared;
+use crate::submission::{self, Submission};
 use crate::timers::Timers;
 use crate::wire;
-use crate::writers::{Durable, FIRST_EPOCH, LedgerJob, LogJob, Writers};
+use crate::writers::{Durable, LedgerJob, LogJob, Writers, stored};
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -20,8 +21,8 @@ use witan_replica::{
     Admission, Class, Effects, Event, Group, Message, Now, Outgoing, Recipient, Relay, Source, Stretch,
     Ticket, Timer, VerifiedMessage, WriteSeq,
 };
-use witan_storage::{SignedMessage, StorageError, StoredEvidence};
-use witan_types::{Envelope, GroupId, IdentifiedTransaction, NodeId, Signed, TxId};
+use witan_storage::StorageError;
+use witan_types::{Envelope, GroupId, IdentifiedTransaction, NodeId, TxId};
 
 /// Events taken before timers are looked at again.
 const EVENTS_AT_ONCE: usize = 256;
@@ -51,8 +52,8 @@ pub(crate) enum Command {
     PeerUp(NodeId),
     /// A peer went.
     PeerDown(NodeId),
-    /// A client's transactions, judged.
-    Submit(GroupId, Vec<IdentifiedTransaction>, oneshot::Sender<Vec<Admission>>),
+    /// Clients' transactions, judged.
+    Submit(Vec<Submission>),
     /// The owner wants the node to say nothing in consensus, or to go on.
     PauseVoting(bool),
     /// Whether a transaction waits, in whichever group.
@@ -90,7 +91,6 @@ pub(crate) struct EventLoop {
     published: Duration,
     measured: Duration,
     next_number: u64,
-    submissions: BTreeMap<Ticket, oneshot::Sender<Vec<Admission>>>,
     questions: BTreeMap<Ticket, ResponseToken>,
     requests: BTreeMap<u64, (GroupId, NodeId)>,
     /// What groups say to others of this node, until the turn hands it over.
@@ -124,7 +124,6 @@ impl EventLoop {
             published: Duration::ZERO,
             measured: Duration::ZERO,
             next_number: 0,
-            submissions: BTreeMap::new(),
             questions: BTreeMap::new(),
             requests: BTreeMap::new(),
             envelopes: VecDeque::new(),
@@ -172,7 +171,11 @@ impl EventLoop {
             Err(RecvTimeoutError::Disconnected) => return ControlFlow::Break(Ok(())),
         }
         for command in commands.try_iter().take(EVENTS_AT_ONCE) {
+            let may_be_thousands = matches!(command, Command::Submit(_));
             self.take(command)?;
+            if may_be_thousands {
+                break;
+            }
         }
         self.fire_timers();
         self.hand_over();
@@ -228,11 +231,7 @@ impl EventLoop {
             }
             Command::PeerUp(node) => self.step_all(|| Event::PeerUp(node)),
             Command::PeerDown(node) => self.step_all(|| Event::PeerDown(node)),
-            Command::Submit(group, transactions, answer) => {
-                let ticket = self.ticket();
-                self.submissions.insert(ticket, answer);
-                self.step(group, Event::Submit(ticket, transactions));
-            }
+            Command::Submit(all) => submission::admit(all, |group, list| self.take_in(group, list)),
             Command::IsPending(id, answer) => {
                 // The asker may have given up.
                 answer.send(self.groups.values().any(|group| group.is_pending(&id))).ok();
@@ -260,6 +259,16 @@ impl EventLoop {
             self.step(message.group(), Event::Message(Source::Request(from, ticket), message));
             self.questions.remove(&ticket);
         }
+    }
+
+    /// A group answers for transactions in the step that takes them.
+    fn take_in(&mut self, id: GroupId, list: Vec<IdentifiedTransaction>) -> Vec<Admission> {
+        let (now, ticket) = (self.now(), self.ticket());
+        let Some(group) = self.groups.get_mut(&id) else { return Vec::new() };
+        let mut effects = group.step(now, Event::Submit(ticket, list));
+        let admissions = effects.admissions.pop().map(|(_, admissions)| admissions);
+        self.obey(id, effects);
+        admissions.unwrap_or_default()
     }
 
     fn ticket(&mut self) -> Ticket {
@@ -295,7 +304,7 @@ impl EventLoop {
         }
     }
 
-    /// Does what a replica asks, in the order of the fields.
+    /// Does what a replica asks, in the order of the fields. Admissions are for who submitted.
     fn obey(&mut self, id: GroupId, effects: Effects) {
         let Effects { persist: records, truncate, batches, forget_batches, .. } = effects;
         let job = LogJob { group: id, records, truncate, batches, forget_batches, evidence: Vec::new() };
@@ -333,12 +342,6 @@ impl EventLoop {
             self.network.publish(topic, wire::frame(id, &message.bytes()));
         }
         self.set_timers(id, effects.timers);
-        for (ticket, admissions) in effects.admissions {
-            if let Some(answer) = self.submissions.remove(&ticket) {
-                // Nobody waits any more if the client hung up.
-                drop(answer.send(admissions));
-            }
-        }
         if !effects.accuse.is_empty() {
             self.accuse(id, effects.accuse);
         }
@@ -478,21 +481,6 @@ impl EventLoop {
             self.measured = elapsed;
         }
         (self.changed, self.published) = (false, elapsed);
-    }
-}
-
-fn stored(group: GroupId, evidence: Evidence, seen_ms: u64) -> StoredEvidence {
-    let Evidence { validator, key, conflict, first, second } = evidence;
-    let signed = |signed: Signed| SignedMessage { message: signed.message, signature: signed.signature };
-    StoredEvidence {
-        group,
-        epoch: FIRST_EPOCH,
-        validator,
-        conflict: conflict.to_owned(),
-        key,
-        first: signed(first),
-        second: signed(second),
-        seen_ms,
     }
 }
 

@@ -27,6 +27,7 @@ mod run;
 mod shared;
 mod shortage;
 mod signatures;
+mod submission;
 mod timers;
 mod wire;
 mod writers;

@@ -1,8 +1,9 @@
 //! Threads that let others go first, so that votes wait neither for users nor for what they sign. 0 is the priority of all others, 19
 //! the least there is.
 
-/// Of threads that serve users.
-pub(crate) const USERS: i32 = 19;
+/// Of threads that serve users. They go before those that verify, so that all that has arrived is verified together, and nobody waits for
+/// an answer that is ready.
+pub(crate) const USERS: i32 = 5;
 /// Of threads that verify what users signed. With the least, a program beside the node that uses the whole processor would leave them next to
 /// nothing, and the node stood still.
 pub(crate) const SIGNATURES: i32 = 10;

@@ -49,6 +49,8 @@ const LAST_WRITE: Duration = Duration::from_millis(20);
 const CLOSE_WITHIN: Duration = Duration::from_secs(1);
 /// Threads that judge messages.
 const JUDGES: usize = 2;
+/// Threads that serve users, and the most that serve the network.
+const RUNTIME_THREADS: usize = 2;
 
 /// Runs the node of this home until SIGTERM or SIGINT.
 ///
@@ -140,13 +142,13 @@ struct Running {
 impl Starting<'_> {
     fn start(&self, lock: DataLock) -> Result<Running, NodeError> {
         let rpc_config = self.rpc_config()?;
-        let network_runtime = runtime("network", || {})?;
+        let network_runtime = runtime("network", half_of_the_cores().min(RUNTIME_THREADS), || {})?;
         network_runtime.block_on(async { survive_large_files() }).map_err(NodeError::Thread)?;
         let storage = self.open_storage()?;
         if self.keys.are_of_validator(self.genesis)? {
             storage.require_original()?;
         }
-        let rpc_runtime = runtime("rpc", || give_way(priority::USERS))?;
+        let rpc_runtime = runtime("rpc", RUNTIME_THREADS, || give_way(priority::USERS))?;
         let (network, events) = network_runtime.block_on(async { self.start_network() })?;
         if let Some(address) = self.config.metrics.listen.0 {
             network_runtime.block_on(metrics::serve(address))?;
@@ -178,8 +180,9 @@ impl Starting<'_> {
             asked,
         };
         let event_loop = self.start_loop(event_loop, inbox, &storage, &mut judge)?;
-        let (load, client_judge) = client_signatures::start(&judge, self.genesis.chain(), load_judges())
-            .map_err(NodeError::Thread)?;
+        let (load, client_judge) =
+            client_signatures::start(&judge, self.genesis.chain(), half_of_the_cores())
+                .map_err(NodeError::Thread)?;
         inbound::start(&judge, JUDGES, load, events, network_runtime.handle()).map_err(NodeError::Thread)?;
         let (strict_reads, strict) = tokio::sync::mpsc::channel(MAX_STRICT_READS);
         let backend =
@@ -382,16 +385,16 @@ impl Starting<'_> {
     }
 }
 
-/// Threads that judge clients' transactions: half of the cores. More of them would each judge fewer together, which costs more for
-/// each.
-fn load_judges() -> usize {
+/// More threads than these would each judge fewer transactions together, or wake each other for the network's messages, which costs
+/// more for each.
+fn half_of_the_cores() -> usize {
     thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2))
 }
 
 /// A runtime whose threads all start with `begin`.
-fn runtime(name: &str, begin: fn()) -> Result<Runtime, NodeError> {
+fn runtime(name: &str, threads: usize, begin: fn()) -> Result<Runtime, NodeError> {
     Builder::new_multi_thread()
-        .worker_threads(2)
+        .worker_threads(threads)
         .thread_name(name)
         .on_thread_start(begin)
         .enable_all()

@@ -1,8 +1,8 @@
 //! Client signatures: verified once, many at a time, and remembered.
 
 use std::sync::{Mutex, PoisonError};
-use witan_replica::{SignatureCache, wrong_signatures};
-use witan_types::{ChainId, IdentifiedTransaction, Lookup, Scheme, Signature, SignedTransaction, TxId};
+use witan_replica::SignatureCache;
+use witan_types::{IdentifiedTransaction, Lookup, Signature, TxId};
 
 /// Signatures remembered, in each of two generations, which together outnumber what waits in a mempool.
 const GENERATION: usize = 28_000;
@@ -45,30 +45,6 @@ impl SignatureCache for Signatures {
 pub(crate) enum Refused {
     WrongChain,
     BadSignature,
-}
-
-/// What becomes of a client's transaction before any replica sees it.
-pub(crate) type Verdict = Result<IdentifiedTransaction, Refused>;
-
-/// Whether clients' transactions are for this network; they are identified on the way.
-pub(crate) fn judge_chains(chain: ChainId, transactions: Vec<SignedTransaction>) -> Vec<Verdict> {
-    let judge_chain = |known: IdentifiedTransaction| match known.transaction.chain == chain {
-        true => Ok(known),
-        false => Err(Refused::WrongChain),
-    };
-    IdentifiedTransaction::each(transactions).into_iter().map(judge_chain).collect()
-}
-
-/// Refuses those whose signature is wrong. The signatures that are not known to be right are verified as one batch.
-pub(crate) fn judge_signatures(cache: &dyn SignatureCache, verdicts: &mut [Verdict]) {
-    let places = verdicts.iter().enumerate().filter(|(_, verdict)| verdict.is_ok()).map(|(place, _)| place);
-    let places: Vec<usize> = places.collect();
-    let wrong = wrong_signatures(Scheme::Ed25519, cache, &verdicts.iter().flatten().collect::<Vec<_>>());
-    for wrong in wrong {
-        if let Some(verdict) = places.get(wrong).and_then(|place| verdicts.get_mut(*place)) {
-            *verdict = Err(Refused::BadSignature);
-        }
-    }
 }
 
 #[cfg(test)]

@@ -11,10 +11,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use std::{io, mem, thread};
-use witan_consensus::engine::Seq;
+use witan_consensus::engine::{Evidence, Seq};
 use witan_replica::{LedgerWrite, Truncation, WriteSeq};
-use witan_storage::{LedgerStore, LogBatch, Storage, StorageError, StoredEvidence, marker};
-use witan_types::{Epoch, GroupId};
+use witan_storage::{LedgerStore, LogBatch, SignedMessage, Storage, StorageError, StoredEvidence, marker};
+use witan_types::{Epoch, GroupId, Signed};
 
 /// The epoch that genesis starts.
 pub(crate) const FIRST_EPOCH: Epoch = Epoch(1);
@@ -61,6 +61,22 @@ impl LogJob {
             && self.batches.is_empty()
             && self.forget_batches.is_empty()
             && self.evidence.is_empty()
+    }
+}
+
+/// Evidence as the log keeps it.
+pub(crate) fn stored(group: GroupId, evidence: Evidence, seen_ms: u64) -> StoredEvidence {
+    let Evidence { validator, key, conflict, first, second } = evidence;
+    let signed = |signed: Signed| SignedMessage { message: signed.message, signature: signed.signature };
+    StoredEvidence {
+        group,
+        epoch: FIRST_EPOCH,
+        validator,
+        conflict: conflict.to_owned(),
+        key,
+        first: signed(first),
+        second: signed(second),
+        seen_ms,
     }
 }
 

@@ -76,7 +76,7 @@ impl NodeBackend {
             let known = self.find_elsewhere(group, id).await.ok().flatten();
             return known.filter(|found| found.status.status.is_final()).ok_or_else(too_late);
         }
-        let status = self.admitted(id, Some(Ok(admission)))?;
+        let status = self.admitted(id, admission)?;
         match wait {
             Wait::Accepted if !is_final => Ok(Found::outside_blocks(status)),
             Wait::Accepted => {

@@ -5,12 +5,13 @@ use super::status::read_view;
 use super::transactions::{refused, too_late};
 use super::{NodeBackend, not_started, stopping};
 use crate::clock::Clock;
-use crate::signatures::{Refused, judge_chains, judge_signatures};
+use crate::signatures::Refused;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 use witan_ledger::execute::{PartOutcome, Simulated, TriedPart, groups_of, put_together, try_part};
 use witan_ledger::{Entry, Stopped, Store as _, TransactionOutcome};
+use witan_replica::learn_together;
 use witan_rpc::encoding::Blob;
 use witan_rpc::server::Trial;
 use witan_rpc::view::{
@@ -18,7 +19,7 @@ use witan_rpc::view::{
 };
 use witan_rpc::{Rejection, RpcError};
 use witan_storage::LedgerStore;
-use witan_types::{Genesis, GroupId, Key, Signature, SignedTransaction, TxId};
+use witan_types::{Genesis, GroupId, Key, Scheme, Signature, SignedTransaction, TxId};
 
 /// How many transactions are tried at once; others wait.
 const MAX_TRIALS: usize = 2;
@@ -58,12 +59,13 @@ impl NodeBackend {
             Trial::Unsigned(transaction) => {
                 Ok(SignedTransaction { transaction, signature: Signature([0; 64]) })
             }
+            Trial::Signed(signed) if signed.transaction.chain != self.chain => {
+                Err(refused(Refused::WrongChain))
+            }
             Trial::Signed(signed) => {
-                let mut verdicts = judge_chains(self.chain, vec![signed.clone()]);
-                judge_signatures(self.signatures.as_ref(), &mut verdicts);
-                let verdict =
-                    verdicts.pop().ok_or_else(|| RpcError::internal("a transaction got no verdict"))?;
-                verdict.map_err(refused).map(|_| signed)
+                let is_signed =
+                    learn_together(Scheme::Ed25519, self.signatures.as_ref(), &[&signed.clone().into()]);
+                if is_signed { Ok(signed) } else { Err(refused(Refused::BadSignature)) }
             }
         }
     }

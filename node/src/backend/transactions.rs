@@ -2,10 +2,12 @@
 
 use super::{NodeBackend, RETRY_AFTER_MS, stopping};
 use crate::event_loop::Command;
-use crate::shared::{End, Waiter};
-use crate::signatures::{Refused, Verdict};
-use futures::future::join_all;
+use crate::shared::End;
+use crate::signatures::Refused;
+use crate::submission::{Answer, Routed, Submission, Submitted};
+use futures::future::{join_all, maybe_done, select};
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::mpsc::TrySendError;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -28,6 +30,7 @@ type Admitted = Result<Admission, RpcError>;
 type ByGroup = BTreeMap<GroupId, Vec<(usize, IdentifiedTransaction)>>;
 
 impl NodeBackend {
+    /// What few wait for is boxed: else each request would carry the memory for it.
     pub(super) async fn submit_and_wait(
         &self,
         tx: SignedTransaction,
@@ -35,29 +38,20 @@ impl NodeBackend {
         timeout: Duration,
     ) -> Result<TxStatusView, RpcError> {
         let deadline = Instant::now() + timeout;
-        let pooled = self.judge(vec![tx]).await?.pop();
-        let pooled =
-            pooled.ok_or_else(|| RpcError::internal("a transaction got no verdict"))?.map_err(refused)?;
-        let (id, group) = (pooled.id(), self.coordinator_of(&pooled)?);
+        let (group, pooled) = self.route(tx.into())?;
         if self.elsewhere.has(group) {
-            let found = self.submit_elsewhere(group, pooled, wait, deadline).await?;
-            return Ok(found.status);
+            admission_in(self.send_off([(group, pooled.clone())])?.answers().await.pop())?;
+            return Ok(Box::pin(self.submit_elsewhere(group, pooled, wait, deadline)).await?.status);
         }
-        let waiter = match wait {
-            Wait::Accepted => None,
-            Wait::Committed | Wait::Sealed | Wait::Applied => Some(
-                self.shared.wait_for(id).ok_or(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })?,
-            ),
-        };
-        let status = self.admitted(id, self.admit(vec![pooled]).await.pop())?;
-        let Some(waiter) = waiter else { return Ok(status) };
-        let status =
-            if status.status.is_final() { status } else { self.wait_final(id, waiter, deadline).await? };
+        if wait == Wait::Accepted {
+            return self.status_after(pooled.id(), self.send_off([(group, pooled)])?).await;
+        }
+        let status = self.submit_until_final((group, pooled), deadline).await?;
         match wait {
             Wait::Accepted | Wait::Committed => Ok(status),
             Wait::Sealed => self.wait_sealed(status, deadline).await,
             Wait::Applied => {
-                let status = self.wait_applied(status, deadline).await?;
+                let status = Box::pin(self.wait_applied(status, deadline)).await?;
                 let is_over = wait.is_over(status.status, status.sealed, status.applied);
                 if is_over { Ok(status) } else { self.wait_sealed(status, deadline).await }
             }
@@ -69,39 +63,38 @@ impl NodeBackend {
         txs: Vec<SignedTransaction>,
     ) -> Vec<Result<TxStatusView, RpcError>> {
         let count = txs.len();
-        let judged = match self.judge(txs).await {
-            Ok(judged) => judged,
-            Err(error) => return vec![Err(error); count],
+        let answered = async {
+            let routed = IdentifiedTransaction::each(txs).into_iter().map(|pooled| self.route(pooled));
+            let routed: Vec<Routed> = routed.collect::<Result<_, _>>()?;
+            let admissions = self.admit(&routed).await?;
+            let status = |((_, pooled), admitted): (&Routed, Admitted)| self.admitted(pooled.id(), admitted?);
+            Ok(routed.iter().zip(admissions).map(status).collect())
         };
-        let good: Vec<IdentifiedTransaction> = judged.iter().flatten().cloned().collect();
-        let mut admissions = self.admit(good).await.into_iter();
-        let answer = |verdict: Verdict| {
-            let pooled = verdict.map_err(refused)?;
-            self.admitted(pooled.id(), admissions.next())
-        };
-        judged.into_iter().map(answer).collect()
+        answered.await.unwrap_or_else(|error| vec![Err(error); count])
     }
 
-    /// Chain and signature of each. Where too many wait to be judged there is no room for more.
-    async fn judge(&self, transactions: Vec<SignedTransaction>) -> Result<Vec<Verdict>, RpcError> {
-        let full = RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS };
-        self.client_judge.judge(transactions).await.ok_or(full)
+    /// Where too many are on their way there is no room for more.
+    fn send_off(&self, transactions: impl IntoIterator<Item = Routed>) -> Result<Submitted, RpcError> {
+        self.client_judge.submit(transactions).ok_or(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })
     }
 
-    /// Hands transactions to their groups, each to that of its first key, which coordinates it if it spans groups; an
-    /// approval of a change to the root group. One answer each, in order.
-    async fn admit(&self, transactions: Vec<IdentifiedTransaction>) -> Vec<Admitted> {
-        let (mut by_group, mut answers) = (ByGroup::new(), BTreeMap::new());
-        for (place, pooled) in transactions.into_iter().enumerate() {
-            match self.coordinator_of(&pooled) {
-                Ok(group) => by_group.entry(group).or_default().push((place, pooled)),
-                Err(error) => answers.extend([(place, Err(error))]),
+    /// How a transaction that was sent off alone stands once its group has answered.
+    async fn status_after(&self, id: TxId, submitted: Submitted) -> Result<TxStatusView, RpcError> {
+        self.admitted(id, admission_in(submitted.answers().await.pop())?)
+    }
+
+    /// Hands transactions to their groups, here or elsewhere. One answer each, in order.
+    async fn admit(&self, transactions: &[Routed]) -> Result<Vec<Admitted>, RpcError> {
+        let mut here = self.send_off(transactions.iter().cloned())?.answers().await.into_iter();
+        let (mut elsewhere, mut answers) = (ByGroup::new(), BTreeMap::new());
+        for (place, (group, pooled)) in transactions.iter().enumerate() {
+            match admission_in(here.next()) {
+                Ok(_) if self.elsewhere.has(*group) => {
+                    elsewhere.entry(*group).or_default().push((place, pooled.clone()))
+                }
+                admitted => answers.extend([(place, admitted)]),
             }
         }
-        // Those of groups elsewhere take as long as their members do: the others do not wait for that.
-        let (elsewhere, here): (ByGroup, ByGroup) =
-            by_group.into_iter().partition(|(group, _)| self.elsewhere.has(*group));
-        answers.extend(hand_over(here, |group, list| self.admit_to(group, list)).await);
         let submit = |group: GroupId, list: Vec<IdentifiedTransaction>| async move {
             let count = list.len();
             // They are kept, and handed over again: whoever waits need not wait for silent members.
@@ -110,7 +103,11 @@ impl NodeBackend {
             Ok(admitted.into_iter().chain(std::iter::repeat(Admission::Pending)).take(count).collect())
         };
         answers.extend(hand_over(elsewhere, submit).await);
-        answers.into_values().collect()
+        Ok(answers.into_values().collect())
+    }
+
+    fn route(&self, pooled: IdentifiedTransaction) -> Result<Routed, RpcError> {
+        Ok((self.coordinator_of(&pooled)?, pooled))
     }
 
     /// The group that takes a transaction in: that of its first key, which coordinates it if it spans groups.
@@ -119,22 +116,27 @@ impl NodeBackend {
         group.ok_or_else(|| RpcError::internal("a transaction of no group"))
     }
 
-    /// Hands transactions to the loop. A loop that is behind is a mempool that is full.
+    /// Hands transactions that are judged already to the loop. A loop that is behind is a mempool that is full.
     pub(crate) async fn admit_to(
         &self,
         group: GroupId,
         transactions: Vec<IdentifiedTransaction>,
     ) -> Result<Vec<Admission>, RpcError> {
-        let (sender, receiver) = oneshot::channel();
-        match self.commands.try_send(Command::Submit(group, transactions, sender)) {
-            Ok(()) => receiver.await.map_err(|_| stopping()),
+        let count = transactions.len();
+        let (submission, submitted) =
+            Submission::new(transactions.into_iter().map(|pooled| Ok((group, pooled))).collect(), None);
+        match self.commands.try_send(Command::Submit(vec![submission])) {
+            Ok(()) => {
+                let mut answers = submitted.answers().await.into_iter();
+                (0..count).map(|_| admission_in(answers.next())).collect()
+            }
             Err(TrySendError::Full(_)) => Err(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS }),
             Err(TrySendError::Disconnected(_)) => Err(stopping()),
         }
     }
 
-    pub(super) fn admitted(&self, id: TxId, admission: Option<Admitted>) -> Result<TxStatusView, RpcError> {
-        match admission.unwrap_or_else(|| Err(stopping()))? {
+    pub(super) fn admitted(&self, id: TxId, admission: Admission) -> Result<TxStatusView, RpcError> {
+        match admission {
             Admission::Pending => Ok(accepted(id)),
             // In a block, perhaps not flushed yet: then it is as good as accepted.
             Admission::Started | Admission::Final(_) => Ok(self.traced(&id).unwrap_or_else(|| accepted(id))),
@@ -152,16 +154,31 @@ impl NodeBackend {
         }
     }
 
-    /// Waits for the end of a transaction. The waiter was there before the transaction was handed over, so it misses nothing. On a
+    /// Submits a transaction and waits for its end. The waiter is there before the transaction is handed over, so it misses nothing. On a
     /// node that stops the wait is over at once, and the transaction may commit all the same: others may have it.
-    async fn wait_final(
+    async fn submit_until_final(
         &self,
-        id: TxId,
-        mut waiter: Waiter,
+        (group, pooled): Routed,
         deadline: Instant,
     ) -> Result<TxStatusView, RpcError> {
-        let told = tokio::time::timeout_at(deadline, waiter.wait()).await;
-        if let Ok(Some(End::Executed(commit, place))) = &told
+        let id = pooled.id();
+        let mut waiter =
+            self.shared.wait_for(id).ok_or(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })?;
+        let submitted = self.send_off([(group, pooled)])?;
+        let mut told = pin!(maybe_done(tokio::time::timeout_at(deadline, waiter.wait())));
+        select(told.as_mut(), pin!(submitted.objection())).await;
+        // Whatever was told: a forgery has the id of the transaction that it copies.
+        let status = self.status_after(id, submitted).await?;
+        if status.status.is_final() {
+            return Ok(status);
+        }
+        told.as_mut().await;
+        self.status_at_end(id, told.take_output().and_then(Result::ok).flatten())
+    }
+
+    /// How a transaction stands when the wait for it is over, whether its end was told or not.
+    fn status_at_end(&self, id: TxId, told: Option<End>) -> Result<TxStatusView, RpcError> {
+        if let Some(End::Executed(commit, place)) = &told
             && let Some(status) = self.just_executed(commit, *place)
         {
             return Ok(status);
@@ -270,6 +287,11 @@ where
         }
     });
     join_all(answers).await.into_iter().flatten()
+}
+
+/// Without an answer the node stops.
+fn admission_in(answer: Option<Answer>) -> Admitted {
+    answer.ok_or_else(stopping)?.map_err(refused)
 }
 
 pub(super) fn accepted(id: TxId) -> TxStatusView {

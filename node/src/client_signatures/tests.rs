@@ -1,10 +1,10 @@
 use super::*;
 use crate::inbound::tests::{CHAIN, GROUP, judge, transaction, transaction_with};
-use crate::signatures::Refused;
+use crate::submission::admit;
 use std::sync::mpsc::{TryRecvError, sync_channel};
 use tokio::runtime::{Builder, Runtime};
-use witan_replica::Message;
-use witan_types::{Hash, Signature};
+use witan_replica::{Admission, Message};
+use witan_types::{Hash, Signature, SignedTransaction};
 
 fn runtime() -> Runtime {
     Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap()
@@ -22,6 +22,18 @@ fn foreign() -> SignedTransaction {
     transaction(ChainId(Hash([8; 32])))
 }
 
+fn routed(signed: SignedTransaction) -> Routed {
+    (GROUP, signed.into())
+}
+
+/// As a loop whose groups take everything; says how many lists that were.
+fn take_in(command: Command) -> usize {
+    let Command::Submit(lists) = command else { panic!("{command:?}") };
+    let count = lists.len();
+    admit(lists, |_, list| vec![Admission::Pending; list.len()]);
+    count
+}
+
 #[test]
 fn what_is_judged_together_is_accepted_or_refused_alone() {
     let runtime = runtime();
@@ -34,8 +46,9 @@ fn what_is_judged_together_is_accepted_or_refused_alone() {
     };
     let frame = |transactions| Load::Frame { from, bytes: bytes(transactions) };
     let list = || {
-        let (answer, verdicts) = oneshot::channel();
-        (Load::List { transactions: vec![forged(), good(), foreign()], answer }, verdicts)
+        let transactions = vec![Err(Refused::WrongChain), Ok(routed(forged())), Ok(routed(good()))];
+        let (list, submitted) = Submission::new(transactions, None);
+        (Load::List(list), submitted)
     };
     let ((first, first_verdicts), (second, second_verdicts)) = (list(), list());
     drop(second_verdicts);
@@ -49,13 +62,15 @@ fn what_is_judged_together_is_accepted_or_refused_alone() {
         second,
         frame(vec![good(), good()]),
     ];
-    assert!(judge_together(&judge, CHAIN, &mut Shortage::default(), (mixed, Duration::ZERO)).is_some());
-    assert_eq!(inbox.try_iter().count(), 2);
-    let verdicts = first_verdicts.blocking_recv().unwrap();
-    assert_eq!(verdicts, [Err(Refused::BadSignature), Ok(good().into()), Err(Refused::WrongChain)]);
+    assert!(judge_together(&judge, &mut Shortage::default(), (mixed, Duration::ZERO)).is_some());
+    let mut passed_on: Vec<Command> = inbox.try_iter().collect();
+    assert_eq!(take_in(passed_on.pop().unwrap()), 2, "lists reach the loop together");
+    assert_eq!(passed_on.len(), 2);
+    let verdicts = runtime.block_on(first_verdicts.answers());
+    assert_eq!(verdicts, [Err(Refused::WrongChain), Err(Refused::BadSignature), Ok(Admission::Pending)]);
     drop(inbox);
     assert!(
-        judge_together(&judge, CHAIN, &mut Shortage::default(), (vec![frame(vec![good()])], Duration::ZERO))
+        judge_together(&judge, &mut Shortage::default(), (vec![frame(vec![good()])], Duration::ZERO))
             .is_none(),
         "nobody listens any more"
     );
@@ -70,8 +85,8 @@ fn one_wrong_signature_spoils_the_batch_for_few_others() {
         .map(|place| {
             let signed = transactions[place].clone();
             let signature = if place == 5 { Signature([1; 64]) } else { signed.signature };
-            let verdicts = vec![Ok(SignedTransaction { signature, ..signed }.into())];
-            Read::List { verdicts, answer: oneshot::channel().0 }
+            let transactions = vec![Ok(routed(SignedTransaction { signature, ..signed }))];
+            Read::List(Submission::new(transactions, None).0)
         })
         .collect();
     learn(judge.signatures.as_ref(), &lists, HALVINGS);
@@ -82,18 +97,35 @@ fn one_wrong_signature_spoils_the_batch_for_few_others() {
 #[test]
 fn lists_that_are_judged_together_keep_their_own_verdicts() {
     let runtime = runtime();
-    let (frames, clients) = start(&judge(&runtime), CHAIN, 2).unwrap();
-    let judged = (0..40)
-        .map(|number| clients.judge(if number % 2 == 0 { vec![good(), forged()] } else { vec![forged()] }));
-    let verdicts = runtime.block_on(futures::future::join_all(judged));
-    for (number, verdicts) in (0..).zip(verdicts) {
-        let expected: Vec<Verdict> = match number % 2 {
-            0 => vec![Ok(good().into()), Err(Refused::BadSignature)],
-            _ => vec![Err(Refused::BadSignature)],
+    let (commands, inbox) = sync_channel(8);
+    let (frames, clients) = start(&Judge { commands, ..judge(&runtime) }, CHAIN, 2).unwrap();
+    let list = |number| if number % 2 == 0 { [good(), forged()] } else { [forged(), foreign()] };
+    let submitted: Vec<Submitted> =
+        (0..40).map(|number| clients.submit(list(number).map(routed)).unwrap()).collect();
+    let mut answered = 0;
+    while answered < submitted.len() {
+        answered += take_in(inbox.recv().unwrap());
+    }
+    for (number, submitted) in (0..).zip(submitted) {
+        let expected = match number % 2 {
+            0 => [Ok(Admission::Pending), Err(Refused::BadSignature)],
+            _ => [Err(Refused::BadSignature), Err(Refused::WrongChain)],
         };
-        assert_eq!(verdicts, Some(expected));
+        assert_eq!(runtime.block_on(submitted.answers()), expected);
     }
     drop(frames);
+}
+
+#[test]
+fn a_loop_that_is_behind_leaves_no_room_for_more_until_it_answers() {
+    let runtime = runtime();
+    let (commands, inbox) = sync_channel(8);
+    let (_frames, clients) = start(&Judge { commands, ..judge(&runtime) }, CHAIN, 1).unwrap();
+    assert!(clients.submit(vec![routed(foreign()); MAX_UNANSWERED.into()]).is_some());
+    let waiting = inbox.recv().unwrap();
+    assert!(clients.submit([routed(good())]).is_none());
+    take_in(waiting);
+    assert!(clients.submit([routed(good())]).is_some());
 }
 
 #[test]

@@ -11,7 +11,7 @@ use witan_replica::GroupStatus;
 use witan_storage::{Options, Storage};
 use witan_types::merkle_list::ListProof;
 use witan_types::{
-    BlockId, ChainId, Contents, Epoch, Hash, Outcome, QuorumSignatures, Scheme, Seal, SecretKey,
+    BlockId, ChainId, Contents, Epoch, Hash, Outcome, QuorumSignatures, Scheme, Seal, SecretKey, Signed,
     ValidatorIndex,
 };
 

@@ -1,5 +1,6 @@
 use super::*;
-use witan_types::{Account, Op, SecretKey, Transaction};
+use witan_replica::wrong_signatures;
+use witan_types::{Account, ChainId, Op, Scheme, SecretKey, SignedTransaction, Transaction};
 
 fn signed(salt: u64) -> SignedTransaction {
     let secret = SecretKey::from_seed([u8::try_from(salt % 5).unwrap(); 32]);
@@ -18,23 +19,12 @@ fn forged(salt: u64) -> SignedTransaction {
     SignedTransaction { signature: signed(salt + 1).signature, ..signed(salt) }
 }
 
-fn foreign(salt: u64) -> SignedTransaction {
-    let mut foreign = signed(salt);
-    foreign.transaction.chain.0.0[0] = 1;
-    foreign
-}
-
 #[test]
 fn each_of_a_batch_gets_its_own_verdict_and_only_the_right_are_remembered() {
     let cache = Signatures::default();
-    let all = || vec![signed(1), foreign(2), forged(3), signed(4), signed(4), forged(4)];
-    let known = |salt| Ok(IdentifiedTransaction::from(signed(salt)));
-    let wrong = Err(Refused::BadSignature);
-    let expected = [known(1), Err(Refused::WrongChain), wrong.clone(), known(4), known(4), wrong];
+    let all = [signed(1), forged(3), signed(4), signed(4), forged(4)].map(IdentifiedTransaction::from);
     for round in ["fresh", "remembered"] {
-        let mut verdicts = judge_chains(ChainId::default(), all());
-        judge_signatures(&cache, &mut verdicts);
-        assert_eq!(verdicts, expected, "{round}");
+        assert_eq!(wrong_signatures(Scheme::Ed25519, &cache, &all.each_ref()), [1, 4], "{round}");
     }
     let asked = [signed(1), forged(1), signed(3), signed(4)].map(IdentifiedTransaction::from);
     assert_eq!(cache.unknown(&asked.iter().collect::<Vec<_>>()), [1, 2]);

@@ -66,10 +66,10 @@ struct PlainServer {
 impl PlainServer {
     fn start() -> Result<PlainServer, CliError> {
         let program = std::env::current_exe().map_err(CliError::failed)?;
-        // A node's threads that serve users have the least priority: so has this one.
+        // A node's threads that serve users give way by so much: so does this one.
         let mut command = Command::new("nice");
         let mut child = command
-            .args(["-n", "19"])
+            .args(["-n", "5"])
             .arg(program)
             .args(["bench", SERVE])
             .stdin(Stdio::null())
