@@ -34,6 +34,9 @@ Example:
 
 /// How long the network may take to its first block.
 const READY_WITHIN: Duration = Duration::from_secs(60);
+/// How long transactions may live on a network that is loaded: they are signed beforehand, and a run has to be able to last as long as
+/// other networks remember ids.
+const LOAD_LIFETIME: Duration = Duration::from_secs(300);
 /// The largest value that --value-size takes: what --size takes, less what is around a value.
 const MAX_VALUE: i64 = 60_000;
 /// The most clients: each has a connection, and a node takes no more than so many.
@@ -343,7 +346,11 @@ async fn on_its_own_network(
         };
         bench::run(&plan, &mut |what| context.output.note(what)).await.map_err(CliError::failed)
     };
-    let spec = Spec { shards: loaded.shards, ..spec(args, loaded.engine, &suffix) };
+    let spec = Spec {
+        shards: loaded.shards,
+        max_tx_lifetime: Some(LOAD_LIFETIME),
+        ..spec(args, loaded.engine, &suffix)
+    };
     on_a_network(args, spec, context, measured).await
 }
 

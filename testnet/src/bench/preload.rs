@@ -35,11 +35,10 @@ pub(super) async fn write(
     GenesisView { chain, genesis, .. }: &GenesisView,
     keys: u64,
 ) -> Result<(), BenchError> {
-    let groups: Vec<GroupId> = genesis.user_groups().collect();
     let slots = SlotMap::first(genesis);
     for from in (0..keys).step_by(STEP) {
         let step = from..keys.min(from + STEP as u64);
-        write_step(plan, clients, &groups, (step.end - from, sign(plan, *chain, &slots, step))).await?;
+        write_step(plan, clients, (step.end - from, sign(plan, *chain, &slots, step))).await?;
     }
     Ok(())
 }
@@ -47,12 +46,11 @@ pub(super) async fn write(
 async fn write_step(
     plan: &BenchPlan,
     clients: &[Client],
-    groups: &[GroupId],
     (keys, load): (u64, Vec<Prepared>),
 ) -> Result<(), BenchError> {
-    let first = clients.first().ok_or(BenchError::NoNodes)?;
+    let first = plan.nodes.first().ok_or(BenchError::NoNodes)?;
     let (events, mut inbox) = unbounded_channel();
-    let _following = Following::start(first, groups, &events).await?;
+    let _following = Following::start(&first.rpc, &events).await?;
     let mut driver = Driver::new(&plan.nodes, clients.to_vec(), (load, BATCH), Pace::aiming_for(TARGET));
     driver.load_until(Instant::now() + WITHIN, &events, &mut inbox).await;
     driver.drain(&events, &mut inbox).await;

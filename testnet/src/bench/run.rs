@@ -15,7 +15,7 @@ use witan_rpc::Client;
 use witan_types::{EngineKind, GroupId};
 
 /// The most transactions that are signed beforehand.
-const MAX_PREPARED: usize = 1_500_000;
+const MAX_PREPARED: usize = 3_000_000;
 /// The share of the physical limit that the signed load suffices for.
 const SUPPLIED_SHARE: f64 = 0.6;
 /// The most single transactions a second that the signed load suffices for.
@@ -121,8 +121,7 @@ pub async fn run(plan: &BenchPlan, tell: &mut dyn FnMut(&str)) -> Result<BenchRe
     let first = plan.nodes.first().ok_or(BenchError::NoNodes)?;
     let clients: Vec<Client> =
         plan.nodes.iter().map(|node| Client::new(&node.rpc)).collect::<Result<_, _>>()?;
-    let follower = Client::new(&first.rpc)?;
-    let genesis = follower.genesis().await?;
+    let genesis = Client::new(&first.rpc)?.genesis().await?;
     let groups: Vec<GroupId> = genesis.genesis.user_groups().collect();
     let engine =
         groups.first().and_then(|group| genesis.genesis.engine(*group)).ok_or(BenchError::NoGroups)?;
@@ -153,7 +152,7 @@ pub async fn run(plan: &BenchPlan, tell: &mut dyn FnMut(&str)) -> Result<BenchRe
     let measured = match plan.offer {
         Offer::Clients(clients) if plan.batch() == 1 => singles::measure(plan, clients, prepared).await?,
         Offer::Target(_) | Offer::Clients(_) | Offer::Rate { .. } => {
-            measure(plan, (clients, prepared), follower, &groups).await?
+            measure(plan, (clients, prepared), first).await?
         }
     };
     let after_us = cheapest_verify_us(&sample).unwrap_or(before_us);
@@ -183,8 +182,7 @@ pub(super) struct Measured {
 async fn measure(
     plan: &BenchPlan,
     (clients, load): (Vec<Client>, Vec<Prepared>),
-    follower: Client,
-    groups: &[GroupId],
+    followed: &BenchNode,
 ) -> Result<Measured, BenchError> {
     let pace = match plan.offer {
         Offer::Target(target) => Pace::aiming_for(target),
@@ -193,7 +191,7 @@ async fn measure(
     };
     let driver = Driver::new(&plan.nodes, clients, (load, plan.batch()), pace);
     let (events, inbox) = unbounded_channel();
-    let _following = Following::start(&follower, groups, &events).await?;
+    let _following = Following::start(&followed.rpc, &events).await?;
     match plan.offer {
         Offer::Rate { per_second, kill } => {
             let schedule = Schedule::per_second(per_second);

@@ -15,9 +15,9 @@ use tokio::time::sleep;
 use witan_rpc::encoding::write_hex;
 
 /// What an answer holds that a transaction is committed, that a node has no room for it, or another error.
-const COMMITTED: &[u8] = b"\"status\":\"committed\"";
-const FULL: &[u8] = b"\"MEMPOOL_FULL\"";
-const ERROR: &[u8] = b"\"error\":";
+const COMMITTED: &str = "\"status\":\"committed\"";
+const FULL: &str = "\"MEMPOOL_FULL\"";
+const ERROR: &str = "\"error\":";
 /// How long a client waits before it tries again where there was no room.
 const RETRY_AFTER: Duration = Duration::from_millis(5);
 
@@ -141,8 +141,8 @@ async fn one_after_another(
     Ok(seen)
 }
 
-fn holds(answer: &[u8], wanted: &[u8]) -> bool {
-    answer.windows(wanted.len()).any(|part| part == wanted)
+fn holds(answer: &[u8], wanted: &str) -> bool {
+    std::str::from_utf8(answer).is_ok_and(|answer| answer.contains(wanted))
 }
 
 #[cfg(test)]

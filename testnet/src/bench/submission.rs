@@ -7,13 +7,15 @@ use tokio::task::AbortHandle;
 use tokio::time::sleep;
 use witan_rpc::methods::SubmitTransaction;
 use witan_rpc::parameter::TxInput;
+use witan_rpc::subscriptions::SubscribeBlocks;
 use witan_rpc::{
-    At, BlockTransactions, Client, ClientError, RpcError, TransactionDetail, TransactionState, Wait,
+    BlockNews, BlockTransactions, Client, ClientError, RpcError, Subscriber, TransactionDetail,
+    TransactionState, Wait,
 };
-use witan_types::{GroupId, Height, TxId};
+use witan_types::TxId;
 
-/// How often a next block is asked for, whatever the group: what the time to commit is blurred by, upwards, times the groups.
-const FOLLOW_INTERVAL: Duration = Duration::from_millis(5);
+/// How long after a subscription failed it is taken up again.
+const FOLLOW_AGAIN: Duration = Duration::from_millis(50);
 /// How long one that is alone may take until it is committed.
 const ALONE_WITHIN: Duration = Duration::from_secs(15);
 
@@ -111,51 +113,35 @@ fn full_for(error: &ClientError) -> Option<Duration> {
 }
 
 /// Tells which transactions are in blocks, until it is dropped.
-pub(super) struct Following(Vec<AbortHandle>);
+pub(super) struct Following(AbortHandle);
 
 impl Following {
-    /// Reads what these groups decide from now on, all as often as one would be.
-    pub(super) async fn start(
-        client: &Client,
-        groups: &[GroupId],
-        events: &UnboundedSender<Event>,
-    ) -> Result<Following, ClientError> {
-        let interval = FOLLOW_INTERVAL.saturating_mul(u32::try_from(groups.len()).unwrap_or(u32::MAX));
-        let mut following = Following(Vec::new());
-        for group in groups {
-            let height = client.block(*group, At::Latest, TransactionDetail::None).await?.height;
-            let task = follow(client.clone(), (*group, height + 1), interval, events.clone());
-            following.0.push(tokio::spawn(task).abort_handle());
-        }
-        Ok(following)
+    /// Subscribes to what all groups of the node at `rpc` decide from now on.
+    pub(super) async fn start(rpc: &str, events: &UnboundedSender<Event>) -> Result<Following, ClientError> {
+        let request =
+            SubscribeBlocks { group: None, since: None, txs: Some(TransactionDetail::Ids), encoding: None };
+        let blocks = Subscriber::connect(rpc).await?.follow(request).await?;
+        Ok(Following(tokio::spawn(follow(blocks, events.clone())).abort_handle()))
     }
 }
 
 impl Drop for Following {
     fn drop(&mut self) {
-        self.0.iter().for_each(AbortHandle::abort);
+        self.0.abort();
     }
 }
 
-/// Reads block after block of a group.
-async fn follow(
-    client: Client,
-    (group, mut height): (GroupId, Height),
-    interval: Duration,
-    events: UnboundedSender<Event>,
-) {
-    while !events.is_closed() {
-        let Ok(block) = client.block(group, At::Height(height), TransactionDetail::Ids).await else {
-            sleep(interval).await;
+async fn follow(mut blocks: witan_rpc::Following<SubscribeBlocks>, events: UnboundedSender<Event>) {
+    while let Some(news) = blocks.next().await.transpose() {
+        let Ok(BlockNews::Block(followed)) = news else {
+            // It goes on where it stood.
+            sleep(FOLLOW_AGAIN).await;
             continue;
         };
-        let seen = Instant::now();
-        let ids = match block.txs {
-            Some(BlockTransactions::Ids(ids)) => ids.into_iter().map(|id| id.0).collect(),
-            Some(BlockTransactions::Full(_)) | None => Vec::new(),
-        };
-        events.send(Event::Committed { ids, seen }).ok();
-        height += 1;
+        if let Some(BlockTransactions::Ids(ids)) = followed.block.txs {
+            let ids = ids.into_iter().map(|id| id.0).collect();
+            events.send(Event::Committed { ids, seen: Instant::now() }).ok();
+        }
     }
 }
 

@@ -8,7 +8,7 @@ use witan_types::{Scheme, Signed, SignedTransaction, Wire as _};
 /// Signatures in a batch.
 pub const BATCH: usize = 256;
 /// Batches that each way of verifying is given: enough for the fastest to have run undisturbed.
-const ROUNDS: usize = 24;
+const ROUNDS: usize = 100;
 
 /// The least time a signature, in microseconds, on one core in batches of [`BATCH`], over Witan's own batch check
 /// and ed25519-zebra's; `None` without transactions. The signatures are the load's own, so that the limit is that of

@@ -58,6 +58,8 @@ pub struct Spec {
     pub port_base: u16,
     /// The least time between blocks.
     pub block_time: Duration,
+    /// How far ahead of block time a transaction may expire; as genesis has it by default if not given.
+    pub max_tx_lifetime: Option<Duration>,
     /// How many development accounts.
     pub accounts: usize,
     /// Whether only listed nodes may connect: the validators, and a few that [`super::Network::add_follower`] makes.
@@ -77,6 +79,7 @@ impl Default for Spec {
             seed: None,
             port_base: 27_000,
             block_time: Duration::ZERO,
+            max_tx_lifetime: None,
             accounts: 10,
             permissioned: false,
         }
@@ -298,7 +301,7 @@ fn genesis(
         operators: operators(accounts),
         groups: groups(spec),
         balances: accounts.iter().map(balance).collect(),
-        parameters: parameters(spec.block_time),
+        parameters: parameters_of(spec),
     };
     genesis.check()?;
     Ok(genesis)
@@ -320,6 +323,12 @@ fn groups(spec: &Spec) -> Vec<GenesisGroup> {
         members: spec.group_nodes.get(&id).cloned(),
     };
     (0..=spec.shards).map(GroupId).map(group).collect()
+}
+
+fn parameters_of(spec: &Spec) -> Parameters {
+    let usual = parameters(spec.block_time);
+    let lifetime_ms = spec.max_tx_lifetime.map(|time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
+    Parameters { max_tx_lifetime_ms: lifetime_ms.unwrap_or(usual.max_tx_lifetime_ms), ..usual }
 }
 
 /// The numbers of a network with this least time between blocks.

@@ -185,6 +185,13 @@ fn a_slow_block_time_gets_time_outs_that_outlast_it() {
 }
 
 #[test]
+fn transactions_may_live_as_long_as_was_asked_for() {
+    let folder = tempfile::tempdir().unwrap();
+    let long = Spec { max_tx_lifetime: Some(Duration::from_secs(300)), ..spec(&folder) };
+    assert_eq!(genesis(&Network::create(&long).unwrap()).parameters.max_tx_lifetime_ms, 300_000);
+}
+
+#[test]
 fn what_can_not_be_is_refused_with_the_next_step() {
     let folder = folder();
     let refusal = |spec: Spec| Network::create(&spec).unwrap_err().to_string();

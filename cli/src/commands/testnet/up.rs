@@ -122,6 +122,7 @@ impl Args {
             seed: self.seed,
             port_base: self.port_base.unwrap_or(defaults.port_base),
             block_time: self.block_time.unwrap_or(defaults.block_time),
+            max_tx_lifetime: None,
             accounts: self.accounts.unwrap_or(defaults.accounts),
             permissioned: self.permissioned,
         }
