@@ -235,7 +235,9 @@ impl<'a> Driver<'a> {
         self.commits += 1;
         let after = seen.saturating_duration_since(since);
         self.took(number, after, 1);
-        if self.close(number, 1) {
+        self.close(number, 1);
+        // The target is one for the median. The last of a batch would be that of the slowest group.
+        if self.batches.get(number).is_some_and(|batch| batch.open == self.batch / 2) {
             self.pace.committed(after);
         }
     }
@@ -247,16 +249,13 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Takes transactions off a batch; says whether those were its last.
-    fn close(&mut self, number: usize, count: usize) -> bool {
-        let Some(batch) = self.batches.get_mut(number) else {
-            return false;
-        };
+    /// Takes transactions off a batch.
+    fn close(&mut self, number: usize, count: usize) {
+        let Some(batch) = self.batches.get_mut(number) else { return };
         let was_open = batch.open > 0;
         batch.open = batch.open.saturating_sub(count);
         let closed = was_open && batch.open == 0;
         self.under_way -= usize::from(closed && self.under_way > 0);
-        closed
     }
 
     /// Lets what was submitted and never committed count as having taken until now.

@@ -17,7 +17,7 @@ use witan_types::{EngineKind, GroupId};
 /// The most transactions that are signed beforehand.
 const MAX_PREPARED: usize = 3_000_000;
 /// The share of the physical limit that the signed load suffices for.
-const SUPPLIED_SHARE: f64 = 0.6;
+const SUPPLIED_SHARE: f64 = 0.75;
 /// The most single transactions a second that the signed load suffices for.
 const SUPPLIED_SINGLES_PER_S: f64 = 20_000.0;
 /// Signatures a core makes in a second, at the least: to foresee how long signing takes.

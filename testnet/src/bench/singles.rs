@@ -6,7 +6,6 @@ use super::driver::{latencies, resident_bytes, usage};
 use super::run::Measured;
 use super::{BenchError, BenchPlan};
 use crate::load::Prepared;
-use hdrhistogram::Histogram;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -23,7 +22,8 @@ const RETRY_AFTER: Duration = Duration::from_millis(5);
 
 /// What one client saw in the window.
 struct Seen {
-    latencies_us: Histogram<u64>,
+    /// A list: a histogram for each of hundreds of clients would crowd the processor's cache.
+    latencies_us: Vec<u64>,
     mempool_full: u64,
     failed: u64,
     last_failure: Option<String>,
@@ -95,7 +95,7 @@ pub(super) async fn measure(
     };
     for caller in callers {
         let seen = caller.await.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
-        measured.latencies_us.add(seen.latencies_us).map_err(|error| failed(&error))?;
+        seen.latencies_us.into_iter().for_each(|latency| measured.latencies_us.saturating_record(latency));
         measured.mempool_full += seen.mempool_full;
         measured.failed += seen.failed;
         measured.last_failure = seen.last_failure.unwrap_or(measured.last_failure);
@@ -114,7 +114,7 @@ async fn one_after_another(
     begin: Instant,
     end: Instant,
 ) -> io::Result<Seen> {
-    let mut seen = Seen { latencies_us: latencies(), mempool_full: 0, failed: 0, last_failure: None };
+    let mut seen = Seen { latencies_us: Vec::new(), mempool_full: 0, failed: 0, last_failure: None };
     while Instant::now() < end {
         let Some(body) = requests.next() else { break };
         let sent = Instant::now();
@@ -124,7 +124,7 @@ async fn one_after_another(
             if holds(answer, COMMITTED) {
                 if (begin..end).contains(&now) {
                     let microseconds = u64::try_from((now - sent).as_micros()).unwrap_or(u64::MAX);
-                    seen.latencies_us.saturating_record(microseconds.max(1));
+                    seen.latencies_us.push(microseconds.max(1));
                 }
                 break;
             }

@@ -17,17 +17,19 @@ pub struct Pace {
     fixed: bool,
     finished: usize,
     slow: usize,
+    /// The longest that a batch took so far.
+    longest: Duration,
 }
 
 impl Pace {
     /// Starts small and aims for `target` from submission to commit.
     pub fn aiming_for(target: Duration) -> Pace {
-        Pace { target, limit: 4 * MIN_BATCHES, fixed: false, finished: 0, slow: 0 }
+        Pace { target, limit: 4 * MIN_BATCHES, fixed: false, finished: 0, slow: 0, longest: Duration::ZERO }
     }
 
     /// Always `limit` batches, at least one.
     pub fn fixed(limit: usize) -> Pace {
-        Pace { target: Duration::ZERO, limit: limit.max(1), fixed: true, finished: 0, slow: 0 }
+        Pace { limit: limit.max(1), fixed: true, ..Pace::aiming_for(Duration::ZERO) }
     }
 
     /// How many batches may be under way now.
@@ -35,12 +37,13 @@ impl Pace {
         self.limit
     }
 
-    /// A batch was committed, this long after its submission.
+    /// Half of a batch was committed, this long after its submission.
     pub fn committed(&mut self, after: Duration) {
         if self.fixed {
             return;
         }
         self.finished += 1;
+        self.longest = self.longest.max(after);
         self.slow += usize::from(after > self.target);
         if self.finished < ROUND.max(self.limit / 2) {
             return;
@@ -49,7 +52,9 @@ impl Pace {
         self.limit = if 2 * self.slow > self.finished {
             (self.limit - self.limit.div_ceil(8)).max(MIN_BATCHES)
         } else {
-            (self.limit + self.limit.div_ceil(16)).min(MAX_BATCHES)
+            // Long steps at first, or what is measured after a warm-up would still be the way up.
+            let step = self.limit.div_ceil(if self.longest < self.target * 3 / 4 { 4 } else { 16 });
+            (self.limit + step).min(MAX_BATCHES)
         };
         (self.finished, self.slow) = (0, 0);
     }
@@ -87,6 +92,16 @@ mod tests {
                 "{limit} for a capacity of {capacity}"
             );
         }
+    }
+
+    #[test]
+    fn the_limit_is_near_what_the_network_takes_within_a_warm_up() {
+        let (mut pace, capacity) = (Pace::aiming_for(TARGET), 150);
+        // As many as it commits in three times the target.
+        for _ in 0..3 * capacity {
+            pace.committed(TARGET * u32::try_from(pace.limit()).unwrap() / capacity);
+        }
+        assert!((120..=180).contains(&pace.limit()), "{}", pace.limit());
     }
 
     #[test]

@@ -9,7 +9,7 @@ use tokio_util::compat::{Compat, TokioAsyncReadCompatExt as _};
 
 /// The most bytes of an answer.
 const MAX_ANSWER: usize = 16 * 1024 * 1024;
-/// What an HTTP answer's length stands after, in lower case.
+/// What an HTTP answer's length stands after.
 const CONTENT_LENGTH: &[u8] = b"content-length:";
 
 /// How calls travel.
@@ -113,14 +113,14 @@ impl Http {
     }
 }
 
+/// In either case.
 fn find(bytes: &[u8], wanted: &[u8]) -> Option<usize> {
-    bytes.windows(wanted.len()).position(|part| part == wanted)
+    bytes.windows(wanted.len()).position(|part| part.eq_ignore_ascii_case(wanted))
 }
 
 /// The length that an HTTP answer's head names.
 fn content_length(head: &[u8]) -> io::Result<usize> {
-    let head = head.to_ascii_lowercase();
-    let value = find(&head, CONTENT_LENGTH).and_then(|place| head.get(place + CONTENT_LENGTH.len()..));
+    let value = find(head, CONTENT_LENGTH).and_then(|place| head.get(place + CONTENT_LENGTH.len()..));
     let line = value.and_then(|value| value.split(|byte| *byte == b'\r').next());
     let length = line.and_then(|line| std::str::from_utf8(line).ok()?.trim().parse().ok());
     length.ok_or_else(|| io::Error::other("an answer of unknown length"))

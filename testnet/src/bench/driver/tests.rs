@@ -42,6 +42,18 @@ fn a_batch_is_over_with_its_last_transaction_and_each_counts_once() {
 }
 
 #[test]
+fn a_few_late_transactions_in_each_batch_do_not_lower_the_load() {
+    let (load, now, target) = (load(8 * BATCH), Instant::now(), Duration::from_secs(1));
+    let ids = ids(&load);
+    let mut driver = Driver { pace: Pace::aiming_for(target), ..submitted(load, now) };
+    let before = driver.pace.limit();
+    let most = ids.chunks(BATCH).flat_map(|batch| &batch[10..]).copied().collect();
+    driver.learn(Event::Committed { ids: most, seen: now + target / 2 });
+    driver.learn(Event::Committed { ids, seen: now + target * 2 });
+    assert!(driver.pace.limit() > before);
+}
+
+#[test]
 fn transactions_of_others_do_not_count() {
     let now = Instant::now();
     let mut driver = submitted(load(1), now);
