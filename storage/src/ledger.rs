@@ -16,6 +16,7 @@ use crate::error::StorageError;
 use crate::instance::Instance;
 use crate::keys;
 use crate::options::{FailureHandler, Family, Shape};
+use lz4_flex::{compress_prepend_size as compress, decompress_size_prepended};
 use rocksdb::WriteBatch;
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
@@ -46,7 +47,7 @@ const STATE: &str = "state";
 const CHANGES: &str = "changes";
 /// By key and inverted height: which item of the block's changes says what the key held from then on.
 const HISTORY: &str = "history";
-/// By height.
+/// By height, compressed.
 const BLOCKS: &str = "blocks";
 /// By height, as items: who signed the transaction, in 32 bytes, and its receipt.
 const RECEIPTS: &str = "receipts";
@@ -163,7 +164,7 @@ impl LedgerStore {
         self.put_changes(&mut batch, height, &commit.changes);
         self.put_receipts(&mut batch, commit);
         batch.put_cf(self.instance.family(HEADERS), &at_height, block.header.encode());
-        batch.put_cf(self.instance.family(BLOCKS), &at_height, block_bytes);
+        batch.put_cf(self.instance.family(BLOCKS), &at_height, compress(&block_bytes));
         batch.put_cf(self.instance.family(OUTCOMES), &at_height, commit.outcome.encode());
         batch.put(self.meta_key(TIP), height.to_be_bytes());
         batch
@@ -172,7 +173,8 @@ impl LedgerStore {
     fn put_receipts(&self, batch: &mut WriteBatch, commit: &BlockCommit) {
         let height = commit.block.header.height;
         let mut items = self.items(RECEIPTS, height);
-        let (mut ids, mut of_accounts) = (Vec::new(), BTreeMap::<Account, Vec<u8>>::new());
+        let (mut ids, mut of_accounts) =
+            (Vec::with_capacity(commit.receipts.len()), BTreeMap::<Account, Vec<u8>>::new());
         let mut item = Vec::new();
         for (receipt, Parties { signer, recipients }) in commit.receipts.iter().zip(&commit.parties) {
             item.clear();
@@ -227,6 +229,16 @@ impl LedgerStore {
         let Some(bytes) = self.instance.get("default", key)? else { return Ok(None) };
         let bytes = bytes.as_ref().try_into().map_err(|_| self.instance.malformed("number"))?;
         Ok(Some(u64::from_be_bytes(bytes)))
+    }
+
+    /// A block or a record of items as it was before it was compressed.
+    fn decompress(&self, stored: &[u8]) -> Result<Vec<u8>, StorageError> {
+        decompress_size_prepended(stored)
+            .map_err(|error| self.instance.corrupt(format!("a stored value does not decompress ({error})")))
+    }
+
+    fn read_compressed(&self, family: &str, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
+        self.instance.get(family, key)?.map(|stored| self.decompress(&stored)).transpose()
     }
 
     fn decode<T: Wire>(&self, what: &str, bytes: &[u8]) -> Result<T, StorageError> {

@@ -105,7 +105,7 @@ pub(crate) enum Shape {
     Lookup,
     /// Small values, read from a key on.
     Order,
-    /// Large values that come in the order of their keys.
+    /// Large values that come in the order of their keys, compressed already.
     Sequence,
     /// A little.
     Small,
@@ -157,7 +157,7 @@ impl Role {
     pub(crate) fn format(self) -> u32 {
         match self {
             Role::Consensus => 1,
-            Role::Ledger => 2,
+            Role::Ledger => 3,
         }
     }
 }
@@ -280,7 +280,6 @@ fn inserting_from_the_last() -> rocksdb::Options {
 fn keep_values_apart(options: &mut rocksdb::Options, cache: &Cache) {
     options.set_enable_blob_files(true);
     options.set_min_blob_size(MIN_APART_BYTES);
-    options.set_blob_compression_type(DBCompressionType::Lz4);
     options.set_blob_cache(cache);
 }
 

@@ -325,13 +325,13 @@ fn a_newer_format_is_refused_before_anything_is_read() {
     let options = rocksdb::Options::default();
     let mut database =
         rocksdb::DB::open_cf(&options, &path, rocksdb::DB::list_cf(&options, &path).unwrap()).unwrap();
-    database.put(b"format", 3_u32.to_be_bytes()).unwrap();
+    database.put(b"format", 4_u32.to_be_bytes()).unwrap();
     drop(database);
     let error = open(dir.path()).unwrap_err();
     assert!(matches!(&error, StorageError::NewerFormat { dir, .. } if *dir == path), "{error}");
 
     database = rocksdb::DB::open_cf(&options, &path, rocksdb::DB::list_cf(&options, &path).unwrap()).unwrap();
-    database.put(b"format", 2_u32.to_be_bytes()).unwrap();
+    database.put(b"format", 3_u32.to_be_bytes()).unwrap();
     database.create_cf("proofs", &options).unwrap();
     drop(database);
     let error = open(dir.path()).unwrap_err();
@@ -342,7 +342,7 @@ fn a_newer_format_is_refused_before_anything_is_read() {
 fn an_older_format_is_refused_with_what_to_do() {
     let refused = |dir: &Path| {
         let error = open(dir).unwrap_err();
-        assert_eq!(error, StorageError::OlderFormat { dir: dir.join("ledger"), known: 2 });
+        assert_eq!(error, StorageError::OlderFormat { dir: dir.join("ledger"), known: 3 });
         assert!(error.to_string().contains("move this folder away and start again"), "{error}");
     };
     let options = rocksdb::Options::default();
@@ -351,7 +351,7 @@ fn an_older_format_is_refused_with_what_to_do() {
     let path = dir.path().join("ledger");
     let mut database =
         rocksdb::DB::open_cf(&options, &path, rocksdb::DB::list_cf(&options, &path).unwrap()).unwrap();
-    database.put(b"format", 1_u32.to_be_bytes()).unwrap();
+    database.put(b"format", 2_u32.to_be_bytes()).unwrap();
     drop(database);
     refused(dir.path());
 

@@ -2,16 +2,32 @@
 
 use crate::common::{GROUP, commit_of, entry, open};
 use std::fs;
-use std::path::Path;
-use witan_types::{Height, Key};
+use std::path::{Path, PathBuf};
+use witan_types::{Height, Key, sha256};
 
 const VALUE_BYTES: usize = 50_000;
 const BLOCKS: u8 = 120;
 const KEYS_A_BLOCK: u32 = 10;
 
-fn files_of_values(dir: &Path) -> usize {
+fn files_ending(dir: &Path, ending: &'static str) -> impl Iterator<Item = PathBuf> {
     let files = fs::read_dir(dir.join("ledger")).unwrap().map(|file| file.unwrap().path());
-    files.filter(|path| path.extension().is_some_and(|extension| extension == "blob")).count()
+    files.filter(move |path| path.extension().is_some_and(|extension| extension == ending))
+}
+
+/// A value that does not compress.
+fn value(block: u8) -> Vec<u8> {
+    (0_u32..).flat_map(|part| sha256(&[&[block], &part.to_le_bytes()]).0).take(VALUE_BYTES).collect()
+}
+
+#[test]
+fn a_value_that_compresses_is_written_whole_for_the_newest_state_alone() {
+    let dir = tempfile::tempdir().unwrap();
+    let ledger = open(dir.path()).unwrap().ledger(GROUP);
+    let (key, held) = (Key::from("key"), Some(entry(0, 1, &[7; VALUE_BYTES])));
+    ledger.write_blocks(&[commit_of(GROUP, 0, vec![(key.clone(), held.clone())], 0)], &[]).unwrap();
+    let written: usize = files_ending(dir.path(), "log").map(|log| fs::read(log).unwrap().len()).sum();
+    assert!((VALUE_BYTES..VALUE_BYTES * 11 / 10).contains(&written), "{written} bytes");
+    assert_eq!(ledger.entry_at(&key, 0), held);
 }
 
 /// Such files stay as long as the chain: with one a flush a busy node would have millions after some months.
@@ -20,7 +36,6 @@ fn values_of_several_flushes_share_a_file() {
     let dir = tempfile::tempdir().unwrap();
     let storage = open(dir.path()).unwrap();
     let ledger = storage.ledger(GROUP);
-    let value = |block: u8| vec![block; VALUE_BYTES];
     for block in 0..BLOCKS {
         let written = |index| {
             let key = Key::from(format!("key {index}").as_str());
@@ -30,7 +45,7 @@ fn values_of_several_flushes_share_a_file() {
         ledger.write_blocks(&[commit_of(GROUP, Height::from(block), changes, 0)], &[]).unwrap();
     }
     // 60 MB are some 20 flushes.
-    let files = files_of_values(dir.path());
+    let files = files_ending(dir.path(), "blob").count();
     assert!(files <= 4, "{files} files of values");
     for block in 0..BLOCKS {
         let expected = entry(Height::from(block), 7, &value(block));

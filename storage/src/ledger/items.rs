@@ -1,7 +1,7 @@
-//! The many small things of a block, such as receipts: in the order of their blocks, several to a record, so that writing one
+//! The many small things of a block, such as receipts: in the order of their blocks, several to a compressed record, so that writing one
 //! costs little and reading one reads no whole block. What is found by a key is found there by its place alone.
 
-use super::LedgerStore;
+use super::{LedgerStore, compress};
 use crate::error::StorageError;
 use crate::keys;
 use rocksdb::{ColumnFamily, WriteBatch};
@@ -65,7 +65,8 @@ impl Items<'_> {
     /// Puts what is left: nothing, where no item was added.
     pub(super) fn finish(&mut self, batch: &mut WriteBatch) {
         if !self.record.is_empty() {
-            batch.put_cf(self.family, keys::item(self.group, self.height, self.next.first), &self.record);
+            let key = keys::item(self.group, self.height, self.next.first);
+            batch.put_cf(self.family, key, compress(&self.record));
             self.record.clear();
         }
         self.next = Place { first: self.next.index(), nth: 0 };
@@ -101,7 +102,7 @@ impl LedgerStore {
         place: Place,
         read: impl FnOnce(&[u8]) -> Result<T, StorageError>,
     ) -> Result<T, StorageError> {
-        let record = self.instance.get(family, &keys::item(self.group, height, place.first))?;
+        let record = self.read_compressed(family, &keys::item(self.group, height, place.first))?;
         let item = record.as_deref().and_then(|record| items_in(record).nth(usize::from(place.nth)));
         read(item.flatten().ok_or_else(|| self.instance.malformed("list of items"))?)
     }
@@ -117,7 +118,7 @@ impl LedgerStore {
         let mut iterator = self.instance.iterate(family, end.or_else(|| keys::group_end(self.group)));
         iterator.seek(keys::at_height(self.group, height));
         while let Some(record) = iterator.value() {
-            for item in items_in(record) {
+            for item in items_in(&self.decompress(record)?) {
                 if visit(item.ok_or_else(|| self.instance.malformed("list of items"))?)?.is_break() {
                     return Ok(());
                 }

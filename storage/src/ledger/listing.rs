@@ -110,7 +110,8 @@ impl LedgerStore {
         {
             let (height, first) =
                 keys::decode_item(key).ok_or_else(|| self.instance.malformed("place of receipts"))?;
-            let all = (first..).zip(items_in(record)).map(|(place, item)| {
+            let record = self.decompress(record)?;
+            let all = (first..).zip(items_in(&record)).map(|(place, item)| {
                 let item = item.ok_or_else(|| self.instance.malformed("list of items"))?;
                 self.listed(item, None, ListPlace { height, place })
             });

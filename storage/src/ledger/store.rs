@@ -29,6 +29,11 @@ impl LedgerStore {
         self.or_report(self.read(family, &keys::at_height(self.group, height), what))
     }
 
+    fn read_block(&self, height: Height) -> Result<Option<Block>, StorageError> {
+        let bytes = self.read_compressed(BLOCKS, &keys::at_height(self.group, height))?;
+        bytes.map(|bytes| self.decode("block", &bytes)).transpose()
+    }
+
     fn read_receipts(&self, height: Height) -> Result<Vec<Receipt>, StorageError> {
         let mut receipts = Vec::new();
         self.visit_items(RECEIPTS, height, |item| {
@@ -101,7 +106,7 @@ impl Store for LedgerStore {
     }
 
     fn block(&self, height: Height) -> Option<Arc<Block>> {
-        self.read_at(BLOCKS, height, "block").map(Arc::new)
+        self.or_report(self.read_block(height)).map(Arc::new)
     }
 
     fn outcome(&self, height: Height) -> Option<Outcome> {
