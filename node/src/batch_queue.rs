@@ -8,8 +8,9 @@ use std::thread;
 use std::time::{Duration, Instant};
 use witan_types::NodeId;
 
-/// As many transactions as are worth waiting for: with twice as many a signature costs little less.
-const FULL: usize = 400;
+/// As many transactions as are worth waiting for: a signature costs hardly less until there are hundreds, and those gather by
+/// themselves where the processor is the limit.
+const FULL: usize = 32;
 /// Once there are so many, no more join them. So many wait only where the processor is the limit, and there every bit counts.
 const MOST: usize = 4_096;
 /// The longest that a batch is waited for.

@@ -10,15 +10,15 @@ use witan_types::GroupId;
 /// What was seen counts for so long.
 const COUNTS_FOR: Duration = Duration::from_millis(500);
 /// The usual distance of blocks. What transactions wait for the processor is counted in it.
-const USUAL: Duration = Duration::from_millis(40);
+pub(crate) const USUAL: Duration = Duration::from_millis(25);
 /// Blocks wait no more than so many times as long as usual, unless the host is crowded.
-pub(crate) const USUAL_MOST: u32 = 5;
+pub(crate) const USUAL_MOST: u32 = 8;
 /// Then they wait so many times as long, the same on every host, so that all keep one beat.
-const CROWDED: u32 = 10;
+const CROWDED: u32 = 16;
 /// A host is crowded where so many groups are at work,
 const CROWDED_GROUPS: usize = 3;
 /// and transactions wait so long for the processor.
-const CROWDED_WAIT: Duration = Duration::from_millis(120);
+const CROWDED_WAIT: Duration = Duration::from_millis(75);
 /// That counts for several beats: between two of them nothing may be seen.
 const CROWDED_FOR: Duration = Duration::from_secs(2);
 
@@ -152,7 +152,7 @@ mod tests {
     #[test]
     fn several_groups_wait_once_more_for_each_and_longest_where_transactions_do() {
         for (groups, waited, expected) in
-            [(3, 0, 4), (8, 0, 5), (8, 2, 5), (8, 3, 10), (3, 50, 10), (2, 50, 5)]
+            [(3, 0, 4), (8, 0, 8), (8, 2, 8), (8, 3, 16), (3, 50, 16), (2, 50, 8)]
         {
             let told = told(&mut Stretch::default(), Duration::from_secs(9), groups, USUAL * waited);
             assert_eq!(told, Some(expected), "{groups} groups, {waited}");

@@ -33,7 +33,7 @@ const LONGEST_GAP: Duration = Duration::from_millis(400);
 const TIMEOUT_BY_GAP: u64 = 2;
 
 /// A block costs every member a quorum of signatures.
-const SIGNED_PACE: Pace = Pace { from_transactions: 256, gap: Duration::from_millis(40) };
+const SIGNED_PACE: Pace = Pace { from_transactions: 256, gap: stretch::USUAL };
 /// Members who trust each other don't sign blocks. A block costs them messages and writes.
 const TRUSTED_PACE: Pace = Pace { from_transactions: 4, gap: Duration::from_millis(20) };
 

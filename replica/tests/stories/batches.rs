@@ -77,7 +77,7 @@ fn many_transactions_travel_once_and_blocks_carry_their_name() {
 #[test]
 fn a_full_block_waits_for_nothing_more() {
     let mut cluster = Cluster::running(4, 0);
-    (0..4).for_each(|place| cluster.step(place, Event::Stretch(5)));
+    (0..4).for_each(|place| cluster.step(place, Event::Stretch(8)));
     let in_a_block = cluster.genesis.parameters.max_block_bytes / cluster.put(0).size() as u64;
     let list: Vec<SignedTransaction> = (0..in_a_block * 7 / 2).map(|salt| cluster.put(salt)).collect();
     let before = cluster.height(0);

@@ -193,7 +193,7 @@ fn assert_blocks_in_a_second(cluster: &mut Cluster, stretch: u32, expected: u64)
 fn blocks_keep_a_distance_where_processors_are_short_and_only_there() {
     let mut cluster = Cluster::running(4, 0);
     assert_blocks_in_a_second(&mut cluster, 1, 100);
-    assert_blocks_in_a_second(&mut cluster, 3, 1_000 / 120);
+    assert_blocks_in_a_second(&mut cluster, 4, 1_000 / 100);
     // However short they are.
     assert_blocks_in_a_second(&mut cluster, u32::MAX, 1_000 / 400);
     assert_blocks_in_a_second(&mut cluster, 1, 100);
