@@ -14,10 +14,10 @@ const SPAN_MS: u64 = 4_096;
 type Half = [u8; 16];
 
 /// An id alone does not say when it may be forgotten, its transaction does: so whoever asks says when that expires, and there
-/// is nothing to remember beside the ids. By the span in which they expire.
+/// is nothing to remember beside the ids. By the span in which they expire, and their table in it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeenSet {
-    spans: BTreeMap<u64, Lookup<Half, ()>>,
+    spans: BTreeMap<(u64, u8), Lookup<Half, ()>>,
 }
 
 impl SeenSet {
@@ -46,24 +46,24 @@ impl SeenSet {
 
     /// Whether a transaction that expires then is in it. What has expired may be forgotten or not.
     pub(super) fn contains(&self, id: &TxId, expires_at_ms: u64) -> bool {
-        self.spans.get(&span(expires_at_ms)).is_some_and(|ids| ids.contains(&half(id)))
+        self.spans.get(&(span(expires_at_ms), table(id))).is_some_and(|ids| ids.contains(&half(id)))
     }
 
     /// The same of an id whose expiry is not known.
     pub(super) fn contains_whenever_it_expires(&self, id: &TxId) -> bool {
-        self.spans.values().any(|ids| ids.contains(&half(id)))
+        self.spans.iter().any(|((_, number), ids)| *number == table(id) && ids.contains(&half(id)))
     }
 
     pub(super) fn extend(&mut self, receipts: &[Receipt]) {
         for receipt in receipts {
-            let ids = self.spans.entry(span(receipt.expires_at_ms)).or_default();
+            let ids = self.spans.entry((span(receipt.expires_at_ms), table(&receipt.id))).or_default();
             ids.insert(half(&receipt.id), ());
         }
     }
 
     /// Forgets spans that have passed at this block time.
     pub(super) fn advance(&mut self, time_ms: u64) {
-        while let Some(first) = self.spans.first_entry().filter(|first| *first.key() < span(time_ms)) {
+        while let Some(first) = self.spans.first_entry().filter(|first| first.key().0 < span(time_ms)) {
             first.remove();
         }
     }
@@ -71,6 +71,12 @@ impl SeenSet {
 
 fn span(expires_at_ms: u64) -> u64 {
     expires_at_ms / SPAN_MS
+}
+
+/// One of 16. A table that doubles is there twice for a moment, and holds up execution meanwhile; their shares of the ids differ, so
+/// that they double one after another and memory grows evenly.
+fn table(id: &TxId) -> u8 {
+    id.0.0[0].isqrt()
 }
 
 fn half(id: &TxId) -> Half {
