@@ -8,7 +8,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
-use witan_types::codec::{bounded, encode};
+use witan_types::codec::{bounded, encoded_length};
 use witan_types::{Block, BlockId, Header, Height, SignerSet, ValidatorIndex};
 
 /// The most blocks that one answer to a [`Fetch`] carries.
@@ -239,7 +239,7 @@ impl Fetching {
         let mut bytes = 0_usize;
         for place in tree.path_down(fetch.block, above).into_iter().take(MAX_FETCHED_BLOCKS) {
             let Some(kept) = tree.get(place.id) else { break };
-            bytes = bytes.saturating_add(encode(&*kept.block).len());
+            bytes = bytes.saturating_add(encoded_length(&*kept.block));
             if bytes > <Block as witan_types::Wire>::MAX_BYTES && !blocks.is_empty() {
                 break;
             }

@@ -134,6 +134,9 @@ pub(crate) fn execute_block(
     for receipt in &executor.result.receipts {
         done.insert(receipt.id, ());
     }
+    let count = block.payload.transactions().count();
+    executor.result.receipts.reserve(count);
+    executor.result.parties.reserve(count);
     for signed in block.payload.transactions() {
         let id = signed.id();
         let is_pending = executor.state.coordinator.get(&id).is_some()

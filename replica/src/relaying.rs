@@ -14,7 +14,7 @@ use witan_consensus::engine::Engine;
 use witan_ledger::mempool::Parked;
 use witan_ledger::{Ledger, MAX_BLOCK_MESSAGES, MAX_ENVELOPES_BYTES, Store};
 use witan_types::block::MAX_ENVELOPES;
-use witan_types::{Envelope, GroupId, Height, NodeId, Seal, codec::encode};
+use witan_types::{Envelope, GroupId, Height, NodeId, Seal, codec::encoded_length};
 
 /// The most envelopes of one group that wait here for a block. What comes on top is offered again.
 const MAX_WAITING: usize = 256;
@@ -61,7 +61,7 @@ impl Inbox {
         if waiting.get(&first).is_some_and(brings_less) {
             return;
         }
-        let bytes = encode(&*envelope).len();
+        let bytes = encoded_length(&*envelope);
         waiting.insert(first, Waiting { envelope, bytes });
         // The last ones go: without the first no other is any good.
         let taken = |waiting: &BTreeMap<u64, Waiting>| waiting.values().map(|it| it.bytes).sum::<usize>();
@@ -209,7 +209,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             let route = self.abroad.get(&group).filter(|_| bytes < SENT_AGAIN_BYTES);
             let nodes = route.map(|route| route.all.clone()).unwrap_or_default();
             if !nodes.is_empty() {
-                bytes += encode(&envelope).len();
+                bytes += encoded_length(&envelope);
             }
             effects.relays.push(relay(envelope, nodes));
         }

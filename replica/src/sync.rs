@@ -429,7 +429,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         for height in (from.max(1)..=self.sealing.sealed()).take(MAX_BLOCKS) {
             let store = self.ledger.store();
             let (Some(block), Some(seal)) = (store.block(height), store.seal(height)) else { break };
-            let size = witan_types::codec::encode(&*block).len();
+            let size = witan_types::codec::encoded_length(&*block);
             if !blocks.is_empty() && bytes + size > most {
                 break;
             }

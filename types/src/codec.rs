@@ -46,9 +46,16 @@ pub trait Wire: BorshSerialize + BorshDeserialize + Sized {
 
 /// The canonical encoding of any borsh value. Writing to memory can't fail.
 pub fn encode<T: BorshSerialize + ?Sized>(value: &T) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(256);
+    // Counting is cheaper than to copy a block again each time that its room doubles.
+    let mut bytes = Vec::with_capacity(encoded_length(value));
     encode_onto(value, &mut bytes);
     bytes
+}
+
+/// How many bytes [`encode`] makes of a value, without making them.
+#[expect(clippy::missing_panics_doc, reason = "lengths are far below u32::MAX")]
+pub fn encoded_length<T: BorshSerialize + ?Sized>(value: &T) -> usize {
+    borsh::object_length(value).unwrap_or_else(|error| panic!("counting an encoding failed: {error}"))
 }
 
 /// [`encode`], behind what `bytes` hold already.

@@ -5,7 +5,7 @@ use super::rules::{End, Term};
 use crate::engine::Seq;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use witan_types::codec::encode;
+use witan_types::codec::encoded_length;
 use witan_types::{Block, BlockId, Header, Height};
 
 /// The most entries that a log keeps for whoever is slow: below the newest stable block, in memory alone. Under load a block takes
@@ -28,7 +28,7 @@ pub(super) struct Entry {
 
 impl Entry {
     pub(super) fn new(block: Arc<Block>, seq: Seq) -> Entry {
-        Entry { id: block.id(), bytes: encode(&*block).len(), block, seq }
+        Entry { id: block.id(), bytes: encoded_length(&*block), block, seq }
     }
 
     fn point(&self) -> Point {

@@ -7,7 +7,7 @@ use crate::store::Store;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use witan_types::block::{MAX_ENVELOPES, MAX_PAYLOAD_BYTES};
-use witan_types::codec::encode;
+use witan_types::codec::encoded_length;
 use witan_types::{Block, Envelope, GroupId, Hash, IdentifiedTransaction, Lookup, Payload, TxId, Wire};
 
 /// The most batches that a block names: each comes with a quorum's signatures, and may have to be looked for.
@@ -103,7 +103,7 @@ fn named_fit(expiry_ms: RangeInclusive<u64>, payload: &Payload) -> bool {
 }
 
 fn envelopes_bytes(payload: &Payload) -> u64 {
-    payload.envelopes.iter().map(|envelope| encode(envelope).len() as u64).sum()
+    payload.envelopes.iter().map(|envelope| encoded_length(envelope) as u64).sum()
 }
 
 /// Whether envelopes are from other groups to this one, carry what their seals cover, and are not too many. That the

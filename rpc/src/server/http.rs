@@ -122,7 +122,7 @@ impl Front {
 /// What came by POST.
 pub(super) enum Received {
     /// What JSON-RPC has to judge.
-    Message(Bytes),
+    Message(Vec<u8>),
     /// More bytes than a message may have.
     TooLarge(Fault),
     /// Nothing that it could judge; this is answered.
@@ -160,28 +160,25 @@ pub(super) fn too_large(error: impl Into<ErrorView>) -> Result<HttpAnswer, BoxEr
     answered(StatusCode::PAYLOAD_TOO_LARGE, Answer::error(error))
 }
 
-/// The whole body, or none if it is above the limit. Most come in one piece, which is not copied.
-async fn read_body(mut body: Incoming, limit: usize) -> Result<Option<Bytes>, BoxError> {
-    let (mut first, mut bytes, mut total) = (Bytes::new(), Vec::new(), 0_usize);
+/// The whole body, or none if it is above the limit. It is a copy: while a part of the connection's buffer is held, each request would
+/// take a new buffer.
+async fn read_body(mut body: Incoming, limit: usize) -> Result<Option<Vec<u8>>, BoxError> {
+    let (mut bytes, mut total) = (Vec::new(), 0_usize);
     while let Some(frame) = body.frame().await {
         let Ok(data) = frame?.into_data() else {
             continue;
         };
         total = total.saturating_add(data.len());
         if total > limit {
-            (first, bytes) = (Bytes::new(), Vec::new());
+            bytes = Vec::new();
             if total > limit.saturating_mul(DRAIN_FACTOR) {
                 break;
             }
-        } else if total == data.len() {
-            first = data;
         } else {
-            bytes.extend_from_slice(&std::mem::take(&mut first));
             bytes.extend_from_slice(&data);
         }
     }
-    let whole = if bytes.is_empty() { first } else { Bytes::from(bytes) };
-    Ok((total <= limit).then_some(whole))
+    Ok((total <= limit).then_some(bytes))
 }
 
 /// A JSON-RPC error, since who asks expects one: before the request is read it has no id.
