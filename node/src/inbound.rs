@@ -1,7 +1,7 @@
 //! From the network to the loop: messages are judged on worker threads, each validator's on one of them, so that its
 //! messages keep their order. A link is not read further than its [`LinkRoom`] reaches, so what one validator sends holds up nobody
 //! else. Gossip and requests are dropped where too many wait. Those of strangers have workers of their own, which let others go
-//! first: votes never wait behind them. Neither do they behind clients' transactions, which go elsewhere.
+//! first: votes never wait behind them. Neither do they behind clients' signatures, which are verified elsewhere.
 
 use crate::batch_queue::Entrance;
 use crate::client_signatures::Load;
@@ -95,11 +95,11 @@ pub(crate) fn start(
     let of_strangers = |name: &str| judge.start(name.into(), || give_way(priority::SIGNATURES));
     // Whoever asks much keeps no gossip from being passed on.
     let (gossip, requests) = (of_strangers("judge-gossip")?, of_strangers("judge-strangers")?);
-    let validators = Arc::clone(&judge.validators);
+    let (validators, verifiers) = (Arc::clone(&judge.validators), Arc::clone(&judge.verifiers));
     runtime.spawn(async move {
         while let Some(event) = events.recv().await {
             let queue = match event {
-                NetworkEvent::Frame { from, bytes, .. } if brings_transactions(&bytes) => {
+                NetworkEvent::Frame { from, bytes, .. } if brings_signatures(&verifiers, &from, &bytes) => {
                     if !load.offer(Load::Frame { from, bytes }) {
                         tracing::debug!(%from, "dropped transactions: too many wait to be judged");
                     }
@@ -130,8 +130,11 @@ fn worker_of(event: &NetworkEvent, workers: usize) -> usize {
     usize::try_from(hasher.finish() % workers.max(1) as u64).unwrap_or(0)
 }
 
-fn brings_transactions(bytes: &[u8]) -> bool {
-    wire::split(bytes).is_some_and(|(_, message)| Message::brings_transactions(message))
+/// Whether a frame brings transactions whose signatures are to be verified: those of a trusted member need not wait among them.
+fn brings_signatures(verifiers: &BTreeMap<GroupId, MessageVerifier>, from: &NodeId, bytes: &[u8]) -> bool {
+    let Some((group, message)) = wire::split(bytes) else { return false };
+    Message::brings_transactions(message)
+        && !verifiers.get(&group).is_some_and(|verifier| verifier.trusts(from))
 }
 
 impl Judge {

@@ -7,6 +7,18 @@ pub(crate) const USERS: i32 = 5;
 /// Of threads that verify what users signed. With the least, a program beside the node that uses the whole processor would leave them next to
 /// nothing, and the node stood still.
 pub(crate) const SIGNATURES: i32 = 10;
+/// Of threads that flush and merge files. Nobody waits for them while they keep up; ahead of the others a merge kept users waiting for as
+/// long as it took. This leaves each half of what a thread that verifies gets, so they keep a share under full load.
+const FILES: i32 = 13;
+
+/// Starts the storage's threads from one that gives way, so that they do. Call it before the storage opens.
+pub(crate) fn start_storage_threads() -> std::io::Result<()> {
+    let starter = std::thread::Builder::new().spawn(|| {
+        give_way(FILES);
+        witan_storage::start_background_threads();
+    })?;
+    starter.join().map_err(|_| std::io::Error::other("the storage's threads did not start"))
+}
 
 /// Where the processor is short, this thread gets less than others from now on. On Linux a priority is a thread's own.
 pub(crate) fn give_way(priority: i32) {

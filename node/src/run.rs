@@ -144,6 +144,7 @@ impl Starting<'_> {
         let rpc_config = self.rpc_config()?;
         let network_runtime = runtime("network", half_of_the_cores().min(RUNTIME_THREADS), || {})?;
         network_runtime.block_on(async { survive_large_files() }).map_err(NodeError::Thread)?;
+        priority::start_storage_threads().map_err(NodeError::Thread)?;
         let storage = self.open_storage()?;
         if self.keys.are_of_validator(self.genesis)? {
             storage.require_original()?;

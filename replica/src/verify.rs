@@ -265,7 +265,7 @@ impl MessageVerifier {
     }
 
     /// Members of a crash-model group are trusted to have verified what clients signed when they took it in.
-    fn trusts(&self, from: &NodeId) -> bool {
+    pub fn trusts(&self, from: &NodeId) -> bool {
         self.committee.faults() == FaultModel::Crash && self.validators.contains_key(from)
     }
 

@@ -25,7 +25,9 @@ pub use evidence::{
 };
 pub use ledger::{Ended, LedgerSnapshot, LedgerStore, ListPlace, ListRole, ListedTransaction};
 pub use log::{ConsensusLog, LogBatch};
-pub use options::{DEFAULT_CACHE_BYTES, EXIT_DISK_FAILED, FailureHandler, MAX_OPEN_TABLES, Options};
+pub use options::{
+    DEFAULT_CACHE_BYTES, EXIT_DISK_FAILED, FailureHandler, MAX_OPEN_TABLES, Options, start_background_threads,
+};
 
 use instance::Instance;
 use options::Role;

@@ -5,7 +5,7 @@
 use crate::error::StorageError;
 use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamilyDescriptor, DB, DBCompactionStyle,
-    DBCompressionType, DBRecoveryMode, LogLevel, UniversalCompactOptions,
+    DBCompressionType, DBRecoveryMode, Env, LogLevel, UniversalCompactOptions,
 };
 use std::fmt;
 use std::process;
@@ -92,6 +92,15 @@ impl fmt::Debug for Options {
 fn end_process(error: &StorageError) {
     eprintln!("the node stops: {error}");
     process::exit(EXIT_DISK_FAILED);
+}
+
+/// Starts the threads that flush and merge for all instances of this process, which on Linux take the priority of the thread that calls.
+/// Otherwise they start when an instance opens.
+pub fn start_background_threads() {
+    if let Ok(mut threads) = Env::new() {
+        threads.set_high_priority_background_threads(1);
+        threads.set_background_threads(BACKGROUND_JOBS - 1);
+    }
 }
 
 /// What a column family holds, as far as it matters for tuning.

@@ -155,7 +155,13 @@ fn what_brings_transactions_is_known_by_its_first_byte_and_is_no_longer_than_mem
         votes: true,
         reaches_quorum: true,
     });
-    let brings = |message: &Message| brings_transactions(&wire::frame(GROUP, &message.bytes()));
+    let brings = |message: &Message| {
+        brings_signatures(
+            &BTreeMap::new(),
+            &NodeId(witan_types::Hash::ZERO),
+            &wire::frame(GROUP, &message.bytes()),
+        )
+    };
     assert!(brings(&Message::Transactions(list())) && brings(&Message::Batch(list())));
     assert!(!brings(&Message::Transactions(long())) && !brings(&Message::Batch(long())));
     assert!(!brings(&heartbeat) && !brings(&Message::Accepted) && !brings(&Message::Engine(vec![10])));
