@@ -174,29 +174,31 @@ fn a_leader_that_crashed_does_not_repeat_the_transactions_of_its_undecided_block
     assert_eq!(carried, [transaction.id(), other.id()]);
 }
 
-/// About so many blocks are made of a second of one transaction every ten milliseconds, with hosts that stretch waiting like this.
-fn assert_blocks_in_a_second(cluster: &mut Cluster, stretch: u32, expected: u64) {
+/// Blocks are so far apart under one transaction every ten milliseconds, with hosts that stretch waiting like this. They are counted over a
+/// multiple of every distance; the first transaction may have a block of its own on top.
+fn assert_distance(cluster: &mut Cluster, stretch: u32, distance_ms: u64) {
+    const WATCHED_MS: u64 = 2_000;
     (0..4).for_each(|place| cluster.step(place, Event::Stretch(stretch)));
     cluster.run(Duration::from_millis(400));
     let before = cluster.height(0);
-    for _ in 0..100 {
+    for _ in 0..WATCHED_MS / 10 {
         let transaction = cluster.put(cluster.elapsed.as_millis() as u64);
         assert_eq!(cluster.submit(0, &transaction), Admission::Pending);
         cluster.run(Duration::from_millis(10));
     }
     assert_eq!(cluster.status(0).consensus.unwrap().consecutive_timeouts, 0);
-    let made = cluster.height(0) - before;
-    assert!(made.abs_diff(expected) <= 1, "{made} blocks with {stretch}, not {expected}");
+    let (made, expected) = (cluster.height(0) - before, WATCHED_MS / distance_ms);
+    assert!((expected..=expected + 1).contains(&made), "{made} blocks with {stretch}, not {expected}");
 }
 
 #[test]
 fn blocks_keep_a_distance_where_processors_are_short_and_only_there() {
     let mut cluster = Cluster::running(4, 0);
-    assert_blocks_in_a_second(&mut cluster, 1, 100);
-    assert_blocks_in_a_second(&mut cluster, 4, 1_000 / 100);
+    assert_distance(&mut cluster, 1, 10);
+    assert_distance(&mut cluster, 4, 100);
     // However short they are.
-    assert_blocks_in_a_second(&mut cluster, u32::MAX, 1_000 / 400);
-    assert_blocks_in_a_second(&mut cluster, 1, 100);
+    assert_distance(&mut cluster, u32::MAX, 400);
+    assert_distance(&mut cluster, 1, 10);
 }
 
 #[test]
@@ -207,7 +209,7 @@ fn no_leader_waits_for_more_to_carry_until_others_give_it_up() {
     cluster.connect_all();
     cluster.run(Duration::from_millis(200));
     // Half of the time-out.
-    assert_blocks_in_a_second(&mut cluster, 2, 1_000 / 40);
+    assert_distance(&mut cluster, 2, 40);
 }
 
 /// Each block changes 7 MB: what is not on disk is in memory.
