@@ -1,7 +1,7 @@
 //! What Raft writes down before it says anything, and what it remembers of it after a crash at any record.
 
 use crate::common::raft::{Stage, append, entries, root};
-use crate::common::{base, setup};
+use crate::common::{base, sealed, setup};
 use witan_consensus::engine::{Draft, Engine as _, Input, Outputs, Setup, Tick, Turn};
 use witan_consensus::raft::{
     Append, AppendResult, Appended, End, IN_FLIGHT, Message, Raft, Record, Reply, Request, Term,
@@ -88,6 +88,24 @@ fn a_crash_at_any_record_of_a_log_leaves_a_log_that_is_a_beginning_of_it() {
         say_each(&mut stage, &[(2, append(2, root(), &new, 102))]);
         assert_eq!((stage.end(0), stage.decided(0).len()), (102, 2));
         assert!(!stage.has_forked());
+    }
+}
+
+#[test]
+fn a_ballot_keeps_few_stable_blocks_on_disk_and_is_never_lost_with_them() {
+    let mut stage = Stage::raft(3, None);
+    assert!(stage.elect(0, &[0, 1, 2]));
+    for _ in 0..40 {
+        stage.append(0, &[0, 1, 2]);
+        let newest = stage.decided(0).last().unwrap().header.clone();
+        for place in [0, 1] {
+            stage.give(place, Input::Stable(sealed(&newest, 3, Scheme::StandIn)));
+            assert!(stage.disk(place).len() < 10, "{} records", stage.disk(place).len());
+        }
+        let mut again = stage.clone();
+        again.restart_from(0, &newest);
+        say_each(&mut again, &[(2, asks(1))]);
+        assert_eq!((again.term(0), votes(&again, 1)), (1, vec![]));
     }
 }
 

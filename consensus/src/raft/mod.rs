@@ -42,8 +42,8 @@ use state::Recorded;
 use std::sync::Arc;
 use witan_types::{Block, BlockId, Committee, EngineKind, FaultModel, Height, SealedHeader, ValidatorIndex};
 
-/// How many records may be written before the ballot, which may be old, is written again so that all before it can go.
-const REWRITE_AFTER: Seq = 512;
+/// After so many records the ballot is written again: none above its record can go, and each is a whole block.
+const REWRITE_AFTER: Seq = 8;
 
 /// What a member does in its term.
 #[derive(Clone, Debug)]
@@ -266,6 +266,10 @@ impl Raft {
 
     /// Puts a block on top of the log. It goes to disk before anything that rests on it is said.
     fn append_entry(&mut self, block: Arc<Block>) {
+        // Beside an entry it costs no sync of its own.
+        if self.recorded.seq.is_some_and(|seq| seq.saturating_add(REWRITE_AFTER) < self.next_seq) {
+            self.record_ballot(self.recorded.ballot);
+        }
         let seq = if self.rules.entry_is_saved() { self.write(Record::Entry(Arc::clone(&block))) } else { 0 };
         self.log.push(log::Entry::new(block, seq));
     }
@@ -309,12 +313,9 @@ impl Raft {
         self.truncate();
     }
 
-    /// Names the oldest record still needed. The ballot is written again if its record has become old.
+    /// Names the oldest record still needed.
     fn truncate(&mut self) {
         let oldest = self.log.oldest_record(self.stable).unwrap_or(self.next_seq);
-        if self.recorded.seq.is_some_and(|seq| seq.saturating_add(REWRITE_AFTER) < oldest) {
-            self.recorded.seq = Some(self.write(Record::Ballot(self.recorded.ballot)));
-        }
         self.out.truncate = self.recorded.seq.into_iter().chain([oldest]).min();
     }
 }
