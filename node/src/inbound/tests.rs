@@ -168,6 +168,20 @@ fn what_brings_transactions_is_known_by_its_first_byte_and_is_no_longer_than_mem
 }
 
 #[test]
+fn only_what_a_trusted_member_passes_on_does_not_wait_for_verification() {
+    let (member, stranger) = (NodeId(Hash([2; 32])), NodeId(Hash([3; 32])));
+    let frame = wire::frame(GROUP, &Message::Transactions(vec![transaction(CHAIN).into()]).bytes());
+    let waits = |faults: FaultModel, from: NodeId| {
+        let committee = Committee::new(vec![SecretKey::from_seed([1; 32]).public()], faults);
+        let instance = Instance { chain: CHAIN, group: GROUP, epoch: Epoch(1) };
+        let verifier = MessageVerifier::new::<HotStuff>(instance, committee, &[member], BTreeMap::new());
+        brings_signatures(&BTreeMap::from([(GROUP, verifier)]), &from, &frame)
+    };
+    assert!(!waits(FaultModel::Crash, member));
+    assert!(waits(FaultModel::Crash, stranger) && waits(FaultModel::Byzantine, member));
+}
+
+#[test]
 fn gossip_that_waits_is_bounded_by_its_bytes_and_however_large_one_is_it_goes() {
     let (sender, mut jobs) = mpsc::unbounded_channel();
     let queue = Queue { jobs: sender, room: Arc::new(Semaphore::new(QUEUE_BYTES)) };
