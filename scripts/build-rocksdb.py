@@ -24,8 +24,10 @@ SETTINGS = CHECKOUT / ".cargo" / "rocksdb.toml"
 PIECES = 24
 PLATFORM = "x86_64-unknown-linux-gnu"
 
-# Those of the crate's build script, with what `.cargo/config.toml` says of the processor. RocksDB's own releases are built with -O2.
-OPTIONS = """-O2 -ffunction-sections -fdata-sections -fPIC -w -std=c++20 -include cstdint -march=x86-64-v2 -mpclmul
+# Those of the crate's build script, with what `.cargo/config.toml` says of the processor. RocksDB's own releases are built with -O2. It goes into
+# programs alone, so no function can be replaced from outside and each may be inlined; and nobody reads the counters that each thread would keep.
+OPTIONS = """-O2 -ffunction-sections -fdata-sections -fPIE -w -std=c++20 -include cstdint -march=x86-64-v2 -mpclmul
+    -DNPERF_CONTEXT -DNIOSTATS_CONTEXT
     -DNDEBUG -DLZ4 -DZSTD -DHAVE_ALIGNED_NEW -DHAVE_UINT128_EXTENSION -DOS_LINUX -DROCKSDB_PLATFORM_POSIX -DROCKSDB_LIB_IO_POSIX
     -DROCKSDB_SCHED_GETCPU_PRESENT -DROCKSDB_AUXV_GETAUXVAL_PRESENT -DROCKSDB_FALLOCATE_PRESENT -DROCKSDB_RANGESYNC_PRESENT""".split()
 
