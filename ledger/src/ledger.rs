@@ -74,8 +74,8 @@ impl<S: Store> StateView for Latest<'_, S> {
 }
 
 /// A tree without entries, of the slots that a group owns from the start.
-fn empty_tree(genesis: &Genesis, group: GroupId) -> Tree {
-    Tree::new(first_slots(genesis, group), 0)
+fn empty_tree(store: &impl Store, genesis: &Genesis, group: GroupId) -> Tree {
+    Tree::new(first_slots(genesis, group), 0).paged(store.paging())
 }
 
 impl<S: Store> Ledger<S> {
@@ -102,7 +102,7 @@ impl<S: Store> Ledger<S> {
         let header = genesis.base_header(group);
         let block = Arc::new(Block { header: header.clone(), payload: Payload::default() });
         let changes = first_state(genesis, group);
-        let tree = empty_tree(genesis, group).update(hashes(&changes));
+        let tree = empty_tree(&store, genesis, group).update(hashes(&changes));
         let outcome = outcome_of(&header, tree.root(), &[], merkle_list::root(&[]));
         let commit = Arc::new(BlockCommit {
             block,
@@ -134,7 +134,7 @@ impl<S: Store> Ledger<S> {
             return Err(LedgerError::OtherChain { chain: outcome.chain, group: outcome.group });
         }
         let mut state = GroupState::first(genesis, group, Scheme::Ed25519);
-        let tree = rebuild(&store, empty_tree(genesis, group), &mut state)?;
+        let tree = rebuild(&store, empty_tree(&store, genesis, group), &mut state)?;
         state.restored();
         if tree.root() != outcome.state_root {
             let (expected, found) = (outcome.state_root, tree.root());

@@ -37,7 +37,9 @@ pub use portable::{
 };
 pub use slots::{SLOTS, SlotMap, first_owner, first_slots, slot_of};
 pub use store::{BlockCommit, Store};
-pub use tree::{SlotMarker, SlotProof, SlotState, StateProof, Tree};
+pub use tree::{
+    MAX_PAGE_BYTES, PageId, PageStore, Paging, SlotMarker, SlotProof, SlotState, StateProof, Tree,
+};
 pub use value::{
     AbortReason, Entry, FailureReason, Participant, Parties, Read, Receipt, SentDecision, TransactionOutcome,
     Value, Version,

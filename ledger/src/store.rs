@@ -1,5 +1,6 @@
 //! What the ledger reads from disk, and what it writes: one atomic commit a block.
 
+use crate::tree::Paging;
 use crate::value::{Entry, Parties, Receipt};
 use std::fmt::Debug;
 use std::ops::ControlFlow;
@@ -63,4 +64,8 @@ pub trait Store: Debug {
     fn receipts(&self, height: Height) -> Vec<Receipt>;
     /// Where a transaction was executed, and its receipt.
     fn find_transaction(&self, id: &TxId) -> Option<(Height, Receipt)>;
+    /// Where the state tree puts what does not stay in memory; `None` if all of it stays.
+    fn paging(&self) -> Option<Paging> {
+        None
+    }
 }

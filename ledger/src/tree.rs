@@ -6,11 +6,12 @@
 //! the root follows from the content and not from its history.
 //!
 //! The tree changes in place. What an update replaced is its [`Undo`], which is enough to prove what older trees held
-//! ([`past`]).
+//! ([`past`]). Of a large one only a part is in memory ([`Paging`]).
 
 mod hashing;
 mod node;
 mod page;
+mod paging;
 mod past;
 mod pieces;
 mod proof;
@@ -19,6 +20,8 @@ mod tests;
 mod together;
 mod whole;
 
+pub use node::MAX_PAGE_BYTES;
+pub use paging::{PageId, PageStore, Paging};
 pub(crate) use past::{Past, Undo};
 pub use proof::{OtherLeaf, StateProof};
 pub use whole::SlotProof;
@@ -142,6 +145,11 @@ pub struct Tree {
     slots: Vec<Slot>,
     /// Those of the top, see [`index_of`].
     hashes: Vec<Hash>,
+    paging: Option<Paging>,
+    /// How many keys are in memory.
+    resident: usize,
+    /// The slot whose pages leave memory next.
+    next_out: usize,
 }
 
 impl fmt::Debug for Tree {
@@ -160,9 +168,16 @@ impl Tree {
                 slot.marker = Some(SlotMarker { incarnation, state: SlotState::Serving });
             }
         }
-        let mut tree = Tree { slots, hashes: vec![Hash::ZERO; usize::from(index_of(RESERVED)) + 1] };
+        let hashes = vec![Hash::ZERO; usize::from(index_of(RESERVED)) + 1];
+        let mut tree = Tree { slots, hashes, paging: None, resident: 0, next_out: 0 };
         tree.refresh(tree.hashes_of((0..=RESERVED).map(|slot| (slot, EMPTY)).collect()));
         tree
+    }
+
+    /// The same, of which from the next update on no more stays in memory than `paging` says.
+    #[must_use]
+    pub fn paged(self, paging: Option<Paging>) -> Tree {
+        Tree { paging, ..self }
     }
 
     /// The root that stands for all of it.
@@ -212,6 +227,7 @@ impl Tree {
             near.iter().for_each(|changes| self.read_ahead(changes));
             near.iter_mut().for_each(|changes| self.exchange(changes));
             roots.extend(self.refresh_slots(together, near));
+            self.page_out();
         }
         let hashes = self.refresh(self.hashes_of(roots));
         Undo { hashes, changes }
@@ -231,7 +247,22 @@ impl Tree {
         let Some(slot) = self.slots.get_mut(usize::from(place.slot)) else { return };
         let owned = slot.marker.is_some() || place.is_reserved();
         assert!(owned, "a change in slot {}, which this group does not own", place.slot);
+        self.resident -= slot.root.resident();
         slot.root.exchange(0, changes);
+        self.resident += slot.root.resident();
+    }
+
+    /// Moves what is too much out of memory, slot after slot and round and round: a page that changes often goes once a round.
+    fn page_out(&mut self) {
+        let Some(Paging { store, resident_keys }) = &self.paging else { return };
+        while self.resident > *resident_keys {
+            if let Some(slot) = self.slots.get_mut(self.next_out) {
+                self.resident -= slot.root.page_out(0, self.resident - resident_keys, store);
+            }
+            if self.resident > *resident_keys {
+                self.next_out = (self.next_out + 1) % self.slots.len();
+            }
+        }
     }
 
     /// Makes the hashes above these changes again, each item all those of one slot. Returns for each its slot and the root of that.

@@ -211,9 +211,10 @@ impl Starting<'_> {
 
     fn open_storage(&self) -> Result<Storage, NodeError> {
         let cache_bytes = usize::try_from(self.config.storage.cache_bytes).unwrap_or(usize::MAX);
+        let resident_keys = usize::try_from(self.config.storage.resident_keys).unwrap_or(usize::MAX);
         let storage = Storage::open(
             &self.home.data_path(),
-            Options { cache_bytes, on_failure: Arc::new(end_for_disk) },
+            Options { cache_bytes, resident_keys, on_failure: Arc::new(end_for_disk) },
         )?;
         storage.set_identity(self.genesis.chain())?;
         Ok(storage)

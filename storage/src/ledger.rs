@@ -22,7 +22,7 @@ use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::{fmt, iter};
-use witan_ledger::{BlockCommit, Parties};
+use witan_ledger::{BlockCommit, Paging, Parties};
 use witan_types::codec::encode_onto;
 use witan_types::{Account, Epoch, GroupId, Height, IdentifiedTransaction, Seal, Wire};
 
@@ -76,6 +76,7 @@ const BATCH_TO_BLOCK: usize = 4;
 pub struct LedgerStore {
     instance: Arc<Instance>,
     group: GroupId,
+    paging: Paging,
     on_failure: FailureHandler,
 }
 
@@ -86,8 +87,13 @@ impl fmt::Debug for LedgerStore {
 }
 
 impl LedgerStore {
-    pub(crate) fn new(instance: Arc<Instance>, group: GroupId, on_failure: FailureHandler) -> LedgerStore {
-        LedgerStore { instance, group, on_failure }
+    pub(crate) fn new(
+        instance: Arc<Instance>,
+        group: GroupId,
+        paging: Paging,
+        on_failure: FailureHandler,
+    ) -> LedgerStore {
+        LedgerStore { instance, group, paging, on_failure }
     }
 
     /// Whose ledger it is.

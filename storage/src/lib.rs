@@ -16,6 +16,7 @@ mod log;
 pub mod marker;
 mod options;
 mod original;
+mod pages;
 mod torn;
 
 pub use error::StorageError;
@@ -26,15 +27,18 @@ pub use evidence::{
 pub use ledger::{Ended, LedgerSnapshot, LedgerStore, ListPlace, ListRole, ListedTransaction};
 pub use log::{ConsensusLog, LogBatch};
 pub use options::{
-    DEFAULT_CACHE_BYTES, EXIT_DISK_FAILED, FailureHandler, MAX_OPEN_TABLES, Options, start_background_threads,
+    DEFAULT_CACHE_BYTES, DEFAULT_RESIDENT_KEYS, EXIT_DISK_FAILED, FailureHandler, MAX_OPEN_TABLES, Options,
+    start_background_threads,
 };
 
 use instance::Instance;
 use options::Role;
+use pages::PageFile;
 use rocksdb::Cache;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use witan_ledger::Paging;
 use witan_types::{ChainId, GroupId};
 
 /// Both instances of one node, open. While it (or a handle from it) lives, no other process can open the directory.
@@ -43,6 +47,7 @@ pub struct Storage {
     dir: PathBuf,
     consensus: Arc<Instance>,
     ledger: Arc<Instance>,
+    paging: Paging,
     options: Options,
 }
 
@@ -64,7 +69,9 @@ impl Storage {
         let ledger = Instance::open(&dir.join("ledger"), Role::Ledger, &ledger::FAMILIES, &cache)?;
         ledger::refuse_gaps(&ledger)?;
         let (consensus, ledger) = (Arc::new(consensus), Arc::new(ledger));
-        Ok(Storage { dir: dir.to_path_buf(), consensus, ledger, options })
+        let store = Arc::new(PageFile::create(ledger.dir(), Arc::clone(&options.on_failure))?);
+        let paging = Paging { store, resident_keys: options.resident_keys };
+        Ok(Storage { dir: dir.to_path_buf(), consensus, ledger, paging, options })
     }
 
     /// Marks a new directory as `chain`'s, durably; accepts one that is already. Call it before anything else.
@@ -91,7 +98,12 @@ impl Storage {
 
     /// The ledger of one group.
     pub fn ledger(&self, group: GroupId) -> LedgerStore {
-        LedgerStore::new(Arc::clone(&self.ledger), group, Arc::clone(&self.options.on_failure))
+        LedgerStore::new(
+            Arc::clone(&self.ledger),
+            group,
+            self.paging.clone(),
+            Arc::clone(&self.options.on_failure),
+        )
     }
 
     /// The data directory.

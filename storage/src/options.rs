@@ -13,6 +13,8 @@ use std::sync::Arc;
 
 /// The block cache that both instances share, in bytes, unless told otherwise.
 pub const DEFAULT_CACHE_BYTES: usize = 24 * 1024 * 1024;
+/// How many keys of each group's state tree stay in memory, unless told otherwise.
+pub const DEFAULT_RESIDENT_KEYS: u32 = 2_000_000;
 /// The exit code of a node whose disk failed under a read that has no way to fail.
 pub const EXIT_DISK_FAILED: i32 = 3;
 
@@ -71,15 +73,22 @@ pub type FailureHandler = Arc<dyn Fn(StorageError) + Send + Sync>;
 #[derive(Clone)]
 pub struct Options {
     /// Called when a read of [`witan_ledger::Store`] fails. The default prints the reason and ends the process with
-    /// [`EXIT_DISK_FAILED`]. If a handler returns, the read answers as if nothing were stored.
+    /// [`EXIT_DISK_FAILED`]. If a handler returns, the read answers as if nothing were stored; that of a
+    /// page of the state tree panics.
     pub on_failure: FailureHandler,
     /// The block cache that both instances share, in bytes.
     pub cache_bytes: usize,
+    /// How many keys of each group's state tree stay in memory, at about 115 bytes each.
+    pub resident_keys: usize,
 }
 
 impl Default for Options {
     fn default() -> Options {
-        Options { on_failure: Arc::new(|error| end_process(&error)), cache_bytes: DEFAULT_CACHE_BYTES }
+        Options {
+            on_failure: Arc::new(|error| end_process(&error)),
+            cache_bytes: DEFAULT_CACHE_BYTES,
+            resident_keys: DEFAULT_RESIDENT_KEYS as usize,
+        }
     }
 }
 

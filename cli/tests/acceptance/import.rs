@@ -1,10 +1,11 @@
 //! Real input: a file of records goes in, every node has it, and anyone can check it offline.
 
 use crate::command::{feed, finish, run, text};
-use crate::network::{Testnet, from_nothing, text_of};
+use crate::network::{Testnet, from_nothing, on_four_validators, text_of};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::Write as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use witan_testnet::rpc::At;
 use witan_testnet::rpc::server::ScanRange;
@@ -189,6 +190,27 @@ async fn a_hundred_random_keys_verify_offline_from_proof_and_genesis_alone(testn
     let other = Testnet::create(EngineKind::HotStuff, 0);
     let stranger = other.network.genesis_path();
     verify(testnet, &proofs[0], &stranger).await.expect_err("the proof of another network");
+}
+
+#[test]
+fn a_node_whose_tree_is_on_disk_has_the_roots_of_the_others_and_proves_keys() {
+    on_four_validators(EngineKind::HotStuff, async |testnet| {
+        testnet.network.stop("n0").await.unwrap();
+        let config = testnet.network.node("n0").unwrap().home.join("config.toml");
+        let mut config = std::fs::File::options().append(true).open(config).unwrap();
+        writeln!(config, "[storage]\nresident_keys = 0").unwrap();
+        testnet.network.start("n0").unwrap();
+        testnet.agreement(&testnet.names()).await;
+        assert!(bytes_without_a_name(testnet.pids()["n0"].unwrap()) > 0, "it has written pages");
+        a_hundred_random_keys_verify_offline_from_proof_and_genesis_alone(testnet).await;
+    });
+}
+
+/// The bytes of the files that a process has open and that no folder names.
+fn bytes_without_a_name(pid: u32) -> u64 {
+    let open = std::fs::read_dir(format!("/proc/{pid}/fd")).unwrap();
+    let files = open.filter_map(|file| std::fs::metadata(file.ok()?.path()).ok());
+    files.filter(|file| file.nlink() == 0).map(|file| file.len()).sum()
 }
 
 /// What `witan verify` says of a document: what it proves, or why it proves nothing.

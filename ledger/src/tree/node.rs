@@ -2,6 +2,7 @@
 
 use super::hashing::{AtOnce, Hashing};
 use super::page::Page;
+use super::paging::{PageStore, StoredPage};
 use super::proof::OtherLeaf;
 use super::{Change, middle, path_bit};
 use std::sync::Arc;
@@ -9,6 +10,8 @@ use witan_types::Hash;
 
 /// The most leaves of a page.
 const MAX_LEAVES: usize = 64;
+/// The most bytes of a page in a [`PageStore`].
+pub const MAX_PAGE_BYTES: usize = Page::bytes_for(MAX_LEAVES);
 /// Two pages below a fork become one when they hold no more leaves than this.
 const JOINED_LEAVES: usize = MAX_LEAVES / 2;
 
@@ -16,6 +19,7 @@ const JOINED_LEAVES: usize = MAX_LEAVES / 2;
 #[derive(Clone, Debug)]
 pub(super) enum Node {
     Page(Arc<Page>),
+    Stored(Arc<StoredPage>),
     Fork(Arc<Fork>),
 }
 
@@ -26,6 +30,8 @@ pub(super) struct Fork {
     right: Node,
     hash: Hash,
     leaves: usize,
+    /// How many of them are in memory.
+    resident: usize,
 }
 
 impl Default for Node {
@@ -50,8 +56,41 @@ impl Node {
     pub(super) fn leaves(&self) -> usize {
         match self {
             Node::Page(page) => page.len(),
+            Node::Stored(stored) => stored.leaves,
             Node::Fork(fork) => fork.leaves,
         }
+    }
+
+    /// How many of them are in memory.
+    pub(super) fn resident(&self) -> usize {
+        match self {
+            Node::Page(page) => page.len(),
+            Node::Stored(_) => 0,
+            Node::Fork(fork) => fork.resident,
+        }
+    }
+
+    /// Moves pages to the store until `wanted` leaves have gone, or all, and returns how many did. The node stands at `depth`.
+    pub(super) fn page_out(&mut self, depth: usize, wanted: usize, store: &Arc<dyn PageStore>) -> usize {
+        if wanted == 0 || self.resident() == 0 {
+            return 0;
+        }
+        match self {
+            Node::Page(page) => {
+                *self = Node::Stored(Arc::new(StoredPage::of(page, depth, store)));
+                self.leaves()
+            }
+            Node::Stored(_) => 0,
+            Node::Fork(fork) => Arc::make_mut(fork).page_out(depth, wanted, store),
+        }
+    }
+
+    /// If it is a stored page, it is in memory from now on.
+    fn page_in(&mut self) -> &mut Node {
+        if let Node::Stored(stored) = self {
+            *self = Node::page(stored.read());
+        }
+        self
     }
 
     /// Its hash, where it stands at `depth`.
@@ -62,6 +101,7 @@ impl Node {
     fn hash_by<H: Hashing>(&self, hashing: &mut H, depth: usize) -> H::Hash {
         match self {
             Node::Page(page) => page.hash(hashing, depth),
+            Node::Stored(stored) => H::known(stored.hash),
             Node::Fork(fork) => H::known(fork.hash),
         }
     }
@@ -84,11 +124,11 @@ impl Node {
             }
             Node::Page(page) => {
                 let (left, right) = std::mem::take(Arc::make_mut(page)).split(depth);
-                let fork =
-                    Fork { left: Node::page(left), right: Node::page(right), hash: Hash::ZERO, leaves: 0 };
-                *self = Node::Fork(Arc::new(fork));
+                let (left, right) = (Node::page(left), Node::page(right));
+                *self = Node::Fork(Arc::new(Fork { left, right, hash: Hash::ZERO, leaves: 0, resident: 0 }));
                 self.exchange(depth, changes);
             }
+            Node::Stored(_) => self.page_in().exchange(depth, changes),
             Node::Fork(fork) => {
                 if let Some(page) = Arc::make_mut(fork).exchange(depth, changes) {
                     *self = Node::page(page);
@@ -109,6 +149,7 @@ impl Node {
         }
         match self {
             Node::Page(page) => Arc::make_mut(page).refresh(hashing, depth, changes),
+            Node::Stored(_) => unreachable!("a page that has just changed is in memory"),
             Node::Fork(fork) => Arc::make_mut(fork).refresh(hashing, depth, changes),
         }
     }
@@ -119,6 +160,7 @@ impl Node {
         loop {
             match node {
                 Node::Page(page) => return page.read_ahead(path, depth),
+                Node::Stored(_) => return 0,
                 Node::Fork(fork) => {
                     node = if path_bit(path, depth) { &fork.right } else { &fork.left };
                     depth += 1;
@@ -133,6 +175,7 @@ impl Node {
         loop {
             match node {
                 Node::Page(page) => return page.descend(path, depth, siblings),
+                Node::Stored(stored) => return stored.read().descend(path, depth, siblings),
                 Node::Fork(fork) => {
                     let right = path_bit(path, depth);
                     let (next, sibling) =
@@ -153,12 +196,21 @@ impl Fork {
         self.left.exchange(depth + 1, to_left);
         self.right.exchange(depth + 1, to_right);
         self.leaves = self.left.leaves().saturating_add(self.right.leaves());
-        match (&self.left, &self.right) {
-            (Node::Page(left), Node::Page(right)) if self.leaves <= JOINED_LEAVES => {
-                Some(Page::join(left, right, depth))
-            }
+        self.resident = self.left.resident().saturating_add(self.right.resident());
+        if self.leaves > JOINED_LEAVES {
+            return None;
+        }
+        match (self.left.page_in(), self.right.page_in()) {
+            (Node::Page(left), Node::Page(right)) => Some(Page::join(left, right, depth)),
             _ => None,
         }
+    }
+
+    fn page_out(&mut self, depth: usize, wanted: usize, store: &Arc<dyn PageStore>) -> usize {
+        let mut gone = self.left.page_out(depth + 1, wanted, store);
+        gone += self.right.page_out(depth + 1, wanted.saturating_sub(gone), store);
+        self.resident -= gone;
+        gone
     }
 
     fn refresh<H: Hashing>(&mut self, hashing: &mut H, depth: usize, changes: &[Change]) -> H::Hash {

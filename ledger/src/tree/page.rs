@@ -35,6 +35,32 @@ impl Page {
         self.leaves.len()
     }
 
+    /// How long [`Page::to_bytes`] is with so many leaves.
+    pub(super) const fn bytes_for(leaves: usize) -> usize {
+        leaves * size_of::<Leaf>() + leaves.saturating_sub(1) * (size_of::<Hash>() + 1)
+    }
+
+    /// The leaves, then the hashes of the gaps, then their depths.
+    pub(super) fn to_bytes(&self) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(Page::bytes_for(self.len()));
+        let leaves = self.leaves.iter().flat_map(|leaf| [&leaf.path, &leaf.entry]);
+        leaves.chain(self.forks.iter()).for_each(|hash| bytes.extend_from_slice(&hash.0));
+        bytes.extend_from_slice(&self.parts);
+        bytes
+    }
+
+    /// The page of so many leaves that gave these bytes.
+    pub(super) fn from_bytes(bytes: &[u8], leaves: usize) -> Page {
+        let (hashes, parts) = bytes.split_at(bytes.len() - leaves.saturating_sub(1));
+        let (pairs, forks) = hashes.as_chunks().0.split_at(2 * leaves);
+        let leaf = |&[path, entry]: &[[u8; 32]; 2]| Leaf { path: Hash(path), entry: Hash(entry) };
+        Page {
+            leaves: pairs.as_chunks().0.iter().map(leaf).collect(),
+            parts: parts.to_vec(),
+            forks: forks.iter().copied().map(Hash).collect(),
+        }
+    }
+
     /// `changes` ascend by path, all below the page, each path once. Each comes out as what stood there before. The hashes above them
     /// are left to be made again: see [`Page::refresh`].
     pub(super) fn exchange(&mut self, depth: usize, changes: &mut [Change]) {

@@ -74,8 +74,7 @@ impl<T: Copy + Default> Pieces<T> {
 
     /// Takes out the items from `at` on.
     pub(super) fn split_off(&mut self, at: usize) -> Pieces<T> {
-        let mut behind = Pieces::default();
-        behind.extend(self.iter().skip(at));
+        let behind = self.iter().skip(at).copied().collect();
         self.truncate(at);
         behind
     }
@@ -89,6 +88,22 @@ impl<T: Copy + Default> Pieces<T> {
         T: 'a,
     {
         items.for_each(|item| self.insert(self.len, *item));
+    }
+}
+
+impl<T: Copy + Default> FromIterator<T> for Pieces<T> {
+    fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Pieces<T> {
+        let mut items = items.into_iter().peekable();
+        let mut all = Pieces { pieces: Vec::with_capacity(items.size_hint().0.div_ceil(PIECE)), len: 0 };
+        while items.peek().is_some() {
+            let mut piece = Box::new([T::default(); PIECE]);
+            for (place, item) in piece.iter_mut().zip(&mut items) {
+                *place = item;
+                all.len += 1;
+            }
+            all.pieces.push(piece);
+        }
+        all
     }
 }
 

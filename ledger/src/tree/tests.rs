@@ -1,4 +1,5 @@
 mod oracle;
+mod paging;
 mod window;
 
 use super::hashing::*;

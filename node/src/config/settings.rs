@@ -165,6 +165,8 @@ settings! {
     storage: Storage {
         /// Bytes of memory for blocks of the database.
         cache_bytes: u64 = 32 * 1024 * 1024;
+        /// How many keys of each group's state tree stay in memory, at about 115 bytes each; the others are on disk.
+        resident_keys: u32 = witan_storage::DEFAULT_RESIDENT_KEYS;
         /// The node stops when the disk has fewer free bytes than this, before a write is lost.
         min_free_bytes: u64 = 256 * 1024 * 1024;
     }

@@ -6,7 +6,7 @@ use crate::error::StorageError;
 use crate::keys;
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use witan_ledger::{Entry, Receipt, Store};
+use witan_ledger::{Entry, Paging, Receipt, Store};
 use witan_types::{Account, Block, Height, Key, Outcome, PublicKey, Seal, TxId, Wire};
 
 /// Where the receipt of a transaction stands.
@@ -127,5 +127,9 @@ impl Store for LedgerStore {
 
     fn find_transaction(&self, id: &TxId) -> Option<(Height, Receipt)> {
         self.or_report(self.read_transaction(id))
+    }
+
+    fn paging(&self) -> Option<Paging> {
+        Some(self.paging.clone())
     }
 }

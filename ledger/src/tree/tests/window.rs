@@ -1,10 +1,11 @@
 //! Roots and proofs at the newest heights are those of the oracle, after any history.
 
 use super::oracle::Oracle;
+use super::paging::paged;
 use super::{entry, key};
 use crate::ledger::{PROOF_WINDOW, ProofWindow, StateTrees};
 use crate::slots::{SLOTS, slot_of};
-use crate::tree::Tree;
+use crate::tree::{Paging, Tree};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, VecDeque};
@@ -41,8 +42,8 @@ struct Both {
 }
 
 impl Both {
-    fn new() -> Both {
-        let trees = StateTrees::new(0, Tree::new(0..SLOTS, 3));
+    fn new(paging: Option<Paging>) -> Both {
+        let trees = StateTrees::new(0, Tree::new(0..SLOTS, 3).paged(paging));
         Both { trees, kept: VecDeque::from([(0, Oracle::new(0..SLOTS, 3))]) }
     }
 
@@ -74,15 +75,16 @@ impl Both {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(128))]
 
     #[test]
     fn roots_and_proofs_of_all_kept_heights_are_the_oracles(
         batches in batches(0..1_000),
         asked in vec(0..1_000_usize, 8),
+        resident_keys in proptest::option::of(prop_oneof![Just(0), 0..500_usize]),
     ) {
         let keys: Vec<Key> = (0..1_000).map(key).collect();
-        let mut both = Both::new();
+        let mut both = Both::new(resident_keys.map(|keys| paged(keys).0));
         for batch in &batches {
             both.advance(&hashes(&keys, batch));
         }
@@ -94,7 +96,7 @@ proptest! {
 #[test]
 fn a_window_that_is_full_forgets_the_oldest_height_and_no_other() {
     let keys: Vec<Key> = (0..60).map(key).collect();
-    let mut both = Both::new();
+    let mut both = Both::new(None);
     for round in 0..2 * PROOF_WINDOW {
         let one = |number: usize| (keys[number % keys.len()].clone(), (round % 5 != 0).then(|| entry(7)));
         both.advance(&[one(round * 7), one(round * 11 + 1)]);

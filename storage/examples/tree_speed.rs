@@ -1,10 +1,11 @@
 //! Measures the state tree: processor time per changed key, and memory per key held and per key changed.
 //!
-//! `cargo run --release -p witan-ledger --example tree_speed [keys] [batch]`
+//! `cargo run --release -p witan-storage --example tree_speed [keys] [batch] [resident keys]`
 
 use std::ops::Range;
-use witan_ledger::{PROOF_WINDOW, ProofWindow, SLOTS, StateProof, StateTrees, Tree};
-use witan_types::{Hash, Key, sha256};
+use witan_ledger::{PROOF_WINDOW, ProofWindow, SLOTS, StateProof, StateTrees, Store, Tree};
+use witan_storage::{Options, Storage};
+use witan_types::{GroupId, Hash, Key, sha256};
 
 /// As in a node: how memory is given back and taken again is a good part of what a tree takes.
 #[global_allocator]
@@ -17,17 +18,20 @@ const ROUNDS: usize = 300;
 /// The most keys of which proofs are made.
 const MAX_PROOFS: usize = 10_000;
 
-fn main() {
+fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut arguments = std::env::args().skip(1).map_while(|argument| argument.parse::<usize>().ok());
     let count = arguments.next().unwrap_or(100_000).max(1);
     let batch = arguments.next().unwrap_or(1_000).max(1);
+    let resident_keys = arguments.next().unwrap_or(Options::default().resident_keys);
+    let dir = tempfile::tempdir()?;
+    let storage = Storage::open(dir.path(), Options { resident_keys, ..Options::default() })?;
 
     let empty_bytes = resident_bytes();
     let started = cpu_micros();
-    let tree = built(count);
+    let tree = built(Tree::new(0..SLOTS, 0).paged(storage.ledger(GroupId(1)).paging()), count);
     println!("{count} keys, built at {:.2} us a key", (cpu_micros() - started) / ratio(count, 1));
     let held = ratio(resident_bytes().saturating_sub(empty_bytes), count);
-    println!("{held:.0} bytes a key held (resident)");
+    println!("{held:.1} bytes a key held (resident)");
 
     let mut trees = StateTrees::new(0, tree);
     let first = advance(&mut trees, count, batch, 0..FIRST_ROUNDS);
@@ -36,6 +40,8 @@ fn main() {
     println!("batches of {batch}: {:.2} us a changed key, at first {:.2}", steady.micros, first.micros);
     println!("{:.0} bytes a changed key more after {ROUNDS} blocks", steady.bytes);
     prove_and_verify(trees, count.min(MAX_PROOFS));
+    println!("{:.0} MB resident in the end", ratio(resident_bytes(), 1_000_000));
+    Ok(())
 }
 
 fn key(number: usize) -> Key {
@@ -47,10 +53,9 @@ fn value(round: usize) -> Hash {
     sha256(&[&round.to_le_bytes()])
 }
 
-fn built(count: usize) -> Tree {
+fn built(mut tree: Tree, count: usize) -> Tree {
     /// So that not all keys stand in memory beside the tree.
     const AT_ONCE: usize = 10_000;
-    let mut tree = Tree::new(0..SLOTS, 0);
     for from in (0..count).step_by(AT_ONCE) {
         let keys: Vec<Key> = (from..count.min(from + AT_ONCE)).map(key).collect();
         tree = tree.update(keys.iter().map(|key| (key, Some(value(0)))));
