@@ -259,9 +259,7 @@ impl Tree {
             if let Some(slot) = self.slots.get_mut(self.next_out) {
                 self.resident -= slot.root.page_out(0, self.resident - resident_keys, store);
             }
-            if self.resident > *resident_keys {
-                self.next_out = (self.next_out + 1) % self.slots.len();
-            }
+            self.next_out = (self.next_out + 1) % self.slots.len();
         }
     }
 

@@ -58,6 +58,21 @@ fn what_is_too_much_for_memory_is_in_the_store_once_and_hardly_more() {
 }
 
 #[test]
+fn a_slot_that_grows_pushes_others_out_and_not_itself_again_and_again() {
+    let (paging, pages) = paged(2_000);
+    let named = |name: &str, number: u32| Key(format!("{name}{number}").into_bytes());
+    let mut tree = empty().paged(Some(paging));
+    set(&mut tree, &(0..2_000).map(|number| named("cold", number)).collect::<Vec<_>>(), Some(1));
+    let hot: Vec<Key> = (0..500).map(|number| named("{hot}", number)).collect();
+    tree.next_out = usize::from(Place::of(&hot[0]).slot);
+    (0..3).for_each(|value| set(&mut tree, &hot, Some(value)));
+    let written = || pages.0.lock().unwrap().len();
+    let before = written();
+    set(&mut tree, &hot, Some(9));
+    assert_eq!(written(), before);
+}
+
+#[test]
 fn a_page_that_shrinks_joins_its_stored_neighbour() {
     let keys: Vec<Key> = (0..600).map(key).collect();
     let (mut stored, mut whole) = (empty().paged(Some(paged(0).0)), empty());
