@@ -40,7 +40,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("batches of {batch}: {:.2} us a changed key, at first {:.2}", steady.micros, first.micros);
     println!("{:.0} bytes a changed key more after {ROUNDS} blocks", steady.bytes);
     prove_and_verify(trees, count.min(MAX_PROOFS));
-    println!("{:.0} MB resident in the end", ratio(resident_bytes(), 1_000_000));
     Ok(())
 }
 
