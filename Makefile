@@ -10,7 +10,7 @@ WITAN := $(CARGO_TARGET_DIR)/release/witan
 PLANTING := witan-consensus witan-testnet
 OTHERS := --workspace $(addprefix --exclude ,$(PLANTING))
 
-.PHONY: build testnet test lint unit clients web-test web-soak install soak scenarios fuzz bank clean-testnet import-debian bench-etcd
+.PHONY: build testnet test lint unit clients web-test web-soak install soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd
 
 ## Builds target/release/witan.
 build: install
@@ -76,6 +76,12 @@ soak: build
 	echo "hotstuff, pbft and raft, 8 nodes, 3 groups of four nodes each"; \
 	$(WITAN) sim run -n 8 --shards 3 --group-engines 2=pbft,3=raft \
 		--group-nodes 1=n0+n1+n2+n3,2=n2+n3+n4+n5,3=n4+n5+n6+n7 --for $(FOR)
+
+## Four validators of every engine side by side at four puts a second, for QUIET_FOR and until each consensus log has flushed. Reports
+## peak memory and the slowest commit, and fails if a node exceeds 150 MB. Finds faults that full load hides.
+QUIET_FOR ?= 90m
+soak-quiet: build
+	$(CARGO) run --release --locked -p witan-testnet --example soak_quiet -- "$(WITAN)" $(QUIET_FOR)
 
 ## Every scenario of the gallery on real processes, one after another, each on a network of its own; `make test` runs all of them in
 ## the simulator. SCENARIOS names others.

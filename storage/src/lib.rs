@@ -46,6 +46,7 @@ use witan_types::{ChainId, GroupId};
 pub struct Storage {
     dir: PathBuf,
     consensus: Arc<Instance>,
+    log: ConsensusLog,
     ledger: Arc<Instance>,
     paging: Paging,
     options: Options,
@@ -71,7 +72,8 @@ impl Storage {
         let (consensus, ledger) = (Arc::new(consensus), Arc::new(ledger));
         let store = Arc::new(PageFile::create(ledger.dir(), Arc::clone(&options.on_failure))?);
         let paging = Paging { store, resident_keys: options.resident_keys };
-        Ok(Storage { dir: dir.to_path_buf(), consensus, ledger, paging, options })
+        let log = ConsensusLog::new(Arc::clone(&consensus));
+        Ok(Storage { dir: dir.to_path_buf(), consensus, log, ledger, paging, options })
     }
 
     /// Marks a new directory as `chain`'s, durably; accepts one that is already. Call it before anything else.
@@ -93,7 +95,7 @@ impl Storage {
 
     /// The consensus log of all groups.
     pub fn consensus_log(&self) -> ConsensusLog {
-        ConsensusLog::new(Arc::clone(&self.consensus))
+        self.log.clone()
     }
 
     /// The ledger of one group.

@@ -1,13 +1,16 @@
 //! The consensus log: the records that an engine must not forget, of all groups, in one instance, under one sync.
 
+mod floors;
+
 use crate::error::StorageError;
 use crate::evidence::{self, EVIDENCE, EvidencePlace, StoredEvidence};
 use crate::instance::Instance;
 use crate::keys;
 use crate::options::{Family, Shape};
+use floors::Floors;
 use rocksdb::WriteBatch;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use witan_types::{Epoch, GroupId, Height};
 
 pub(crate) const FAMILIES: [Family; 4] =
@@ -18,11 +21,13 @@ const RECORDS: &str = "records";
 const BATCHES: &str = "batches";
 /// Room in a write for lengths and for what it forgets, so that what it adds is not copied to make more.
 const SPARE_BYTES: usize = 2_048;
+/// Group, epoch and number.
+const RECORD_KEY_BYTES: usize = 20;
 
 /// Changes to the log, of any number of groups, that become durable together.
 #[derive(Clone, Debug, Default)]
 pub struct LogBatch {
-    appends: Vec<(Vec<u8>, Vec<u8>)>,
+    appends: Vec<((GroupId, Epoch), u64, Vec<u8>)>,
     batches: Vec<(Vec<u8>, Vec<u8>)>,
     forgotten: Vec<Vec<u8>>,
     truncations: Vec<(GroupId, Epoch, u64, Height)>,
@@ -42,8 +47,7 @@ impl LogBatch {
         epoch: Epoch,
         records: impl IntoIterator<Item = (u64, Vec<u8>)>,
     ) {
-        let records = records.into_iter().map(|(seq, record)| (keys::record(group, epoch, seq), record));
-        self.appends.extend(records);
+        self.appends.extend(records.into_iter().map(|(seq, record)| ((group, epoch), seq, record)));
     }
 
     /// Adds batches of transactions, each under its number.
@@ -80,6 +84,7 @@ impl LogBatch {
 #[derive(Clone)]
 pub struct ConsensusLog {
     instance: Arc<Instance>,
+    floors: Arc<Mutex<Floors>>,
 }
 
 impl fmt::Debug for ConsensusLog {
@@ -90,7 +95,7 @@ impl fmt::Debug for ConsensusLog {
 
 impl ConsensusLog {
     pub(crate) fn new(instance: Arc<Instance>) -> ConsensusLog {
-        ConsensusLog { instance }
+        ConsensusLog { instance, floors: Arc::default() }
     }
 
     /// Writes a batch atomically. When this returns, it survives a loss of power: one sync for all groups. So only the last write can be
@@ -100,8 +105,13 @@ impl ConsensusLog {
     /// If the disk refuses. Then nothing that rests on the records may leave the node, and the node stops.
     pub fn commit(&self, writes: LogBatch) -> Result<(), StorageError> {
         let family = self.instance.family(RECORDS);
-        let added = writes.batches.iter().chain(&writes.appends).map(|(key, value)| key.len() + value.len());
-        let mut batch = WriteBatch::with_capacity_bytes(added.sum::<usize>() + SPARE_BYTES);
+        let records = writes.appends.iter().map(|(_, _, record)| record);
+        let values = writes.batches.iter().map(|(_, held)| held).chain(records);
+        let added: usize = values.map(|value| RECORD_KEY_BYTES + value.len()).sum();
+        let mut batch = WriteBatch::with_capacity_bytes(added + SPARE_BYTES);
+        // Held through the write, and updated only if that succeeds.
+        let mut stored_floors = self.floors.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut floors = stored_floors.clone();
         evidence::put(&self.instance, &mut batch, writes.evidence)?;
         let held = self.instance.family(BATCHES);
         for (key, held_batch) in writes.batches {
@@ -110,15 +120,23 @@ impl ConsensusLog {
         for key in writes.forgotten {
             batch.delete_cf(held, key);
         }
-        for (key, record) in writes.appends {
-            batch.put_cf(family, key, record);
+        for ((group, epoch), seq, record) in writes.appends {
+            floors.append((group, epoch), seq);
+            batch.put_cf(family, keys::record(group, epoch, seq), record);
         }
         for (group, epoch, seq, stable) in writes.truncations {
-            batch.delete_range_cf(family, keys::record(group, epoch, 0), keys::record(group, epoch, seq));
+            if let Some(range) = floors.raise((group, epoch), seq) {
+                let [from, to] = [range.start, range.end].map(|seq| keys::record(group, epoch, seq));
+                batch.delete_range_cf(family, from, to);
+            }
             batch.put(keys::stable(group, epoch), stable.to_be_bytes());
         }
         // As where all evidence is known already.
-        if batch.is_empty() { Ok(()) } else { self.instance.write(batch, true) }
+        if !batch.is_empty() {
+            self.instance.write(batch, true)?;
+        }
+        *stored_floors = floors;
+        Ok(())
     }
 
     /// All records of an epoch with their sequence numbers, ascending by one.

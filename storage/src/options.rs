@@ -32,6 +32,9 @@ const MAX_RANDOM_BUFFERS: i32 = 10;
 /// One write buffer of the consensus log; there are at most two. It lasts for seconds under full load, so that most of what it took is deleted
 /// again before it is flushed.
 const LOG_BUFFER_BYTES: usize = 8 * 1024 * 1024;
+/// A write buffer of the consensus log is flushed once it holds this many range tombstones. Logs of the first release hold
+/// overlapping ones, which cost about 60 bytes times their number squared to flush; RocksDB applies this limit during recovery too.
+const MAX_RANGE_TOMBSTONES: u32 = 512;
 /// One write buffer of a column family that holds little.
 const SMALL_BUFFER_BYTES: usize = 1024 * 1024;
 /// What the write-ahead logs of one instance may take on disk before buffers are flushed.
@@ -229,7 +232,8 @@ fn family(shape: Shape, cache: &Cache) -> rocksdb::Options {
     }
     let mut options = match shape {
         Shape::State | Shape::Lookup | Shape::Order => inserting_from_the_last(),
-        Shape::Log | Shape::Sequence | Shape::Small => rocksdb::Options::default(),
+        Shape::Log => with_option(&format!("memtable_max_range_deletions={MAX_RANGE_TOMBSTONES}")),
+        Shape::Sequence | Shape::Small => rocksdb::Options::default(),
     };
     options.set_block_based_table_factory(&table);
     options.set_write_buffer_size(shape.buffer_bytes());
@@ -287,10 +291,14 @@ fn flush_several_buffers(options: &mut rocksdb::Options) {
 }
 
 /// A block's entries come in the order of their keys, so the place of each is looked for from that of the one before in its group, whose
-/// number takes the first four bytes. The library takes this option as text alone.
+/// number takes the first four bytes.
 fn inserting_from_the_last() -> rocksdb::Options {
-    let hint = "memtable_insert_with_hint_prefix_extractor=rocksdb.CappedPrefix.4";
-    rocksdb::Options::default().get_options_from_string(hint).expect("RocksDB knows the option")
+    with_option("memtable_insert_with_hint_prefix_extractor=rocksdb.CappedPrefix.4")
+}
+
+/// Default options plus one that the library accepts only as text.
+fn with_option(option: &str) -> rocksdb::Options {
+    rocksdb::Options::default().get_options_from_string(option).expect("RocksDB knows the option")
 }
 
 /// Values that come in the order of their keys go to files of their own, and are not written again when their keys are merged: the

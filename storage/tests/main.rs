@@ -9,4 +9,5 @@ mod evidence;
 mod files;
 mod listing;
 mod log;
+mod log_memory;
 mod model;
