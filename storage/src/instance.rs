@@ -2,7 +2,7 @@
 
 use crate::error::StorageError;
 use crate::options::{self, Family, Role};
-use crate::torn::TornEnd;
+use crate::torn::{self, TornEnd};
 use rocksdb::{
     Cache, ColumnFamily, DB, DBPinnableSlice, DBRawIterator, ReadOptions, WriteBatch, WriteOptions,
 };
@@ -38,6 +38,9 @@ impl Instance {
             refuse_unknown_families(dir, role, families)?;
         } else {
             refuse_headless_data(dir, role)?;
+        }
+        if role == Role::Consensus {
+            torn::refuse_damage(dir)?;
         }
         let open = || {
             let (database, descriptors) = (options::database(role), options::families(families, cache));

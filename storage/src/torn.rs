@@ -1,28 +1,45 @@
-//! A write that a loss of power cut short in the middle of the consensus log's end: the file has its new length, and pages of the last record
-//! were never written. RocksDB forgives an end that is too short, and refuses one with holes like damage anywhere else.
+//! Tells a torn last write from damage in the consensus log's write-ahead log.
 //!
-//! Each write is synced before the next begins, so only the last record can be like this, and nothing was said that rests on it. Whether all
-//! before it is whole RocksDB judges, once it is cut.
-//!
-//! The format of the file: <https://github.com/facebook/rocksdb/wiki/Write-Ahead-Log-File-Format>.
+//! Each write is synced before the next begins, so a crash can tear only the last record, and no message rests on it. A torn
+//! record is truncated, or has sectors that were never written and read as zeros. RocksDB gets both directions wrong: it refuses
+//! a record with unwritten sectors, and it takes a damaged length or a zeroed header for the end of the log and silently drops the
+//! synced records behind it.
+
+mod scan;
 
 use crate::error::StorageError;
+use crate::options::Role;
+use scan::End;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-/// Fragments of records lie in blocks, and none spans two.
-const BLOCK_BYTES: usize = 32 * 1024;
-/// A fragment's checksum (4 bytes), length (2) and kind.
-const HEADER_BYTES: usize = 7;
-/// Kinds of fragments: a whole record, the first of several, and the last. Any other goes between.
-const WHOLE: u8 = 1;
-const FIRST: u8 = 2;
-const LAST: u8 = 4;
-/// What a disk writes whole or not at all.
-const PAGE_BYTES: usize = 4096;
+/// Verifies every write-ahead log in `dir`. Writes nothing, because another process may own the directory.
+///
+/// # Errors
+/// [`StorageError::Corrupt`] for any damage other than a torn last record, or if the disk fails.
+pub(crate) fn refuse_damage(dir: &Path) -> Result<(), StorageError> {
+    let logs = logs(dir)?;
+    for log in &logs {
+        let bytes = match fs::read(log) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+            read => read.map_err(|error| StorageError::from_io(&error, log))?,
+        };
+        let offset = match scan::end_of(&bytes) {
+            End::Complete => continue,
+            End::Torn(_) if logs.last() == Some(log) => continue,
+            End::Torn(offset) | End::Damaged(offset) => offset,
+        };
+        return Err(StorageError::Corrupt {
+            path: log.clone(),
+            reason: format!("the synced record at byte {offset} is damaged"),
+            next_step: Role::Consensus.next_step(),
+        });
+    }
+    Ok(())
+}
 
-/// The end that was cut off a log.
+/// A torn record that was cut off a log.
 #[derive(Debug)]
 pub(crate) struct TornEnd {
     log: PathBuf,
@@ -30,20 +47,15 @@ pub(crate) struct TornEnd {
 }
 
 impl TornEnd {
-    /// Cuts the last record off the newest log in `dir`, if a page of it was never written.
+    /// Cuts the last record off the newest log in `dir`, if it is torn.
     ///
     /// # Errors
     /// If the disk refuses.
     pub(crate) fn cut(dir: &Path) -> Result<Option<TornEnd>, StorageError> {
-        let Some(log) = newest_log(dir).map_err(|error| StorageError::from_io(&error, dir))? else {
-            return Ok(None);
-        };
+        let Some(log) = logs(dir)?.pop() else { return Ok(None) };
         let failed = |error: io::Error| StorageError::from_io(&error, &log);
         let mut bytes = fs::read(&log).map_err(failed)?;
-        let start = last_record(&bytes);
-        if !has_hole(&bytes, start) {
-            return Ok(None);
-        }
+        let End::Torn(start) = scan::end_of(&bytes) else { return Ok(None) };
         let file = OpenOptions::new().write(true).open(&log).map_err(failed)?;
         file.set_len(start as u64).and_then(|()| file.sync_all()).map_err(failed)?;
         let bytes = bytes.split_off(start);
@@ -61,42 +73,16 @@ impl TornEnd {
     }
 }
 
-fn newest_log(dir: &Path) -> io::Result<Option<PathBuf>> {
-    let files =
-        fs::read_dir(dir)?.map(|file| file.map(|file| file.path())).collect::<io::Result<Vec<_>>>()?;
-    let is_log = |path: &PathBuf| {
+/// The non-empty write-ahead logs in `dir`, oldest first.
+fn logs(dir: &Path) -> Result<Vec<PathBuf>, StorageError> {
+    let files = fs::read_dir(dir).and_then(|files| files.map(|file| Ok(file?.path())).collect());
+    let mut logs: Vec<PathBuf> = files.map_err(|error| StorageError::from_io(&error, dir))?;
+    logs.retain(|path| {
+        let is_numbered = path.file_stem().is_some_and(|stem| stem.to_string_lossy().parse::<u64>().is_ok());
         let is_empty = fs::metadata(path).is_ok_and(|metadata| metadata.len() == 0);
-        path.extension().is_some_and(|extension| extension == "log") && !is_empty
-    };
-    Ok(files.into_iter().filter(is_log).max())
-}
-
-/// Where the last record starts: at its first fragment, or where that should be if it was never written.
-fn last_record(log: &[u8]) -> usize {
-    let (mut start, mut is_complete) = (0, true);
-    for (number, block) in log.chunks(BLOCK_BYTES).enumerate() {
-        let mut at = 0;
-        while let Some([_, _, _, _, low, high, kind]) = block.get(at..).and_then(<[u8]>::first_chunk) {
-            let is_missing = [*low, *high, *kind] == [0; 3];
-            if [WHOLE, FIRST].contains(kind) || (is_missing && is_complete) {
-                start = number * BLOCK_BYTES + at;
-            }
-            if is_missing {
-                is_complete = false;
-                break;
-            }
-            is_complete = [WHOLE, LAST].contains(kind);
-            at += HEADER_BYTES + usize::from(u16::from_le_bytes([*low, *high]));
-        }
-    }
-    start
-}
-
-/// Whether a page, or the part of one that is behind `start`, has nothing but zeros.
-fn has_hole(log: &[u8], start: usize) -> bool {
-    let mut pages = (start / PAGE_BYTES..log.len().div_ceil(PAGE_BYTES)).map(|page| {
-        let end = (page + 1) * PAGE_BYTES;
-        log.get(start.max(page * PAGE_BYTES)..end.min(log.len())).unwrap_or_default()
+        path.extension().is_some_and(|extension| extension == "log") && is_numbered && !is_empty
     });
-    pages.any(|page| page.iter().all(|byte| *byte == 0))
+    // Numbers are padded to six digits only.
+    logs.sort_by(|one, other| (one.as_os_str().len(), one).cmp(&(other.as_os_str().len(), other)));
+    Ok(logs)
 }

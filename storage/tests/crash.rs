@@ -10,6 +10,7 @@ use witan_types::{ChainId, Epoch, Hash, Height};
 const EPOCH: Epoch = Epoch(1);
 const RECORD_BYTES: usize = 1000;
 const PAGE_BYTES: usize = 4096;
+const SECTOR_BYTES: usize = 512;
 
 /// Copies the directory as it is while the node runs: what a `kill -9` leaves behind.
 fn copy_as_killed(from: &Path) -> tempfile::TempDir {
@@ -159,6 +160,89 @@ fn whichever_page_of_the_last_record_is_missing_the_consensus_log_opens_without_
     bytes[before..before.next_multiple_of(PAGE_BYTES)].fill(0);
     fs::write(&log, bytes).unwrap();
     assert_eq!(records(copy.path()), Ok(6));
+}
+
+/// Opens a killed node's directory after `damage` has changed its consensus log. Returns the number of records left.
+fn records_after(dir: &Path, damage: impl FnOnce(&mut Vec<u8>)) -> Result<usize, StorageError> {
+    let copy = copy_as_killed(dir);
+    let log = newest(&copy.path().join("consensus"), "log");
+    let mut bytes = fs::read(&log).unwrap();
+    damage(&mut bytes);
+    fs::write(&log, &bytes).unwrap();
+    let opened = open(copy.path());
+    if let Err(error) = &opened {
+        assert!(matches!(error, StorageError::Corrupt { path, .. } if *path == log), "{error}");
+        assert_eq!(fs::read(&log).unwrap(), bytes, "a refused log stays as it is");
+    }
+    Ok(opened?.consensus_log().load(GROUP, EPOCH)?.len())
+}
+
+/// Commits each value as one record. Returns where each starts in the write-ahead log, and where the last one ends.
+fn write_values(dir: &Path, storage: &Storage, values: Vec<Vec<u8>>) -> Vec<usize> {
+    let length = || fs::read(newest(&dir.join("consensus"), "log")).unwrap().len();
+    let mut offsets = vec![length()];
+    for record in (0..).zip(values) {
+        let mut batch = LogBatch::new();
+        batch.append(GROUP, EPOCH, [record]);
+        storage.consensus_log().commit(batch).unwrap();
+        offsets.push(length());
+    }
+    offsets
+}
+
+#[test]
+fn whichever_sector_of_the_last_record_is_missing_the_consensus_log_opens_without_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let storage = open(dir.path()).unwrap();
+    // The last record spans two of the log's 32 KiB blocks.
+    let offsets = write_values(dir.path(), &storage, vec![vec![7; 29_000], vec![7; 6_000]]);
+    let (start, end) = (offsets[1], offsets[2]);
+    for sector in start / SECTOR_BYTES..end.div_ceil(SECTOR_BYTES) {
+        let lost = start.max(sector * SECTOR_BYTES)..end.min((sector + 1) * SECTOR_BYTES);
+        assert_eq!(records_after(dir.path(), |log| log[lost].fill(0)), Ok(1), "sector {sector}");
+    }
+}
+
+#[test]
+fn a_damaged_header_near_the_end_of_the_consensus_log_is_not_taken_for_a_torn_write() {
+    let dir = tempfile::tempdir().unwrap();
+    let storage = open(dir.path()).unwrap();
+    let offsets = write_values(dir.path(), &storage, vec![vec![7; RECORD_BYTES]; 5]);
+    assert_eq!(records_after(dir.path(), |_| ()), Ok(5));
+    for &start in &offsets[2..5] {
+        let refused = |what: &str, damage: &dyn Fn(&mut [u8])| {
+            let left = records_after(dir.path(), |log| damage(&mut log[start..start + 7]));
+            assert!(left.is_err(), "{what} at byte {start} left {left:?} of 5 records");
+        };
+        refused("a zeroed header", &|header| header.fill(0));
+        refused("a header of ones", &|header| header.fill(0xFF));
+        for bit in 0..7 * 8 {
+            refused(&format!("flipped bit {bit}"), &|header| header[bit / 8] ^= 1 << (bit % 8));
+        }
+    }
+}
+
+#[test]
+fn damage_that_looks_like_a_torn_write_is_refused_if_a_record_follows() {
+    let dir = tempfile::tempdir().unwrap();
+    let storage = open(dir.path()).unwrap();
+    let start = write_values(dir.path(), &storage, vec![vec![7; RECORD_BYTES]; 5])[3];
+    let sector = start..(start + 7).next_multiple_of(SECTOR_BYTES);
+    assert!(records_after(dir.path(), |log| log[sector].fill(0)).is_err());
+    // Checksum and length are both wrong, and the length reaches beyond the file.
+    assert!(records_after(dir.path(), |log| log[start..start + 6].fill(0x20)).is_err());
+}
+
+#[test]
+fn a_value_that_looks_like_a_record_does_not_make_a_torn_write_look_like_damage() {
+    let other = tempfile::tempdir().unwrap();
+    write_records(&open(other.path()).unwrap(), 0..1);
+    let mut value = fs::read(newest(&other.path().join("consensus"), "log")).unwrap();
+    value.extend([7; 100]);
+    let dir = tempfile::tempdir().unwrap();
+    let storage = open(dir.path()).unwrap();
+    let end = write_values(dir.path(), &storage, vec![vec![7; RECORD_BYTES], value])[2];
+    assert_eq!(records_after(dir.path(), |log| log.truncate(end - 50)), Ok(1));
 }
 
 #[test]

@@ -1,0 +1,134 @@
+//! Verifies the checksums of a RocksDB write-ahead log, and classifies its first bad fragment.
+//!
+//! The format: <https://github.com/facebook/rocksdb/wiki/Write-Ahead-Log-File-Format>.
+
+/// Records are split into fragments, and no fragment spans two blocks.
+const BLOCK_BYTES: usize = 32 * 1024;
+/// A fragment's checksum (4 bytes), length (2) and kind.
+const HEADER_BYTES: usize = 7;
+/// Kinds of fragments: a whole record, or the first, a middle or the last of several.
+const WHOLE: u8 = 1;
+const FIRST: u8 = 2;
+const MIDDLE: u8 = 3;
+const LAST: u8 = 4;
+/// The smallest unit that a disk writes whole or not at all.
+const SECTOR_BYTES: usize = 512;
+
+/// How a log ends, with the offset of the first record that is not intact.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum End {
+    Complete,
+    /// The last record is incomplete, as a crash can leave it.
+    Torn(usize),
+    /// No crash explains this record.
+    Damaged(usize),
+}
+
+#[derive(Clone, Copy)]
+struct Header {
+    at: usize,
+    checksum: u32,
+    length: usize,
+    kind: u8,
+}
+
+impl Header {
+    fn read(log: &[u8], at: usize) -> Option<Header> {
+        let [a, b, c, d, low, high, kind] = *log.get(at..)?.first_chunk()?;
+        // RocksDB stores the checksum masked.
+        let checksum = u32::from_le_bytes([a, b, c, d]).wrapping_sub(0xa282_ead8).rotate_left(15);
+        Some(Header { at, checksum, length: usize::from(u16::from_le_bytes([low, high])), kind })
+    }
+
+    fn end(self) -> usize {
+        self.at + HEADER_BYTES + self.length
+    }
+
+    fn is_well_formed(self) -> bool {
+        (WHOLE..=LAST).contains(&self.kind) && self.end() <= (self.at + 1).next_multiple_of(BLOCK_BYTES)
+    }
+
+    fn starts_record(self) -> bool {
+        matches!(self.kind, WHOLE | FIRST)
+    }
+
+    fn is_intact(self, log: &[u8]) -> bool {
+        // The checksum covers the kind and the payload.
+        let covered = log.get(self.at + HEADER_BYTES - 1..self.end());
+        self.is_well_formed() && covered.is_some_and(|covered| crc32c::crc32c(covered) == self.checksum)
+    }
+
+    /// The sequence number with which a record's write batch starts.
+    fn sequence(self, log: &[u8]) -> Option<u64> {
+        let payload = log.get(self.at + HEADER_BYTES..self.end())?;
+        payload.first_chunk().copied().map(u64::from_le_bytes)
+    }
+}
+
+pub(super) fn end_of(log: &[u8]) -> End {
+    // The record under way starts at `record`, and its next fragment at `at`.
+    let (mut record, mut at, mut sequence) = (0, 0, None);
+    while let Some(header) = Header::read(log, at).filter(|header| header.is_intact(log)) {
+        if header.starts_record() != (record == at) {
+            return End::Damaged(record);
+        }
+        if header.starts_record() {
+            sequence = header.sequence(log).or(sequence);
+        }
+        at = after_padding(header.end());
+        if !matches!(header.kind, FIRST | MIDDLE) {
+            record = at;
+        }
+    }
+    if record >= log.len() {
+        End::Complete
+    } else if (is_truncated(log, at) || has_unwritten_sector(log, at)) && !has_record_after(log, at, sequence)
+    {
+        End::Torn(record)
+    } else {
+        End::Damaged(record)
+    }
+}
+
+/// The rest of a block is padding where no header fits.
+fn after_padding(at: usize) -> usize {
+    let block_end = at.next_multiple_of(BLOCK_BYTES);
+    if block_end - at < HEADER_BYTES { block_end } else { at }
+}
+
+/// Whether the file ends inside the fragment at `at`. If the checksum matches a shorter payload, the fragment is whole and its
+/// length is damaged.
+fn is_truncated(log: &[u8], at: usize) -> bool {
+    let Some(header) = Header::read(log, at) else { return true };
+    let covered = log.get(at + HEADER_BYTES - 1..).unwrap_or_default();
+    let mut checksums = covered.iter().scan(0, |checksum, byte| {
+        *checksum = crc32c::crc32c_append(*checksum, &[*byte]);
+        Some(*checksum)
+    });
+    header.is_well_formed() && header.end() > log.len() && !checksums.any(|it| it == header.checksum)
+}
+
+/// Whether a sector of the fragment at `at` holds only zeros from the fragment's start on.
+fn has_unwritten_sector(log: &[u8], at: usize) -> bool {
+    let end =
+        Header::read(log, at).filter(|header| header.is_well_formed()).map_or(at + HEADER_BYTES, Header::end);
+    (at / SECTOR_BYTES..end.min(log.len()).div_ceil(SECTOR_BYTES)).any(|sector| {
+        let part = at.max(sector * SECTOR_BYTES)..log.len().min((sector + 1) * SECTOR_BYTES);
+        log.get(part).is_some_and(|bytes| bytes.iter().all(|byte| *byte == 0))
+    })
+}
+
+/// Whether a later record starts behind `at`, which proves that the record at `at` was synced.
+///
+/// A user's value may look like a record. So the candidate must also continue from `last`, the last intact sequence number. Every
+/// sequence number takes at least a byte of the log.
+fn has_record_after(log: &[u8], at: usize, last: Option<u64>) -> bool {
+    let continues = |header: &Header| match (last, header.sequence(log)) {
+        (Some(last), Some(next)) => next > last && next - last <= header.at as u64,
+        // A first fragment is too short for a sequence number only at the end of a block.
+        (_, None) => header.kind == FIRST && header.end().is_multiple_of(BLOCK_BYTES),
+        (None, Some(_)) => true,
+    };
+    let headers = (at + 1..log.len()).filter_map(|at| Header::read(log, at));
+    headers.filter(|header| header.starts_record()).filter(continues).any(|header| header.is_intact(log))
+}
