@@ -306,8 +306,8 @@ impl EventLoop {
 
     /// Does what a replica asks, in the order of the fields. Admissions are for who submitted.
     fn obey(&mut self, id: GroupId, effects: Effects) {
-        let Effects { persist: records, truncate, batches, forget_batches, .. } = effects;
-        let job = LogJob { group: id, records, truncate, batches, forget_batches, evidence: Vec::new() };
+        let Effects { persist: records, truncate, batches, forget_batches, signed_before, .. } = effects;
+        let job = LogJob { records, truncate, batches, forget_batches, signed_before, ..LogJob::of(id) };
         if !job.is_empty() {
             self.writers.log(job);
         }

@@ -2,12 +2,14 @@
 
 use crate::config::{Config, Follow};
 use crate::error::NodeError;
+use crate::signing_records;
 use crate::writers::FIRST_EPOCH;
 use std::path::Path;
-use witan_consensus::engine::Seq;
 use witan_ledger::{Limits, Store as _};
-use witan_replica::{Effects, Group, Identity, MIN_BATCH_BYTES, MessageVerifier, Now, Open, open_group};
-use witan_storage::{LedgerStore, Storage, StorageError, marker};
+use witan_replica::{
+    Effects, Group, Identity, MIN_BATCH_BYTES, MessageVerifier, Now, Open, open_group, open_group_screened,
+};
+use witan_storage::Storage;
 use witan_types::{Genesis, GroupId, NodeId, Scheme, SecretKey, ValidatorIndex};
 
 /// A group, ready for the loop.
@@ -36,7 +38,8 @@ impl Opening<'_> {
         let (records, stable) = (log.load(id, FIRST_EPOCH)?, log.stable(id, FIRST_EPOCH)?);
         let store = self.storage.ledger(id);
         let mut validator = self.place(id);
-        if validator.is_some() && has_lost_records(self.home, &store, &records)? {
+        let newest = records.last().map(|(seq, _)| *seq);
+        if validator.is_some() && signing_records::are_lost(self.home, &store, newest)? {
             tracing::error!(
                 group = id.0,
                 "this validator has signed in this epoch, but consensus records of it are gone: it does not vote until \
@@ -66,7 +69,10 @@ impl Opening<'_> {
             seed: u64::from_le_bytes(first_bytes(&self.node)),
             scheme: Scheme::Ed25519,
         };
-        let (group, verifier, effects) = open_group(open, self.now)?;
+        let (group, verifier, effects) = match signing_records::needs_screening(self.home, self.genesis) {
+            true => open_group_screened(open, self.now)?,
+            false => open_group(open, self.now)?,
+        };
         Ok(OpenGroup { group, verifier, effects })
     }
 
@@ -76,18 +82,6 @@ impl Opening<'_> {
         let place = self.genesis.members(id).into_iter().position(|member| member.key == key.public())?;
         Some((ValidatorIndex(u16::try_from(place).ok()?), key.clone()))
     }
-}
-
-/// Whether a group's consensus log in this home lacks its end: all of it, though the validator has signed, or some that was durable when
-/// the ledger was last synced.
-fn has_lost_records(
-    home: &Path,
-    store: &LedgerStore,
-    records: &[(Seq, Vec<u8>)],
-) -> Result<bool, StorageError> {
-    let newest = records.last().map_or(0, |(seq, _)| *seq);
-    let are_gone = records.is_empty() && marker::has_signed(home, store.group(), FIRST_EPOCH)?;
-    Ok(are_gone || newest < store.recorded(FIRST_EPOCH)?)
 }
 
 fn first_bytes(node: &NodeId) -> [u8; 8] {

@@ -27,6 +27,7 @@ mod run;
 mod shared;
 mod shortage;
 mod signatures;
+mod signing_records;
 mod submission;
 mod timers;
 mod wire;

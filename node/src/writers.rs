@@ -14,7 +14,7 @@ use std::{io, mem, thread};
 use witan_consensus::engine::{Evidence, Seq};
 use witan_replica::{LedgerWrite, Truncation, WriteSeq};
 use witan_storage::{LedgerStore, LogBatch, SignedMessage, Storage, StorageError, StoredEvidence, marker};
-use witan_types::{Epoch, GroupId, Signed};
+use witan_types::{Epoch, GroupId, Height, Signed};
 
 /// The epoch that genesis starts.
 pub(crate) const FIRST_EPOCH: Epoch = Epoch(1);
@@ -39,6 +39,8 @@ pub(crate) struct LogJob {
     pub(crate) forget_batches: Vec<u64>,
     /// What members were caught signing.
     pub(crate) evidence: Vec<StoredEvidence>,
+    /// The sealed block that shows that this validator, which has no records, has signed before.
+    pub(crate) signed_before: Option<Height>,
 }
 
 impl LogJob {
@@ -51,6 +53,7 @@ impl LogJob {
             batches: Vec::new(),
             forget_batches: Vec::new(),
             evidence: Vec::new(),
+            signed_before: None,
         }
     }
 
@@ -61,6 +64,7 @@ impl LogJob {
             && self.batches.is_empty()
             && self.forget_batches.is_empty()
             && self.evidence.is_empty()
+            && self.signed_before.is_none()
     }
 }
 
@@ -94,8 +98,8 @@ pub(crate) struct LedgerJob {
     pub(crate) writes: Vec<(WriteSeq, LedgerWrite)>,
 }
 
-/// Up to which record each group's log has become durable since the ledger was last synced, which takes a note of it: so a node can tell
-/// when its log has lost records.
+/// Up to which record each group's log has become durable since the ledger was last synced. The ledger and the marker beside the key
+/// both note it, so a node can tell when its log has lost records.
 type Recorded = Arc<Mutex<BTreeMap<GroupId, Seq>>>;
 
 /// Both threads.
@@ -122,7 +126,7 @@ impl Writers {
         let recorded = Recorded::default();
         let log_writer = LogWriter {
             storage: storage.clone(),
-            home,
+            home: home.clone(),
             marked: BTreeSet::new(),
             put_off: LogBatch::new(),
             recorded: Arc::clone(&recorded),
@@ -137,6 +141,8 @@ impl Writers {
             done: done.clone(),
             unsynced: None,
             recorded,
+            home,
+            has_warned: false,
         };
         let threads = vec![
             thread::Builder::new().name("log-writer".into()).spawn(move || log_writer.run(&log_jobs))?,
@@ -204,6 +210,15 @@ impl LogWriter {
         let mut batch = mem::take(&mut self.put_off);
         let Durable { records: mut marks, batches: mut held } = Durable::default();
         for job in jobs {
+            if let Some(height) = job.signed_before {
+                marker::mark(&self.home, job.group, FIRST_EPOCH)?;
+                tracing::error!(
+                    group = job.group.0,
+                    height,
+                    "a sealed block carries this validator's signature, but its consensus records are gone: it does not vote \
+                     until the next epoch, since it can't know what it promised"
+                );
+            }
             if let Some((seq, _)) = job.records.last() {
                 marks.insert(job.group, *seq);
             }
@@ -229,12 +244,12 @@ impl LogWriter {
             });
         }
         self.disk.sync(|| self.storage.consensus_log().commit(batch))?;
-        self.recorded.lock().unwrap_or_else(PoisonError::into_inner).extend(&marks);
         for group in marks.keys() {
             if self.marked.insert(*group) && !marker::has_signed(&self.home, *group, FIRST_EPOCH)? {
                 marker::mark(&self.home, *group, FIRST_EPOCH)?;
             }
         }
+        self.recorded.lock().unwrap_or_else(PoisonError::into_inner).extend(&marks);
         Ok(Durable { records: marks, batches: held })
     }
 }
@@ -271,6 +286,9 @@ struct LedgerWriter {
     done: SyncSender<Command>,
     unsynced: Option<Unsynced>,
     recorded: Recorded,
+    home: PathBuf,
+    /// Whether a marker that can't be updated was reported.
+    has_warned: bool,
 }
 
 /// What was written to the ledger since the last sync.
@@ -347,6 +365,12 @@ impl LedgerWriter {
         let recorded = mem::take(&mut *self.recorded.lock().unwrap_or_else(PoisonError::into_inner));
         for (group, seq) in recorded {
             self.stores.get(&group).map_or(Ok(()), |store| store.note_recorded(FIRST_EPOCH, seq))?;
+            // Not fatal: the folder may be mounted read-only with the key, and the ledger has the number too.
+            if let Err(error) = marker::note_recorded(&self.home, group, FIRST_EPOCH, seq)
+                && !mem::replace(&mut self.has_warned, true)
+            {
+                tracing::warn!(%error, "a signing marker can't be updated");
+            }
         }
         // All groups are in one instance.
         self.stores.values().next().map_or(Ok(()), LedgerStore::sync)?;

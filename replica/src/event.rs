@@ -232,4 +232,7 @@ pub struct Effects {
     pub notices: Vec<Notice>,
     /// Members caught signing what honest ones never sign.
     pub accuse: Vec<Evidence>,
+    /// The sealed block at this height carries the signature of this member, which started without records. It does not vote in this
+    /// epoch, and the host should remember that.
+    pub signed_before: Option<Height>,
 }

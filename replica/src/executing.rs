@@ -161,7 +161,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
 
     /// Signs a result, if this node votes.
     pub(crate) fn own_share(&mut self, outcome: Outcome) -> Option<SealShare> {
-        let (me, key) = self.identity.validator.as_ref()?;
+        let (me, key) = self.identity.validator.as_ref().filter(|_| !self.screening.holds_shares())?;
         let share = SealShare::sign(outcome, *me, key);
         self.sealing.add_own(share.clone());
         Some(share)
@@ -195,6 +195,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     /// Hands a seal to the disk, and tells of it unless others did long ago: what they say to other groups and was not heard is offered
     /// again anyway.
     pub(crate) fn write_seal(&mut self, sealed: SealedHeader, effects: &mut Effects) {
+        self.screen_seal(&sealed, effects);
         if !self.is_well_behind() {
             self.tell_of(&sealed, effects);
         }

@@ -19,6 +19,7 @@ mod proposing;
 mod questions;
 mod relaying;
 mod replica;
+mod screening;
 mod sealing;
 mod stretch;
 mod sync;
@@ -32,7 +33,7 @@ pub use event::{
 };
 pub use faults::PlantedFault;
 pub use message::Message;
-pub use open::{Identity, Open, Opened, open_group};
+pub use open::{Identity, Open, Opened, open_group, open_group_screened};
 pub use replica::{Group, GroupStatus, Replica};
 pub use stretch::Stretch;
 pub use verify::{

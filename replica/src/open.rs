@@ -11,6 +11,7 @@ use crate::intake::Intake;
 use crate::proposing::Proposing;
 use crate::relaying::{Inbox, routes};
 use crate::replica::{Group, Replica};
+use crate::screening::Screening;
 use crate::sealing::Sealing;
 use crate::sync::{CatchUp, HEARTBEAT};
 use crate::validating::Validating;
@@ -79,23 +80,46 @@ pub(crate) struct Promised {
 /// A group whose engine was chosen at run time, with what judges its messages and its first effects.
 pub type Opened = (Box<dyn Group>, MessageVerifier, Effects);
 
-/// Opens a group with the engine that genesis names: adding an engine costs one arm here.
+/// Opens a group with the engine that genesis names. A member without records votes at once, so the host must know that its key is
+/// new; otherwise see [`open_group_screened`].
 ///
 /// # Errors
 /// If the ledger on disk contradicts itself or the genesis.
 pub fn open_group<S: Store + Send + 'static>(open: Open<'_, S>, now: Now) -> Result<Opened, LedgerError> {
+    open_any(open, now, false)
+}
+
+/// Like [`open_group`], but a member without records first catches up with a quorum. If the sealed chain carries its signature, it has
+/// lost its records: it never votes, and reports that in [`Effects::signed_before`].
+///
+/// # Errors
+/// If the ledger on disk contradicts itself or the genesis.
+pub fn open_group_screened<S: Store + Send + 'static>(
+    open: Open<'_, S>,
+    now: Now,
+) -> Result<Opened, LedgerError> {
+    open_any(open, now, true)
+}
+
+/// Adding an engine costs one arm here.
+fn open_any<S: Store + Send + 'static>(
+    open: Open<'_, S>,
+    now: Now,
+    screens: bool,
+) -> Result<Opened, LedgerError> {
     match open.genesis.engine(open.group).ok_or(LedgerError::UnknownGroup(open.group))? {
-        EngineKind::HotStuff => open_with::<HotStuff, S>(open, now),
-        EngineKind::Pbft => open_with::<Pbft, S>(open, now),
-        EngineKind::Raft => open_with::<Raft, S>(open, now),
+        EngineKind::HotStuff => open_with::<HotStuff, S>(open, now, screens),
+        EngineKind::Pbft => open_with::<Pbft, S>(open, now, screens),
+        EngineKind::Raft => open_with::<Raft, S>(open, now, screens),
     }
 }
 
 fn open_with<E: Engine + Send + 'static, S: Store + Send + 'static>(
     open: Open<'_, S>,
     now: Now,
+    screens: bool,
 ) -> Result<Opened, LedgerError> {
-    let (replica, verifier, effects) = Replica::<E, S>::open(open, now)?;
+    let (replica, verifier, effects) = Replica::<E, S>::build(open, now, screens, E::open)?;
     Ok((Box::new(replica), verifier, effects))
 }
 
@@ -108,6 +132,17 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         Replica::open_from(open, now, E::open)
     }
 
+    /// Opens the group as [`open_group_screened`] does.
+    ///
+    /// # Errors
+    /// If the ledger on disk contradicts itself or the genesis.
+    pub fn open_screened(
+        open: Open<'_, S>,
+        now: Now,
+    ) -> Result<(Self, MessageVerifier, Effects), LedgerError> {
+        Replica::build(open, now, true, E::open)
+    }
+
     /// Opens the group with an engine that starts in another way than by [`Engine::open`]: with a mistake planted in
     /// its rules, which the simulator has to find.
     ///
@@ -118,19 +153,16 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         now: Now,
         start: impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>),
     ) -> Result<(Self, MessageVerifier, Effects), LedgerError> {
-        let Open {
-            genesis,
-            group,
-            identity,
-            store,
-            records,
-            stable,
-            batches,
-            mempool,
-            min_batch_bytes,
-            seed,
-            scheme,
-        } = open;
+        Replica::build(open, now, false, start)
+    }
+
+    fn build(
+        open: Open<'_, S>,
+        now: Now,
+        screens: bool,
+        start: impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>),
+    ) -> Result<(Self, MessageVerifier, Effects), LedgerError> {
+        let Open { genesis, group, identity, store, records, stable, batches, seed, scheme, .. } = open;
         let committee = genesis.committee(group).ok_or(LedgerError::UnknownGroup(group))?.under(scheme);
         let validators = nodes(genesis, group);
         let instance = Instance { chain: genesis.chain(), group, epoch: Epoch(1) };
@@ -145,6 +177,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let outsiders = listed.filter(|node| !validators.contains(node)).collect();
         let votes = identity.validator.is_some();
         let abroad = if votes { routes::routes(genesis, group, &identity.node) } else { BTreeMap::new() };
+        let is_screened = screens && votes && records.is_empty();
         let mut replica = Replica {
             group,
             committee,
@@ -153,8 +186,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             identity,
             engine: None,
             promised: None,
+            screening: if is_screened { Screening::start(sealed) } else { Screening::default() },
             ledger: ledger.under(scheme),
-            mempool: Mempool::new(mempool),
+            mempool: Mempool::new(open.mempool),
             free_keys: FreeKeys::default(),
             sealing: Sealing::new(sealed),
             proposing: Proposing::new(now),
@@ -167,7 +201,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             due_timer: None,
             intake: Intake::default(),
             batches: Batches::default(),
-            dissemination: Dissemination::new(min_batch_bytes),
+            dissemination: Dissemination::new(open.min_batch_bytes),
             delivery: Delivery::default(),
             catch_up: CatchUp::default(),
             written: 0,
@@ -184,6 +218,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         replica.remake_shares();
         let promised = Promised { stable, records, base: genesis.base_header(group), instance, seed };
         replica.start_or_wait(now, sealed, promised, start, &mut effects)?;
+        replica.screen_stored_seals(&mut effects);
         replica.seal_ready(&mut effects);
         effects.timers.push((Timer::Heartbeat, HEARTBEAT / 10));
         replica.settle(now, &mut effects);
@@ -215,7 +250,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         start: impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>),
         effects: &mut Effects,
     ) -> Result<(), LedgerError> {
-        if sealed < promised.stable {
+        if sealed < promised.stable || self.screening.holds_engine() {
             self.promised = Some(promised);
         } else if let Some(setup) = self.setup(&promised, sealed)? {
             self.start_engine(now, setup, &promised.records, start, effects);
@@ -225,6 +260,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
 
     /// More of the ledger is sealed and durable: an engine that waits for that may start.
     pub(crate) fn start_if_complete(&mut self, now: Now, sealed: Height, effects: &mut Effects) {
+        self.screening.note_stable(sealed);
         if let Some(promised) = self.promised.take() {
             let started = self.start_or_wait(now, sealed, promised, E::open, effects);
             assert!(started.is_ok(), "a sealed block that was just written is missing: {started:?}");
@@ -277,7 +313,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     }
 
     /// After a restart the shares above the last seal are made again from the stored results.
-    fn remake_shares(&mut self) {
+    pub(crate) fn remake_shares(&mut self) {
         for height in self.sealing.sealed().saturating_add(1)..=self.ledger.tip().height {
             if let (Some(block), Some(outcome)) = (self.ledger.block(height), self.ledger.outcome(height)) {
                 self.sealing.executed(block.header.clone(), outcome.clone());

@@ -13,6 +13,7 @@ use crate::open::{Identity, Promised};
 use crate::proposing::Proposing;
 use crate::relaying::Inbox;
 use crate::relaying::routes::Route;
+use crate::screening::Screening;
 use crate::sealing::Sealing;
 use crate::sync::{CatchUp, HEARTBEAT};
 use crate::validating::Validating;
@@ -92,6 +93,7 @@ pub struct Replica<E: Engine, S: Store> {
     pub(crate) engine: Option<Hosted<E>>,
     /// What it starts from once the ledger is complete, if it waits for that.
     pub(crate) promised: Option<Promised>,
+    pub(crate) screening: Screening,
     pub(crate) ledger: Ledger<S>,
     pub(crate) mempool: Mempool,
     pub(crate) free_keys: FreeKeys,
@@ -128,7 +130,9 @@ pub struct Replica<E: Engine, S: Store> {
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     /// Whether this node takes part in consensus.
     pub(crate) fn votes(&self) -> bool {
-        self.engine.is_some() && !self.is_voting_paused && !self.is_overwhelmed()
+        // Every member of a new network is screened until a quorum is up, and counts toward that quorum.
+        let is_about_to_start = self.screening.holds_engine() && !self.is_well_behind();
+        (self.engine.is_some() || is_about_to_start) && !self.is_voting_paused && !self.is_overwhelmed()
     }
 
     fn on_message(&mut self, now: Now, source: Source, message: VerifiedMessage, effects: &mut Effects) {
@@ -209,6 +213,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     /// What may follow from any event: the engine hears whether work waits, the leader's turn may be answered, and
     /// what waited for records is released.
     pub(crate) fn settle(&mut self, now: Now, effects: &mut Effects) {
+        self.pass_screening_if_caught_up(now, effects);
         self.look_for_leader(now, effects);
         let pending = self.has_work(now);
         if self.engine.as_mut().is_some_and(|engine| engine.pending_changed(pending)) {
@@ -258,7 +263,10 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
             }
             Event::Submit(ticket, transactions) => self.on_submit(now, ticket, transactions, &mut effects),
             Event::Timer(timer) => self.on_timer(now, timer, &mut effects),
-            Event::Durable(seq) => self.tell(now, Input::Durable(seq), &mut effects),
+            Event::Durable(seq) => {
+                self.release_shares(&mut effects);
+                self.tell(now, Input::Durable(seq), &mut effects);
+            }
             Event::BatchesDurable(number) => self.on_batches_durable(now, number, &mut effects),
             Event::Written(seq) => self.on_written(now, seq, &mut effects),
             Event::LedgerDurable(seq) => self.on_ledger_durable(now, seq, &mut effects),

@@ -286,6 +286,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         effects: &mut Effects,
     ) {
         self.catch_up.hear(now, from, heartbeat);
+        if from != self.identity.node && self.validators.contains(&from) {
+            self.screening.report(from, heartbeat.sealed);
+        }
         self.fetch_if_told(now, effects);
         self.ask_if_ahead(now, from, heartbeat.executed, effects);
     }

@@ -1,16 +1,19 @@
 //! The signing markers: small files beside a validator's key that say "this key has signed in this epoch".
 //!
 //! A marker is durable before the first signature of its epoch. A validator that finds the marker but no consensus
-//! records has lost them; it must not vote again in that epoch, since it can't know what it promised.
+//! records has lost them; it must not vote again in that epoch, since it can't know what it promised. The marker also
+//! notes a record that the log is known to have held, which exposes a log that ends too early.
 
 use crate::error::StorageError;
-use std::fs::{self, File};
+use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use witan_types::{Epoch, GroupId};
 
 /// The folder of the markers in the node's home.
 pub const MARKER_FOLDER: &str = "signed";
+/// Starts the line with the sequence number. Markers of the first release, and those made by hand, lack it.
+const RECORDED: &str = "recorded ";
 
 fn marker_path(home: &Path, group: GroupId, epoch: Epoch) -> PathBuf {
     home.join(MARKER_FOLDER).join(format!("group-{group}-epoch-{epoch}"))
@@ -30,10 +33,49 @@ pub fn has_signed(home: &Path, group: GroupId, epoch: Epoch) -> Result<bool, Sto
 /// # Errors
 /// If the disk refuses. Then nothing may be signed.
 pub fn mark(home: &Path, group: GroupId, epoch: Epoch) -> Result<(), StorageError> {
+    mark_recorded(home, group, epoch, recorded(home, group, epoch)?.unwrap_or(0))
+}
+
+/// The sequence number that the epoch's consensus log must reach; 0 if the marker names none, `None` without a marker.
+///
+/// # Errors
+/// If the disk can't tell.
+pub fn recorded(home: &Path, group: GroupId, epoch: Epoch) -> Result<Option<u64>, StorageError> {
+    let path = marker_path(home, group, epoch);
+    let text = match fs::read(&path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        read => read.map_err(|error| StorageError::from_io(&error, &path))?,
+    };
+    let text = String::from_utf8_lossy(&text);
+    let number = text.lines().find_map(|line| line.strip_prefix(RECORDED)?.trim().parse().ok());
+    Ok(Some(number.unwrap_or(0)))
+}
+
+/// Notes in an existing marker that the log holds record `seq` durably. It does not sync: a power loss may leave an older number, which
+/// is true too. The text has a fixed length and fits a sector, so it is overwritten in place.
+///
+/// # Errors
+/// If there is no marker, or the disk refuses.
+pub fn note_recorded(home: &Path, group: GroupId, epoch: Epoch, seq: u64) -> Result<(), StorageError> {
+    let path = marker_path(home, group, epoch);
+    let file = OpenOptions::new().write(true).open(&path);
+    file.and_then(|mut file| file.write_all(text(group, epoch, seq).as_bytes()))
+        .map_err(|error| StorageError::from_io(&error, &path))
+}
+
+fn text(group: GroupId, epoch: Epoch, seq: u64) -> String {
+    format!("group {group} epoch {epoch}\n{RECORDED}{seq:<20}\n")
+}
+
+/// Like [`mark`], with the sequence number that the consensus log must reach.
+///
+/// # Errors
+/// If the disk refuses.
+pub fn mark_recorded(home: &Path, group: GroupId, epoch: Epoch, seq: u64) -> Result<(), StorageError> {
     let (folder, path) = (home.join(MARKER_FOLDER), marker_path(home, group, epoch));
     fs::create_dir_all(&folder)
         .and_then(|()| sync_folder(home))
-        .and_then(|()| write_durably(&folder, &path, |_| format!("group {group} epoch {epoch}\n")))
+        .and_then(|()| write_durably(&folder, &path, |_| text(group, epoch, seq)))
         .map_err(|error| StorageError::from_io(&error, &path))
 }
 

@@ -118,6 +118,23 @@ fn a_marker_stands_for_its_group_and_epoch_alone() {
 }
 
 #[test]
+fn a_marker_keeps_how_far_the_log_must_reach() {
+    let (home, group) = (tempfile::tempdir().unwrap(), GroupId(1));
+    let recorded = || marker::recorded(home.path(), group, EPOCH).unwrap();
+    assert_eq!(recorded(), None);
+    marker::mark_recorded(home.path(), group, EPOCH, 7).unwrap();
+    marker::mark(home.path(), group, EPOCH).unwrap();
+    assert_eq!(recorded(), Some(7));
+    for without_number in ["", "group 1 epoch 1\n"] {
+        let path = home.path().join(marker::MARKER_FOLDER).join("group-1-epoch-1");
+        std::fs::write(path, without_number).unwrap();
+        assert_eq!(recorded(), Some(0));
+        marker::note_recorded(home.path(), group, EPOCH, u64::MAX).unwrap();
+        assert_eq!(recorded(), Some(u64::MAX));
+    }
+}
+
+#[test]
 fn a_marker_that_cannot_be_written_is_an_error_with_its_path() {
     let home = tempfile::tempdir().unwrap();
     std::fs::write(home.path().join(marker::MARKER_FOLDER), "a file in the way").unwrap();

@@ -156,7 +156,7 @@ async fn a_validator_whose_consensus_log_is_an_old_copy_does_not_vote(testnet: &
 }
 
 /// In the group of the puts, that is: the other one may have had no block between the copies, and then votes with each of them.
-async fn votes_after_start(testnet: &mut Testnet, expected: bool) {
+pub(crate) async fn votes_after_start(testnet: &mut Testnet, expected: bool) {
     testnet.network.start("n3").unwrap();
     testnet.network.wait_answering(&["n3".to_owned()], DEADLINE).await.unwrap();
     let (what, votes) = if expected { ("n3 votes", 4) } else { ("n3 does not vote", 3) };

@@ -52,6 +52,7 @@ mod proofs;
 mod quorum;
 mod shards;
 mod shell;
+mod signing_records;
 mod slots;
 mod some_groups;
 mod stalls;

@@ -129,6 +129,9 @@ pub(crate) struct Node {
     pub(crate) admissions: Vec<Admission>,
     pub(crate) notices: Vec<Notice>,
     pub(crate) accused: Vec<Evidence>,
+    /// Whether it opens as a real node does, which screens a member without records.
+    pub(crate) screens: bool,
+    pub(crate) signed_before: Option<Height>,
 }
 
 impl Node {
@@ -154,6 +157,8 @@ impl Node {
             admissions: vec![],
             notices: vec![],
             accused: vec![],
+            screens: false,
+            signed_before: None,
         }
     }
 }
@@ -233,7 +238,8 @@ impl Cluster {
             scheme: Scheme::StandIn,
         };
         let now = Now { tick: Tick(self.elapsed), wall_ms: START_MS + self.elapsed.as_millis() as u64 };
-        let (replica, _, effects) = Replica::open(open, now)?;
+        let (replica, _, effects) =
+            if node_state.screens { Replica::open_screened(open, now)? } else { Replica::open(open, now)? };
         node_state.replica = Some(replica);
         self.obey(place, effects);
         Ok(())
@@ -245,6 +251,12 @@ impl Cluster {
         self.nodes[place].stalled.clear();
         (0..self.nodes.len()).for_each(|other| self.disconnect(place, other));
         self.on_the_way.retain(|(to, _)| *to != place);
+    }
+
+    /// Takes a node down, and leaves it nothing but its key.
+    pub(crate) fn wipe(&mut self, place: usize) {
+        self.crash(place);
+        self.nodes[place] = Node { screens: true, ..Node::new() };
     }
 
     pub(crate) fn restart(&mut self, place: usize) {
@@ -363,6 +375,7 @@ impl Cluster {
         node_state.admissions.extend(effects.admissions.into_iter().flat_map(|(_, list)| list));
         node_state.notices.extend(effects.notices);
         node_state.accused.extend(effects.accuse);
+        node_state.signed_before = node_state.signed_before.or(effects.signed_before);
     }
 
     fn persist(&mut self, place: usize, records: Vec<(Seq, Vec<u8>)>, truncate: Option<Truncation>) {

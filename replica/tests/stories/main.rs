@@ -16,6 +16,7 @@ mod intake;
 mod leaders;
 mod parameters;
 mod proposing;
+mod screening;
 mod sealing;
 mod trusting;
 mod verifying;

@@ -27,6 +27,9 @@ impl Network {
         let heard: Vec<NodeEntry> =
             self.description.nodes.iter().filter(|node| audience.contains(&node.name)).cloned().collect();
         generate::write_twin(&twin, &first, &heard)?;
+        // Without this file the node would find its key's signatures in the chain, and not vote.
+        let flag = twin.home.join("TWIN");
+        std::fs::write(&flag, "").map_err(LocalError::file("write", &flag))?;
         let process = process::spawn(&self.binary, &self.environment, &twin)?;
         (twin.pid, twin.start_time) = (Some(process.pid), Some(process.start_time));
         self.change(|_, description| {

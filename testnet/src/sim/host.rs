@@ -15,7 +15,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use witan_ledger::{LedgerError, Store as _};
 use witan_replica::{
-    Effects, Identity, LedgerWrite, Notice, Now, Open, Opened, Relay, Timer, Truncation, WriteSeq, open_group,
+    Effects, Identity, LedgerWrite, Notice, Now, Open, Opened, Relay, Timer, Truncation, WriteSeq,
+    open_group, open_group_screened,
 };
 use witan_types::{Envelope, GroupId, ValidatorIndex};
 
@@ -63,7 +64,7 @@ impl World {
             seed: self.scenario.seed,
             scheme: self.scenario.scheme,
         };
-        let (replica, verifier, effects) = match self.open_replica(open, now) {
+        let (replica, verifier, effects) = match self.open_replica(at, open, now) {
             Ok(opened) => opened,
             Err(error) => panic!("node {at} does not start group {group} from its disk: {error}"),
         };
@@ -71,7 +72,7 @@ impl World {
         self.obey(at, group, effects);
     }
 
-    fn open_replica(&self, open: Open<'_, SharedStore>, now: Now) -> Result<Opened, LedgerError> {
+    fn open_replica(&self, at: usize, open: Open<'_, SharedStore>, now: Now) -> Result<Opened, LedgerError> {
         #[cfg(feature = "planted-faults")]
         if let Some(fault) = self.scenario.rule_fault_of(open.group) {
             return open_with_fault(open, now, fault);
@@ -84,7 +85,9 @@ impl World {
         if let Some(fault) = self.scenario.replica_fault {
             return open_with_replica_fault(open, now, fault);
         }
-        open_group(open, now)
+        // Attackers and disks that forget are there to vote without records.
+        let screens = self.is_honest(at) && self.scenario.disks.keep_their_word();
+        if screens { open_group_screened(open, now) } else { open_group(open, now) }
     }
 
     /// Does what a replica asks, in the order of the fields.
@@ -151,6 +154,11 @@ impl World {
         }
         for notice in effects.notices {
             self.tell(at, group, &notice);
+        }
+        if let Some(height) = effects.signed_before {
+            panic!(
+                "node {at} has kept its records of group {group}, but takes block {height} for proof that it lost them"
+            );
         }
         for evidence in effects.accuse {
             let verdict = self.innocence.accused(at, &evidence);

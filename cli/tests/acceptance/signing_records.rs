@@ -1,0 +1,68 @@
+//! A validator that lost signing records does not vote, whatever else is moved away or restored.
+
+use crate::crashes::votes_after_start;
+use crate::network::{DEADLINE, Testnet, on_four_validators, until};
+use std::fs;
+use witan_types::EngineKind;
+
+#[test]
+fn a_shortened_log_is_still_known_after_the_ledger_is_moved_away() {
+    on_four_validators(EngineKind::HotStuff, async |testnet: &mut Testnet| {
+        let data = testnet.network.node("n3").unwrap().home.join("data");
+        let [log, old] = ["consensus", "consensus.old"].map(|name| data.join(name));
+        testnet.put("n3", "promised", "0").await;
+        testnet.network.stop("n3").await.unwrap();
+        let copied = std::process::Command::new("cp").arg("-r").args([&log, &old]).status().unwrap();
+        assert!(copied.success());
+        votes_after_start(testnet, true).await;
+        for value in ["1", "2", "3"] {
+            testnet.put("n3", "promised", value).await;
+        }
+        testnet.network.stop("n3").await.unwrap();
+
+        fs::remove_dir_all(&log).unwrap();
+        fs::rename(&old, &log).unwrap();
+        fs::remove_file(log.join("ORIGINAL")).unwrap();
+        fs::remove_dir_all(data.join("ledger")).unwrap();
+        testnet.network.start("n3").unwrap();
+        logs(testnet, "consensus records of it are gone").await;
+        observes(testnet).await;
+    });
+}
+
+#[test]
+fn a_key_restored_without_its_markers_does_not_vote() {
+    on_four_validators(EngineKind::Pbft, async |testnet: &mut Testnet| {
+        // With one of four down, every seal carries the share of n3.
+        testnet.network.stop("n2").await.unwrap();
+        testnet.put("n3", "signed", "by n3").await;
+        testnet.agreement(&["n0", "n1", "n3"].map(String::from)).await;
+        testnet.network.start("n2").unwrap();
+        testnet.network.wait_answering(&testnet.names(), DEADLINE).await.unwrap();
+        testnet.agreement(&testnet.names()).await;
+        testnet.network.stop("n3").await.unwrap();
+
+        let home = testnet.network.node("n3").unwrap().home.clone();
+        ["data", "signed"].iter().for_each(|folder| fs::remove_dir_all(home.join(folder)).unwrap());
+        testnet.network.start("n3").unwrap();
+        logs(testnet, "a sealed block carries this validator's signature").await;
+        observes(testnet).await;
+        let marker = home.join("signed/group-1-epoch-1");
+        until("the verdict is stored beside the key", async || marker.exists().then_some(())).await;
+    });
+}
+
+async fn logs(testnet: &Testnet, text: &str) {
+    let path = testnet.network.log_path("n3").unwrap();
+    until(text, async || fs::read_to_string(&path).unwrap().contains(text).then_some(())).await;
+}
+
+/// Checks that n3 follows new blocks without voting.
+async fn observes(testnet: &Testnet) {
+    testnet.network.wait_answering(&["n3".to_owned()], DEADLINE).await.unwrap();
+    testnet.put("n3", "followed", "all the same").await;
+    testnet.agreement(&testnet.names()).await;
+    let explanation = testnet.client("n3").explain().await.unwrap();
+    let is_told = explanation.findings.iter().any(|it| it.reason == "NOT_VOTING" && it.nodes == ["n3"]);
+    assert!(is_told, "{:?}", explanation.findings);
+}

@@ -1,0 +1,30 @@
+//! Decides at a start whether a validator still has all its consensus records of a group.
+//!
+//! Two witnesses tell how far the consensus log must reach: the ledger, and the marker beside the key. Either one may have been moved
+//! away or restored from a backup.
+
+use crate::writers::FIRST_EPOCH;
+use std::path::Path;
+use witan_consensus::engine::Seq;
+use witan_storage::{LedgerStore, StorageError, marker};
+use witan_types::Genesis;
+
+/// The file that marks the home of a devnet validator's second process, which the `twin` fault starts in order to equivocate.
+const TWIN_FILE: &str = "TWIN";
+
+/// Whether the log, whose last record is `newest`, lacks records. If so, that verdict is durable beside the key.
+pub(crate) fn are_lost(home: &Path, store: &LedgerStore, newest: Option<Seq>) -> Result<bool, StorageError> {
+    let (group, in_ledger) = (store.group(), store.recorded(FIRST_EPOCH)?);
+    let in_marker = marker::recorded(home, group, FIRST_EPOCH)?;
+    let needed = in_marker.max(Some(in_ledger).filter(|seq| *seq > 0));
+    let are_lost = newest < needed;
+    if are_lost && in_marker < needed {
+        marker::mark_recorded(home, group, FIRST_EPOCH, in_ledger)?;
+    }
+    Ok(are_lost)
+}
+
+/// Whether a validator without records checks the sealed chain for its own signature before it votes.
+pub(crate) fn needs_screening(home: &Path, genesis: &Genesis) -> bool {
+    !(genesis.devnet && home.join(TWIN_FILE).exists())
+}
