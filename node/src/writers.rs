@@ -5,7 +5,7 @@
 use crate::disk::DiskWatch;
 use crate::event_loop::Command;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, SyncSender, channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
@@ -263,19 +263,19 @@ struct RoomCheck {
 
 impl RoomCheck {
     fn look(&mut self, disk: &DiskWatch) -> Result<(), StorageError> {
-        let full = |reason| Err(StorageError::Full { path: self.storage.dir().to_owned(), reason });
+        let full = |path: &Path, reason| Err(StorageError::Full { path: path.to_owned(), reason });
         if disk.is_full() {
-            return full("a staged fault takes its room".into());
+            return full(self.storage.dir(), "a staged fault takes its room".into());
         }
         if self.looked.is_some_and(|at| at.elapsed() < ROOM_INTERVAL) {
             return Ok(());
         }
         self.looked = Some(Instant::now());
-        let free = self.storage.free_bytes()?;
+        let (folder, free) = self.storage.fullest_folder()?;
         if free >= self.min_free_bytes {
             return Ok(());
         }
-        full(format!("{free} bytes are free, storage.min_free_bytes is {}", self.min_free_bytes))
+        full(folder, format!("{free} bytes are free, storage.min_free_bytes is {}", self.min_free_bytes))
     }
 }
 

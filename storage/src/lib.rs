@@ -113,11 +113,23 @@ impl Storage {
         &self.dir
     }
 
-    /// Bytes that the file system still has for this user: costs little, however many files there are.
+    /// Free bytes for this user on the fuller of the file systems that hold the ledger and the consensus log.
     ///
     /// # Errors
     /// If the system can't tell.
     pub fn free_bytes(&self) -> Result<u64, StorageError> {
-        fs4::available_space(&self.dir).map_err(|error| StorageError::from_io(&error, &self.dir))
+        self.fullest_folder().map(|(_, free)| free)
+    }
+
+    /// The folder of the ledger or of the consensus log, whichever has less space left, with its free bytes. Each may be a link to
+    /// another disk, or a mount point. Costs little, however many files there are.
+    ///
+    /// # Errors
+    /// If the system can't tell.
+    pub fn fullest_folder(&self) -> Result<(&Path, u64), StorageError> {
+        let free = |dir: &Path| fs4::available_space(dir).map_err(|error| StorageError::from_io(&error, dir));
+        let (ledger, log) = (self.ledger.dir(), self.consensus.dir());
+        let (for_ledger, for_log) = (free(ledger)?, free(log)?);
+        Ok(if for_log < for_ledger { (log, for_log) } else { (ledger, for_ledger) })
     }
 }

@@ -66,3 +66,21 @@ fn nothing_is_written_anew_because_it_is_old() {
     let periods: Vec<&str> = periods.collect();
     assert!(periods.len() > 1 && periods.iter().all(|period| *period == "0"), "{periods:?}");
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn free_space_is_that_of_the_fullest_disk_that_holds_data() {
+    let free = |dir: &Path| fs4::available_space(dir).unwrap();
+    for linked in ["ledger", "consensus"] {
+        let on_disk = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+        let mut disks = [on_disk, tempfile::tempdir_in("/dev/shm").unwrap()];
+        disks.sort_by_key(|disk| free(disk.path()));
+        let [small, large] = disks.each_ref().map(tempfile::TempDir::path);
+        std::os::unix::fs::symlink(small, large.join(linked)).unwrap();
+        let storage = open(large).unwrap();
+        // Other processes write too, so the figure is only near that of the smaller disk.
+        let reported = storage.free_bytes().unwrap();
+        assert!(reported.abs_diff(free(small)) < reported.abs_diff(free(large)), "{linked}: {reported}");
+        assert_eq!(storage.fullest_folder().unwrap().0, large.join(linked));
+    }
+}
