@@ -9,6 +9,8 @@ pub enum PlantedFault {
     ForgetsAtWritten,
     /// The engine hears that blocks are stable once they can be read, durable or not.
     StableAtWritten,
+    /// The mempool admits everything, whatever its limits.
+    UnboundedMempool,
 }
 
 /// The mistake planted, if any. Without the feature `planted-faults` there is no room for one.

@@ -236,7 +236,13 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     #[cfg(feature = "planted-faults")]
     #[must_use]
     pub fn mistaken(self, fault: crate::faults::PlantedFault) -> Self {
-        Replica { planted: Planted::one(fault), ..self }
+        let mut replica = Replica { planted: Planted::one(fault), ..self };
+        if fault == crate::faults::PlantedFault::UnboundedMempool {
+            let most = u32::MAX as usize;
+            replica.mempool =
+                Mempool::new(Limits { max_transactions: most, max_bytes: most, max_per_signer: most });
+        }
+        replica
     }
 
     /// Starts the engine with a ledger that is sealed up to this height. If that is less than its records rest on, since somebody moved a

@@ -81,7 +81,11 @@ fn summed(scenario: &Scenario, report: &Report) -> String {
 /// The promises that something can be said of: the newest parameters need the root group.
 fn promises(scenario: &Scenario) -> impl Iterator<Item = Promise> {
     let changes = scenario.speaks_of_root();
-    Promise::ALL.into_iter().filter(move |promise| changes || *promise != Promise::Configuration)
+    // Scenarios have no floods.
+    Promise::ALL
+        .into_iter()
+        .filter(|promise| *promise != Promise::Fairness)
+        .filter(move |promise| changes || *promise != Promise::Configuration)
 }
 
 /// What the checker of a promise says. The run shows the first promise that breaks; of the others it says that they held

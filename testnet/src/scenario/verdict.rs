@@ -88,7 +88,9 @@ impl Kind {
             Promise::ValidSeals | Promise::Durability | Promise::Serializability | Promise::Conservation => {
                 Kind::OneChain
             }
-            Promise::Liveness | Promise::NoOrphans | Promise::Configuration => Kind::Liveness,
+            Promise::Liveness | Promise::NoOrphans | Promise::Configuration | Promise::Fairness => {
+                Kind::Liveness
+            }
             Promise::Order
             | Promise::WriteAhead
             | Promise::Innocence

@@ -18,7 +18,7 @@ use witan_replica::{
     Effects, Identity, LedgerWrite, Notice, Now, Open, Opened, Relay, Timer, Truncation, WriteSeq,
     open_group, open_group_screened,
 };
-use witan_types::{Envelope, GroupId, ValidatorIndex};
+use witan_types::{Envelope, GroupId, TxId, ValidatorIndex};
 
 /// How long a slow one takes, in microseconds.
 const SLOW_SYNC: std::ops::RangeInclusive<u64> = 20_000..=400_000;
@@ -328,7 +328,10 @@ impl World {
             if let Some(liveness) = &mut chain.liveness {
                 commit.receipts.iter().for_each(|receipt| liveness.committed(at, &receipt.id));
             }
-            self.note_in(group, once);
+            let executed: Vec<TxId> = commit.receipts.iter().map(|receipt| receipt.id).collect();
+            let carried = commit.block.payload.transactions().count();
+            let fair = chain.fairness.committed(commit.outcome.height, carried, &executed);
+            self.note_in(group, once.and(fair));
             self.locking.committed(commit);
             let stalled = self.faults.stalled();
             self.stall.committed(commit, stalled);

@@ -37,6 +37,9 @@ impl World {
                 self.measure(at, group);
             }
         }
+        let now_us = self.now_us;
+        let in_time = self.chains.values().try_for_each(|chain| chain.fairness.in_time(now_us));
+        self.note(in_time);
         if self.healed_us.is_some() {
             self.look_for_the_end();
         }

@@ -20,6 +20,7 @@ mod course;
 mod disk;
 mod engines;
 mod faults;
+mod flood;
 mod host;
 mod ledger_writer;
 mod looking;
@@ -48,6 +49,7 @@ pub use check::Promise;
 #[cfg(feature = "planted-faults")]
 pub use engines::RuleFault;
 pub use faults::FaultKind;
+pub use flood::{Flood, FloodCost};
 pub use machines::{Costs, Hardware, REGIONS};
 pub use pipeline::{Crash, Crashed, PipelineCrash, Step, Whom};
 pub use plan::Plan;

@@ -2,6 +2,7 @@
 //! all the same.
 
 use super::faults::Fault;
+use super::flood::{self, Flood};
 use super::operators;
 use super::pipeline::PipelineCrash;
 use super::prediction::Prospect;
@@ -51,6 +52,8 @@ pub enum Plan {
     Timetable(Arc<Timetable>),
     /// Nothing, and it is measured how fast the network is.
     Prospect(Prospect),
+    /// One client floods the first group, and another one must not notice much.
+    Flood(Flood),
 }
 
 /// What the other groups commit while one stands still.
@@ -111,6 +114,10 @@ impl World {
                 self.begin_timetable(&timetable);
             }
             Plan::Prospect(prospect) => self.begin_prospect(prospect.lasts),
+            Plan::Flood(_) => {
+                self.after(flood::PREPARES_AT, Happening::Planned);
+                self.after(flood::HEALS_AT, Happening::Heals);
+            }
         }
     }
 
@@ -119,6 +126,7 @@ impl World {
         match self.scenario.plan {
             Plan::Drawn | Plan::Timetable(_) => {}
             Plan::Prospect(_) => self.begin_to_measure(),
+            Plan::Flood(flood) => self.flood_step(flood),
             Plan::CrashAt { .. } => self.submit_everywhere(),
             Plan::CrashInPipeline(_) => self.fill_pipeline(),
             Plan::Stall(group) => {

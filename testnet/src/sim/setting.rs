@@ -1,6 +1,7 @@
 //! The network that a scenario runs: its genesis, and everybody's keys.
 
 use super::check::MEMPOOL;
+use super::flood;
 use super::machines::Machines;
 use super::pace::Pace;
 use super::plan::Plan;
@@ -58,7 +59,10 @@ impl Scenario {
             1 => 20,
             _ => 60,
         };
+        let usual = Parameters::default();
+        let is_flood = matches!(self.plan, Plan::Flood(_));
         Parameters {
+            max_block_bytes: if is_flood { flood::BLOCK_BYTES } else { usual.max_block_bytes },
             block_time_ms,
             idle_interval_ms: 500,
             base_timeout_ms: 300,
@@ -66,7 +70,7 @@ impl Scenario {
             max_tx_lifetime_ms: 20_000,
             prepare_timeout_ms: 1_500,
             read_timeout_ms: 1_000,
-            ..Parameters::default()
+            ..usual
         }
     }
 
@@ -75,6 +79,7 @@ impl Scenario {
         match self.plan {
             // Few accounts sign all of the load.
             Plan::Prospect(_) => Limits { max_per_signer: usize::MAX, ..Limits::default() },
+            Plan::Flood(flood) => flood.mempool(),
             _ => MEMPOOL,
         }
     }

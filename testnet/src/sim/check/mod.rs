@@ -5,6 +5,7 @@ mod agreement;
 mod bounds;
 mod conservation;
 mod durability;
+mod fairness;
 mod innocence;
 mod liveness;
 mod locking;
@@ -18,6 +19,7 @@ pub(super) use agreement::Agreement;
 pub(super) use bounds::{Bounds, MEMPOOL};
 pub(super) use conservation::Conservation;
 pub(super) use durability::Durability;
+pub(super) use fairness::Fairness;
 pub(super) use innocence::Innocence;
 pub(super) use liveness::{Liveness, Standing};
 pub(super) use locking::Locking;
@@ -58,11 +60,13 @@ pub enum Promise {
     Bounds,
     /// Nothing panics.
     NoPanic,
+    /// A flood of expensive transactions neither delays another client nor fills blocks with what cannot execute.
+    Fairness,
 }
 
 impl Promise {
     /// All there are.
-    pub const ALL: [Promise; 13] = [
+    pub const ALL: [Promise; 14] = [
         Promise::Agreement,
         Promise::ValidSeals,
         Promise::Durability,
@@ -76,6 +80,7 @@ impl Promise {
         Promise::Innocence,
         Promise::Bounds,
         Promise::NoPanic,
+        Promise::Fairness,
     ];
 }
 
@@ -95,6 +100,7 @@ impl fmt::Display for Promise {
             Promise::Innocence => "innocence",
             Promise::Bounds => "bounds",
             Promise::NoPanic => "no panic",
+            Promise::Fairness => "fairness",
         })
     }
 }

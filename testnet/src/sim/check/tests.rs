@@ -126,3 +126,24 @@ fn a_node_that_stands_still_after_the_heal_breaks_liveness() {
     assert_eq!(liveness.in_time(19_000_000, &[at(10), at(10)]), Ok(()));
     assert_eq!(promise(liveness.in_time(20_000_000, &[at(10), at(10)])), Some(Promise::Liveness));
 }
+
+#[test]
+fn a_transaction_that_waits_behind_a_flood_breaks_fairness() {
+    let (mut fairness, [served, starved]) = (Fairness::default(), [1, 2].map(|id| TxId(Hash([id; 32]))));
+    fairness.flooded(100);
+    fairness.submitted(served, 0);
+    fairness.submitted(starved, 1_000_000);
+    assert_eq!(fairness.committed(1, 1, &[served]), Ok(()));
+    assert_eq!(fairness.in_time(2_500_000), Ok(()));
+    assert_eq!(promise(fairness.in_time(3_500_000)), Some(Promise::Fairness));
+}
+
+#[test]
+fn blocks_that_carry_a_flood_again_and_again_break_fairness() {
+    let mut fairness = Fairness::default();
+    fairness.flooded(100);
+    for height in [1, 1, 1, 2] {
+        assert_eq!(fairness.committed(height, 100, &[]), Ok(()), "each height counts once");
+    }
+    assert_eq!(promise(fairness.committed(3, 100, &[])), Some(Promise::Fairness));
+}
