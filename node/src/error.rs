@@ -47,6 +47,15 @@ pub enum NodeError {
         /// The process that holds it, as it wrote itself down.
         holder: String,
     },
+    /// A validator on a system where a synced write may not survive a power loss.
+    #[error(
+        "a validator can't run on {system}: RocksDB's syncs do not flush the disk's cache there, so a power loss could erase \
+         votes; run it on Linux (followers and devnets run here)"
+    )]
+    NoDurableSync {
+        /// The operating system.
+        system: &'static str,
+    },
     /// A genesis file that is not a genesis.
     #[error("{} is no genesis: {why}", path.display())]
     GenesisFile {

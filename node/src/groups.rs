@@ -38,6 +38,9 @@ impl Opening<'_> {
         let (records, stable) = (log.load(id, FIRST_EPOCH)?, log.stable(id, FIRST_EPOCH)?);
         let store = self.storage.ledger(id);
         let mut validator = self.place(id);
+        if validator.is_some() {
+            signing_records::require_durable_syncs(std::env::consts::OS, self.genesis)?;
+        }
         let newest = records.last().map(|(seq, _)| *seq);
         if validator.is_some() && signing_records::are_lost(self.home, &store, newest)? {
             tracing::error!(
