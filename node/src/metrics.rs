@@ -104,6 +104,7 @@ impl Meter {
         counter!("witan_frame_bytes_sent_total").absolute(totals.frame_bytes_out);
         counter!("witan_frame_bytes_received_total").absolute(totals.frame_bytes_in);
         counter!("witan_frames_dropped_total").absolute(totals.frames_dropped);
+        counter!("witan_gossip_dropped_total").absolute(totals.gossip_dropped);
         counter!("witan_peer_misbehaviours_total").absolute(totals.misbehaviours);
     }
 }

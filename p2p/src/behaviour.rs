@@ -2,6 +2,7 @@
 
 use crate::address::multiaddr_of;
 use crate::codec::BytesCodec;
+use crate::gossip_limits::{MAX_BUFFERED_BYTES, MAX_CONTROL_BYTES_ACCEPTED, MAX_IDS_SENT};
 use crate::{Limits, MAX_GOSSIP_BYTES, NetworkConfig, NetworkError, REQUEST_TIMEOUT, Topic, admission, link};
 use libp2p::core::Transport as _;
 use libp2p::core::muxing::StreamMuxerBox;
@@ -60,7 +61,9 @@ pub(crate) struct OwnTopics(HashSet<TopicHash>);
 
 impl DataTransform for OwnTopics {
     fn inbound_transform(&self, message: RawMessage) -> io::Result<Message> {
-        if !self.0.contains(&message.topic) {
+        // libp2p forwards the unused key field, with which a peer could pad a message beyond the next receiver's limit.
+        let is_oversized = message.key.is_some() || message.data.len() > MAX_GOSSIP_BYTES;
+        if is_oversized || !self.0.contains(&message.topic) {
             return Err(io::ErrorKind::InvalidData.into());
         }
         IdentityTransform.inbound_transform(message)
@@ -200,7 +203,9 @@ fn gossip(config: &NetworkConfig) -> Result<Gossip, NetworkError> {
         .validation_mode(ValidationMode::Anonymous)
         .message_id_fn(content_id)
         .validate_messages()
-        .max_transmit_size(MAX_GOSSIP_BYTES)
+        .max_transmit_size(MAX_BUFFERED_BYTES)
+        .max_control_messages_sent(MAX_IDS_SENT)
+        .max_control_message_size(MAX_CONTROL_BYTES_ACCEPTED)
         .connection_handler_queue_len(queued_gossip)
         .duplicate_cache_time(GOSSIP_KNOWN_FOR)
         .build()

@@ -39,7 +39,7 @@ counters! {
     gossip_out,
     /// Gossip messages given to the node.
     gossip_in,
-    /// Gossip messages given up, in either direction.
+    /// Gossip messages given up, in either direction. An outbound one, control messages included, counts once per peer.
     gossip_dropped,
     /// Requests sent.
     requests_out,

@@ -20,6 +20,7 @@ mod cuts;
 mod dial;
 mod events;
 mod foreign_chains;
+mod gossip_limits;
 mod line_faults;
 mod link;
 mod network;
@@ -43,7 +44,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, SystemTime};
 use witan_types::{ChainId, GroupId, NodeId};
 
-/// The most bytes of one gossip message, what libp2p adds included.
+/// The most bytes of one received gossip message. See [`Network::publish`] for what is sent.
 pub const MAX_GOSSIP_BYTES: usize = 256 << 10;
 /// How long a request waits for its response.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);

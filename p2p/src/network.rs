@@ -7,13 +7,14 @@ use crate::counters::{Counters, Tally};
 use crate::cuts::{Cut, Cuts};
 use crate::events::EventQueue;
 use crate::foreign_chains::{OtherChain, Others};
+use crate::gossip_limits::MAX_PAYLOAD_BYTES_SENT;
 use crate::line_faults::{Cargo, Fate, Line, Lines};
 use crate::peers::PeerTable;
 use crate::score::Misbehaviour;
 use crate::swarm::{Command, Driver};
 use crate::{
-    GossipToken, MAX_GOSSIP_BYTES, NetworkConfig, NetworkError, NetworkEvent, PeerInfo, Priority,
-    REQUEST_TIMEOUT, RequestError, ResponseToken, Topic,
+    GossipToken, NetworkConfig, NetworkError, NetworkEvent, PeerInfo, Priority, REQUEST_TIMEOUT,
+    RequestError, ResponseToken, Topic,
 };
 use libp2p::PeerId;
 use libp2p::identity::Keypair;
@@ -164,10 +165,10 @@ impl Network {
         pushed.queued
     }
 
-    /// Gossips `bytes`, at most a little under [`MAX_GOSSIP_BYTES`]. What was gossiped in the last ten seconds is not
-    /// said again.
+    /// Gossips `bytes`, at most [`crate::MAX_GOSSIP_BYTES`] less 8,448 bytes that receivers need for framing. What was
+    /// gossiped in the last ten seconds is not said again.
     pub fn publish(&self, topic: Topic, bytes: Vec<u8>) {
-        if bytes.len() > MAX_GOSSIP_BYTES
+        if bytes.len() > MAX_PAYLOAD_BYTES_SENT
             || self.commands.try_send(Command::Publish { topic, bytes }).is_err()
         {
             self.shared.tally.gossip_dropped.one();
@@ -179,6 +180,11 @@ impl Network {
         if self.commands.try_send(Command::PassOn(token)).is_err() {
             self.shared.tally.gossip_dropped.one();
         }
+    }
+
+    /// Counts a received gossip message that the node dropped for lack of capacity.
+    pub fn count_dropped_gossip(&self) {
+        self.shared.tally.gossip_dropped.one();
     }
 
     /// Asks a connected peer, with at most [`MAX_REQUEST_BYTES`]. One [`NetworkEvent::Response`] with `id` follows,

@@ -10,5 +10,7 @@
 
 mod cuts;
 mod frames;
+mod gossip;
 mod harness;
 mod peers;
+mod plain_peer;

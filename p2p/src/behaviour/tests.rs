@@ -16,3 +16,18 @@ fn gossip_on_a_topic_that_is_not_joined_is_refused_before_it_is_remembered() {
         assert!(own.inbound_transform(said_on(foreign)).is_err());
     }
 }
+
+#[test]
+fn gossip_that_is_oversized_or_padded_with_a_key_is_refused() {
+    let topic = TopicHash::from_raw("joined");
+    let own = OwnTopics([topic.clone()].into());
+    let is_accepted = |bytes, key| {
+        let (source, sequence_number, signature) = (None, None, None);
+        let (data, topic) = (vec![0; bytes], topic.clone());
+        let message = RawMessage { source, data, sequence_number, topic, signature, key, validated: false };
+        own.inbound_transform(message).is_ok()
+    };
+    assert!(is_accepted(MAX_GOSSIP_BYTES, None));
+    assert!(!is_accepted(MAX_GOSSIP_BYTES + 1, None));
+    assert!(!is_accepted(1, Some(vec![0; 1_000])));
+}

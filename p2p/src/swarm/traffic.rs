@@ -3,11 +3,12 @@
 use super::{Driver, Peer};
 use crate::address::{node_of, peer_of};
 use crate::behaviour::{chain_in, chain_name, topic_name};
+use crate::gossip_limits::MAX_PAYLOAD_BYTES_SENT;
 use crate::score::Misbehaviour;
 use crate::{GossipToken, MAX_VERSION_CHARS, NetworkEvent, RequestError, ResponseToken, Topic};
 use libp2p::gossipsub::{self, MessageAcceptance, MessageId, PublishError};
 use libp2p::request_response::{self, InboundFailure, Message, OutboundFailure};
-use libp2p::{identify, ping};
+use libp2p::{PeerId, identify, ping};
 use std::io;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -25,6 +26,8 @@ impl Driver {
         match self.swarm.behaviour_mut().gossip.publish(name, bytes) {
             Ok(_) => self.shared.tally.gossip_out.one(),
             Err(PublishError::Duplicate | PublishError::NoPeersSubscribedToTopic) => {}
+            // Counted per peer by the next `SlowPeer` event.
+            Err(PublishError::AllQueuesFull(_)) => {}
             Err(_) => self.shared.tally.gossip_dropped.one(),
         }
     }
@@ -53,12 +56,26 @@ impl Driver {
     }
 
     pub(super) fn on_gossip(&mut self, event: gossipsub::Event) {
-        let gossipsub::Event::Message { propagation_source, message_id, message } = event else { return };
-        let (Some(from), Some(topic)) =
-            (node_of(&propagation_source), self.topics.get(&message.topic).copied())
-        else {
+        match event {
+            gossipsub::Event::Message { propagation_source, message_id, message } => {
+                self.on_gossip_message(&propagation_source, message_id, message);
+            }
+            gossipsub::Event::SlowPeer { failed_messages: failed, .. } => {
+                self.shared.tally.gossip_dropped.add(failed.priority.saturating_add(failed.non_priority));
+            }
+            _ => {}
+        }
+    }
+
+    fn on_gossip_message(&mut self, source: &PeerId, message_id: MessageId, message: gossipsub::Message) {
+        let (Some(from), Some(topic)) = (node_of(source), self.topics.get(&message.topic).copied()) else {
             return;
         };
+        if message.data.len() > MAX_PAYLOAD_BYTES_SENT {
+            // Delivered here but never forwarded: the next receiver might stop reading the stream.
+            let gossip = &mut self.swarm.behaviour_mut().gossip;
+            gossip.report_message_validation_result(&message_id, source, MessageAcceptance::Ignore);
+        }
         let (bytes, token) = (message.data, GossipToken { from, id: message_id.0 });
         let wanted = self.afford(from, bytes.len());
         if wanted && self.shared.events.try_push(NetworkEvent::Gossip { topic, from, token, bytes }).is_ok() {
