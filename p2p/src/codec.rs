@@ -60,20 +60,31 @@ fn too_large(length: usize, bound: usize) -> io::Error {
     )
 }
 
+/// A request, or the fact that its sender claimed more than [`MAX_REQUEST_BYTES`]. That travels as a value because
+/// libp2p emits no event when reading a request fails.
+#[derive(Debug)]
+pub(crate) enum Request {
+    Bytes(Vec<u8>),
+    Oversized,
+}
+
 /// Requests and responses as plain bytes.
 #[derive(Clone, Copy, Default, Debug)]
 pub(crate) struct BytesCodec;
 
 impl request_response::Codec for BytesCodec {
     type Protocol = StreamProtocol;
-    type Request = Vec<u8>;
+    type Request = Request;
     type Response = Vec<u8>;
 
-    async fn read_request<T>(&mut self, _: &StreamProtocol, io: &mut T) -> io::Result<Vec<u8>>
+    async fn read_request<T>(&mut self, _: &StreamProtocol, io: &mut T) -> io::Result<Request>
     where
         T: AsyncRead + Unpin + Send,
     {
-        read_message(io, MAX_REQUEST_BYTES).await
+        match read_message(io, MAX_REQUEST_BYTES).await {
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(Request::Oversized),
+            read => read.map(Request::Bytes),
+        }
     }
 
     async fn read_response<T>(&mut self, _: &StreamProtocol, io: &mut T) -> io::Result<Vec<u8>>
@@ -83,11 +94,14 @@ impl request_response::Codec for BytesCodec {
         read_message(io, MAX_RESPONSE_BYTES).await
     }
 
-    async fn write_request<T>(&mut self, _: &StreamProtocol, io: &mut T, request: Vec<u8>) -> io::Result<()>
+    async fn write_request<T>(&mut self, _: &StreamProtocol, io: &mut T, request: Request) -> io::Result<()>
     where
         T: AsyncWrite + Unpin + Send,
     {
-        write_message(io, &request, MAX_REQUEST_BYTES).await
+        match request {
+            Request::Bytes(bytes) => write_message(io, &bytes, MAX_REQUEST_BYTES).await,
+            Request::Oversized => Err(io::ErrorKind::InvalidInput.into()),
+        }
     }
 
     async fn write_response<T>(&mut self, _: &StreamProtocol, io: &mut T, response: Vec<u8>) -> io::Result<()>

@@ -12,5 +12,6 @@ mod cuts;
 mod frames;
 mod gossip;
 mod harness;
+mod oversized;
 mod peers;
 mod plain_peer;

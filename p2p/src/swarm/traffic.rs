@@ -3,11 +3,12 @@
 use super::{Driver, Peer};
 use crate::address::{node_of, peer_of};
 use crate::behaviour::{chain_in, chain_name, topic_name};
+use crate::codec::Request;
 use crate::gossip_limits::MAX_PAYLOAD_BYTES_SENT;
 use crate::score::Misbehaviour;
 use crate::{GossipToken, MAX_VERSION_CHARS, NetworkEvent, RequestError, ResponseToken, Topic};
 use libp2p::gossipsub::{self, MessageAcceptance, MessageId, PublishError};
-use libp2p::request_response::{self, InboundFailure, Message, OutboundFailure};
+use libp2p::request_response::{self, Message, OutboundFailure};
 use libp2p::{PeerId, identify, ping};
 use std::io;
 use std::time::Duration;
@@ -104,7 +105,7 @@ impl Driver {
         if self.requests.len() >= self.limits.requests || under_way >= self.limits.requests_per_peer {
             return self.shared.fail_request(to, id, RequestError::Refused);
         }
-        let request = self.swarm.behaviour_mut().requests.send_request(&peer.id, bytes);
+        let request = self.swarm.behaviour_mut().requests.send_request(&peer.id, Request::Bytes(bytes));
         self.requests.insert(request, (to, id));
         self.shared.tally.requests_out.one();
     }
@@ -124,13 +125,17 @@ impl Driver {
         }
     }
 
-    pub(super) fn on_request_event(&mut self, event: request_response::Event<Vec<u8>, Vec<u8>>) {
+    pub(super) fn on_request_event(&mut self, event: request_response::Event<Request, Vec<u8>>) {
         match event {
             request_response::Event::Message { peer, message, .. } => {
                 let Some(from) = node_of(&peer) else { return };
                 match message {
-                    Message::Request { request_id: id, request, channel } => {
-                        self.on_request(from, ResponseToken { to: from, id, channel }, request);
+                    Message::Request { request_id: id, request: Request::Bytes(bytes), channel } => {
+                        self.on_request(from, ResponseToken { to: from, id, channel }, bytes);
+                    }
+                    Message::Request { request: Request::Oversized, .. } => {
+                        self.shared.tally.requests_dropped.one();
+                        self.report(from, Misbehaviour::Oversized);
                     }
                     Message::Response { request_id, response } => {
                         if let Some((from, id)) = self.requests.remove(&request_id) {
@@ -144,15 +149,8 @@ impl Driver {
                     self.on_request_failed(node, id, &error);
                 }
             }
-            request_response::Event::InboundFailure { peer, request_id, error, .. } => {
-                self.answers.remove(&request_id);
-                let is_oversized =
-                    matches!(error, InboundFailure::Io(error) if error.kind() == io::ErrorKind::InvalidData);
-                if let Some(node) = node_of(&peer).filter(|_| is_oversized) {
-                    self.report(node, Misbehaviour::Oversized);
-                }
-            }
-            request_response::Event::ResponseSent { request_id, .. } => {
+            request_response::Event::InboundFailure { request_id, .. }
+            | request_response::Event::ResponseSent { request_id, .. } => {
                 self.answers.remove(&request_id);
             }
         }
