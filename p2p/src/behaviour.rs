@@ -3,6 +3,7 @@
 use crate::address::multiaddr_of;
 use crate::codec::BytesCodec;
 use crate::gossip_limits::{MAX_BUFFERED_BYTES, MAX_CONTROL_BYTES_ACCEPTED, MAX_IDS_SENT};
+use crate::muxer::Yamux;
 use crate::{Limits, MAX_GOSSIP_BYTES, NetworkConfig, NetworkError, REQUEST_TIMEOUT, Topic, admission, link};
 use libp2p::core::Transport as _;
 use libp2p::core::muxing::StreamMuxerBox;
@@ -15,7 +16,7 @@ use libp2p::gossipsub::{
 use libp2p::identity::Keypair;
 use libp2p::request_response::{self, ProtocolSupport};
 use libp2p::swarm::NetworkBehaviour;
-use libp2p::{PeerId, StreamProtocol, Swarm, SwarmBuilder, identify, noise, ping, tcp, yamux};
+use libp2p::{PeerId, StreamProtocol, Swarm, SwarmBuilder, identify, noise, ping, tcp};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -38,7 +39,8 @@ const DELIVERY_TIMEOUT: Duration = Duration::from_secs(15);
 /// none on that is older than half of this.
 const GOSSIP_KNOWN_FOR: Duration = Duration::from_secs(10);
 /// Streams on one connection, both directions: requests need at most twice their bound, everything else a dozen. A
-/// peer that opens more loses the connection, and each holds back at most 256 KiB that nobody reads.
+/// peer that opens more loses the connection. With the default limits that is 96 streams, whose receive windows total
+/// at most 32 MiB: see [`Yamux::new`].
 const SPARE_STREAMS: usize = 32;
 
 /// Everything that runs on a connection. Admission stands first: what it refuses, no other sees.
@@ -148,8 +150,6 @@ pub(crate) fn listening_swarm(
 
 /// TCP with Noise and yamux.
 fn transport(keypair: &Keypair, streams: usize) -> Result<Boxed<(PeerId, StreamMuxerBox)>, NetworkError> {
-    let mut multiplexer = yamux::Config::default();
-    multiplexer.set_max_num_streams(streams);
     Ok(tcp::tokio::Transport::new(tcp::Config::default().nodelay(true))
         .map(|stream, _| {
             #[cfg(target_os = "linux")]
@@ -161,7 +161,7 @@ fn transport(keypair: &Keypair, streams: usize) -> Result<Boxed<(PeerId, StreamM
         })
         .upgrade(Version::V1Lazy)
         .authenticate(noise::Config::new(keypair).map_err(libp2p_error)?)
-        .multiplex(multiplexer)
+        .multiplex(Yamux::new(streams))
         .boxed())
 }
 

@@ -23,6 +23,7 @@ mod foreign_chains;
 mod gossip_limits;
 mod line_faults;
 mod link;
+mod muxer;
 mod network;
 mod peers;
 mod score;
