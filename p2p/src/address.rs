@@ -12,7 +12,7 @@ use witan_types::{Hash, NodeId};
 pub const MAX_HOST_BYTES: usize = 253;
 
 /// A node and where it listens, written `0x<64 hex digits>@host:port`. The host is an IP address (IPv6 in brackets)
-/// or a name, which is looked up again at every dial.
+/// or a name, which is looked up again at every dial; all its addresses are tried.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct PeerAddress {
     /// Who must answer there. A connection to anyone else is closed.

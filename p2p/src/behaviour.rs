@@ -3,6 +3,7 @@
 use crate::address::multiaddr_of;
 use crate::codec::BytesCodec;
 use crate::gossip_limits::{MAX_BUFFERED_BYTES, MAX_CONTROL_BYTES_ACCEPTED, MAX_IDS_SENT};
+use crate::listen::{free_address, listeners};
 use crate::muxer::Yamux;
 use crate::{Limits, MAX_GOSSIP_BYTES, NetworkConfig, NetworkError, REQUEST_TIMEOUT, Topic, admission, link};
 use libp2p::core::Transport as _;
@@ -19,7 +20,7 @@ use libp2p::swarm::NetworkBehaviour;
 use libp2p::{PeerId, StreamProtocol, Swarm, SwarmBuilder, identify, noise, ping, tcp};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::time::Duration;
 use witan_types::{ChainId, sha256};
 
@@ -144,7 +145,9 @@ pub(crate) fn listening_swarm(
         .build();
     let refused = |reason: String| NetworkError::Listen { address: config.listen, reason };
     let address = free_address(config.listen).map_err(|reason| refused(reason.to_string()))?;
-    swarm.listen_on(multiaddr_of(address)).map_err(|reason| refused(reason.to_string()))?;
+    for listener in listeners(address) {
+        swarm.listen_on(multiaddr_of(listener)).map_err(|reason| refused(reason.to_string()))?;
+    }
     Ok((swarm, address))
 }
 
@@ -163,12 +166,6 @@ fn transport(keypair: &Keypair, streams: usize) -> Result<Boxed<(PeerId, StreamM
         .authenticate(noise::Config::new(keypair).map_err(libp2p_error)?)
         .multiplex(Yamux::new(streams))
         .boxed())
-}
-
-/// libp2p binds with `SO_REUSEPORT`, so that a second node on a taken port would steal half its connections and
-/// neither would notice: a plain bind does. It also settles which port 0 becomes.
-fn free_address(address: SocketAddr) -> io::Result<SocketAddr> {
-    TcpListener::bind(address)?.local_addr()
 }
 
 fn behaviour(

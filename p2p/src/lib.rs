@@ -23,9 +23,11 @@ mod foreign_chains;
 mod gossip_limits;
 mod line_faults;
 mod link;
+mod listen;
 mod muxer;
 mod network;
 mod peers;
+mod resolver;
 mod score;
 mod stream;
 mod swarm;
@@ -57,7 +59,7 @@ pub const MAX_VERSION_CHARS: usize = 64;
 pub struct NetworkConfig {
     /// The seed of this node's network identity, an ed25519 key. [`node_id`] gives its public half.
     pub identity_seed: [u8; 32],
-    /// Where to listen. Port 0 takes a free one; [`Network::listen_address`] says which.
+    /// Where to listen; `[::]` covers IPv4 too. Port 0 takes a free one; [`Network::listen_address`] says which.
     pub listen: SocketAddr,
     /// Whom to stay connected to. This node itself among them is ignored.
     pub peers: Vec<PeerAddress>,

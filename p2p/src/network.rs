@@ -10,6 +10,7 @@ use crate::foreign_chains::{OtherChain, Others};
 use crate::gossip_limits::MAX_PAYLOAD_BYTES_SENT;
 use crate::line_faults::{Cargo, Fate, Line, Lines};
 use crate::peers::PeerTable;
+use crate::resolver::Resolver;
 use crate::score::Misbehaviour;
 use crate::swarm::{Command, Driver};
 use crate::{
@@ -59,6 +60,15 @@ pub fn start(
     config: NetworkConfig,
     runtime: &Handle,
 ) -> Result<(Network, mpsc::Receiver<NetworkEvent>), NetworkError> {
+    start_with(config, Resolver::system(), runtime)
+}
+
+/// [`start`] with a given resolver.
+pub(crate) fn start_with(
+    config: NetworkConfig,
+    resolver: Resolver,
+    runtime: &Handle,
+) -> Result<(Network, mpsc::Receiver<NetworkEvent>), NetworkError> {
     let keypair = identity(config.identity_seed)?;
     let me = keypair.public().to_peer_id();
     let members = members(&me, &config.validators, config.allowed.as_deref())?;
@@ -75,7 +85,7 @@ pub fn start(
     let (lines, kept) = (Lines::default(), runtime.clone());
     let shared = Arc::new(Shared { me, listen, peers, events, tally, others, cuts, lines, runtime: kept });
     let (commands, inbox) = mpsc::channel(MAX_COMMANDS);
-    runtime.spawn(Driver::new(config, swarm, members, Arc::clone(&shared)).run(inbox));
+    runtime.spawn(Driver::new(config, swarm, members, resolver, Arc::clone(&shared)).run(inbox));
     Ok((Network { shared, commands }, receiver))
 }
 

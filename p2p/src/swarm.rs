@@ -8,6 +8,7 @@ use crate::address::PeerAddress;
 use crate::behaviour::{Behaviour, BehaviourEvent, Members, own_headers, topics};
 use crate::dial::Dialer;
 use crate::network::Shared;
+use crate::resolver::Resolver;
 use crate::score::{Allowance, Misbehaviour, Scores};
 use crate::{GossipToken, Limits, NetworkConfig, ResponseToken, Topic};
 use futures::StreamExt as _;
@@ -67,7 +68,7 @@ enum Notice {
     /// A peer broke a rule on its link.
     Misbehaved(NodeId, Misbehaviour),
     /// A host name was looked up.
-    Resolved(NodeId, Option<SocketAddr>),
+    Resolved(NodeId, Vec<SocketAddr>),
 }
 
 /// A connected peer.
@@ -103,7 +104,9 @@ pub(crate) struct Driver {
     own_headers: Vec<Topic>,
     passes_headers_on: bool,
     dialer: Dialer,
-    dials: BTreeMap<ConnectionId, NodeId>,
+    resolver: Resolver,
+    /// The dials under way, each with the addresses that it tries.
+    dials: BTreeMap<ConnectionId, (NodeId, Vec<SocketAddr>)>,
     scores: Scores,
     peers: BTreeMap<NodeId, Peer>,
     requests: HashMap<OutboundRequestId, (NodeId, u64)>,
@@ -118,6 +121,7 @@ impl Driver {
         config: NetworkConfig,
         swarm: Swarm<Behaviour>,
         members: Members,
+        resolver: Resolver,
         shared: Arc<Shared>,
     ) -> Driver {
         let now = Instant::now();
@@ -137,6 +141,7 @@ impl Driver {
             own_headers,
             passes_headers_on: false,
             dialer,
+            resolver,
             dials: BTreeMap::new(),
             scores: Scores::default(),
             peers: BTreeMap::new(),
@@ -217,7 +222,7 @@ impl Driver {
         match notice {
             Notice::WriterEnded(node, connection) => self.on_writer_ended(node, connection),
             Notice::Misbehaved(node, fault) => self.report(node, fault),
-            Notice::Resolved(node, address) => self.on_resolved(node, address),
+            Notice::Resolved(node, sockets) => self.dial_sockets(node, sockets),
         }
     }
 

@@ -12,6 +12,7 @@ mod cuts;
 mod frames;
 mod gossip;
 mod harness;
+mod listen;
 mod oversized;
 mod peers;
 mod plain_peer;

@@ -4,6 +4,7 @@ use super::{Connection, Driver, Notice, Peer};
 use crate::NetworkEvent;
 use crate::address::{PeerAddress, multiaddr_of, node_of, peer_of, socket_of};
 use crate::behaviour::Members;
+use crate::listen::canonical;
 use crate::peers;
 use crate::score::{Allowance, Misbehaviour};
 use crate::swarm::links::Link;
@@ -14,57 +15,58 @@ use libp2p::swarm::{ConnectionId, DialError};
 use std::collections::{BTreeSet, VecDeque};
 use std::fmt::Display;
 use std::net::SocketAddr;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 use tokio::time::Instant;
 use witan_types::NodeId;
-
-/// How long the lookup of a host name may take.
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Driver {
     /// Dials a peer the dialer found due, looking its name up first if it has one.
     pub(super) fn dial(&mut self, address: PeerAddress) {
         if let Some(socket) = address.socket() {
-            return self.dial_socket(address.node, socket);
+            return self.dial_sockets(address.node, vec![socket]);
         }
-        let notices = self.notices.clone();
+        let (resolver, notices, node) = (self.resolver.clone(), self.notices.clone(), address.node);
         tokio::spawn(async move {
-            let found = tokio::net::lookup_host((address.host.as_str(), address.port));
-            let found = tokio::time::timeout(LOOKUP_TIMEOUT, found).await;
-            let socket = found.ok().and_then(Result::ok).and_then(|mut sockets| sockets.next());
+            let sockets = resolver.resolve(address).await;
             // An error means that the network has ended.
-            notices.send(Notice::Resolved(address.node, socket)).await.ok();
+            notices.send(Notice::Resolved(node, sockets)).await.ok();
         });
     }
 
-    pub(super) fn on_resolved(&mut self, node: NodeId, socket: Option<SocketAddr>) {
-        match socket {
-            Some(socket) => self.dial_socket(node, socket),
-            None => self.on_unreached(node, &"its host name is not known"),
+    /// Dials the addresses concurrently; the first completed handshake wins.
+    pub(super) fn dial_sockets(&mut self, node: NodeId, sockets: Vec<SocketAddr>) {
+        if sockets.is_empty() {
+            return self.on_unreached(node, &"its host name is not known");
         }
-    }
-
-    fn dial_socket(&mut self, node: NodeId, socket: SocketAddr) {
+        let sockets: Vec<SocketAddr> = sockets.into_iter().map(canonical).collect();
         let Some(peer) = peer_of(node) else { return self.dialer.remove(node) };
         // A port of its own: two nodes that dial each other from their listening ports at once would make one
         // half-broken connection of it.
         let options = DialOpts::peer_id(peer)
             .condition(PeerCondition::DisconnectedAndNotDialing)
-            .addresses(vec![multiaddr_of(socket)])
+            .addresses(sockets.iter().copied().map(multiaddr_of).collect())
             .allocate_new_port()
             .build();
         let connection = options.connection_id();
         match self.swarm.dial(options) {
             Ok(()) => {
-                self.dials.insert(connection, node);
+                self.dials.insert(connection, (node, sockets));
             }
             Err(error) => self.on_unreached(node, &error),
         }
     }
 
     pub(super) fn on_dial_failed(&mut self, connection: ConnectionId, error: &DialError) {
-        let Some(node) = self.dials.remove(&connection) else { return };
+        let Some((node, mut sockets)) = self.dials.remove(&connection) else { return };
         self.shared.tally.connections_refused.one();
+        // libp2p abandons the other addresses once any node answers, even the wrong one.
+        if let DialError::WrongPeerId { address, .. } = error
+            && let Some(wrong) = sockets.iter().position(|socket| Some(*socket) == socket_of(address))
+            && sockets.len() > 1
+        {
+            sockets.remove(wrong);
+            return self.dial_sockets(node, sockets);
+        }
         self.on_unreached(node, error);
     }
 

@@ -14,11 +14,12 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use jsonrpsee::Methods;
 use jsonrpsee::server::{ConnectionId, ServerHandle, StopHandle, stop_channel};
-use std::net::{IpAddr, SocketAddr};
+use std::io;
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::task::TaskTracker;
 
@@ -30,6 +31,8 @@ const READ_BUFFER: usize = 64 * 1024;
 const STOP_GRACE: Duration = Duration::from_secs(2);
 /// How long to wait after the system refused a connection (out of file descriptors, say).
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Connections that may wait to be accepted.
+const BACKLOG: u32 = 128;
 
 /// A running server. It stops when dropped or told to.
 #[derive(Debug)]
@@ -62,12 +65,23 @@ impl RpcServer {
 pub async fn start(config: RpcConfig, backend: Arc<dyn Backend>) -> Result<RpcServer, RpcStartError> {
     let address = config.listen;
     let refuse = |source| RpcStartError::Listen { address, source };
-    let listener = TcpListener::bind(address).await.map_err(refuse)?;
+    let listener = bind(address).map_err(refuse)?;
     let local_addr = listener.local_addr().map_err(refuse)?;
     let (stop, handle) = stop_channel();
     let acceptor = Acceptor::new(config, backend, stop)?;
     let accepting = tokio::spawn(acceptor.run(listener));
     Ok(RpcServer { local_addr, handle, accepting })
+}
+
+/// Listens on `address`. `[::]` accepts IPv4 too, whatever the system's default for `IPV6_V6ONLY`.
+pub(super) fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    if address.ip() == Ipv6Addr::UNSPECIFIED {
+        socket2::SockRef::from(&socket).set_only_v6(false)?;
+    }
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
 }
 
 /// Takes connections until told to stop.
@@ -179,3 +193,6 @@ impl Acceptor {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

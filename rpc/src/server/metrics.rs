@@ -1,6 +1,7 @@
 //! Figures for Prometheus, on an address of their own.
 
 use super::http::HttpAnswer;
+use super::listen::bind;
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
@@ -33,7 +34,7 @@ pub async fn start_metrics<F>(address: SocketAddr, figures: F) -> io::Result<Soc
 where
     F: Fn() -> String + Clone + Send + 'static,
 {
-    let listener = TcpListener::bind(address).await?;
+    let listener = bind(address)?;
     let address = listener.local_addr()?;
     tokio::spawn(accept(listener, figures));
     Ok(address)
