@@ -1,7 +1,7 @@
 //! What comes at the same time is judged together: a signature costs the less the more are verified at once. While others have use for the
 //! processor a batch is waited for until it is full, though not for long. Once they have none it goes as it is.
 
-use std::collections::btree_map::Entry;
+use crate::inbound::fair_order::FairOrder;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
@@ -23,7 +23,7 @@ const ON_TIME: Duration = Duration::from_micros(750);
 const ENOUGH_ON_TIME: u32 = 2;
 
 /// Where something comes from. Each lane has its own room, and each validator its own in theirs; where both lanes wait each gets half:
-/// nobody keeps others out.
+/// nobody keeps others out. Validators share their half by weight.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Lane {
     /// From clients of this node.
@@ -59,9 +59,10 @@ pub(crate) struct Room {
 struct Waiting<T> {
     /// What waits, and since when.
     clients: VecDeque<(Instant, T)>,
-    validators: VecDeque<(Instant, T)>,
-    /// How much of it comes from each validator of which something waits.
-    of_each: BTreeMap<NodeId, usize>,
+    /// No queue here is empty.
+    validators: BTreeMap<NodeId, VecDeque<(Instant, T)>>,
+    /// The order in which those queues are served.
+    order: FairOrder,
     entrances: usize,
     readers: usize,
 }
@@ -105,8 +106,8 @@ impl<T> BatchQueue<T> {
     ) -> Arc<BatchQueue<T>> {
         let waiting = Waiting {
             clients: VecDeque::new(),
-            validators: VecDeque::new(),
-            of_each: BTreeMap::new(),
+            validators: BTreeMap::new(),
+            order: FairOrder::default(),
             entrances: 0,
             readers: 0,
         };
@@ -170,7 +171,7 @@ impl<T> Drop for Reader<T> {
         if waiting.readers == 0 {
             waiting.clients.clear();
             waiting.validators.clear();
-            waiting.of_each.clear();
+            waiting.order = FairOrder::default();
         }
     }
 }
@@ -187,32 +188,39 @@ impl<T> Waiting<T> {
             (true, true) => return false,
             (is_none, is_alone) => !is_none && (is_alone || are_clients_next),
         };
-        let lane = if of_clients { &mut self.clients } else { &mut self.validators };
-        if let Some((since, thing)) = lane.pop_front() {
-            taken.since = taken.since.min(since);
-            let weight = if of_clients { &mut taken.of_clients } else { &mut taken.of_validators };
-            *weight = weight.saturating_add((queue.weigh)(&thing));
-            if !of_clients {
-                (queue.sender)(&thing).into_iter().for_each(|sender| self.left(sender));
-            }
-            taken.things.push(thing);
-        }
+        let next = if of_clients { self.clients.pop_front() } else { self.next_of_validators(queue.weigh) };
+        let Some((since, thing)) = next else { return false };
+        taken.since = taken.since.min(since);
+        let weight = if of_clients { &mut taken.of_clients } else { &mut taken.of_validators };
+        *weight = weight.saturating_add((queue.weigh)(&thing));
+        taken.things.push(thing);
         true
     }
 
-    /// Something of a validator waits no longer.
-    fn left(&mut self, sender: NodeId) {
-        if let Entry::Occupied(mut count) = self.of_each.entry(sender) {
-            *count.get_mut() -= 1;
-            if *count.get() == 0 {
-                count.remove();
-            }
+    /// Removes the oldest item of the validator that is next in the fair order.
+    fn next_of_validators(&mut self, weigh: fn(&T) -> usize) -> Option<(Instant, T)> {
+        let sender = self.order.pop()?;
+        let queue = self.validators.get_mut(&sender)?;
+        let (since, thing) = queue.pop_front()?;
+        self.order.charge(sender, weigh(&thing));
+        if queue.is_empty() {
+            self.validators.remove(&sender);
+        } else {
+            self.order.push(sender);
         }
+        Some((since, thing))
+    }
+
+    fn push_of_validator(&mut self, sender: NodeId, came: (Instant, T)) {
+        if !self.validators.contains_key(&sender) {
+            self.order.push(sender);
+        }
+        self.validators.entry(sender).or_default().push_back(came);
     }
 
     /// Whether one more from there fits.
     fn fits(&self, lane: Lane, sender: Option<NodeId>, room: Room) -> bool {
-        let of_sender = sender.and_then(|sender| self.of_each.get(&sender)).copied().unwrap_or(0);
+        let of_sender = sender.and_then(|sender| self.validators.get(&sender)).map_or(0, VecDeque::len);
         match lane {
             Lane::Clients => self.clients.len() < room.clients,
             Lane::Validators => sender.is_some() && of_sender < room.each_validator,
@@ -234,12 +242,9 @@ impl<T> Entrance<T> {
         let fits = waiting.readers > 0 && waiting.fits(self.lane, sender, self.queue.room);
         let came = (Instant::now(), thing);
         if fits {
-            match self.lane {
-                Lane::Clients => waiting.clients.push_back(came),
-                Lane::Validators => {
-                    sender.into_iter().for_each(|sender| *waiting.of_each.entry(sender).or_default() += 1);
-                    waiting.validators.push_back(came);
-                }
+            match sender.filter(|_| self.lane == Lane::Validators) {
+                Some(sender) => waiting.push_of_validator(sender, came),
+                None => waiting.clients.push_back(came),
             }
             self.queue.came.notify_one();
         }
@@ -327,6 +332,17 @@ mod tests {
         let of = |from: u8| taken.iter().filter(|(sender, _)| *sender == from).count();
         assert_eq!([of(1), of(2), of(3)], [4, 3, 4]);
         assert_eq!([offered(1, 1_000), offered(2, 5)], [4, 4], "once it is taken there is room again");
+    }
+
+    #[test]
+    fn the_backlog_of_one_validator_does_not_delay_another() {
+        let room = Room { clients: 1, each_validator: 64 };
+        let queue =
+            BatchQueue::new(room, |(_, weight): &(u8, usize)| *weight, |(from, _)| Some(validator(*from)));
+        let (entrance, queue) = (queue.entrance(Lane::Validators), queue.reader());
+        let (heavy, light) = ((1, MOST / 2), (2, 10));
+        assert!([heavy; 64].into_iter().chain([light; 3]).all(|frame| entrance.offer(frame)));
+        assert_eq!(queue.next().unwrap().0, [heavy, light, light, light, heavy]);
     }
 
     #[test]

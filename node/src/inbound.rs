@@ -1,7 +1,10 @@
-//! From the network to the loop: messages are judged on worker threads, each validator's on one of them, so that its
-//! messages keep their order. A link is not read further than its [`LinkRoom`] reaches, so what one validator sends holds up nobody
-//! else. Gossip and requests are dropped where too many wait. Those of strangers have workers of their own, which let others go
-//! first: votes never wait behind them. Neither do they behind clients' signatures, which are verified elsewhere.
+//! From the network to the loop: messages are verified on worker threads. Each validator has its own queue and a fair share of
+//! the workers ([`schedule`]), and a link is not read further than its [`LinkRoom`] reaches, so no validator delays another's votes.
+//! Gossip, strangers' requests and clients' signatures have workers of their own, at a lower priority. Gossip and requests are
+//! dropped when too many wait.
+
+pub(crate) mod fair_order;
+mod schedule;
 
 use crate::batch_queue::Entrance;
 use crate::client_signatures::Load;
@@ -11,8 +14,8 @@ use crate::remote_groups::Questions;
 use crate::remote_groups::answering::Asked;
 use crate::signatures::Signatures;
 use crate::wire;
+use schedule::{Schedule, Size, Turn};
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
@@ -22,9 +25,9 @@ use witan_p2p::{LinkRoom, Misbehaviour, Network, NetworkEvent, Topic};
 use witan_replica::{Message, MessageVerifier, Rejection, Sent, Source, VerifiedMessage, verify_together};
 use witan_types::{GroupId, NodeId};
 
-/// Bytes of gossip or requests that may wait for a worker.
+/// Bytes that may wait in one queue: all gossip, all requests of strangers, or one validator's frames or requests.
 const QUEUE_BYTES: usize = 16 << 20;
-/// What each of them takes of that at least, however short it is.
+/// What a gossip message or a request takes of that at least, however short it is.
 const LEAST_BYTES: usize = QUEUE_BYTES / 64;
 /// The most events that are judged together: the first waits for the last.
 const TOGETHER: usize = 32;
@@ -80,7 +83,22 @@ impl Queue {
     }
 }
 
-/// Starts the workers and the task that hands them the network's events.
+/// The dispatching task's handle on the schedule. Dropping it ends the workers.
+struct Dispatch(Arc<Schedule>);
+
+impl Dispatch {
+    fn put(&self, event: NetworkEvent) -> bool {
+        self.0.put(event)
+    }
+}
+
+impl Drop for Dispatch {
+    fn drop(&mut self) {
+        self.0.close();
+    }
+}
+
+/// Starts `workers` threads for small messages, as many for large ones, and the task that hands them the network's events.
 pub(crate) fn start(
     judge: &Judge,
     workers: usize,
@@ -88,46 +106,43 @@ pub(crate) fn start(
     mut events: mpsc::Receiver<NetworkEvent>,
     runtime: &tokio::runtime::Handle,
 ) -> io::Result<()> {
-    let mut queues = Vec::new();
+    let peers = Dispatch(Arc::default());
     for number in 0..workers.max(1) {
-        queues.push(judge.start(format!("judge-{number}"), || ())?);
+        for (size, name) in
+            [(Size::Small, format!("judge-{number}")), (Size::Large, format!("judge-large-{number}"))]
+        {
+            let (judge, schedule) = (judge.clone(), Arc::clone(&peers.0));
+            thread::Builder::new().name(name).spawn(move || judge.serve(&schedule, size))?;
+        }
     }
-    let of_strangers = |name: &str| judge.start(name.into(), || give_way(priority::SIGNATURES));
     // Whoever asks much keeps no gossip from being passed on.
-    let (gossip, requests) = (of_strangers("judge-gossip")?, of_strangers("judge-strangers")?);
+    let (gossip, requests) = (judge.start("judge-gossip")?, judge.start("judge-strangers")?);
     let (validators, verifiers) = (Arc::clone(&judge.validators), Arc::clone(&judge.verifiers));
+    let network = judge.network.clone();
     runtime.spawn(async move {
         while let Some(event) = events.recv().await {
-            let queue = match event {
+            let is_queued = match event {
                 NetworkEvent::Frame { from, bytes, .. } if brings_signatures(&verifiers, &from, &bytes) => {
-                    if !load.offer(Load::Frame { from, bytes }) {
-                        tracing::debug!(%from, "dropped transactions: too many wait to be judged");
-                    }
-                    continue;
+                    load.offer(Load::Frame { from, bytes })
                 }
-                NetworkEvent::Gossip { .. } => Some(&gossip),
-                NetworkEvent::Request { from, .. } if !validators.contains(&from) => Some(&requests),
-                _ => queues.get(worker_of(&event, queues.len())),
+                NetworkEvent::Gossip { .. } => {
+                    let is_queued = gossip.put(event).is_some();
+                    if !is_queued {
+                        network.count_dropped_gossip();
+                    }
+                    is_queued
+                }
+                NetworkEvent::Request { from, .. } if !validators.contains(&from) => {
+                    requests.put(event).is_some()
+                }
+                _ => peers.put(event),
             };
-            if queue.is_some_and(|queue| queue.put(event).is_none()) {
+            if !is_queued {
                 tracing::debug!("dropped a message: too many wait to be judged");
             }
         }
     });
     Ok(())
-}
-
-fn worker_of(event: &NetworkEvent, workers: usize) -> usize {
-    let node = match event {
-        NetworkEvent::Connected(node) | NetworkEvent::Disconnected(node) => node,
-        NetworkEvent::Frame { from, .. }
-        | NetworkEvent::Gossip { from, .. }
-        | NetworkEvent::Request { from, .. }
-        | NetworkEvent::Response { from, .. } => from,
-    };
-    let mut hasher = DefaultHasher::new();
-    node.hash(&mut hasher);
-    usize::try_from(hasher.finish() % workers.max(1) as u64).unwrap_or(0)
 }
 
 /// Whether a frame brings transactions whose signatures are to be verified: those of a trusted member need not wait among them.
@@ -138,12 +153,29 @@ fn brings_signatures(verifiers: &BTreeMap<GroupId, MessageVerifier>, from: &Node
 }
 
 impl Judge {
-    /// Starts a thread, which does `first` before anything else.
-    fn start(&self, name: String, first: fn()) -> io::Result<Queue> {
+    /// Verifies the schedule's messages of one size until it closes or the loop is gone.
+    fn serve(self, schedule: &Schedule, size: Size) {
+        let mut turn = Turn::default();
+        while let Some(next) = schedule.next(size, &turn) {
+            turn = next;
+            // The turn ends only after the loop has its commands, which keeps each peer's order.
+            if !self.deliver(std::mem::take(&mut turn.events)) {
+                return;
+            }
+        }
+    }
+
+    /// Verifies events and hands them to the loop; false once the loop is gone.
+    fn deliver(&self, events: Vec<NetworkEvent>) -> bool {
+        self.judge_all(events).all(|command| self.commands.send(command).is_ok())
+    }
+
+    /// Starts a low-priority thread with one queue for all senders.
+    fn start(&self, name: &str) -> io::Result<Queue> {
         let (sender, jobs) = mpsc::unbounded_channel();
         let judge = self.clone();
-        thread::Builder::new().name(name).spawn(move || {
-            first();
+        thread::Builder::new().name(name.to_owned()).spawn(move || {
+            give_way(priority::SIGNATURES);
             judge.run(jobs);
         })?;
         Ok(Queue { jobs: sender, room: Arc::new(Semaphore::new(QUEUE_BYTES)) })
@@ -160,10 +192,8 @@ impl Judge {
                 waiting.push(next);
             }
             let (events, _rooms): (Vec<_>, Vec<_>) = waiting.into_iter().unzip();
-            for command in self.judge_all(events) {
-                if self.commands.send(command).is_err() {
-                    return;
-                }
+            if !self.deliver(events) {
+                return;
             }
         }
     }

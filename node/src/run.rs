@@ -47,7 +47,7 @@ const FLUSH_WITHIN: Duration = Duration::from_millis(500);
 const LAST_WRITE: Duration = Duration::from_millis(20);
 /// How long tasks that hold stores may take to end when the node stops.
 const CLOSE_WITHIN: Duration = Duration::from_secs(1);
-/// Threads that judge messages.
+/// Threads that verify small messages; as many again verify large ones.
 const JUDGES: usize = 2;
 /// Threads that serve users, and the most that serve the network.
 const RUNTIME_THREADS: usize = 2;

@@ -2,6 +2,13 @@ use super::*;
 use witan_replica::wrong_signatures;
 use witan_types::{Account, ChainId, Op, Scheme, SecretKey, SignedTransaction, Transaction};
 
+impl Signatures {
+    /// Blocks all verification of client signatures until the guard is dropped.
+    pub(crate) fn stall(&self) -> impl Sized {
+        self.generations.lock().unwrap()
+    }
+}
+
 fn signed(salt: u64) -> SignedTransaction {
     let secret = SecretKey::from_seed([u8::try_from(salt % 5).unwrap(); 32]);
     let transaction = Transaction {
