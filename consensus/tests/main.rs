@@ -25,6 +25,7 @@ mod pbft_refusals;
 mod pbft_stories;
 mod pbft_timers;
 mod pbft_vectors;
+mod pbft_window;
 mod raft_etcd;
 mod raft_faults;
 mod raft_records;

@@ -10,6 +10,7 @@
 
 pub mod hotstuff;
 pub mod pbft;
+pub mod pbft_window;
 pub mod raft;
 
 use stateright::{Checker, Model};

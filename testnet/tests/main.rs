@@ -12,4 +12,5 @@ mod sim_pipeline;
 mod sim_planted_faults;
 mod sim_promises;
 mod sim_prospect;
+mod sim_window;
 mod tidy;

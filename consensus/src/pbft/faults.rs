@@ -40,6 +40,8 @@ pub enum PlantedFault {
     NewestFirst,
     /// A final block is handed out again with its descendants.
     DecidedAgain,
+    /// A member votes for re-proposed blocks beyond its window, and truncates its report to the window's size.
+    VoteBeyondWindow,
 }
 
 /// [`rules`], unless a fault is planted.
@@ -85,6 +87,10 @@ impl SafetyRules {
 
     pub(super) fn prepare_is_saved(&self) -> bool {
         !self.0.is(PlantedFault::PrepareWithoutRecord)
+    }
+
+    pub(super) fn keeps_window(&self) -> bool {
+        !self.0.is(PlantedFault::VoteBeyondWindow)
     }
 
     pub(super) fn reports_prepared(&self) -> bool {

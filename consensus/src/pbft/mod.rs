@@ -21,6 +21,7 @@ mod sync;
 mod tally;
 mod view_change;
 mod voting;
+mod window;
 
 pub use certificate::{FinalCertificate, Finality, Kind, PreparedCertificate};
 pub use faults::PlantedFault;
@@ -46,6 +47,7 @@ use state::Promises;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tally::Votes;
+use window::Window;
 use witan_types::{
     Block, BlockId, Committee, EngineKind, FaultModel, Header, Height, SealedHeader, Signature, SignerSet,
     ValidatorIndex,
@@ -81,6 +83,7 @@ pub struct Pbft {
     setup: Setup,
     base: BlockId,
     rules: SafetyRules,
+    window: Window,
     next_seq: Seq,
     promises: Promises,
     /// Own messages, each with the record it rests on: they count once that is durable.
@@ -125,7 +128,7 @@ impl Engine for Pbft {
     const FAULTS: FaultModel = FaultModel::Byzantine;
 
     fn open(setup: Setup, records: Vec<(Seq, Record)>) -> (Pbft, Outputs<Pbft>) {
-        Pbft::start(setup, records, SafetyRules(Planted::none()))
+        Pbft::start(setup, records, SafetyRules(Planted::none()), Window::FULL)
     }
 
     fn verify(
@@ -198,7 +201,7 @@ impl Pbft {
         records: Vec<(Seq, Record)>,
         fault: PlantedFault,
     ) -> (Pbft, Outputs<Pbft>) {
-        Pbft::start(setup, records, SafetyRules(Planted::one(fault)))
+        Pbft::start(setup, records, SafetyRules(Planted::one(fault)), Window::FULL)
     }
 
     /// Like [`Engine::verify`], with a mistake planted: for tests of the tests.
@@ -225,13 +228,19 @@ impl Pbft {
         Ok(Verified::new(from, message))
     }
 
-    fn start(setup: Setup, records: Vec<(Seq, Record)>, rules: SafetyRules) -> (Pbft, Outputs<Pbft>) {
+    fn start(
+        setup: Setup,
+        records: Vec<(Seq, Record)>,
+        rules: SafetyRules,
+        window: Window,
+    ) -> (Pbft, Outputs<Pbft>) {
         let base = setup.base.id();
         let tree = Tree::new(&setup.stable, base);
         let finality = setup.stable_seal.clone().map_or(Finality::Base, Finality::Seal);
         let mut engine = Pbft {
             base,
             rules,
+            window,
             next_seq: records.iter().map(|(seq, _)| seq.saturating_add(1)).max().unwrap_or(1),
             promises: Promises::default(),
             own: VecDeque::new(),
@@ -292,7 +301,7 @@ impl Pbft {
                 self.on_commit(me, &commit.given.vote);
             }
         }
-        let asked = self.promises.open_view_change().cloned();
+        let asked = self.promises.open_view_change().filter(|_| !self.is_report_truncated()).cloned();
         if let Some(asked) = asked {
             self.on_view_change(me, asked);
         }
@@ -302,6 +311,7 @@ impl Pbft {
     fn settle(&mut self) -> Outputs<Pbft> {
         self.attach();
         self.advance_decided();
+        self.replace_truncated_report();
         self.accept_heights();
         self.commit_prepared();
         self.fetch_missing();

@@ -43,7 +43,7 @@ pub fn leader_of(view: View, height: Height, size: usize) -> ValidatorIndex {
 pub(super) struct Running {
     /// The view, the newest final block known then, and the newest decided.
     progress: Option<(View, Height, Height)>,
-    new_view: Option<View>,
+    pub(super) new_view: Option<View>,
     resend: Option<(View, Height)>,
     /// The view and the number of the leader's turn, and how long its decisions were waited for so far.
     turn: (View, Height),

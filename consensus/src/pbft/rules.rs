@@ -90,6 +90,18 @@ pub fn may_take_part(start: Height, decided: Height) -> bool {
     decided >= start
 }
 
+/// The highest height at which a member may prepare or commit, re-proposed blocks included (the high water mark of section
+/// 4.3). It counts from the stable block, because a restart resets the decided height to that.
+pub fn window_end(stable: Height, window: usize) -> Height {
+    stable.saturating_add(window as Height)
+}
+
+/// Whether a member with this many commits above a final block may report from that block. A report lists all of them:
+/// a new view could replace a decided block that was left out.
+pub fn may_report(commits: usize, window: usize) -> bool {
+    commits <= window
+}
+
 /// The highest decided block reported: what a new view starts from.
 pub fn start(reports: &[Report]) -> Option<Point> {
     reports.iter().map(|report| report.decided).max()

@@ -117,7 +117,9 @@ impl Pbft {
     /// Says again what was said in this view and may be lost. It is on disk, or goes there before this leaves.
     pub(super) fn resend(&mut self) {
         if let Some(asked) = self.promises.open_view_change() {
-            self.out.send.push((To::All, Message::ViewChange(asked.clone())));
+            if !self.is_report_truncated() {
+                self.out.send.push((To::All, Message::ViewChange(asked.clone())));
+            }
             return;
         }
         let above = self.promises.slots.range(self.decided.height.saturating_add(1)..);

@@ -5,9 +5,9 @@ use super::message::{Message, Vote};
 use super::reports::{NewView, ViewChange, signing_bytes};
 use super::rules::{self, Point, View};
 use super::state::{Record, Recorded};
-use super::{IN_FLIGHT, Pbft, PreparedCertificate, WINDOW};
+use super::{IN_FLIGHT, Pbft};
 use std::collections::BTreeMap;
-use witan_types::{Height, SignerSet, ValidatorIndex};
+use witan_types::{SignerSet, ValidatorIndex};
 
 impl Pbft {
     /// Gives the view up, and every one below `next`. What is known goes to disk before it is reported.
@@ -15,6 +15,11 @@ impl Pbft {
         if !rules::may_give_up(self.promises.view, next) {
             return;
         }
+        let Some((decided, prepared)) = self.report() else {
+            // Catching up shortens the report. Each decision restarts the progress timer; the other one restarts here.
+            self.running.new_view = None;
+            return;
+        };
         // A leader whose turn has taken its time may only be slow, and needs its full time in the next one. Members come to that a
         // little apart.
         if !self.is_turn_as_good_as_over() {
@@ -23,23 +28,11 @@ impl Pbft {
         self.failures = self.failures.saturating_add(1);
         self.promises.view = next;
         self.start_view();
-        let decided = self.last_final.clone();
-        let prepared = self.known_prepared(decided.header.height);
         let asked = ViewChange::sign(&self.setup.instance, &self.setup.key, next, decided, prepared);
         let said = Message::ViewChange(asked.clone());
         let given = Box::new(asked);
         let seq = self.promise(Record::ViewChange(given.clone()), said.clone(), said);
         self.promises.view_change = Some(Recorded { seq, given });
-    }
-
-    /// For each height above a final block, the block committed last, with its certificate.
-    fn known_prepared(&self, decided: Height) -> Vec<PreparedCertificate> {
-        if !self.rules.reports_prepared() {
-            return Vec::new();
-        }
-        let above = self.promises.slots.range(decided.saturating_add(1)..);
-        let commits = above.filter_map(|(_, slot)| slot.commit.as_ref());
-        commits.map(|commit| commit.given.certificate.clone()).take(WINDOW).collect()
     }
 
     pub(super) fn on_view_change(&mut self, from: ValidatorIndex, change: ViewChange) {

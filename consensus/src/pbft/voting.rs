@@ -24,11 +24,6 @@ impl Pbft {
         accepted.unwrap_or(Point { height: self.decided.height, id: self.decided.id })
     }
 
-    /// The highest height that may be under way: the window above the newest stable block.
-    fn window_end(&self) -> Height {
-        self.tree.root().height.saturating_add(WINDOW as Height)
-    }
-
     /// The leader asks for a payload for each height of its turn, a few ahead of what is decided.
     pub(super) fn want_payload(&mut self) {
         let turn = self.turn();
@@ -119,6 +114,9 @@ impl Pbft {
 
     /// Accepts the view's block at `height`, if there is one that stands on `below` and it may be prepared.
     fn accept_on(&mut self, below: Point, height: Height) -> Option<Point> {
+        if !self.may_vote_at(height) {
+            return None;
+        }
         let (block, leader) = match self.chosen.get(&height) {
             Some((id, _)) => (Arc::clone(&self.tree.get(*id)?.block), None),
             None => self.approved(below, height)?,
@@ -189,7 +187,8 @@ impl Pbft {
                 continue;
             }
             let signatures = self.prepares.certify(view, Point { height, id }, quorum);
-            let may_commit = self.rules.may_commit(view, view, is_committed_below);
+            let may_commit =
+                self.rules.may_commit(view, view, is_committed_below) && self.may_vote_at(height);
             is_committed_below = false;
             if let (Some(signatures), Some(header), true) = (signatures, self.header(id), may_commit) {
                 self.commit(PreparedCertificate { view, header, signatures });

@@ -214,6 +214,11 @@ impl<E: Staged> Stage<E> {
         E::verify_with(instance, committee, author, message, self.fault)
     }
 
+    /// Changes the planted fault. Each member's engine takes the change at its next restart, as in an upgrade.
+    pub fn plant(&mut self, fault: Option<E::Fault>) {
+        self.fault = fault;
+    }
+
     /// A member crashes and comes back from its disk; what it had sent is still on its way.
     pub fn restart(&mut self, place: usize) {
         let member = &mut self.members[place];

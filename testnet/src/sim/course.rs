@@ -2,6 +2,7 @@
 
 use super::check::Liveness;
 use super::faults::Fault;
+use super::pipeline::Crash;
 use super::plan::Plan;
 use super::scenario::{Disks, GROUP};
 use super::trace::Line;
@@ -73,6 +74,7 @@ impl World {
         }
         let pause = self.random.within(20_000..=900_000);
         self.after(pause, Happening::FaultBegins);
+        self.draw_ledger_lag();
         let drawn = Fault::draw(&mut self.random, self.scenario.all_nodes());
         let kind = drawn.first().map(|(fault, _)| fault.kind());
         kind.into_iter().for_each(|kind| *self.faults.counts.entry(kind).or_default() += 1);
@@ -139,7 +141,8 @@ impl World {
     pub(super) fn crash(&mut self, at: usize) {
         self.trace.event(self.now_us, at, Line::Host("crash"));
         self.crashes += 1;
-        let planned = self.planned_crash();
+        let lags = self.faults.has_ledger_lag(self.home(at));
+        let planned = self.planned_crash().or(lags.then_some(Crash::Power));
         let World { nodes, random, .. } = self;
         if let Some(node) = nodes.get_mut(at) {
             node.crash(planned, random);

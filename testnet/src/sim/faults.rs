@@ -75,6 +75,7 @@ pub(super) enum Fault {
     Crash { node: usize },
     PowerLoss { node: usize },
     SlowDisk { node: usize },
+    LedgerLag { node: usize },
     ClockSkew { node: usize, ms: i64 },
     Pause { node: usize },
     Stall(GroupId),
@@ -125,7 +126,7 @@ impl Fault {
             Fault::Disconnect { .. } => FaultKind::Disconnect,
             Fault::Crash { .. } => FaultKind::Crash,
             Fault::PowerLoss { .. } => FaultKind::PowerLoss,
-            Fault::SlowDisk { .. } => FaultKind::SlowDisk,
+            Fault::SlowDisk { .. } | Fault::LedgerLag { .. } => FaultKind::SlowDisk,
             Fault::ClockSkew { .. } => FaultKind::ClockSkew,
             Fault::Pause { .. } => FaultKind::Pause,
             Fault::Stall(_) => FaultKind::Stall,
@@ -240,6 +241,11 @@ impl Faults {
 
     pub(super) fn has_slow_disk(&self, at: usize) -> bool {
         self.all().any(|fault| matches!(fault, Fault::SlowDisk { node } if *node == at))
+    }
+
+    /// Whether the node's ledger postpones its syncs.
+    pub(super) fn has_ledger_lag(&self, at: usize) -> bool {
+        self.all().any(|fault| matches!(fault, Fault::LedgerLag { node } if *node == at))
     }
 
     /// How wrong the node's wall clock is beyond the usual, in milliseconds.

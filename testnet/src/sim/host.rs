@@ -73,6 +73,9 @@ impl World {
     }
 
     fn open_replica(&self, at: usize, open: Open<'_, SharedStore>, now: Now) -> Result<Opened, LedgerError> {
+        if let Some(size) = self.scenario.small_window() {
+            return self.scenario.open_with_window(open, now, size);
+        }
         #[cfg(feature = "planted-faults")]
         if let Some(fault) = self.scenario.rule_fault_of(open.group) {
             return open_with_fault(open, now, fault);

@@ -32,12 +32,15 @@ impl LedgerWriter {
 impl World {
     /// The writer of a node takes up what is to be done, unless it is at something.
     pub(super) fn write_ledgers(&mut self, at: usize) {
-        let now_us = self.now_us;
+        let (now_us, lags) = (self.now_us, self.faults.has_ledger_lag(self.home(at)));
+        // A small window would otherwise wait for every sync, not only for those of a lagging ledger.
+        let is_eager = self.scenario.small_window().is_some();
         let writer = &self.node(at).ledger_writer;
+        let is_due = writer.is_sync_due(now_us) || (is_eager && writer.unsynced.is_some());
         if writer.is_busy {
             return;
         }
-        let (takes, work) = if writer.is_sync_due(now_us) {
+        let (takes, work) = if is_due && !lags {
             self.node(at).groups.values_mut().for_each(|hosted| hosted.disk.start_ledger_sync());
             (self.sync_time(at), Work::LedgerSynced)
         } else {
@@ -70,6 +73,9 @@ impl World {
         let (during, after) = match work {
             Work::LedgerWritten => (Step::BlockWriting, Step::BlockWritten),
             Work::LedgerSynced => (Step::LedgerSyncing, Step::LedgerSynced),
+            Work::SyncDue if self.faults.has_ledger_lag(self.home(at)) => {
+                return self.after_at(SYNC_WITHIN, at, What::Disk(Work::SyncDue));
+            }
             Work::SyncDue => return self.write_ledgers(at),
         };
         if self.passes(at, during) {

@@ -43,6 +43,7 @@ mod staged;
 mod timetable;
 mod total;
 mod trace;
+mod window;
 mod world;
 
 pub use check::Promise;

@@ -1,0 +1,94 @@
+//! The window: the heights above the stable block at which a member votes, and the view-change report that covers them.
+//!
+//! A restart resets the decided height to the stable block, and a report has a bounded number of entries. Voting only
+//! inside the window guarantees that every commit fits into a report. A log can still hold more commits than that, if an
+//! earlier release wrote it or the ledger was restored to a lower height. A report is never truncated to fit.
+
+use super::certificate::{FinalCertificate, PreparedCertificate};
+use super::faults::SafetyRules;
+use super::{Pbft, Record, WINDOW, rules};
+use crate::engine::{Outputs, Seq, Setup};
+use crate::planted::Planted;
+use witan_types::Height;
+
+/// The number of heights in the window, which is also the most entries in this member's reports.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Window(usize);
+
+impl Window {
+    /// The largest window that the wire format can report.
+    pub(super) const FULL: Window = Window(WINDOW);
+
+    fn of(size: usize) -> Window {
+        Window(size.clamp(1, WINDOW))
+    }
+}
+
+impl Pbft {
+    /// Like [`Engine::open`](crate::engine::Engine::open), with a window of `size` heights, clamped to 1 to [`WINDOW`].
+    /// Simulations use a small one to reach its end often. Members with different windows interoperate.
+    pub fn open_with_window(setup: Setup, records: Vec<(Seq, Record)>, size: usize) -> (Pbft, Outputs<Pbft>) {
+        Pbft::start(setup, records, SafetyRules(Planted::none()), Window::of(size))
+    }
+
+    /// Like [`Pbft::open_with_window`], with a planted fault: for mutation tests.
+    #[cfg(any(test, feature = "planted-faults"))]
+    pub fn open_with_window_and_fault(
+        setup: Setup,
+        records: Vec<(Seq, Record)>,
+        size: usize,
+        fault: super::PlantedFault,
+    ) -> (Pbft, Outputs<Pbft>) {
+        Pbft::start(setup, records, SafetyRules(Planted::one(fault)), Window::of(size))
+    }
+
+    /// The highest height of the window.
+    pub(super) fn window_end(&self) -> Height {
+        rules::window_end(self.tree.root().height, self.window.0)
+    }
+
+    /// Whether this member may prepare or commit at `height`. Every step checks again, so a vote that was held back is
+    /// cast as soon as the stable block advances.
+    pub(super) fn may_vote_at(&self, height: Height) -> bool {
+        height <= self.window_end() || !self.rules.keeps_window()
+    }
+
+    /// A final block and the certificate of every commit above it. None while these do not fit into a report.
+    pub(super) fn report(&self) -> Option<(FinalCertificate, Vec<PreparedCertificate>)> {
+        // The start of the last view entered is final too, and its proof survives a restart.
+        let start = self.promises.new_view.as_ref().map(|entered| &entered.given.decided);
+        std::iter::once(&self.last_final).chain(start).find_map(|decided| {
+            let mut prepared = self.committed_above(decided.header.height);
+            if !self.rules.keeps_window() {
+                prepared.truncate(self.window.0);
+            }
+            rules::may_report(prepared.len(), self.window.0).then(|| (decided.clone(), prepared))
+        })
+    }
+
+    /// For each height above `decided`, the certificate of the last commit.
+    fn committed_above(&self, decided: Height) -> Vec<PreparedCertificate> {
+        if !self.rules.reports_prepared() {
+            return Vec::new();
+        }
+        let above = self.promises.slots.range(decided.saturating_add(1)..);
+        let commits = above.filter_map(|(_, slot)| slot.commit.as_ref());
+        commits.map(|commit| commit.given.certificate.clone()).collect()
+    }
+
+    /// Whether the pending view change omits a commit because an earlier release truncated it. It must not be sent or
+    /// counted.
+    pub(super) fn is_report_truncated(&self) -> bool {
+        let full = self.promises.open_view_change().filter(|asked| asked.prepared.len() >= self.window.0);
+        let Some(last) = full.and_then(|asked| asked.prepared.last()) else { return false };
+        let mut above = self.promises.slots.range(last.header.height.saturating_add(1)..);
+        self.rules.keeps_window() && above.any(|(_, slot)| slot.commit.is_some())
+    }
+
+    /// Supersedes a truncated view change with a complete one for the next view, as soon as one fits.
+    pub(super) fn replace_truncated_report(&mut self) {
+        if self.is_report_truncated() && self.report().is_some() {
+            self.give_up(self.promises.view.saturating_add(1));
+        }
+    }
+}

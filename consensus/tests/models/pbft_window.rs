@@ -1,0 +1,281 @@
+//! PBFT's window, with stable blocks that lag and restarts: four members, one of them Byzantine.
+//!
+//! - The Byzantine member signs every prepare and commit, and reports any final block and any certificates that exist.
+//! - A member's stable block follows its decided block at any distance. A restart, possible at any time, resets the
+//!   decided block to the stable one and keeps the votes.
+//! - A view ends at any time, and the next starts from any quorum of reports.
+//!
+//! All three honest members act, which [`super::pbft`] cannot exhaust for two heights. In exchange, members change views
+//! together and leaders do not equivocate; that model covers both.
+
+use super::{AGREEMENT, forks, holds};
+use stateright::{Model, Property};
+use std::collections::BTreeSet;
+use witan_consensus::pbft::rules::{self, Link, Point, Prepared, Report};
+use witan_types::{BlockId, Hash, Height};
+
+const HONEST: usize = 3;
+/// Honest signatures that make a quorum with the Byzantine member's.
+const ENOUGH: usize = 2;
+const HEIGHTS: usize = 2;
+const WINDOW: usize = 1;
+const VIEWS: u8 = 3;
+
+/// A block: the base is 0, and the block that view `v` proposes on block `b` is `4b + v + 1`.
+type Id = u8;
+/// A prepared certificate: its view and block.
+type Certificate = (u8, Id);
+
+fn parent(id: Id) -> Id {
+    id / 4
+}
+
+fn height(id: Id) -> usize {
+    if id == 0 { 0 } else { height(parent(id)) + 1 }
+}
+
+fn ancestor(id: Id, at: usize) -> Id {
+    if height(id) <= at { id } else { ancestor(parent(id), at) }
+}
+
+fn point(id: Id) -> Point {
+    Point { height: height(id) as Height, id: BlockId(Hash([id; 32])) }
+}
+
+fn link(id: Id) -> Link {
+    Link { height: height(id) as Height, id: point(id).id, parent: point(parent(id)).id }
+}
+
+fn prepared((view, id): Certificate) -> Prepared {
+    Prepared { view: view.into(), link: link(id) }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
+struct Member {
+    stable: usize,
+    decided: Id,
+    /// Whether it prepared the current view's block, by height from 1.
+    prepared: [bool; HEIGHTS],
+    /// Its last commit above the stable block, by height from 1.
+    commits: [Option<Certificate>; HEIGHTS],
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+struct State {
+    view: u8,
+    /// The height that the view starts from.
+    start: usize,
+    /// The highest block that the view re-proposes, or its start.
+    chosen: Id,
+    members: [Member; HONEST],
+    /// Honest commits of the current view, by height from 1.
+    commits: [usize; HEIGHTS],
+    certificates: BTreeSet<Certificate>,
+    finals: BTreeSet<Id>,
+}
+
+impl State {
+    /// The current view's block at a height.
+    fn block(&self, at: usize) -> Id {
+        if at <= height(self.chosen) {
+            ancestor(self.chosen, at)
+        } else {
+            self.block(at - 1) * 4 + self.view + 1
+        }
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Debug)]
+enum Step {
+    Prepare { member: usize, at: usize },
+    Commit { member: usize, at: usize },
+    Decide { member: usize, block: Id },
+    Stabilize { member: usize },
+    Restart { member: usize },
+    NextView { start: usize, chosen: Id },
+}
+
+struct Pbft {
+    /// Members vote for re-proposed blocks beyond the window.
+    votes_beyond: bool,
+    /// A report that is too long is truncated, not withheld.
+    truncates: bool,
+}
+
+impl Pbft {
+    fn may_vote(&self, state: &State, it: &Member, at: usize) -> bool {
+        let in_window = at as Height <= rules::window_end(it.stable as Height, WINDOW);
+        at > height(it.decided)
+            && rules::may_take_part(state.start as Height, height(it.decided) as Height)
+            && (in_window || (self.votes_beyond && at <= height(state.chosen)))
+    }
+
+    fn may_prepare(&self, state: &State, it: &Member, at: usize) -> bool {
+        let is_next = at == height(it.decided) + 1;
+        let below = point(if is_next { it.decided } else { state.block(at - 1) });
+        !it.prepared[at - 1]
+            && (is_next || it.prepared[at - 2])
+            && rules::may_prepare(state.view.into(), &link(state.block(at)), below, None)
+    }
+
+    fn may_commit(&self, state: &State, it: &Member, at: usize) -> bool {
+        let is_committed = |at: usize| it.commits[at - 1].is_some_and(|(view, _)| view == state.view);
+        let is_committed_below = at == height(it.decided) + 1 || is_committed(at - 1);
+        it.prepared[at - 1]
+            && !is_committed(at)
+            && state.certificates.contains(&(state.view, state.block(at)))
+            && rules::may_commit(state.view.into(), state.view.into(), is_committed_below)
+    }
+
+    fn report(&self, it: &Member) -> Option<Report> {
+        let above = it.commits[height(it.decided)..].iter().flatten();
+        let mut entries: Vec<Prepared> = above.copied().map(prepared).collect();
+        if self.truncates {
+            entries.truncate(WINDOW);
+        }
+        let fits = rules::may_report(entries.len(), WINDOW);
+        fits.then(|| Report { decided: point(it.decided), prepared: entries })
+    }
+
+    /// Every report that the Byzantine member can prove.
+    fn byzantine_reports(state: &State) -> Vec<Report> {
+        let decided = std::iter::once(&0).chain(&state.finals);
+        let mut reports: Vec<Report> =
+            decided.map(|id| Report { decided: point(*id), prepared: Vec::new() }).collect();
+        for entry in state.certificates.iter().copied().map(prepared) {
+            let has_room = |report: &&Report| {
+                report.decided.height < entry.link.height
+                    && report.prepared.iter().all(|other| other.link.height != entry.link.height)
+            };
+            let mut longer: Vec<Report> = reports.iter().filter(has_room).cloned().collect();
+            longer.iter_mut().for_each(|report| report.prepared.push(entry));
+            reports.extend(longer);
+        }
+        reports
+    }
+
+    /// The start and the highest re-proposed block of each next view that a quorum of reports allows.
+    fn next_views(&self, state: &State) -> BTreeSet<(usize, Id)> {
+        let honest: Vec<Report> = state.members.iter().filter_map(|it| self.report(it)).collect();
+        let mut quorums = if honest.len() > ENOUGH { vec![honest.clone()] } else { Vec::new() };
+        for byzantine in Pbft::byzantine_reports(state) {
+            for (first, one) in honest.iter().enumerate() {
+                let with = |other: &Report| vec![one.clone(), other.clone(), byzantine.clone()];
+                quorums.extend(honest[first + 1..].iter().map(with));
+            }
+        }
+        let next = |reports: &Vec<Report>| {
+            let (start, chosen) = rules::choose(reports).unwrap();
+            let top = chosen.last().map_or(start, Link::point);
+            (usize::try_from(start.height).unwrap(), top.id.0.as_bytes()[0])
+        };
+        quorums.iter().map(next).collect()
+    }
+}
+
+impl Model for Pbft {
+    type State = State;
+    type Action = Step;
+
+    fn init_states(&self) -> Vec<State> {
+        vec![State::default()]
+    }
+
+    fn actions(&self, state: &State, steps: &mut Vec<Step>) {
+        if state.view + 1 < VIEWS {
+            let views = self.next_views(state).into_iter();
+            steps.extend(views.map(|(start, chosen)| Step::NextView { start, chosen }));
+        }
+        for (member, it) in state.members.iter().enumerate() {
+            if it.stable < height(it.decided) {
+                steps.extend([Step::Restart { member }, Step::Stabilize { member }]);
+            }
+            let ahead = state.finals.iter().filter(|id| height(**id) > height(it.decided));
+            steps.extend(ahead.map(|block| Step::Decide { member, block: *block }));
+            for at in (1..=HEIGHTS).filter(|at| self.may_vote(state, it, *at)) {
+                steps.extend(self.may_prepare(state, it, at).then_some(Step::Prepare { member, at }));
+                steps.extend(self.may_commit(state, it, at).then_some(Step::Commit { member, at }));
+            }
+        }
+    }
+
+    fn next_state(&self, last: &State, step: Step) -> Option<State> {
+        let mut state = last.clone();
+        match step {
+            Step::Prepare { member, at } => {
+                state.members[member].prepared[at - 1] = true;
+                if state.members.iter().filter(|it| it.prepared[at - 1]).count() >= ENOUGH {
+                    state.certificates.insert((last.view, last.block(at)));
+                }
+            }
+            Step::Commit { member, at } => {
+                state.members[member].commits[at - 1] = Some((last.view, last.block(at)));
+                state.commits[at - 1] = ENOUGH.min(last.commits[at - 1] + 1);
+                if state.commits[at - 1] == ENOUGH {
+                    state.finals.insert(last.block(at));
+                }
+            }
+            Step::Decide { member, block } => state.members[member].decided = block,
+            Step::Stabilize { member } => {
+                let it = &mut state.members[member];
+                it.commits[it.stable] = None;
+                it.stable += 1;
+            }
+            Step::Restart { member } => {
+                let it = &mut state.members[member];
+                it.decided = ancestor(it.decided, it.stable);
+            }
+            Step::NextView { start, chosen } => {
+                (state.view, state.start, state.chosen) = (last.view + 1, start, chosen);
+                state.commits = Default::default();
+                state.members.iter_mut().for_each(|it| it.prepared = Default::default());
+            }
+        }
+        Some(state)
+    }
+
+    fn properties(&self) -> Vec<Property<Pbft>> {
+        vec![
+            Property::always(AGREEMENT, |_: &Pbft, state: &State| {
+                let top = state.finals.last().copied().unwrap_or(0);
+                state.finals.iter().all(|id| ancestor(top, height(*id)) == *id)
+            }),
+            Property::always(
+                "a member that keeps to the window can report",
+                |model: &Pbft, state: &State| {
+                    model.votes_beyond || state.members.iter().all(|it| model.report(it).is_some())
+                },
+            ),
+            Property::sometimes("a block is re-proposed beyond a window", |_: &Pbft, state: &State| {
+                state.members.iter().any(|it| height(state.chosen) > it.stable + WINDOW)
+            }),
+            Property::sometimes("the last view decides the last height", |_: &Pbft, state: &State| {
+                state.view + 1 == VIEWS && state.commits[HEIGHTS - 1] == ENOUGH
+            }),
+        ]
+    }
+}
+
+/// Honest members are interchangeable.
+fn representative(state: &State) -> State {
+    let mut state = state.clone();
+    state.members.sort_unstable();
+    state
+}
+
+const CORRECT: Pbft = Pbft { votes_beyond: false, truncates: false };
+
+#[test]
+fn pbft_with_a_small_window_never_forks() {
+    holds("PBFT, window 1, 2 heights, 3 views", CORRECT, representative);
+}
+
+#[test]
+fn pbft_with_votes_beyond_the_window_on_record_never_forks() {
+    holds("PBFT, window 1, votes beyond it", Pbft { votes_beyond: true, ..CORRECT }, representative);
+}
+
+#[test]
+fn pbft_forks_if_members_vote_beyond_what_they_report() {
+    forks("PBFT, VoteBeyondWindow", Pbft { votes_beyond: true, truncates: true }, representative);
+}
