@@ -22,6 +22,7 @@ mod models;
 mod pbft_faults;
 mod pbft_liar;
 mod pbft_refusals;
+mod pbft_slow_leaders;
 mod pbft_stories;
 mod pbft_timers;
 mod pbft_vectors;

@@ -19,6 +19,7 @@ pub mod rules;
 pub mod state;
 mod sync;
 mod tally;
+mod turns;
 mod view_change;
 mod voting;
 mod window;
@@ -113,6 +114,7 @@ pub struct Pbft {
     answered: RateLimit,
     greeted: RateLimit,
     running: Running,
+    turns: turns::Turns,
     pending: bool,
     wanted: Option<crate::engine::Turn>,
     now: Tick,
@@ -262,6 +264,7 @@ impl Pbft {
             answered: RateLimit::default(),
             greeted: RateLimit::default(),
             running: Running::default(),
+            turns: turns::Turns::default(),
             pending: false,
             wanted: None,
             now: Tick::default(),

@@ -10,9 +10,6 @@ use witan_types::{Height, ValidatorIndex};
 
 /// How many heights a leader's turn lasts.
 pub const TURN_HEIGHTS: Height = 32;
-/// How many base time-outs a leader's turn may take while work waits: each decision gives it time for the next, so a liar could
-/// hold the group up for all its heights. With four blocks a time-out, as slow as local networks make them, a turn takes eight.
-const TURN_TIMEOUTS: u32 = 10;
 
 /// The engine's timers. A view in which blocks are decided has new ones for each.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
@@ -45,9 +42,6 @@ pub(super) struct Running {
     progress: Option<(View, Height, Height)>,
     pub(super) new_view: Option<View>,
     resend: Option<(View, Height)>,
-    /// The view and the number of the leader's turn, and how long its decisions were waited for so far.
-    turn: (View, Height),
-    turn_taken: Duration,
     /// Whether the fetch timer runs.
     pub(super) fetch: bool,
 }
@@ -95,32 +89,26 @@ impl Pbft {
     }
 
     /// Time passes, which counts towards the leader's turn while a decision is waited for. What a view needs for its first one
-    /// after others failed does not: there the network is slow, or was.
+    /// after others failed does not: there the network is slow, or was. For a slow leader it does.
     pub(super) fn pass_time(&mut self, now: Tick) {
         let is_first = self.now == Tick::default(); // Until the first step the time was not known.
-        if self.running.progress.is_some() && self.failures == 0 && !is_first {
-            let passed = now.0.saturating_sub(self.now.0);
-            self.running.turn_taken = self.running.turn_taken.saturating_add(passed);
+        let counts = self.failures == 0 || self.left_for_slow_leader().is_some();
+        if self.running.progress.is_some() && counts && !is_first {
+            self.turns.wait(now.0.saturating_sub(self.now.0));
         }
         self.now = now;
     }
 
-    /// Whether the leader's turn has taken its time, or has for members who counted a little more of it.
-    pub(super) fn is_turn_as_good_as_over(&self) -> bool {
-        self.turn_left() <= self.setup.base_timeout
-    }
-
-    /// What is left of the time that the leader's turn may take.
-    fn turn_left(&self) -> Duration {
-        self.setup.base_timeout.saturating_mul(TURN_TIMEOUTS).saturating_sub(self.running.turn_taken)
+    /// What is left of a slow leader's turn. After more than f failed views in a row every leader gets the full timeout, so
+    /// liveness does not depend on the measurement.
+    fn left_for_slow_leader(&self) -> Option<Duration> {
+        let few = usize::try_from(self.failures).is_ok_and(|few| few <= self.setup.committee.max_faulty());
+        self.turns.left_if_slow().filter(|_| few)
     }
 
     /// Sets the timers that must run and do not. None runs while there is no work.
     pub(super) fn run_timers(&mut self) {
-        let turn = (self.promises.view, self.decided.height.saturating_add(1) / TURN_HEIGHTS);
-        if self.running.turn != turn {
-            (self.running.turn, self.running.turn_taken) = (turn, Duration::ZERO);
-        }
+        self.turns.advance(&self.setup, self.promises.view, self.decided.height);
         if !self.has_work() {
             (self.running.progress, self.running.new_view, self.running.resend) = (None, None, None);
             return;
@@ -152,11 +140,12 @@ impl Pbft {
 
     /// How long to wait for the next decision; not at all once the leader's turn has taken its time.
     fn patience(&self) -> Duration {
-        if self.turn_left().is_zero() {
+        if self.turns.left(&self.setup).is_zero() {
             return Duration::ZERO;
         }
         let leader = self.leader(self.decided.height.saturating_add(1));
-        self.doubts.patience(&self.setup, self.promises.view, leader, self.failures)
+        let timeout = self.doubts.patience(&self.setup, self.promises.view, leader, self.failures);
+        self.left_for_slow_leader().map_or(timeout, |left| left.min(timeout))
     }
 
     fn set_resend_timer(&mut self, here: (View, Height)) {

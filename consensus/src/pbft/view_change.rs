@@ -20,9 +20,8 @@ impl Pbft {
             self.running.new_view = None;
             return;
         };
-        // A leader whose turn has taken its time may only be slow, and needs its full time in the next one. Members come to that a
-        // little apart.
-        if !self.is_turn_as_good_as_over() {
+        // A leader that made blocks until its turn ran out is slow rather than failed, and keeps its full timeout.
+        if !(self.turns.is_nearly_over(&self.setup) && self.turns.has_decided()) {
             self.doubts.failed(self.leader(self.decided.height.saturating_add(1)));
         }
         self.failures = self.failures.saturating_add(1);
@@ -72,7 +71,10 @@ impl Pbft {
         let is_left = |change: &ViewChange| counts(change) && change.view > view;
         if let Some(next) = self.asked_by_others(counts) {
             self.give_up(next);
-        } else if is_active && self.is_turn_as_good_as_over() && self.view_changes.values().any(is_left) {
+        } else if is_active
+            && self.turns.is_nearly_over(&self.setup)
+            && self.view_changes.values().any(is_left)
+        {
             self.give_up(view.saturating_add(1));
         }
     }

@@ -5,8 +5,11 @@ mod batches;
 mod dialect;
 mod holding;
 mod lying;
+mod slow_leader;
 #[cfg(test)]
 mod tests;
+
+pub use slow_leader::open_slow_leader;
 
 use dialect::{Lies, lies};
 use serde::{Deserialize, Serialize};
@@ -42,11 +45,13 @@ pub enum Attack {
     FalseShares,
     /// Keeps its batches from many, gives none to who asks, and as a leader names what nobody has or what is done.
     WithholdBatches,
+    /// As a leader, proposes one empty block shortly before each timeout.
+    SlowLeader,
 }
 
 impl Attack {
     /// All there are.
-    pub const ALL: [Attack; 11] = [
+    pub const ALL: [Attack; 12] = [
         Attack::Mute,
         Attack::Equivocate,
         Attack::Delay,
@@ -58,6 +63,7 @@ impl Attack {
         Attack::MisleadSync,
         Attack::FalseShares,
         Attack::WithholdBatches,
+        Attack::SlowLeader,
     ];
 }
 
@@ -75,6 +81,7 @@ impl fmt::Display for Attack {
             Attack::MisleadSync => "mislead-sync",
             Attack::FalseShares => "false-shares",
             Attack::WithholdBatches => "withhold-batches",
+            Attack::SlowLeader => "slow-leader",
         })
     }
 }
@@ -188,8 +195,8 @@ impl Attacker {
         self.attack
     }
 
-    /// What leaves when the replica sends a letter. [`Attack::Twin`] and [`Attack::Forget`] change no words: whoever runs
-    /// the replica stages them.
+    /// What leaves when the replica sends a letter. [`Attack::Twin`], [`Attack::Forget`] and [`Attack::SlowLeader`] change
+    /// no message: whoever runs the replica stages them.
     pub fn say(&mut self, letter: &Letter, chance: &mut dyn Chance) -> Vec<Said> {
         let signer = Signer { instance: &self.instance, key: &self.key };
         match self.attack {
@@ -204,7 +211,7 @@ impl Attacker {
             Attack::WithholdBatches => {
                 batches::withhold_batches(letter, &mut self.named, signer, self.lies, chance)
             }
-            Attack::Twin | Attack::Forget => vec![letter.truly()],
+            Attack::Twin | Attack::Forget | Attack::SlowLeader => vec![letter.truly()],
         }
     }
 }

@@ -54,6 +54,9 @@ impl Fault {
             Fault::Byzantine { behaviour: Attack::WithholdBatches, .. } => {
                 Err("a scenario can't name validators that keep batches back".into())
             }
+            Fault::Byzantine { behaviour: Attack::SlowLeader, .. } => {
+                Err("slow leaders exist only in `witan sim run --byzantine=slow-leader`".into())
+            }
             Fault::Byzantine { node, .. } => member(setting, *node),
             Fault::TwoPhase { from, to } => {
                 let there = |group: &GroupId| setting.groups.iter().any(|members| members.group == *group);

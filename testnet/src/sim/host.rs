@@ -73,6 +73,9 @@ impl World {
     }
 
     fn open_replica(&self, at: usize, open: Open<'_, SharedStore>, now: Now) -> Result<Opened, LedgerError> {
+        if self.scenario.is_slow_leader(open.identity.node) {
+            return witan_replica::attack::open_slow_leader(open, now);
+        }
         if let Some(size) = self.scenario.small_window() {
             return self.scenario.open_with_window(open, now, size);
         }

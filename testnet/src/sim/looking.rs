@@ -30,6 +30,7 @@ impl World {
     pub(super) fn look(&mut self) {
         self.after(LOOK_EVERY, Happening::Look);
         self.look_for_leaders();
+        self.count_leading_time();
         self.follow_shortage();
         let honest: Vec<usize> = self.honest().collect();
         for at in honest {

@@ -2,10 +2,10 @@
 
 use super::attack::Lies;
 use super::plan::Plan;
-use super::scenario::Scenario;
+use super::scenario::{GROUP, Scenario};
 use super::staged::micros;
 use super::trace::Line;
-use super::world::{FORGETS_AFTER, Happening, What, World};
+use super::world::{FORGETS_AFTER, Happening, LOOK_EVERY, What, World};
 use crate::faults::{Fault, Span};
 use crate::scenario::{Load, Note, Sample, Standing, Timed};
 use std::collections::{BTreeMap, BTreeSet};
@@ -74,6 +74,8 @@ pub struct Course {
     pub notes: Vec<Note>,
     /// Faults that never began, since the group whose leader they are for had none.
     pub unbegun: Vec<String>,
+    /// How long each node led the first group before the heal, by place.
+    pub led: BTreeMap<usize, Duration>,
     /// Faults that wait for a leader.
     waiting: BTreeSet<usize>,
 }
@@ -144,6 +146,14 @@ impl World {
     pub(super) fn look_for_leaders(&mut self) {
         for place in self.course.waiting.clone() {
             self.timed_begins(place);
+        }
+    }
+
+    /// Attributes the time since the last look to the first group's leader.
+    pub(super) fn count_leading_time(&mut self) {
+        let is_measured = self.scenario.timetable().is_some() && self.healed_us.is_none();
+        if let Some(leader) = is_measured.then(|| self.leader(GROUP)).flatten() {
+            *self.course.led.entry(leader).or_default() += Duration::from_micros(LOOK_EVERY);
         }
     }
 

@@ -12,7 +12,7 @@ use super::scenario::Scenario;
 use std::collections::{BTreeMap, BTreeSet};
 use witan_consensus::engine::Instance;
 use witan_replica::attack::{Attack, Attacker, Letter, Said};
-use witan_types::{Epoch, Genesis, GroupId, ValidatorIndex};
+use witan_types::{Epoch, Genesis, GroupId, NodeId, ValidatorIndex};
 
 /// What a node says in each of its groups instead of what its replica does.
 pub(super) type Lies = BTreeMap<GroupId, Attacker>;
@@ -87,6 +87,13 @@ impl Attackers {
 }
 
 impl Scenario {
+    /// Whether this node is a slow leader. The attack wraps its engine, so it lasts for the whole run.
+    pub(super) fn is_slow_leader(&self, node: NodeId) -> bool {
+        self.attackers()
+            .into_iter()
+            .any(|(at, attack)| attack == Attack::SlowLeader && self.node_id(at) == node)
+    }
+
     /// What an attacker at a place says in each of its groups.
     pub(super) fn lies(&self, at: usize, attack: Attack, genesis: &Genesis) -> Lies {
         let lie = |group| {

@@ -21,11 +21,11 @@ fn twins_are_heard_by_one_audience_each_and_never_by_each_other() {
 }
 
 #[test]
-fn eleven_seeds_in_a_row_have_every_attack_and_never_more_attackers_than_the_group_withstands() {
+fn twelve_seeds_in_a_row_have_every_attack_and_never_more_attackers_than_the_group_withstands() {
     for (nodes, most) in [(4, 1), (7, 2)] {
         let attackers = |seed| Scenario::of(seed, nodes).under(Attacks::Drawn).attackers();
         assert!((1..=40).all(|seed| attackers(seed).len() == most));
-        let played: BTreeSet<Attack> = (11..=21).flat_map(|seed| attackers(seed).into_values()).collect();
+        let played: BTreeSet<Attack> = (12..=23).flat_map(|seed| attackers(seed).into_values()).collect();
         assert_eq!(played, BTreeSet::from(Attack::ALL));
     }
     assert!(Scenario::of(1, 7).attackers().is_empty());

@@ -169,6 +169,7 @@ fn lie(text: &str) -> Result<Attack, String> {
         Attack::Twin => Err("a twin is a fault of its own: witan testnet fault twin".into()),
         Attack::Forget => Err("only the simulator has validators that forget".into()),
         Attack::WithholdBatches => Err("only the simulator has validators that keep batches back".into()),
+        Attack::SlowLeader => Err("only the simulator has slow leaders".into()),
         attack => Ok(attack),
     }
 }

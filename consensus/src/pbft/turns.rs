@@ -1,0 +1,149 @@
+//! How long a leader's turn may take, given how long the other leaders' turns take.
+//!
+//! Each decision restarts the progress timer, so a leader that proposes just in time could stall the group for its whole
+//! turn, in every rotation. Each member therefore measures every leader's pace and cuts the turns of one that is much
+//! slower than its peers, in the spirit of Aardvark (Clement et al., NSDI 2009). This is local policy: it only decides
+//! when a member asks for a view change, which is always safe.
+
+use super::pacemaker::{TURN_HEIGHTS, leader_of};
+use super::rules::View;
+use crate::engine::Setup;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use witan_types::{Height, ValidatorIndex};
+
+/// The most base timeouts that any turn may take while work waits. Local networks with a long block time make four blocks
+/// per timeout, and need eight.
+const TURN_TIMEOUTS: u32 = 10;
+/// A leader is slow if its turns take this percentage of the reference turn, and more than a base timeout.
+const SLOW_PERCENT: u32 = 150;
+/// A slow leader's turn is cut at this percentage of the reference turn,
+const LIMIT_PERCENT: u32 = 125;
+/// but no sooner than this percentage of the base timeout.
+const MIN_LIMIT_PERCENT: u32 = 25;
+/// Members measure slightly different times. At this percentage of both thresholds, a member follows one that reached them.
+const FOLLOW_PERCENT: u32 = 80;
+/// The weight that a leader's earlier turns keep when another is added, in percent.
+const DECAY_PERCENT: u32 = 75;
+
+fn percent(time: Duration, percent: u32) -> Duration {
+    time.saturating_mul(percent) / 100
+}
+
+/// Exponentially weighted sums over one leader's turns.
+#[derive(Clone, Copy, Debug, Default)]
+struct Pace {
+    waited: Duration,
+    /// Decided heights, in hundredths.
+    heights: u32,
+}
+
+impl Pace {
+    fn add(&mut self, waited: Duration, heights: Height) {
+        let hundredths = u32::try_from(heights.min(TURN_HEIGHTS) * 100).unwrap_or_default();
+        self.waited = percent(self.waited, DECAY_PERCENT).saturating_add(waited);
+        self.heights = self.heights * DECAY_PERCENT / 100 + hundredths;
+    }
+
+    /// How long a whole turn takes at this pace.
+    fn full_turn(&self) -> Duration {
+        let hundredths = u32::try_from(TURN_HEIGHTS * 100).unwrap_or_default();
+        self.waited.saturating_mul(hundredths) / self.heights.max(1)
+    }
+}
+
+/// The turn under way.
+#[derive(Clone, Copy, Debug, Default)]
+struct Turn {
+    view: View,
+    /// The decided height when it began.
+    from: Height,
+    /// The heights decided in it so far.
+    heights: Height,
+    /// The time spent waiting for its decisions. Time without work does not count.
+    waited: Duration,
+    /// When it is cut, if its leader is slow.
+    limit: Option<Duration>,
+    /// From when other members may cut it, if its leader is slow or nearly so.
+    follow_after: Option<Duration>,
+}
+
+/// The number of the turn that the height above `decided` belongs to.
+fn number(decided: Height) -> Height {
+    decided.saturating_add(1) / TURN_HEIGHTS
+}
+
+/// The current turn, and the pace of each member that has led.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Turns {
+    current: Option<Turn>,
+    paces: BTreeMap<ValidatorIndex, Pace>,
+}
+
+impl Turns {
+    /// Tracks the member's view and decided height, and starts a new turn when the leader changes.
+    pub(super) fn advance(&mut self, setup: &Setup, view: View, decided: Height) {
+        let leader = |view, from: Height| leader_of(view, from.saturating_add(1), setup.committee.size());
+        if let Some(turn) = &mut self.current {
+            let last = number(turn.from).saturating_add(1).saturating_mul(TURN_HEIGHTS).saturating_sub(1);
+            turn.heights = decided.min(last).saturating_sub(turn.from);
+            if (turn.view, number(turn.from)) == (view, number(decided)) {
+                return;
+            }
+            // A turn without a block is a timeout, and one that this member did not wait for says nothing.
+            if turn.heights > 0 && !turn.waited.is_zero() {
+                self.paces.entry(leader(turn.view, turn.from)).or_default().add(turn.waited, turn.heights);
+            }
+        }
+        let (limit, follow_after) = self.limits(setup, leader(view, decided));
+        self.current = Some(Turn { view, from: decided, limit, follow_after, ..Turn::default() });
+    }
+
+    /// The `limit` and `follow_after` of a turn of `leader`.
+    fn limits(&self, setup: &Setup, leader: ValidatorIndex) -> (Option<Duration>, Option<Duration>) {
+        let (Some(pace), Some(reference)) = (self.paces.get(&leader), self.reference(setup)) else {
+            return (None, None);
+        };
+        let slow = percent(reference, SLOW_PERCENT).max(setup.base_timeout);
+        let limit = percent(reference, LIMIT_PERCENT).max(percent(setup.base_timeout, MIN_LIMIT_PERCENT));
+        let is_nearly_slow = pace.full_turn() > percent(slow, FOLLOW_PERCENT);
+        ((pace.full_turn() > slow).then_some(limit), is_nearly_slow.then(|| percent(limit, FOLLOW_PERCENT)))
+    }
+
+    /// The turn of the (f + 1)-th slowest leader. Byzantine members cannot raise it above every honest leader's, and at
+    /// most f leaders are slower, so a network that is slow as a whole has no slow leader.
+    fn reference(&self, setup: &Setup) -> Option<Duration> {
+        let mut turns: Vec<Duration> = self.paces.values().map(Pace::full_turn).collect();
+        turns.sort_unstable_by(|a, b| b.cmp(a));
+        turns.get(setup.committee.max_faulty()).copied()
+    }
+
+    /// Adds time spent waiting for a decision.
+    pub(super) fn wait(&mut self, passed: Duration) {
+        if let Some(turn) = &mut self.current {
+            turn.waited = turn.waited.saturating_add(passed);
+        }
+    }
+
+    /// What is left of the time that any turn may take.
+    pub(super) fn left(&self, setup: &Setup) -> Duration {
+        let waited = self.current.map_or(Duration::ZERO, |turn| turn.waited);
+        setup.base_timeout.saturating_mul(TURN_TIMEOUTS).saturating_sub(waited)
+    }
+
+    /// What is left of the turn, if its leader is slow.
+    pub(super) fn left_if_slow(&self) -> Option<Duration> {
+        self.current.and_then(|turn| Some(turn.limit?.saturating_sub(turn.waited)))
+    }
+
+    /// Whether the turn has used up its time, or may have for members that measured a little more.
+    pub(super) fn is_nearly_over(&self, setup: &Setup) -> bool {
+        let is_due = |turn: Turn| turn.follow_after.is_some_and(|after| turn.waited >= after);
+        self.left(setup) <= setup.base_timeout || self.current.is_some_and(is_due)
+    }
+
+    /// Whether a block was decided in the turn.
+    pub(super) fn has_decided(&self) -> bool {
+        self.current.is_some_and(|turn| turn.heights > 0)
+    }
+}

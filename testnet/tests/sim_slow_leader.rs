@@ -1,0 +1,77 @@
+//! Slow leaders, Byzantine and honest: their share of simulated time, and the view changes that they cause.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use witan_testnet::faults::{Fault, Line, Span, Who};
+use witan_testnet::scenario::{Load, Timed};
+use witan_testnet::sim::{Attack, Plan, Report, Scenario, Timetable, run};
+use witan_types::EngineKind;
+use witan_types::genesis::Parameters;
+
+/// A run under load with the default timeouts, in which these faults last throughout.
+fn play(engine: EngineKind, nodes: usize, tps: u32, seconds: u64, faults: Vec<Fault>) -> Report {
+    let lasts = Duration::from_secs(seconds);
+    let faults = faults.into_iter().map(|fault| Timed { fault, at: Duration::ZERO, until: lasts }).collect();
+    // The run ends once a few blocks follow the load.
+    let parameters = Parameters { idle_interval_ms: 1_000, ..Parameters::default() };
+    let load = Some(Load { tps, cross_shard_percent: 0 });
+    let (file, looks) = ("no file".into(), BTreeSet::new());
+    let timetable = Timetable { file, faults, lasts, looks, load, parameters, forks: false };
+    let scenario = Scenario { followers: 0, ..Scenario::of(1, nodes).with(engine) };
+    let report = run(&scenario.planned(Plan::Timetable(Arc::new(timetable)))).unwrap();
+    assert!(report.violation.is_none(), "{report}");
+    report
+}
+
+fn slow_leaders(places: &[u16]) -> Vec<Fault> {
+    let attack = |place: &u16| Fault::Byzantine { node: Who::Node(*place), behaviour: Attack::SlowLeader };
+    places.iter().map(attack).collect()
+}
+
+/// The percentage of the time for which these nodes led.
+fn share(report: &Report, places: &[u16]) -> u128 {
+    let led = &report.course.led;
+    let theirs: Duration = places.iter().filter_map(|place| led.get(&usize::from(*place))).sum();
+    100 * theirs.as_millis() / led.values().sum::<Duration>().as_millis()
+}
+
+/// The first slow turn takes ten seconds, since nothing is known of its leader yet. The shares include it.
+#[test]
+fn slow_leaders_keep_about_their_share_of_the_time_under_pbft() {
+    for (nodes, attackers, most) in [(4, &[1][..], 33), (7, &[1, 2], 45)] {
+        let report = play(EngineKind::Pbft, nodes, 20, 120, slow_leaders(attackers));
+        let share = share(&report, attackers);
+        println!("PBFT, {} of {nodes}: {share}% of the time, {} views", attackers.len(), report.views);
+        assert!(share <= most, "{} of {nodes} lead {share}% of the time", attackers.len());
+        assert!(report.views > 0, "the attack has no effect");
+    }
+}
+
+/// HotStuff changes its leader every round, so each delay is shorter than one timeout.
+#[test]
+fn a_slow_leader_delays_one_round_in_n_under_hotstuff() {
+    let calm = play(EngineKind::HotStuff, 4, 20, 30, Vec::new());
+    let attacked = play(EngineKind::HotStuff, 4, 20, 30, slow_leaders(&[1]));
+    println!("HotStuff, 1 of 4: {}% of the time", share(&attacked, &[1]));
+    assert!((4 * 30 * 8 / 10..calm.blocks).contains(&attacked.blocks), "{attacked}, without it {calm}");
+    assert!(attacked.transactions * 10 >= calm.transactions * 8, "{attacked}, without it {calm}");
+}
+
+#[test]
+fn honest_pbft_leaders_cause_no_view_change_from_a_trickle_to_a_steady_load() {
+    for (tps, seconds) in [(1, 200), (20, 30)] {
+        let report = play(EngineKind::Pbft, 4, tps, seconds, Vec::new());
+        assert!(report.blocks > 5 * 32 && report.views == 0, "{tps} a second: {report}");
+    }
+}
+
+#[test]
+fn an_honest_pbft_leader_on_a_slow_link_causes_at_most_one_view_change_per_rotation() {
+    let line = Line { delay: Span(Duration::from_millis(400)), ..Line::default() };
+    let slow = Fault::Link { from: vec![Who::Node(1)], to: Vec::new(), line };
+    let report = play(EngineKind::Pbft, 4, 20, 60, vec![slow]);
+    println!("{report}");
+    // A turn that is cut shortens the rotation to three turns.
+    assert!((1..=report.blocks.div_ceil(3 * 32)).contains(&report.views), "{report}");
+}
