@@ -15,11 +15,11 @@ use witan_types::{Contents, Envelope, GroupId, Hash, Height, Wire};
 pub(crate) const MAX_OUTBOX: u64 = 2_048;
 /// The most bytes that prepares, and votes with what they read, may take of a block's contents for one group. The rest is
 /// for votes without reads and for decisions, which are small and always find room.
-const BULK_BYTES: usize = MAX_CONTENTS_BYTES - MAX_ENVELOPE_MESSAGES * SMALL_BYTES - 1024;
+pub(crate) const BULK_BYTES: usize = MAX_CONTENTS_BYTES - MAX_ENVELOPE_MESSAGES * SMALL_BYTES - 1024;
 /// What the small messages take that answer others, at most, their length included.
 const SMALL_BYTES: usize = 64;
 /// The most prepares that a block has for one group.
-const MAX_PREPARES: usize = 512;
+pub(crate) const MAX_PREPARES: usize = 512;
 /// A group acknowledges what it has consumed with its own messages, and without any in a block that has nothing else to do, or
 /// once this many wait for it.
 const ACKNOWLEDGE_EVERY: u64 = 256;

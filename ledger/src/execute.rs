@@ -32,7 +32,7 @@ pub const MAX_RECEIPT_BYTES: usize = 1024 * 1024;
 /// deferred.
 pub const MAX_LOADED_BYTES: usize = 64 * 1024 * 1024;
 /// No receipt takes more bytes than this beside what its gets returned and whom it names.
-const RECEIPT_BYTES: usize = 64;
+pub(crate) const RECEIPT_BYTES: usize = 64;
 /// What a receipt takes for each group that took part.
 const PARTICIPANT_BYTES: usize = 12;
 
@@ -471,7 +471,7 @@ impl Reads {
 }
 
 /// What the encoding of a read takes beside key and entry: the key's length and the entry's tag.
-const READ_BYTES: usize = 5;
+pub(crate) const READ_BYTES: usize = 5;
 
 /// What the encoding of these reads takes.
 pub(crate) fn bytes_of(reads: &[Read]) -> usize {

@@ -1,6 +1,8 @@
 //! What tests of this crate share: accounts, transactions and blocks. Nothing here judges signatures, so none is real.
 
 use crate::execute::StateView;
+use crate::ledger::Ledger;
+use crate::memory_store::MemoryStore;
 use crate::value::{Entry, Value};
 use std::collections::BTreeMap;
 use witan_types::genesis::{GenesisBalance, GenesisGroup, GenesisValidator, Operators, Parameters};
@@ -111,4 +113,13 @@ pub(crate) fn genesis() -> Genesis {
         balances: (1..=4).map(|number| GenesisBalance { account: account(number), balance: 1_000 }).collect(),
         parameters: Parameters::default(),
     }
+}
+
+/// The ledger of group 1 after a block that put values of these sizes.
+pub(crate) fn ledger_holding(genesis: &Genesis, values: &[(&str, usize)]) -> Ledger<MemoryStore> {
+    let (mut ledger, _) = Ledger::open(MemoryStore::default(), genesis, GroupId(1)).unwrap();
+    let puts = values.iter().map(|(key, bytes)| transaction(0, vec![], vec![put(key, &"v".repeat(*bytes))]));
+    let block = child(ledger.tip(), GENESIS_MS + 1, puts.collect());
+    ledger.execute(block.into());
+    ledger
 }

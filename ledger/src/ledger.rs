@@ -231,7 +231,12 @@ impl<S: Store> Ledger<S> {
 
     /// Whether a transaction is for another group to take in: that of its first key.
     pub fn is_elsewhere(&self, transaction: &Transaction) -> bool {
-        self.state.place(transaction) == Place::Elsewhere
+        self.place(transaction) == Place::Elsewhere
+    }
+
+    /// The groups in which a transaction executes.
+    pub(crate) fn place(&self, transaction: &Transaction) -> Place {
+        self.state.place(transaction)
     }
 
     /// The same, judging users' signatures under another scheme: for the simulator.

@@ -4,6 +4,7 @@
 mod channels;
 pub mod clock;
 pub mod configuration;
+pub mod cost;
 pub mod error;
 pub mod execute;
 #[cfg(test)]
@@ -30,7 +31,7 @@ pub use ledger::{
     StateTrees, Validity,
 };
 pub use memory_store::MemoryStore;
-pub use mempool::{Limits, Mempool, Refusal};
+pub use mempool::{Limits, Mempool, Origin, Refusal};
 pub use portable::{
     EpochLink, MAX_LINKS, MAX_SLOT_BYTES, MAX_SLOT_ENTRIES, PortableEpoch, PortableOutcome, PortablePart,
     PortableReceipt, PortableSlotProof, PortableStateProof, SlotEntry,

@@ -1,8 +1,17 @@
-//! The mempool: transactions that wait for a block, first come, first served, within named bounds.
+//! The mempool: transactions that wait for a block, within named bounds, and share blocks fairly when they do not all fit.
 
+mod retry;
+mod rotation;
+mod selection;
+mod shares;
 #[cfg(test)]
 mod tests;
 
+pub use selection::Wanted;
+pub use shares::Origin;
+
+use crate::cost::Cost;
+use shares::Shares;
 use std::collections::{BTreeMap, BTreeSet};
 use witan_types::batch::MAX_BATCH_TRANSACTIONS;
 use witan_types::{Account, GroupId, Height, IdentifiedTransaction, Key, Lookup, TxId};
@@ -46,6 +55,8 @@ pub enum Parked {
     Group(GroupId),
     /// Its own group has no room for it until others have ended.
     Room,
+    /// Blocks had no room for it, or for an earlier one of its signer. It waits until this block time; Unix milliseconds.
+    Backoff(u64),
 }
 
 /// Why a transaction may not wait here.
@@ -70,6 +81,12 @@ struct Waiting {
     is_batched: bool,
     /// The block that deferred it first.
     deferred_at: Option<Height>,
+    origin: Origin,
+    cost: Cost,
+    /// How many blocks deferred it because they were full.
+    full_blocks: u32,
+    /// It met a full table or channel, where its position in a block decides whether it gets in.
+    lacked_room: bool,
 }
 
 /// In which order those go that met the same: by the block that first deferred them, and by their ids. All members agree on that, so none
@@ -88,7 +105,9 @@ pub struct Mempool {
     arrivals: Lookup<TxId, u64>,
     /// When each expires, with the number of its arrival.
     by_expiry: BTreeSet<(u64, u64)>,
-    per_signer: Lookup<Account, usize>,
+    shares: Shares,
+    /// The block time up to which backoffs have ended; Unix milliseconds.
+    block_time_ms: u64,
     /// What each transaction waits for that can't execute now, by the number of its arrival.
     parked: BTreeMap<u64, Parked>,
     /// The same the other way round: after each block it is asked who waits for what that changed.
@@ -108,7 +127,8 @@ impl Mempool {
             batched: 0,
             arrivals: Lookup::default(),
             by_expiry: BTreeSet::new(),
-            per_signer: Lookup::default(),
+            shares: Shares::default(),
+            block_time_ms: 0,
             parked: BTreeMap::new(),
             parked_by_obstacle: BTreeMap::new(),
             parked_by_expiry: BTreeSet::new(),
@@ -120,8 +140,31 @@ impl Mempool {
     /// # Errors
     /// If it is here already, or a bound would not hold.
     pub fn add(&mut self, known: IdentifiedTransaction) -> Result<(), Refusal> {
-        let signed = &known.transaction;
-        let of_signer = self.per_signer.get(&signed.signer).copied().unwrap_or(0);
+        self.check_bounds(&known)?;
+        let cost = Cost::minimum(&known);
+        self.insert(known, Origin::Local, cost);
+        Ok(())
+    }
+
+    /// Takes in a transaction whose source and cost are known. Above [`Limits::unreserved`], only a source or signer that holds
+    /// little is admitted, so a flood does not lock others out.
+    ///
+    /// # Errors
+    /// If it is here already, a bound would not hold, or it may not use the reserve.
+    pub fn admit(&mut self, known: IdentifiedTransaction, origin: Origin, cost: Cost) -> Result<(), Refusal> {
+        self.check_bounds(&known)?;
+        let with_it = (self.len() + 1, self.bytes + known.size());
+        self.shares.check_reserve(
+            self.limits,
+            with_it,
+            &known.transaction.signer,
+            &(cost.class(), origin),
+        )?;
+        self.insert(known, origin, cost);
+        Ok(())
+    }
+
+    fn check_bounds(&self, known: &IdentifiedTransaction) -> Result<(), Refusal> {
         let bytes = self.bytes.saturating_add(known.size());
         if self.contains(&known.id()) {
             return Err(Refusal::Duplicate);
@@ -129,20 +172,58 @@ impl Mempool {
         if self.len() >= self.limits.max_transactions || bytes > self.limits.max_bytes {
             return Err(Refusal::Full);
         }
-        if of_signer >= self.limits.max_per_signer {
+        if self.count_of(&known.transaction.signer) >= self.limits.max_per_signer {
             return Err(Refusal::SignerFull);
         }
-        self.bytes = bytes;
-        self.per_signer.insert(signed.signer, of_signer + 1);
-        self.by_expiry.insert((signed.expires_at_ms, self.next_arrival));
-        self.arrivals.insert(known.id(), self.next_arrival);
-        self.by_arrival.insert(self.next_arrival, Waiting { known, is_batched: false, deferred_at: None });
-        self.next_arrival += 1;
         Ok(())
     }
 
+    fn insert(&mut self, known: IdentifiedTransaction, origin: Origin, cost: Cost) {
+        let (arrival, signer) = (self.next_arrival, known.transaction.signer);
+        self.next_arrival += 1;
+        self.bytes += known.size();
+        let backoff = self.shares.add(signer, origin, cost).backoff_until_ms;
+        self.by_expiry.insert((known.transaction.expires_at_ms, arrival));
+        self.arrivals.insert(known.id(), arrival);
+        let (is_batched, lacked_room) = (false, false);
+        let waiting =
+            Waiting { known, is_batched, deferred_at: None, origin, cost, full_blocks: 0, lacked_room };
+        self.by_arrival.insert(arrival, waiting);
+        if let Some(until_ms) = backoff.filter(|until_ms| *until_ms > self.block_time_ms) {
+            self.hold(arrival, Parked::Backoff(until_ms));
+        }
+    }
+
+    fn reprice(&mut self, arrival: u64, cost: Cost) {
+        if let Some(waiting) = self.by_arrival.get_mut(&arrival).filter(|waiting| waiting.cost != cost) {
+            self.shares.reprice(waiting.known.transaction.signer, waiting.origin, waiting.cost, cost);
+            waiting.cost = cost;
+        }
+    }
+
+    /// How many transactions of a signer wait.
+    pub fn count_of(&self, signer: &Account) -> usize {
+        self.shares.signer(signer).count
+    }
+
+    /// Whether an expensive transaction of a signer waits.
+    pub fn has_expensive(&self, signer: &Account) -> bool {
+        self.expensive_bytes() > 0 && self.shares.signer(signer).expensive > 0
+    }
+
+    /// The receipt bytes that all waiting expensive transactions are expected to write.
+    pub fn expensive_bytes(&self) -> usize {
+        self.shares.expensive_bytes()
+    }
+
+    /// The estimated cost of a transaction that is here.
+    pub fn cost(&self, id: &TxId) -> Option<Cost> {
+        Some(self.by_arrival.get(self.arrivals.get(id)?)?.cost)
+    }
+
     /// Transactions for a block of this time, oldest first, as many as `max_bytes` and a batch hold; none that is
-    /// expired then or that `exclude` names. They stay here until they are removed.
+    /// expired then or that `exclude` names. They stay here until they are removed. Unlike [`Mempool::select`], it ignores
+    /// execution cost and fairness.
     pub fn take(
         &self,
         max_bytes: usize,
@@ -169,17 +250,14 @@ impl Mempool {
     pub fn remove(&mut self, id: &TxId) -> bool {
         let Some(arrival) = self.arrivals.remove(id) else { return false };
         self.set_free(arrival);
-        let Some(Waiting { known, is_batched, .. }) = self.by_arrival.remove(&arrival) else { return false };
+        let Some(Waiting { known, is_batched, origin, cost, .. }) = self.by_arrival.remove(&arrival) else {
+            return false;
+        };
         self.batched -= usize::from(is_batched);
         let signed = &known.transaction;
         self.bytes -= known.size();
         self.by_expiry.remove(&(signed.expires_at_ms, arrival));
-        if let Some(count) = self.per_signer.get_mut(&signed.signer) {
-            *count -= 1;
-            if *count == 0 {
-                self.per_signer.remove(&signed.signer);
-            }
-        }
+        self.shares.remove(&signed.signer, origin, cost);
         true
     }
 
@@ -206,7 +284,16 @@ impl Mempool {
         let Some(arrival) = self.arrivals.get(id).copied() else { return };
         self.set_free(arrival);
         if let Some(waiting) = self.by_arrival.get_mut(&arrival) {
-            let turn = (*waiting.deferred_at.get_or_insert(height), *id);
+            waiting.deferred_at.get_or_insert(height);
+            waiting.lacked_room |= matches!(until, Parked::Room | Parked::Group(_));
+        }
+        self.hold(arrival, until);
+    }
+
+    /// Parks a transaction that is neither parked nor in a batch.
+    fn hold(&mut self, arrival: u64, until: Parked) {
+        if let Some(waiting) = self.by_arrival.get(&arrival) {
+            let turn = (waiting.deferred_at.unwrap_or_default(), waiting.known.id());
             self.parked_by_expiry.insert((waiting.known.transaction.expires_at_ms, arrival));
             self.parked_by_obstacle.entry(until.clone()).or_default().insert(turn);
             self.parked.insert(arrival, until);
@@ -266,7 +353,7 @@ impl Mempool {
         let from_groups_on = self.parked_by_obstacle.range(Parked::Group(GroupId::ROOT)..);
         let group = |(obstacle, _): (&Parked, &BTreeSet<Turn>)| match obstacle {
             Parked::Group(group) => Some(*group),
-            Parked::Lock(_) | Parked::Key(_) | Parked::Room => None,
+            Parked::Lock(_) | Parked::Key(_) | Parked::Room | Parked::Backoff(_) => None,
         };
         from_groups_on.map_while(group).collect()
     }

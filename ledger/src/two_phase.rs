@@ -13,6 +13,7 @@ mod participant_table;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use coordinator::PREPARE_BYTES;
 pub(crate) use coordinator_table::CoordinatorTable;
 pub use coordinator_table::{CoordinatorRecord, CoordinatorStage};
 pub(crate) use ended::EndedRecord;

@@ -17,7 +17,7 @@ pub const MAX_LIST_ITEMS: usize = 16_384;
 pub const MAX_RECORD_BYTES: usize = 768 * 1024;
 
 /// What each item of a list takes of memory beside its encoding, an allocation of its own: about so many bytes.
-const ITEM_OVERHEAD: usize = 32;
+pub(crate) const ITEM_OVERHEAD: usize = 32;
 
 /// What stands before an entry where it is hashed.
 const ENTRY: &[u8] = b"witan entry";

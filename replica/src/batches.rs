@@ -229,6 +229,28 @@ impl Batches {
         }
     }
 
+    /// Takes a batch that is too expensive for any block from those that this node names, and returns its transactions. Its contents
+    /// stay, since another leader may name it.
+    pub(crate) fn dissolve(&mut self, digest: &Hash) -> Vec<IdentifiedTransaction> {
+        self.take_from_ready(digest, Stage::Dissolved);
+        if self
+            .known
+            .get(digest)
+            .is_some_and(|known| self.has_room(Room::Spent, &known.name, MAX_SPENT_BYTES))
+        {
+            self.count_in(Some(Room::Spent), digest);
+        }
+        self.transactions(digest).cloned().unwrap_or_default()
+    }
+
+    /// An author's batches whose transactions still wait for them.
+    pub(crate) fn pending_of(&self, author: ValidatorIndex) -> impl Iterator<Item = &Known> {
+        self.known.values().filter(move |known| {
+            let carries = known.contents.as_ref().is_some_and(|it| it.author == author && it.carries);
+            carries && !known.is_spent() && !self.done.contains_key(&known.name.digest)
+        })
+    }
+
     /// It is in a block that is final: no later one should carry it.
     pub(crate) fn decided(&mut self, digest: &Hash) {
         self.take_from_ready(digest, Stage::Final);

@@ -6,6 +6,7 @@
 //! The idea is Narwhal's (Danezis et al., 2022, section 3): availability first, order afterwards.
 
 use crate::batches::Known;
+use crate::bypass::Bypass;
 use crate::event::{Class, Effects, Now, Outgoing, Recipient, Timer};
 use crate::faults::PlantedFault;
 use crate::intake::parts;
@@ -13,11 +14,10 @@ use crate::message::{MAX_BATCHES_ASKED, Message};
 use crate::replica::{Replica, outgoing};
 use crate::stretch::{self, USUAL_MOST};
 use crate::verify::JudgedBatch;
-use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Engine, Tick};
-use witan_ledger::{MAX_NAMED_BATCHES, Store};
+use witan_ledger::{Origin, Store};
 use witan_types::{
     BatchName, Block, FaultModel, Hash, HeldBatch, Holders, IdentifiedTransaction, NodeId, Signature,
     ValidatorIndex,
@@ -51,11 +51,19 @@ pub(crate) struct Dissemination {
     left: Option<Tick>,
     /// The batch in which they did.
     newest: Option<Hash>,
+    pub(crate) bypass: Bypass,
 }
 
 impl Dissemination {
     pub(crate) fn new(min_batch_bytes: usize) -> Dissemination {
-        Dissemination { min_batch_bytes, gathered: Vec::new(), gathered_bytes: 0, left: None, newest: None }
+        Dissemination {
+            min_batch_bytes,
+            gathered: Vec::new(),
+            gathered_bytes: 0,
+            left: None,
+            newest: None,
+            bypass: Bypass::default(),
+        }
     }
 }
 
@@ -118,16 +126,17 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
 
     /// What was gathered leaves: in batches, or one by one if it is little.
     fn send_gathered(&mut self, now: Now, effects: &mut Effects) {
-        let list = std::mem::take(&mut self.dissemination.gathered);
-        let bytes = std::mem::take(&mut self.dissemination.gathered_bytes);
+        let mut list = std::mem::take(&mut self.dissemination.gathered);
+        (self.dissemination.gathered_bytes, self.dissemination.left) = (0, Some(now.tick));
+        if self.makes_batches() {
+            list = self.without_bypassing(list);
+        }
+        let bytes: usize = list.iter().map(IdentifiedTransaction::size).sum();
         let is_much = bytes >= self.dissemination.min_batch_bytes;
         let Some(me) = self.place().filter(|_| is_much && self.makes_batches()) else {
-            if !list.is_empty() {
-                self.dissemination.left = Some(now.tick);
-            }
+            list.extend(self.release_bypassing());
             return self.send_one_by_one(now, list, effects);
         };
-        self.dissemination.left = Some(now.tick);
         for part in parts(list) {
             let (name, encoding) = BatchName::with_encoding(&part);
             if !self.batches.wants(me, &name) {
@@ -139,9 +148,15 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             effects.batches.push(self.batches.hold(now.tick, me, name, part, &encoding));
             self.batches.carries(&name.digest);
         }
+        self.send_bypassing(now, effects);
     }
 
-    fn send_one_by_one(&mut self, now: Now, list: Vec<IdentifiedTransaction>, effects: &mut Effects) {
+    pub(crate) fn send_one_by_one(
+        &mut self,
+        now: Now,
+        list: Vec<IdentifiedTransaction>,
+        effects: &mut Effects,
+    ) {
         for known in &list {
             self.mempool.set_batched(&known.id(), false);
         }
@@ -163,7 +178,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
         for known in &transactions {
             // One that came otherwise waits on its own: an author that keeps its batch back keeps nothing from anyone.
-            if self.take_in(latest, known).is_new() {
+            if self.take_in(latest, Origin::Peer(from), known).is_new() {
                 self.mempool.set_batched(&known.id(), true);
             }
         }
@@ -234,27 +249,6 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.batches.put_spent_aside(|known| ledger.is_seen(known));
     }
 
-    /// The names of batches for a block, within so many bytes, whose last transaction expires within these times; none that an
-    /// ancestor of the turn carries.
-    pub(crate) fn ready_batches(
-        &self,
-        expiry_ms: &RangeInclusive<u64>,
-        max_bytes: usize,
-        carried: &[Hash],
-    ) -> Vec<HeldBatch> {
-        let (mut taken, mut room) = (Vec::new(), max_bytes);
-        let fits = |name: &BatchName| expiry_ms.contains(&name.until_ms) && !carried.contains(&name.digest);
-        for known in self.batches.ready_in_turn(MAX_NAMED_BATCHES, fits) {
-            let bytes = known.name.bytes as usize;
-            if bytes > room || taken.len() >= MAX_NAMED_BATCHES {
-                break;
-            }
-            room -= bytes;
-            taken.extend(known.held());
-        }
-        taken
-    }
-
     /// Whether a block's batches will be there for who executes it: this node holds them, or a quorum says that it does.
     pub(crate) fn are_held(&self, block: &Block) -> bool {
         let holders = self.holders();
@@ -292,6 +286,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
                 }
             }
         }
+        self.send_bypassing(now, effects);
         self.deliver(now, effects);
     }
 

@@ -6,7 +6,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Evidence, Seq, Tick};
-use witan_ledger::BlockCommit;
+use witan_ledger::{BlockCommit, Origin};
 use witan_types::{Envelope, GroupId, Height, IdentifiedTransaction, NodeId, Seal, SealedHeader, TxId};
 
 /// The host's clocks at one moment.
@@ -94,6 +94,8 @@ pub enum Event {
     PauseVoting(bool),
     /// The host stops soon: what is sent in this step still leaves.
     Leaving,
+    /// [`Event::Submit`] with the source of each transaction, so that sources share the mempool and blocks fairly.
+    SubmitFrom(Ticket, Vec<(Origin, IdentifiedTransaction)>),
 }
 
 /// What became of one submitted transaction.

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use witan_consensus::engine::{Engine, Input};
 use witan_ledger::mempool::Parked;
-use witan_ledger::{BlockCommit, Stopped, Store};
+use witan_ledger::{BlockCommit, Origin, Stopped, Store};
 use witan_types::{Block, Key, Outcome, SealShare, SealedHeader, TxId, ValidatorIndex};
 
 /// With more ledger writes than this under way, or more bytes in them, the disk is behind.
@@ -57,10 +57,14 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     pub(crate) fn execute(&mut self, now: Now, block: Arc<Block>, effects: &mut Effects) -> Outcome {
         let executed = self.ledger.execute(block);
         let commit = executed.commit;
+        self.sizes.observe(&commit.changes);
+        let expensive_before = self.mempool.expensive_bytes();
         for id in commit.receipts.iter().map(|receipt| &receipt.id).chain(&executed.started) {
             self.mempool.remove(id);
             self.intake.forget(id);
         }
+        self.throttle
+            .executed(commit.block.header.time_ms, expensive_before - self.mempool.expensive_bytes());
         self.keep_deferred(&commit.block, &executed.deferred);
         let ended = commit.receipts.iter().filter(|receipt| !receipt.participants.is_empty()).count();
         self.park(executed.deferred, &executed.freed, ended);
@@ -70,6 +74,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.proposing.executed(now, &commit.block.header);
         self.validating.executed(commit.block.header.height);
         self.put_spent_aside();
+        self.send_bypassing(now, effects);
         let outcome = commit.outcome.clone();
         self.sealing.executed(commit.block.header.clone(), outcome.clone());
         self.write_block(commit, expired, effects);
@@ -79,18 +84,21 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     /// What a block deferred goes into a later one by itself, whatever brought it into this one. Where there is no room for it,
     /// others keep it, and whoever took it in sends it again.
     fn keep_deferred(&mut self, block: &Block, deferred: &[(TxId, Stopped)]) {
-        for (id, _) in deferred {
-            if self.mempool.set_batched(id, false) {
-                continue;
+        let ids = deferred.iter().map(|(id, _)| *id);
+        let mut missing: BTreeSet<TxId> = ids.filter(|id| !self.mempool.set_batched(id, false)).collect();
+        let proposer = self.validators.get(block.header.proposer.at());
+        let origin = proposer.map_or(Origin::Local, |node| Origin::Peer(*node));
+        for known in block.payload.transactions().filter(|known| missing.remove(&known.id())) {
+            if let Some(cost) = self.sizes.estimate(&self.ledger, known) {
+                self.mempool.admit(known.clone(), origin, cost).ok();
             }
-            let known = block.payload.transactions().find(|known| known.id() == *id);
-            known.map(|known| self.mempool.add(known.clone()));
         }
     }
 
     /// Transactions that met something wait until it is gone: they are no work until then. `ended` is how many across groups made room.
     fn park(&mut self, deferred: Vec<(TxId, Stopped)>, freed: &BTreeSet<Key>, ended: usize) {
-        let height = self.ledger.tip().height;
+        let (height, time_ms) = (self.ledger.tip().height, self.ledger.tip().time_ms);
+        let mut crowded_out = Vec::new();
         for (id, stopped) in deferred {
             match stopped {
                 Stopped::Lock(key) => {
@@ -103,8 +111,11 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
                 }
                 Stopped::Group(group) => self.mempool.park(&id, Parked::Group(group), height),
                 Stopped::Room => self.mempool.park(&id, Parked::Room, height),
-                // A later block may have room.
-                Stopped::Full => {}
+                Stopped::Full => {
+                    let cost =
+                        self.mempool.get(&id).and_then(|known| self.sizes.measure(&self.ledger, known));
+                    crowded_out.extend(cost.map(|cost| (id, cost)));
+                }
                 // Another group's: nothing that this one does can change that.
                 Stopped::Elsewhere => {
                     self.mempool.remove(&id);
@@ -115,10 +126,12 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         // Not all at once: most would be refused again, and crowd others out of blocks.
         let has_room = !freed.is_empty() || self.ledger.next_due_ms().is_none();
         let places = if has_room { ended.saturating_add(SPARE_PLACES) } else { 0 };
-        let mut offered = self.mempool.unpark(&Parked::Room, places);
+        let mut offered = self.mempool.end_backoffs(time_ms);
+        self.mempool.back_off(&crowded_out, time_ms);
+        offered += self.mempool.unpark_fairly(&Parked::Room, places);
         for group in self.mempool.parked_for() {
             let places = self.ledger.room_for_prepares(group);
-            offered += self.mempool.unpark(&Parked::Group(group), places);
+            offered += self.mempool.unpark_fairly(&Parked::Group(group), places);
         }
         offered += self.unpark_keys(freed);
         if offered > 0 {

@@ -7,8 +7,7 @@ use crate::replica::Replica;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use witan_consensus::engine::{Engine, Tick};
-use witan_ledger::Store;
-use witan_ledger::mempool::Refusal;
+use witan_ledger::{Origin, Refusal, Store};
 use witan_types::{FaultModel, IdentifiedTransaction, NodeId, TxId, ValidatorIndex};
 
 /// A transaction taken in here that is not final after this long is sent again.
@@ -66,14 +65,14 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         &mut self,
         now: Now,
         ticket: Ticket,
-        list: Vec<IdentifiedTransaction>,
+        list: Vec<(Origin, IdentifiedTransaction)>,
         effects: &mut Effects,
     ) {
         let mut admissions = Vec::with_capacity(list.len());
         let mut fresh = Vec::new();
         let latest = self.latest_expiry(now);
-        for known in list {
-            let taken = self.take_in(latest, &known);
+        for (origin, known) in list {
+            let taken = self.take_in(latest, origin, &known);
             admissions.push(self.admission(&known.id(), taken));
             match taken {
                 Taken::New => fresh.push(known),
@@ -102,7 +101,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let latest = self.latest_expiry(now);
         let is_request = matches!(source, Source::Request(..));
         for known in list {
-            match self.take_in(latest, &known) {
+            match self.take_in(latest, Origin::Peer(source.node()), &known) {
                 Taken::New => fresh.push(known),
                 // Gossip was faster.
                 Taken::Waits if is_request => {
@@ -127,8 +126,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         time_ms.saturating_add(self.ledger.parameters().max_tx_lifetime_ms)
     }
 
-    /// Takes a transaction in, unless what this node remembers speaks against it. Reads no disk.
-    pub(crate) fn take_in(&mut self, latest: u64, known: &IdentifiedTransaction) -> Taken {
+    /// Takes a transaction in, unless what this node remembers speaks against it. Reads the store only for the sizes of
+    /// values that its gets return.
+    pub(crate) fn take_in(&mut self, latest: u64, origin: Origin, known: &IdentifiedTransaction) -> Taken {
         let time = self.ledger.tip().time_ms;
         let expires = known.transaction.expires_at_ms;
         if self.ledger.is_seen(known) {
@@ -143,10 +143,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         if expires > latest {
             return Taken::ExpiryTooFar(latest);
         }
-        if self.ledger.is_elsewhere(&known.transaction) {
-            return Taken::Elsewhere;
-        }
-        match self.mempool.add(known.clone()) {
+        let Some(cost) = self.sizes.estimate(&self.ledger, known) else { return Taken::Elsewhere };
+        match self.mempool.admit(known.clone(), origin, cost) {
             Ok(()) => Taken::New,
             Err(Refusal::Duplicate) => Taken::Waits,
             Err(Refusal::Full) => Taken::MempoolFull,

@@ -5,6 +5,7 @@
 
 pub mod attack;
 mod batches;
+mod bypass;
 mod delivering;
 mod dissemination;
 mod driving;
@@ -40,3 +41,4 @@ pub use verify::{
     MessageVerifier, NoCache, OtherGroup, ReadMessage, Rejection, Sent, SignatureCache, VerifiedMessage,
     learn_together, verify_together, wrong_signatures,
 };
+pub use witan_ledger::Origin;

@@ -8,7 +8,7 @@ use crate::executing::FreeKeys;
 use crate::faults::Planted;
 use crate::hosting::Hosted;
 use crate::intake::Intake;
-use crate::proposing::Proposing;
+use crate::proposing::{Proposing, Throttle};
 use crate::relaying::{Inbox, routes};
 use crate::replica::{Group, Replica};
 use crate::screening::Screening;
@@ -22,6 +22,7 @@ use witan_consensus::engine::{Engine, Instance, Outputs, PROPOSERS_A_MEMBER, Seq
 use witan_consensus::hotstuff::HotStuff;
 use witan_consensus::pbft::Pbft;
 use witan_consensus::raft::Raft;
+use witan_ledger::cost::EntrySizes;
 use witan_ledger::mempool::Limits;
 use witan_ledger::{Ledger, LedgerError, Mempool, Store};
 use witan_types::{
@@ -189,6 +190,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             screening: if is_screened { Screening::start(sealed) } else { Screening::default() },
             ledger: ledger.under(scheme),
             mempool: Mempool::new(open.mempool),
+            sizes: EntrySizes::default(),
+            throttle: Throttle::default(),
             free_keys: FreeKeys::default(),
             sealing: Sealing::new(sealed),
             proposing: Proposing::new(now),

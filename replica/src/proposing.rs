@@ -1,17 +1,20 @@
 //! The leader's turn: a block is made once it is time for it (`pacing`), with what waits and no undecided block carries.
 
+mod drafting;
 mod pacing;
+mod throttle;
+
+pub(crate) use throttle::Throttle;
 
 use crate::event::{Effects, Now, Timer};
 use crate::replica::Replica;
 use crate::sealing::MAX_UNSEALED;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use witan_consensus::engine::{Draft, Engine, Input, Tick, Turn};
-use witan_ledger::{Store, clock};
+use witan_consensus::engine::{Engine, Input, Tick, Turn};
+use witan_ledger::Store;
 use witan_types::{
-    Batch, BatchName, Block, BlockId, GroupId, Hash, Header, Height, HeldBatch, IdentifiedTransaction,
-    Payload, TxId,
+    BatchName, Block, BlockId, GroupId, Hash, Header, Height, IdentifiedTransaction, Payload, TxId,
 };
 
 /// The most undecided blocks whose transactions are remembered.
@@ -167,12 +170,19 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let stands_still = self.catch_up.stands_still();
         let turn = self.proposing.turn.take_if(|turn| !waits_for_seals || (turn.at_once && stands_still));
         let Some(turn) = turn else { return };
-        if let Some(wait) = self.wait_before_block(now, &turn) {
+        if let Some(wait) =
+            self.wait_before_block(now, &turn).or_else(|| self.throttle.pause_left(now, &turn))
+        {
             effects.timers.push((Timer::Propose, wait));
             self.proposing.turn = Some(turn);
             return;
         }
         let mut draft = self.draft(now, &turn);
+        if let Some(wait) = self.pause_if_throttled(now, &turn, &draft) {
+            effects.timers.push((Timer::Propose, wait));
+            self.proposing.turn = Some(turn);
+            return;
+        }
         if waits_for_seals {
             draft.payload = Payload::default();
         }
@@ -192,29 +202,6 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             (clock_ms..=latest).contains(&name.until_ms) && !carried.contains(&name.digest)
         };
         self.batches.ready().map(|known| known.name).filter(is_news)
-    }
-
-    /// What goes into a block at this turn.
-    fn draft(&self, now: Now, turn: &Turn) -> Draft {
-        let time_ms =
-            clock::propose_time(turn.parent_time_ms, self.catch_up.median_clock(now, &self.validators));
-        let max_bytes = usize::try_from(self.ledger.parameters().max_block_bytes).unwrap_or(usize::MAX);
-        let repeated = |id: &TxId| self.proposing.is_repeated(id);
-        // A transaction may have been taken in by a clock ahead of the block's.
-        let latest = time_ms.saturating_add(self.ledger.parameters().max_tx_lifetime_ms);
-        let mut named = self.ready_batches(&(time_ms..=latest), max_bytes, &self.proposing.carried_batches());
-        let bytes_of = |named: &[HeldBatch]| named.iter().map(|held| held.name.bytes as usize).sum::<usize>();
-        // However many batches there are, what waits by itself gets half of the block if it needs it.
-        let room = max_bytes.saturating_sub(bytes_of(&named)).max(max_bytes / 2);
-        let mut taken = self.mempool.take(room, time_ms, &repeated);
-        taken.retain(|known| known.transaction.expires_at_ms <= latest);
-        let left = max_bytes.saturating_sub(taken.iter().map(|known| known.size()).sum());
-        while bytes_of(&named) > left {
-            named.pop();
-        }
-        let inline = (!taken.is_empty()).then(|| Batch::of(taken.into_iter().cloned()));
-        let batches = named.into_iter().map(Batch::Named).chain(inline).collect();
-        Draft { time_ms, payload: Payload { batches, envelopes: self.envelopes() } }
     }
 }
 

@@ -10,7 +10,7 @@ use crate::hosting::Hosted;
 use crate::intake::Intake;
 use crate::message::{BatchContents, Message};
 use crate::open::{Identity, Promised};
-use crate::proposing::Proposing;
+use crate::proposing::{Proposing, Throttle};
 use crate::relaying::Inbox;
 use crate::relaying::routes::Route;
 use crate::screening::Screening;
@@ -22,7 +22,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Debug;
 use std::time::Duration;
 use witan_consensus::engine::{Engine, EngineStatus, Input, Verified};
-use witan_ledger::{Ledger, Mempool, ProofWindow, Store};
+use witan_ledger::cost::EntrySizes;
+use witan_ledger::{Ledger, Mempool, Origin, ProofWindow, Store};
 use witan_types::{
     Committee, EngineKind, GroupId, Header, Height, NodeId, Outcome, SealedHeader, TxId, ValidatorIndex, Wire,
 };
@@ -96,6 +97,8 @@ pub struct Replica<E: Engine, S: Store> {
     pub(crate) screening: Screening,
     pub(crate) ledger: Ledger<S>,
     pub(crate) mempool: Mempool,
+    pub(crate) sizes: EntrySizes,
+    pub(crate) throttle: Throttle,
     pub(crate) free_keys: FreeKeys,
     pub(crate) sealing: Sealing,
     pub(crate) proposing: Proposing,
@@ -261,7 +264,11 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
                 self.reply(now, source, &message, &mut effects);
                 self.on_message(now, source, message, &mut effects);
             }
-            Event::Submit(ticket, transactions) => self.on_submit(now, ticket, transactions, &mut effects),
+            Event::Submit(ticket, transactions) => {
+                let list = transactions.into_iter().map(|known| (Origin::Local, known)).collect();
+                self.on_submit(now, ticket, list, &mut effects);
+            }
+            Event::SubmitFrom(ticket, list) => self.on_submit(now, ticket, list, &mut effects),
             Event::Timer(timer) => self.on_timer(now, timer, &mut effects),
             Event::Durable(seq) => {
                 self.release_shares(&mut effects);

@@ -1,3 +1,5 @@
+mod fairness;
+
 use super::*;
 use crate::fixtures::{account, put, signed, transaction};
 use proptest::collection::vec;

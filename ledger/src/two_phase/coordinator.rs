@@ -22,7 +22,7 @@ const MAX_BACK_OFF_MS: std::ops::RangeInclusive<u64> = 40..=1_280;
 const BACK_OFF_FOR_EACH_MS: u64 = 2;
 
 /// What a prepare takes beside its transaction, at most: its kind, attempt and age, and its length in the outbox.
-const PREPARE_BYTES: usize = 32;
+pub(crate) const PREPARE_BYTES: usize = 32;
 
 /// A participant's no, after which another attempt may go through.
 #[derive(Clone, Copy)]

@@ -57,6 +57,8 @@ pub(super) enum Stage {
     Final,
     /// They carried all of its transactions without it.
     Spent,
+    /// It is too expensive to execute in one: this node proposes its transactions inline.
+    Dissolved,
 }
 
 impl Contents {
@@ -113,8 +115,8 @@ impl Known {
         }
     }
 
-    /// Whether blocks carried all of its transactions without it.
+    /// Whether blocks carried all of its transactions without it, or are to.
     pub(super) fn is_spent(&self) -> bool {
-        matches!(self.availability, Availability::Certified { stage: Stage::Spent, .. })
+        matches!(self.availability, Availability::Certified { stage: Stage::Spent | Stage::Dissolved, .. })
     }
 }

@@ -30,7 +30,7 @@ impl Pace {
 /// A leader waits for more to carry no longer than this, however short its host's processor is.
 const LONGEST_GAP: Duration = Duration::from_millis(400);
 /// Nor does it wait longer than the base time-out divided by this: else others would soon give it up.
-const TIMEOUT_BY_GAP: u64 = 2;
+pub(super) const TIMEOUT_BY_GAP: u64 = 2;
 
 /// A block costs every member a quorum of signatures.
 const SIGNED_PACE: Pace = Pace { from_transactions: 256, gap: stretch::USUAL };
@@ -50,11 +50,17 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     }
 
     /// The block time at which something is due next: a deadline or an attempt of a transaction across groups, the end of
-    /// one that waits for something in the mempool, or of a claim that it waits for.
+    /// one that waits for something in the mempool, of its backoff, or of a claim that it waits for.
     fn next_due_ms(&self) -> Option<u64> {
         let parked = self.mempool.parked_until_ms().map(|until_ms| until_ms.saturating_add(1));
         let claims = if self.mempool.is_parked_on_locks() { self.ledger.claims_until_ms() } else { None };
-        self.ledger.next_due_ms().into_iter().chain(parked).chain(claims).min()
+        self.ledger
+            .next_due_ms()
+            .into_iter()
+            .chain(parked)
+            .chain(claims)
+            .chain(self.mempool.backoff_until_ms())
+            .min()
     }
 
     fn is_due(&self, now: Now) -> bool {
@@ -63,7 +69,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     }
 
     /// Whether something is due that no ancestor of the turn does.
-    fn has_due_news(&self, now: Now) -> bool {
+    pub(super) fn has_due_news(&self, now: Now) -> bool {
         self.is_due(now) && self.next_due_ms().is_some_and(|due_ms| !self.proposing.does_what_is_due(due_ms))
     }
 

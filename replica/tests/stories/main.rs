@@ -12,6 +12,7 @@ mod cluster;
 mod crossing;
 mod disk;
 mod envelopes;
+mod fairness;
 mod intake;
 mod leaders;
 mod parameters;

@@ -205,8 +205,10 @@ impl RemoteGroup {
 }
 
 impl Fill {
-    /// Whether as good as nothing more has room.
+    /// Whether only the reserve is left, or nearly so: busy clients are refused from there on.
     pub(super) fn is_full(&self) -> bool {
-        self.transactions >= self.max_transactions || self.bytes >= self.max_bytes / 20 * 19
+        let Fill { transactions, max_transactions, bytes, max_bytes } = *self;
+        let open = witan_ledger::Limits { max_transactions, max_bytes, ..Default::default() }.unreserved();
+        transactions >= open.max_transactions || bytes >= open.max_bytes / 20 * 19
     }
 }

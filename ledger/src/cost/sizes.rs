@@ -1,0 +1,201 @@
+//! A bounded cache of entry sizes, and the cost estimates made from it.
+
+use super::Cost;
+use crate::execute::{MAX_READ_BYTES, READ_BYTES};
+use crate::ledger::Ledger;
+use crate::store::Store;
+use crate::two_phase::Place;
+use crate::value::{Entry, ITEM_OVERHEAD, Value, Version};
+use witan_types::{Check, IdentifiedTransaction, Key, Lookup, Op, Transaction};
+
+/// The most keys in each of the cache's two generations.
+const GENERATION_KEYS: usize = 16_384;
+/// An entry that takes this many bytes of memory is cached as soon as a block writes it.
+const LARGE_BYTES: usize = 4 * 1024;
+/// What an entry's encoding takes beside the value's content: version, type and length.
+const ENTRY_BYTES: usize = size_of::<Version>() + 1 + size_of::<u32>();
+
+/// The size of an entry in bytes; zero if it is absent.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(super) struct Size {
+    encoded: usize,
+    memory: usize,
+}
+
+impl Size {
+    fn of(entry: Option<&Entry>) -> Size {
+        entry.map_or_else(Size::default, |entry| Size { encoded: entry.size(), memory: entry.memory() })
+    }
+
+    fn plus(self, other: Size) -> Size {
+        Size {
+            encoded: self.encoded.saturating_add(other.encoded),
+            memory: self.memory.saturating_add(other.memory),
+        }
+    }
+
+    /// An upper bound of the size after an op on this key, whether its transaction succeeds or fails.
+    pub(super) fn after(self, op: &Op) -> Size {
+        match op {
+            Op::Put { value, .. } => {
+                let bytes = ENTRY_BYTES + value.len();
+                Size { encoded: self.encoded.max(bytes), memory: self.memory.max(bytes) }
+            }
+            Op::Append { item, .. } => {
+                let bytes = Value::item_size(item);
+                let encoded = self.encoded.max(ENTRY_BYTES).saturating_add(bytes);
+                Size { encoded, memory: self.memory.max(ENTRY_BYTES).saturating_add(bytes + ITEM_OVERHEAD) }
+            }
+            _ => self,
+        }
+    }
+}
+
+/// Which sizes are read from the store when the cache lacks them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Depth {
+    /// Those that gets return. Other keys count as small, so transactions without gets cost no disk read.
+    Gets,
+    /// All of them.
+    All,
+}
+
+/// What a block under construction changes about the cost of its next transaction.
+#[derive(Debug, Default)]
+pub(super) struct Earlier {
+    /// By how much transactions before it may enlarge each entry.
+    pub(super) written: Lookup<Key, Size>,
+    /// Keys that the block has loaded: it pays for each once.
+    pub(super) loaded: Lookup<Key, ()>,
+}
+
+/// The sizes of entries that were recently read by transactions, or written and large.
+#[derive(Debug, Default)]
+pub struct EntrySizes {
+    recent: Lookup<Key, Size>,
+    older: Lookup<Key, Size>,
+}
+
+impl EntrySizes {
+    /// Keeps the cache current: call it with the changes of every executed block.
+    pub fn observe(&mut self, changes: &[(Key, Option<Entry>)]) {
+        for (key, entry) in changes.iter().filter(|(key, _)| !key.is_reserved()) {
+            let size = Size::of(entry.as_ref());
+            if let Some(cached) = self.recent.get_mut(key).or_else(|| self.older.get_mut(key)) {
+                *cached = size;
+            } else if size.memory >= LARGE_BYTES {
+                self.insert(key, size);
+            }
+        }
+    }
+
+    /// What a transaction would cost on the newest state; `None` if it is for another group. Reads the store only for gets of
+    /// keys that are not cached.
+    pub fn estimate<S: Store>(&mut self, ledger: &Ledger<S>, known: &IdentifiedTransaction) -> Option<Cost> {
+        self.alone(ledger, known, Depth::Gets)
+    }
+
+    /// The same from the real size of every key, for a transaction whose estimate may have been too low.
+    pub fn measure<S: Store>(&mut self, ledger: &Ledger<S>, known: &IdentifiedTransaction) -> Option<Cost> {
+        self.alone(ledger, known, Depth::All)
+    }
+
+    fn alone<S: Store>(
+        &mut self,
+        ledger: &Ledger<S>,
+        known: &IdentifiedTransaction,
+        depth: Depth,
+    ) -> Option<Cost> {
+        let is_cross_group = match ledger.place(&known.transaction) {
+            Place::Here => false,
+            Place::Across(_) => true,
+            Place::Elsewhere => return None,
+        };
+        Some(Cost { is_cross_group, ..self.cost(ledger, known, None, depth) })
+    }
+
+    /// What a transaction costs after others in a block.
+    pub(super) fn after<S: Store>(
+        &mut self,
+        ledger: &Ledger<S>,
+        known: &IdentifiedTransaction,
+        earlier: &Earlier,
+    ) -> Cost {
+        self.cost(ledger, known, Some(earlier), Depth::Gets)
+    }
+
+    fn cost<S: Store>(
+        &mut self,
+        ledger: &Ledger<S>,
+        known: &IdentifiedTransaction,
+        earlier: Option<&Earlier>,
+        depth: Depth,
+    ) -> Cost {
+        let (mut cost, mut reads) = (Cost::minimum(known), 0);
+        let ops = &known.transaction.ops;
+        for (index, op) in ops.iter().enumerate() {
+            let Op::Get { key } = op else { continue };
+            let written = earlier.and_then(|earlier| earlier.written.get(key).copied());
+            let before = self.read(ledger, key).plus(written.unwrap_or_default());
+            let own_writes = ops.iter().take(index).filter(|op| written_key(op) == Some(key));
+            let size = own_writes.fold(before, Size::after);
+            reads += READ_BYTES + key.0.len() + size.encoded;
+            cost.loaded += key.0.len() + size.memory;
+            // Execution stops here too, but only if the block has room for all reads before.
+            if reads > MAX_READ_BYTES {
+                break;
+            }
+        }
+        cost.receipt += reads.min(MAX_READ_BYTES);
+        let is_loaded = |key: &Key| earlier.is_some_and(|earlier| earlier.loaded.contains(key));
+        for key in loaded_keys(&known.transaction).filter(|key| !is_loaded(key)) {
+            let size = if depth == Depth::All { Some(self.read(ledger, key)) } else { self.cached(key) };
+            cost.loaded += key.0.len() + size.map_or(0, |size| size.memory);
+        }
+        cost
+    }
+
+    fn cached(&self, key: &Key) -> Option<Size> {
+        self.recent.get(key).or_else(|| self.older.get(key)).copied()
+    }
+
+    /// The size of a key's entry, from the store if it is not cached.
+    fn read<S: Store>(&mut self, ledger: &Ledger<S>, key: &Key) -> Size {
+        if let Some(size) = self.recent.get(key) {
+            return *size;
+        }
+        let size = self.older.remove(key).unwrap_or_else(|| Size::of(ledger.entry(key).as_ref()));
+        self.insert(key, size);
+        size
+    }
+
+    fn insert(&mut self, key: &Key, size: Size) {
+        if self.recent.len() >= GENERATION_KEYS {
+            self.older = std::mem::take(&mut self.recent);
+        }
+        self.recent.insert(key.clone(), size);
+    }
+}
+
+/// The key whose entry an op may enlarge.
+pub(super) fn written_key(op: &Op) -> Option<&Key> {
+    match op {
+        Op::Put { key, .. } | Op::Append { key, .. } => Some(key),
+        _ => None,
+    }
+}
+
+/// The keys that a transaction loads from state, but for balances, which are always small.
+pub(super) fn loaded_keys(transaction: &Transaction) -> impl Iterator<Item = &Key> {
+    let checked = transaction.checks.iter().filter_map(|check| match check {
+        Check::Absent { key }
+        | Check::Exists { key }
+        | Check::Value { key, .. }
+        | Check::Version { key, .. } => Some(key),
+        Check::Balance { .. } => None,
+    });
+    checked.chain(transaction.ops.iter().filter_map(|op| match op {
+        Op::Delete { key } | Op::Append { key, .. } | Op::Add { key, .. } | Op::Get { key } => Some(key),
+        Op::Put { .. } | Op::Transfer { .. } | Op::Approve { .. } => None,
+    }))
+}

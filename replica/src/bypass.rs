@@ -1,0 +1,84 @@
+//! Transactions that bypass batches. A leader takes or leaves a batch as a whole, so what it must schedule individually travels
+//! inline: expensive transactions, and those of other clients when this node's batches have a backlog.
+
+use crate::event::{Effects, Now};
+use crate::replica::Replica;
+use std::collections::BTreeSet;
+use witan_consensus::engine::Engine;
+use witan_ledger::Store;
+use witan_types::{Account, IdentifiedTransaction, Lookup};
+
+/// This node's batches have a backlog once they would fill more than so many blocks.
+const BACKLOG_BLOCKS: u64 = 2;
+/// The most bytes of one gathering that overtake a backlog. More than that is the load itself, which is cheaper in batches.
+const MAX_OVERTAKING_BYTES: usize = 4 * 1024;
+
+/// Transactions that travel inline once their signer's earlier batches are executed or overdue, so that they do not overtake those.
+/// All of them are in the mempool, which bounds them.
+#[derive(Debug, Default)]
+pub(crate) struct Bypass {
+    held: Vec<IdentifiedTransaction>,
+}
+
+impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
+    /// Holds what bypasses batches, and returns the rest. All of one signer's transactions go the same way, to stay in order.
+    pub(crate) fn without_bypassing(
+        &mut self,
+        list: Vec<IdentifiedTransaction>,
+    ) -> Vec<IdentifiedTransaction> {
+        let newcomers = self.newcomers(&list);
+        let (bypassing, rest): (Vec<_>, Vec<_>) = list.into_iter().partition(|known| {
+            let signer = &known.transaction.signer;
+            self.mempool.has_expensive(signer) || newcomers.contains(signer)
+        });
+        self.dissemination.bypass.held.extend(bypassing);
+        rest
+    }
+
+    /// If this node's batches have a backlog: the signers that have nothing waiting but light transactions in this list.
+    fn newcomers(&self, list: &[IdentifiedTransaction]) -> BTreeSet<Account> {
+        let pending = self.place().into_iter().flat_map(|me| self.batches.pending_of(me));
+        let backlog: u64 = pending.map(|known| u64::from(known.name.bytes)).sum();
+        let mut newcomers = BTreeSet::new();
+        if backlog <= BACKLOG_BLOCKS * self.ledger.parameters().max_block_bytes {
+            return newcomers;
+        }
+        let mut light: Lookup<Account, (usize, usize)> = Lookup::default();
+        let mut overtaking = 0;
+        for known in
+            list.iter().filter(|known| self.mempool.cost(&known.id()).is_some_and(|it| it.is_light()))
+        {
+            let signer = known.transaction.signer;
+            let (count, bytes) = light.get(&signer).copied().unwrap_or_default();
+            light.insert(signer, (count + 1, bytes + known.size()));
+            if count + 1 == self.mempool.count_of(&signer) {
+                overtaking += bytes + known.size();
+                if overtaking > MAX_OVERTAKING_BYTES {
+                    return BTreeSet::new();
+                }
+                newcomers.insert(signer);
+            }
+        }
+        newcomers
+    }
+
+    /// Sends the held transactions that may go now.
+    pub(crate) fn send_bypassing(&mut self, now: Now, effects: &mut Effects) {
+        let free = self.release_bypassing();
+        self.send_one_by_one(now, free, effects);
+    }
+
+    /// Takes out the held transactions whose signers have nothing in this node's pending batches.
+    pub(crate) fn release_bypassing(&mut self) -> Vec<IdentifiedTransaction> {
+        let mut held = std::mem::take(&mut self.dissemination.bypass.held);
+        held.retain(|known| self.mempool.contains(&known.id()));
+        let Some(me) = self.place().filter(|_| !held.is_empty()) else { return Vec::new() };
+        let mut in_batches: Lookup<Account, ()> = Lookup::default();
+        for known in self.batches.pending_of(me).flat_map(|batch| batch.transactions()) {
+            in_batches.insert(known.transaction.signer, ());
+        }
+        let (held, free) = held.into_iter().partition(|known| in_batches.contains(&known.transaction.signer));
+        self.dissemination.bypass.held = held;
+        free
+    }
+}
