@@ -36,11 +36,12 @@ use crate::shared::{Shared, View};
 use crate::signatures::Signatures;
 use jsonrpsee::core::async_trait;
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc};
-use witan_ledger::Store as _;
+use witan_ledger::{Origin, Store as _};
 use witan_p2p::Network;
 use witan_rpc::parameter::{At, Order, TransactionDetail, Wait};
 use witan_rpc::server::{
@@ -213,11 +214,29 @@ impl Backend for NodeBackend {
         wait: Wait,
         timeout: Duration,
     ) -> Result<TxStatusView, RpcError> {
-        self.submit_and_wait(tx, wait, timeout).await
+        self.submit_and_wait(Origin::Local, tx, wait, timeout).await
     }
 
     async fn submit_batch(&self, txs: Vec<SignedTransaction>) -> Vec<Result<TxStatusView, RpcError>> {
-        self.submit_all(txs).await
+        self.submit_all(Origin::Local, txs).await
+    }
+
+    async fn submit_from(
+        &self,
+        client: IpAddr,
+        tx: SignedTransaction,
+        wait: Wait,
+        timeout: Duration,
+    ) -> Result<TxStatusView, RpcError> {
+        self.submit_and_wait(Origin::Client(client), tx, wait, timeout).await
+    }
+
+    async fn submit_batch_from(
+        &self,
+        client: IpAddr,
+        txs: Vec<SignedTransaction>,
+    ) -> Vec<Result<TxStatusView, RpcError>> {
+        self.submit_all(Origin::Client(client), txs).await
     }
 
     async fn transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {

@@ -14,7 +14,9 @@ use std::time::Duration;
 use std::{io, thread};
 use tokio::sync::Semaphore;
 use witan_p2p::LinkRoom;
-use witan_replica::{MessageVerifier, ReadMessage, SignatureCache, Source, learn_together, wrong_signatures};
+use witan_replica::{
+    MessageVerifier, Origin, ReadMessage, SignatureCache, Source, learn_together, wrong_signatures,
+};
 use witan_types::{ChainId, IdentifiedTransaction, NodeId, Scheme};
 
 /// Lists of clients that may wait, and frames of all validators together. What comes on top of its share of the frames a validator
@@ -54,7 +56,11 @@ pub(crate) struct ClientJudge {
 
 impl ClientJudge {
     /// Sends transactions on their way to their groups, where those arrive that are signed for this chain; none if too much waits.
-    pub(crate) fn submit(&self, transactions: impl IntoIterator<Item = Routed>) -> Option<Submitted> {
+    pub(crate) fn submit(
+        &self,
+        origin: Origin,
+        transactions: impl IntoIterator<Item = Routed>,
+    ) -> Option<Submitted> {
         let judge_chain = |(group, known): Routed| match known.transaction.chain == self.chain {
             true => Ok((group, known)),
             false => Err(Refused::WrongChain),
@@ -63,7 +69,7 @@ impl ClientJudge {
         let count = u16::try_from(transactions.len()).unwrap_or(u16::MAX).clamp(1, MAX_UNANSWERED);
         let room = Arc::clone(&self.room).try_acquire_many_owned(count.into()).ok()?;
         let (submission, submitted) = Submission::new(transactions, Some(room));
-        self.lists.offer(Load::List(submission)).then_some(submitted)
+        self.lists.offer(Load::List(submission.with_origin(origin))).then_some(submitted)
     }
 }
 

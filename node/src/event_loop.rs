@@ -18,8 +18,8 @@ use witan_consensus::engine::{Evidence, Tick};
 use witan_p2p::{LinkRoom, Misbehaviour, Network, Priority, ResponseToken, Topic};
 use witan_replica::attack::Attack;
 use witan_replica::{
-    Admission, Class, Effects, Event, Group, Message, Now, Outgoing, Recipient, Relay, Source, Stretch,
-    Ticket, Timer, VerifiedMessage, WriteSeq,
+    Admission, Class, Effects, Event, Group, Message, Now, Origin, Outgoing, Recipient, Relay, Source,
+    Stretch, Ticket, Timer, VerifiedMessage, WriteSeq,
 };
 use witan_storage::StorageError;
 use witan_types::{Envelope, GroupId, IdentifiedTransaction, NodeId, TxId};
@@ -262,10 +262,10 @@ impl EventLoop {
     }
 
     /// A group answers for transactions in the step that takes them.
-    fn take_in(&mut self, id: GroupId, list: Vec<IdentifiedTransaction>) -> Vec<Admission> {
+    fn take_in(&mut self, id: GroupId, list: Vec<(Origin, IdentifiedTransaction)>) -> Vec<Admission> {
         let (now, ticket) = (self.now(), self.ticket());
         let Some(group) = self.groups.get_mut(&id) else { return Vec::new() };
-        let mut effects = group.step(now, Event::Submit(ticket, list));
+        let mut effects = group.step(now, Event::SubmitFrom(ticket, list));
         let admissions = effects.admissions.pop().map(|(_, admissions)| admissions);
         self.obey(id, effects);
         admissions.unwrap_or_default()

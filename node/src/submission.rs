@@ -5,7 +5,7 @@ use crate::signatures::Refused;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::{Notify, OwnedSemaphorePermit, oneshot};
-use witan_replica::Admission;
+use witan_replica::{Admission, Origin};
 use witan_types::{GroupId, IdentifiedTransaction};
 
 /// A transaction with the group that takes it in.
@@ -18,6 +18,7 @@ pub(crate) type Answer = Result<Admission, Refused>;
 pub(crate) struct Submission {
     /// In the request's order; in the place of one that is refused, why.
     pub(crate) transactions: Vec<Result<Routed, Refused>>,
+    origin: Origin,
     answers: oneshot::Sender<Vec<Answer>>,
     objection: Arc<Notify>,
     /// Held until it is answered, whether its client still waits or not.
@@ -38,7 +39,15 @@ impl Submission {
     ) -> (Submission, Submitted) {
         let ((sender, receiver), objection) = (oneshot::channel(), Arc::default());
         let submitted = Submitted { answers: receiver, objection: Arc::clone(&objection) };
-        (Submission { transactions, answers: sender, objection, _room: room }, submitted)
+        (
+            Submission { transactions, origin: Origin::Local, answers: sender, objection, _room: room },
+            submitted,
+        )
+    }
+
+    /// The same, brought by this client or peer.
+    pub(crate) fn with_origin(self, origin: Origin) -> Submission {
+        Submission { origin, ..self }
     }
 
     fn answer(self, mut admission_by: impl FnMut(GroupId) -> Admission) {
@@ -71,11 +80,13 @@ impl Submitted {
 /// in order, or none for a group that is not here.
 pub(crate) fn admit(
     submissions: Vec<Submission>,
-    mut take_in: impl FnMut(GroupId, Vec<IdentifiedTransaction>) -> Vec<Admission>,
+    mut take_in: impl FnMut(GroupId, Vec<(Origin, IdentifiedTransaction)>) -> Vec<Admission>,
 ) {
-    let mut lists: BTreeMap<GroupId, Vec<IdentifiedTransaction>> = BTreeMap::new();
-    for (group, known) in submissions.iter().flat_map(|submission| &submission.transactions).flatten() {
-        lists.entry(*group).or_default().push(known.clone());
+    let mut lists: BTreeMap<GroupId, Vec<(Origin, IdentifiedTransaction)>> = BTreeMap::new();
+    for submission in &submissions {
+        for (group, known) in submission.transactions.iter().flatten() {
+            lists.entry(*group).or_default().push((submission.origin, known.clone()));
+        }
     }
     let mut admissions: BTreeMap<GroupId, _> =
         lists.into_iter().map(|(group, list)| (group, take_in(group, list).into_iter())).collect();

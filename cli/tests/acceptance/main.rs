@@ -38,6 +38,7 @@ mod command;
 mod configuration;
 mod conformance;
 mod crashes;
+mod fairness;
 mod faults;
 mod followers;
 mod http;

@@ -18,6 +18,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use witan_ledger::execute::MAX_READ_BYTES;
 use witan_ledger::{AbortReason, FailureReason, Store as _};
+use witan_replica::Origin;
 use witan_rpc::parameter::Wait;
 use witan_rpc::view::{ManyValues, ReadPoint, ReadView, ScanItem, TransactionState, TxStatusView};
 use witan_rpc::{NoSnapshot, NotReady, RpcError};
@@ -119,7 +120,7 @@ impl NodeBackend {
             self.submit_elsewhere(group, pooled, Wait::Committed, Instant::now() + timeout).await
         } else {
             let transaction = SignedTransaction::clone(&pooled);
-            self.submit_and_wait(transaction, Wait::Committed, timeout).await.map(|status| {
+            self.submit_and_wait(Origin::Local, transaction, Wait::Committed, timeout).await.map(|status| {
                 let outcome = status.height.and_then(|height| self.stores.get(&group)?.outcome(height));
                 Found { status, block_id: outcome.map(|outcome| outcome.block_id) }
             })

@@ -12,8 +12,8 @@ use std::sync::mpsc::TrySendError;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
-use witan_ledger::Store as _;
 use witan_ledger::execute::groups_of;
+use witan_ledger::{Origin, Store as _};
 use witan_replica::Admission;
 use witan_rpc::parameter::Wait;
 use witan_rpc::view::{TransactionState, TxStatusView};
@@ -33,6 +33,7 @@ impl NodeBackend {
     /// What few wait for is boxed: else each request would carry the memory for it.
     pub(super) async fn submit_and_wait(
         &self,
+        origin: Origin,
         tx: SignedTransaction,
         wait: Wait,
         timeout: Duration,
@@ -40,13 +41,13 @@ impl NodeBackend {
         let deadline = Instant::now() + timeout;
         let (group, pooled) = self.route(tx.into())?;
         if self.elsewhere.has(group) {
-            admission_in(self.send_off([(group, pooled.clone())])?.answers().await.pop())?;
+            admission_in(self.send_off(origin, [(group, pooled.clone())])?.answers().await.pop())?;
             return Ok(Box::pin(self.submit_elsewhere(group, pooled, wait, deadline)).await?.status);
         }
         if wait == Wait::Accepted {
-            return self.status_after(pooled.id(), self.send_off([(group, pooled)])?).await;
+            return self.status_after(pooled.id(), self.send_off(origin, [(group, pooled)])?).await;
         }
-        let status = self.submit_until_final((group, pooled), deadline).await?;
+        let status = self.submit_until_final(origin, (group, pooled), deadline).await?;
         match wait {
             Wait::Accepted | Wait::Committed => Ok(status),
             Wait::Sealed => self.wait_sealed(status, deadline).await,
@@ -60,13 +61,14 @@ impl NodeBackend {
 
     pub(super) async fn submit_all(
         &self,
+        origin: Origin,
         txs: Vec<SignedTransaction>,
     ) -> Vec<Result<TxStatusView, RpcError>> {
         let count = txs.len();
         let answered = async {
             let routed = IdentifiedTransaction::each(txs).into_iter().map(|pooled| self.route(pooled));
             let routed: Vec<Routed> = routed.collect::<Result<_, _>>()?;
-            let admissions = self.admit(&routed).await?;
+            let admissions = self.admit(origin, &routed).await?;
             let status = |((_, pooled), admitted): (&Routed, Admitted)| self.admitted(pooled.id(), admitted?);
             Ok(routed.iter().zip(admissions).map(status).collect())
         };
@@ -74,8 +76,14 @@ impl NodeBackend {
     }
 
     /// Where too many are on their way there is no room for more.
-    fn send_off(&self, transactions: impl IntoIterator<Item = Routed>) -> Result<Submitted, RpcError> {
-        self.client_judge.submit(transactions).ok_or(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })
+    fn send_off(
+        &self,
+        origin: Origin,
+        transactions: impl IntoIterator<Item = Routed>,
+    ) -> Result<Submitted, RpcError> {
+        self.client_judge
+            .submit(origin, transactions)
+            .ok_or(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })
     }
 
     /// How a transaction that was sent off alone stands once its group has answered.
@@ -84,8 +92,8 @@ impl NodeBackend {
     }
 
     /// Hands transactions to their groups, here or elsewhere. One answer each, in order.
-    async fn admit(&self, transactions: &[Routed]) -> Result<Vec<Admitted>, RpcError> {
-        let mut here = self.send_off(transactions.iter().cloned())?.answers().await.into_iter();
+    async fn admit(&self, origin: Origin, transactions: &[Routed]) -> Result<Vec<Admitted>, RpcError> {
+        let mut here = self.send_off(origin, transactions.iter().cloned())?.answers().await.into_iter();
         let (mut elsewhere, mut answers) = (ByGroup::new(), BTreeMap::new());
         for (place, (group, pooled)) in transactions.iter().enumerate() {
             match admission_in(here.next()) {
@@ -119,13 +127,14 @@ impl NodeBackend {
     /// Hands transactions that are judged already to the loop. A loop that is behind is a mempool that is full.
     pub(crate) async fn admit_to(
         &self,
+        origin: Origin,
         group: GroupId,
         transactions: Vec<IdentifiedTransaction>,
     ) -> Result<Vec<Admission>, RpcError> {
         let count = transactions.len();
         let (submission, submitted) =
             Submission::new(transactions.into_iter().map(|pooled| Ok((group, pooled))).collect(), None);
-        match self.commands.try_send(Command::Submit(vec![submission])) {
+        match self.commands.try_send(Command::Submit(vec![submission.with_origin(origin)])) {
             Ok(()) => {
                 let mut answers = submitted.answers().await.into_iter();
                 (0..count).map(|_| admission_in(answers.next())).collect()
@@ -158,13 +167,14 @@ impl NodeBackend {
     /// node that stops the wait is over at once, and the transaction may commit all the same: others may have it.
     async fn submit_until_final(
         &self,
+        origin: Origin,
         (group, pooled): Routed,
         deadline: Instant,
     ) -> Result<TxStatusView, RpcError> {
         let id = pooled.id();
         let mut waiter =
             self.shared.wait_for(id).ok_or(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })?;
-        let submitted = self.send_off([(group, pooled)])?;
+        let submitted = self.send_off(origin, [(group, pooled)])?;
         let mut told = pin!(maybe_done(tokio::time::timeout_at(deadline, waiter.wait())));
         select(told.as_mut(), pin!(submitted.objection())).await;
         // Whatever was told: a forgery has the id of the transaction that it copies.

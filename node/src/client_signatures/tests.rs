@@ -101,7 +101,7 @@ fn lists_that_are_judged_together_keep_their_own_verdicts() {
     let (frames, clients) = start(&Judge { commands, ..judge(&runtime) }, CHAIN, 2).unwrap();
     let list = |number| if number % 2 == 0 { [good(), forged()] } else { [forged(), foreign()] };
     let submitted: Vec<Submitted> =
-        (0..40).map(|number| clients.submit(list(number).map(routed)).unwrap()).collect();
+        (0..40).map(|number| clients.submit(Origin::Local, list(number).map(routed)).unwrap()).collect();
     let mut answered = 0;
     while answered < submitted.len() {
         answered += take_in(inbox.recv().unwrap());
@@ -121,11 +121,11 @@ fn a_loop_that_is_behind_leaves_no_room_for_more_until_it_answers() {
     let runtime = runtime();
     let (commands, inbox) = sync_channel(8);
     let (_frames, clients) = start(&Judge { commands, ..judge(&runtime) }, CHAIN, 1).unwrap();
-    assert!(clients.submit(vec![routed(foreign()); MAX_UNANSWERED.into()]).is_some());
+    assert!(clients.submit(Origin::Local, vec![routed(foreign()); MAX_UNANSWERED.into()]).is_some());
     let waiting = inbox.recv().unwrap();
-    assert!(clients.submit([routed(good())]).is_none());
+    assert!(clients.submit(Origin::Local, [routed(good())]).is_none());
     take_in(waiting);
-    assert!(clients.submit([routed(good())]).is_some());
+    assert!(clients.submit(Origin::Local, [routed(good())]).is_some());
 }
 
 #[test]

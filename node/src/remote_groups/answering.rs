@@ -11,7 +11,7 @@ use tokio::sync::{Semaphore, mpsc};
 use witan_ledger::records::reading::{self, Step};
 use witan_ledger::{PortableReceipt, PortableStateProof, Receipt, SentDecision, Store as _};
 use witan_p2p::{Misbehaviour, Network, ResponseToken};
-use witan_replica::{Admission, learn_together};
+use witan_replica::{Admission, Origin, learn_together};
 use witan_types::codec::encode;
 use witan_types::{
     GroupId, Height, IdentifiedTransaction, Key, NodeId, Scheme, SealedHeader, TxId, Wire as _, merkle_list,
@@ -104,7 +104,7 @@ impl NodeBackend {
             self.network.report(from, Misbehaviour::Forged);
             return Answer::Busy;
         };
-        match self.admit_to(group, good).await {
+        match self.admit_to(Origin::Peer(from), group, good).await {
             Ok(admissions) => Answer::Admitted(admissions),
             Err(_) => Answer::Admitted(vec![Admission::MempoolFull; count]),
         }

@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use witan_ledger::{Limits, Mempool, Refusal};
+use witan_ledger::cost::Cost;
+use witan_ledger::{Limits, Mempool, Origin, Refusal};
 use witan_replica::Admission;
 use witan_types::{GroupId, IdentifiedTransaction, NodeId, TxId};
 
@@ -46,8 +47,9 @@ impl Outbox {
         group: GroupId,
         pooled: IdentifiedTransaction,
     ) -> Result<bool, Refusal> {
-        let id = pooled.id();
-        match self.pool.add(pooled) {
+        // The state is elsewhere, so only its size is known.
+        let (id, cost) = (pooled.id(), Cost::minimum(&pooled));
+        match self.pool.admit(pooled, Origin::Local, cost) {
             Ok(()) => {
                 let due = now.saturating_add(OFFER_AGAIN);
                 self.waiting.insert(id, Waiting { group, due, ended: BTreeSet::new() });

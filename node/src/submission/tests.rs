@@ -17,12 +17,24 @@ fn each_group_is_asked_once_and_each_transaction_gets_its_own_answer() {
     admit(vec![first, hung_up, last], |group, list| {
         asked.push(group.0);
         let hosted = list.iter().filter(|_| group != GroupId(3));
-        hosted.map(|known| Admission::Final(known.transaction.salt)).collect()
+        hosted.map(|(_, known)| Admission::Final(known.transaction.salt)).collect()
     });
     assert_eq!(asked, [1, 2, 3]);
     let of = |salt| Ok(Admission::Final(salt));
     assert_eq!(to_first.answers().now_or_never().unwrap(), [of(10), Err(forged), of(11)]);
     assert_eq!(to_last.answers().now_or_never().unwrap(), [of(13), Ok(Admission::Elsewhere), of(15)]);
+}
+
+#[test]
+fn each_transaction_reaches_its_group_with_its_own_source() {
+    let origins = [1, 2].map(|last| Origin::Client([10, 0, 0, last].into()));
+    let submissions = origins.map(|origin| Submission::new(vec![routed(1, 0)], None).0.with_origin(origin));
+    let mut seen = Vec::new();
+    admit(submissions.into(), |_, list| {
+        seen.extend(list.iter().map(|(origin, _)| *origin));
+        vec![Admission::Pending; list.len()]
+    });
+    assert_eq!(seen, origins);
 }
 
 #[test]

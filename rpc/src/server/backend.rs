@@ -12,6 +12,7 @@ use crate::view::{
     NodeStatus, PeerView, ReadPoint, ScanItem, SealView, ShardView, SimulationView, SlotView, StateValue,
     TxStatusView, ValidatorSetView, VersionView,
 };
+use std::net::IpAddr;
 use std::time::Duration;
 use witan_types::{Account, Epoch, GroupId, Height, Key, SignedTransaction, TxId};
 
@@ -168,6 +169,30 @@ pub trait Backend: Followed {
 
     /// Takes transactions of right form, without waiting. One answer each, in order.
     async fn submit_batch(&self, txs: Vec<SignedTransaction>) -> Vec<Result<TxStatusView, RpcError>>;
+
+    /// [`Backend::submit`] for the client at this address, so that clients can be queued fairly. All addresses of a 64-bit IPv6
+    /// network are given as its first one.
+    ///
+    /// # Errors
+    /// As [`Backend::submit`].
+    async fn submit_from(
+        &self,
+        _client: IpAddr,
+        tx: SignedTransaction,
+        wait: Wait,
+        timeout: Duration,
+    ) -> Result<TxStatusView, RpcError> {
+        self.submit(tx, wait, timeout).await
+    }
+
+    /// [`Backend::submit_batch`] for the client at this address.
+    async fn submit_batch_from(
+        &self,
+        _client: IpAddr,
+        txs: Vec<SignedTransaction>,
+    ) -> Vec<Result<TxStatusView, RpcError>> {
+        self.submit_batch(txs).await
+    }
 
     /// How a transaction stands.
     async fn transaction(&self, id: TxId) -> Result<TxStatusView, RpcError>;

@@ -126,7 +126,7 @@ impl Caller {
         };
         let params = call.params.map(|params| params.get());
         if let Some(answer) = self.service.methods.get(&*call.method) {
-            return Some(answer(&self.service, params, draft).await);
+            return Some(answer(&self.service, self.source, params, draft).await);
         }
         let Some((name, method)) = self.subscriptions.method_with_name(&call.method) else {
             return Some(draft.error(Fault::unknown_method(&call.method)));

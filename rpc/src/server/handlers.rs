@@ -11,6 +11,7 @@ pub(super) use state::read_prefix;
 
 use super::answer::Draft;
 use super::shares::Shares;
+use super::source::Source;
 use super::{Backend, RpcConfig};
 use crate::any_json::AnyJson;
 use crate::encoding::Encoding;
@@ -47,12 +48,32 @@ pub(super) struct Service {
 }
 
 /// Answers calls of one method: reads its parameters at once, and ends the draft when it has a result.
-pub(super) type Answers = fn(&Arc<Service>, Option<&str>, Draft) -> BoxFuture<'static, String>;
+pub(super) type Answers = fn(&Arc<Service>, Source, Option<&str>, Draft) -> BoxFuture<'static, String>;
 
 /// A method that the server can answer.
 trait Handle: Method {
     /// Answers it.
     fn handle(self, service: &Service) -> impl Future<Output = Result<Self::Answer, RpcError>> + Send;
+}
+
+/// A method whose handling may depend on who calls.
+trait HandleFrom: Method {
+    /// Answers it.
+    fn handle_from(
+        self,
+        service: &Service,
+        source: Source,
+    ) -> impl Future<Output = Result<Self::Answer, RpcError>> + Send;
+}
+
+impl<M: Handle> HandleFrom for M {
+    fn handle_from(
+        self,
+        service: &Service,
+        _: Source,
+    ) -> impl Future<Output = Result<Self::Answer, RpcError>> + Send {
+        self.handle(service)
+    }
 }
 
 impl Service {
@@ -101,8 +122,9 @@ fn table() -> HashMap<&'static str, Answers> {
     table
 }
 
-fn answer<M: Handle + Send + 'static>(
+fn answer<M: HandleFrom + Send + 'static>(
     service: &Arc<Service>,
+    source: Source,
     params: Option<&str>,
     draft: Draft,
 ) -> BoxFuture<'static, String> {
@@ -110,7 +132,7 @@ fn answer<M: Handle + Send + 'static>(
     let service = Arc::clone(service);
     Box::pin(async move {
         let said = match request {
-            Ok(request) => request.handle(&service).await,
+            Ok(request) => request.handle_from(&service, source).await,
             Err(error) => Err(error),
         };
         draft.end(said)

@@ -21,6 +21,11 @@ impl Source {
         }
     }
 
+    /// The address, or the first address of the IPv6 network.
+    pub(super) fn address(self) -> IpAddr {
+        self.0
+    }
+
     /// Whether it is this machine.
     pub(super) fn is_local(self) -> bool {
         self.0.is_loopback()

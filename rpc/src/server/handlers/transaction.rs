@@ -1,6 +1,6 @@
 //! Transactions: decoded and judged by form here, by meaning in the backend.
 
-use super::{Handle, Service, write_as};
+use super::{Handle, HandleFrom, Service, Source, write_as};
 use crate::encoding::Encoding;
 use crate::error::RpcError;
 use crate::methods::{
@@ -47,20 +47,23 @@ impl Handle for PrepareTransaction {
     }
 }
 
-impl Handle for SubmitTransaction {
-    async fn handle(self, service: &Service) -> Result<view::TxStatusView, RpcError> {
+impl HandleFrom for SubmitTransaction {
+    async fn handle_from(self, service: &Service, source: Source) -> Result<view::TxStatusView, RpcError> {
         let timeout_ms = self.timeout_ms.unwrap_or(DEFAULT_WAIT_MS);
         if timeout_ms > MAX_WAIT_MS {
             return Err(RpcError::parameter_got("timeoutMs", format!("at most {MAX_WAIT_MS}"), timeout_ms));
         }
         let signed = read_signed(&self.tx, "tx", self.encoding.unwrap_or_default())?;
         let (wait, timeout) = (self.wait.unwrap_or_default(), Duration::from_millis(timeout_ms));
-        Ok(write_as(service.backend.submit(signed, wait, timeout).await?, self.encoding))
+        Ok(write_as(
+            service.backend.submit_from(source.address(), signed, wait, timeout).await?,
+            self.encoding,
+        ))
     }
 }
 
-impl Handle for SubmitBatch {
-    async fn handle(self, service: &Service) -> Result<view::BatchAnswer, RpcError> {
+impl HandleFrom for SubmitBatch {
+    async fn handle_from(self, service: &Service, source: Source) -> Result<view::BatchAnswer, RpcError> {
         let limit = service.config.max_batch;
         if self.txs.len() > limit as usize {
             return Err(RpcError::parameter_got(
@@ -81,7 +84,7 @@ impl Handle for SubmitBatch {
                 Err(error) => wrong.push(Some(at_place(error, place))),
             }
         }
-        let mut answers = service.backend.submit_batch(right).await.into_iter();
+        let mut answers = service.backend.submit_batch_from(source.address(), right).await.into_iter();
         let missing = || Err(RpcError::internal("the node gave fewer answers than transactions"));
         let answer = |wrong: Option<RpcError>| match wrong {
             Some(error) => Err(error),
