@@ -63,7 +63,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             self.mempool.remove(id);
             self.intake.forget(id);
         }
-        self.throttle
+        self.proposing
+            .throttle
             .executed(commit.block.header.time_ms, expensive_before - self.mempool.expensive_bytes());
         self.keep_deferred(&commit.block, &executed.deferred);
         let ended = commit.receipts.iter().filter(|receipt| !receipt.participants.is_empty()).count();

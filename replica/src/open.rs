@@ -8,7 +8,7 @@ use crate::executing::FreeKeys;
 use crate::faults::Planted;
 use crate::hosting::Hosted;
 use crate::intake::Intake;
-use crate::proposing::{Proposing, Throttle};
+use crate::proposing::Proposing;
 use crate::relaying::{Inbox, routes};
 use crate::replica::{Group, Replica};
 use crate::screening::Screening;
@@ -174,8 +174,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         if sealed > tip {
             return Err(LedgerError::Missing { what: "block", height: sealed, tip });
         }
-        let listed = genesis.validators.iter().map(|validator| validator.node);
-        let outsiders = listed.filter(|node| !validators.contains(node)).collect();
+        let outsiders = outsiders(genesis, &validators);
         let votes = identity.validator.is_some();
         let abroad = if votes { routes::routes(genesis, group, &identity.node) } else { BTreeMap::new() };
         let is_screened = screens && votes && records.is_empty();
@@ -191,7 +190,6 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             ledger: ledger.under(scheme),
             mempool: Mempool::new(open.mempool),
             sizes: EntrySizes::default(),
-            throttle: Throttle::default(),
             free_keys: FreeKeys::default(),
             sealing: Sealing::new(sealed),
             proposing: Proposing::new(now),
@@ -344,6 +342,11 @@ fn other_groups(genesis: &Genesis, group: GroupId, scheme: Scheme) -> BTreeMap<G
 /// The network identities of a group's members, in the order of its committee.
 fn nodes(genesis: &Genesis, group: GroupId) -> Vec<NodeId> {
     genesis.members(group).into_iter().map(|member| member.node).collect()
+}
+
+/// The network identities of the validators that are not among these members.
+fn outsiders(genesis: &Genesis, members: &[NodeId]) -> Vec<NodeId> {
+    genesis.validators.iter().map(|validator| validator.node).filter(|node| !members.contains(node)).collect()
 }
 
 fn decode_records<E: Engine>(records: &[(Seq, Vec<u8>)]) -> Vec<(Seq, E::Record)> {

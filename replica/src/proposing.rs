@@ -4,13 +4,12 @@ mod drafting;
 mod pacing;
 mod throttle;
 
-pub(crate) use throttle::Throttle;
-
 use crate::event::{Effects, Now, Timer};
 use crate::replica::Replica;
 use crate::sealing::MAX_UNSEALED;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use throttle::Throttle;
 use witan_consensus::engine::{Engine, Input, Tick, Turn};
 use witan_ledger::Store;
 use witan_types::{
@@ -51,6 +50,7 @@ pub(crate) struct Proposing {
     last_block: Tick,
     /// When it came, and how many transactions are in it.
     last_came: (Tick, usize),
+    pub(crate) throttle: Throttle,
 }
 
 impl Undecided {
@@ -68,6 +68,7 @@ impl Proposing {
             undecided: BTreeMap::new(),
             last_block: now.tick,
             last_came: (now.tick, 0),
+            throttle: Throttle::default(),
         }
     }
 
@@ -171,7 +172,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let turn = self.proposing.turn.take_if(|turn| !waits_for_seals || (turn.at_once && stands_still));
         let Some(turn) = turn else { return };
         if let Some(wait) =
-            self.wait_before_block(now, &turn).or_else(|| self.throttle.pause_left(now, &turn))
+            self.wait_before_block(now, &turn).or_else(|| self.proposing.throttle.pause_left(now, &turn))
         {
             effects.timers.push((Timer::Propose, wait));
             self.proposing.turn = Some(turn);

@@ -10,7 +10,7 @@ use crate::hosting::Hosted;
 use crate::intake::Intake;
 use crate::message::{BatchContents, Message};
 use crate::open::{Identity, Promised};
-use crate::proposing::{Proposing, Throttle};
+use crate::proposing::Proposing;
 use crate::relaying::Inbox;
 use crate::relaying::routes::Route;
 use crate::screening::Screening;
@@ -98,7 +98,6 @@ pub struct Replica<E: Engine, S: Store> {
     pub(crate) ledger: Ledger<S>,
     pub(crate) mempool: Mempool,
     pub(crate) sizes: EntrySizes,
-    pub(crate) throttle: Throttle,
     pub(crate) free_keys: FreeKeys,
     pub(crate) sealing: Sealing,
     pub(crate) proposing: Proposing,

@@ -42,9 +42,13 @@ impl Throttle {
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// Whether a block of this time leaves expensive transactions out.
+    /// Whether a block of this time leaves expensive transactions out. Those in ancestors are paid for only once they execute, so a
+    /// pipeline holds one block of them.
     pub(super) fn is_throttled(&self, time_ms: u64) -> bool {
-        self.mempool.expensive_bytes() > FLOOD_BYTES && time_ms < self.throttle.paid_at_ms
+        let mut carried = self.proposing.ancestors().flat_map(|block| &block.transactions);
+        self.mempool.expensive_bytes() > FLOOD_BYTES
+            && (time_ms < self.proposing.throttle.paid_at_ms
+                || carried.any(|id| self.mempool.cost(id).is_some_and(|cost| cost.is_expensive())))
     }
 
     /// Starts a pause instead of a block that the throttle left empty. The other members see waiting work, so the block is made
@@ -57,7 +61,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let longest = Duration::from_millis(self.ledger.parameters().base_timeout_ms / TIMEOUT_BY_GAP);
         let waited = now.tick.0.saturating_sub(self.proposing.parent(turn).0.0);
         let pause = Some(longest.saturating_sub(waited).min(PAUSE)).filter(|pause| !pause.is_zero())?;
-        self.throttle.paused_until = Some(Tick(now.tick.0.saturating_add(pause)));
+        self.proposing.throttle.paused_until = Some(Tick(now.tick.0.saturating_add(pause)));
         Some(pause)
     }
 }
