@@ -6,8 +6,16 @@ mod context;
 mod error;
 mod output;
 
+use error::CliError;
+use output::Output;
 use std::ffi::OsString;
 use std::process::ExitCode;
+use std::sync::{Arc, mpsc};
+use std::thread;
+use std::time::Duration;
+
+/// How long a node waits for its final error message to be written.
+const NODE_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A node allocates for every message and every key it touches; this allocator does so cheaply, and uses large buffers
 /// again instead of asking the system for fresh ones.
@@ -16,16 +24,26 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
     let words: Vec<OsString> = std::env::args_os().collect();
-    let (output, result) = match commands::Cli::read(words.iter().cloned()) {
+    let code = match commands::Cli::read(words.iter().cloned()) {
         Ok(cli) => {
+            let is_node = matches!(cli.command, commands::Command::Start(_));
             let context = context::Context::new(cli.global);
-            (context.output, commands::run(cli.command, &context))
+            let result = commands::run(cli.command, &context);
+            if is_node {
+                exit_node(context.output, result);
+            }
+            report(context.output, result)
         }
         Err(error) if commands::wants_json(&words, &error) => {
-            (output::Output::new(true), Err(commands::misuse(&error)))
+            report(Output::new(true), Err(commands::misuse(&error)))
         }
         Err(error) => error.exit(),
     };
+    ExitCode::from(code)
+}
+
+/// Prints what went wrong, if anything, and returns the exit code.
+fn report(output: Output, result: Result<(), CliError>) -> u8 {
     let code = match result {
         Ok(()) => 0,
         Err(error) => {
@@ -34,10 +52,34 @@ fn main() -> ExitCode {
         }
     };
     match output.unwritten() {
-        None => ExitCode::from(code),
+        None => code,
         Some(why) => {
             output.note(&format!("error: not all of the result could be written to stdout: {why}"));
-            ExitCode::from(code.max(1))
+            code.max(1)
         }
     }
+}
+
+/// Ends a node's process. Exit handlers are skipped: RocksDB's waits for its background threads, which may be stuck on the disk.
+fn exit_node(output: Output, result: Result<(), CliError>) -> ! {
+    let code = result.map_or_else(|error| report_without_blocking(output, error), |()| 0);
+    signal_hook::low_level::exit(code.into())
+}
+
+/// A failed node must exit even if nobody reads its output, so that its supervisor can restart it. Other commands wait for
+/// their reader, which may be a pager.
+fn report_without_blocking(output: Output, error: CliError) -> u8 {
+    let (code, error) = (error.exit_code(), Arc::new(error));
+    let (done, finished) = mpsc::channel::<()>();
+    let printed = Arc::clone(&error);
+    let print = move || {
+        output.error(&printed);
+        drop(done);
+    };
+    match thread::Builder::new().spawn(print) {
+        Ok(_) => finished.recv_timeout(NODE_REPORT_TIMEOUT).unwrap_or_default(),
+        // The lack of threads may be the very error to report.
+        Err(_) => output.error(&error),
+    }
+    code
 }

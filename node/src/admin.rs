@@ -3,19 +3,17 @@
 use crate::backend::NodeBackend;
 use crate::config::{Config, Setting as _};
 use crate::event_loop::Command;
+use crate::logging::LOG_FILTER;
 use jsonrpsee::core::async_trait;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
-use std::sync::{Arc, OnceLock};
-use tracing_subscriber::{EnvFilter, Registry, reload};
+use std::sync::Arc;
+use tracing_subscriber::EnvFilter;
 use witan_p2p::PeerAddress;
 use witan_rpc::RpcError;
 use witan_rpc::server::{AdminBackend, Backend as _};
 use witan_types::NodeId;
-
-/// Changes which lines the log of this process gets; set when the log starts.
-pub(crate) static LOG_FILTER: OnceLock<reload::Handle<EnvFilter, Registry>> = OnceLock::new();
 
 /// The node behind the methods for its owner.
 pub(crate) struct NodeAdmin {

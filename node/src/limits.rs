@@ -1,9 +1,7 @@
-//! What the system lets this process do: how many files and connections it has open, and how large a file may get.
+//! What the system lets this process do: how many files and connections it has open.
 
 use crate::config::Config;
-use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
-use std::io;
-use tokio::signal::unix::{SignalKind, signal};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use witan_storage::MAX_OPEN_TABLES;
 
 /// Files that are neither tables of the storage nor connections: write-ahead logs, what is being merged, and the like.
@@ -32,13 +30,6 @@ fn fitting(files: Option<u64>, validators: u32, wanted: u32) -> u32 {
     let taken = MAX_OPEN_TABLES + OTHER_FILES + 2 * u64::from(validators);
     let left = files.map_or(u64::MAX, |files| files.saturating_sub(taken));
     u32::try_from(left).unwrap_or(u32::MAX).clamp(1, wanted.max(1))
-}
-
-/// A file above the size that the system allows is an error of the disk from now on, and no longer ends the process without a word.
-/// To be called within a runtime.
-pub(crate) fn survive_large_files() -> io::Result<()> {
-    // Whoever listens once has replaced what the system does by itself.
-    signal(SignalKind::from_raw(Signal::XFSZ.as_raw())).map(drop)
 }
 
 #[cfg(test)]

@@ -1,11 +1,11 @@
 //! A node's life: open what is on disk, start the threads, serve until told to stop, stop in order.
 
-use crate::admin::{LOG_FILTER, NodeAdmin};
+use crate::admin::NodeAdmin;
 use crate::backend::{
     CostlyReads, LocksSeen, MAX_STRICT_READS, NodeBackend, StrictRead, serve_strict_reads, trials,
 };
 use crate::client_signatures::{self, ClientJudge};
-use crate::config::{Config, LogFormat, Overrides};
+use crate::config::{Config, Overrides};
 use crate::disk::DiskWatch;
 use crate::error::NodeError;
 use crate::event_loop::{Command, EventLoop};
@@ -14,26 +14,24 @@ use crate::groups::{self, Opening, mempool_limits};
 use crate::home::{DataLock, Home, Keys};
 use crate::inbound::{self, Judge};
 use crate::keys::PasswordSource;
-use crate::limits::{connections_of_users, survive_large_files};
+use crate::limits::connections_of_users;
+use crate::logging;
 use crate::metrics::{self, accused};
 use crate::priority::{self, give_way};
 use crate::readiness_log;
 use crate::rehearsal::Liar;
 use crate::remote_groups::{Elsewhere, answering};
 use crate::shared::Shared;
+use crate::signals::Signals;
 use crate::signatures::Signatures;
 use crate::writers::Writers;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
-use tokio::signal::unix::{SignalKind, signal};
-use tracing_subscriber::layer::SubscriberExt as _;
-use tracing_subscriber::util::SubscriberInitExt as _;
 use witan_p2p::{Network, NetworkConfig, NetworkEvent};
 use witan_rpc::{FollowingConfig, RpcConfig, RpcServer};
 use witan_storage::{EXIT_DISK_FAILED, MAX_EVIDENCE, Options, Storage, StorageError};
@@ -52,65 +50,42 @@ const JUDGES: usize = 2;
 /// Threads that serve users, and the most that serve the network.
 const RUNTIME_THREADS: usize = 2;
 
-/// Runs the node of this home until SIGTERM or SIGINT.
+/// Runs the node of this home until SIGTERM or SIGINT. It takes over the process's signals and panic hook for good: a signal
+/// during startup ends the process with exit code 0, and one after this function has returned is ignored.
 ///
 /// # Errors
 /// If the home, its configuration, its keys or its data are unusable, an address is taken, or the disk fails later.
 pub fn run(home: &Path, overrides: &Overrides, password: &PasswordSource) -> Result<(), NodeError> {
-    let home = Home::new(home);
+    let signals = Signals::install().map_err(NodeError::Thread)?;
+    let end = start_and_serve(&Home::new(home), overrides, password, &signals);
+    // The stop is complete, so a stalled log must not trigger the watchdog.
+    drop(signals);
+    logging::flush();
+    end
+}
+
+fn start_and_serve(
+    home: &Home,
+    overrides: &Overrides,
+    password: &PasswordSource,
+    signals: &Signals,
+) -> Result<(), NodeError> {
     home.require()?;
     let config = home.config(overrides)?;
-    start_logs(&config);
+    logging::start(&config).map_err(NodeError::Thread)?;
     let genesis = home.genesis()?;
-    let keys = home.keys(password)?;
-    end_with_lost_threads();
+    let keys = signals.while_prompting(|| home.keys(password))?;
     let lock = home.lock()?;
-    let node = Starting { home: &home, config: &config, genesis: &genesis, keys: &keys }.start(lock)?;
-    node.serve(config.node.shutdown_timeout)
-}
-
-fn start_logs(config: &Config) {
-    // Of Witan alone: libraries write a line about each wrong byte, so that strangers could fill the disk.
-    let filter = tracing_subscriber::EnvFilter::new(format!("witan={}", config.log.level));
-    let human = match config.log.format {
-        LogFormat::Human => true,
-        LogFormat::Json => false,
-        LogFormat::Auto => std::io::stderr().is_terminal(),
-    };
-    let ansi = std::io::stderr().is_terminal();
-    let (filter, handle) = tracing_subscriber::reload::Layer::new(filter);
-    let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(ansi);
-    let log = tracing_subscriber::registry().with(filter);
-    let started = if human {
-        log.with(lines).try_init()
-    } else {
-        log.with(lines.json().flatten_event(true)).try_init()
-    };
-    // A second node in one process (tests) keeps the first one's log.
-    if started.is_ok() {
-        drop(LOG_FILTER.set(handle));
-    }
-}
-
-/// A node without one of its workers would look alive and do nothing: it ends instead. (The loop's own panic ends the
-/// node in order, and a panic while serving one client costs that client its answer.)
-fn end_with_lost_threads() {
-    let report = std::panic::take_hook();
-    std::panic::set_hook(Box::new(move |info| {
-        report(info);
-        let name = thread::current().name().unwrap_or_default().to_owned();
-        if name.starts_with("judge-") || name.ends_with("-writer") {
-            std::process::exit(101);
-        }
-    }));
+    let node = Starting { home, config: &config, genesis: &genesis, keys: &keys, signals }.start(lock)?;
+    node.serve(signals)
 }
 
 /// A read of the ledger failed: what the node would do from here on would rest on a guess.
-fn end_for_disk(error: StorageError) {
+pub(crate) fn end_for_disk(error: StorageError) {
     tracing::error!(%error, "the node stops: its disk failed");
-    // As the command line ends with any other error. Stderr may be a file on that disk.
-    drop(writeln!(std::io::stderr(), "error: {error}"));
-    std::process::exit(EXIT_DISK_FAILED);
+    // The same last line as the command line prints for any other error.
+    logging::plain(&format!("error: {error}"));
+    logging::exit(EXIT_DISK_FAILED);
 }
 
 /// What a start rests on.
@@ -119,6 +94,7 @@ struct Starting<'a> {
     config: &'a Config,
     genesis: &'a Genesis,
     keys: &'a Keys,
+    signals: &'a Signals,
 }
 
 /// Where what users ask for waits until it is its turn.
@@ -143,7 +119,6 @@ impl Starting<'_> {
     fn start(&self, lock: DataLock) -> Result<Running, NodeError> {
         let rpc_config = self.rpc_config()?;
         let network_runtime = runtime("network", half_of_the_cores().min(RUNTIME_THREADS), || {})?;
-        network_runtime.block_on(async { survive_large_files() }).map_err(NodeError::Thread)?;
         priority::start_storage_threads().map_err(NodeError::Thread)?;
         let storage = self.open_storage()?;
         if self.keys.are_of_validator(self.genesis)? {
@@ -315,6 +290,7 @@ impl Starting<'_> {
             event_loop.add_group(id, open.group, open.effects);
         }
         judge.verifiers = Arc::new(verifiers);
+        self.signals.stop_in_order(self.config.node.shutdown_timeout).map_err(NodeError::Thread)?;
         let builder = thread::Builder::new().name("event-loop".into());
         builder.spawn(move || event_loop.run(inbox)).map_err(NodeError::Thread)
     }
@@ -407,12 +383,9 @@ fn runtime(name: &str, threads: usize, begin: fn()) -> Result<Runtime, NodeError
 impl Running {
     /// Serves until a signal or until the loop ends by itself, then stops in order: not ready any more, no more
     /// requests, the loop with its last words said and all writes done, the network once they are on their way.
-    fn serve(self, patience: Duration) -> Result<(), NodeError> {
-        let told = self.wait_for_signal();
+    fn serve(self, signals: &Signals) -> Result<(), NodeError> {
+        signals.wait_for_stop(|| self.event_loop.is_finished());
         self.shared.stop();
-        if told {
-            end_process_after(patience);
-        }
         self.rpc_runtime.block_on(self.rpc.stop());
         // A loop that ended by itself takes no more commands.
         drop(self.commands.send(Command::Stop));
@@ -428,32 +401,6 @@ impl Running {
         }
         end.map_err(NodeError::from)
     }
-
-    /// True for a signal, false if the loop ended.
-    fn wait_for_signal(&self) -> bool {
-        self.network_runtime.block_on(async {
-            // What rotates logs sends the last one, too.
-            let is_watched = std::io::stderr().is_terminal();
-            let (Ok(mut terminate), Ok(mut interrupt), Ok(mut hangup)) = (
-                signal(SignalKind::terminate()),
-                signal(SignalKind::interrupt()),
-                signal(SignalKind::hangup()),
-            ) else {
-                return false;
-            };
-            let ended = async {
-                while !self.event_loop.is_finished() {
-                    tokio::time::sleep(Duration::from_millis(100)).await;
-                }
-            };
-            tokio::select! {
-                _ = terminate.recv() => true,
-                _ = interrupt.recv() => true,
-                _ = hangup.recv(), if is_watched => true,
-                () = ended => false,
-            }
-        })
-    }
 }
 
 /// Waits until what was sent to validators has left, or has had time enough.
@@ -468,14 +415,4 @@ pub(crate) async fn flush(network: &Network) {
     if tokio::time::timeout(FLUSH_WITHIN, empty).await.is_err() {
         tracing::debug!("some messages did not leave in time");
     }
-}
-
-/// An orderly stop that takes too long ends anyway: everything promised is on disk before it is said.
-fn end_process_after(patience: Duration) {
-    let overdue = move || {
-        thread::sleep(patience);
-        tracing::error!("stopping took longer than {patience:?}: ending now");
-        std::process::exit(1);
-    };
-    drop(thread::Builder::new().name("stop-watch".into()).spawn(overdue));
 }

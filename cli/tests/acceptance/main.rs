@@ -53,6 +53,7 @@ mod proofs;
 mod quorum;
 mod shards;
 mod shell;
+mod signals;
 mod signing_records;
 mod slots;
 mod some_groups;

@@ -137,7 +137,7 @@ pub(crate) fn from_nothing(engine: EngineKind, story: impl AsyncFn(EngineKind)) 
     runtime().block_on(story(engine));
 }
 
-fn runtime() -> tokio::runtime::Runtime {
+pub(crate) fn runtime() -> tokio::runtime::Runtime {
     tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap()
 }
 
@@ -153,7 +153,7 @@ impl Testnet {
     }
 
     /// The files of a network in a folder of its own, none of which runs.
-    fn make(spec: Spec) -> Testnet {
+    pub(crate) fn make(spec: Spec) -> Testnet {
         let folder = tempfile::tempdir().unwrap();
         let spec = Spec { dir: folder.path().to_owned(), ..spec };
         let network = Network::create(&spec).unwrap().with_binary(WITAN);
