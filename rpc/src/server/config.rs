@@ -46,7 +46,8 @@ pub struct FollowingConfig {
     pub max_of_node: usize,
     /// How long a connection may take nothing while a subscription has something to send; then that ends as lagged.
     pub stall: Duration,
-    /// How long a connection may take nothing of anything that is being sent; then it is cut.
+    /// How long a connection may take nothing of anything that is being sent; then it is cut. Also how long a WebSocket
+    /// client may show no sign of life, though that is never less than three seconds.
     pub cut: Duration,
     /// How often a transaction that no block here tells of is looked for elsewhere: in mempools, and at other nodes.
     pub look: Duration,

@@ -1,24 +1,38 @@
-//! A connection's way out: how many bytes its reader has taken, and an end to those that take none.
+//! A connection's way out: whether its reader makes progress, and an end to readers that make none.
 
 use super::shares::Shares;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::{Mutex, watch};
-use tokio::time::{Sleep, sleep};
+use tokio::time::{Instant, Sleep, sleep};
+use tokio_util::sync::CancellationToken;
 
 /// What is known of a connection's way out.
 #[derive(Debug)]
 pub(super) struct Outflow {
     written: watch::Sender<u64>,
+    progress: std::sync::Mutex<Progress>,
+    evicted: CancellationToken,
     /// Held by the subscription whose turn it is to read and to tell: the others of the connection wait.
     pub(super) turn: Arc<Mutex<()>>,
     /// Places for its subscriptions.
     pub(super) places: Arc<Shares>,
+}
+
+/// Evidence that the peer reads. A write that succeeds at once is none: the kernel buffers it for a dead peer too.
+#[derive(Debug)]
+struct Progress {
+    /// When a blocked write last went on, or a ping was last answered.
+    at: Instant,
+    /// The number of the newest ping sent.
+    pinged: u64,
+    /// The number of the newest ping answered.
+    answered: u64,
 }
 
 impl Outflow {
@@ -34,6 +48,51 @@ impl Outflow {
     /// The bytes that the system has taken, and their changes.
     pub(super) fn written(&self) -> watch::Receiver<u64> {
         self.written.subscribe()
+    }
+
+    fn progress(&self) -> MutexGuard<'_, Progress> {
+        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// When the peer was last seen to read; at first, when it connected.
+    pub(super) fn last_progress(&self) -> Instant {
+        self.progress().at
+    }
+
+    /// The payload of the next ping: its number.
+    pub(super) fn next_ping(&self) -> [u8; 8] {
+        let mut progress = self.progress();
+        progress.pinged = progress.pinged.saturating_add(1);
+        progress.pinged.to_be_bytes()
+    }
+
+    /// Counts a pong as progress if it answers a newer ping than any before. Unsolicited pongs prove no reading.
+    pub(super) fn note_pong(&self, payload: &[u8]) {
+        let Ok(number) = payload.try_into().map(u64::from_be_bytes) else { return };
+        let mut progress = self.progress();
+        if progress.answered < number && number <= progress.pinged {
+            (progress.answered, progress.at) = (number, Instant::now());
+        }
+    }
+
+    /// Ends the connection's subscriptions as lagged.
+    pub(super) fn evict(&self) {
+        self.evicted.cancel();
+    }
+
+    /// Returns after [`Outflow::evict`].
+    pub(super) async fn evicted(&self) {
+        self.evicted.cancelled().await;
+    }
+}
+
+/// Limits the unsent bytes that the kernel queues. By default it queues megabytes and reports room only once a third of them
+/// has left, so a slow reader would look like one that has stopped.
+#[cfg(target_os = "linux")]
+fn limit_unsent(socket: &TcpStream) {
+    const MAX_UNSENT_IN_KERNEL: u32 = 64 * 1024;
+    if let Err(error) = socket2::SockRef::from(socket).set_tcp_notsent_lowat(MAX_UNSENT_IN_KERNEL) {
+        tracing::debug!(%error, "TCP_NOTSENT_LOWAT could not be set");
     }
 }
 
@@ -53,8 +112,15 @@ pub(super) struct Patient {
 impl Patient {
     /// A connection that may have so many subscriptions.
     pub(super) fn new(socket: TcpStream, patience: Duration, subscriptions: usize) -> Patient {
-        let places = Shares::of_one(subscriptions);
-        let outflow = Outflow { written: watch::Sender::new(0), turn: Arc::default(), places };
+        #[cfg(target_os = "linux")]
+        limit_unsent(&socket);
+        let outflow = Outflow {
+            written: watch::Sender::new(0),
+            progress: Progress { at: Instant::now(), pinged: 0, answered: 0 }.into(),
+            evicted: CancellationToken::new(),
+            turn: Arc::default(),
+            places: Shares::of_one(subscriptions),
+        };
         Patient { socket, outflow: Arc::new(outflow), patience, overdue: None, is_cut: false, reader: None }
     }
 
@@ -65,7 +131,9 @@ impl Patient {
     /// Counts what was written, or waits for as long as patience lasts.
     fn judge(&mut self, cx: &mut Context<'_>, written: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
         if let Poll::Ready(written) = written {
-            self.overdue = None;
+            if self.overdue.take().is_some() {
+                self.outflow.progress().at = Instant::now();
+            }
             if let Ok(bytes) = written {
                 self.outflow.count(bytes);
             }
@@ -73,7 +141,12 @@ impl Patient {
         }
         let patience = self.patience;
         let overdue = self.overdue.get_or_insert_with(|| Box::pin(sleep(patience)));
-        ready!(overdue.as_mut().poll(cx));
+        loop {
+            ready!(overdue.as_mut().poll(cx));
+            // Pongs show a reader at work while its receive window stays shut.
+            let Some(left) = patience.checked_sub(self.outflow.last_progress().elapsed()) else { break };
+            overdue.set(sleep(left));
+        }
         self.is_cut = true;
         if let Some(reader) = self.reader.take() {
             reader.wake();

@@ -163,8 +163,13 @@ async fn serve<S: Open>(
         }
     };
     let Ok(sink) = pending.accept().await else { return ().into_response() };
-    let mut outlet = Outlet::new(sink, outflow, &service);
-    let end = job.run(&mut outlet).await;
+    let mut outlet = Outlet::new(sink, Arc::clone(&outflow), &service);
+    // A job advances its position as soon as a notification is queued, so it can be cancelled at any await.
+    let end = tokio::select! {
+        end = job.run(&mut outlet) => end,
+        () = outflow.evicted() => End::Lagged,
+    };
+    outlet.end_turn();
     drop(places);
     if matches!(end, End::Lagged) {
         tracing::info!(method = S::NAME, "a subscription ended, because its reader takes nothing");

@@ -23,3 +23,4 @@ mod slow_readers;
 mod socket;
 mod subscriptions;
 mod support;
+mod websocket;

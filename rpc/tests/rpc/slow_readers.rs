@@ -1,12 +1,12 @@
-//! Readers that take nothing: told where they stood, then let go, at nobody else's cost.
+//! Slow readers are served at their pace. Readers that take nothing are told where they stood, then let go, at nobody else's cost.
 
 use crate::chain::BIG;
-use crate::socket::Socket;
+use crate::socket::{FINAL, PING, PONG, Socket};
 use crate::support::{FakeNode, Network, TIP, serve};
 use serde_json::{Value, json};
 use std::time::Duration;
 use witan_rpc::*;
-use witan_types::Height;
+use witan_types::{GroupId, Height};
 
 /// Long enough for anything here: a test that gets here has failed.
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -106,4 +106,66 @@ async fn a_connection_that_takes_nothing_for_longer_is_cut() {
     other.send(1, "node_version", json!([])).await;
     assert!(other.result(1).await["version"].is_string(), "others are served");
     tokio::time::timeout(DEADLINE, socket.is_cut()).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_slow_reader_that_keeps_reading_is_neither_lagged_nor_cut() {
+    let network = network(Duration::from_secs(2), Duration::from_secs(3)).await;
+    network.node.chain.grow_to(1_000_000);
+    let mut socket = Socket::connect(network.server.local_addr()).await;
+    let params = json!({"prefix": "key/1", "encoding": "utf8", "from": [{"group": 1, "height": TIP}]});
+    socket.send(1, "state_subscribe", params).await;
+    socket.result(1).await;
+    // The first ones too slowly for TCP to open its window in time; then more than was buffered, to meet any `lagged`.
+    for count in 0..3_000 {
+        let told = socket.next_with_pongs().await["params"]["result"].take();
+        assert_eq!((&told["type"], &told["height"]), (&json!("change"), &json!(TIP + count)));
+        if count < 70 {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+    let mut other = Socket::connect(network.server.local_addr()).await;
+    let refused = subscribe(&mut other, 1, json!([{"group": 1, "height": TIP}])).await;
+    assert_eq!(refused, Err(json!("TOO_MANY_SUBSCRIPTIONS")), "the slow reader still holds its place");
+}
+
+#[tokio::test]
+async fn a_subscriber_that_answers_no_ping_gets_lagged_and_a_close_frame() {
+    let network = network(NEVER, Duration::from_secs(3)).await;
+    let mut socket = Socket::connect(network.server.local_addr()).await;
+    let place = json!([{"group": 1, "height": FAR + 1}]);
+    subscribe(&mut socket, 1, place.clone()).await.unwrap();
+    let last = tokio::time::timeout(DEADLINE, socket.next()).await.unwrap().unwrap();
+    assert_eq!(
+        last["params"]["result"],
+        json!({"seq": 1, "type": "lagged", "lagged": true, "resumeFrom": place})
+    );
+    assert_eq!(socket.close_code().await, 1008);
+}
+
+#[tokio::test]
+async fn an_idle_client_that_answers_pings_stays_connected() {
+    let network = network(NEVER, Duration::from_secs(3)).await;
+    let mut socket = Socket::connect(network.server.local_addr()).await;
+    // Three pings span the allowed silence.
+    for _ in 0..5 {
+        let (kind, payload) = socket.next_frame().await.unwrap();
+        assert_eq!(kind, PING);
+        socket.frame(FINAL | PONG, &payload).await;
+    }
+}
+
+/// The client's buffer overflows again and again, while its reader frees places from another thread.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_rust_client_gives_a_slow_reader_every_change_once() {
+    let network = serve(FakeNode::default(), RpcConfig { devnet: true, ..RpcConfig::default() }).await;
+    network.node.chain.grow_to(1_000_000);
+    let subscriber = Subscriber::connect(&format!("http://{}", network.server.local_addr())).await.unwrap();
+    let from = Since::Positions(vec![Position { group: GroupId(1), height: TIP, index: 0 }]);
+    let mut changes = subscriber.state(b"key/1", Some(from)).await.unwrap();
+    for height in TIP..TIP + 8_000 {
+        let StateNews::Change(change) = changes.next().await.unwrap().unwrap();
+        assert_eq!(change.at.height, height);
+        std::thread::sleep(Duration::from_micros(300));
+    }
 }

@@ -46,7 +46,7 @@ async fn messages(rpc: &str, limit: usize) {
     let length = u64::try_from(limit * 100).unwrap().to_be_bytes();
     assert!(socket.raw(&[&[0x81, 0xff][..], &length, &[0; 4]].concat()).await);
     assert_eq!(in_short(&socket.text().await), too_large);
-    assert!(matches!(socket.hear().await, Heard::Closed(_)));
+    assert_eq!(socket.hear().await, Heard::Closed(Some(1009)));
 }
 
 /// Pages, keys and values.

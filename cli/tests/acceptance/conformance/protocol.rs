@@ -262,10 +262,10 @@ pub(crate) async fn websocket(testnet: &Testnet) {
 
     // A frame that breaks the protocol ends this connection, and no other one.
     let mut other = Socket::connect(rpc, "/ws").await.unwrap();
-    for bytes in [&[0xff, 0xff, 0xff][..], &[0x83, 0x80, 0, 0, 0, 0], &[0x80, 0x80, 0, 0, 0, 0]] {
+    for bytes in [&[0xff; 14][..], &[0x83, 0x80, 0, 0, 0, 0], &[0x80, 0x80, 0, 0, 0, 0]] {
         let mut socket = Socket::connect(rpc, "/ws").await.unwrap();
         socket.raw(bytes).await;
-        assert!(matches!(socket.hear().await, Heard::Closed(_)), "{bytes:?}");
+        assert_eq!(socket.hear().await, Heard::Closed(Some(1002)), "{bytes:?}");
     }
     let asked = json!({"jsonrpc": "2.0", "id": 9, "method": "node_health"}).to_string();
     assert!(other.send(asked.as_bytes()).await);

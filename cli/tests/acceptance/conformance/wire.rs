@@ -95,6 +95,7 @@ pub(crate) enum Heard {
 }
 
 const TEXT: u8 = 1;
+const BINARY: u8 = 2;
 const CLOSE: u8 = 8;
 const PING: u8 = 9;
 const PONG: u8 = 10;
@@ -117,9 +118,9 @@ impl Socket {
         }
     }
 
-    /// Sends a text message; false if the connection is gone.
+    /// Sends a text message, or a binary one if it is not UTF-8, as RFC 6455 requires; false if the connection is gone.
     pub(crate) async fn send(&mut self, message: &[u8]) -> bool {
-        self.frame(true, TEXT, message).await
+        self.frame(true, if std::str::from_utf8(message).is_ok() { TEXT } else { BINARY }, message).await
     }
 
     /// Sends a text message in pieces of this many bytes, with a ping between them.

@@ -120,14 +120,15 @@ impl Outlet {
     async fn patiently<F: Future>(&self, something: F) -> Result<F::Output, End> {
         tokio::pin!(something);
         let written = self.outflow.written();
-        let mut before = *written.borrow();
+        let progress = || (*written.borrow(), self.outflow.last_progress());
+        let mut before = progress();
         loop {
             tokio::select! {
                 biased;
                 output = &mut something => return Ok(output),
                 () = self.sink.closed() => return Err(End::Gone),
                 () = tokio::time::sleep(self.stall) => {
-                    let now = *written.borrow();
+                    let now = progress();
                     if now == before {
                         return Err(End::Lagged);
                     }
