@@ -313,7 +313,11 @@ impl<S: Follow> Following<S> {
     fn take(&mut self, notification: Notification<S::News>) -> Answer<Option<S::News>> {
         let Notification { seq, told } = notification;
         if seq != self.seq.saturating_add(1) {
-            self.stream = None;
+            // A full buffer drops notifications, and takes later ones until the unsubscription is through.
+            let reason = self.stream.take().and_then(|stream| stream.close_reason());
+            if matches!(reason, Some(SubscriptionCloseReason::Lagged)) {
+                return Ok(None);
+            }
             let why = format!("notification {seq} came after {}", self.seq);
             return Err(ClientError::Answer { method: S::NAME, why });
         }

@@ -21,6 +21,7 @@ mod refusals;
 mod sites;
 mod slow_readers;
 mod socket;
+mod subscriber;
 mod subscriptions;
 mod support;
 mod websocket;

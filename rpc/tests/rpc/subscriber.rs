@@ -1,0 +1,102 @@
+//! The Rust subscriber against a scripted server, for orders of events that a real one produces only by chance.
+
+use serde_json::{Value, json};
+use soketto::handshake::{Server, server::Response};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio_util::compat::{Compat, TokioAsyncReadCompatExt as _};
+use witan_rpc::subscriptions::SubscribeState;
+use witan_rpc::*;
+use witan_types::{GroupId, Height};
+
+/// Notifications that the client buffers for one subscription.
+const BUFFER: u64 = 1024;
+
+struct Script {
+    sender: soketto::Sender<Compat<TcpStream>>,
+    receiver: soketto::Receiver<Compat<TcpStream>>,
+}
+
+impl Script {
+    async fn accept(listener: &TcpListener) -> Script {
+        let mut server = Server::new(listener.accept().await.unwrap().0.compat());
+        let key = server.receive_request().await.unwrap().key();
+        server.send_response(&Response::Accept { key, protocol: None }).await.unwrap();
+        let (sender, receiver) = server.into_builder().finish();
+        Script { sender, receiver }
+    }
+
+    async fn send(&mut self, message: Value) {
+        self.sender.send_text(message.to_string()).await.unwrap();
+        self.sender.flush().await.unwrap();
+    }
+
+    /// Accepts the next subscription under this id, and returns its first height.
+    async fn subscription(&mut self, id: &str) -> Height {
+        loop {
+            let mut message = Vec::new();
+            self.receiver.receive_data(&mut message).await.unwrap();
+            let request: Value = serde_json::from_slice(&message).unwrap();
+            if request["method"] == "state_subscribe" {
+                self.send(json!({"jsonrpc": "2.0", "id": request["id"], "result": id})).await;
+                return request["params"]["from"][0]["height"].as_u64().unwrap();
+            }
+        }
+    }
+
+    async fn notify(&mut self, id: &str, seq: u64, height: Height) {
+        let result = json!({
+            "seq": seq, "type": "change", "key": "0x61", "value": "0x62", "valueType": "bytes", "version": "1",
+            "group": 1, "height": height, "blockId": crate::support::block_id(height).to_string(),
+            "next": {"group": 1, "height": height + 1},
+        });
+        let params = json!({"subscription": id, "result": result});
+        self.send(json!({"jsonrpc": "2.0", "method": "state_subscribe", "params": params})).await;
+    }
+}
+
+async fn follow(subscriber: &Subscriber, prefix: String) -> Following<SubscribeState> {
+    let (group, since) = (Some(GroupId(1)), Some(Since::Height(1)));
+    subscriber.follow(SubscribeState { prefix, group, since, encoding: None }).await.unwrap()
+}
+
+async fn next_height(changes: &mut Following<SubscribeState>) -> Height {
+    let StateNews::Change(change) = changes.next().await.unwrap().unwrap();
+    change.at.height
+}
+
+#[tokio::test]
+async fn a_notification_that_overflows_the_buffer_is_fetched_again() {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.set_recv_buffer_size(64 * 1024).unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let listener = socket.listen(1).unwrap();
+    let url = format!("ws://{}", listener.local_addr().unwrap());
+    let (subscriber, mut script) = tokio::join!(Subscriber::connect(&url), Script::accept(&listener));
+    let subscriber = subscriber.unwrap();
+    let (mut slow, _) = tokio::join!(follow(&subscriber, "0x".into()), script.subscription("slow"));
+    let (mut fence, _) = tokio::join!(follow(&subscriber, "0x".into()), script.subscription("fence"));
+
+    // A request larger than the sockets' buffers holds back the unsubscription that follows an overflow.
+    let mut large = Box::pin(follow(&subscriber, "0".repeat(8_000_000)));
+    assert!(futures::poll!(&mut large).is_pending());
+    for height in 1..=BUFFER + 1 {
+        script.notify("slow", height, height).await;
+    }
+    script.notify("fence", 1, 1).await;
+    next_height(&mut fence).await;
+    assert_eq!(next_height(&mut slow).await, 1);
+    script.notify("slow", BUFFER + 2, BUFFER + 2).await;
+    script.notify("fence", 2, 2).await;
+    next_height(&mut fence).await;
+
+    let read = async {
+        for height in 2..=BUFFER + 1 {
+            assert_eq!(next_height(&mut slow).await, height);
+        }
+    };
+    tokio::join!(read, async {
+        script.subscription("large").await;
+        let from = script.subscription("again").await;
+        script.notify("again", 1, from).await;
+    });
+}
