@@ -94,7 +94,7 @@ methods! {
         {};
 
     /// Whether the node lives and works; what /livez and /readyz say.
-    "node_health" GetHealth {} -> view::Health, "live, ready, and the reasons why not.",
+    "node_health" GetHealth {} -> view::Health, "live, ready, the reasons why not, and whether a validator votes.",
         {};
 
     /// What the node does, or why it makes no progress and what would fix it.

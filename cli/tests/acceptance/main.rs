@@ -49,6 +49,7 @@ mod load;
 mod mistakes;
 mod network;
 mod outcome;
+mod probes;
 mod proofs;
 mod quorum;
 mod shards;

@@ -633,6 +633,8 @@ export type Hash = string;
 
 /** Whether the node lives and works: the answer of `node_health`, `/livez` and `/readyz`. */
 export type Health = {
+  /** Present and true if block time is so far ahead of the clocks that every new transaction has expired already. */
+  clockRejectsTransactions?: boolean | null;
   /** What is behind the reasons, for people, and what would fix it. */
   details: string[];
   /** Whether its event loop turns. */
@@ -641,6 +643,12 @@ export type Health = {
   ready: boolean;
   /** Why not, as names: `SYNCING`, `NO_QUORUM`, ... */
   reasons: string[];
+  /** Whether this validator votes in every group that it is a member of. Absent on a node that is no validator. */
+  voting?: boolean | null;
+  /**
+   * Problems of this node that leave it ready: `NOT_VOTING`, `CLOCK_SKEW`, `SLOW_DISK`, ... Absent if there are none.
+   */
+  warnings?: Finding[];
 };
 
 /** Bytes as lowercase 0x hex. */

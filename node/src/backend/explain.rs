@@ -43,7 +43,9 @@ fn explain(situation: &Situation) -> Explanation {
 
 /// Whether the node lives and works, and why not.
 fn health(situation: &Situation) -> Health {
-    let found: Vec<Found> = findings::judge(situation).into_iter().filter(|found| !found.ready).collect();
+    let (noted, found): (Vec<Found>, Vec<Found>) =
+        findings::judge(situation).into_iter().partition(|found| found.ready);
+    let noted = noted.into_iter().map(|found| found.finding);
     let mut reasons: Vec<String> = Vec::new();
     for Found { finding, .. } in &found {
         if !reasons.contains(&finding.reason) {
@@ -51,7 +53,15 @@ fn health(situation: &Situation) -> Health {
         }
     }
     let details = found.iter().map(|found| format!("{} {}", found.finding.text, found.finding.fix)).collect();
-    Health { live: situation.live, ready: found.is_empty(), reasons, details }
+    Health {
+        live: situation.live,
+        ready: found.is_empty(),
+        reasons,
+        details,
+        voting: situation.is_voting(),
+        clock_rejects_transactions: findings::expires_everything(situation).map(|_| true),
+        warnings: noted.filter(|finding| finding.nodes == [situation.node.as_str()]).collect(),
+    }
 }
 
 fn describe(situation: &Situation, group: &GroupSituation) -> ExplainedGroup {

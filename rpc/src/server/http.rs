@@ -10,6 +10,7 @@ use super::shares::Share;
 use super::websocket;
 use crate::error::{ErrorView, RpcError};
 use crate::explorer::{self, Asset};
+use crate::view::Health;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{
@@ -88,12 +89,15 @@ impl Front {
                 websocket::upgrade(self, request)
             }
             (&Method::GET | &Method::HEAD, "/livez") => self.live(),
-            (&Method::GET | &Method::HEAD, "/readyz") => self.ready(),
+            (&Method::GET | &Method::HEAD, "/readyz") => ready(self.caller.service.health()),
+            (&Method::GET | &Method::HEAD, "/readyz/voting") => {
+                ready(require_vote(self.caller.service.health()))
+            }
             (&Method::GET | &Method::HEAD, "/openrpc.json") => written(StatusCode::OK, self.openrpc.clone()),
-            (_, "" | "/ws" | "/livez" | "/readyz" | "/openrpc.json") => not_allowed(path),
+            (_, "" | "/ws" | "/livez" | "/readyz" | "/readyz/voting" | "/openrpc.json") => not_allowed(path),
             _ => refuse(
                 StatusCode::NOT_FOUND,
-                "there are / (JSON-RPC by POST), /ws (WebSocket), /ui (the explorer), /livez, /readyz and /openrpc.json",
+                "there are / (JSON-RPC by POST), /ws (WebSocket), /ui (the explorer), /livez, /readyz, /readyz/voting and /openrpc.json",
             ),
         }
     }
@@ -101,12 +105,6 @@ impl Front {
     fn live(&self) -> Result<HttpAnswer, BoxError> {
         let live = self.caller.service.health().live;
         respond(if live { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, &json!({ "live": live }))
-    }
-
-    fn ready(&self) -> Result<HttpAnswer, BoxError> {
-        let health = self.caller.service.health();
-        let status = if health.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-        respond(status, &json!({"ready": health.ready, "reasons": health.reasons, "details": health.details}))
     }
 
     async fn call(&self, request: Request<Incoming>) -> Result<HttpAnswer, BoxError> {
@@ -117,6 +115,32 @@ impl Front {
             Received::Refused(answer) => Ok(answer),
         }
     }
+}
+
+/// The answer to a readiness probe: `node_health` without `live`.
+fn ready(health: Health) -> Result<HttpAnswer, BoxError> {
+    let status = if health.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    let mut body = serde_json::to_value(health)?;
+    if let Some(fields) = body.as_object_mut() {
+        fields.remove("live");
+    }
+    respond(status, &body)
+}
+
+/// Health as `/readyz/voting` judges it: a node that does not vote is not ready.
+fn require_vote(mut health: Health) -> Health {
+    const NOT_VOTING: &str = "NOT_VOTING";
+    if health.voting == Some(true) {
+        return health;
+    }
+    health.ready = false;
+    health.reasons.push(NOT_VOTING.into());
+    let causes = health.warnings.extract_if(.., |warning| warning.reason == NOT_VOTING);
+    health.details.extend(causes.map(|cause| format!("{} {}", cause.text, cause.fix)));
+    if health.voting.is_none() {
+        health.details.push("This node is not a validator. Probe /readyz instead.".into());
+    }
+    health
 }
 
 /// What came by POST.

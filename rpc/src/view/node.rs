@@ -1,5 +1,6 @@
 //! Answers about the node itself.
 
+use super::Finding;
 use crate::text;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -77,7 +78,7 @@ pub struct GroupStatus {
 }
 
 /// Whether the node lives and works: the answer of `node_health`, `/livez` and `/readyz`.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Health {
     /// Whether its event loop turns.
@@ -89,6 +90,15 @@ pub struct Health {
     /// What is behind the reasons, for people, and what would fix it.
     #[serde(default)]
     pub details: Vec<String>,
+    /// Whether this validator votes in every group that it is a member of. Absent on a node that is no validator.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub voting: Option<bool>,
+    /// Present and true if block time is so far ahead of the clocks that every new transaction has expired already.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_rejects_transactions: Option<bool>,
+    /// Problems of this node that leave it ready: `NOT_VOTING`, `CLOCK_SKEW`, `SLOW_DISK`, ... Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Finding>,
 }
 
 /// What runs: the answer of `node_version`.

@@ -296,6 +296,23 @@ async fn health_is_told_to_probes() {
 }
 
 #[tokio::test]
+async fn the_voting_probe_passes_only_on_a_ready_node_that_votes() {
+    let cases = [
+        (true, Some(true), 200, 200, json!([])),
+        (true, Some(false), 200, 503, json!(["NOT_VOTING"])),
+        (true, None, 200, 503, json!(["NOT_VOTING"])),
+        (false, Some(true), 503, 503, json!(["NO_QUORUM"])),
+    ];
+    for (ready, voting, plain_status, voting_status, reasons) in cases {
+        let network = serve(FakeNode { ready, voting, ..FakeNode::default() }, RpcConfig::default()).await;
+        let plain = get(network.server.local_addr(), "/readyz").await;
+        assert_eq!((plain.status, plain.json()["voting"].as_bool()), (plain_status, voting));
+        let strict = get(network.server.local_addr(), "/readyz/voting").await;
+        assert_eq!((strict.status, &strict.json()["reasons"]), (voting_status, &reasons));
+    }
+}
+
+#[tokio::test]
 async fn an_address_above_its_rate_is_told_to_wait_alone_and_in_batches() {
     let config = RpcConfig { calls_per_second: 1, ..RpcConfig::default() };
     let network = serve(FakeNode::default(), config).await;

@@ -21,6 +21,7 @@ pub const TIP: Height = 12;
 pub struct FakeNode {
     pub state: BTreeMap<Vec<u8>, ValueView>,
     pub ready: bool,
+    pub voting: Option<bool>,
     pub submitted: Mutex<Vec<SignedTransaction>>,
     /// The last fault staged.
     pub fault: Mutex<Option<FaultView>>,
@@ -44,7 +45,16 @@ impl Default for FakeNode {
             (b"name3".to_vec(), bytes("third")),
         ]);
         let (submitted, fault, chain) = (Mutex::default(), Mutex::default(), FakeChain::default());
-        FakeNode { state, ready: true, submitted, fault, refusal: None, undecided: false, chain }
+        FakeNode {
+            state,
+            ready: true,
+            voting: None,
+            submitted,
+            fault,
+            refusal: None,
+            undecided: false,
+            chain,
+        }
     }
 }
 

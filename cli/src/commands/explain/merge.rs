@@ -249,6 +249,16 @@ fn is_stray(answer: &Answer) -> bool {
     findings.any(|finding| finding.reason == "WRONG_GENESIS" && finding.nodes.contains(&answer.name))
 }
 
+/// Whether others report validators that do not vote, each of which also reports so itself, with the cause.
+fn is_explained_at_first_hand(finding: &Finding, answers: &[Answer]) -> bool {
+    let own_report = |name: &String| {
+        let said = answers.iter().find(|answer| answer.name == *name)?.explanation.as_ref()?;
+        said.findings.iter().find(|own| own.reason == "NOT_VOTING" && own.nodes == [name.as_str()])
+    };
+    finding.reason == "NOT_VOTING"
+        && finding.nodes.iter().all(|name| own_report(name).is_some_and(|own| own != finding))
+}
+
 /// What the nodes find, each once, without what was told before.
 fn of_findings(answers: &[Answer], silent: &[&Answer], apart: &BTreeSet<String>) -> Vec<String> {
     let known = |name: &String| silent.iter().any(|it| it.name == *name) || apart.contains(name);
@@ -266,6 +276,7 @@ fn of_findings(answers: &[Answer], silent: &[&Answer], apart: &BTreeSet<String>)
         // A node of another chain reaches nobody of this one, which says nothing of the others.
         .filter(|(stray, finding)| !(*stray && OF_OTHERS.contains(&finding.reason.as_str())))
         .map(|(_, finding)| finding)
+        .filter(|finding| !is_explained_at_first_hand(finding, answers))
         .filter(|finding| !is_told(finding))
         .filter(|finding| seen.insert((&finding.reason, finding.group, &finding.nodes)))
         .filter(|finding| !OF_OTHERS.contains(&finding.reason.as_str()) || is_news(finding))

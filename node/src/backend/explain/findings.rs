@@ -3,6 +3,8 @@
 mod network;
 mod node;
 
+pub(super) use node::expires_everything;
+
 use super::situation::Situation;
 use super::words::MAX_NAMED;
 use witan_rpc::view::Finding;

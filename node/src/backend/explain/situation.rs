@@ -17,6 +17,8 @@ pub(super) struct Situation {
     pub(super) node: String,
     pub(super) live: bool,
     pub(super) stopping: bool,
+    /// Whether genesis lists this node as a validator.
+    pub(super) is_validator: bool,
     /// The groups it hosts.
     pub(super) groups: Vec<GroupSituation>,
     /// The groups it does not host: only who is connected is known of them.
@@ -25,6 +27,8 @@ pub(super) struct Situation {
     pub(super) clocks: Vec<(String, i64)>,
     /// The difference of clocks from which votes are held back; milliseconds.
     pub(super) max_drift_ms: u64,
+    /// How far beyond a block's time a transaction may expire; milliseconds.
+    pub(super) max_tx_lifetime_ms: u64,
     pub(super) disk: DiskFigures,
     /// Locks of transactions across groups, oldest first.
     pub(super) locks: Vec<Lock>,
@@ -150,6 +154,17 @@ fn missing(members: &[Member]) -> Vec<&Member> {
 
 fn reached(members: &[Member]) -> usize {
     members.iter().filter(|member| member.reached).count()
+}
+
+impl Situation {
+    /// Whether this validator votes in all of its groups; none if the node is no validator.
+    pub(super) fn is_voting(&self) -> Option<bool> {
+        let is_up = self.live && !self.stopping && !self.groups.is_empty();
+        let abstains = |group: &GroupSituation| {
+            group.lacks_own_vote() || (group.contradicted && group.members.iter().any(|member| member.is_me))
+        };
+        self.is_validator.then(|| is_up && !self.groups.iter().any(abstains))
+    }
 }
 
 impl GroupSituation {

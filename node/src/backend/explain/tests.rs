@@ -3,6 +3,7 @@ use super::*;
 use crate::disk::DiskFigures;
 use witan_types::{EngineKind, GroupId};
 
+mod health_fields;
 mod lies;
 mod strangers;
 
@@ -48,7 +49,9 @@ fn missing(missing: &[&str]) -> Situation {
         node: "n0".into(),
         live: true,
         groups: vec![group(0, missing), group(1, missing)],
+        is_validator: true,
         max_drift_ms: 500,
+        max_tx_lifetime_ms: 120_000,
         chain: "0xaaaa…".into(),
         ..Situation::default()
     }

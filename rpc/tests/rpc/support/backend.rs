@@ -18,7 +18,7 @@ impl Backend for FakeNode {
     fn health(&self) -> Health {
         let reasons = if self.ready { Vec::new() } else { vec!["NO_QUORUM".to_owned()] };
         let details = reasons.iter().map(|_| "n2 and n3 can't be reached".to_owned()).collect();
-        Health { live: true, ready: self.ready, reasons, details }
+        Health { live: true, ready: self.ready, reasons, details, voting: self.voting, ..Health::default() }
     }
 
     async fn explanation(&self) -> Result<Explanation, RpcError> {

@@ -221,3 +221,15 @@ fn who_answers_without_voting_is_no_vote_that_is_left() {
     let expected = "n3 doesn't answer, so group 1 has 2 of the 3 votes it needs and makes no block.";
     assert!(told.starts_with(expected), "{told}");
 }
+
+#[test]
+fn a_validator_that_does_not_vote_gives_the_cause_itself() {
+    let hearsay = || vec![finding("NOT_VOTING", &["n3"], "n3 does not vote, though it is up.")];
+    let mut answers = ALL.map(|name| answer(name, &["n3"], hearsay()));
+    answers[3] =
+        answer("n3", &[], vec![finding("NOT_VOTING", &["n3"], "n3 does not vote: it lacks records.")]);
+    let told = said(&answers);
+    assert!(told.starts_with("n3 does not vote: it lacks records. Do this. Group 1"), "{told}");
+    let told = said(&answers[..3]);
+    assert!(told.starts_with("n3 does not vote, though it is up."), "{told}");
+}

@@ -124,6 +124,19 @@ fn median_ahead(others: &[(String, i64)]) -> i64 {
 /// a later expiry go on as before, if the network lets them live for so long.
 pub(super) fn block_time(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
+    if let Some(group) = expires_everything(situation) {
+        let text = format!(
+            "The newest block of group {} is {} ahead of {me}'s clock, and a transaction lives for at most {}: every new one is \
+             refused as expired.",
+            group.group,
+            seconds(group.ahead_ms),
+            seconds(situation.max_tx_lifetime_ms)
+        );
+        let fix = "Synchronize the clocks (NTP). If they are right now, most of them were ahead before, or the timeMs of genesis is in \
+                   the future: block time never goes back, so wait until the clocks have caught up with it."
+            .to_owned();
+        return found.push(grave("CLOCK_SKEW", Some(group.group), &[me], text, fix));
+    }
     let limit = situation.max_drift_ms.saturating_add(CLOCK_NOISE_MS);
     let ahead = situation.groups.iter().max_by_key(|group| group.ahead_ms);
     let Some(group) = ahead.filter(|group| group.ahead_ms > limit) else { return };
@@ -136,10 +149,18 @@ pub(super) fn block_time(situation: &Situation, found: &mut Vec<Found>) {
         seconds(group.ahead_ms)
     );
     let fix = "Synchronize the clocks (NTP). If they are right now, most of them were ahead before, or the timeMs of genesis is in the \
-               future: transactions with a later expiry commit. Where maxTxLifetimeMs allows none so late, none does until that time \
-               has come."
+               future: transactions with a later expiry commit."
         .to_owned();
     found.push(noted("CLOCK_SKEW", Some(group.group), &[me], text, fix));
+}
+
+/// A group whose block time leads the validators' median clock by a transaction's whole lifetime, so that no expiry that a
+/// client derives from its clock is accepted. The median keeps one wrong clock, this node's included, from causing this.
+pub(in crate::backend::explain) fn expires_everything(situation: &Situation) -> Option<&GroupSituation> {
+    let median = median_ahead(&situation.clocks);
+    let limit = situation.max_tx_lifetime_ms.max(situation.max_drift_ms.saturating_add(CLOCK_NOISE_MS));
+    let group = situation.groups.iter().max_by_key(|group| group.ahead_ms)?;
+    (group.ahead_ms.saturating_sub(median.max(0).unsigned_abs()) >= limit).then_some(group)
 }
 
 /// It is catching up.
