@@ -48,14 +48,25 @@ fn slow_leaders_keep_about_their_share_of_the_time_under_pbft() {
     }
 }
 
-/// HotStuff changes its leader every round, so each delay is shorter than one timeout.
 #[test]
-fn a_slow_leader_delays_one_round_in_n_under_hotstuff() {
-    let calm = play(EngineKind::HotStuff, 4, 20, 30, Vec::new());
-    let attacked = play(EngineKind::HotStuff, 4, 20, 30, slow_leaders(&[1]));
-    println!("HotStuff, 1 of 4: {}% of the time", share(&attacked, &[1]));
-    assert!((4 * 30 * 8 / 10..calm.blocks).contains(&attacked.blocks), "{attacked}, without it {calm}");
-    assert!(attacked.transactions * 10 >= calm.transactions * 8, "{attacked}, without it {calm}");
+fn slow_leaders_keep_at_most_their_share_of_the_time_under_hotstuff() {
+    for (nodes, attackers, most) in [(4, &[1][..], 33), (7, &[1, 2], 38)] {
+        let report = play(EngineKind::HotStuff, nodes, 20, 60, slow_leaders(attackers));
+        let share = share(&report, attackers);
+        println!("HotStuff, {} of {nodes}: {share}% of the time", attackers.len());
+        assert!(share <= most, "{} of {nodes} lead {share}% of the time", attackers.len());
+    }
+}
+
+#[test]
+fn honest_hotstuff_leaders_lose_no_round_on_a_fast_or_a_uniformly_slow_network() {
+    let line = Line { delay: Span(Duration::from_millis(200)), ..Line::default() };
+    let slow = Fault::Link { from: (0..4).map(Who::Node).collect(), to: Vec::new(), line };
+    for (tps, seconds, faults) in [(1, 100, Vec::new()), (20, 20, Vec::new()), (20, 30, vec![slow])] {
+        let report = play(EngineKind::HotStuff, 4, tps, seconds, faults);
+        // The newest round has no decided block yet.
+        assert!(report.blocks > 30 && report.views <= report.blocks + 2, "{tps} a second: {report}");
+    }
 }
 
 #[test]

@@ -16,6 +16,7 @@ pub mod message;
 mod pacemaker;
 mod reputation;
 pub mod rules;
+mod slow_leaders;
 pub mod state;
 mod sync;
 mod tally;
@@ -89,6 +90,7 @@ pub struct HotStuff {
     proposals: BTreeMap<(Round, ValidatorIndex), (BlockId, Signed)>,
     accused: Accused,
     doubts: Doubts,
+    slow_leaders: slow_leaders::SlowLeaders,
     sync: Sync,
     running: Running,
     pending: bool,
@@ -232,6 +234,7 @@ impl HotStuff {
             proposals: BTreeMap::new(),
             accused: Accused::default(),
             doubts: Doubts::default(),
+            slow_leaders: slow_leaders::SlowLeaders::default(),
             sync: Sync::default(),
             running: Running::default(),
             pending: false,
@@ -353,6 +356,7 @@ impl HotStuff {
                     let certified = self.tree.place(self.state.high_qc.block);
                     if let Some(block) = certified {
                         self.doubts.succeeded(block.proposer);
+                        self.record_pace(block.tag, block.proposer);
                     }
                 }
             }

@@ -2,7 +2,9 @@
 
 use super::HotStuff;
 use super::certificate::Round;
+use crate::engine::Tick;
 use borsh::{BorshDeserialize, BorshSerialize};
+use witan_types::ValidatorIndex;
 
 /// The engine's timers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
@@ -24,6 +26,8 @@ impl witan_types::Wire for Timer {
 pub(super) struct Running {
     /// The round whose timer runs.
     pub(super) round: Option<Round>,
+    /// When that timer was set.
+    since: Tick,
     /// The round whose resend timer runs.
     pub(super) resend: Option<Round>,
     /// Whether the fetch timer runs.
@@ -50,15 +54,24 @@ impl HotStuff {
         }
         let round = self.state.round();
         if self.running.round != Some(round) {
-            self.running.round = Some(round);
+            (self.running.round, self.running.since) = (Some(round), self.now);
             // The cap on time-outs is safe: only certificates advance rounds, so members are never further apart than a
             // message.
             let (leader, failures) = (self.leader(round), self.state.consecutive_timeouts());
             let patience = self.doubts.patience(&self.setup, round, leader, failures);
-            self.out.timers.push((Timer::Round(round), patience));
+            let limit = self.slow_leaders.limit(&self.setup, round, leader, failures);
+            self.out.timers.push((Timer::Round(round), limit.map_or(patience, |limit| limit.min(patience))));
         }
         if self.running.resend != Some(round) {
             self.set_resend_timer(round);
+        }
+    }
+
+    /// Records how long a certified round took, if this member waited for it.
+    pub(super) fn record_pace(&mut self, round: Round, leader: ValidatorIndex) {
+        if self.running.round == Some(round) {
+            let waited = self.now.0.saturating_sub(self.running.since.0);
+            self.slow_leaders.record(&self.setup, round, leader, waited);
         }
     }
 
