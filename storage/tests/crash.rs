@@ -235,9 +235,10 @@ fn damage_that_looks_like_a_torn_write_is_refused_if_a_record_follows() {
 
 #[test]
 fn a_value_that_looks_like_a_record_does_not_make_a_torn_write_look_like_damage() {
+    // Genuine records of another log, with sequence numbers well beyond the torn record's.
     let other = tempfile::tempdir().unwrap();
-    write_records(&open(other.path()).unwrap(), 0..1);
-    let mut value = fs::read(newest(&other.path().join("consensus"), "log")).unwrap();
+    let offsets = write_values(other.path(), &open(other.path()).unwrap(), vec![vec![7; 10]; 30]);
+    let mut value = fs::read(newest(&other.path().join("consensus"), "log")).unwrap().split_off(offsets[10]);
     value.extend([7; 100]);
     let dir = tempfile::tempdir().unwrap();
     let storage = open(dir.path()).unwrap();

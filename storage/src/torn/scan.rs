@@ -2,6 +2,8 @@
 //!
 //! The format: <https://github.com/facebook/rocksdb/wiki/Write-Ahead-Log-File-Format>.
 
+use std::ops::Range;
+
 /// Records are split into fragments, and no fragment spans two blocks.
 const BLOCK_BYTES: usize = 32 * 1024;
 /// A fragment's checksum (4 bytes), length (2) and kind.
@@ -58,23 +60,23 @@ impl Header {
         self.is_well_formed() && covered.is_some_and(|covered| crc32c::crc32c(covered) == self.checksum)
     }
 
-    /// The sequence number with which a record's write batch starts.
-    fn sequence(self, log: &[u8]) -> Option<u64> {
-        let payload = log.get(self.at + HEADER_BYTES..self.end())?;
-        payload.first_chunk().copied().map(u64::from_le_bytes)
+    /// The sequence numbers of the write batch that this fragment starts, if it starts one and is long enough to tell.
+    fn sequences(self, log: &[u8]) -> Option<Range<u64>> {
+        let payload = log.get(self.at + HEADER_BYTES..self.end().min(log.len()))?;
+        let (first, rest) = payload.split_first_chunk().filter(|_| self.starts_record())?;
+        let (first, count) = (u64::from_le_bytes(*first), u32::from_le_bytes(*rest.first_chunk()?));
+        Some(first..first.saturating_add(u64::from(count)))
     }
 }
 
 pub(super) fn end_of(log: &[u8]) -> End {
     // The record under way starts at `record`, and its next fragment at `at`.
-    let (mut record, mut at, mut sequence) = (0, 0, None);
+    let (mut record, mut at, mut next_sequence) = (0, 0, None);
     while let Some(header) = Header::read(log, at).filter(|header| header.is_intact(log)) {
         if header.starts_record() != (record == at) {
             return End::Damaged(record);
         }
-        if header.starts_record() {
-            sequence = header.sequence(log).or(sequence);
-        }
+        next_sequence = header.sequences(log).map(|sequences| sequences.end).or(next_sequence);
         at = after_padding(header.end());
         if !matches!(header.kind, FIRST | MIDDLE) {
             record = at;
@@ -82,7 +84,8 @@ pub(super) fn end_of(log: &[u8]) -> End {
     }
     if record >= log.len() {
         End::Complete
-    } else if (is_truncated(log, at) || has_unwritten_sector(log, at)) && !has_record_after(log, at, sequence)
+    } else if (is_truncated(log, at) || has_unwritten_sector(log, at))
+        && !has_record_after(log, at, next_sequence)
     {
         End::Torn(record)
     } else {
@@ -118,16 +121,30 @@ fn has_unwritten_sector(log: &[u8], at: usize) -> bool {
     })
 }
 
-/// Whether a later record starts behind `at`, which proves that the record at `at` was synced.
+/// Whether a later record starts behind `at`, which proves that the record at `at` was synced. `next` is the sequence number after
+/// the last intact record start.
 ///
-/// A user's value may look like a record. So the candidate must also continue from `last`, the last intact sequence number. Every
-/// sequence number takes at least a byte of the log.
-fn has_record_after(log: &[u8], at: usize, last: Option<u64>) -> bool {
-    let continues = |header: &Header| match (last, header.sequence(log)) {
-        (Some(last), Some(next)) => next > last && next - last <= header.at as u64,
-        // A first fragment is too short for a sequence number only at the end of a block.
-        (_, None) => header.kind == FIRST && header.end().is_multiple_of(BLOCK_BYTES),
-        (None, Some(_)) => true,
+/// A user's value may look like a record, and must not make a torn write look like damage. So a candidate inside the payload that
+/// the bad record's headers claim must have exactly the sequence number after that record's. Elsewhere any number counts that the
+/// bytes in between could have reached.
+fn has_record_after(log: &[u8], at: usize, next: Option<u64>) -> bool {
+    let well_formed = |at| Header::read(log, at).filter(|header| header.is_well_formed());
+    let after_bad =
+        well_formed(at).and_then(|bad| bad.sequences(log)).map(|sequences| sequences.end).or(next);
+    let is_in_payload = |offset: usize| {
+        let block = offset - offset % BLOCK_BYTES;
+        let around =
+            if block <= at { well_formed(at) } else { well_formed(block).filter(|it| !it.starts_record()) };
+        around.is_some_and(|fragment| offset < fragment.end())
+    };
+    let continues = |header: &Header| match header.sequences(log) {
+        Some(sequences) if is_in_payload(header.at) => Some(sequences.start) == after_bad,
+        Some(sequences) => next.is_none_or(|next| {
+            let skipped = sequences.start.checked_sub(next);
+            skipped.is_some_and(|skipped| skipped <= (header.at - at + BLOCK_BYTES) as u64)
+        }),
+        // Only the end of a block makes a first fragment too short for its sequence numbers.
+        None => !is_in_payload(header.at) && header.end().is_multiple_of(BLOCK_BYTES),
     };
     let headers = (at + 1..log.len()).filter_map(|at| Header::read(log, at));
     headers.filter(|header| header.starts_record()).filter(continues).any(|header| header.is_intact(log))
