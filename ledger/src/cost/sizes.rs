@@ -1,7 +1,7 @@
 //! A bounded cache of entry sizes, and the cost estimates made from it.
 
 use super::Cost;
-use crate::execute::{MAX_READ_BYTES, READ_BYTES};
+use crate::execute::{MAX_LOADED_BYTES, MAX_READ_BYTES, READ_BYTES};
 use crate::ledger::Ledger;
 use crate::store::Store;
 use crate::two_phase::Place;
@@ -12,6 +12,11 @@ use witan_types::{Check, IdentifiedTransaction, Key, Lookup, Op, Transaction};
 const GENERATION_KEYS: usize = 16_384;
 /// An entry that takes this many bytes of memory is cached as soon as a block writes it.
 const LARGE_BYTES: usize = 4 * 1024;
+/// Estimates run on the event loop, so between two blocks they read at most as much from the store as a block may load. Beyond that,
+/// an entry that is not cached counts as absent.
+const MAX_BYTES_READ: usize = MAX_LOADED_BYTES;
+/// What a lookup counts for beside the entry's bytes.
+const LOOKUP_BYTES: usize = 1024;
 /// What an entry's encoding takes beside the value's content: version, type and length.
 const ENTRY_BYTES: usize = size_of::<Version>() + 1 + size_of::<u32>();
 
@@ -74,11 +79,14 @@ pub(super) struct Earlier {
 pub struct EntrySizes {
     recent: Lookup<Key, Size>,
     older: Lookup<Key, Size>,
+    /// Bytes read from the store since the last block.
+    bytes_read: usize,
 }
 
 impl EntrySizes {
     /// Keeps the cache current: call it with the changes of every executed block.
     pub fn observe(&mut self, changes: &[(Key, Option<Entry>)]) {
+        self.bytes_read = 0;
         for (key, entry) in changes.iter().filter(|(key, _)| !key.is_reserved()) {
             let size = Size::of(entry.as_ref());
             if let Some(cached) = self.recent.get_mut(key).or_else(|| self.older.get_mut(key)) {
@@ -164,7 +172,15 @@ impl EntrySizes {
         if let Some(size) = self.recent.get(key) {
             return *size;
         }
-        let size = self.older.remove(key).unwrap_or_else(|| Size::of(ledger.entry(key).as_ref()));
+        let size = match self.older.remove(key) {
+            Some(size) => size,
+            None if self.bytes_read >= MAX_BYTES_READ => return Size::default(),
+            None => {
+                let size = Size::of(ledger.entry(key).as_ref());
+                self.bytes_read += LOOKUP_BYTES + size.memory;
+                size
+            }
+        };
         self.insert(key, size);
         size
     }

@@ -25,6 +25,8 @@ fn drain(
     for known in list {
         let cost = sizes.measure(&ledger, &known).unwrap();
         mempool.admit(known, Origin::Local, cost).unwrap();
+        // An empty block renews the allowance of reads.
+        sizes.observe(&[]);
     }
     let (mut counts, mut deferred) = (Vec::new(), 0);
     while !mempool.is_empty() && counts.len() < blocks {
@@ -73,6 +75,21 @@ fn loaded_bytes_limit_a_block_and_each_key_counts_once() {
     assert_eq!(drain(ledger_holding(&genesis(), &values), distinct, 9), (vec![5, 5, 2], 0));
     let same = (0..12).map(|salt| checks(salt, &keys[..100])).collect();
     assert_eq!(drain(ledger_holding(&genesis(), &values[..100]), same, 9), (vec![12], 0));
+}
+
+#[test]
+fn estimates_between_two_blocks_read_no_more_than_a_block_may_load() {
+    let keys: Vec<String> = (0..1_200).map(|number| number.to_string()).collect();
+    let values: Vec<(&str, usize)> = keys.iter().map(|key| (key.as_str(), LARGE)).collect();
+    let (ledger, mut sizes) = (ledger_holding(&genesis(), &values), EntrySizes::default());
+    let known_as_large = |sizes: &mut EntrySizes| {
+        let costs = keys.iter().map(|key| sizes.measure(&ledger, &known(0, vec![], vec![get(key)])).unwrap());
+        costs.filter(Cost::is_expensive).count()
+    };
+    let first = known_as_large(&mut sizes);
+    assert!((1_000..=MAX_LOADED_BYTES / LARGE + 1).contains(&first), "{first}");
+    sizes.observe(&[]);
+    assert_eq!(known_as_large(&mut sizes), keys.len());
 }
 
 #[test]
