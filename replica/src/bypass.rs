@@ -26,10 +26,12 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         &mut self,
         list: Vec<IdentifiedTransaction>,
     ) -> Vec<IdentifiedTransaction> {
-        let newcomers = self.newcomers(&list);
+        let mut signers = self.newcomers(&list);
+        // Further batches of a signer would overtake what is held for it, and keep it held.
+        signers.extend(self.dissemination.bypass.held.iter().map(|known| known.transaction.signer));
         let (bypassing, rest): (Vec<_>, Vec<_>) = list.into_iter().partition(|known| {
             let signer = &known.transaction.signer;
-            self.mempool.has_expensive(signer) || newcomers.contains(signer)
+            self.mempool.has_expensive(signer) || signers.contains(signer)
         });
         self.dissemination.bypass.held.extend(bypassing);
         rest

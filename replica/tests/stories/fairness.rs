@@ -125,6 +125,31 @@ fn one_signers_transactions_keep_their_order_whether_they_are_batched_or_expensi
     assert_eq!(repeats(&cluster), 0);
 }
 
+#[test]
+fn a_transaction_held_behind_batches_is_not_starved_by_its_signers_later_ones() {
+    let mut cluster = with_large_value(4);
+    let puts = |cluster: &Cluster, round: u64| -> Vec<_> {
+        (round * 2..(round + 1) * 2)
+            .map(|salt| signed(cluster, FLOODER, salt, put("key", LARGE - 1)))
+            .collect()
+    };
+    // A backlog of batches at node 1 outlasts the expensive reads that the same signer submitted elsewhere.
+    let backlog: Vec<_> = (0..40).map(|salt| signed(&cluster, FLOODER, salt, put("key", LARGE))).collect();
+    submit(&mut cluster, 1, &backlog);
+    let read = reads(&cluster, 0..12, |_| FLOODER);
+    submit(&mut cluster, 0, &read);
+    cluster.deliver();
+    let held = puts(&cluster, 0);
+    submit(&mut cluster, 1, &held);
+    // More than blocks can take, so some batch is always pending.
+    for round in 1..=100 {
+        cluster.run(Duration::from_millis(10));
+        let later = puts(&cluster, round);
+        submit(&mut cluster, 1, &later);
+    }
+    assert_eq!(places(&cluster, &held).len(), held.len(), "while the signer keeps submitting");
+}
+
 /// When the reads are admitted, the key is still absent.
 #[test]
 fn reads_of_a_value_that_is_not_written_yet_are_carried_once() {
