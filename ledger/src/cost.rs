@@ -28,14 +28,14 @@ const LOAD_RATIO: usize = 128;
 /// The factor by which the estimate of a transaction's reads grows when a block had no room for them again.
 const ESCALATION: usize = 4;
 
-/// What a transaction is expected to use of a block, in bytes.
+/// A transaction's expected use of a block, in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Cost {
     /// Its encoding.
     pub(crate) bytes: usize,
     /// Its receipt, with what its gets return.
     pub(crate) receipt: usize,
-    /// What it loads from state or copies.
+    /// Bytes that it loads from state or copies.
     pub(crate) loaded: usize,
     /// Whether it sends prepares to other groups.
     pub(crate) is_cross_group: bool,

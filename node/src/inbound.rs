@@ -27,7 +27,7 @@ use witan_types::{GroupId, NodeId};
 
 /// Bytes that may wait in one queue: all gossip, all requests of strangers, or one validator's frames or requests.
 const QUEUE_BYTES: usize = 16 << 20;
-/// What a gossip message or a request takes of that at least, however short it is.
+/// The minimum charge for a gossip message or a request, however short it is.
 const LEAST_BYTES: usize = QUEUE_BYTES / 64;
 /// The most events that are judged together: the first waits for the last.
 const TOGETHER: usize = 32;

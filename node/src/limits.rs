@@ -1,4 +1,4 @@
-//! What the system lets this process do: how many files and connections it has open.
+//! The system's limit on this process's open files and connections.
 
 use crate::config::Config;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};

@@ -99,7 +99,7 @@ impl Pbft {
         self.now = now;
     }
 
-    /// What is left of a slow leader's turn. After more than f failed views in a row every leader gets the full timeout, so
+    /// Time left in a slow leader's turn. After more than f failed views in a row every leader gets the full timeout, so
     /// liveness does not depend on the measurement.
     fn left_for_slow_leader(&self) -> Option<Duration> {
         let few = usize::try_from(self.failures).is_ok_and(|few| few <= self.setup.committee.max_faulty());

@@ -125,13 +125,13 @@ impl Turns {
         }
     }
 
-    /// What is left of the time that any turn may take.
+    /// Time left until the limit that applies to every turn.
     pub(super) fn left(&self, setup: &Setup) -> Duration {
         let waited = self.current.map_or(Duration::ZERO, |turn| turn.waited);
         setup.base_timeout.saturating_mul(TURN_TIMEOUTS).saturating_sub(waited)
     }
 
-    /// What is left of the turn, if its leader is slow.
+    /// Time left in the turn, if its leader is slow.
     pub(super) fn left_if_slow(&self) -> Option<Duration> {
         self.current.and_then(|turn| Some(turn.limit?.saturating_sub(turn.waited)))
     }

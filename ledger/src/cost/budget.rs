@@ -63,7 +63,7 @@ impl Usage {
     }
 }
 
-/// What is left of a block's size, receipt bytes, loaded bytes, and prepares for each other group.
+/// A block's remaining size, receipt bytes, loaded bytes, and prepares for each other group.
 #[derive(Debug)]
 pub struct Budget<'a, S> {
     ledger: &'a Ledger<S>,

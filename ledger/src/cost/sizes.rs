@@ -15,9 +15,9 @@ const LARGE_BYTES: usize = 4 * 1024;
 /// Estimates run on the event loop, so between two blocks they read at most as much from the store as a block may load. Beyond that,
 /// an entry that is not cached counts as absent.
 const MAX_BYTES_READ: usize = MAX_LOADED_BYTES;
-/// What a lookup counts for beside the entry's bytes.
+/// The fixed charge for a lookup, added to the entry's bytes.
 const LOOKUP_BYTES: usize = 1024;
-/// What an entry's encoding takes beside the value's content: version, type and length.
+/// The overhead of an entry's encoding: version, type and length.
 const ENTRY_BYTES: usize = size_of::<Version>() + 1 + size_of::<u32>();
 
 /// The size of an entry in bytes; zero if it is absent.
@@ -65,7 +65,7 @@ enum Depth {
     All,
 }
 
-/// What a block under construction changes about the cost of its next transaction.
+/// The effects of a block under construction on the cost of its next transaction.
 #[derive(Debug, Default)]
 pub(super) struct Earlier {
     /// By how much transactions before it may enlarge each entry.
@@ -97,7 +97,7 @@ impl EntrySizes {
         }
     }
 
-    /// What a transaction would cost on the newest state; `None` if it is for another group. Reads the store only for gets of
+    /// A transaction's cost on the newest state; `None` if it is for another group. Reads the store only for gets of
     /// keys that are not cached.
     pub fn estimate<S: Store>(&mut self, ledger: &Ledger<S>, known: &IdentifiedTransaction) -> Option<Cost> {
         self.alone(ledger, known, Depth::Gets)
@@ -122,7 +122,7 @@ impl EntrySizes {
         Some(Cost { is_cross_group, ..self.cost(ledger, known, None, depth) })
     }
 
-    /// What a transaction costs after others in a block.
+    /// A transaction's cost after others in a block.
     pub(super) fn after<S: Store>(
         &mut self,
         ledger: &Ledger<S>,

@@ -88,7 +88,7 @@ impl Mempool {
         taken
     }
 
-    /// What may go into the block, in the order of arrival.
+    /// The candidates for the block, in the order of arrival.
     fn candidates(&self, wanted: &Wanted<'_>) -> Vec<(u64, &Waiting)> {
         let mut held: Lookup<Account, ()> = Lookup::default();
         let mut candidates = Vec::new();

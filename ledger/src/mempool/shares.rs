@@ -13,7 +13,7 @@ const LANE_PARTS: usize = 32;
 /// A signer with fewer waiting transactions than this may use the first half of the reserve, whatever its lane holds.
 const FEW_OF_SIGNER: usize = 8;
 
-/// Who brought a transaction to this node.
+/// The source that brought a transaction to this node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Origin {
     /// This node itself, or a source that is not known.
@@ -27,7 +27,7 @@ pub enum Origin {
 /// The transactions of one cost class from one source.
 pub(super) type Lane = (usize, Origin);
 
-/// What a lane holds.
+/// Totals of a lane's waiting transactions.
 #[derive(Clone, Copy, Debug, Default)]
 struct LaneShare {
     count: usize,
@@ -35,7 +35,7 @@ struct LaneShare {
     turn: u64,
 }
 
-/// What a signer holds.
+/// Totals of a signer's waiting transactions.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct SignerShare {
     pub(super) count: usize,

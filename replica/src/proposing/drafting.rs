@@ -38,7 +38,7 @@ impl Naming<'_> {
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// What goes into a block at this turn.
+    /// Drafts the block for this turn.
     pub(super) fn draft(&mut self, now: Now, turn: &Turn) -> Draft {
         let time_ms =
             clock::propose_time(turn.parent_time_ms, self.catch_up.median_clock(now, &self.validators));

@@ -34,7 +34,7 @@ impl Throttle {
         self.paid_at_ms = paid_at_ms.min(time_ms.saturating_add(MAX_DEBT_MS));
     }
 
-    /// What is left of a pause at this turn.
+    /// Time left in a pause at this turn.
     pub(super) fn pause_left(&self, now: Now, turn: &Turn) -> Option<Duration> {
         let left = self.paused_until?.0.saturating_sub(now.tick.0);
         (!left.is_zero() && !turn.at_once).then_some(left)

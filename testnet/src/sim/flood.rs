@@ -21,10 +21,10 @@ const REQUEST: usize = 100;
 /// The least that genesis allows, so that a flood fills many blocks.
 pub(super) const BLOCK_BYTES: u64 = 256 * 1024;
 
-/// What a flood consists of.
+/// The parameters of a flood.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Flood {
-    /// What makes its transactions expensive.
+    /// The kind of its transactions.
     pub cost: FloodCost,
     /// Whether every transaction has a new signer.
     pub new_signers: bool,
@@ -32,7 +32,7 @@ pub struct Flood {
     pub fills_mempool: bool,
 }
 
-/// What makes a transaction expensive.
+/// A kind of expensive transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FloodCost {
     /// It is small and reads four values of 63 KiB, so a block executes four of them.

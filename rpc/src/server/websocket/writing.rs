@@ -23,7 +23,7 @@ const MAX_UNSENT: usize = 1024 * 1024;
 /// in steps of tens of kilobytes or more.
 const NEWS_BYTES_PER_PING: usize = 1024;
 
-/// What the reading half has the writing half send.
+/// A request from the reading half to the writing half.
 pub(super) enum Reply {
     Answer(Answer),
     Pong(Vec<u8>),

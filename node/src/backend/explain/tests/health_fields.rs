@@ -1,4 +1,4 @@
-//! What health reports beside readiness.
+//! Health fields other than readiness.
 
 use super::*;
 
