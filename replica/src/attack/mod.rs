@@ -195,7 +195,7 @@ impl Attacker {
         self.attack
     }
 
-    /// What leaves when the replica sends a letter. [`Attack::Twin`], [`Attack::Forget`] and [`Attack::SlowLeader`] change
+    /// The messages sent in place of a letter. [`Attack::Twin`], [`Attack::Forget`] and [`Attack::SlowLeader`] change
     /// no message: whoever runs the replica stages them.
     pub fn say(&mut self, letter: &Letter, chance: &mut dyn Chance) -> Vec<Said> {
         let signer = Signer { instance: &self.instance, key: &self.key };

@@ -411,7 +411,7 @@ impl Scenario {
         }
     }
 
-    /// Who attacks, and how. Twelve seeds in a row have every attack.
+    /// The attackers and their attacks. Any twelve consecutive seeds cover every attack.
     pub fn attackers(&self) -> BTreeMap<usize, Attack> {
         if let Plan::Timetable(timetable) = &self.plan {
             return timetable.attackers();
