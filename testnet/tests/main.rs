@@ -1,4 +1,4 @@
-//! The simulator with all it checks, scenarios, and the order of the whole checkout.
+//! Tests of the simulator, its checkers and the scenario gallery.
 //!
 //! One program for all of them: each would be compiled and linked with everything else.
 #![allow(missing_docs, clippy::unwrap_used, reason = "a test may fail by panic")]
@@ -14,4 +14,3 @@ mod sim_promises;
 mod sim_prospect;
 mod sim_slow_leader;
 mod sim_window;
-mod tidy;

@@ -1,4 +1,4 @@
-//! A rule we love is a test: who may depend on whom, what stays pure, how long a file may grow, what no file says.
+//! Repository rules: crate dependencies, purity, file length and forbidden text.
 
 #![expect(
     clippy::unwrap_used,
@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Each crate with the crates of this workspace that it may depend on, for its tests too.
-const ARROWS: [(&str, &[&str]); 11] = [
+const ARROWS: [(&str, &[&str]); 12] = [
     ("types", &[]),
     ("consensus", &["types"]),
     ("ledger", &["types"]),
@@ -25,6 +25,7 @@ const ARROWS: [(&str, &[&str]); 11] = [
     ("node", &["types", "consensus", "ledger", "replica", "light", "storage", "p2p", "rpc"]),
     ("testnet", &["types", "consensus", "ledger", "replica", "light", "rpc"]),
     ("cli", &["types", "ledger", "light", "rpc", "node", "testnet"]),
+    ("tidy", &[]),
 ];
 
 /// Crates whose outputs follow from their inputs alone.
@@ -98,7 +99,7 @@ fn files() -> Vec<(String, String)> {
             }
         }
     }
-    assert!(files.iter().any(|(path, _)| path == "testnet/tests/tidy.rs"), "the search finds this file");
+    assert!(files.iter().any(|(path, _)| path == "tidy/tests/main.rs"), "the search finds this file");
     files
 }
 
