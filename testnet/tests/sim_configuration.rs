@@ -1,7 +1,7 @@
 //! The configuration changes in the simulator: the root group runs beside the others, operators approve changes while
 //! nodes crash and messages are lost, repeated and overtaken, and in the end every group goes by the newest parameters.
 
-use crate::common::hold_every_promise;
+use crate::common::{hold_every_promise, sample};
 use witan_testnet::sim::{Plan, Report, Scenario, run};
 use witan_types::{EngineKind, GroupId};
 
@@ -19,7 +19,7 @@ fn change(reports: &[Report]) {
 
 #[test]
 fn eight_seeds_of_the_root_group_beside_three_others_have_the_newest_parameters_everywhere() {
-    change(&hold_every_promise((1..=8).map(four_groups).collect()));
+    change(&hold_every_promise(sample((1..=8).map(four_groups))));
 }
 
 #[test]

@@ -2,7 +2,7 @@
 //! messages are strictly serializable; a crash between any two messages leaves nothing behind; a stalled group holds up
 //! only what needs it.
 
-use crate::common::hold_every_promise;
+use crate::common::{hold_every_promise, sample};
 use std::collections::BTreeMap;
 use witan_testnet::sim::{Across, Beside, Plan, Report, Scenario, run};
 use witan_types::{EngineKind, GroupId};
@@ -29,12 +29,12 @@ fn cross(reports: &[Report]) {
 
 #[test]
 fn thirty_seeds_of_three_groups_with_an_engine_each_are_strictly_serializable() {
-    cross(&hold_every_promise((1..=30).map(three_groups).collect()));
+    cross(&hold_every_promise(sample((1..=30).map(three_groups))));
 }
 
 #[test]
 fn ten_seeds_of_four_groups_with_one_engine_are_too() {
-    cross(&hold_every_promise((1..=10).map(|seed| Scenario::of(seed, 4).sharded(4)).collect()));
+    cross(&hold_every_promise(sample((1..=10).map(|seed| Scenario::of(seed, 4).sharded(4)))));
 }
 
 /// Three groups on eight nodes, each of four and two of those of the next as well.
@@ -45,13 +45,13 @@ const APART: [&[u16]; 3] = [&[0, 1, 2, 3], &[4, 5, 6, 7], &[8, 9, 10, 11]];
 #[test]
 fn seeds_of_groups_that_share_some_of_their_members_keep_every_promise() {
     let scenario = |seed| Scenario::of(seed, 8).among(&OVERLAPPING).mixed(&EngineKind::ALL);
-    cross(&hold_every_promise((1..=6).map(scenario).collect()));
+    cross(&hold_every_promise(sample((1..=6).map(scenario))));
 }
 
 #[test]
 fn seeds_of_groups_that_share_no_member_do_too() {
     let scenario = |seed| Scenario::of(seed, 12).among(&APART).mixed(&EngineKind::ALL);
-    cross(&hold_every_promise((1..=6).map(scenario).collect()));
+    cross(&hold_every_promise(sample((1..=6).map(scenario))));
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn a_crash_while_what_groups_say_travels_leaves_one_outcome_and_no_lock() {
         let messages = (1..=calm.crossings).step_by(3);
         messages.map(move |message| scenario().planned(Plan::CrashAt { node, message }))
     };
-    for report in hold_every_promise([0, 3, 4].into_iter().flat_map(crash).collect()) {
+    for report in hold_every_promise(sample([0, 3, 4].into_iter().flat_map(crash))) {
         let Across { applied, late, conflicts, failed } = report.across;
         assert_eq!((report.crashes, applied + late + conflicts, failed), (1, 1, 0), "{report}");
     }
@@ -76,7 +76,7 @@ fn a_crash_of_any_node_between_any_two_messages_leaves_one_outcome_and_no_lock()
     let crash = |node| {
         (1..=calm.crossings).map(move |message| three_groups(1).planned(Plan::CrashAt { node, message }))
     };
-    let reports = hold_every_promise((0..4).flat_map(crash).collect());
+    let reports = hold_every_promise(sample((0..4).flat_map(crash)));
     for report in &reports {
         assert_eq!(report.crashes, 1, "{report}");
         let Across { applied, late, conflicts, failed } = report.across;

@@ -1,7 +1,7 @@
 //! A crash at every place of the pipeline that transactions go through: made into batches, sent ahead, written, held, named by blocks,
 //! fetched, executed, written without a sync, synced, forgotten. Each kind of node goes down at each, and all of them at once.
 
-use crate::common::hold_every_promise;
+use crate::common::{hold_every_promise, sample};
 use std::collections::BTreeMap;
 use witan_testnet::sim::{Crash, Crashed, PipelineCrash, Plan, Report, Scenario, Step, Whom, run};
 use witan_types::{EngineKind, FaultModel};
@@ -50,7 +50,9 @@ fn crash_everywhere(engine: EngineKind) {
     println!("{engine}: {} places, at all of them power is lost, at {} processes end", all.len(), some.len());
     let at = |places: Vec<usize>, crash| places.into_iter().map(move |place| (place, crash));
     let crashes: Vec<(usize, Crash)> = at(all, Crash::Power).chain(at(some, Crash::Process)).collect();
+    let sweep = sample(Whom::ALL.iter().flat_map(|whom| crashes.iter().map(move |crash| (*whom, *crash))));
     for whom in Whom::ALL {
+        let crashes: Vec<_> = sweep.iter().filter(|(of, _)| *of == whom).map(|(_, crash)| *crash).collect();
         let runs = crashes.iter().map(|(place, crash)| scenario(engine, *place, whom, *crash));
         let reports = hold_every_promise(runs.collect());
         let expected = crashes.iter().filter_map(|(place, _)| places.get(place - 1).copied());

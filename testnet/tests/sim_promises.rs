@@ -1,6 +1,6 @@
 //! A slice of the simulator's runs for each engine: every promise holds in each, and each says something.
 
-use crate::common::hold_every_promise;
+use crate::common::{hold_every_promise, sample};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,24 +26,24 @@ fn byzantine() -> impl Iterator<Item = EngineKind> {
 
 #[test]
 fn four_validators_keep_every_promise_under_sixty_seeds_of_faults() {
-    hold_every_promise(of_every_engine(1..=60, 4));
+    hold_every_promise(sample(of_every_engine(1..=60, 4)));
 }
 
 #[test]
 fn seven_validators_keep_every_promise_under_forty_seeds_of_faults() {
-    hold_every_promise(of_every_engine(1..=40, 7));
+    hold_every_promise(sample(of_every_engine(1..=40, 7)));
 }
 
 #[test]
 fn a_group_of_one_two_or_three_keeps_every_promise_too() {
-    hold_every_promise((1..=3).flat_map(|nodes| of_every_engine(100..=103, nodes)).collect());
+    hold_every_promise(sample((1..=3).flat_map(|nodes| of_every_engine(100..=103, nodes))));
 }
 
 /// What a ledger held can be fetched again. What a member promised about blocks that it has not got is known to nobody else.
 #[test]
 fn a_validator_whose_ledger_is_moved_away_after_each_crash_breaks_no_promise() {
     let scenarios = of_every_engine(1..=60, 3).into_iter().chain(of_every_engine(1..=40, 4));
-    hold_every_promise(scenarios.map(|run| Scenario { disks: Disks::LoseLedger, ..run }).collect());
+    hold_every_promise(sample(scenarios.map(|run| Scenario { disks: Disks::LoseLedger, ..run })));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! PBFT with small windows and lagging stable blocks, under drawn faults.
 
-use crate::common::hold_every_promise;
+use crate::common::{hold_every_promise, sample};
 use witan_consensus::pbft::PlantedFault;
 use witan_testnet::sim::{Attacks, Promise, RuleFault, Scenario, run};
 use witan_types::EngineKind;
@@ -14,7 +14,7 @@ fn small_windows() -> impl Iterator<Item = Scenario> {
 #[test]
 fn small_windows_and_lagging_ledgers_break_no_promise() {
     let attacked = small_windows().take(12).map(|scenario| scenario.under(Attacks::Drawn));
-    hold_every_promise(small_windows().take(18).chain(attacked).collect());
+    hold_every_promise(sample(small_windows().take(18).chain(attacked)));
 }
 
 /// About one run in thirty finds it, so the search does not depend on particular seeds.

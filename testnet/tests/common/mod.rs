@@ -3,6 +3,14 @@
 use std::num::NonZero;
 use witan_testnet::sim::{Report, Scenario, run_all};
 
+/// Returns every run of a sweep, or every Nth with `WITAN_TEST_SAMPLE=N`, which the shorter test tiers set.
+pub(crate) fn sample<T>(runs: impl IntoIterator<Item = T>) -> Vec<T> {
+    let stride = std::env::var("WITAN_TEST_SAMPLE").map_or(NonZero::<usize>::MIN, |text| {
+        text.parse().expect("WITAN_TEST_SAMPLE must be a positive integer")
+    });
+    runs.into_iter().step_by(stride.get()).collect()
+}
+
 /// Runs scenarios on all cores: each has to end, to count, and to keep every promise.
 pub(crate) fn hold_every_promise(scenarios: Vec<Scenario>) -> Vec<Report> {
     let count = scenarios.len();
