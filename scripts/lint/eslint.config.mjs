@@ -1,0 +1,13 @@
+import js from "@eslint/js";
+import { defineConfig } from "eslint/config";
+import globals from "globals";
+import typescript from "typescript-eslint";
+
+const EXPLORER = "rpc/src/explorer/**";
+
+export default defineConfig(
+  js.configs.recommended,
+  { files: ["**/*.{ts,mts,cts}"], extends: [typescript.configs.recommended] },
+  { files: [EXPLORER], languageOptions: { globals: globals.browser } },
+  { ignores: [EXPLORER], languageOptions: { globals: globals.node } },
+);
