@@ -53,7 +53,7 @@ pub enum StorageError {
     },
     /// The directory was written by a newer version.
     #[error("{} was written by a newer version of the node ({found}, this one reads format {known}); start that \
-        version", dir.display())]
+        version or a later one", dir.display())]
     NewerFormat {
         /// The directory.
         dir: PathBuf,
@@ -62,13 +62,13 @@ pub enum StorageError {
         /// The newest format this version reads.
         known: u32,
     },
-    /// The directory was written by a version whose layout this one does not read.
-    #[error("{} was written by an older version of the node (this one reads format {known} alone); move this folder \
-        away and start again: the node fetches the blocks from its peers", dir.display())]
+    /// The directory was written before the first release, in a format that has no migration.
+    #[error("{} was written by an older version of the node that was never released (this one opens format {known} and \
+        later); move this folder away and start again: the node fetches the blocks from its peers", dir.display())]
     OlderFormat {
         /// The directory.
         dir: PathBuf,
-        /// The only format this version reads.
+        /// The oldest format this version reads or migrates.
         known: u32,
     },
     /// A commit that does not follow the newest block: a mistake of the caller. Nothing of that block was written.

@@ -1,12 +1,12 @@
 //! One RocksDB instance: opened with its checks, its errors turned into ours.
 
 use crate::error::StorageError;
+use crate::formats::{FORMAT_KEY, Formats};
 use crate::options::{self, Family, Role};
 use crate::torn::{self, TornEnd};
 use rocksdb::{
     Cache, ColumnFamily, DB, DBPinnableSlice, DBRawIterator, ReadOptions, WriteBatch, WriteOptions,
 };
-use std::cmp::Ordering;
 use std::fs;
 use std::path::{Path, PathBuf};
 use witan_types::{ChainId, CodecError, Hash};
@@ -14,7 +14,6 @@ use witan_types::{ChainId, CodecError, Hash};
 /// Column families that the ledger had in its first format, and has no more.
 const RETIRED_FAMILIES: [&str; 3] = ["listed", "news", "block_ids"];
 
-const FORMAT_KEY: &[u8] = b"format";
 const CHAIN_KEY: &[u8] = b"chain";
 
 pub(crate) struct Instance {
@@ -26,17 +25,34 @@ pub(crate) struct Instance {
 }
 
 impl Instance {
-    /// Opens or creates the instance in `dir`, and checks its format.
+    /// Refuses an instance in `dir` that this version can neither read nor migrate, without writing. [`Instance::open`] would
+    /// flush the write-ahead log and create missing column families before it sees the format.
+    pub(crate) fn inspect(
+        dir: &Path,
+        role: Role,
+        families: &[Family],
+        formats: &Formats,
+    ) -> Result<(), StorageError> {
+        if !dir.join("CURRENT").exists() {
+            return Ok(());
+        }
+        refuse_unknown_families(dir, role, families, formats)?;
+        // Opening diagnoses whatever fails here, and checks the format again under the lock.
+        let db = DB::open_for_read_only(&options::database(role), dir, false).ok();
+        let found = db.and_then(|db| db.get(FORMAT_KEY).ok()??.try_into().ok());
+        found.map_or(Ok(()), |found| formats.check(dir, u32::from_be_bytes(found)))
+    }
+
+    /// Opens or creates the instance in `dir`, after [`Instance::inspect`]. It may still need a migration.
     pub(crate) fn open(
         dir: &Path,
         role: Role,
         families: &[Family],
+        formats: &Formats,
         cache: &Cache,
     ) -> Result<Instance, StorageError> {
         fs::create_dir_all(dir).map_err(|error| StorageError::from_io(&error, dir))?;
-        if dir.join("CURRENT").exists() {
-            refuse_unknown_families(dir, role, families)?;
-        } else {
+        if !dir.join("CURRENT").exists() {
             refuse_headless_data(dir, role)?;
         }
         if role == Role::Consensus {
@@ -54,27 +70,20 @@ impl Instance {
         };
         let instance = Instance { db, dir: dir.to_path_buf(), role, plain_read: ReadOptions::default() };
         options::gather_values(&instance.db, families).map_err(|error| instance.error(&error))?;
-        instance.check_format()?;
+        if let Some(found) = instance.format()? {
+            formats.check(dir, found)?;
+        } else {
+            let mut batch = WriteBatch::new();
+            batch.put(FORMAT_KEY, formats.required().to_be_bytes());
+            instance.write(batch, true)?;
+        }
         Ok(instance)
     }
 
-    fn check_format(&self) -> Result<(), StorageError> {
-        match self.get("default", FORMAT_KEY)? {
-            None => {
-                let mut batch = WriteBatch::new();
-                batch.put(FORMAT_KEY, self.role.format().to_be_bytes());
-                self.write(batch, true)
-            }
-            Some(bytes) => {
-                let found =
-                    u32::from_be_bytes(bytes.as_ref().try_into().map_err(|_| self.malformed("format"))?);
-                match found.cmp(&self.role.format()) {
-                    Ordering::Less => Err(older_format(&self.dir, self.role)),
-                    Ordering::Equal => Ok(()),
-                    Ordering::Greater => Err(newer_format(&self.dir, self.role, format!("format {found}"))),
-                }
-            }
-        }
+    /// The stored format number; `None` while the instance is being created.
+    pub(crate) fn format(&self) -> Result<Option<u32>, StorageError> {
+        let Some(bytes) = self.get("default", FORMAT_KEY)? else { return Ok(None) };
+        Ok(Some(u32::from_be_bytes(bytes.as_ref().try_into().map_err(|_| self.malformed("format"))?)))
     }
 
     /// Marks a new instance as `chain`'s; refuses one that is another's.
@@ -172,22 +181,19 @@ fn open_without_torn_end(
 }
 
 /// A newer version may add column families; without them RocksDB would not open, and would not say why.
-fn refuse_unknown_families(dir: &Path, role: Role, families: &[Family]) -> Result<(), StorageError> {
+fn refuse_unknown_families(
+    dir: &Path,
+    role: Role,
+    families: &[Family],
+    formats: &Formats,
+) -> Result<(), StorageError> {
     let found = DB::list_cf(&options::database(role), dir)
         .map_err(|error| StorageError::from_rocksdb(&error, dir, role.next_step()))?;
     match found.into_iter().find(|name| !families.iter().any(|(known, _)| known == name)) {
         None => Ok(()),
-        Some(name) if RETIRED_FAMILIES.contains(&name.as_str()) => Err(older_format(dir, role)),
-        Some(name) => Err(newer_format(dir, role, format!("it has a column family {name:?}"))),
+        Some(name) if RETIRED_FAMILIES.contains(&name.as_str()) => Err(formats.too_old(dir)),
+        Some(name) => Err(formats.too_new(dir, format!("it has a column family {name:?}"))),
     }
-}
-
-fn newer_format(dir: &Path, role: Role, found: String) -> StorageError {
-    StorageError::NewerFormat { dir: dir.to_path_buf(), found, known: role.format() }
-}
-
-fn older_format(dir: &Path, role: Role) -> StorageError {
-    StorageError::OlderFormat { dir: dir.to_path_buf(), known: role.format() }
 }
 
 /// RocksDB takes a folder without the file `CURRENT` for a new one, and would start empty beside the data.

@@ -9,11 +9,13 @@
 
 mod error;
 mod evidence;
+mod formats;
 mod instance;
 mod keys;
 mod ledger;
 mod log;
 pub mod marker;
+mod migration;
 mod options;
 mod original;
 mod pages;
@@ -31,6 +33,7 @@ pub use options::{
     start_background_threads,
 };
 
+use formats::Formats;
 use instance::Instance;
 use options::Role;
 use pages::PageFile;
@@ -60,14 +63,37 @@ impl fmt::Debug for Storage {
 
 impl Storage {
     /// Opens both instances under `dir`, or creates them. A record cut short at the end of a write-ahead log, the
-    /// trace of a crash, is dropped.
+    /// trace of a crash, is dropped. An older format is migrated first, with progress as `tracing` events at level `info`; an
+    /// interrupted migration resumes.
     ///
     /// # Errors
-    /// If the directory is in use, was written by a newer version or by one too old, is damaged, or the system refuses.
+    /// If the directory is in use, was written by a newer version or before the first release, is damaged, or the system refuses.
     pub fn open(dir: &Path, options: Options) -> Result<Storage, StorageError> {
+        Storage::open_formats(
+            dir,
+            options,
+            &formats::CONSENSUS,
+            &formats::LEDGER,
+            migration::Limits::default(),
+        )
+    }
+
+    fn open_formats(
+        dir: &Path,
+        options: Options,
+        log_formats: &Formats,
+        ledger_formats: &Formats,
+        limits: migration::Limits,
+    ) -> Result<Storage, StorageError> {
+        let (log_dir, ledger_dir) = (dir.join("consensus"), dir.join("ledger"));
+        // Neither instance changes unless this version can use both.
+        Instance::inspect(&log_dir, Role::Consensus, &log::FAMILIES, log_formats)?;
+        Instance::inspect(&ledger_dir, Role::Ledger, &ledger::FAMILIES, ledger_formats)?;
         let cache = Cache::new_lru_cache(options.cache_bytes);
-        let consensus = Instance::open(&dir.join("consensus"), Role::Consensus, &log::FAMILIES, &cache)?;
-        let ledger = Instance::open(&dir.join("ledger"), Role::Ledger, &ledger::FAMILIES, &cache)?;
+        let consensus = Instance::open(&log_dir, Role::Consensus, &log::FAMILIES, log_formats, &cache)?;
+        let ledger = Instance::open(&ledger_dir, Role::Ledger, &ledger::FAMILIES, ledger_formats, &cache)?;
+        migration::migrate(&consensus, log_formats, limits)?;
+        migration::migrate(&ledger, ledger_formats, limits)?;
         ledger::refuse_gaps(&ledger)?;
         let (consensus, ledger) = (Arc::new(consensus), Arc::new(ledger));
         let store = Arc::new(PageFile::create(ledger.dir(), Arc::clone(&options.on_failure))?);

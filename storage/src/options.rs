@@ -173,14 +173,6 @@ impl Role {
             }
         }
     }
-
-    /// The layout of keys and values that this version reads and writes.
-    pub(crate) fn format(self) -> u32 {
-        match self {
-            Role::Consensus => 1,
-            Role::Ledger => 3,
-        }
-    }
 }
 
 /// Options of a whole instance.

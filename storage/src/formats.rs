@@ -1,0 +1,76 @@
+//! Storage formats: which ones this version reads, and the steps that lead from each to the next.
+//!
+//! See "Changing a format" in CONTRIBUTING.md before adding a step.
+
+use crate::error::StorageError;
+use crate::instance::Instance;
+use rocksdb::WriteBatch;
+use std::path::Path;
+
+/// Formats of the consensus log.
+pub(crate) const CONSENSUS: Formats = Formats { oldest: 1, steps: &[] };
+/// Formats of the ledger. Formats 1 and 2 were never released.
+pub(crate) const LEDGER: Formats = Formats { oldest: 3, steps: &[] };
+
+/// Key of the format number (big-endian `u32`) in the `default` column family.
+pub(crate) const FORMAT_KEY: &[u8] = b"format";
+
+/// The format history of one RocksDB instance.
+#[derive(Clone, Copy)]
+pub(crate) struct Formats {
+    /// The first released format. Never raised: every release opens the data of all earlier ones.
+    pub(crate) oldest: u32,
+    /// One step for each later format, in order.
+    pub(crate) steps: &'static [Step],
+}
+
+/// The change from one format to the next.
+pub(crate) struct Step {
+    /// The format that this step produces.
+    pub(crate) format: u32,
+    /// Run in order. Empty if old data is valid as it is: opening then keeps the stored format number, so a downgrade stays
+    /// possible until a writer raises it in the batch that first uses the new format.
+    pub(crate) passes: &'static [Pass],
+}
+
+/// One scan of a column family in key order.
+pub(crate) struct Pass {
+    pub(crate) family: &'static str,
+    pub(crate) rewrite: Rewrite,
+}
+
+/// Adds the writes for one key and its value to the batch, which is committed exactly once.
+///
+/// Reads of the instance do not see the pending batch. A key written ahead of the scan in the scanned family may be visited too.
+pub(crate) type Rewrite = fn(&Instance, &[u8], &[u8], &mut WriteBatch) -> Result<(), StorageError>;
+
+impl Formats {
+    /// The newest format that this version reads.
+    pub(crate) fn newest(&self) -> u32 {
+        self.steps.last().map_or(self.oldest, |step| step.format)
+    }
+
+    /// The oldest format that this version uses without rewriting. New instances start in it.
+    pub(crate) fn required(&self) -> u32 {
+        self.steps.iter().rfind(|step| !step.passes.is_empty()).map_or(self.oldest, |step| step.format)
+    }
+
+    /// Refuses a format that this version can neither read nor migrate.
+    pub(crate) fn check(&self, dir: &Path, found: u32) -> Result<(), StorageError> {
+        if found < self.oldest {
+            Err(self.too_old(dir))
+        } else if found > self.newest() {
+            Err(self.too_new(dir, format!("format {found}")))
+        } else {
+            Ok(())
+        }
+    }
+
+    pub(crate) fn too_old(&self, dir: &Path) -> StorageError {
+        StorageError::OlderFormat { dir: dir.to_path_buf(), known: self.oldest }
+    }
+
+    pub(crate) fn too_new(&self, dir: &Path, found: String) -> StorageError {
+        StorageError::NewerFormat { dir: dir.to_path_buf(), found, known: self.newest() }
+    }
+}
