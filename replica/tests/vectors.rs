@@ -1,10 +1,14 @@
-//! Known answers for the messages between replicas: `replica/vectors.txt`, one `name hex` a line. After a wanted change
-//! of format write the file anew and read the difference:
+//! Known answers for the messages between replicas: `replica/vectors.txt`, one `name hex` a line. The lines are
+//! append-only. To add new ones:
 //!
 //! ```sh
-//! WITAN_WRITE_VECTORS=1 cargo test --release -p witan-replica --test vectors
+//! WITAN_WRITE_VECTORS=1 cargo test -p witan-replica --test vectors
 //! ```
 
+#[path = "../../types/tests/append_only/mod.rs"]
+mod append_only;
+
+use append_only::Layout;
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
@@ -90,7 +94,6 @@ fn messages() -> Vec<(&'static str, Message)> {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "a test may write its own vectors when told to")]
 fn every_message_has_the_bytes_it_always_had() {
     let mut text = String::new();
     for (name, message) in messages() {
@@ -100,8 +103,21 @@ fn every_message_has_the_bytes_it_always_had() {
         writeln!(text, "{name} {digits}").unwrap();
     }
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors.txt");
-    if std::env::var_os("WITAN_WRITE_VECTORS").is_some() {
-        fs::write(&path, &text).unwrap();
-    }
-    assert_eq!(fs::read_to_string(&path).unwrap(), text);
+    append_only::check(&path, &text, Layout::CasePerLine);
+}
+
+#[test]
+fn writing_vectors_adds_files_and_cases_but_never_changes_or_drops_one() {
+    let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("append-only-{}", std::process::id()));
+    let write = |text, layout| append_only::compare(&path, text, layout, true);
+    assert!(append_only::compare(&path, "a 00\n", Layout::CasePerLine, false).is_err() && !path.exists());
+    write("a 00\n", Layout::OneCase).unwrap();
+    write("a 01\n", Layout::OneCase).unwrap_err();
+    write("a 00\nb 01\n", Layout::OneCase).unwrap_err();
+    append_only::compare(&path, "a 00\nb 01\n", Layout::CasePerLine, false).unwrap_err();
+    write("a 00,\nb 01\n", Layout::CasePerLine).unwrap();
+    write("a 00,\nb 02\n", Layout::CasePerLine).unwrap_err();
+    write("b 01\n", Layout::CasePerLine).unwrap_err();
+    assert_eq!(fs::read_to_string(&path).unwrap(), "a 00,\nb 01\n");
+    fs::remove_file(&path).unwrap();
 }

@@ -6,6 +6,8 @@
     reason = "a test that meets the unexpected should stop right there"
 )]
 
+mod vector_digests;
+
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

@@ -1,10 +1,13 @@
 //! Known answers for what an engine puts on the wire or into its log: `consensus/vectors/<engine>-<name>.hex`.
 //!
-//! After a wanted change of format, raise the engine's wire version, write the files anew and read the difference:
+//! The files are append-only. To add new ones:
 //!
 //! ```sh
-//! WITAN_WRITE_VECTORS=1 cargo test --release -p witan-consensus vectors
+//! WITAN_WRITE_VECTORS=1 cargo test -p witan-consensus --test all vectors
 //! ```
+
+#[path = "../../../types/tests/append_only/mod.rs"]
+mod append_only;
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -61,16 +64,12 @@ fn folder() -> PathBuf {
 }
 
 /// Compares an engine's vectors, by name, with its files. No file is left that nobody reads.
-#[expect(clippy::disallowed_methods, reason = "a test may write its own vectors when told to")]
 pub fn check(engine: &str, vectors: &[(&str, Vec<u8>)]) {
     let file = |name: &str| format!("{engine}-{name}.hex");
     for (name, bytes) in vectors {
         let path = folder().join(file(name));
         let digits: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-        if std::env::var_os("WITAN_WRITE_VECTORS").is_some() {
-            std::fs::write(&path, format!("{digits}\n")).unwrap();
-        }
-        assert_eq!(std::fs::read_to_string(&path).unwrap().trim(), digits, "{engine}: {name}");
+        append_only::check(&path, &format!("{digits}\n"), append_only::Layout::OneCase);
     }
     let known: BTreeSet<String> = vectors.iter().map(|(name, _)| file(name)).collect();
     for found in std::fs::read_dir(folder()).unwrap() {

@@ -1,13 +1,15 @@
 //! Known proofs, and forgeries with the reason why each is refused, for any other implementation to compare itself with.
 //!
 //! `light/vectors/<kind>.json` holds a genesis and cases: `proof` as hex, what it is said to be about, and in `refused` the
-//! name of the [`LightError`], `MALFORMED` where the bytes are not even of the form, null where it is believed. After a wanted
-//! change of a format, write the files anew and read the difference:
+//! name of the [`LightError`], `MALFORMED` where the bytes are not even of the form, null where it is believed. The cases are
+//! append-only. To add new ones:
 //!
 //! ```sh
-//! WITAN_WRITE_VECTORS=1 cargo test --release -p witan-light --test verify vectors
+//! WITAN_WRITE_VECTORS=1 cargo test -p witan-light --test verify vectors
 //! ```
 
+#[path = "../../../types/tests/append_only/mod.rs"]
+mod append_only;
 mod epochs;
 mod outcomes;
 mod slots;
@@ -51,7 +53,7 @@ fn verdict<T: Wire, V>(bytes: &[u8], judge: impl FnOnce(&T) -> Result<V, LightEr
     }
 }
 
-/// Asserts that the cases are judged as they say and that the file holds them, or writes it anew; `more` stands in it beside them.
+/// Asserts that the cases are judged as they say and that the file holds them; `more` stands in it beside them.
 fn check(
     file: &str,
     more: Map<String, serde_json::Value>,
@@ -74,17 +76,7 @@ fn check(
     }
     text += &format!("\"cases\": [\n{}\n]\n}}\n", lines.join(",\n"));
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("vectors/{file}.json"));
-    if std::env::var_os("WITAN_WRITE_VECTORS").is_some_and(|value| value == "1") {
-        write(&path, &text);
-    }
-    let known = std::fs::read_to_string(&path)
-        .unwrap_or_else(|error| panic!("{}: {error}; WITAN_WRITE_VECTORS=1 writes it", path.display()));
-    assert!(known == text, "{file}.json holds other cases");
-}
-
-#[expect(clippy::disallowed_methods, reason = "only when somebody asks for new vectors")]
-fn write(path: &Path, text: &str) {
-    std::fs::write(path, text).unwrap();
+    append_only::check(&path, &text, append_only::Layout::CasePerLine);
 }
 
 /// The bytes with one more, without the last, and with the number at `count` as large as it can be.

@@ -2,11 +2,14 @@
 //! implementation can compare itself.
 //!
 //! `types/vectors/<name>.hex` holds hex digits; lines that start with `#` are comments. All keys come from fixed seeds
-//! (see `samples`). After a wanted change of format, write the files anew and read the difference:
+//! (see `samples`). The files are append-only. To add new ones:
 //!
 //! ```sh
-//! WITAN_WRITE_VECTORS=1 cargo test --release -p witan-types --test laws vectors
+//! WITAN_WRITE_VECTORS=1 cargo test -p witan-types --test laws vectors
 //! ```
+
+#[path = "../append_only/mod.rs"]
+mod append_only;
 
 use crate::samples;
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -145,30 +148,19 @@ fn read(name: &str) -> Vec<u8> {
     hex::decode(digits).unwrap()
 }
 
-#[expect(clippy::disallowed_methods, reason = "only when somebody asks for new vectors")]
-fn write(vector: &Vector) {
+fn text(vector: &Vector) -> String {
     let digits = hex::encode(&vector.bytes);
     let lines: Vec<&str> =
         digits.as_bytes().chunks(96).map(|line| std::str::from_utf8(line).unwrap()).collect();
-    let text = format!("# {}\n{}\n", vector.about, lines.join("\n"));
-    fs::write(folder().join(format!("{}.hex", vector.name)), text).unwrap();
+    format!("# {}\n{}\n", vector.about, lines.join("\n"))
 }
 
 #[test]
 fn every_value_has_its_known_encoding_and_is_read_back_from_it() {
-    let rewrite = std::env::var_os("WITAN_WRITE_VECTORS").is_some_and(|value| value == "1");
     for vector in vectors() {
-        if rewrite {
-            write(&vector);
-        }
-        let known = read(vector.name);
-        assert_eq!(
-            hex::encode(&vector.bytes),
-            hex::encode(&known),
-            "{} has another encoding now",
-            vector.name
-        );
-        (vector.check)(&known);
+        let path = folder().join(format!("{}.hex", vector.name));
+        append_only::check(&path, &text(&vector), append_only::Layout::OneCase);
+        (vector.check)(&read(vector.name));
     }
 }
 

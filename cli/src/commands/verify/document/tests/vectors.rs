@@ -1,5 +1,7 @@
-//! The files follow from their genesis and these entries. After a wanted change of a format `WITAN_WRITE_VECTORS=1` writes
-//! them anew.
+//! The files follow from their genesis and these entries. They are append-only: `WITAN_WRITE_VECTORS=1` adds new ones.
+
+#[path = "../../../../../../types/tests/append_only/mod.rs"]
+mod append_only;
 
 use super::*;
 use witan_ledger::{Entry, PortableStateProof, SLOTS, Tree, Value as Held, Version};
@@ -45,12 +47,9 @@ fn the_vectors_follow_from_their_genesis_and_entries() {
     }
 }
 
-/// Whether a file holds this document, or writes it anew.
+/// Asserts that a file holds this document.
 pub(super) fn check<T: serde::Serialize>(file: &str, document: &T) {
     let text = format!("{}\n", serde_json::to_string_pretty(document).unwrap());
     let path = format!("{}/src/commands/verify/vectors/{file}.json", env!("CARGO_MANIFEST_DIR"));
-    if std::env::var_os("WITAN_WRITE_VECTORS").is_some() {
-        std::fs::write(&path, &text).unwrap();
-    }
-    assert_eq!(std::fs::read_to_string(&path).unwrap(), text, "{file}");
+    append_only::check(path.as_ref(), &text, append_only::Layout::OneCase);
 }
