@@ -37,6 +37,10 @@ impl Instance {
             return Ok(());
         }
         refuse_unknown_families(dir, role, families, formats)?;
+        // Before RocksDB reads the write-ahead log: its recovery can loop for ever on a damaged record header.
+        if role == Role::Consensus {
+            torn::refuse_damage(dir)?;
+        }
         // Opening diagnoses whatever fails here, and checks the format again under the lock.
         let db = DB::open_for_read_only(&options::database(role), dir, false).ok();
         let found = db.and_then(|db| db.get(FORMAT_KEY).ok()??.try_into().ok());
@@ -54,9 +58,6 @@ impl Instance {
         fs::create_dir_all(dir).map_err(|error| StorageError::from_io(&error, dir))?;
         if !dir.join("CURRENT").exists() {
             refuse_headless_data(dir, role)?;
-        }
-        if role == Role::Consensus {
-            torn::refuse_damage(dir)?;
         }
         let open = || {
             let (database, descriptors) = (options::database(role), options::families(families, cache));
