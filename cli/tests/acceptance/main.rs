@@ -52,6 +52,7 @@ mod outcome;
 mod probes;
 mod proofs;
 mod quorum;
+mod released_homes;
 mod shards;
 mod shell;
 mod signals;
