@@ -5,6 +5,8 @@ mod commands;
 mod context;
 mod error;
 mod output;
+#[cfg(test)]
+mod released_surface;
 
 use error::CliError;
 use output::Output;

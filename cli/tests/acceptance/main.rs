@@ -53,6 +53,7 @@ mod probes;
 mod proofs;
 mod quorum;
 mod released_homes;
+mod released_surface;
 mod shards;
 mod shell;
 mod signals;
