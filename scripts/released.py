@@ -1,0 +1,86 @@
+#!/usr/bin/env python3
+"""Builds the `witan` binary of the released commit, once, and prints its path.
+
+    scripts/released.py target
+
+The sources come from the git history. They get their own cargo target directory, because cargo identifies a workspace
+crate by its relative path and would confuse the two checkouts. Only the binary is kept.
+"""
+
+import fcntl
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+CHECKOUT = Path(__file__).resolve().parent.parent
+COMMIT = "e8f7685"
+# The upgrade test puts little load on this binary, so only cryptography and checksums are worth optimizing.
+OPTIMIZED = ["curve25519-dalek", "ed25519-dalek", "ed25519-zebra", "sha2", "ring", "crc32c"]
+
+
+def export(folder: Path) -> None:
+    """Replaces `folder` with the released sources, set up to link this checkout's compiled RocksDB."""
+    if subprocess.call(["git", "cat-file", "-e", f"{COMMIT}^{{commit}}"], cwd=CHECKOUT, stderr=subprocess.DEVNULL) != 0:
+        sys.exit(
+            f"error: the released commit {COMMIT} is not in this checkout's git history. "
+            "In a shallow clone, run `git fetch --unshallow`. See CONTRIBUTING.md."
+        )
+    archive = subprocess.run(["git", "archive", COMMIT], cwd=CHECKOUT, check=True, stdout=subprocess.PIPE).stdout
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
+    rocksdb = CHECKOUT / ".cargo" / "rocksdb.toml"
+    if rocksdb.exists():
+        shutil.copy(rocksdb, folder / ".cargo")
+
+
+@contextmanager
+def locked(folder: Path) -> Iterator[None]:
+    """Creates `folder` and locks it, since several checkouts may share one build folder."""
+    folder.mkdir(parents=True, exist_ok=True)
+    with (folder / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
+
+
+def cargo(arguments: list[str], cwd: Path, target: Path, env: dict[str, str] | None = None) -> None:
+    """Runs cargo with all of its output files in `target`, and exits if it fails."""
+    folders = {"CARGO_TARGET_DIR": str(target), "CARGO_BUILD_BUILD_DIR": str(target)}
+    command = ["cargo", *arguments]
+    if subprocess.call(command, cwd=cwd, env=os.environ | folders | (env or {}), stdout=sys.stderr) != 0:
+        sys.exit(f"error: `cargo {arguments[0]}` failed in {cwd}")
+
+
+def config(settings: list[str]) -> list[str]:
+    """Turns cargo settings into command line arguments."""
+    return [f"--config={setting}" for setting in settings]
+
+
+def build(binary: Path) -> None:
+    """Compiles the released binary and moves it into place. An interrupted build resumes in the next run."""
+    work = binary.parent / "build"
+    export(work / "source")
+    print(f"compiling witan of {COMMIT}, which takes minutes, once", file=sys.stderr)
+    settings = ["profile.release.opt-level=0", "profile.release.codegen-units=16", "profile.release.strip=true"]
+    settings += [f"profile.release.package.{name}.opt-level=2" for name in OPTIMIZED]
+    cargo(["build", "--release", "--locked", "-p", "witan", *config(settings)], work / "source", work / "target")
+    (work / "target" / "release" / "witan").rename(binary)
+    shutil.rmtree(work)
+
+
+def main() -> None:
+    if len(sys.argv) != 2:
+        sys.exit("usage: scripts/released.py BUILD_FOLDER")
+    binary = Path(sys.argv[1]).resolve() / f"released-{COMMIT}" / "witan"
+    with locked(binary.parent):
+        if not binary.exists():
+            build(binary)
+    print(binary)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,131 @@
+//! Continuous load: through each node, one client for each group and one for transactions across all groups.
+
+use crate::Failure;
+use futures::future::select_all;
+use std::cell::RefCell;
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
+use witan_ledger::SlotMap;
+use witan_testnet::check::acknowledged::Acknowledged;
+use witan_testnet::local::Network;
+use witan_testnet::rpc::{Client, TransactionState, Wait};
+use witan_testnet::unix_ms;
+use witan_types::{Account, ChainId, GroupId, Key, Op, SecretKey, Transaction};
+
+/// Each client's pause between transactions.
+const PAUSE: Duration = Duration::from_millis(250);
+const SUBMIT_TIMEOUT: Duration = Duration::from_secs(10);
+const LIFETIME_MS: u64 = 60_000;
+/// Commits that a stage needs of every client. Enough blocks for each member of a group to have led some.
+const COMMITS_PER_CLIENT: usize = 5;
+
+/// A committed transaction. Each of its keys is unique, and is also the value put there.
+pub(crate) struct Write {
+    pub(crate) acknowledged: Acknowledged,
+    pub(crate) keys: Vec<Vec<u8>>,
+    sent: Instant,
+}
+
+struct Writer {
+    node: String,
+    client: Client,
+    groups: Vec<GroupId>,
+    writes: RefCell<Vec<Write>>,
+    /// Why the last unacknowledged transaction was not acknowledged.
+    last_problem: RefCell<String>,
+}
+
+pub(crate) struct Load {
+    chain: ChainId,
+    slots: SlotMap,
+    writers: Vec<Writer>,
+}
+
+impl Load {
+    pub(crate) fn new(network: &Network) -> Result<Load, Failure> {
+        let genesis = network.genesis()?;
+        let mut targets: Vec<Vec<GroupId>> = genesis.user_groups().map(|group| vec![group]).collect();
+        targets.push(genesis.user_groups().collect());
+        let mut writers = Vec::new();
+        for node in network.node_names() {
+            for groups in targets.iter().cloned() {
+                let (node, client) = (node.clone(), network.client(&node)?);
+                let (writes, last_problem) = (RefCell::default(), RefCell::new("none".into()));
+                writers.push(Writer { node, client, groups, writes, last_problem });
+            }
+        }
+        Ok(Load { chain: genesis.chain(), slots: SlotMap::first(&genesis), writers })
+    }
+
+    /// Runs until it is dropped, or until a node reports something impossible.
+    pub(crate) async fn run(&self) -> Failure {
+        select_all(self.writers.iter().map(|writer| Box::pin(self.write(writer)))).await.0
+    }
+
+    /// Waits until every client of `nodes` has enough commits of transactions sent after `since`. Returns their number.
+    pub(crate) async fn wait_for_commits(
+        &self,
+        nodes: &[String],
+        since: Instant,
+        timeout: Duration,
+    ) -> Result<usize, Failure> {
+        let writers = || self.writers.iter().filter(|writer| nodes.contains(&writer.node));
+        let commits = |writer: &Writer| writer.writes.borrow().iter().filter(|it| it.sent >= since).count();
+        while let Some(late) = writers().find(|writer| commits(writer) < COMMITS_PER_CLIENT) {
+            if since.elapsed() > timeout {
+                let groups: Vec<u32> = late.groups.iter().map(|group| group.0).collect();
+                let (node, count, problem) = (&late.node, commits(late), late.last_problem.borrow());
+                let what =
+                    format!("{node} committed {count} transactions of groups {groups:?} in {timeout:?}");
+                return Err(format!("{what}; last problem: {problem}").into());
+            }
+            sleep(PAUSE).await;
+        }
+        Ok(writers().map(commits).sum())
+    }
+
+    pub(crate) fn into_writes(self) -> Vec<Write> {
+        self.writers.into_iter().flat_map(|writer| writer.writes.into_inner()).collect()
+    }
+
+    /// Errors, timeouts and aborts are expected while nodes restart; `wait_for_commits` fails if they persist.
+    async fn write(&self, writer: &Writer) -> Failure {
+        let secret = SecretKey::from_seed(rand::random());
+        loop {
+            sleep(PAUSE).await;
+            let keys: Vec<Vec<u8>> = writer.groups.iter().map(|group| self.new_key(*group)).collect();
+            let transaction = Transaction {
+                chain: self.chain,
+                signer: Account(secret.public()),
+                salt: 0,
+                expires_at_ms: unix_ms() + LIFETIME_MS,
+                checks: Vec::new(),
+                ops: keys.iter().map(|key| Op::Put { key: Key(key.clone()), value: key.clone() }).collect(),
+            };
+            let (signed, sent) = (transaction.sign(&secret), Instant::now());
+            // `Applied` also needs seals, and so a quorum that agrees on the result of execution.
+            let problem = match writer.client.submit(&signed, Wait::Applied, SUBMIT_TIMEOUT).await {
+                Ok(view) => match (view.status, view.group, view.height) {
+                    (TransactionState::Committed, Some(group), Some(height)) => {
+                        let acknowledged = Acknowledged { id: view.tx_id, group, height };
+                        writer.writes.borrow_mut().push(Write { acknowledged, keys, sent });
+                        continue;
+                    }
+                    (TransactionState::Aborted | TransactionState::Expired, ..) => view.status.name().into(),
+                    _ => return format!("{} answered a valid put with {view:?}", writer.node).into(),
+                },
+                Err(error) => error.to_string(),
+            };
+            writer.last_problem.replace(problem);
+        }
+    }
+
+    fn new_key(&self, group: GroupId) -> Vec<u8> {
+        loop {
+            let key = Key(format!("upgrade/{:032x}", rand::random::<u128>()).into_bytes());
+            if self.slots.owner(&key) == group {
+                return key.0;
+            }
+        }
+    }
+}
