@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Each crate with the crates of this workspace that it may depend on, for its tests too.
-const ARROWS: [(&str, &[&str]); 12] = [
+const ARROWS: [(&str, &[&str]); 13] = [
     ("types", &[]),
     ("consensus", &["types"]),
     ("ledger", &["types"]),
@@ -28,6 +28,10 @@ const ARROWS: [(&str, &[&str]); 12] = [
     ("testnet", &["types", "consensus", "ledger", "replica", "light", "rpc"]),
     ("cli", &["types", "ledger", "light", "rpc", "node", "testnet"]),
     ("tidy", &[]),
+    (
+        "compat/released-program",
+        &["types", "consensus", "ledger", "replica", "light", "storage", "p2p", "rpc", "node", "testnet"],
+    ),
 ];
 
 /// Crates whose outputs follow from their inputs alone.
@@ -77,7 +81,7 @@ fn crates() -> BTreeMap<String, (String, BTreeSet<String>)> {
     let mut crates = BTreeMap::new();
     for package in metadata["packages"].as_array().unwrap() {
         let manifest = Path::new(package["manifest_path"].as_str().unwrap());
-        let name = manifest.parent().unwrap().file_name().unwrap().to_str().unwrap().to_owned();
+        let name = manifest.parent().unwrap().strip_prefix(workspace()).unwrap().to_str().unwrap().to_owned();
         let dependencies = package["dependencies"].as_array().unwrap();
         let inner = dependencies.iter().map(|dependency| &dependency["path"]).filter(|path| !path.is_null());
         crates.insert(name, (package["name"].as_str().unwrap().to_owned(), inner.map(folder).collect()));
