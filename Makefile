@@ -11,6 +11,7 @@ PLANTING := witan-consensus witan-testnet
 OTHERS := --workspace $(addprefix --exclude ,$(PLANTING))
 
 .PHONY: build testnet test lint unit clients web-test web-soak install soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd
+.PHONY: test-upgrade api-check
 
 ## Builds target/release/witan.
 build: install
@@ -53,6 +54,15 @@ unit:
 	$(CARGO) test --release --locked --no-fail-fast $(addprefix -p ,$(PLANTING)) || status=1; \
 	$(CARGO) test --release --locked --no-fail-fast $(OTHERS) || status=1; \
 	exit $$status
+
+## Replaces four nodes of the released commit with this build, one by one, under load. Builds that commit once.
+test-upgrade: build
+	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)") && \
+		$(CARGO) run --release --locked -p witan-testnet --example upgrade -- "$$old" "$(WITAN)"
+
+## Compares the public Rust API with the released commit. Installs cargo-semver-checks into the build folder once.
+api-check: install
+	python3 -B scripts/api-check.py "$(CARGO_TARGET_DIR)"
 
 ## The simulator at length: FOR is how long in each setting. Fresh seeds for each engine, with 4 and 7 nodes, under faults
 ## alone and, where an engine withstands liars, under attackers too; then four groups of each engine on 4 nodes, and three
