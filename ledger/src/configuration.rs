@@ -1,5 +1,5 @@
 //! The configuration of a network: the state of the root group, which holds nothing else. It stands in records under
-//! reserved keys, from genesis on. Operators change it: read [`active`] for how, [`approving`] for what a block does.
+//! reserved keys, from genesis on. Operators change it: read `active` for how, `approving` for what a block does.
 
 mod active;
 mod approving;

@@ -5,8 +5,8 @@
 //! its marker with the root of its own tree. In a slot's tree a leaf stands at the highest point where it is alone, so
 //! the root follows from the content and not from its history.
 //!
-//! The tree changes in place. What an update replaced is its [`Undo`], which is enough to prove what older trees held
-//! ([`past`]). Of a large one only a part is in memory ([`Paging`]).
+//! The tree changes in place. What an update replaced is its `Undo`, which is enough to prove what older trees held
+//! (`past`). Of a large one only a part is in memory ([`Paging`]).
 
 mod hashing;
 mod node;

@@ -1,6 +1,6 @@
 //! Two-phase commit over consensus: the group of a transaction's first key coordinates it, and its chain is the
 //! coordinator's log, so that no crash of a node blocks anything (Gray and Lamport, "Consensus on Transaction Commit",
-//! 2006, section 1). Read [`coordinator`] first, then [`participant`]; what each remembers is in the table beside it.
+//! 2006, section 1). Read `coordinator` first, then `participant`; what each remembers is in the table beside it.
 
 mod coordinator;
 mod coordinator_table;

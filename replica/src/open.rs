@@ -59,7 +59,7 @@ pub struct Open<'a, S> {
     pub batches: Vec<(u64, Vec<u8>)>,
     /// Bounds of the mempool.
     pub mempool: Limits,
-    /// So many bytes of transactions travel in a batch; fewer go to the mempools one by one. [`MIN_BATCH_BYTES`] as a rule.
+    /// So many bytes of transactions travel in a batch; fewer go to the mempools one by one. [`crate::MIN_BATCH_BYTES`] as a rule.
     pub min_batch_bytes: usize,
     /// Where the engine's jitter comes from.
     pub seed: u64,

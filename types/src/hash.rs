@@ -1,7 +1,7 @@
 //! SHA-256 and the 32-byte value it makes. Every id, root and digest of Witan is one of these.
 //!
 //! Where the processor has instructions for it, `sha2` uses them with the least around each call. Where it has none, as Intel's servers before
-//! 2021, `ring` takes half as long, and many texts at once a fraction of that ([`lanes`]).
+//! 2021, `ring` takes half as long, and many texts at once a fraction of that (`lanes`).
 
 mod lanes;
 

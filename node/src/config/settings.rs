@@ -104,7 +104,7 @@ settings! {
     p2p: P2p {
         /// Where other nodes connect to: address:port.
         listen: SocketAddr = SocketAddr::from(([0, 0, 0, 0], 27000));
-        /// Nodes to stay connected to, each "0x<node id>@host:port". At most 256.
+        /// Nodes to stay connected to, each `"0x<node id>@host:port"`. At most 256.
         peers: Vec<PeerAddress> = Vec::new();
         /// The most connections that others may open, all together.
         max_inbound: u32 = 128;

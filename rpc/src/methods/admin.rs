@@ -9,7 +9,7 @@ methods! {
 
     /// Connects to a node and stays connected, until the node restarts: what shall last stands in p2p.peers.
     "admin_addPeer" AddPeer {
-        /// The node: "0x<node id>@host:port".
+        /// The node: `0x<node id>@host:port`.
         peer "peer": String,
     } -> view::PeerChange, "nodeId.", {"peer": "0x0000000000000000000000000000000000000000000000000000000000000001@192.0.2.1:27000"};
 
