@@ -38,9 +38,7 @@ impl Instance {
         }
         refuse_unknown_families(dir, role, families, formats)?;
         // Before RocksDB reads the write-ahead log: its recovery can loop for ever on a damaged record header.
-        if role == Role::Consensus {
-            torn::refuse_damage(dir)?;
-        }
+        torn::refuse_damage(dir, role)?;
         // Opening diagnoses whatever fails here, and checks the format again under the lock.
         let db = DB::open_for_read_only(&options::database(role), dir, false).ok();
         let found = db.and_then(|db| db.get(FORMAT_KEY).ok()??.try_into().ok());

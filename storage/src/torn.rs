@@ -17,24 +17,27 @@ use std::path::{Path, PathBuf};
 /// Verifies every write-ahead log in `dir`. Writes nothing, because another process may own the directory.
 ///
 /// # Errors
-/// [`StorageError::Corrupt`] for any damage other than a torn last record, or if the disk fails.
-pub(crate) fn refuse_damage(dir: &Path) -> Result<(), StorageError> {
+/// [`StorageError::Corrupt`] if the disk fails, or for damage that recovery must not see. In the consensus log that is anything
+/// but a torn last record. The ledger recovers to the record before the damage, unless RocksDB's reader would loop on it forever.
+pub(crate) fn refuse_damage(dir: &Path, role: Role) -> Result<(), StorageError> {
     let logs = logs(dir)?;
     for log in &logs {
         let bytes = match fs::read(log) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             read => read.map_err(|error| StorageError::from_io(&error, log))?,
         };
-        let offset = match scan::end_of(&bytes) {
-            End::Complete => continue,
-            End::Torn(_) if logs.last() == Some(log) => continue,
-            End::Torn(offset) | End::Damaged(offset) => offset,
+        let reason = match role {
+            Role::Consensus => match scan::end_of(&bytes) {
+                End::Complete => continue,
+                End::Torn(_) if logs.last() == Some(log) => continue,
+                End::Torn(at) | End::Damaged(at) => format!("the synced record at byte {at} is damaged"),
+            },
+            Role::Ledger => match scan::recycled_header(&bytes) {
+                None => continue,
+                Some(at) => format!("the record header at byte {at} is damaged"),
+            },
         };
-        return Err(StorageError::Corrupt {
-            path: log.clone(),
-            reason: format!("the synced record at byte {offset} is damaged"),
-            next_step: Role::Consensus.next_step(),
-        });
+        return Err(StorageError::Corrupt { path: log.clone(), reason, next_step: role.next_step() });
     }
     Ok(())
 }

@@ -289,6 +289,34 @@ fn a_hole_in_the_ledgers_log_takes_it_back_to_the_last_whole_block_before_it() {
     assert_whole(&open(copy.path()).unwrap().ledger(GROUP), 49);
 }
 
+/// RocksDB's recovery never ends at a header that claims a kind of recycled logs.
+#[test]
+fn a_damaged_record_kind_in_the_ledgers_log_is_refused_or_recovered_from() {
+    let dir = tempfile::tempdir().unwrap();
+    let storage = open(dir.path()).unwrap();
+    write_blocks(&storage, 0..3);
+    let kind_at = fs::metadata(newest(&dir.path().join("ledger"), "log")).unwrap().len() + 6;
+    write_blocks(&storage, 3..6);
+    for kind in [0, 5, 6, 7, 8, 9, 10, 11, 12, 130, 131, 255] {
+        let copy = copy_as_killed(dir.path());
+        let log = newest(&copy.path().join("ledger"), "log");
+        let mut bytes = fs::read(&log).unwrap();
+        bytes[usize::try_from(kind_at).unwrap()] = kind;
+        fs::write(&log, &bytes).unwrap();
+        let (sender, receiver) = std::sync::mpsc::channel();
+        let path = copy.path().to_owned();
+        std::thread::spawn(move || sender.send(open(&path).map(|storage| storage.ledger(GROUP).tip())));
+        let opened = receiver.recv_timeout(std::time::Duration::from_secs(60));
+        match opened.unwrap_or_else(|_| panic!("kind {kind}: opening does not end")) {
+            Ok(tip) => assert!(tip >= Some(2), "kind {kind}: {tip:?}"),
+            Err(error) => {
+                assert_corrupt_inside(&error, &copy.path().join("ledger"));
+                assert_eq!(fs::read(&log).unwrap(), bytes, "a refused log stays as it is");
+            }
+        }
+    }
+}
+
 /// Reopening moves what the write-ahead log held into sorted files.
 fn reopened(dir: &Path) {
     drop(open(dir).unwrap());

@@ -13,6 +13,8 @@ const WHOLE: u8 = 1;
 const FIRST: u8 = 2;
 const MIDDLE: u8 = 3;
 const LAST: u8 = 4;
+/// Kinds that only recycled logs have. No instance recycles its logs.
+const RECYCLED_KINDS: [u8; 6] = [5, 6, 7, 8, 11, 131];
 /// The smallest unit that a disk writes whole or not at all.
 const SECTOR_BYTES: usize = 512;
 
@@ -91,6 +93,18 @@ pub(super) fn end_of(log: &[u8]) -> End {
     } else {
         End::Damaged(record)
     }
+}
+
+/// The offset of the first header that claims a kind of recycled logs. Like RocksDB's reader, this skips the rest of a block after
+/// any other bad fragment.
+pub(super) fn recycled_header(log: &[u8]) -> Option<usize> {
+    (0..log.len()).step_by(BLOCK_BYTES).find_map(|block| {
+        let next = |header: &Header| header.is_intact(log).then(|| Header::read(log, header.end()))?;
+        std::iter::successors(Header::read(log, block), next)
+            .take_while(|header| header.at + HEADER_BYTES <= block + BLOCK_BYTES)
+            .find(|header| RECYCLED_KINDS.contains(&header.kind))
+            .map(|header| header.at)
+    })
 }
 
 /// The rest of a block is padding where no header fits.
