@@ -1,17 +1,13 @@
-# Everything a developer needs: `make testnet` starts a local network, `make test` runs all checks.
-# One build profile for all (--release): RocksDB takes minutes, once.
+# `make testnet` starts a local network. `make check`, `make test` and `make test-full` are the test tiers: see CONTRIBUTING.md.
 
 CARGO ?= cargo
+export CARGO
 export CARGO_TARGET_DIR ?= $(CURDIR)/target
 WITAN := $(CARGO_TARGET_DIR)/release/witan
+RUN_TIER := python3 scripts/testing/run.py
 
-# Tests of these crates plant mistakes in what they build. The others' tests are built without them, as what users run is: so that is
-# what they try, and it is built once.
-PLANTING := witan-consensus witan-testnet
-OTHERS := --workspace $(addprefix --exclude ,$(PLANTING))
-
-.PHONY: build testnet test lint unit clients web-test web-soak install soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd
-.PHONY: test-upgrade api-check
+.PHONY: build testnet check test test-full lint unit clients web-test web-soak test-upgrade api-check
+.PHONY: install soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd
 
 ## Builds target/release/witan.
 build: install
@@ -23,21 +19,26 @@ build: install
 testnet: build
 	$(WITAN) testnet up -n 4
 
-## All checks, as CI runs them.
-test: install lint unit clients web-test
+## The test tiers, from short to long; CI runs `make test`. SUITES names some of a tier's suites, such as SUITES="sim acceptance".
+check test test-full: install
+	@$(RUN_TIER) $@ $(SUITES)
 
-## The clients in other languages, and the examples of README.md, against a local network. `unit` has built the Rust one already.
-clients: build
-	@sh scripts/install-clients.sh
-	$(CARGO) build --release --locked $(OTHERS) --example hello
-	sh scripts/test-clients.sh "$(WITAN)" "$(dir $(WITAN))examples/hello"
+## Formatting, clippy, rustdoc and the linters of the other languages.
+lint: install
+	@$(RUN_TIER) test format clippy doc scripts
+
+## Every Rust test, in full.
+unit: install
+	@$(RUN_TIER) test-full unit doctests models sim acceptance
+
+## The clients in other languages, and the examples of README.md, against a local network.
+clients: install
+	@$(RUN_TIER) test clients
 
 ## The explorer in a headless Chromium against a local network: every tab, searches, a transaction across groups, proofs, a fault.
 ## WITAN_SCREENSHOTS=1 puts pictures of it into docs/images.
-web-test: build
-	@sh scripts/install-clients.sh
-	@sh scripts/install-chromium.sh
-	sh scripts/test-web.sh "$(WITAN)"
+web-test: install
+	@$(RUN_TIER) test explorer
 
 ## The explorer left open under load, for FOR, such as 30m: what it takes of the browser's memory and of the node.
 web-soak: build
@@ -45,20 +46,10 @@ web-soak: build
 	@sh scripts/install-chromium.sh
 	sh scripts/test-web.sh "$(WITAN)" soak $(FOR)
 
-lint:
-	$(CARGO) fmt --all --check
-	$(CARGO) clippy --release --locked --workspace --all-targets -- -D warnings
-
-unit:
-	@status=0; \
-	$(CARGO) test --release --locked --no-fail-fast $(addprefix -p ,$(PLANTING)) || status=1; \
-	$(CARGO) test --release --locked --no-fail-fast $(OTHERS) || status=1; \
-	exit $$status
-
 ## Replaces four nodes of the released commit with this build, one by one, under load. Builds that commit once.
 test-upgrade: build
-	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)") && \
-		$(CARGO) run --release --locked -p witan-testnet --example upgrade -- "$$old" "$(WITAN)"
+	$(CARGO) build --locked --workspace --example upgrade
+	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)") && "$(CARGO_TARGET_DIR)/debug/examples/upgrade" "$$old" "$(WITAN)"
 
 ## Compares the public Rust API with the released commit. Installs cargo-semver-checks into the build folder once.
 api-check: install

@@ -4,7 +4,7 @@
 //! A model that sees nothing would pass as well, so each also runs with rules broken one by one, and must find the fork.
 //!
 //! ```sh
-//! cargo test --release -p witan-consensus --test all models -- --nocapture             # prints how many states there are
+//! cargo test -p witan-consensus --test all models -- --nocapture             # prints how many states there are
 //! WITAN_MODEL_SOAK=1 cargo test --release -p witan-consensus --test all never_forks -- --nocapture
 //! ```
 

@@ -5,7 +5,7 @@
 //! A story whose outputs change fails. If the change is wanted, write the outputs anew and read the difference:
 //!
 //! ```sh
-//! WITAN_WRITE_SCRIPTS=1 cargo test --release -p witan-consensus --test all scripts
+//! WITAN_WRITE_SCRIPTS=1 cargo test -p witan-consensus --test all scripts
 //! git diff consensus/tests/scripts
 //! ```
 //!

@@ -68,7 +68,6 @@ check_typescript() {
 }
 
 sh scripts/install-clients.sh
-# shellcheck source=/dev/null
 . scripts/clients-node.sh
 install_shellcheck
 install_python_linters
@@ -83,5 +82,6 @@ matching '\.py$' | on_files "$venv/bin/ruff" format --quiet --no-cache --diff ||
 matching '\.py$' | without_tests | on_files "$venv/bin/mypy" --strict --cache-dir "$venv/cache" || status=1
 matching '\.[cm]?[jt]s$' | on_files "$lint/node_modules/.bin/eslint" -c "$lint/eslint.config.mjs" --max-warnings 0 || status=1
 matching '\.[cm]?ts$' | without_tests | check_typescript || status=1
-shell_scripts | on_files shellcheck || status=1
+# SC1091 asks to follow sourced files, which are linted on their own or exempt.
+shell_scripts | on_files shellcheck --exclude=SC1091 || status=1
 exit $status

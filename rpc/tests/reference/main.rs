@@ -1,6 +1,6 @@
 //! docs/rpc.md and the TypeScript client's document are made from the table of methods, and say what it says.
 //!
-//! `WITAN_WRITE_DOCS=1 cargo test --release -p witan-rpc --test reference` writes them anew.
+//! `WITAN_WRITE_DOCS=1 cargo test -p witan-rpc --test reference` writes them anew.
 #![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test fails by panicking")]
 
 mod markdown;
