@@ -38,7 +38,7 @@ impl Default for Limits {
     }
 }
 
-/// Where an unfinished step resumes. The encoding is frozen, because a later release may be the one that resumes.
+/// Position at which an unfinished step resumes. The encoding is frozen, because a later release may be the one that resumes.
 #[derive(Default, BorshSerialize, BorshDeserialize)]
 struct Cursor {
     /// Index into the step's passes.

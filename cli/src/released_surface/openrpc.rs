@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 type Schema = Map<String, Value>;
 
-/// Who writes the JSON that a schema describes.
+/// The side that writes the JSON that a schema describes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Side {
     Request,

@@ -71,7 +71,7 @@ fn sample_document() -> Value {
     })
 }
 
-/// What breaks if the sample document holds `value` at `pointer`.
+/// Returns the breaks if the sample document holds `value` at `pointer`.
 fn breaks_by(pointer: &str, value: Value) -> Vec<String> {
     let mut changed = sample_document();
     let (parent, key) = pointer.rsplit_once('/').unwrap();
@@ -130,7 +130,7 @@ fn removals_and_changes_in_an_openrpc_document_break() {
     assert_breaks(&breaks, "m params.op{op=\"put\"}: now requires n");
 }
 
-/// What breaks if `change` is applied to the subcommand of a sample parser.
+/// Returns the breaks if `change` is applied to the subcommand of a sample parser.
 fn breaks_after(change: fn(Command) -> Command) -> Vec<String> {
     let run = Command::new("run").alias("go").args([
         Arg::new("file"),

@@ -101,7 +101,7 @@ fn contents(storage: &Storage) -> [Contents; 2] {
     )
 }
 
-/// What [`released`] must hold once its two families have these suffixes.
+/// Expected contents of [`released`] once its two families have these suffixes.
 fn expected(formats: [u32; 2], suffixes: [&str; 2]) -> [Contents; 2] {
     [0, 1].map(|index| {
         let mut all = Contents::from([(("default", FORMAT_KEY.into()), formats[index].to_be_bytes().into())]);

@@ -1,4 +1,4 @@
-//! What the upgrade test verifies about running nodes.
+//! Checks of running nodes during the upgrade test.
 
 use crate::Failure;
 use crate::load::Write;

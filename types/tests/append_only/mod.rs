@@ -5,7 +5,7 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-/// How a file divides into cases. Lines that start with `#` are comments, and may change.
+/// Division of a file into cases. Lines that start with `#` are comments, and may change.
 #[derive(Clone, Copy)]
 #[allow(dead_code, reason = "each crate uses one layout")]
 pub(crate) enum Layout {

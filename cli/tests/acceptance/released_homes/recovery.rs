@@ -1,4 +1,4 @@
-//! What `kill -9` interrupted under the released binary, and how the current one must finish it.
+//! Recovery of the work that `kill -9` interrupted under the released binary.
 
 use super::compare::difference;
 use super::fixture::{Fixture, Pending};

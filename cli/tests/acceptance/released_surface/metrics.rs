@@ -7,12 +7,12 @@ use regex::Regex;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// How long a node may take to serve all regular metrics; some are updated on a timer.
+/// Deadline for a node to serve all regular metrics; some are updated on a timer.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// How long a recording waits for those.
+/// Time that a recording waits for those.
 const SETTLING: Duration = Duration::from_secs(10);
 
-/// What n0 serves once it has executed two blocks.
+/// Returns the metrics of n0 once it has executed two blocks.
 pub(super) async fn served(testnet: &Testnet) -> Facts {
     for value in ["1", "2"] {
         testnet.put("n0", "metrics", value).await;
