@@ -15,18 +15,19 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Each crate with the crates of this workspace that it may depend on, for its tests too.
-const ARROWS: [(&str, &[&str]); 13] = [
+const ARROWS: [(&str, &[&str]); 14] = [
     ("types", &[]),
     ("consensus", &["types"]),
     ("ledger", &["types"]),
     ("replica", &["types", "consensus", "ledger"]),
     ("light", &["types", "ledger"]),
+    ("input", &[]),
     ("storage", &["types", "ledger"]),
     ("p2p", &["types"]),
     ("rpc", &["types"]),
-    ("node", &["types", "consensus", "ledger", "replica", "light", "storage", "p2p", "rpc"]),
-    ("testnet", &["types", "consensus", "ledger", "replica", "light", "rpc"]),
-    ("cli", &["types", "ledger", "light", "rpc", "node", "testnet"]),
+    ("node", &["types", "consensus", "ledger", "replica", "light", "input", "storage", "p2p", "rpc"]),
+    ("testnet", &["types", "consensus", "ledger", "replica", "light", "input", "rpc"]),
+    ("cli", &["types", "ledger", "light", "input", "rpc", "node", "testnet"]),
     ("tidy", &[]),
     (
         "compat/released-program",

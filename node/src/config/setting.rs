@@ -1,7 +1,8 @@
 //! How one value is read from the file, read from text, and shown.
 
+use ipnet::IpNet;
 use std::fmt;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 use witan_p2p::PeerAddress;
@@ -133,6 +134,18 @@ impl Setting for SocketAddr {
     fn read(value: &toml::Value) -> Result<SocketAddr, String> {
         let expected = "an address and a port such as \"127.0.0.1:27001\"";
         text_of(value, expected)?.parse().map_err(|_| expected.into())
+    }
+
+    fn show(&self) -> String {
+        quoted(self)
+    }
+}
+
+impl Setting for IpNet {
+    fn read(value: &toml::Value) -> Result<IpNet, String> {
+        let expected = "an IP address or a network, such as \"10.0.0.7\" or \"10.0.0.0/8\"";
+        let text = text_of(value, expected)?;
+        text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)).map_err(|_| expected.into())
     }
 
     fn show(&self) -> String {

@@ -1,6 +1,7 @@
 //! The one list of settings: from it come the structures, the defaults, the keys, and the commented file.
 
 use super::setting::{Follow, LogFormat, LogLevel, Optional, Setting};
+use ipnet::IpNet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -136,6 +137,8 @@ settings! {
         requests_per_second: u32 = 1000;
         /// Whether a devnet limits its own machine all the same.
         limit_loopback: bool = false;
+        /// Reverse proxies whose forwarded client address the limits follow: addresses or networks, such as "10.0.0.0/8".
+        trusted_proxies: Vec<IpNet> = Vec::new();
         /// A file, in the node's home unless the path is absolute, with the bearer token that every call must show; "off"
         /// lets everyone call who can connect.
         auth: Optional<PathBuf> = Optional(None);
