@@ -146,6 +146,8 @@ fn syntax_hint(error: &serde_json::Error, text: &str, offset: usize) -> Option<&
         return Some("write a backslash as \\\\");
     }
     match character {
+        _ if error.to_string().starts_with("trailing comma") => None,
+        '}' | ']' if text.get(..offset)?.trim_end().ends_with(',') => Some("remove the trailing comma"),
         '/' | '#' => Some("JSON has no comments"),
         '\'' => Some("JSON needs double quotes"),
         '`' => Some("remove the Markdown fence"),
