@@ -23,8 +23,8 @@ pub(crate) struct Group {
 impl Group {
     /// What names the group: where it begins and ends among the records of its part of the network.
     pub(crate) fn span(&self) -> Span {
-        let line = |record: Option<&Record>| record.map_or(0, |record| record.line);
-        Span { home: self.home, first: line(self.records.first()), last: line(self.records.last()) }
+        let id = |record: Option<&Record>| record.map_or(0, |record| record.id);
+        Span { home: self.home, first: id(self.records.first()), last: id(self.records.last()) }
     }
 
     /// Its keys, some more than once.
@@ -35,8 +35,8 @@ impl Group {
     /// What the transaction does: of several records of a key only the last one would be seen.
     pub(crate) fn ops(&self) -> Vec<Op> {
         let last: BTreeMap<&Vec<u8>, u64> =
-            self.records.iter().map(|record| (&record.key, record.line)).collect();
-        let stays = |record: &&Record| last.get(&record.key) == Some(&record.line);
+            self.records.iter().map(|record| (&record.key, record.id)).collect();
+        let stays = |record: &&Record| last.get(&record.key) == Some(&record.id);
         self.records.iter().filter(stays).map(Record::op).collect()
     }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead as _, BufReader, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
-use witan_types::GroupId;
+use witan_types::{GroupId, sha256};
 
 /// What a journal is bound to. With any other chain, file or signer it says nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,7 +21,7 @@ pub(crate) struct Binding {
     pub(crate) signer: String,
 }
 
-/// Consecutive records of one part of the network, by the lines of the first and the last. Between them in the file may stand
+/// Consecutive records of one part of the network, by the ids of the first and the last. Between them in the file may stand
 /// records of other parts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Span {
@@ -121,19 +121,29 @@ impl Journal {
         PathBuf::from(path)
     }
 
-    /// Opens or makes the journal at `path`. One with another binding is started anew, and so is any if `afresh`.
+    /// Returns the journal's path for a file whose own folder is read-only: in the user's state folder, if there is one.
+    pub(crate) fn fallback_path_for(file: &Path) -> Option<PathBuf> {
+        let folder = |name: &str| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
+        let state = folder("XDG_STATE_HOME").or_else(|| Some(folder("HOME")?.join(".local/state")))?;
+        let name = hex::encode(sha256(&[file.canonicalize().ok()?.as_os_str().as_encoded_bytes()]).0);
+        Some(state.join("witan/imports").join(name))
+    }
+
+    /// Opens the file at `path`, and creates it and its folder if necessary.
+    pub(crate) fn open_file(path: &Path) -> io::Result<File> {
+        path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
+        OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)
+    }
+
+    #[cfg(test)]
+    pub(crate) fn open(path: PathBuf, binding: &Binding, afresh: bool) -> io::Result<Opened> {
+        Journal::take(Journal::open_file(&path)?, path, binding, afresh)
+    }
+
+    /// Reads the journal in `file`, which errors call `path`. One with another binding is started anew, and so is any if `afresh`.
     ///
     /// # Errors
     /// If it can't be read or written, or another process has it open.
-    pub(crate) fn open(path: PathBuf, binding: &Binding, afresh: bool) -> io::Result<Opened> {
-        let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(&path)?;
-        Journal::take(file, path, binding, afresh)
-    }
-
-    /// The same with an open file, which may have no name any more; `path` is for people.
-    ///
-    /// # Errors
-    /// As [`Journal::open`].
     pub(crate) fn take(mut file: File, path: PathBuf, binding: &Binding, afresh: bool) -> io::Result<Opened> {
         file.try_lock().map_err(|error| io::Error::other(format!("another import has it open: {error}")))?;
         let (found, progress, length) = read(&mut file)?;

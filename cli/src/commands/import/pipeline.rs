@@ -69,7 +69,7 @@ pub(crate) trait Network {
 /// What the import came to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Counts {
-    /// Records in the file, blank lines left out.
+    /// Rows that are loaded or rejected; skipped ones never get here.
     pub(crate) read: u64,
     /// Records whose transaction is committed.
     pub(crate) loaded: u64,
@@ -217,9 +217,9 @@ impl<'a, F: FnMut() -> io::Result<Option<Line>>> Import<'a, F> {
         let Group { home, records } = group;
         let mut left = Vec::with_capacity(records.len());
         for record in records {
-            if let Some(reason) = self.before.refusal(record.line).map(str::to_owned) {
+            if let Some(reason) = self.before.refusal(record.id).map(str::to_owned) {
                 self.reject(record.line, &reason, "in an earlier run");
-            } else if self.before.is_done(home, record.line) {
+            } else if self.before.is_done(home, record.id) {
                 self.counts.loaded += 1;
                 self.counts.loaded_before += 1;
             } else {
@@ -391,9 +391,8 @@ impl<'a, F: FnMut() -> io::Result<Option<Line>>> Import<'a, F> {
             return Ok(());
         };
         if let [record] = group.records.as_slice() {
-            let line = record.line;
-            self.reject(line, reason, "by the network");
-            return self.note(Note::Refused { line, reason: reason.to_owned() });
+            self.reject(record.line, reason, "by the network");
+            return self.note(Note::Refused { line: record.id, reason: reason.to_owned() });
         }
         let (first, second) = group.halves();
         self.backlog.push_front(second);

@@ -27,7 +27,7 @@ fn line(number: u64, value_bytes: usize, good: bool) -> Line {
     if good {
         // Some keys come again.
         let key = (number % 150).to_string().into_bytes();
-        Ok(Record { line: number, key, value: vec![b'v'; value_bytes] })
+        Ok(Record { id: number, line: number, key, value: vec![b'v'; value_bytes] })
     } else {
         Err(Rejection { line: number, reason: Reason::BadJson, detail: String::new() })
     }
@@ -84,8 +84,9 @@ proptest! {
 
 #[test]
 fn keys_of_all_parts_in_turn_fill_as_few_groups_as_those_of_one() {
-    let lines = (1..=1_920)
-        .map(|line| Ok(Record { line, key: format!("{}{line}", line % 3).into(), value: vec![b'v'] }));
+    let lines = (1..=1_920).map(|line| {
+        Ok(Record { id: line, line, key: format!("{}{line}", line % 3).into(), value: vec![b'v'] })
+    });
     let (groups, _) = group_all(lines.collect());
     assert_eq!(groups.len(), 1_920 / MAX_GROUP_KEYS);
 }
@@ -94,7 +95,7 @@ fn keys_of_all_parts_in_turn_fill_as_few_groups_as_those_of_one() {
 fn of_the_records_of_a_key_a_transaction_writes_the_last() {
     let lines = (1..=3_000_u64).map(|line| {
         let (key, value) = (format!("a{}", line % 10).into(), line.to_string().into_bytes());
-        Ok(Record { line, key, value })
+        Ok(Record { id: line, line, key, value })
     });
     let (groups, _) = group_all(lines.collect());
     assert!(groups.len() <= 2, "{} groups", groups.len());

@@ -183,7 +183,7 @@ fn import(lines: &[Line], journal: &Path, network: &mut FakeNetwork) -> Result<C
 fn record(line: u64, key: &str, value_bytes: usize) -> Line {
     let mut value = line.to_string().into_bytes();
     value.resize(value.len().max(value_bytes), b'.');
-    Ok(Record { line, key: key.into(), value })
+    Ok(Record { id: line, line, key: key.into(), value })
 }
 
 /// A file of records over few enough keys that some come again, with some bad lines and some poison.

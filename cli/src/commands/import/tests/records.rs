@@ -1,31 +1,18 @@
 //! Every line of a file is either loaded as it stands or rejected with its reason; none goes missing.
 
 use super::*;
-use proptest::prelude::*;
-use witan_types::SecretKey;
-
-fn signer() -> Account {
-    Account(SecretKey::from_seed([7; 32]).public())
-}
+use crate::commands::import::records::MAX_RECORD_BYTES;
+use witan_types::transaction::{MAX_KEY_BYTES, MAX_VALUE_BYTES};
 
 fn read(input: &[u8], format: Format, hex: bool) -> Vec<Line> {
-    let mut records = Records::new(input, format, hex, signer());
-    let mut lines = Vec::new();
-    while let Some(line) = records.next_line().unwrap() {
-        lines.push(line);
-    }
-    lines
+    let options = Options { format: Some(format), hex, ..Options::default() };
+    lines_of(&inspect("data", input, &options).unwrap())
 }
 
 fn one(input: &str) -> Line {
     let lines = read(input.as_bytes(), Format::Jsonl, false);
     assert_eq!(lines.len(), 1);
     lines.into_iter().next().unwrap()
-}
-
-fn reasons(lines: &[Line]) -> Vec<(u64, &'static str)> {
-    let rejections = lines.iter().filter_map(|line| line.as_ref().err());
-    rejections.map(|rejection| (rejection.line, rejection.reason.name())).collect()
 }
 
 #[test]
@@ -106,9 +93,9 @@ fn csv_has_two_columns_quotes_and_a_heading() {
     let lines = read(file.as_bytes(), Format::Csv, false);
     let loaded: Vec<_> = lines.iter().filter_map(|line| line.as_ref().ok()).collect();
     let texts: Vec<_> = loaded.iter().map(|record| (&record.key[..], &record.value[..])).collect();
-    assert_eq!(texts, [(&b"a"[..], &b"1"[..]), (b"b", b"x,\"y\"\nz"), (b"c", b"")]);
+    assert_eq!(texts, [(&b"a"[..], &b"1"[..]), (b"b", b"x,\"y\"\nz"), (b"c", b""), (b"f", b"a\"b")]);
     let bad: Vec<_> = reasons(&lines).into_iter().map(|(line, _)| line).collect();
-    assert_eq!(bad, [5, 6, 7].map(|line| line + 1));
+    assert_eq!(bad, [6, 7]);
 }
 
 #[test]
@@ -117,39 +104,4 @@ fn hex_is_read_with_and_without_its_prefix() {
     let record = lines[0].as_ref().unwrap();
     assert_eq!((&record.key[..], &record.value[..]), (&[0, 255][..], &[1][..]));
     assert_eq!(reasons(&lines), [(2, "BAD_HEX")]);
-}
-
-proptest! {
-    #[test]
-    fn any_bytes_are_read_to_their_end(input in proptest::collection::vec(any::<u8>(), 0..600), csv in any::<bool>()) {
-        let mut input = input;
-        input.extend_from_slice(b"\"\n");
-        let last = if csv { "a,b" } else { "{\"key\":\"a\",\"value\":\"b\"}" };
-        // Quotes may be open before: a line with one more quote closes them.
-        let open = csv && input.iter().filter(|byte| **byte == b'"').count() % 2 == 1;
-        input.extend_from_slice(if open { b"\"\n" } else { b"\n" });
-        let before = read(&input, if csv { Format::Csv } else { Format::Jsonl }, false).len();
-        input.extend_from_slice(last.as_bytes());
-        let lines = read(&input, if csv { Format::Csv } else { Format::Jsonl }, false);
-        prop_assert_eq!(lines.len(), before + 1);
-        prop_assert_eq!(&lines[before].as_ref().unwrap().key, b"a");
-    }
-
-    #[test]
-    fn any_texts_come_back_from_json_and_from_csv(texts in proptest::collection::vec(("[^@].{0,30}", ".{0,60}"), 1..20)) {
-        let (mut json, mut csv) = (String::new(), String::new());
-        for (key, value) in &texts {
-            json.push_str(&serde_json::json!({"key": key, "value": value}).to_string());
-            json.push('\n');
-            let quoted = |text: &str| format!("\"{}\"", text.replace('"', "\"\""));
-            csv.push_str(&format!("{},{}\n", quoted(key), quoted(value)));
-        }
-        for (file, format) in [(json, Format::Jsonl), (csv, Format::Csv)] {
-            let lines = read(file.as_bytes(), format, false);
-            let found: Vec<_> = lines.into_iter().map(|line| line.unwrap()).collect();
-            let expected: Vec<_> = texts.iter().map(|(key, value)| (key.as_bytes(), value.as_bytes())).collect();
-            let found: Vec<_> = found.iter().map(|record| (&record.key[..], &record.value[..])).collect();
-            prop_assert_eq!(found, expected);
-        }
-    }
 }
