@@ -8,6 +8,8 @@
 //! data/                the databases, the lock that keeps a second process out, and the owner's socket
 //! ```
 
+pub use crate::genesis_file::read_genesis;
+
 use crate::config::{Config, Overrides};
 use crate::error::NodeError;
 use crate::keys::{self, PasswordSource};
@@ -226,22 +228,6 @@ fn holder(file: &mut File) -> String {
         Ok(_) if !text.is_empty() => text,
         _ => "of unknown id".into(),
     }
-}
-
-/// The genesis of a file, checked.
-///
-/// # Errors
-/// If the file can't be read or breaks a rule.
-pub fn read_genesis(path: &Path) -> Result<Genesis, NodeError> {
-    let refuse = |why: String| NodeError::GenesisFile { path: path.to_owned(), why };
-    let size = std::fs::metadata(path).map_err(NodeError::file("read", path))?.len();
-    if size > MAX_GENESIS_BYTES {
-        return Err(refuse(format!("it has {size} bytes, above {MAX_GENESIS_BYTES}")));
-    }
-    let text = std::fs::read_to_string(path).map_err(NodeError::file("read", path))?;
-    let genesis: Genesis = serde_json::from_str(&text).map_err(|error| refuse(error.to_string()))?;
-    genesis.check().map_err(|source| NodeError::Genesis { path: path.to_owned(), source })?;
-    Ok(genesis)
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ mod epoch_view;
 mod error;
 mod event_loop;
 mod faults;
+pub mod genesis_file;
 mod groups;
 pub mod home;
 mod inbound;

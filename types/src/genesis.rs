@@ -3,6 +3,7 @@
 mod json;
 mod operators;
 mod parameters;
+mod rules;
 
 pub use operators::{MAX_OPERATORS, Operators};
 pub use parameters::Parameters;
@@ -17,7 +18,6 @@ use crate::ids::{BlockId, ChainId, Epoch, GroupId, NodeId, ValidatorIndex};
 use borsh::{BorshDeserialize, BorshSerialize};
 use json::{hex32, hex32_list, text};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
@@ -285,93 +285,5 @@ impl Genesis {
             time_ms: self.time_ms,
             payload_root: Payload::default().root(),
         }
-    }
-
-    /// Judges the whole document.
-    ///
-    /// # Errors
-    /// The first rule it breaks.
-    pub fn check(&self) -> Result<(), GenesisError> {
-        if !(1..=MAX_VALIDATORS).contains(&self.validators.len()) {
-            return Err(GenesisError::ValidatorCount(self.validators.len()));
-        }
-        if let Some(named) = self.validators.iter().find(|entry| entry.name.len() > MAX_NAME_BYTES) {
-            return Err(GenesisError::Name(named.name.clone()));
-        }
-        self.check_keys()?;
-        self.check_followers()?;
-        self.operators.check().map_err(GenesisError::Operators)?;
-        self.check_groups()?;
-        self.check_balances()?;
-        self.parameters.check().map_err(GenesisError::Parameter)
-    }
-
-    fn check_keys(&self) -> Result<(), GenesisError> {
-        if let Some(entry) = self.validators.iter().find(|entry| entry.key.is_of_small_order()) {
-            return Err(GenesisError::NobodysKey(entry.name.clone()));
-        }
-        for (place, one) in self.validators.iter().enumerate() {
-            for other in self.validators.iter().skip(place + 1) {
-                if one.key == other.key || one.node == other.node {
-                    return Err(GenesisError::SharedKey(one.name.clone(), other.name.clone()));
-                }
-            }
-        }
-        Ok(())
-    }
-
-    fn check_followers(&self) -> Result<(), GenesisError> {
-        let refuse = |why: String| Err(GenesisError::Followers(why));
-        if self.followers.len() > MAX_FOLLOWERS {
-            return refuse(format!(
-                "{} are listed, at most {MAX_FOLLOWERS} are possible",
-                self.followers.len()
-            ));
-        }
-        if !self.followers.is_empty() && !self.permissioned {
-            return refuse("anyone may follow unless genesis says \"permissioned\": true".into());
-        }
-        let mut seen: BTreeSet<NodeId> = self.validators.iter().map(|validator| validator.node).collect();
-        match self.followers.iter().find(|node| !seen.insert(**node)) {
-            Some(node) => refuse(format!("node {node} is listed twice, or is a validator's")),
-            None => Ok(()),
-        }
-    }
-
-    fn check_groups(&self) -> Result<(), GenesisError> {
-        let ascending = self.groups.iter().zip(0..).all(|(group, expected)| group.id == GroupId(expected));
-        if !ascending || !(2..=MAX_GROUPS).contains(&self.groups.len()) {
-            return Err(GenesisError::Groups);
-        }
-        if let Some(group) = self.groups.iter().find(|group| group.engine == EngineKind::Raft)
-            && !self.permissioned
-        {
-            return Err(GenesisError::RaftNeedsPermission(group.id));
-        }
-        match self.groups.iter().find(|group| !self.has_members(group)) {
-            Some(group) => Err(GenesisError::Members(group.id)),
-            None => Ok(()),
-        }
-    }
-
-    fn has_members(&self, group: &GenesisGroup) -> bool {
-        let Some(places) = &group.members else { return true };
-        let ascending = places.iter().zip(places.iter().skip(1)).all(|(one, next)| one < next);
-        let last_exists = places.last().is_some_and(|last| usize::from(*last) < self.validators.len());
-        group.id != GroupId::ROOT && ascending && last_exists
-    }
-
-    fn check_balances(&self) -> Result<(), GenesisError> {
-        let mut seen = BTreeSet::new();
-        let mut total = 0_u128;
-        for entry in &self.balances {
-            if !seen.insert(entry.account) {
-                return Err(GenesisError::Balances(format!("account {} is listed twice", entry.account)));
-            }
-            total = total
-                .checked_add(entry.balance)
-                .ok_or_else(|| GenesisError::Balances("all balances together exceed 128 bits".into()))?;
-        }
-        Ok(())
     }
 }

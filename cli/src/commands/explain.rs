@@ -9,9 +9,9 @@ use futures::future::join_all;
 use merge::{Answer, GroupFacts};
 use std::time::Duration;
 use tokio::task::JoinSet;
+use witan_node::home::read_genesis;
 use witan_testnet::local::Network;
 use witan_testnet::rpc::{Client, ClientError, Explanation, NodeStatus};
-use witan_types::Genesis;
 
 const EXAMPLE: &str = "\
 Example:
@@ -102,10 +102,7 @@ async fn ask(url: &str, token: Option<&str>) -> Option<Explanation> {
 
 /// Who votes in each group, and how many of them a block needs.
 fn groups_of(network: &Network) -> Result<Vec<GroupFacts>, CliError> {
-    let path = network.genesis_path();
-    let unreadable = |why: &dyn std::fmt::Display| CliError::failed(format!("{}: {why}", path.display()));
-    let text = std::fs::read_to_string(&path).map_err(|error| unreadable(&error))?;
-    let genesis: Genesis = serde_json::from_str(&text).map_err(|error| unreadable(&error))?;
+    let genesis = read_genesis(&network.genesis_path())?;
     let facts = |group| {
         let members = genesis.members(group).iter().map(|member| member.name.clone()).collect();
         Some(GroupFacts { group, members, quorum: genesis.committee(group)?.quorum() })

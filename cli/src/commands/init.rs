@@ -1,5 +1,6 @@
 //! `witan init`: makes the home of a node.
 
+use crate::commands::genesis;
 use crate::commands::keys::{KeyReport, Protection};
 use crate::context::Context;
 use crate::error::CliError;
@@ -11,7 +12,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use witan_node::NodeError;
 use witan_node::config::Config;
-use witan_node::home::{Home, read_genesis};
+use witan_node::home::Home;
 use witan_types::Genesis;
 
 const EXAMPLE: &str = "\
@@ -57,8 +58,9 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
         return Err(NodeError::Exists { path }.into());
     }
     // All that can be refused is, before the first file.
-    let genesis = args.chain.as_deref().map(read_genesis).transpose()?;
-    let plain = genesis.as_ref().is_some_and(|genesis| genesis.devnet);
+    let file = args.chain.as_deref().map(|path| genesis::read(path, context.output)).transpose()?;
+    let genesis = file.as_ref().map(|file| &file.genesis);
+    let plain = genesis.is_some_and(|genesis| genesis.devnet);
     let password = args.protection.password(plain)?;
     home.create()?;
     let mut keys = vec![KeyReport::make("node", &home.node_key_path(), password.as_ref())?];
@@ -66,14 +68,12 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
         keys.push(KeyReport::make("validator", &home.validator_key_path(), password.as_ref())?);
     }
     write_new(&home.config_path(), &Config::default().render())?;
-    if let Some(source) = &args.chain {
-        let text = std::fs::read_to_string(source)
-            .map_err(|error| CliError::failed(format!("can't read {}: {error}", source.display())))?;
-        write_new(&home.genesis_path(), &text)?;
+    if let Some(file) = &file {
+        write_new(&home.genesis_path(), file.text())?;
     }
-    let chain = genesis.as_ref().map(|genesis| genesis.chain().to_string());
+    let chain = genesis.map(|genesis| genesis.chain().to_string());
     let report = Report { home: args.home.clone(), chain, keys };
-    context.output.result(&report, || describe(&report, genesis.as_ref(), context.output));
+    context.output.result(&report, || describe(&report, genesis, context.output));
     Ok(())
 }
 

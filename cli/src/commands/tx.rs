@@ -3,6 +3,7 @@
 mod approve;
 pub(crate) mod check;
 mod dry_run;
+mod file;
 mod listing;
 pub(crate) mod signer;
 mod submitting;
@@ -15,11 +16,9 @@ use crate::commands::state::{find_account, write_document};
 use crate::context::Context;
 use crate::error::CliError;
 use approve::Standing;
-use serde_json::Value;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
-use witan_testnet::rpc::transaction_json::{unsigned_from_json, unsigned_to_json};
-use witan_testnet::rpc::{AnyJson, Phase, PhaseView, TransactionState, TxStatusView, Wait};
+use witan_testnet::rpc::{Phase, PhaseView, TransactionState, TxStatusView, Wait};
 use witan_types::transaction::MAX_TRANSACTION_BYTES;
 use witan_types::{Account, Key, Op, Transaction, TxId};
 
@@ -278,7 +277,7 @@ impl Args {
     fn fill(&self, transaction: &mut Transaction) -> Result<(), CliError> {
         let hex = self.options.hex;
         if let What::Send { file } = &self.what {
-            read_file(file, transaction, hex)?;
+            *transaction = file::read(file, transaction, hex).map_err(CliError::failed)?;
         } else {
             transaction.ops = self.what.ops(hex).map_err(CliError::Usage)?;
         }
@@ -312,38 +311,6 @@ impl What {
             | What::Watch { .. } => Vec::new(),
         })
     }
-}
-
-/// Reads ops and checks in their JSON form, which is that of JSON-RPC.
-fn read_file(file: &Path, transaction: &mut Transaction, hex: bool) -> Result<(), CliError> {
-    let refuse = |why: String| CliError::failed(format!("{}: {why}", file.display()));
-    let text = match file == Path::new("-") {
-        true => std::io::read_to_string(std::io::stdin()),
-        false => std::fs::read_to_string(file),
-    };
-    let text = text.map_err(|error| refuse(error.to_string()))?;
-    let AnyJson(given) = serde_json::from_str(&text).map_err(|error| refuse(format!("no JSON: {error}")))?;
-    *transaction = ops_from_json(given, transaction, hex).map_err(refuse)?;
-    Ok(())
-}
-
-/// `frame` with the ops and checks of a JSON document.
-fn ops_from_json(given: Value, frame: &Transaction, hex: bool) -> Result<Transaction, String> {
-    let encoding = text::encoding(hex);
-    let mut json = unsigned_to_json(frame, encoding);
-    match given {
-        Value::Array(ops) => {
-            json.insert("ops".into(), Value::Array(ops));
-        }
-        Value::Object(parts) => {
-            if let Some(unknown) = parts.keys().find(|name| !["ops", "checks"].contains(&name.as_str())) {
-                return Err(format!("unknown field {unknown:?}; expected ops and checks"));
-            }
-            json.extend(parts);
-        }
-        _ => return Err("expected an array of ops, or an object with ops and checks".into()),
-    }
-    unsigned_from_json(&json, "file", encoding).map_err(|error| error.to_string())
 }
 
 fn report(

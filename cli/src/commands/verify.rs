@@ -2,13 +2,13 @@
 
 mod document;
 
+use crate::commands::genesis;
 use crate::context::Context;
 use crate::error::CliError;
 use serde_json::json;
-use std::io::Read as _;
 use std::path::{Path, PathBuf};
+use witan_input::Document;
 use witan_light::Verifier;
-use witan_node::home::read_genesis;
 use witan_testnet::local::LocalError;
 use witan_types::{EngineKind, FaultModel, GroupId};
 
@@ -53,11 +53,11 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
     let mut verifier = start(args, context)?;
     for path in &args.epochs {
-        let text = read(path).map_err(|error| refuse(path, &error))?;
-        document::learn(&text, &mut verifier).map_err(|error| refuse(path, &error))?;
+        let text = read(path)?;
+        document::learn(text.text(), &mut verifier).map_err(|error| refuse(path, &error))?;
     }
-    let text = read(&args.file).map_err(|error| refuse(&args.file, &error))?;
-    let proved = document::verify(&text, &mut verifier).map_err(|error| refuse(&args.file, &error))?;
+    let text = read(&args.file)?;
+    let proved = document::verify(text.text(), &mut verifier).map_err(|error| refuse(&args.file, &error))?;
     let chain = verifier.chain().to_string();
     let engine = verifier.engine(proved.group, proved.epoch);
     let rests_on = std::iter::once((proved.group, proved.epoch)).chain(proved.others.iter().copied());
@@ -85,12 +85,12 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
 /// A verifier that knows what the user trusts.
 fn start(args: &Args, context: &Context) -> Result<Verifier, CliError> {
     if let Some(path) = &args.checkpoint {
-        let text = read(path).map_err(|error| refuse(path, &error))?;
-        return document::checkpoint(&text).map_err(|error| refuse(path, &error));
+        let text = read(path)?;
+        return document::checkpoint(text.text()).map_err(|error| refuse(path, &error));
     }
     let genesis = match &args.genesis {
-        Some(path) => read_genesis(path)?,
-        None => read_genesis(&local_genesis(context)?)?,
+        Some(path) => genesis::read(path, context.output)?.genesis,
+        None => genesis::read(&local_genesis(context)?, context.output)?.genesis,
     };
     Verifier::new(&genesis).map_err(|error| refuse(&args.file, &error))
 }
@@ -119,17 +119,8 @@ fn caveat(group: GroupId, engine: EngineKind) -> Option<String> {
     })
 }
 
-fn read(file: &Path) -> std::io::Result<String> {
-    let mut text = String::new();
-    let taken = if file == Path::new("-") {
-        std::io::stdin().lock().take(MAX_DOCUMENT_BYTES + 1).read_to_string(&mut text)?
-    } else {
-        std::fs::File::open(file)?.take(MAX_DOCUMENT_BYTES + 1).read_to_string(&mut text)?
-    };
-    if taken as u64 > MAX_DOCUMENT_BYTES {
-        return Err(std::io::Error::other(format!("more than {MAX_DOCUMENT_BYTES} bytes")));
-    }
-    Ok(text)
+fn read(file: &Path) -> Result<Document, CliError> {
+    Document::read_or_stdin(file, MAX_DOCUMENT_BYTES).map_err(|error| refuse(file, &error.details()))
 }
 
 #[cfg(test)]

@@ -43,6 +43,7 @@ mod faults;
 mod followers;
 mod http;
 mod import;
+mod input_files;
 mod lifecycle;
 mod listing;
 mod load;

@@ -52,6 +52,11 @@ impl Parameters {
     /// # Errors
     /// The rule they break, for people.
     pub fn check(&self) -> Result<(), &'static str> {
+        self.broken_rules().next().map_or(Ok(()), Err)
+    }
+
+    /// Returns every rule that they break.
+    pub(super) fn broken_rules(&self) -> impl Iterator<Item = &'static str> {
         let rules = [
             (self.base_timeout_ms >= 10, "baseTimeoutMs must be at least 10"),
             (self.max_timeout_ms >= self.base_timeout_ms, "maxTimeoutMs must be at least baseTimeoutMs"),
@@ -72,10 +77,7 @@ impl Parameters {
                 "maxBlockBytes must be 262144 to 1048576",
             ),
         ];
-        match rules.iter().find(|(holds, _)| !holds) {
-            Some((_, rule)) => Err(rule),
-            None => Ok(()),
-        }
+        rules.into_iter().filter(|(holds, _)| !holds).map(|(_, rule)| rule)
     }
 
     /// Judges them in the place of the ones that hold now.

@@ -11,6 +11,11 @@ struct Line {
     args: Args,
 }
 
+fn ops_from_json(given: serde_json::Value, frame: &Transaction, hex: bool) -> Result<Transaction, String> {
+    let document = witan_input::Document::from_text("ops.json", &given.to_string());
+    file::parse(&document, frame, hex).map_err(|error| error.to_string())
+}
+
 fn filled(words: &[&str]) -> Result<Transaction, CliError> {
     let line = Line::try_parse_from(std::iter::once(&"tx").chain(words)).expect("a command line");
     let mut transaction = frame();
@@ -109,4 +114,33 @@ fn a_transaction_across_groups_is_told_group_by_group_in_words() {
     assert_eq!(lines[0], "committed in block 9 of group 1, sealed, and over in every group");
     assert_eq!(lines[2], "  group 1: committed in block 9 (as the coordinator)");
     assert_eq!(lines[3], "  group 2: applied (visible)", "a height that is forgotten is left out");
+}
+
+#[test]
+fn a_file_reports_every_invalid_op_and_check_with_its_line() {
+    let problems = |text: &str| {
+        let error =
+            file::parse(&witan_input::Document::from_text("ops.json", text), &frame(), false).unwrap_err();
+        error.problems.iter().map(ToString::to_string).collect::<Vec<_>>()
+    };
+    let found = problems(
+        r#"{"ops": [{"op": "get", "key": "a"},
+ {"op": "put", "key": "a"},
+ {"op": "get", "kye": "a"}],
+ "check": [],
+ "checks": 7}"#,
+    );
+    let starts = [
+        "line 2, column 2: ops[1].value: expected text",
+        "line 3, column 16: ops[2].kye: expected no such field; ops[2] has op, key",
+        "line 4, column 2: unknown field \"check\"",
+        "line 5, column 2: checks: expected an array",
+    ];
+    assert_eq!(found.len(), starts.len(), "{found:?}");
+    assert!(found.iter().zip(starts).all(|(found, start)| found.starts_with(start)), "{found:?}");
+    assert!(problems("[\n{\"op\": \"fly\"}]")[0].starts_with("line 2, column 2: ops[0].op"));
+    assert_eq!(
+        problems(r#"{"checks": [], "ops": [], "checks": []}"#),
+        ["line 1, column 27: duplicate field `checks`"]
+    );
 }

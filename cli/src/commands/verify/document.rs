@@ -10,6 +10,7 @@ mod state;
 pub(super) use epoch::{checkpoint, learn};
 
 use serde_json::{Map, Value};
+use witan_input::Document;
 use witan_light::{Value as StoredValue, VerifiedBlock, Verifier};
 use witan_testnet::rpc::{
     AnyJson, EPOCH_PROOF_FORMAT, OUTCOME_PROOF_FORMAT, PROOF_FORMAT, ProofView, SLOT_PROOF_FORMAT, ValueView,
@@ -42,7 +43,7 @@ impl Proved {
 
 /// Reads a document; what a JSON-RPC answer carries may be given with its envelope.
 fn read(text: &str) -> Result<Map<String, Value>, String> {
-    let AnyJson(json) = serde_json::from_str(text).map_err(|error| format!("no JSON document: {error}"))?;
+    let AnyJson(json) = Document::from_text("", text).json().map_err(|error| error.details())?;
     let Value::Object(document) = json else {
         return Err("expected a JSON object".into());
     };

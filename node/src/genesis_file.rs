@@ -1,0 +1,77 @@
+//! Reading and validation of a genesis file.
+
+use crate::error::NodeError;
+use crate::home::MAX_GENESIS_BYTES;
+use std::fs::File;
+use std::ops::Range;
+use std::path::Path;
+use witan_input::{Document, InputError};
+use witan_types::Genesis;
+
+/// Unix times in seconds from 1973 on. As milliseconds they are before March 1973.
+const SECONDS: Range<u64> = 100_000_000..100_000_000_000;
+/// Unix times in microseconds from 1973 on. As milliseconds they are after the year 5000.
+const MIN_MICROSECONDS: u64 = 100_000_000_000_000;
+
+/// A valid genesis, with the text that it was read from.
+#[derive(Debug)]
+pub struct GenesisFile {
+    /// The genesis.
+    pub genesis: Genesis,
+    document: Document,
+}
+
+impl GenesisFile {
+    /// Reads and validates a file or pipe.
+    ///
+    /// # Errors
+    /// All fields that are invalid, or else all rules that it breaks, with their positions.
+    pub fn read(path: &Path) -> Result<GenesisFile, InputError> {
+        let document = Document::read(path, MAX_GENESIS_BYTES)?;
+        let genesis: Genesis = document.json()?;
+        if genesis.check().is_err() {
+            return Err(
+                document.json_error(genesis.broken_rules().map(|(path, error)| (path, error.to_string())))
+            );
+        }
+        Ok(GenesisFile { genesis, document })
+    }
+
+    /// Returns the text as UTF-8, with LF line ends and no byte order mark.
+    pub fn text(&self) -> &str {
+        self.document.text()
+    }
+
+    /// Returns a warning if the time is in another unit than milliseconds. It cannot be an error, since such chains may exist.
+    pub fn warning(&self) -> Option<String> {
+        let time = self.genesis.time_ms;
+        let problem = match time {
+            _ if SECONDS.contains(&time) => format!(
+                "timeMs {time} is in {}, so it looks like seconds: in milliseconds that is {}",
+                if time < 31 * 86_400_000 { "January 1970" } else { "the early 1970s" },
+                time * 1000
+            ),
+            MIN_MICROSECONDS.. => {
+                format!("timeMs {time} is after the year 5000, so it looks like microseconds or nanoseconds")
+            }
+            _ => return None,
+        };
+        let message =
+            format!("{problem}. Correct it only before the chain starts, since that changes the chain id");
+        Some(self.document.json_error([("timeMs".to_owned(), message)]).to_string())
+    }
+}
+
+/// Reads and validates a genesis. [`GenesisFile::read`] reports more about an invalid one.
+///
+/// # Errors
+/// If the file can't be read or breaks a rule.
+pub fn read_genesis(path: &Path) -> Result<Genesis, NodeError> {
+    let file = File::open(path).map_err(NodeError::file("read", path))?;
+    let document = Document::from_reader(path.display().to_string(), file, MAX_GENESIS_BYTES);
+    let genesis: Genesis = document
+        .and_then(|document| document.json())
+        .map_err(|error| NodeError::GenesisFile { path: path.to_owned(), why: error.details() })?;
+    genesis.check().map_err(|source| NodeError::Genesis { path: path.to_owned(), source })?;
+    Ok(genesis)
+}
