@@ -2,6 +2,7 @@
 
 import { joined, shown, utf8 } from "./bytes.js";
 import { TransportError, WitanError, isObject } from "./errors.js";
+import { rejectUnknownFields } from "./fields.js";
 import type { Methods } from "./rpc-types.js";
 import {
   type SubscriptionName,
@@ -46,6 +47,9 @@ export interface CallOptions {
   signal?: AbortSignal;
 }
 
+export const CLIENT_OPTIONS: (keyof ClientOptions)[] = ["fetch", "token", "timeoutMs", "webSocket"];
+const CALL_OPTIONS: (keyof CallOptions)[] = ["timeoutMs", "signal"];
+
 const DEFAULT_TIMEOUT_MS = 15_000;
 /** How long a node waits on a submission that does not say. */
 const DEFAULT_WAIT_MS = 10_000;
@@ -64,12 +68,14 @@ export class WitanClient {
     if (!/^https?:$/.test(new URL(url).protocol)) {
       throw new TypeError(`${shown(url)} is no address of a node: expected http://host:port`);
     }
+    rejectUnknownFields(options, CLIENT_OPTIONS, "client options");
     this.url = url;
     this.#options = options;
   }
 
   /** Calls a method. Throws a `WitanError` if the node answers one, and a `TransportError` if no answer comes. */
   async call<M extends MethodName>(method: M, ...[params, options]: Given<Params<M>>): Promise<Answer<M>> {
+    rejectUnknownFields(options ?? {}, CALL_OPTIONS, "call options");
     const id = this.#nextId++;
     const timeoutMs = options?.timeoutMs ?? this.#timeout(method, params);
     const answer = await this.#post({ jsonrpc: "2.0", id, method, params: params ?? {} }, timeoutMs, options?.signal);
@@ -81,6 +87,8 @@ export class WitanClient {
     calls: C,
     options: CallOptions = {},
   ): Promise<{ [I in keyof C]: BatchResult<C[I]> }> {
+    rejectUnknownFields(options, CALL_OPTIONS, "call options");
+    calls.forEach((call, index) => rejectUnknownFields(call, ["method", "params"], `calls[${index}]`));
     if (calls.length === 0) {
       return [] as { [I in keyof C]: BatchResult<C[I]> };
     }

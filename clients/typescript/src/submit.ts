@@ -1,8 +1,9 @@
 // Submitting until the outcome is known, whichever node fails meanwhile.
 
-import { type Answer, type ClientOptions, WitanClient } from "./client.js";
+import { type Answer, CLIENT_OPTIONS, type ClientOptions, WitanClient } from "./client.js";
 import { ERROR_CODES } from "./rpc-types.js";
 import { TransportError, WitanError } from "./errors.js";
+import { rejectUnknownFields } from "./fields.js";
 import type { Signed } from "./transaction.js";
 
 export interface SubmitOptions extends ClientOptions {
@@ -15,6 +16,8 @@ export interface SubmitOptions extends ClientOptions {
   /** How keys and values of reads are written; hex if absent. */
   encoding?: "hex" | "utf8" | "base64";
 }
+
+const SUBMIT_OPTIONS: (keyof SubmitOptions)[] = [...CLIENT_OPTIONS, "wait", "waitMs", "deadlineMs", "encoding"];
 
 const DEFAULT_WAIT_MS = 10_000;
 /** By then every node that works can tell what became of an expired transaction. */
@@ -46,9 +49,11 @@ export async function submit(
   signed: Signed,
   options: SubmitOptions = {},
 ): Promise<Answer<"tx_submit">> {
-  const { wait = "committed", waitMs = DEFAULT_WAIT_MS, encoding = "hex" } = options;
-  const clients = nodes.map((node) => (typeof node === "string" ? new WitanClient(node, options) : node));
-  let until = options.deadlineMs === undefined ? signed.expiresAtMs + AFTER_EXPIRY_MS : Date.now() + options.deadlineMs;
+  rejectUnknownFields(signed, ["txId", "tx", "expiresAtMs"], "signed transaction");
+  rejectUnknownFields(options, SUBMIT_OPTIONS, "submit options");
+  const { wait = "committed", waitMs = DEFAULT_WAIT_MS, encoding = "hex", deadlineMs, ...ofClient } = options;
+  const clients = nodes.map((node) => (typeof node === "string" ? new WitanClient(node, ofClient) : node));
+  let until = deadlineMs === undefined ? signed.expiresAtMs + AFTER_EXPIRY_MS : Date.now() + deadlineMs;
   let last: Error = new TypeError("there is no node to submit to");
   let mayBeTaken = false;
   for (let round = 0; clients.length > 0; round++) {

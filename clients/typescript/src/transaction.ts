@@ -3,6 +3,7 @@
 import { publicKeyOf } from "./account.js";
 import { type Bytes, equal, fixedBytes, fromHex, isBytes, sha256, shown, textBytes, toHex, utf8 } from "./bytes.js";
 import { decode, encode } from "./codec.js";
+import { rejectDroppedFields } from "./fields.js";
 import { type SecretKey, isOfSmallOrder, verifySignature } from "./keys.js";
 import {
   type Check,
@@ -70,7 +71,9 @@ export function transaction(input: TransactionInput): Transaction {
     checks: (input.checks ?? []).map(buildCheck),
     ops: input.ops.map(buildOp),
   };
+  rejectDroppedFields(input, built, "transaction");
   checkForm(built);
+  checkFields(built);
   return built;
 }
 
@@ -155,6 +158,12 @@ function checkForm(built: Transaction): void {
   }
 }
 
+/** Refuses fields that the encoding, and so the signature, would leave out. */
+function checkFields(built: Transaction): void {
+  const encoded = encode(wire, built);
+  rejectDroppedFields(built, decode(wire, encoded, encoded.length), "transaction");
+}
+
 function checkKey(key: Bytes): void {
   if (!isBytes(key) || key.length < 1 || key.length > MAX_KEY_BYTES) {
     throw new RangeError(`a key is ${shown(key)}; keys have 1 to ${MAX_KEY_BYTES} bytes`);
@@ -180,6 +189,7 @@ const domainOf = ({ chain }: Transaction) => ({ chain, group: 0, epoch: 0n, role
 
 /** The bytes that the signer signs. */
 export function transactionSigningBytes(built: Transaction): Bytes {
+  checkFields(built);
   return signingBytes(domainOf(built), wire, built);
 }
 
