@@ -13,11 +13,18 @@
 //!
 //! `rpc/examples/hello.rs` is a whole program that signs, submits, reads and follows.
 
-mod bearer;
+mod endpoint;
+mod failure;
 mod faults;
+mod options;
 mod subscriber;
+mod tls;
+mod transport;
 
+pub use endpoint::redact_url;
+pub use options::ClientOptions;
 pub use subscriber::{Follow, Following, Subscriber};
+pub use tls::{TrustRoots, TrustRootsError};
 
 use crate::any_json::AnyJson;
 use crate::encoding::{Encoding, write_hex};
@@ -40,11 +47,11 @@ use crate::view::{
     SealView, ShardView, SimulationView, SlotView, StateValue, TransactionPage, TransactionState,
     TxStatusView, ValidatorSetView, VersionView,
 };
-use jsonrpsee::core::client::{ClientT, Error as TransportError};
 use jsonrpsee::core::traits::ToRpcParams;
-use jsonrpsee_http_client::{HttpClient, HttpClientBuilder};
 use serde_json::value::RawValue;
+use std::sync::Arc;
 use std::time::Duration;
+use transport::{Connector, Http};
 use witan_types::{Account, Epoch, GroupId, Height, SignedTransaction, Transaction, TxId};
 
 /// How long a request may take, by default: longer than any wait a submission may ask for.
@@ -101,7 +108,7 @@ impl ClientError {
     pub fn hint(&self) -> &str {
         match self {
             ClientError::Rpc(RpcError::Unauthorized) => {
-                "show the node's token, which rpc.auth names (--rpc-token FILE)"
+                "show the node's token, which rpc.auth names (--rpc-token FILE), or put a proxy's user:password@ in the URL"
             }
             ClientError::Rpc(error) => error.hint(),
             ClientError::Other(view) => view.hint().unwrap_or("rpc.discover lists every method of the node"),
@@ -123,8 +130,7 @@ impl From<ErrorView> for ClientError {
 /// A client of one node, over HTTP. Cloning it shares its connections.
 #[derive(Clone, Debug)]
 pub struct Client {
-    http: HttpClient,
-    url: String,
+    http: Arc<Http>,
 }
 
 /// Parameters by name.
@@ -140,6 +146,8 @@ type Answer<T> = Result<T, ClientError>;
 
 impl Client {
     /// A client of the node at `url`, such as `http://127.0.0.1:27000`. Connects when first used.
+    ///
+    /// The URL may use https, omit the scheme, and have a reverse proxy's path and `user:password@`.
     ///
     /// # Errors
     /// If `url` is no HTTP address.
@@ -168,18 +176,28 @@ impl Client {
     /// # Errors
     /// If `url` is no HTTP address, or the token can't stand in a header.
     pub fn with_timeout_and_token(url: &str, timeout: Duration, token: Option<&str>) -> Answer<Client> {
-        let headers = token.map(|token| bearer::headers(url, token)).transpose()?;
-        let builder = HttpClientBuilder::new().request_timeout(timeout);
-        let builder = builder.set_headers(headers.unwrap_or_default());
-        let http = builder.max_request_size(MAX_BYTES).max_response_size(MAX_BYTES).build(url);
-        let http =
-            http.map_err(|error| ClientError::Transport { url: url.to_owned(), why: error.to_string() })?;
-        Ok(Client { http, url: url.to_owned() })
+        Client::with_options(url, &ClientOptions::default().timeout(timeout).token(token))
     }
 
-    /// The node's address.
+    /// Creates a client with any of the settings, such as a private CA for https.
+    ///
+    /// # Errors
+    /// If the URL or the token is invalid, or https finds no root certificates.
+    pub fn with_options(url: &str, options: &ClientOptions) -> Answer<Client> {
+        Ok(Client { http: Arc::new(Http::new(Connector::new(url, options)?)?) })
+    }
+
+    /// The node's address as it was given. It may hold a password: print it through [`redact_url`].
     pub fn url(&self) -> &str {
-        &self.url
+        &self.http.connector.endpoint.given
+    }
+
+    /// Opens a WebSocket to the same node, with the same settings.
+    ///
+    /// # Errors
+    /// As [`Subscriber::connect_with_options`].
+    pub async fn subscriber(&self) -> Answer<Subscriber> {
+        Subscriber::open(self.http.connector.clone()).await
     }
 
     /// Calls any method of the table.
@@ -187,48 +205,8 @@ impl Client {
     /// # Errors
     /// The node's error, or why there is no answer.
     pub async fn call<M: Method + Sync>(&self, request: &M) -> Answer<M::Answer> {
-        let answer = self.http.request(M::NAME, Named(request)).await;
-        answer.map_err(|error| no_answer(error, M::NAME, &self.url))
+        self.http.call(request).await
     }
-}
-
-/// Why a call has no result.
-fn no_answer(error: TransportError, method: &'static str, url: &str) -> ClientError {
-    match error {
-        TransportError::Call(object) => ErrorView::from(&object).into(),
-        TransportError::ParseError(error) => ClientError::Answer { method, why: error.to_string() },
-        error => unreachable_node(&error, url),
-    }
-}
-
-/// Why a node answers nothing, or refuses to be spoken to.
-fn unreachable_node(error: &TransportError, url: &str) -> ClientError {
-    let status = match error {
-        TransportError::Transport(error) => bearer::status(&**error),
-        _ => None,
-    };
-    let why = match status {
-        Some(401) => return ClientError::Rpc(RpcError::Unauthorized),
-        Some(403) => {
-            "it serves no host of that name: use its address, or name the host in its rpc.hosts".into()
-        }
-        _ => describe(error),
-    };
-    ClientError::Transport { url: url.to_owned(), why }
-}
-
-/// An error with its causes, each once.
-fn describe(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        let cause_text = cause.to_string();
-        if !text.contains(&cause_text) {
-            text = format!("{text}: {cause_text}");
-        }
-        source = cause.source();
-    }
-    text
 }
 
 /// A method each; all fail as [`Client::call`] does.

@@ -22,9 +22,11 @@ pub mod transaction_json;
 pub mod view;
 
 pub use any_json::AnyJson;
-pub use client::{Client, ClientError, Following, Subscriber};
+pub use client::{Client, ClientError, ClientOptions, Following, Subscriber, TrustRoots, redact_url};
 pub use encoding::{Blob, Encoding};
 pub use error::{ErrorView, NoSnapshot, NotReady, Rejection, RpcError};
 pub use parameter::{At, Order, Since, TransactionDetail, Wait};
-pub use server::{Backend, FollowingConfig, RpcConfig, RpcServer, RpcStartError, start};
+pub use server::{
+    Backend, FollowingConfig, RpcConfig, RpcServer, RpcStartError, start,
+};
 pub use view::*;

@@ -1,6 +1,7 @@
 //! The typed client of subscriptions, over WebSocket.
 
-use super::{Answer, ClientError, MAX_BYTES, Named, bearer, no_answer, unreachable_node};
+use super::transport::Connector;
+use super::{Answer, ClientError, ClientOptions, Named, failure};
 use crate::error::RpcError;
 use crate::method::Method;
 use crate::methods::{GetBlock, GetNodeStatus};
@@ -8,34 +9,27 @@ use crate::parameter::{At, IdText, Since, TransactionDetail};
 use crate::subscription::Subscription;
 use crate::subscriptions::{SubscribeBlocks, SubscribeConsensus, SubscribeState, SubscribeTransactions};
 use crate::view::{BlockNews, ConsensusNews, Last, Notification, Position, StateNews, Told, TransactionNews};
-use hyper::header::HeaderMap;
 use jsonrpsee::core::client::{
     ClientT as _, Subscription as Stream, SubscriptionClientT as _, SubscriptionCloseReason,
 };
-use jsonrpsee_ws_client::{PingConfig, WsClient, WsClientBuilder};
+use jsonrpsee_ws_client::WsClient;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Slot;
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::Mutex;
 use witan_types::{Account, GroupId, TxId};
-
-/// How long connecting may take.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A client of one node's subscriptions. Clones share its connection, and connect again when it is lost.
 #[derive(Clone)]
 pub struct Subscriber {
-    url: Arc<str>,
-    /// What opens each connection: the token, if the node asks for one.
-    headers: HeaderMap,
+    connector: Arc<Connector>,
     socket: Arc<Mutex<Option<Arc<WsClient>>>>,
 }
 
 impl fmt::Debug for Subscriber {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "subscriber of {}", self.url)
+        write!(f, "subscriber of {:?}", self.connector.endpoint)
     }
 }
 
@@ -94,12 +88,12 @@ impl Follow for SubscribeConsensus {
 }
 
 impl Subscriber {
-    /// Connects to the node at `url`, such as `http://127.0.0.1:27000` or `ws://127.0.0.1:27000`.
+    /// Connects to the node at `url`, such as `http://127.0.0.1:27000` or `wss://node.example/witan/ws`.
     ///
     /// # Errors
     /// If there is no node at that address, or it asks for a token.
     pub async fn connect(url: &str) -> Answer<Subscriber> {
-        Subscriber::open(url, HeaderMap::new()).await
+        Subscriber::connect_with_options(url, &ClientOptions::default()).await
     }
 
     /// The same with a node that asks for a bearer token (`rpc.auth`), as [`Client::with_token`](super::Client::with_token) does.
@@ -107,15 +101,19 @@ impl Subscriber {
     /// # Errors
     /// If there is no node at that address, it takes another token, or this one can't stand in a header.
     pub async fn connect_with_token(url: &str, token: &str) -> Answer<Subscriber> {
-        Subscriber::open(url, bearer::headers(url, token)?).await
+        Subscriber::connect_with_options(url, &ClientOptions::default().token(Some(token))).await
     }
 
-    async fn open(url: &str, headers: HeaderMap) -> Answer<Subscriber> {
-        let url = match url.strip_prefix("http") {
-            Some(rest) => format!("ws{rest}"),
-            None => url.to_owned(),
-        };
-        let subscriber = Subscriber { url: url.into(), headers, socket: Arc::default() };
+    /// Connects with any of the settings, such as a private CA for wss.
+    ///
+    /// # Errors
+    /// If the URL or the token is invalid, the node cannot be reached, or it refuses the connection.
+    pub async fn connect_with_options(url: &str, options: &ClientOptions) -> Answer<Subscriber> {
+        Subscriber::open(Connector::new(url, options)?).await
+    }
+
+    pub(super) async fn open(connector: Connector) -> Answer<Subscriber> {
+        let subscriber = Subscriber { connector: Arc::new(connector), socket: Arc::default() };
         subscriber.socket().await?;
         Ok(subscriber)
     }
@@ -126,12 +124,8 @@ impl Subscriber {
         if let Some(connected) = socket.as_ref().filter(|socket| socket.is_connected()) {
             return Ok(Arc::clone(connected));
         }
-        let builder = WsClientBuilder::new().connection_timeout(CONNECT_TIMEOUT);
-        let builder = builder.request_timeout(super::REQUEST_TIMEOUT).enable_ws_ping(PingConfig::new());
-        let builder = builder.max_request_size(MAX_BYTES).max_response_size(MAX_BYTES);
-        let builder = builder.set_headers(self.headers.clone());
-        let connected =
-            builder.build(&self.url).await.map_err(|error| unreachable_node(&error, &self.url))?;
+        // Boxed, since the state of a TLS handshake would enlarge the future of every call.
+        let connected = Box::pin(self.connector.websocket()).await?;
         Ok(Arc::clone(socket.insert(Arc::new(connected))))
     }
 
@@ -141,7 +135,7 @@ impl Subscriber {
     /// The node's error, or why there is no answer.
     pub async fn call<M: Method + Sync>(&self, request: &M) -> Answer<M::Answer> {
         let answer = self.socket().await?.request(M::NAME, Named(request)).await;
-        answer.map_err(|error| no_answer(error, M::NAME, &self.url))
+        answer.map_err(|error| failure::of_call(error, M::NAME, &self.connector.endpoint))
     }
 
     /// Starts any subscription of the table. One that reads chains and names no place begins with the next block.
@@ -297,8 +291,7 @@ impl<S: Follow> Following<S> {
                 None => {
                     let reason = self.stream.take().and_then(|stream| stream.close_reason());
                     if !matches!(reason, Some(SubscriptionCloseReason::Lagged)) {
-                        let url = self.subscriber.url.to_string();
-                        return Err(ClientError::Transport { url, why: "the connection was lost".into() });
+                        return Err(self.subscriber.connector.endpoint.error("the connection was lost"));
                     }
                 }
             }
@@ -347,7 +340,8 @@ impl<S: Follow> Following<S> {
         }
         let socket = self.subscriber.socket().await?;
         let stream = socket.subscribe(S::NAME, Named(&self.request), S::UNSUBSCRIBE).await;
-        self.stream = Some(stream.map_err(|error| no_answer(error, S::NAME, &self.subscriber.url))?);
+        let endpoint = &self.subscriber.connector.endpoint;
+        self.stream = Some(stream.map_err(|error| failure::of_call(error, S::NAME, endpoint))?);
         self.seq = 0;
         Ok(())
     }

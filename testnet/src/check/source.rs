@@ -8,8 +8,8 @@ use tokio::time::{sleep, timeout};
 use witan_rpc::methods::MAX_PAGE;
 use witan_rpc::server::ScanRange;
 use witan_rpc::{
-    At, BlockView, Client, ClientError, EpochView, Explanation, LockView, NodeStatus, Order, RpcError,
-    SealView, TxStatusView, ValueView, Wait,
+    At, BlockView, Client, ClientError, ClientOptions, EpochView, Explanation, LockView, NodeStatus, Order,
+    RpcError, SealView, TxStatusView, ValueView, Wait, redact_url,
 };
 use witan_types::{Epoch, GroupId, Height, TxId};
 
@@ -74,7 +74,15 @@ impl Node {
     /// # Errors
     /// If the address or the token can't be used.
     pub fn new(name: &str, url: &str, token: Option<&str>) -> Result<Node, CheckError> {
-        let client = Client::with_timeout_and_token(url, ANSWER_WITHIN, token);
+        Node::with_options(name, url, &ClientOptions::default().token(token))
+    }
+
+    /// Creates a node with a client's settings, such as a private CA. A check uses its own timeout.
+    ///
+    /// # Errors
+    /// As [`Node::new`].
+    pub fn with_options(name: &str, url: &str, options: &ClientOptions) -> Result<Node, CheckError> {
+        let client = Client::with_options(url, &options.clone().timeout(ANSWER_WITHIN));
         let refuse = |error: ClientError| CheckError::Address { name: name.into(), why: error.to_string() };
         Ok(Node { name: name.into(), client: client.map_err(refuse)? })
     }
@@ -115,7 +123,7 @@ impl Source for Node {
     async fn status(&self) -> Answer<NodeStatus> {
         let silent = || {
             let why = format!("it says nothing for {} s", STATUS_WITHIN.as_secs());
-            Err(ClientError::Transport { url: self.client.url().to_owned(), why })
+            Err(ClientError::Transport { url: redact_url(self.client.url()), why })
         };
         timeout(STATUS_WITHIN, patiently(|| self.client.status())).await.unwrap_or_else(|_| silent())
     }

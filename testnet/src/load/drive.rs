@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::sync::mpsc::{Receiver, UnboundedReceiver, UnboundedSender, channel, unbounded_channel};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
-use witan_rpc::{Subscriber, TransactionState};
+use witan_rpc::{ClientOptions, Subscriber, TransactionState, TrustRoots};
 use witan_types::{ChainId, Genesis};
 
 /// The most transactions of one load.
@@ -113,12 +113,25 @@ pub async fn drive(
     genesis: &Genesis,
     tell: &mut dyn FnMut(&Progress),
 ) -> Result<Driven, LoadError> {
+    drive_with_roots(plan, None, genesis, tell).await
+}
+
+/// Runs [`drive`] with the certificates that wss trusts; `None` means the system's.
+///
+/// # Errors
+/// As [`drive`].
+pub async fn drive_with_roots(
+    plan: &DrivePlan,
+    roots: Option<TrustRoots>,
+    genesis: &Genesis,
+    tell: &mut dyn FnMut(&Progress),
+) -> Result<Driven, LoadError> {
     let schedule = Schedule::per_second(plan.per_second);
     let count = schedule.count(plan.window);
     if count == 0 || count > MAX_TRANSACTIONS {
         return Err(LoadError::Count { count, most: MAX_TRANSACTIONS });
     }
-    let (clients, reached) = connect(plan).await?;
+    let (clients, reached) = connect(plan, roots).await?;
     let clients: Arc<[Subscriber]> = clients.into();
     let lifetime = LIFETIME.min(Duration::from_millis(genesis.parameters.max_tx_lifetime_ms / 2));
     let start = Instant::now() + LEAD;
@@ -156,24 +169,18 @@ pub async fn drive(
 
 /// Connections, each to the next node, and to how many nodes. A node that can't be reached is left out; there has to be one
 /// that can.
-async fn connect(plan: &DrivePlan) -> Result<(Vec<Subscriber>, usize), LoadError> {
+async fn connect(plan: &DrivePlan, roots: Option<TrustRoots>) -> Result<(Vec<Subscriber>, usize), LoadError> {
+    let options = ClientOptions::default().token(plan.token.as_deref()).roots(roots);
     let (mut reached, mut last) = (Vec::new(), None);
     for node in &plan.nodes {
-        let connected = match &plan.token {
-            Some(token) => Subscriber::connect_with_token(&node.rpc, token).await,
-            None => Subscriber::connect(&node.rpc).await,
-        };
-        match connected {
+        match Subscriber::connect_with_options(&node.rpc, &options).await {
             Ok(_) => reached.push(node),
             Err(error) => last = Some(error),
         }
     }
     let mut clients = Vec::new();
     for node in reached.iter().cycle().take(plan.clients.clamp(1, MAX_CLIENTS)) {
-        clients.push(match &plan.token {
-            Some(token) => Subscriber::connect_with_token(&node.rpc, token).await?,
-            None => Subscriber::connect(&node.rpc).await?,
-        });
+        clients.push(Subscriber::connect_with_options(&node.rpc, &options).await?);
     }
     match (clients.is_empty(), last) {
         (false, _) => {

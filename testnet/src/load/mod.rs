@@ -12,7 +12,9 @@ pub mod schedule;
 mod series;
 pub mod spread;
 
-pub use drive::{DrivePlan, Driven, LoadNode, MAX_CLIENTS, MAX_RATE, MAX_TRANSACTIONS, Progress, drive};
+pub use drive::{
+    DrivePlan, Driven, LoadNode, MAX_CLIENTS, MAX_RATE, MAX_TRANSACTIONS, Progress, drive, drive_with_roots,
+};
 pub use outcome::Counts;
 pub use pace::Pace;
 pub use presign::{Layout, LoadPlan, Prepared, load_key, presign};

@@ -1,0 +1,128 @@
+//! HTTP and WebSocket connections to one endpoint. Redirects are never followed, so credentials go to no other host.
+
+use super::endpoint::Endpoint;
+use super::failure::{self, is_wrong_path};
+use super::{Answer, ClientOptions, MAX_BYTES, Named, TrustRoots};
+use crate::method::Method;
+use jsonrpsee::core::client::{ClientT as _, Error as TransportError};
+use jsonrpsee_http_client::{HttpClient, HttpClientBuilder};
+use jsonrpsee_ws_client::{PingConfig, WsClient, WsClientBuilder};
+use rustls::pki_types::ServerName;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use url::{Position, Url};
+
+/// The time limit for opening a WebSocket, including name resolution and TLS.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// An endpoint with the settings for connecting to it.
+#[derive(Clone, Debug)]
+pub(super) struct Connector {
+    pub(super) endpoint: Endpoint,
+    /// `None` for plain HTTP.
+    roots: Option<TrustRoots>,
+    timeout: Duration,
+}
+
+impl Connector {
+    pub(super) fn new(url: &str, options: &ClientOptions) -> Answer<Connector> {
+        let endpoint = Endpoint::parse(url, options.token.as_deref())?;
+        let roots = endpoint.is_tls().then(|| options.roots.clone().map_or_else(TrustRoots::system, Ok));
+        let roots = roots.transpose().map_err(|error| endpoint.error(error.to_string()))?;
+        Ok(Connector { endpoint, roots, timeout: options.timeout })
+    }
+
+    fn http_client(&self, url: &Url) -> Answer<HttpClient> {
+        let mut builder = HttpClientBuilder::new().request_timeout(self.timeout);
+        if let Some(TrustRoots(config)) = &self.roots {
+            builder = builder.with_custom_cert_store(rustls::ClientConfig::clone(config));
+        }
+        let builder = builder.set_headers(self.endpoint.headers.clone());
+        let client = builder.max_request_size(MAX_BYTES).max_response_size(MAX_BYTES).build(url);
+        client.map_err(|error| self.endpoint.error(error.to_string()))
+    }
+
+    /// Opens a WebSocket.
+    pub(super) async fn websocket(&self) -> Answer<WsClient> {
+        let (url, fallbacks) = self.endpoint.websocket_urls();
+        let open = async {
+            let error = match self.handshake(&url).await {
+                Err(error) if is_wrong_path(&error) => error,
+                opened => return opened,
+            };
+            for fallback in &fallbacks {
+                match self.handshake(fallback).await {
+                    Err(again) if is_wrong_path(&again) => {}
+                    opened => return opened,
+                }
+            }
+            Err(error)
+        };
+        let timed_out = |_| self.endpoint.error(format!("no connection within {CONNECT_TIMEOUT:?}"));
+        let opened = tokio::time::timeout(CONNECT_TIMEOUT, open).await.map_err(timed_out)?;
+        opened.map_err(|error| failure::of_transport(&error, &self.endpoint))
+    }
+
+    /// Opens the stream itself: jsonrpsee would follow redirects with the token, and cannot use TLS with an IPv6 address.
+    async fn handshake(&self, url: &Url) -> Result<WsClient, TransportError> {
+        let failed = |error: io::Error| TransportError::Transport(error.into());
+        let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+        let port = url.port_or_known_default().unwrap_or_default();
+        let stream = TcpStream::connect((host, port)).await.map_err(failed)?;
+        stream.set_nodelay(true).map_err(failed)?;
+        let builder = WsClientBuilder::new().request_timeout(self.timeout).enable_ws_ping(PingConfig::new());
+        let builder = builder.max_request_size(MAX_BYTES).max_response_size(MAX_BYTES);
+        let builder = builder.set_headers(self.endpoint.headers.clone());
+        let target = &url[Position::BeforeHost..];
+        let Some(TrustRoots(config)) = &self.roots else {
+            return builder.build_with_stream(format!("ws://{target}"), stream).await;
+        };
+        let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other).map_err(failed)?;
+        let stream = TlsConnector::from(Arc::clone(config)).connect(name, stream).await.map_err(failed)?;
+        builder.build_with_stream(format!("wss://{target}"), stream).await
+    }
+}
+
+/// Calls over HTTP.
+#[derive(Debug)]
+pub(super) struct Http {
+    pub(super) connector: Connector,
+    given: HttpClient,
+    /// The same path with the trailing slash added or removed.
+    fallback: Option<HttpClient>,
+    /// Set once the fallback has answered, so that later calls take one request.
+    prefers_fallback: AtomicBool,
+}
+
+impl Http {
+    pub(super) fn new(connector: Connector) -> Answer<Http> {
+        let (url, fallback) = connector.endpoint.call_urls();
+        let given = connector.http_client(&url)?;
+        let fallback = fallback.map(|url| connector.http_client(&url)).transpose()?;
+        Ok(Http { connector, given, fallback, prefers_fallback: AtomicBool::new(false) })
+    }
+
+    pub(super) async fn call<M: Method + Sync>(&self, request: &M) -> Answer<M::Answer> {
+        let failed = |error| failure::of_call(error, M::NAME, &self.connector.endpoint);
+        let prefers_fallback = self.prefers_fallback.load(Ordering::Relaxed);
+        let (first, second) = match &self.fallback {
+            Some(fallback) if prefers_fallback => (fallback, Some(&self.given)),
+            fallback => (&self.given, fallback.as_ref()),
+        };
+        let (error, second) = match (first.request(M::NAME, Named(request)).await, second) {
+            (Err(error), Some(second)) if is_wrong_path(&error) => (error, second),
+            (answer, _) => return answer.map_err(failed),
+        };
+        match second.request(M::NAME, Named(request)).await {
+            Err(again) if is_wrong_path(&again) => Err(failed(error)),
+            answer => {
+                self.prefers_fallback.store(!prefers_fallback, Ordering::Relaxed);
+                answer.map_err(failed)
+            }
+        }
+    }
+}
