@@ -1,10 +1,14 @@
 //! What every command needs to know: where the network is, and how to speak to the user.
 
+mod credentials;
+
 use crate::error::CliError;
 use crate::output::Output;
+use credentials::ReadOnce;
 use std::path::PathBuf;
 use std::sync::OnceLock;
 use witan_testnet::local::{DEFAULT_DIR, DEFAULT_NAME, Network, command};
+use witan_testnet::rpc::{ClientOptions, TrustRoots, redact_url};
 
 /// Options that every command takes.
 #[derive(clap::Args, Debug, Clone)]
@@ -12,7 +16,7 @@ pub(crate) struct Global {
     /// Print one JSON document on stdout instead of text
     #[arg(long, global = true)]
     pub(crate) json: bool,
-    /// A node's RPC address, for example http://127.0.0.1:27001; by default a running node of the network --name, which
+    /// A node's RPC address, for example http://127.0.0.1:27001 or https://node.example/witan/; by default a running node of the network --name, which
     /// goes before WITAN_RPC. Commands that speak to several nodes take it several times
     #[arg(
         long,
@@ -29,6 +33,9 @@ pub(crate) struct Global {
     /// A file with the bearer token that the node asks for, if it does (rpc.auth)
     #[arg(long, global = true, value_name = "FILE", env = "WITAN_RPC_TOKEN_FILE", hide_env_values = true)]
     pub(crate) rpc_token: Option<PathBuf>,
+    /// A PEM file with the CA certificates that https trusts, instead of the system's
+    #[arg(long, global = true, value_name = "FILE", env = "WITAN_RPC_CA_FILE", hide_env_values = true)]
+    pub(crate) rpc_ca: Option<PathBuf>,
     /// The folder that holds local networks
     #[arg(long, global = true, default_value = DEFAULT_DIR, env = "WITAN_DIR", hide_env_values = true)]
     pub(crate) dir: PathBuf,
@@ -43,7 +50,8 @@ pub(crate) struct Context {
     pub(crate) output: Output,
     rpc: Vec<String>,
     rpc_is_typed: bool,
-    rpc_token: Option<PathBuf>,
+    rpc_token: ReadOnce<String>,
+    rpc_ca: ReadOnce<TrustRoots>,
     dir: PathBuf,
     name: String,
     /// Set once the user knows that another node is asked than WITAN_RPC names.
@@ -52,9 +60,10 @@ pub(crate) struct Context {
 
 impl Context {
     pub(crate) fn new(global: Global) -> Context {
-        let Global { json, rpc, rpc_is_typed, rpc_token, dir, name } = global;
+        let Global { json, rpc, rpc_is_typed, rpc_token, rpc_ca, dir, name } = global;
         let (output, is_told) = (Output::new(json), OnceLock::new());
-        Context { output, rpc, rpc_is_typed, rpc_token, dir, name, is_told }
+        let (rpc_token, rpc_ca) = (ReadOnce::new(rpc_token), ReadOnce::new(rpc_ca));
+        Context { output, rpc, rpc_is_typed, rpc_token, rpc_ca, dir, name, is_told }
     }
 
     /// The folder that holds local networks.
@@ -93,14 +102,33 @@ impl Context {
     /// # Errors
     /// If its file can't be read.
     pub(crate) fn rpc_token(&self) -> Result<Option<String>, CliError> {
-        let Some(path) = &self.rpc_token else { return Ok(None) };
-        let refuse = |error| CliError::failed(format!("can't read the token {}: {error}", path.display()));
-        std::fs::read_to_string(path).map(Some).map_err(refuse)
+        self.rpc_token.get(credentials::read_token)
     }
 
-    /// The RPC addresses that the command line or the environment names.
+    /// Returns the certificates of `--rpc-ca`, if it is given.
+    ///
+    /// # Errors
+    /// If its file can't be used.
+    pub(crate) fn rpc_roots(&self) -> Result<Option<TrustRoots>, CliError> {
+        self.rpc_ca.get(credentials::read_roots)
+    }
+
+    /// Returns the settings for every client of a node.
+    ///
+    /// # Errors
+    /// If the file of `--rpc-token` or `--rpc-ca` can't be used.
+    pub(crate) fn client_options(&self) -> Result<ClientOptions, CliError> {
+        Ok(ClientOptions::default().token(self.rpc_token()?.as_deref()).roots(self.rpc_roots()?))
+    }
+
+    /// The RPC addresses that the command line or the environment names. They may hold passwords: print them through `redact_url`.
     pub(crate) fn rpcs(&self) -> impl Iterator<Item = &str> {
-        self.rpc.iter().map(|url| url.trim_end_matches('/'))
+        self.rpc.iter().map(|url| {
+            // A slash after the port must not hide a local node. After a path it matters to proxies.
+            let trimmed = url.trim_end_matches('/');
+            let has_path = trimmed.split_once("://").map_or(trimmed, |(_, rest)| rest).contains('/');
+            if has_path { url } else { trimmed }
+        })
     }
 
     /// The RPC addresses of the nodes that the user wants and no others; none if any node of the local network may answer.
@@ -164,7 +192,10 @@ impl Context {
     pub(crate) fn command(&self, words: &str) -> String {
         match self.wanted_rpcs().as_slice() {
             [] => command(&self.dir.join(&self.name), words),
-            urls => format!("witan {words} --rpc {}", urls.join(",")),
+            urls => {
+                let urls: Vec<String> = urls.iter().copied().map(redact_url).collect();
+                format!("witan {words} --rpc {}", urls.join(","))
+            }
         }
     }
 }

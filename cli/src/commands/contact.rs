@@ -4,8 +4,7 @@ use crate::commands::remote::{connect, failed};
 use crate::context::Context;
 use crate::error::CliError;
 use witan_testnet::local::{Network, command};
-use witan_testnet::rpc::client::REQUEST_TIMEOUT;
-use witan_testnet::rpc::{Client, ClientError, RpcError};
+use witan_testnet::rpc::{Client, ClientError, ClientOptions, RpcError};
 use witan_types::GroupId;
 
 /// A node, and those that may answer in its place.
@@ -13,7 +12,7 @@ pub(crate) struct Contact {
     node: Client,
     /// The network of the others; none if the user wants this node's answer.
     network: Option<Network>,
-    token: Option<String>,
+    options: ClientOptions,
 }
 
 impl Contact {
@@ -22,8 +21,8 @@ impl Contact {
     /// # Errors
     /// If there is none.
     pub(crate) fn find(context: &Context) -> Result<Contact, CliError> {
-        let (node, token) = (connect(context)?, context.rpc_token()?);
-        Ok(Contact { node, network: context.whole_network(), token })
+        let (node, options) = (connect(context)?, context.client_options()?);
+        Ok(Contact { node, network: context.whole_network(), options })
     }
 
     /// The node itself, for what every node knows.
@@ -61,7 +60,7 @@ impl Contact {
         while let Err(ClientError::Rpc(RpcError::NotHosted { nodes, .. })) = &answer
             && let Some(url) = self.next_host(nodes, &asked)
         {
-            let host = Client::with_timeout_and_token(&url, REQUEST_TIMEOUT, self.token.as_deref())?;
+            let host = Client::with_options(&url, &self.options)?;
             asked.push(url);
             match question(&host).await {
                 // One that only starts keeps nobody from asking the next.

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use witan_node::home::read_genesis;
 use witan_testnet::local::Network;
-use witan_testnet::rpc::{Client, ClientError, Explanation, NodeStatus};
+use witan_testnet::rpc::{Client, ClientError, ClientOptions, Explanation, NodeStatus, redact_url};
 
 const EXAMPLE: &str = "\
 Example:
@@ -36,7 +36,7 @@ pub(crate) async fn run(_: Args, context: &Context) -> Result<(), CliError> {
     let named = context.wanted_rpcs();
     let (summary, answers) = match named.is_empty() {
         true => whole_network(context).await?,
-        false => named_nodes(&named, context.rpc_token()?.as_deref()).await?,
+        false => named_nodes(&named, &context.client_options()?.timeout(ANSWER_TIMEOUT)).await?,
     };
     let document = serde_json::json!({ "summary": summary, "nodes": answers });
     context.output.result(&document, || summary);
@@ -44,25 +44,28 @@ pub(crate) async fn run(_: Args, context: &Context) -> Result<(), CliError> {
 }
 
 /// What the nodes at these addresses say, in this order: one in its own words, several put together.
-async fn named_nodes(urls: &[&str], token: Option<&str>) -> Result<(String, Vec<Answer>), CliError> {
-    let asked = join_all(urls.iter().map(|url| ask_by_address(url, token))).await;
+async fn named_nodes(urls: &[&str], options: &ClientOptions) -> Result<(String, Vec<Answer>), CliError> {
+    let asked = join_all(urls.iter().map(|url| ask_by_address(url, options))).await;
     if asked.iter().all(Result::is_err) {
         let errors = asked.into_iter().filter_map(Result::err).map(|error| failed(error).to_string());
         return Err(CliError::failed(errors.collect::<Vec<String>>().join("; ")));
     }
     let answer = |(url, said): (&&str, Result<(NodeStatus, Explanation), ClientError>)| match said {
         Ok((status, explanation)) => {
-            let name = status.name.unwrap_or_else(|| (*url).to_owned());
+            let name = status.name.unwrap_or_else(|| redact_url(url));
             Answer::new(name, true, Some(explanation), None).of_chain(status.chain)
         }
-        Err(error) => Answer::new((*url).to_owned(), false, None, Some(reason(&error))),
+        Err(error) => Answer::new(redact_url(url), false, None, Some(reason(&error))),
     };
     let answers: Vec<Answer> = urls.iter().zip(asked).map(answer).collect();
     Ok((merge::of_named(&answers), answers))
 }
 
-async fn ask_by_address(url: &str, token: Option<&str>) -> Result<(NodeStatus, Explanation), ClientError> {
-    let client = Client::with_timeout_and_token(url, ANSWER_TIMEOUT, token)?;
+async fn ask_by_address(
+    url: &str,
+    options: &ClientOptions,
+) -> Result<(NodeStatus, Explanation), ClientError> {
+    let client = Client::with_options(url, options)?;
     let explanation = client.explain().await?;
     Ok((client.status().await?, explanation))
 }
@@ -80,13 +83,13 @@ fn reason(error: &ClientError) -> String {
 async fn whole_network(context: &Context) -> Result<(String, Vec<Answer>), CliError> {
     let network = context.network()?;
     let groups = groups_of(&network)?;
-    let token = context.rpc_token()?;
+    let options = context.client_options()?.timeout(ANSWER_TIMEOUT);
     let mut asking = JoinSet::new();
     for (place, node) in network.description().nodes.iter().enumerate() {
         let (url, runs) = (node.rpc.clone(), network.is_running(&node.name));
-        let (name, token, error) = (node.name.clone(), token.clone(), network.error_of(&node.name));
+        let (name, options, error) = (node.name.clone(), options.clone(), network.error_of(&node.name));
         asking.spawn(async move {
-            let said = if runs { ask(&url, token.as_deref()).await } else { None };
+            let said = if runs { ask(&url, &options).await } else { None };
             (place, Answer::new(name, runs, said, error))
         });
     }
@@ -96,8 +99,8 @@ async fn whole_network(context: &Context) -> Result<(String, Vec<Answer>), CliEr
     Ok((merge::summary(network.folder(), &groups, &answers), answers))
 }
 
-async fn ask(url: &str, token: Option<&str>) -> Option<Explanation> {
-    Client::with_timeout_and_token(url, ANSWER_TIMEOUT, token).ok()?.explain().await.ok()
+async fn ask(url: &str, options: &ClientOptions) -> Option<Explanation> {
+    Client::with_options(url, options).ok()?.explain().await.ok()
 }
 
 /// Who votes in each group, and how many of them a block needs.

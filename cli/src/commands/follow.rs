@@ -17,7 +17,7 @@ use witan_testnet::rpc::subscriptions::{SubscribeBlocks, SubscribeState, Subscri
 use witan_testnet::rpc::view::FollowedBlock;
 use witan_testnet::rpc::{
     AccountTransaction, BlockNews, Client, ClientError, Encoded, RpcError, Since, StateChange, StateNews,
-    Subscriber, TransactionNews, TransactionState, TxStatusView,
+    TransactionNews, TransactionState, TxStatusView,
 };
 use witan_types::{Account, GroupId, Height, TxId};
 
@@ -35,14 +35,7 @@ async fn open<S: Follow>(
     context: &Context,
 ) -> Result<Vec<Following<S>>, CliError> {
     let contact = Contact::find(context)?;
-    let token = context.rpc_token()?;
-    let follow = async |node: &Client, group| {
-        let subscriber = match &token {
-            Some(token) => Subscriber::connect_with_token(node.url(), token).await?,
-            None => Subscriber::connect(node.url()).await?,
-        };
-        subscriber.follow(request(group)).await
-    };
+    let follow = async |node: &Client, group| node.subscriber().await?.follow(request(group)).await;
     let groups = contact.groups();
     match contact.answer(async |node| follow(node, group).await).await {
         Err(ClientError::Rpc(RpcError::NotHosted { .. })) if group.is_none() && !groups.is_empty() => {}

@@ -10,11 +10,7 @@ use witan_testnet::rpc::{Client, ClientError, Encoded, Encoding};
 /// # Errors
 /// If there is none.
 pub(crate) fn connect(context: &Context) -> Result<Client, CliError> {
-    let url = context.rpc_url()?;
-    match context.rpc_token()? {
-        Some(token) => Client::with_token(&url, &token).map_err(failed),
-        None => Client::new(&url).map_err(failed),
-    }
+    Client::with_options(&context.rpc_url()?, &context.client_options()?).map_err(failed)
 }
 
 /// A node's answer that is no result, with the next step.

@@ -31,6 +31,7 @@ pub(crate) fn context(dir: &Path, rpc: Option<&str>, rpc_is_typed: bool) -> Cont
         rpc: rpc.into_iter().map(str::to_owned).collect(),
         rpc_is_typed,
         rpc_token: None,
+        rpc_ca: None,
         dir: dir.to_owned(),
         name: DEFAULT_NAME.to_owned(),
     })

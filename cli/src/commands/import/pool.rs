@@ -38,9 +38,8 @@ impl Pool {
             let others = network.description().nodes.iter().map(|node| node.rpc.clone());
             urls.extend(others.filter(|url| !urls.contains(url)).collect::<Vec<_>>());
         }
-        let token = context.rpc_token()?;
-        let client = |url: &String| Client::with_timeout_and_token(url, ANSWER_WITHIN, token.as_deref());
-        let clients = urls.iter().map(client);
+        let options = context.client_options()?.timeout(ANSWER_WITHIN);
+        let clients = urls.iter().map(|url| Client::with_options(url, &options));
         Ok(Pool { clients: clients.collect::<Result<_, _>>().map_err(failed)?, current: 0 })
     }
 

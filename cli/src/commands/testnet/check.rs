@@ -47,8 +47,8 @@ pub(super) struct Args {
 /// If nothing can be judged; a promise that does not hold is only an exit code.
 pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let Whole { genesis, nodes, stopped, acknowledged } = nodes::find(context, args.genesis.as_deref())?;
-    let token = context.rpc_token()?;
-    let node = |node: &nodes::NamedNode| Node::new(&node.name, &node.rpc, token.as_deref());
+    let client = context.client_options()?;
+    let node = |node: &nodes::NamedNode| Node::with_options(&node.name, &node.rpc, &client);
     let nodes: Vec<Node> = nodes.iter().map(node).collect::<Result<_, _>>().map_err(CliError::failed)?;
     let absent = stopped.into_iter().map(|name| (name, "it does not run".to_owned())).collect();
     let options = Options {

@@ -14,7 +14,10 @@ use witan_testnet::check::acknowledged::{self, Acknowledged};
 use witan_testnet::faults::percent;
 use witan_testnet::load::page::{About, page};
 use witan_testnet::load::presign::MIN_SPREAD_BYTES;
-use witan_testnet::load::{DrivePlan, Driven, LoadNode, LoadReport, MAX_CLIENTS, MAX_RATE, Progress, drive};
+use witan_testnet::load::{
+    DrivePlan, Driven, LoadNode, LoadReport, MAX_CLIENTS, MAX_RATE, Progress, drive_with_roots,
+};
+use witan_testnet::rpc::{TrustRoots, redact_url};
 use witan_types::Genesis;
 
 const EXAMPLE: &str = "\
@@ -90,6 +93,7 @@ fn parse_size(text: &str) -> Result<usize, String> {
 pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let whole = nodes::find(context, args.genesis.as_deref())?;
     let plan = plan(&args, &whole, context)?;
+    let roots = context.rpc_roots()?;
     let journal = args.acknowledged.as_deref().or(whole.acknowledged.as_deref());
     args.report.as_deref().into_iter().chain(journal).try_for_each(require_writable)?;
     if whole.nodes.is_empty() {
@@ -105,7 +109,7 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         plan.seed
     ));
     let screen = Screen::new(output, &plan);
-    let driven = load(&plan, &whole.genesis, &screen).await;
+    let driven = load(&plan, roots, &whole.genesis, &screen).await;
     screen.bar.finish_and_clear();
     let Driven { report, acknowledged: entries } = driven?;
     // First of all: what took so long is told whatever becomes of the files.
@@ -156,10 +160,15 @@ fn plan(args: &Args, whole: &Whole, context: &Context) -> Result<DrivePlan, CliE
     })
 }
 
-async fn load(plan: &DrivePlan, genesis: &Genesis, screen: &Screen) -> Result<Driven, CliError> {
+async fn load(
+    plan: &DrivePlan,
+    roots: Option<TrustRoots>,
+    genesis: &Genesis,
+    screen: &Screen,
+) -> Result<Driven, CliError> {
     let mut show = |progress: &Progress| screen.show(progress);
     tokio::select! {
-        driven = drive(plan, genesis, &mut show) => driven.map_err(CliError::failed),
+        driven = drive_with_roots(plan, roots, genesis, &mut show) => driven.map_err(CliError::failed),
         _ = tokio::signal::ctrl_c() => Err(CliError::failed("interrupted: nothing of this load was written down")),
     }
 }
@@ -177,11 +186,17 @@ fn write_page(path: &Path, report: &LoadReport) -> Result<(), CliError> {
     std::fs::write(path, page(report, &about)).map_err(refuse)
 }
 
-/// This command as it was typed, but for where the program lies.
+/// This command as it was typed, without the program's path and without passwords.
 fn command() -> String {
-    let mut words = std::env::args();
-    words.next();
-    std::iter::once("witan".to_owned()).chain(words).collect::<Vec<_>>().join(" ")
+    let mut words = vec!["witan".to_owned()];
+    for word in std::env::args().skip(1) {
+        words.push(match word.strip_prefix("--rpc=") {
+            Some(urls) => format!("--rpc={}", redact_url(urls)),
+            None if words.last().is_some_and(|last| last == "--rpc") => redact_url(&word),
+            None => word,
+        });
+    }
+    words.join(" ")
 }
 
 /// What the load ran on.

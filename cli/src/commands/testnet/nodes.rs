@@ -5,6 +5,7 @@ use crate::error::CliError;
 use std::path::{Path, PathBuf};
 use witan_node::home::read_genesis;
 use witan_testnet::check::acknowledged::FILE_NAME;
+use witan_testnet::rpc::redact_url;
 use witan_types::Genesis;
 
 /// One node.
@@ -62,7 +63,8 @@ pub(super) fn find(context: &Context, genesis: Option<&Path>) -> Result<Whole, C
             "nodes that are named with --rpc are judged by their genesis: name it with --genesis FILE".into(),
         )
     })?;
-    let name = |url: &str| url.trim_start_matches("http://").trim_start_matches("https://").to_owned();
+    let name =
+        |url: &str| redact_url(url).trim_start_matches("http://").trim_start_matches("https://").to_owned();
     let nodes = named.into_iter().map(|url| NamedNode { name: name(url), rpc: url.to_owned() }).collect();
     Ok(Whole { genesis: read_genesis(genesis)?, nodes, stopped: Vec::new(), acknowledged: None })
 }
