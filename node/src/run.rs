@@ -173,7 +173,8 @@ impl Starting<'_> {
         rpc_runtime.spawn(answering::serve(Arc::clone(&backend), network.clone(), questions));
         rpc_runtime.spawn(readiness_log::tell_changes(Arc::clone(&backend)));
         self.start_admin(&rpc_runtime, &backend);
-        let rpc = rpc_runtime.block_on(witan_rpc::start(rpc_config, backend))?;
+        let proxies = self.config.rpc.trusted_proxies.clone();
+        let rpc = rpc_runtime.block_on(witan_rpc::start_behind_proxies(rpc_config, proxies, backend))?;
         tracing::info!(
             node = %self.keys.node_id(),
             chain = %self.genesis.chain(),

@@ -44,12 +44,23 @@ impl Asset {
     }
 }
 
-/// The file at a path of a request, with no slash at its end, if there is one.
+/// The file at a path of a request, if there is one.
 pub(crate) fn asset(path: &str) -> Option<&'static Asset> {
-    let below = path.strip_prefix(PATH)?;
-    let wanted = if below.is_empty() { "index.html" } else { below.strip_prefix('/')? };
+    if path == PATH {
+        return Some(&INDEX_WITHOUT_SLASH);
+    }
+    let below = path.strip_prefix(PATH)?.strip_prefix('/')?.trim_end_matches('/');
+    let wanted = if below.is_empty() { "index.html" } else { below };
     ASSETS.iter().find(|asset| asset.path == wanted)
 }
+
+/// The page as served at `/ui`. Its links are relative, so that it works under any path of a reverse proxy, and without the
+/// trailing slash browsers resolve them against the parent folder.
+static INDEX_WITHOUT_SLASH: LazyLock<Asset> = LazyLock::new(|| {
+    static PAGE: LazyLock<String> =
+        LazyLock::new(|| include_str!("explorer/index.html").replace("=\"./", "=\"./ui/"));
+    Asset::new("index.html", PAGE.as_bytes())
+});
 
 macro_rules! assets {
     ($($path:literal),* $(,)?) => {

@@ -27,6 +27,6 @@ pub use encoding::{Blob, Encoding};
 pub use error::{ErrorView, NoSnapshot, NotReady, Rejection, RpcError};
 pub use parameter::{At, Order, Since, TransactionDetail, Wait};
 pub use server::{
-    Backend, FollowingConfig, RpcConfig, RpcServer, RpcStartError, start,
+    Backend, FollowingConfig, RpcConfig, RpcServer, RpcStartError, start, start_behind_proxies,
 };
 pub use view::*;

@@ -11,6 +11,7 @@ mod dispatch;
 mod fault;
 mod followed;
 mod handlers;
+mod headers;
 mod hosts;
 mod http;
 mod limits;
@@ -18,6 +19,7 @@ mod listen;
 mod listing;
 mod metrics;
 mod outflow;
+mod proxies;
 mod rate_limit;
 mod request;
 mod shares;
@@ -30,7 +32,7 @@ pub use auth::{Token, TokenError};
 pub use backend::{Backend, BlockSlice, FaultWanted, LockNext, LockSlice, ScanNext, ScanRange, ScanSlice};
 pub use config::{FollowingConfig, RpcConfig, RpcStartError};
 pub use followed::{Followed, Heights, NewsSlice};
-pub use listen::{RpcServer, start};
+pub use listen::{RpcServer, start, start_behind_proxies};
 pub use listing::{
     EvidenceFrom, EvidenceSlice, HistoryFrom, HistorySlice, ListFrom, TransactionSlice, Trial,
 };

@@ -1,22 +1,22 @@
 // The frame of the page: name, search, tabs, colour scheme, and the page that the address names.
 
-import { html, render, useEffect, useRef, useState } from "/ui/vendor/preact.js";
-import { locked, unlock } from "/ui/lib/api.js";
-import { live, network, start, status } from "/ui/lib/live.js";
-import { destination } from "/ui/lib/search.js";
-import { useStore } from "/ui/lib/store.js";
-import { Badge, Copy, Failure } from "/ui/lib/ui.js";
-import { short } from "/ui/lib/format.js";
-import { Overview } from "/ui/pages/overview.js";
-import { Transaction } from "/ui/pages/transaction.js";
-import { Block } from "/ui/pages/block.js";
-import { Account } from "/ui/pages/account.js";
-import { Key } from "/ui/pages/key.js";
-import { Validators } from "/ui/pages/validators.js";
-import { Consensus } from "/ui/pages/consensus.js";
-import { Network } from "/ui/pages/network.js";
-import { Faults } from "/ui/pages/faults.js";
-import { Search } from "/ui/pages/search.js";
+import { html, render, useEffect, useRef, useState } from "./vendor/preact.js";
+import { NODE, locked, unlock } from "./lib/api.js";
+import { live, network, start, status } from "./lib/live.js";
+import { destination } from "./lib/search.js";
+import { useStore } from "./lib/store.js";
+import { Badge, Copy, Failure } from "./lib/ui.js";
+import { short } from "./lib/format.js";
+import { Overview } from "./pages/overview.js";
+import { Transaction } from "./pages/transaction.js";
+import { Block } from "./pages/block.js";
+import { Account } from "./pages/account.js";
+import { Key } from "./pages/key.js";
+import { Validators } from "./pages/validators.js";
+import { Consensus } from "./pages/consensus.js";
+import { Network } from "./pages/network.js";
+import { Faults } from "./pages/faults.js";
+import { Search } from "./pages/search.js";
 
 const TABS = [
   ["", "Overview", Overview],
@@ -150,7 +150,7 @@ function Head({ page }) {
   const tabs = TABS.filter(([id]) => id !== "faults" || known?.genesis.devnet);
   return html`<header class="top">
     <div class="bar">
-      <a class="brand" href="#/" aria-label="Witan explorer: overview"><img src="/ui/icon.svg" alt="" width="26" height="26" /><b>Witan</b></a>
+      <a class="brand" href="#/" aria-label="Witan explorer: overview"><img src="${NODE}ui/icon.svg" alt="" width="26" height="26" /><b>Witan</b></a>
       <div class="where" data-testid="network-name">${known && html`<span>${known.genesis.name}</span>`}
         ${data && html`<span class="faint">by ${data.name ?? short(data.nodeId)}</span>`}
         ${known?.genesis.devnet && html`<${Badge} title="genesis says devnet: faults may be staged">devnet</${Badge}>`}</div>
@@ -168,7 +168,7 @@ function Foot() {
   return html`<footer class="foot">${known && html`<span>chain <span class="mono">${short(known.chain)}</span><${Copy} text=${known.chain} /></span>`}
     ${data && html`<span>Witan ${data.version}</span>`}
     ${roundTripMs !== undefined && html`<span>answers in <span class="num">${Math.max(1, Math.round(roundTripMs))} ms</span></span>`}
-    <a href="/openrpc.json">OpenRPC</a><a href="/ui/vendor/manifest.json">libraries</a><a href="/ui/vendor/licences.txt">licences</a></footer>`;
+    <a href="${NODE}openrpc.json">OpenRPC</a><a href="${NODE}ui/vendor/manifest.json">libraries</a><a href="${NODE}ui/vendor/licences.txt">licences</a></footer>`;
 }
 
 function App() {

@@ -63,7 +63,7 @@ fn the_page_is_small_and_holds_no_script_of_its_own() {
     let total: usize = ASSETS.iter().map(|asset| asset.bytes.len()).sum();
     assert!(total <= MAX_BYTES, "{total} bytes");
     let page = std::str::from_utf8(asset("/ui").unwrap().bytes).unwrap();
-    assert!(page.contains(r#"<script type="module" src="/ui/"#));
+    assert!(page.contains(r#"<script type="module" src="./ui/"#));
     assert!(!page.contains("<style") && !page.contains(" style="), "the policy would refuse it");
     for asset in ASSETS.iter().filter(|asset| !asset.path.starts_with("vendor/")) {
         let text = std::str::from_utf8(asset.bytes).unwrap();
@@ -71,5 +71,6 @@ fn the_page_is_small_and_holds_no_script_of_its_own() {
             assert!(!text.contains(refused), "{} has {refused}", asset.path);
         }
         assert!(!text.contains("https://"), "{} names another site", asset.path);
+        assert!(!text.contains("\"/ui"), "{} has an absolute path, which breaks behind a proxy", asset.path);
     }
 }

@@ -40,7 +40,7 @@ impl Token {
         let Some((scheme, token)) = shown.and_then(|shown| shown.split_at_checked("Bearer ".len())) else {
             return false;
         };
-        scheme.eq_ignore_ascii_case(b"Bearer ") && hash(token) == self.0
+        scheme.eq_ignore_ascii_case(b"Bearer ") && hash(token.trim_ascii()) == self.0
     }
 }
 

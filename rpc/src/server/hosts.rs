@@ -4,9 +4,9 @@
 //! points at this machine (DNS rebinding) does not. An `Origin`, which browsers add to what other sites' pages send,
 //! passes if it is the host itself, a loopback name or configured. Only pages of sites that are configured may read answers.
 
-use hyper::Uri;
 use hyper::header::{HOST, HeaderMap, HeaderName, HeaderValue, ORIGIN};
-use hyper::http::uri::Authority;
+use hyper::http::uri::{Authority, Scheme};
+use hyper::{Request, Uri, Version};
 use std::net::{IpAddr, SocketAddr};
 
 /// Why a page of another site gets no answer.
@@ -24,12 +24,14 @@ pub(super) fn check(
 ) -> Result<Option<HeaderValue>, &'static str> {
     let named = text(headers, HOST);
     // What most requests have, and the rules below let pass.
-    if named.is_some_and(|host| host.parse::<SocketAddr>().is_ok()) && !headers.contains_key(ORIGIN) {
+    let is_plain = uri.authority().is_none() && !headers.contains_key(ORIGIN);
+    if is_plain && named.is_some_and(|host| host.parse::<SocketAddr>().is_ok()) {
         return Ok(None);
     }
-    let host: Authority = match (named, uri.authority()) {
-        (Some(host), _) => host.parse().map_err(|_| "the Host header is no host")?,
-        (None, Some(authority)) => authority.clone(),
+    // An absolute request target overrides the header (RFC 9112, section 3.2.2).
+    let host: Authority = match (uri.authority(), named) {
+        (Some(authority), _) => authority.clone(),
+        (None, Some(host)) => host.parse().map_err(|_| "the Host header is no host")?,
         (None, None) => return Err("a Host header is needed"),
     };
     let host_name = host.host();
@@ -40,11 +42,32 @@ pub(super) fn check(
     let origin: Option<Uri> = text(headers, ORIGIN).and_then(|origin| origin.parse().ok());
     // Pages without a site say `null`, which reads as a host without a scheme.
     let has_site = origin.as_ref().is_some_and(|origin| origin.scheme().is_some());
+    let is_https = origin.as_ref().and_then(Uri::scheme) == Some(&Scheme::HTTPS);
+    let port = |authority: &Authority| authority.port_u16().unwrap_or(if is_https { 443 } else { 80 });
+    let is_own = |site: &Authority| is_same_host(site.host(), host_name) && port(site) == port(&host);
     match origin.as_ref().and_then(Uri::authority) {
         Some(site) if is_configured(site.host(), configured) => Ok(has_site.then(|| asking.clone())),
-        Some(site) if *site == host || is_loopback(site.host()) => Ok(None),
+        Some(site) if is_own(site) || is_loopback(site.host()) => Ok(None),
         _ => Err(if has_site { FOREIGN } else { NO_SITE }),
     }
+}
+
+/// Checks for an HTTP/1.0 request without a host, as the health checks of load balancers send. No browser sends one.
+pub(super) fn is_exempt<T>(request: &Request<T>) -> bool {
+    let has = |name| request.headers().contains_key(name);
+    request.version() == Version::HTTP_10 && !has(HOST) && !has(ORIGIN) && request.uri().authority().is_none()
+}
+
+/// Compares addresses by value, and names without regard to case or a trailing dot.
+fn is_same_host(one: &str, other: &str) -> bool {
+    match (address(one), address(other)) {
+        (Some(one), Some(other)) => one == other,
+        _ => without_root(one).eq_ignore_ascii_case(without_root(other)),
+    }
+}
+
+fn without_root(name: &str) -> &str {
+    name.strip_suffix('.').unwrap_or(name)
 }
 
 fn text(headers: &HeaderMap, name: HeaderName) -> Option<&str> {
@@ -60,11 +83,11 @@ fn is_address(host: &str) -> bool {
 }
 
 fn is_loopback(host: &str) -> bool {
-    host.eq_ignore_ascii_case("localhost") || address(host).is_some_and(|address| address.is_loopback())
+    is_same_host(host, "localhost") || address(host).is_some_and(|address| address.is_loopback())
 }
 
 fn is_configured(host: &str, configured: &[String]) -> bool {
-    configured.iter().any(|name| name == "*" || name.eq_ignore_ascii_case(host))
+    configured.iter().any(|name| name == "*" || is_same_host(name, host))
 }
 
 #[cfg(test)]

@@ -4,9 +4,13 @@ use super::answer::Answer;
 use super::cors;
 use super::dispatch::Caller;
 use super::fault::Fault;
+use super::headers;
 use super::hosts;
+use super::limits::busy;
 use super::outflow::Outflow;
+use super::proxies::Proxies;
 use super::shares::Share;
+use super::source::Source;
 use super::websocket;
 use crate::error::{ErrorView, RpcError};
 use crate::explorer::{self, Asset};
@@ -14,14 +18,15 @@ use crate::view::Health;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{
-    ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, HeaderMap, HeaderValue, IF_NONE_MATCH,
+    ALLOW, CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, HeaderMap, HeaderValue,
     REFERRER_POLICY, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS,
 };
 use hyper::{Method, Request, Response, StatusCode};
 use jsonrpsee::core::BoxError;
-use jsonrpsee::server::{StopHandle, http, ws};
+use jsonrpsee::server::{StopHandle, ws};
 use serde::Serialize;
 use serde_json::json;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::task::task_tracker::TaskTrackerToken;
@@ -39,6 +44,9 @@ pub(super) type HttpAnswer = Response<Full<Bytes>>;
 pub(super) struct Front {
     /// Who calls over HTTP.
     pub(super) caller: Caller,
+    /// The address at the other end of the socket.
+    pub(super) peer: IpAddr,
+    pub(super) proxies: Arc<Proxies>,
     /// How its reader takes what is sent.
     pub(super) outflow: Arc<Outflow>,
     pub(super) openrpc: Bytes,
@@ -49,12 +57,20 @@ pub(super) struct Front {
     pub(super) _open: TaskTrackerToken,
 }
 
+/// The client of one request. A proxy sends the requests of different clients over one connection.
+pub(super) struct Requester {
+    pub(super) source: Source,
+    /// A forwarded client's charge for the proxy's connection.
+    _connection: Option<Share>,
+}
+
 impl Front {
     /// Answers one request.
     pub(super) async fn answer(self: Arc<Self>, request: Request<Incoming>) -> Result<HttpAnswer, BoxError> {
         let hosts = &self.caller.service.config.hosts;
         let reader = match hosts::check(request.headers(), request.uri(), hosts) {
             Ok(reader) => reader,
+            Err(_) if hosts::is_exempt(&request) => None,
             Err(why) => return refuse(StatusCode::FORBIDDEN, why),
         };
         // Browsers ask without a token.
@@ -72,21 +88,28 @@ impl Front {
     /// Answers what may ask.
     async fn serve(self: Arc<Self>, request: Request<Incoming>) -> Result<HttpAnswer, BoxError> {
         let config = &self.caller.service.config;
-        let path = request.uri().path().trim_end_matches('/');
+        let target = without_extra_slashes(request.uri().path());
+        let path = target.trim_end_matches('/');
         let is_call = matches!(path, "" | "/ws");
         if is_call && config.token.as_ref().is_some_and(|token| !token.is_shown(request.headers())) {
             return unauthorized();
         }
-        if let Some(asset) = explorer::asset(path) {
+        if let Some(asset) = explorer::asset(target) {
             return match *request.method() {
                 Method::GET | Method::HEAD => page(asset, request.headers()),
                 _ => not_allowed(path),
             };
         }
         match (request.method(), path) {
-            (&Method::POST, "") => self.call(request).await,
+            (&Method::POST, "") => match self.requester(request.headers()) {
+                Ok(requester) => self.call(&requester, request).await,
+                Err(error) => answered(StatusCode::TOO_MANY_REQUESTS, Answer::error(error)),
+            },
             (&Method::GET, "" | "/ws") if ws::is_upgrade_request(&request) => {
-                websocket::upgrade(self, request)
+                match self.requester(request.headers()) {
+                    Ok(requester) => websocket::upgrade(self, requester, request),
+                    Err(error) => answered(StatusCode::TOO_MANY_REQUESTS, Answer::error(error)),
+                }
             }
             (&Method::GET | &Method::HEAD, "/livez") => self.live(),
             (&Method::GET | &Method::HEAD, "/readyz") => ready(self.caller.service.health()),
@@ -102,19 +125,40 @@ impl Front {
         }
     }
 
+    fn requester(&self, headers: &HeaderMap) -> Result<Requester, RpcError> {
+        let client = self.proxies.client(self.peer, headers);
+        let connection = client.map(|client| self.proxies.occupy(client)).transpose().map_err(busy)?;
+        Ok(Requester { source: client.unwrap_or(self.caller.source), _connection: connection })
+    }
+
     fn live(&self) -> Result<HttpAnswer, BoxError> {
         let live = self.caller.service.health().live;
         respond(if live { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, &json!({ "live": live }))
     }
 
-    async fn call(&self, request: Request<Incoming>) -> Result<HttpAnswer, BoxError> {
-        let limit = self.caller.service.config.max_body_bytes as usize;
+    async fn call(&self, requester: &Requester, request: Request<Incoming>) -> Result<HttpAnswer, BoxError> {
+        let forwarded;
+        let caller = if requester.source == self.caller.source {
+            &self.caller
+        } else {
+            forwarded = Caller { source: requester.source, ..self.caller.clone() };
+            &forwarded
+        };
+        let limit = caller.service.config.max_body_bytes as usize;
         match receive(request, limit).await? {
-            Received::Message(message) => reply(self.caller.answer(&message).await),
-            Received::TooLarge(fault) => too_large(self.caller.charge(fault, limit)),
+            Received::Message(message) => reply(caller.answer(&message).await),
+            Received::TooLarge(fault) => too_large(caller.charge(fault, limit)),
             Received::Refused(answer) => Ok(answer),
         }
     }
+}
+
+/// Reduces leading slashes to one: a proxy that replaces the prefix `/witan` by `/` turns `/witan/ws` into `//ws`.
+fn without_extra_slashes(mut path: &str) -> &str {
+    while let Some(shorter) = path.strip_prefix('/').filter(|rest| rest.starts_with('/')) {
+        path = shorter;
+    }
+    path
 }
 
 /// The answer to a readiness probe: `node_health` without `live`.
@@ -158,8 +202,12 @@ pub(super) enum Received {
 /// # Errors
 /// If the connection ends before it does.
 pub(super) async fn receive(request: Request<Incoming>, limit: usize) -> Result<Received, BoxError> {
-    if !http::is_json(request.headers().get(CONTENT_TYPE)) {
+    if !headers::is_json(request.headers()) {
         let why = "JSON-RPC comes with the header Content-Type: application/json";
+        return refuse(StatusCode::UNSUPPORTED_MEDIA_TYPE, why).map(Received::Refused);
+    }
+    if headers::is_compressed(request.headers()) {
+        let why = "compressed requests are not supported: send the body without Content-Encoding";
         return refuse(StatusCode::UNSUPPORTED_MEDIA_TYPE, why).map(Received::Refused);
     }
     match tokio::time::timeout(BODY_TIMEOUT, read_body(request.into_body(), limit)).await {
@@ -227,9 +275,7 @@ fn not_allowed(path: &str) -> Result<HttpAnswer, BoxError> {
 /// A file of the explorer, or that the one which a browser has kept is still the same. It holds no secrets, so it needs
 /// no token; what it calls does.
 fn page(asset: &'static Asset, headers: &HeaderMap) -> Result<HttpAnswer, BoxError> {
-    let kept = headers.get(IF_NONE_MATCH).and_then(|tags| tags.to_str().ok());
-    let is_kept = kept.is_some_and(|tags| tags.split(',').any(|tag| tag.trim() == asset.tag));
-    let (status, body) = if is_kept {
+    let (status, body) = if headers::is_cached(headers, &asset.tag) {
         (StatusCode::NOT_MODIFIED, Bytes::new())
     } else {
         (StatusCode::OK, Bytes::from_static(asset.bytes))

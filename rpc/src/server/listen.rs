@@ -5,6 +5,7 @@ use super::handlers::Service;
 use super::http::Front;
 use super::limits::Limits;
 use super::outflow::Patient;
+use super::proxies::Proxies;
 use super::shares::{Share, Shares};
 use super::source::Source;
 use super::{Backend, RpcConfig, RpcStartError, subscriptions};
@@ -12,6 +13,7 @@ use hyper::body::Bytes;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
+use ipnet::IpNet;
 use jsonrpsee::Methods;
 use jsonrpsee::server::{ConnectionId, ServerHandle, StopHandle, stop_channel};
 use std::io;
@@ -63,12 +65,24 @@ impl RpcServer {
 /// # Errors
 /// If the address can't be listened on.
 pub async fn start(config: RpcConfig, backend: Arc<dyn Backend>) -> Result<RpcServer, RpcStartError> {
+    start_behind_proxies(config, Vec::new(), backend).await
+}
+
+/// Starts the server like [`start`]. For requests from `trusted_proxies`, rate limits and quotas follow `X-Forwarded-For`.
+///
+/// # Errors
+/// As [`start`].
+pub async fn start_behind_proxies(
+    config: RpcConfig,
+    trusted_proxies: Vec<IpNet>,
+    backend: Arc<dyn Backend>,
+) -> Result<RpcServer, RpcStartError> {
     let address = config.listen;
     let refuse = |source| RpcStartError::Listen { address, source };
     let listener = bind(address).map_err(refuse)?;
     let local_addr = listener.local_addr().map_err(refuse)?;
     let (stop, handle) = stop_channel();
-    let acceptor = Acceptor::new(config, backend, stop)?;
+    let acceptor = Acceptor::new(config, trusted_proxies, backend, stop)?;
     let accepting = tokio::spawn(acceptor.run(listener));
     Ok(RpcServer { local_addr, handle, accepting })
 }
@@ -89,6 +103,7 @@ struct Acceptor {
     service: Arc<Service>,
     subscriptions: Methods,
     limits: Arc<Limits>,
+    proxies: Arc<Proxies>,
     openrpc: Bytes,
     /// Connections that there may be; each holds one to its end.
     room: Arc<Shares>,
@@ -102,16 +117,18 @@ struct Acceptor {
 impl Acceptor {
     fn new(
         config: RpcConfig,
+        trusted_proxies: Vec<IpNet>,
         backend: Arc<dyn Backend>,
         stop: StopHandle,
     ) -> Result<Acceptor, RpcStartError> {
         let limits = Arc::new(Limits::new(&config));
         let room = Shares::new(config.max_connections as usize);
+        let proxies = Arc::new(Proxies::new(trusted_proxies, config.max_connections as usize));
         let service = Arc::new(Service::new(config, backend));
         let subscriptions = subscriptions::table(&service)?;
         let openrpc = Bytes::from(service.openrpc.to_string());
         let (open, taken) = (TaskTracker::new(), AtomicUsize::new(0));
-        Ok(Acceptor { service, subscriptions, limits, openrpc, room, open, taken, stop })
+        Ok(Acceptor { service, subscriptions, limits, proxies, openrpc, room, open, taken, stop })
     }
 
     async fn run(self, listener: TcpListener) {
@@ -140,8 +157,7 @@ impl Acceptor {
 
     /// Serves one connection, or closes it if there are too many.
     fn serve(&self, connections: &mut JoinSet<()>, socket: TcpStream, address: IpAddr) {
-        let source = Source::of(address);
-        let Ok(room) = self.room.take(source, 1) else {
+        let Ok(room) = self.room.take(self.proxies.connection_source(address), 1) else {
             tracing::debug!(%address, "an RPC connection above the limit was closed");
             return;
         };
@@ -150,7 +166,7 @@ impl Acceptor {
         }
         let config = &self.service.config;
         let socket = Patient::new(socket, config.following.cut, config.max_subscriptions as usize);
-        let front = Arc::new(self.front(source, &socket, room));
+        let front = Arc::new(self.front(address, &socket, room));
         let answer = service_fn(move |request| Arc::clone(&front).answer(request));
         let connection = http1::Builder::new()
             .timer(TokioTimer::new())
@@ -174,17 +190,19 @@ impl Acceptor {
         });
     }
 
-    fn front(&self, source: Source, socket: &Patient, room: Share) -> Front {
+    fn front(&self, peer: IpAddr, socket: &Patient, room: Share) -> Front {
         let caller = Caller {
             service: Arc::clone(&self.service),
             subscriptions: self.subscriptions.clone(),
             limits: Arc::clone(&self.limits),
-            source,
+            source: Source::of(peer),
             connection: ConnectionId(self.taken.fetch_add(1, Ordering::Relaxed)),
             told: None,
         };
         Front {
             caller,
+            peer,
+            proxies: Arc::clone(&self.proxies),
             outflow: socket.outflow(),
             openrpc: self.openrpc.clone(),
             stop: self.stop.clone(),

@@ -4,31 +4,40 @@ use std::net::{IpAddr, Ipv6Addr};
 
 /// What counts as one caller: an IPv4 address, or the 64-bit network that one IPv6 user commonly holds.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub(super) struct Source(IpAddr);
+pub(super) struct Source {
+    address: IpAddr,
+    is_local: bool,
+}
 
 impl Source {
     /// Callers that there is no room to tell apart.
-    pub(super) const OTHERS: Source = Source(IpAddr::V6(Ipv6Addr::UNSPECIFIED));
+    pub(super) const OTHERS: Source = Source { address: IpAddr::V6(Ipv6Addr::UNSPECIFIED), is_local: false };
 
     /// Who calls from `address`.
     pub(super) fn of(address: IpAddr) -> Source {
-        match address.to_canonical() {
+        let address = match address.to_canonical() {
             IpAddr::V6(address) if !address.is_loopback() => {
                 let network = u128::from(address) & !u128::from(u64::MAX);
-                Source(IpAddr::V6(Ipv6Addr::from(network)))
+                IpAddr::V6(Ipv6Addr::from(network))
             }
-            address => Source(address),
-        }
+            address => address,
+        };
+        Source { address, is_local: address.is_loopback() }
+    }
+
+    /// A client behind a proxy. It is never local: a loopback address may be that of another machine or of a tunnel.
+    pub(super) fn forwarded(address: IpAddr) -> Source {
+        Source { is_local: false, ..Source::of(address) }
     }
 
     /// The address, or the first address of the IPv6 network.
     pub(super) fn address(self) -> IpAddr {
-        self.0
+        self.address
     }
 
     /// Whether it is this machine.
     pub(super) fn is_local(self) -> bool {
-        self.0.is_loopback()
+        self.is_local
     }
 }
 

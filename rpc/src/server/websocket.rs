@@ -5,7 +5,7 @@ mod reading;
 mod writing;
 
 use super::dispatch::{Caller, Told};
-use super::http::{Front, HttpAnswer, refuse};
+use super::http::{Front, HttpAnswer, Requester, refuse};
 use ending::Ending;
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -33,14 +33,18 @@ const PINGS_PER_SILENCE: u32 = 3;
 const CLOSE_TIME: Duration = Duration::from_secs(1);
 
 /// Answers a request that wants to become a WebSocket connection, and starts that.
-pub(super) fn upgrade(front: Arc<Front>, request: Request<Incoming>) -> Result<HttpAnswer, BoxError> {
+pub(super) fn upgrade(
+    front: Arc<Front>,
+    requester: Requester,
+    request: Request<Incoming>,
+) -> Result<HttpAnswer, BoxError> {
     match Handshake::new().receive_request(&request) {
         Err(error) => refuse(StatusCode::BAD_REQUEST, &format!("no WebSocket handshake: {error}")),
         Ok(response) => {
             tokio::spawn(async move {
                 match hyper::upgrade::on(request).await {
                     Ok(upgraded) => {
-                        if let Err(error) = serve(&front, upgraded).await {
+                        if let Err(error) = serve(&front, &requester, upgraded).await {
                             tracing::debug!(%error, "a WebSocket connection ended without a close handshake");
                         }
                     }
@@ -52,7 +56,7 @@ pub(super) fn upgrade(front: Arc<Front>, request: Request<Incoming>) -> Result<H
     }
 }
 
-async fn serve(front: &Front, upgraded: Upgraded) -> io::Result<()> {
+async fn serve(front: &Front, requester: &Requester, upgraded: Upgraded) -> io::Result<()> {
     let config = &front.caller.service.config;
     let silence = config.following.cut.max(MIN_SILENCE);
     let (mut input, output) = tokio::io::split(TokioIo::new(upgraded));
@@ -66,7 +70,7 @@ async fn serve(front: &Front, upgraded: Upgraded) -> io::Result<()> {
         subscriptions: BoundedSubscriptions::new(places),
     };
     let unsent = Arc::new(Unsent::default());
-    let caller = Caller { told: Some(told), ..front.caller.clone() };
+    let caller = Caller { told: Some(told), source: requester.source, ..front.caller.clone() };
     let reading = Reading::new(caller, replies, Arc::clone(&unsent), Arc::clone(&front.outflow), silence);
     let writing = Writing::new(output, queued_replies, queued_news, unsent, Arc::clone(&front.outflow));
     let writing = writing.run(silence / PINGS_PER_SILENCE);

@@ -18,11 +18,16 @@ pub struct Socket(TcpStream);
 impl Socket {
     /// Connects and upgrades. The kernel keeps little of what is not read.
     pub async fn connect(address: SocketAddr) -> Socket {
+        Socket::connect_with(address, "").await
+    }
+
+    /// Connects with more headers, each of which ends in CRLF.
+    pub async fn connect_with(address: SocketAddr, headers: &str) -> Socket {
         let socket = tokio::net::TcpSocket::new_v4().unwrap();
         socket.set_recv_buffer_size(16 * 1024).unwrap();
         let mut socket = socket.connect(address).await.unwrap();
         let head = format!(
-            "GET /ws HTTP/1.1\r\nHost: {address}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
+            "GET /ws HTTP/1.1\r\nHost: {address}\r\n{headers}Connection: Upgrade\r\nUpgrade: websocket\r\n\
              Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
         );
         socket.write_all(head.as_bytes()).await.unwrap();

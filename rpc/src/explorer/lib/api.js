@@ -1,7 +1,10 @@
 // The node that serves this page, asked as any client asks it. The page calls nothing else, and its policy would let it not.
 
-import { TransportError, WitanClient, WitanError } from "/ui/vendor/witan-client.js";
-import { store } from "/ui/lib/store.js";
+import { TransportError, WitanClient, WitanError } from "../vendor/witan-client.js";
+import { store } from "./store.js";
+
+/** The node's URL, with the path that a reverse proxy serves it under. */
+export const NODE = location.origin + new URL("../../", import.meta.url).pathname;
 
 const TOKEN = "witan-token";
 const UNAUTHORIZED = -32041;
@@ -12,7 +15,7 @@ const MAX_BATCH = 100;
 export const locked = store(false);
 
 let token = keptToken();
-let client = new WitanClient(location.origin, { token });
+let client = new WitanClient(NODE, { token });
 
 function keptToken() {
   try {
@@ -30,7 +33,7 @@ export function unlock(given) {
   } catch {
     // Kept in memory only.
   }
-  client = new WitanClient(location.origin, { token });
+  client = new WitanClient(NODE, { token });
   locked.set(false);
 }
 

@@ -1,7 +1,7 @@
 // A plot over time: uPlot with the page's colours. Its data is bounded by whoever makes it.
 
-import uPlot from "/ui/vendor/uplot.js";
-import { html, useEffect, useRef, useState } from "/ui/vendor/preact.js";
+import uPlot from "../vendor/uplot.js";
+import { html, useEffect, useRef, useState } from "../vendor/preact.js";
 
 const HEIGHT = 170;
 /** The steps of a scale of whole numbers. */

@@ -1,12 +1,12 @@
 // One fault from before it is staged to its verdict: what was expected, what this node saw, and whether both agree.
 
-import { ProofError } from "/ui/vendor/witan-client.js";
-import { call, calls } from "/ui/lib/api.js";
-import { theory } from "/ui/lib/faults.js";
-import { clockOffset, memberName, network } from "/ui/lib/live.js";
-import { number, plural } from "/ui/lib/format.js";
-import { judge } from "/ui/lib/proof.js";
-import { store } from "/ui/lib/store.js";
+import { ProofError } from "../vendor/witan-client.js";
+import { call, calls } from "./api.js";
+import { theory } from "./faults.js";
+import { clockOffset, memberName, network } from "./live.js";
+import { number, plural } from "./format.js";
+import { judge } from "./proof.js";
+import { store } from "./store.js";
 
 const LOOK_MS = 400;
 /** What was on its way when the fault began still comes: blocks of this time are not counted. */

@@ -1,6 +1,6 @@
 // The faults that the page can stage on its node, and what theory expects of each. A kind is one row of the table.
 
-import { plural } from "/ui/lib/format.js";
+import { plural } from "./format.js";
 
 /**
  * What of the node the others miss while a fault lasts:

@@ -1,6 +1,6 @@
 // How things are written.
 
-import { fromHex, utf8 } from "/ui/vendor/witan-client.js";
+import { fromHex, utf8 } from "../vendor/witan-client.js";
 
 const whole = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 const clock = new Intl.DateTimeFormat("en-GB", { hour: "2-digit", minute: "2-digit", second: "2-digit" });

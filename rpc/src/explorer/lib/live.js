@@ -1,9 +1,9 @@
 // What is always looked at: how the node stands, and the newest blocks of every group. All of it is bounded.
 
-import { SubscriptionError } from "/ui/vendor/witan-client.js";
-import { call, calls, canSubscribe, locked, subscribe } from "/ui/lib/api.js";
-import { Seconds } from "/ui/lib/rates.js";
-import { store } from "/ui/lib/store.js";
+import { SubscriptionError } from "../vendor/witan-client.js";
+import { call, calls, canSubscribe, locked, subscribe } from "./api.js";
+import { Seconds } from "./rates.js";
+import { store } from "./store.js";
 
 /** The blocks of each group that are kept. */
 export const MAX_BLOCKS = 120;

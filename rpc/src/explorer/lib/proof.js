@@ -1,11 +1,11 @@
 // Proofs, judged here by the TypeScript client, so that what the node says about its state needs no belief.
 
-import { MalformedError, ProofError, Verifier } from "/ui/vendor/witan-client.js";
-import { html } from "/ui/vendor/preact.js";
-import { call } from "/ui/lib/api.js";
-import { date, listed, number, plural } from "/ui/lib/format.js";
-import { memberName, network } from "/ui/lib/live.js";
-import { BlockRef, Failure } from "/ui/lib/ui.js";
+import { MalformedError, ProofError, Verifier } from "../vendor/witan-client.js";
+import { html } from "../vendor/preact.js";
+import { call } from "./api.js";
+import { date, listed, number, plural } from "./format.js";
+import { memberName, network } from "./live.js";
+import { BlockRef, Failure } from "./ui.js";
 
 let kept;
 

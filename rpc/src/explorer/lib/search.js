@@ -1,7 +1,7 @@
 // One box for everything: what a text can mean, the likeliest first.
 
-import { calls } from "/ui/lib/api.js";
-import { hexOf } from "/ui/lib/format.js";
+import { calls } from "./api.js";
+import { hexOf } from "./format.js";
 
 const ID = /^(0x)?[0-9a-f]{64}$/i;
 const HEX = /^0x([0-9a-f]{2}){1,256}$/i;

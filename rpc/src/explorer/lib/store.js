@@ -1,6 +1,6 @@
 // What several parts of the page look at: a value, and who wants to hear when it is another one.
 
-import { useEffect, useRef, useState } from "/ui/vendor/preact.js";
+import { useEffect, useRef, useState } from "../vendor/preact.js";
 
 export function store(value) {
   const listeners = new Set();

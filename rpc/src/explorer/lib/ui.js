@@ -1,8 +1,8 @@
 // Small parts that every page uses.
 
-import { html, useEffect, useRef, useState } from "/ui/vendor/preact.js";
-import { told } from "/ui/lib/api.js";
-import { clip, number, plural, readable, short, shortAccount, textOf } from "/ui/lib/format.js";
+import { html, useEffect, useRef, useState } from "../vendor/preact.js";
+import { told } from "./api.js";
+import { clip, number, plural, readable, short, shortAccount, textOf } from "./format.js";
 
 export function Copy({ text }) {
   const [done, setDone] = useState(false);

@@ -1,12 +1,12 @@
 // An account: what it has, and its transactions.
 
-import { html, useState } from "/ui/vendor/preact.js";
-import { calls } from "/ui/lib/api.js";
-import { date, decimal, listed } from "/ui/lib/format.js";
-import { memberNames, network } from "/ui/lib/live.js";
-import { usePoll, useStore } from "/ui/lib/store.js";
-import { Asked, BlockRef, Card, Copy, Facts, Failure, Group, Heading, Table, Tx } from "/ui/lib/ui.js";
-import { Outcome } from "/ui/pages/transaction.js";
+import { html, useState } from "../vendor/preact.js";
+import { calls } from "../lib/api.js";
+import { date, decimal, listed } from "../lib/format.js";
+import { memberNames, network } from "../lib/live.js";
+import { usePoll, useStore } from "../lib/store.js";
+import { Asked, BlockRef, Card, Copy, Facts, Failure, Group, Heading, Table, Tx } from "../lib/ui.js";
+import { Outcome } from "./transaction.js";
 
 const LOOK_MS = 3000;
 const PAGE = 25;

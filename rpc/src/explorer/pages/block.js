@@ -1,11 +1,11 @@
 // One block: its header, what it carries, and who signed what came out of it.
 
-import { html } from "/ui/vendor/preact.js";
-import { call, calls } from "/ui/lib/api.js";
-import { date, decimal, number, plural } from "/ui/lib/format.js";
-import { memberName, network, status } from "/ui/lib/live.js";
-import { usePoll, useStore } from "/ui/lib/store.js";
-import { Asked, Badge, Card, Facts, Group, Heading, Name, Table, Tx } from "/ui/lib/ui.js";
+import { html } from "../vendor/preact.js";
+import { call, calls } from "../lib/api.js";
+import { date, decimal, number, plural } from "../lib/format.js";
+import { memberName, network, status } from "../lib/live.js";
+import { usePoll, useStore } from "../lib/store.js";
+import { Asked, Badge, Card, Facts, Group, Heading, Name, Table, Tx } from "../lib/ui.js";
 
 /** The transactions of a block that are listed. */
 const LISTED = 500;

@@ -1,11 +1,11 @@
 // How consensus stands in each group, and what the node says about itself.
 
-import { html } from "/ui/vendor/preact.js";
-import { call, calls } from "/ui/lib/api.js";
-import { listed, number, span } from "/ui/lib/format.js";
-import { memberName, network, status } from "/ui/lib/live.js";
-import { usePoll, useStore } from "/ui/lib/store.js";
-import { Asked, Badge, BlockRef, Card, Engine, Facts, Failure, Group, Heading } from "/ui/lib/ui.js";
+import { html } from "../vendor/preact.js";
+import { call, calls } from "../lib/api.js";
+import { listed, number, span } from "../lib/format.js";
+import { memberName, network, status } from "../lib/live.js";
+import { usePoll, useStore } from "../lib/store.js";
+import { Asked, Badge, BlockRef, Card, Engine, Facts, Failure, Group, Heading } from "../lib/ui.js";
 
 const LOOK_MS = 1000;
 

@@ -1,13 +1,13 @@
 // Faults on the node that serves the page: what is expected, a button, what happened, and the verdict.
 
-import { html, useState } from "/ui/vendor/preact.js";
-import { call } from "/ui/lib/api.js";
-import { committees, experiment, heal, isBusy, past, run } from "/ui/lib/experiment.js";
-import { GOES_ON, KINDS, SELF, kindOf, theory } from "/ui/lib/faults.js";
-import { number, plural, time } from "/ui/lib/format.js";
-import { network, status } from "/ui/lib/live.js";
-import { usePoll, useStore } from "/ui/lib/store.js";
-import { Asked, Badge, Card, Failure, Group, Heading, Table } from "/ui/lib/ui.js";
+import { html, useState } from "../vendor/preact.js";
+import { call } from "../lib/api.js";
+import { committees, experiment, heal, isBusy, past, run } from "../lib/experiment.js";
+import { GOES_ON, KINDS, SELF, kindOf, theory } from "../lib/faults.js";
+import { number, plural, time } from "../lib/format.js";
+import { network, status } from "../lib/live.js";
+import { usePoll, useStore } from "../lib/store.js";
+import { Asked, Badge, Card, Failure, Group, Heading, Table } from "../lib/ui.js";
 
 const LOOK_MS = 1000;
 /** How long a fault lasts, in seconds. */

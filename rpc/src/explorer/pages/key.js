@@ -1,13 +1,13 @@
 // A key: what it holds, what it held, and a proof of it that is verified here.
 
-import { html, useState } from "/ui/vendor/preact.js";
-import { call, calls } from "/ui/lib/api.js";
-import { date, decimal, listed, plural, readable, textOf } from "/ui/lib/format.js";
-import { network } from "/ui/lib/live.js";
-import { Judgement, judge } from "/ui/lib/proof.js";
-import { usePoll, useStore } from "/ui/lib/store.js";
-import { fromHex, toHex } from "/ui/vendor/witan-client.js";
-import { Asked, Badge, BlockRef, Card, Copy, Facts, Group, Heading, Table, Value } from "/ui/lib/ui.js";
+import { html, useState } from "../vendor/preact.js";
+import { call, calls } from "../lib/api.js";
+import { date, decimal, listed, plural, readable, textOf } from "../lib/format.js";
+import { network } from "../lib/live.js";
+import { Judgement, judge } from "../lib/proof.js";
+import { usePoll, useStore } from "../lib/store.js";
+import { fromHex, toHex } from "../vendor/witan-client.js";
+import { Asked, Badge, BlockRef, Card, Copy, Facts, Group, Heading, Table, Value } from "../lib/ui.js";
 
 const LOOK_MS = 2000;
 const PAGE = 20;

@@ -1,11 +1,11 @@
 // This node's links to others, and the network it is part of.
 
-import { html } from "/ui/vendor/preact.js";
-import { calls } from "/ui/lib/api.js";
-import { date, number, span } from "/ui/lib/format.js";
-import { network, status } from "/ui/lib/live.js";
-import { usePoll, useStore } from "/ui/lib/store.js";
-import { Asked, Badge, Card, Engine, Facts, Failure, Group, Heading, Name, Table } from "/ui/lib/ui.js";
+import { html } from "../vendor/preact.js";
+import { calls } from "../lib/api.js";
+import { date, number, span } from "../lib/format.js";
+import { network, status } from "../lib/live.js";
+import { usePoll, useStore } from "../lib/store.js";
+import { Asked, Badge, Card, Engine, Facts, Failure, Group, Heading, Name, Table } from "../lib/ui.js";
 
 const LOOK_MS = 2000;
 /** The peers that are listed. */

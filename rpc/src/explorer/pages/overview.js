@@ -1,12 +1,12 @@
 // How every group stands, its newest blocks, and its pace.
 
-import { html, useEffect, useMemo, useState } from "/ui/vendor/preact.js";
-import { Chart } from "/ui/lib/chart.js";
-import { age, number, span, time } from "/ui/lib/format.js";
-import { clockOffset, live, memberName, network, status } from "/ui/lib/live.js";
-import { lately, pace, series } from "/ui/lib/rates.js";
-import { useStore } from "/ui/lib/store.js";
-import { Asked, BlockRef, Card, Engine, Facts, Group, Heading, Table } from "/ui/lib/ui.js";
+import { html, useEffect, useMemo, useState } from "../vendor/preact.js";
+import { Chart } from "../lib/chart.js";
+import { age, number, span, time } from "../lib/format.js";
+import { clockOffset, live, memberName, network, status } from "../lib/live.js";
+import { lately, pace, series } from "../lib/rates.js";
+import { useStore } from "../lib/store.js";
+import { Asked, BlockRef, Card, Engine, Facts, Group, Heading, Table } from "../lib/ui.js";
 
 /** The blocks of a group that are listed. */
 const LISTED = 10;

@@ -1,10 +1,10 @@
 // What a search can mean, where that is more than one thing.
 
-import { html } from "/ui/vendor/preact.js";
-import { status } from "/ui/lib/live.js";
-import { meanings } from "/ui/lib/search.js";
-import { useStore } from "/ui/lib/store.js";
-import { Badge, Card, Heading } from "/ui/lib/ui.js";
+import { html } from "../vendor/preact.js";
+import { status } from "../lib/live.js";
+import { meanings } from "../lib/search.js";
+import { useStore } from "../lib/store.js";
+import { Badge, Card, Heading } from "../lib/ui.js";
 
 export function Search({ about: [query = ""] }) {
   const { data } = useStore(status);

@@ -1,7 +1,7 @@
 // Two-phase commit as it went: a lane for each group, and what each phase came to.
 
-import { html } from "/ui/vendor/preact.js";
-import { span, time } from "/ui/lib/format.js";
+import { html } from "../vendor/preact.js";
+import { span, time } from "../lib/format.js";
 
 const [LANE, TOP, LEFT, WIDTH, BOX] = [84, 34, 96, 780, 142];
 const COLUMNS = ["prepare", "vote", "decision", "applied"];

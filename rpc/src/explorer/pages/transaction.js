@@ -1,13 +1,13 @@
 // A transaction: how far it is, what it says, what came of it, and across groups how two-phase commit went.
 
-import { html, useEffect, useState } from "/ui/vendor/preact.js";
-import { call, calls, canSubscribe, subscribe } from "/ui/lib/api.js";
-import { date, decimal, plural } from "/ui/lib/format.js";
-import { network } from "/ui/lib/live.js";
-import { Judgement, judge } from "/ui/lib/proof.js";
-import { usePoll, useStore } from "/ui/lib/store.js";
-import { AccountName, Asked, Badge, BlockRef, Card, Copy, Facts, Failure, Group, Heading, KeyName, Table, Value } from "/ui/lib/ui.js";
-import { Swimlanes } from "/ui/pages/swimlanes.js";
+import { html, useEffect, useState } from "../vendor/preact.js";
+import { call, calls, canSubscribe, subscribe } from "../lib/api.js";
+import { date, decimal, plural } from "../lib/format.js";
+import { network } from "../lib/live.js";
+import { Judgement, judge } from "../lib/proof.js";
+import { usePoll, useStore } from "../lib/store.js";
+import { AccountName, Asked, Badge, BlockRef, Card, Copy, Facts, Failure, Group, Heading, KeyName, Table, Value } from "../lib/ui.js";
+import { Swimlanes } from "./swimlanes.js";
 
 const LOOK_MS = 700;
 /** Blocks before the decision in which the one that began the transaction is looked for. */

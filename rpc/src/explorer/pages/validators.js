@@ -1,11 +1,11 @@
 // Who decides in a group, and who signed which of its newest blocks.
 
-import { html, useEffect, useRef, useState } from "/ui/vendor/preact.js";
-import { call, calls } from "/ui/lib/api.js";
-import { number, plural } from "/ui/lib/format.js";
-import { live, network, status } from "/ui/lib/live.js";
-import { usePoll, useStore } from "/ui/lib/store.js";
-import { Asked, Badge, Card, Choice, Engine, Facts, Name, Table } from "/ui/lib/ui.js";
+import { html, useEffect, useRef, useState } from "../vendor/preact.js";
+import { call, calls } from "../lib/api.js";
+import { number, plural } from "../lib/format.js";
+import { live, network, status } from "../lib/live.js";
+import { usePoll, useStore } from "../lib/store.js";
+import { Asked, Badge, Card, Choice, Engine, Facts, Name, Table } from "../lib/ui.js";
 
 /** The blocks of the grid. */
 const BLOCKS = 60;
