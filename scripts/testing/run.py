@@ -14,6 +14,7 @@ from selection import Selection, Tier
 
 CONFIG = Path(__file__).with_name("tiers.toml")
 UNITTEST = [sys.executable, "-m", "unittest", "discover", "--quiet", "--buffer", "--start-directory"]
+INSTALL_NGINX = ["sh", "scripts/install-nginx.sh"]
 
 # The suites that are not Rust test programs. "{witan}" and the like stand for a binary or an example of the build.
 COMMANDS = {
@@ -30,6 +31,7 @@ COMMANDS = {
     "explorer": [
         ["sh", "scripts/install-clients.sh"],
         ["sh", "scripts/install-chromium.sh"],
+        INSTALL_NGINX,
         ["sh", "scripts/test-web.sh", "{witan}"],
     ],
     "upgrade": [["make", "--no-print-directory", "test-upgrade"]],
@@ -88,6 +90,8 @@ class Runner:
         selected = partial(self.selection.includes, self.tier, suite)
         runs = [(each, [test for test in each.tests if selected(each.full_name(test))]) for each in built.programs]
         runs = [(program, tests) for program, tests in runs if tests]
+        if suite == ACCEPTANCE:
+            self.report.commands("install nginx", [INSTALL_NGINX], ROOT, 0, background)
         for program, tests in runs:
             name = suite if len(runs) == 1 else f"{suite}: {program.crate}/{program.target}"
             command = program.command(tests, self.tier.sample)

@@ -52,6 +52,7 @@ mod network;
 mod outcome;
 mod probes;
 mod proofs;
+mod proxy;
 mod quorum;
 mod released_homes;
 mod released_surface;
