@@ -17,7 +17,9 @@
 mod document;
 mod error;
 pub mod json;
+mod redact;
 pub mod sniff;
+pub mod toml;
 
 pub use document::Document;
 pub use error::{InputError, MAX_PROBLEMS, Position, Problem};
