@@ -157,7 +157,7 @@ async fn down(context: &Context) -> Result<(), CliError> {
 
 fn env(context: &Context) -> Result<(), CliError> {
     let network = context.network()?;
-    let variables = report::variables(&network, context.dir());
+    let variables = report::variables(&network, context.dir(), context.name());
     context.output.result(&variables, || {
         variables.iter().map(|(name, value)| format!("export {name}={}\n", shell_quoted(value))).collect()
     });

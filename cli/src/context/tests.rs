@@ -16,6 +16,8 @@ pub(crate) fn network(dir: &Path, spec: Spec, running: &[&str]) -> Network {
         stat.rsplit_once(')').unwrap().1.split_whitespace().nth(19).unwrap().parse().unwrap();
     for node in description["nodes"].as_array_mut().unwrap() {
         if running.contains(&node["name"].as_str().unwrap()) {
+            // A process counts as a node only while it has a file open in the network's folder.
+            std::mem::forget(std::fs::File::open(node["home"].as_str().unwrap()).unwrap());
             node["pid"] = std::process::id().into();
             node["startTime"] = start_time.into();
         }

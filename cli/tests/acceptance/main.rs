@@ -37,6 +37,7 @@ mod check;
 mod command;
 mod configuration;
 mod conformance;
+mod copied_network;
 mod crashes;
 mod fairness;
 mod faults;

@@ -1,13 +1,18 @@
 //! `testnet.json`: what programs need to know of a network.
 
 use super::error::LocalError;
+use super::folder;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
+use witan_input::{Document, InputError};
 use witan_types::{EngineKind, FaultModel, GroupId, ValidatorIndex};
+
+/// The most bytes of a file in a network's folder that commands read. A genesis may be this large.
+const MAX_FILE_BYTES: u64 = 64 * 1024 * 1024;
 
 /// A network, as `testnet.json` says it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,7 +58,7 @@ pub struct NodeEntry {
     pub pid: Option<u32>,
     /// When that process started, in the kernel's ticks since boot: with the id it names one process for sure.
     pub start_time: Option<u64>,
-    /// Its home.
+    /// Its home: the folder of its name in the network's folder, whatever the file says.
     pub home: PathBuf,
     /// Its three ports: p2p, RPC, metrics.
     pub ports: [u16; 3],
@@ -103,6 +108,7 @@ pub(super) fn path(folder: &Path) -> PathBuf {
 /// Waits until no other command changes the network in `folder`.
 pub(super) fn lock(folder: &Path) -> Result<DescriptionLock, LocalError> {
     let path = folder.join(".lock");
+    folder::require_inside(folder, &path)?;
     let mut options = File::options();
     let file = options.read(true).write(true).create(true).truncate(false).mode(0o600).open(&path);
     let file = file.map_err(LocalError::file("open", &path))?;
@@ -117,10 +123,19 @@ impl Description {
         group.validators.get(usize::from(place.0)).map(String::as_str)
     }
 
+    /// Reads the description as it holds for `folder`.
     pub(super) fn read(folder: &Path) -> Result<Description, LocalError> {
-        let description: Description = read_json(&path(folder))?;
-        // A file of an earlier release lacks it.
-        Ok(Description { explorer: explorer(&description.nodes), ..description })
+        Ok(folder::localize(Description::read_stored(folder)?, folder))
+    }
+
+    /// Reads the description as it is stored. Its homes and processes may be those of another folder.
+    pub(super) fn read_stored(folder: &Path) -> Result<Description, LocalError> {
+        let path = path(folder);
+        let document = read_document(&path)?;
+        // The file holds the secrets of the accounts.
+        let description = document.json().map_err(|error| invalid(&path, &error.redacted()))?;
+        let names = folder::invalid_names(&description);
+        if names.is_empty() { Ok(description) } else { Err(invalid(&path, &document.json_error(names))) }
     }
 
     pub(super) fn write(&self, folder: &Path) -> Result<(), LocalError> {
@@ -135,9 +150,18 @@ pub(super) fn explorer(nodes: &[NodeEntry]) -> String {
 
 /// What a file holds as JSON.
 pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, LocalError> {
-    let text = std::fs::read_to_string(path).map_err(LocalError::file("read", path))?;
-    serde_json::from_str(&text)
-        .map_err(|error| LocalError::Description { path: path.to_owned(), why: error.to_string() })
+    read_document(path)?.json().map_err(|error| invalid(path, &error))
+}
+
+/// Reads a text file of a network.
+pub(super) fn read_document(path: &Path) -> Result<Document, LocalError> {
+    let file = File::open(path).map_err(LocalError::file("read", path))?;
+    Document::from_reader(path.display().to_string(), file, MAX_FILE_BYTES)
+        .map_err(|error| invalid(path, &error))
+}
+
+fn invalid(path: &Path, error: &InputError) -> LocalError {
+    LocalError::Description { path: path.to_owned(), why: error.details() }
 }
 
 /// Replaces a file in one move, so that a reader sees the old or the new one, whole.
@@ -158,6 +182,7 @@ pub(super) fn to_json<T: Serialize>(value: &T, path: &Path) -> Result<String, Lo
 /// Writes a file that only its owner may read: most of these hold keys.
 pub(super) fn write_private(path: &Path, text: &str) -> Result<(), LocalError> {
     let mut options = File::options();
-    let file = options.write(true).create(true).truncate(true).mode(0o600).open(path);
+    let file =
+        folder::unlink(path).and_then(|()| options.write(true).create_new(true).mode(0o600).open(path));
     file.and_then(|mut file| file.write_all(text.as_bytes())).map_err(LocalError::file("write", path))
 }

@@ -1,9 +1,11 @@
 //! A network's files: keys, genesis, homes. The same seed gives the same chain.
 
 use super::description::{
-    AccountEntry, Description, GroupEntry, NodeEntry, explorer, to_json, write_private,
+    AccountEntry, Description, GroupEntry, NodeEntry, explorer, read_document, read_json, to_json,
+    write_private,
 };
 use super::error::LocalError;
+use super::folder::{MAX_NAME, is_plain_name, require_inside};
 use super::ports;
 use std::collections::BTreeMap;
 use std::fs::DirBuilder;
@@ -24,8 +26,6 @@ const MAX_SHARDS: usize = MAX_GROUPS - 1;
 const MAX_ACCOUNTS: usize = 10_000;
 /// How many of the development accounts are operators too.
 const OPERATORS: usize = 3;
-/// The most characters of a network's name, which is a folder's name too.
-const MAX_NAME: usize = 64;
 /// Nodes that a permissioned network's genesis lists beside its validators, so that they can be added later.
 const SPARES: usize = 8;
 /// The time of a seeded network's genesis (2026-01-01): a clock would make each run another chain.
@@ -156,9 +156,10 @@ pub(super) fn write(spec: &Spec, plan: &Plan, folder: &Path) -> Result<Descripti
     let genesis_text = to_json(genesis, folder)?;
     write_private(&folder.join("genesis.json"), &genesis_text)?;
     for (node, keys) in description.nodes.iter().zip(nodes) {
-        write_home(node, keys, &description.nodes, &genesis_text)?;
+        write_home(&root, node, keys, &description.nodes, &genesis_text)?;
     }
     if !spares.is_empty() {
+        require_inside(folder, &spare_folder(folder))?;
         make_folder(&spare_folder(folder))?;
     }
     for (place, key) in spares {
@@ -191,23 +192,22 @@ pub(super) fn add_follower(folder: &Path, description: &mut Description) -> Resu
         None => ports::assign(0, 1)?.into_iter().next().ok_or(LocalError::NoPorts { wanted: 3 })?,
     };
     let genesis_path = folder.join("genesis.json");
-    let text = std::fs::read_to_string(&genesis_path).map_err(LocalError::file("read", &genesis_path))?;
-    let keys = NodeKeys { node: follower_key(folder, place, &genesis_path, &text)?, validator: None };
+    let genesis = read_document(&genesis_path)?;
+    let keys = NodeKeys { node: follower_key(folder, place, &read_json(&genesis_path)?)?, validator: None };
     let node = entry(folder, place, &keys, ports);
-    write_home(&node, &keys, &description.nodes, &text)?;
+    write_home(folder, &node, &keys, &description.nodes, genesis.text())?;
     description.nodes.push(node.clone());
     description.write(folder)?;
     Ok(node)
 }
 
 /// The identity of one more node: a new one, or in a permissioned network one that genesis lists.
-fn follower_key(folder: &Path, place: usize, path: &Path, genesis: &str) -> Result<SecretKey, LocalError> {
-    let refuse = |why: String| LocalError::Description { path: path.to_owned(), why };
-    let genesis: Genesis = serde_json::from_str(genesis).map_err(|error| refuse(error.to_string()))?;
+fn follower_key(folder: &Path, place: usize, genesis: &Genesis) -> Result<SecretKey, LocalError> {
     let Some(admitted) = genesis.admitted() else { return Ok(SecretKey::from_seed(rand::random())) };
     let no_spare = || LocalError::NoSpare { node: format!("n{place}"), folder: folder.to_owned() };
-    let file = std::fs::read_to_string(spare_key(folder, place)).map_err(|_| no_spare())?;
-    let file: serde_json::Value = serde_json::from_str(&file).map_err(|error| refuse(error.to_string()))?;
+    let path = spare_key(folder, place);
+    let file: serde_json::Value = (read_document(&path).map_err(|_| no_spare())?.json())
+        .map_err(|error| LocalError::Description { path, why: error.redacted().details() })?;
     let seed = file.get("seed").and_then(|seed| seed.as_str()).and_then(|seed| seed.parse::<Hash>().ok());
     let key = seed.map(|seed| SecretKey::from_seed(seed.0));
     key.filter(|key| admitted.contains(&node_id(key))).ok_or_else(no_spare)
@@ -215,8 +215,7 @@ fn follower_key(folder: &Path, place: usize, path: &Path, genesis: &str) -> Resu
 
 /// Refuses what makes no sense, whatever is on the disk and on the ports.
 pub(super) fn check(spec: &Spec) -> Result<(), LocalError> {
-    let plain = |letter: char| letter.is_ascii_alphanumeric() || letter == '-' || letter == '_';
-    if spec.name.is_empty() || spec.name.len() > MAX_NAME || !spec.name.chars().all(plain) {
+    if !is_plain_name(&spec.name) {
         let rule = format!("1 to {MAX_NAME} letters, digits, - and _");
         return Err(LocalError::Spec(format!("{:?} is no name of a network: {rule}", spec.name)));
     }
@@ -404,12 +403,14 @@ pub(super) fn write_twin(
 
 /// Writes a node's home, with every one of `nodes` but itself as a peer.
 fn write_home(
+    root: &Path,
     node: &NodeEntry,
     keys: &NodeKeys,
     nodes: &[NodeEntry],
     genesis: &str,
 ) -> Result<(), LocalError> {
     for folder in [node.home.clone(), node.home.join("keys"), node.home.join("data")] {
+        require_inside(root, &folder)?;
         make_folder(&folder)?;
     }
     write_private(&node.home.join("genesis.json"), genesis)?;

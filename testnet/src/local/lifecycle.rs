@@ -3,7 +3,7 @@
 use super::description::{self, Description, NodeEntry};
 use super::error::LocalError;
 use super::process::{self, Process};
-use super::{Network, command, generate, ports};
+use super::{Network, command, conflicts, folder, generate, ports};
 use futures::future::join_all;
 use nix::sys::signal::Signal;
 use std::path::Path;
@@ -34,10 +34,12 @@ impl Network {
     /// [`Network::wait_answering`] and [`Network::wait_ready`].
     ///
     /// # Errors
-    /// If there is no such node, one of its ports is taken, or its process can't be started.
+    /// If there is no such node, one of its ports or the peer port of a stopped node is taken, its home leads out of the
+    /// folder, or its process can't be started.
     pub fn start(&mut self, name: &str) -> Result<(), LocalError> {
         let (binary, environment) = (self.binary.clone(), self.environment.clone());
-        self.change(|_, description| {
+        self.change(|root, description| {
+            let own_peers = conflicts::require_own_peers(root, description);
             let node = find(description, name)?;
             if Process::recorded(node).is_some_and(Process::is_running) {
                 return Ok(());
@@ -45,6 +47,8 @@ impl Network {
             if let Some(port) = node.ports.into_iter().find(|port| !ports::is_free(*port)) {
                 return Err(LocalError::PortTaken { node: node.name.clone(), port });
             }
+            own_peers?;
+            folder::require_home_inside(root, node)?;
             let process = process::spawn(&binary, &environment, node)?;
             record(node, Some(process));
             Ok(())
@@ -194,6 +198,7 @@ impl Network {
     pub fn add_follower(&mut self) -> Result<String, LocalError> {
         let mut name = String::new();
         self.change(|folder, description| {
+            conflicts::require_own_peers(folder, description)?;
             name = generate::add_follower(folder, description)?.name;
             Ok(())
         })?;
@@ -255,12 +260,14 @@ impl Network {
         change: impl FnOnce(&Path, &mut Description) -> Result<(), LocalError>,
     ) -> Result<(), LocalError> {
         let _lock = description::lock(&self.folder)?;
-        let mut description = Description::read(&self.folder)?;
+        let stored = Description::read_stored(&self.folder)?;
+        folder::adopt_copied_homes(&stored, &self.folder)?;
+        let mut description = folder::localize(stored.clone(), &self.folder);
         let result = change(&self.folder, &mut description);
-        if description != self.description {
+        if description != stored {
             description.write(&self.folder)?;
-            self.description = description;
         }
+        self.description = description;
         result
     }
 }

@@ -4,9 +4,14 @@
 //! `genesis.json`, and a home for each node. A node is the process `witan start --home <home>` with its log beside it.
 //! It lives on when the command that started it ends, and it is told to stop only if both its process id and its start
 //! time are the recorded ones, so that no stranger who got the same id is ever hit.
+//!
+//! A network belongs to its folder, which may be copied or moved. A home is always `<folder>/<node name>`, and a recorded
+//! process counts only if it has a file open in the folder.
 
+mod conflicts;
 mod description;
 mod error;
+mod folder;
 mod generate;
 mod lifecycle;
 mod ports;
@@ -145,6 +150,15 @@ impl Network {
         description::path(&self.folder)
     }
 
+    /// Returns the path of a file in the network's folder, for writing.
+    ///
+    /// # Errors
+    /// If it is a symbolic link that leads out of the folder.
+    pub fn writable_path(&self, file_name: &str) -> Result<PathBuf, LocalError> {
+        let path = self.folder.join(file_name);
+        folder::require_inside(&self.folder, &path).map(|()| path)
+    }
+
     /// The genesis file.
     pub fn genesis_path(&self) -> PathBuf {
         self.folder.join("genesis.json")
@@ -203,5 +217,7 @@ fn this_binary() -> Result<PathBuf, LocalError> {
     std::env::current_exe().map_err(LocalError::file("find", Path::new("this program")))
 }
 
+#[cfg(test)]
+mod folder_tests;
 #[cfg(test)]
 pub(crate) mod tests;

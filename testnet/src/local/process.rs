@@ -2,6 +2,7 @@
 
 use super::description::NodeEntry;
 use super::error::LocalError;
+use super::folder::is_same_file;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::fs::File;
@@ -17,6 +18,8 @@ pub const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 const STOP_POLL: Duration = Duration::from_millis(20);
 /// How long a killed process may take to be gone.
 const KILL_TIMEOUT: Duration = Duration::from_secs(5);
+/// The most open files of a process that are examined. A node's log and data lock are among its first.
+const MAX_EXAMINED_FILES: usize = 256;
 
 /// A process, for sure: an id alone could be somebody else's by now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,6 +37,14 @@ impl Process {
     /// Whether it still runs.
     pub(super) fn is_running(self) -> bool {
         start_time(self.pid) == Some(self.start_time)
+    }
+
+    /// Whether it runs, and for the network in `folder`. A copy of a running network records the original's processes.
+    pub(super) fn runs_in(self, folder: &Path) -> bool {
+        // An exiting process loses its command line, then its files, and only then its ports: callers must still wait for it.
+        let is_exiting =
+            || std::fs::read(format!("/proc/{}/cmdline", self.pid)).is_ok_and(|line| line.is_empty());
+        self.is_running() && (has_open_file_in(self.pid, folder) || is_exiting())
     }
 
     /// Sends a signal, if it still runs.
@@ -71,6 +82,15 @@ impl Process {
         self.signal(Signal::SIGKILL);
         self.ended_within(KILL_TIMEOUT).await
     }
+}
+
+/// Whether a process has a file open below `folder`. The kernel reports current paths, so this also holds after a rename.
+pub(super) fn has_open_file_in(pid: u32, folder: &Path) -> bool {
+    let descriptors = std::fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
+    let files = descriptors.take(MAX_EXAMINED_FILES).filter_map(|entry| entry.path().read_link().ok());
+    files
+        .filter(|file| file.is_absolute())
+        .any(|file| file.ancestors().any(|parent| is_same_file(parent, folder)))
 }
 
 /// When the process started, in ticks since boot; none if there is none, or only the remains of one (a zombie).

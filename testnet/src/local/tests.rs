@@ -8,7 +8,7 @@ use witan_types::{Account, EngineKind, Genesis, GroupId, SecretKey};
 /// Twice the three ports of four nodes, in a range that nothing else here uses.
 const SOME_BASE: u16 = 19_000;
 
-fn spec(folder: &tempfile::TempDir) -> Spec {
+pub(super) fn spec(folder: &tempfile::TempDir) -> Spec {
     Spec { dir: folder.path().to_owned(), seed: Some(7), port_base: 0, ..Spec::default() }
 }
 
@@ -21,7 +21,7 @@ fn genesis(network: &Network) -> Genesis {
 }
 
 /// A program that takes a node's arguments and does nothing until it is told to stop.
-fn stand_in(folder: &tempfile::TempDir, script: &str) -> std::path::PathBuf {
+pub(super) fn stand_in(folder: &tempfile::TempDir, script: &str) -> std::path::PathBuf {
     let path = folder.path().join("stand-in");
     // Another process writes it: a copy of a descriptor of ours, in a child that another test starts at this moment,
     // would keep the file open for writing, and such a file can't be run.

@@ -4,7 +4,7 @@ use super::description::NodeEntry;
 use super::error::LocalError;
 use super::lifecycle::unstoppable;
 use super::process::{self, Process};
-use super::{Network, generate, ports};
+use super::{Network, conflicts, generate, ports};
 use std::path::Path;
 
 impl Network {
@@ -14,6 +14,8 @@ impl Network {
     /// # Errors
     /// If there is no such node, it has a twin already, there are no free ports, or a file can't be written.
     pub fn start_twin(&mut self, name: &str, audience: &[String]) -> Result<NodeEntry, LocalError> {
+        self.refresh()?;
+        conflicts::require_own_peers(&self.folder, &self.description)?;
         let first = self.node(name)?.clone();
         let twin_name = format!("{name}-twin");
         if self.description.twins.iter().any(|twin| twin.name == twin_name) {

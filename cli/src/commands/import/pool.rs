@@ -35,7 +35,9 @@ impl Pool {
         if let Ok(network) = context.network()
             && network.description().nodes.iter().any(|node| urls.contains(&node.rpc))
         {
-            let others = network.description().nodes.iter().map(|node| node.rpc.clone());
+            // The port of a stopped node may belong to another network.
+            let running = network.description().nodes.iter().filter(|node| network.is_running(&node.name));
+            let others = running.map(|node| node.rpc.clone());
             urls.extend(others.filter(|url| !urls.contains(url)).collect::<Vec<_>>());
         }
         let options = context.client_options()?.timeout(ANSWER_WITHIN);

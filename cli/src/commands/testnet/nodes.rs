@@ -51,7 +51,7 @@ pub(super) fn find(context: &Context, genesis: Option<&Path>) -> Result<Whole, C
                 stopped.push(node.name.clone());
             }
         }
-        let acknowledged = Some(network.folder().join(FILE_NAME));
+        let acknowledged = Some(network.writable_path(FILE_NAME)?);
         return Ok(Whole { genesis: read_genesis(&genesis)?, nodes, stopped, acknowledged });
     }
     if named.is_empty() {

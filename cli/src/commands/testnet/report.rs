@@ -99,11 +99,11 @@ fn status_rows(report: &NodeReport, description: &Description) -> Vec<[String; 1
 }
 
 /// Variables with which other programs, this one included, find the network.
-pub(super) fn variables(network: &Network, dir: &Path) -> BTreeMap<String, String> {
+pub(super) fn variables(network: &Network, dir: &Path, name: &str) -> BTreeMap<String, String> {
     let description = network.description();
     let mut variables = BTreeMap::new();
     let mut set = |name: &str, value: String| variables.insert(name.to_owned(), value);
-    set("WITAN_NAME", description.name.clone());
+    set("WITAN_NAME", name.to_owned());
     set("WITAN_DIR", shown(&std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned())));
     set("WITAN_CHAIN", description.chain.clone());
     set("WITAN_GENESIS", shown(&network.genesis_path()));

@@ -59,7 +59,8 @@ pub(super) struct Args {
     /// Make all keys from this number: the same chain every time. Anyone can make them too
     #[arg(long, value_name = "NUMBER")]
     seed: Option<u64>,
-    /// The first port; node i has three from here plus 10 i. 0 takes free ones, and keeps them [default: 27000]
+    /// The first port; node i has three from here plus 10 i. 0 takes free ones, and keeps them. An existing network moves
+    /// only if its ports are taken, as those of a copy are by the original [default: 27000]
     #[arg(long, value_name = "PORT")]
     port_base: Option<u16>,
     /// Make the lines between all nodes bad once they run, such as delay=40ms,jitter=5ms,loss=1%
@@ -251,7 +252,7 @@ async fn prepare(args: &Args, context: &Context) -> Result<Network, CliError> {
     if !Network::exists(&spec.dir, &spec.name) {
         return Ok(Network::create(&spec)?);
     }
-    let network = Network::open(&spec.dir, &spec.name)?;
+    let mut network = Network::open(&spec.dir, &spec.name)?;
     if let Some(unknown) = args.unknown_member(network.description()) {
         return Err(CliError::Usage(unknown));
     }
@@ -261,7 +262,13 @@ async fn prepare(args: &Args, context: &Context) -> Result<Network, CliError> {
             "network {name:?} exists with {existing}: make it anew with --reset, or another one with --name"
         )));
     }
-    let ignored = args.for_new_networks();
+    let mut ignored = args.for_new_networks();
+    if let Some(base) = args.port_base
+        && network.move_off_taken_ports(base)?
+    {
+        context.output.note("another program holds ports of this network, so it moves to new ones");
+        ignored.retain(|option| *option != "--port-base");
+    }
     if !ignored.is_empty() {
         context
             .output
