@@ -3,6 +3,7 @@
 //!
 //! `docs/scenarios.md` describes the file; `testnet/scenarios` is a gallery.
 
+mod decode;
 mod error;
 mod expect;
 mod file;

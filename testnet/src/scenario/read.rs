@@ -1,5 +1,6 @@
 //! Reading a scenario: all of it is judged before anything starts.
 
+use super::decode::{Decoded, IN_FAULT, Problems, Table};
 use super::error::ScenarioError;
 use super::expect::Expectation;
 use super::file::{
@@ -8,20 +9,23 @@ use super::file::{
 };
 use crate::faults::{Fault, Span, Who};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 use toml::Spanned;
+use toml::de::DeTable;
+use witan_input::Document;
 use witan_types::genesis::MAX_GROUPS;
 use witan_types::{EngineKind, FaultModel, GroupId};
 
-/// The file as it is written.
+/// The top level of the file. Required keys are optional here, so that one missing key does not hide other problems.
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 struct Written {
-    about: Spanned<String>,
-    nodes: Spanned<u16>,
-    engine: EngineKind,
+    about: Option<Spanned<String>>,
+    nodes: Option<Spanned<u16>>,
+    engine: Option<EngineKind>,
     #[serde(default = "one")]
     shards: Spanned<u32>,
     #[serde(default)]
@@ -34,12 +38,13 @@ struct Written {
     block_time: Span,
     #[serde(default = "seed")]
     seed: u64,
-    lasts: Spanned<Span>,
+    lasts: Option<Spanned<Span>>,
     load: Option<Spanned<Load>>,
-    #[serde(default)]
-    fault: Vec<Spanned<toml::Table>>,
-    #[serde(default)]
-    expect: Vec<Spanned<Expectation>>,
+    // These two are decoded table by table. They are listed for the message about an unknown key.
+    #[serde(rename = "fault")]
+    _fault: Option<IgnoredAny>,
+    #[serde(rename = "expect")]
+    _expect: Option<IgnoredAny>,
     #[serde(default)]
     verdict: Right,
 }
@@ -64,149 +69,161 @@ struct Times {
 
 const TIMES: [&str; 4] = ["at", "for", "every", "times"];
 
-/// Judges parts of a file, and knows where they stand.
-struct Judge<'a> {
-    name: &'a str,
-    text: &'a str,
-}
-
-/// A judgement of something that stands at an offset of the file.
-type Judged<T> = Result<T, ScenarioError>;
-
-impl Judge<'_> {
-    fn nonsense(&self, offset: usize, why: impl Into<String>) -> ScenarioError {
-        let before = self.text.get(..offset).unwrap_or_default();
-        let line = before.matches('\n').count().saturating_add(1);
-        ScenarioError::Nonsense { name: self.name.to_owned(), line, why: why.into() }
-    }
-
-    fn holds(&self, holds: bool, offset: usize, why: impl FnOnce() -> String) -> Judged<()> {
-        if holds { Ok(()) } else { Err(self.nonsense(offset, why())) }
-    }
-}
+/// The keys that every scenario has.
+const REQUIRED: [&str; 4] = ["about", "nodes", "engine", "lasts"];
 
 impl Scenario {
-    /// Reads a file and judges all that it says.
+    /// Reads and validates a file.
     ///
     /// # Errors
-    /// The file, the line, and what was expected there.
+    /// Every problem, with its line and column.
     pub fn open(path: &Path) -> Result<Scenario, ScenarioError> {
-        let refuse =
-            |error: std::io::Error| ScenarioError::File { path: path.into(), why: error.to_string() };
-        let text = std::fs::read_to_string(path).map_err(refuse)?;
-        Scenario::read(&path.display().to_string(), &text)
+        let refuse = |why: String| ScenarioError::File { path: path.into(), why };
+        let file = std::fs::File::open(path).map_err(|error| refuse(error.to_string()))?;
+        let document = Document::from_reader(path.display().to_string(), file, MAX_FILE as u64);
+        Scenario::from_document(&document.map_err(|error| refuse(error.details()))?)
     }
 
-    /// Reads the text of a file and judges all that it says.
+    /// Reads and validates the text of a file.
     ///
     /// # Errors
-    /// The file, the line, and what was expected there.
+    /// Every problem, with its line and column.
     pub fn read(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
-        let judge = Judge { name: file, text };
-        judge.holds(text.len() <= MAX_FILE, 0, || {
-            format!("{} bytes: at most {MAX_FILE} are read", text.len())
-        })?;
-        let refuse =
-            |error: toml::de::Error| ScenarioError::Text { name: file.into(), why: error.to_string() };
-        let written: Written = toml::from_str(text).map_err(refuse)?;
-        let network = network(&judge, &written)?;
-        let lasts = written.lasts.get_ref().0;
-        judge.holds(lasts <= MAX_LASTS && !lasts.is_zero(), written.lasts.span().start, || {
-            format!("lasts {}: more than 0s, at most {}", Span(lasts), Span(MAX_LASTS))
-        })?;
-        let about = written.about.get_ref().trim();
-        judge.holds(!about.is_empty(), written.about.span().start, || "about says nothing".into())?;
-        if let Some(load) = &written.load {
-            let Load { tps, cross_shard_percent } = *load.get_ref();
-            judge.holds((1..=MAX_TPS).contains(&tps), load.span().start, || {
-                format!("{tps} transactions a second: 1 to {MAX_TPS} are possible")
-            })?;
-            judge.holds(cross_shard_percent <= 100, load.span().start, || {
-                format!("cross-shard-percent is {cross_shard_percent}: at most 100")
-            })?;
+        if text.len() > MAX_FILE {
+            let why = format!("{} bytes: at most {MAX_FILE} are read", text.len());
+            return Err(ScenarioError::Nonsense { name: file.into(), line: 1, why });
         }
-        let faults = faults(&judge, &network, lasts, &written.fault)?;
-        let expectations = expectations(&judge, &network, lasts, &written.expect)?;
-        let name =
-            Path::new(file).file_stem().map_or(file.into(), |stem| stem.to_string_lossy().into_owned());
-        let load = written.load.as_ref().map(|load| *load.get_ref());
-        let (about, seed, right) = (about.to_owned(), written.seed, written.verdict);
-        let file = file.to_owned();
-        Ok(Scenario { name, file, about, network, seed, lasts, load, faults, expectations, right })
+        Scenario::from_document(&Document::from_text(file, text))
+    }
+
+    fn from_document(document: &Document) -> Result<Scenario, ScenarioError> {
+        let (table, mut problems) = Problems::parse(document);
+        let scenario = scenario(&mut problems, document.name(), table);
+        problems.finish(scenario)
     }
 }
 
-fn network(judge: &Judge<'_>, written: &Written) -> Judged<Network> {
-    let (nodes, shards) = (*written.nodes.get_ref(), *written.shards.get_ref());
-    judge.holds((1..=MAX_NODES).contains(&nodes), written.nodes.span().start, || {
-        format!("{nodes} nodes: 1 to {MAX_NODES} are possible")
-    })?;
+/// Validates every part whose prerequisites are valid. The result counts only if no problem was recorded.
+fn scenario(problems: &mut Problems<'_>, file: &str, mut table: Table<'_>) -> Option<Scenario> {
+    for key in REQUIRED.into_iter().filter(|key| !table.get_ref().contains_key(*key)) {
+        problems.add(0, format!("missing field `{key}`"));
+    }
+    let fault_tables = problems.take_tables(&mut table, "fault");
+    let expect_tables = problems.take_tables(&mut table, "expect");
+    let Decoded::<Written> { value, dropped } = problems.decode(table, "");
+    let written = value?;
+    let network = network(problems, &written, &dropped);
+    let lasts = written.lasts.as_ref().and_then(|lasts| {
+        let (start, Span(lasts)) = (lasts.span().start, *lasts.get_ref());
+        let why = || format!("lasts {}: more than 0s, at most {}", Span(lasts), Span(MAX_LASTS));
+        problems.require(lasts <= MAX_LASTS && !lasts.is_zero(), start, why).then_some(lasts)
+    });
+    if let Some(about) = &written.about {
+        problems
+            .require(!about.get_ref().trim().is_empty(), about.span().start, || "about says nothing".into());
+    }
+    if let Some(load) = &written.load {
+        let Load { tps, cross_shard_percent } = *load.get_ref();
+        problems.require((1..=MAX_TPS).contains(&tps), load.span().start, || {
+            format!("{tps} transactions a second: 1 to {MAX_TPS} are possible")
+        });
+        problems.require(cross_shard_percent <= 100, load.span().start, || {
+            format!("cross-shard-percent is {cross_shard_percent}: at most 100")
+        });
+    }
+    let faults = faults(problems, network.as_ref(), lasts, fault_tables);
+    let expectations = expectations(problems, network.as_ref(), lasts, expect_tables);
+    Some(Scenario {
+        name: Path::new(file).file_stem().map_or(file.into(), |stem| stem.to_string_lossy().into_owned()),
+        file: file.to_owned(),
+        about: written.about?.get_ref().trim().to_owned(),
+        network: network?,
+        seed: written.seed,
+        lasts: lasts?,
+        load: written.load.map(Spanned::into_inner),
+        faults,
+        expectations,
+        right: written.verdict,
+    })
+}
+
+/// Returns the network if its size and engine are valid. `dropped` lists the keys whose values were not.
+fn network(problems: &mut Problems<'_>, written: &Written, dropped: &[String]) -> Option<Network> {
+    let is_dropped = |key: &str| dropped.iter().any(|dropped| dropped == key);
+    let shards = *written.shards.get_ref();
     let fits = usize::try_from(shards).is_ok_and(|shards| (1..MAX_GROUPS).contains(&shards));
-    judge.holds(fits, written.shards.span().start, || {
+    problems.require(fits, written.shards.span().start, || {
         format!("{shards} shards: 1 to {} are possible", MAX_GROUPS - 1)
-    })?;
-    let group = |name: &Spanned<String>| -> Judged<GroupId> {
-        let text = name.get_ref().as_str();
-        let id = if text == "root" { Some(0) } else { text.parse().ok() };
+    });
+    let (start, nodes) = written.nodes.as_ref().map(|nodes| (nodes.span().start, *nodes.get_ref()))?;
+    let why = || format!("{nodes} nodes: 1 to {MAX_NODES} are possible");
+    if !problems.require((1..=MAX_NODES).contains(&nodes), start, why) || !fits || is_dropped("shards") {
+        return None;
+    }
+    let group = |name: &str| {
+        let id = if name == "root" { Some(0) } else { name.parse().ok() };
         let id = id.filter(|id: &u32| *id <= shards).map(GroupId);
-        id.ok_or_else(|| {
-            let why = format!("there is no group {text:?}: expected root or 1 to {shards}");
-            judge.nonsense(name.span().start, why)
-        })
+        id.ok_or_else(|| format!("there is no group {name:?}: expected root or 1 to {shards}"))
     };
     let mut engines = BTreeMap::new();
     for (name, engine) in &written.group_engines {
-        engines.insert(group(name)?, *engine);
+        engines.extend(problems.check(name.span().start, group(name.get_ref())).map(|id| (id, *engine)));
     }
     let mut members = BTreeMap::new();
     for (name, whos) in &written.group_nodes {
-        let id = group(name)?;
+        let Some(id) = problems.check(name.span().start, group(name.get_ref())) else { continue };
         let places: BTreeSet<u16> = whos.iter().filter_map(|who| who.place()).collect();
         let fits = places.len() == whos.len() && places.last().is_some_and(|last| *last < nodes);
-        judge.holds(fits && id != GroupId::ROOT, name.span().start, || {
+        let why = || {
             format!(
                 "the members of group {id} must be some of n0 to n{}, each once, and all are members of the root group",
                 nodes.saturating_sub(1)
             )
-        })?;
-        members.insert(id, places.into_iter().collect());
+        };
+        if problems.require(fits && id != GroupId::ROOT, name.span().start, why) {
+            members.insert(id, places.into_iter().collect());
+        }
     }
-    let (engine, permissioned, block_time) = (written.engine, written.permissioned, written.block_time.0);
+    let (engine, permissioned, block_time) = (written.engine?, written.permissioned, written.block_time.0);
     let network = Network { nodes, engine, shards, engines, members, permissioned, block_time };
-    let trusting = (0..=shards).map(GroupId).map(|id| network.engine_of(id));
-    let trusting = trusting.into_iter().find(|engine| engine.faults() == FaultModel::Crash);
-    judge.holds(trusting.is_none() || permissioned, written.nodes.span().start, || {
+    let trusts = (0..=shards).any(|id| network.engine_of(GroupId(id)).faults() == FaultModel::Crash);
+    problems.require(!trusts || permissioned || is_dropped("permissioned"), start, || {
         "raft trusts its members not to lie: add `permissioned = true`".into()
-    })?;
-    Ok(network)
+    });
+    Some(network)
 }
 
 /// All faults with their repetitions, in the order in which they begin.
 fn faults(
-    judge: &Judge<'_>,
-    network: &Network,
-    lasts: Duration,
-    written: &[Spanned<toml::Table>],
-) -> Judged<Vec<Timed>> {
+    problems: &mut Problems<'_>,
+    network: Option<&Network>,
+    lasts: Option<Duration>,
+    tables: Vec<Table<'_>>,
+) -> Vec<Timed> {
     let mut faults = Vec::new();
-    for table in written {
-        let start = table.span().start;
-        let refuse =
-            |error: toml::de::Error| judge.nonsense(start, format!("in this fault: {}", error.message()));
-        let (times, what): (toml::Table, toml::Table) =
-            table.get_ref().clone().into_iter().partition(|(key, _)| TIMES.contains(&key.as_str()));
-        let times: Times = toml::Value::Table(times).try_into().map_err(refuse)?;
-        let fault: Fault = toml::Value::Table(what).try_into().map_err(refuse)?;
-        sense(network, &fault).map_err(|why| judge.nonsense(start, why))?;
-        let repeated = repeated(&times, lasts).map_err(|why| judge.nonsense(start, why))?;
-        faults.extend(repeated.into_iter().map(|(at, until)| Timed { fault: fault.clone(), at, until }));
-        judge.holds(faults.len() <= MAX_FAULTS, start, || {
+    let mut has_conflict = false;
+    for table in tables {
+        let (span, start) = (table.span(), table.span().start);
+        let (times, what): (DeTable<'_>, DeTable<'_>) =
+            table.into_inner().into_iter().partition(|(key, _)| TIMES.contains(&key.get_ref().as_ref()));
+        let times = problems.decode::<Times>(Spanned::new(span.clone(), times), IN_FAULT).complete();
+        let fault = problems.decode::<Fault>(Spanned::new(span, what), IN_FAULT).complete();
+        if let Some((network, fault)) = network.zip(fault.as_ref()) {
+            problems.check(start, sense(network, fault));
+        }
+        let moments =
+            times.zip(lasts).and_then(|(times, lasts)| problems.check(start, repeated(&times, lasts)));
+        let Some((fault, moments)) = fault.zip(moments).filter(|_| faults.len() <= MAX_FAULTS) else {
+            continue;
+        };
+        faults.extend(moments.into_iter().map(|(at, until)| Timed { fault: fault.clone(), at, until }));
+        problems.require(faults.len() <= MAX_FAULTS, start, || {
             format!("more than {MAX_FAULTS} faults, repetitions counted")
-        })?;
+        });
+        has_conflict = has_conflict || problems.check(start, one_liar_in_one_way(&faults)).is_none();
     }
     faults.sort_by_key(|timed| timed.at);
-    one_liar_in_one_way(&faults).map_err(|why| judge.nonsense(0, why))?;
-    Ok(faults)
+    faults
 }
 
 /// When a fault begins and ends, each time.
@@ -278,37 +295,45 @@ fn one_liar_in_one_way(faults: &[Timed]) -> Result<(), String> {
 }
 
 fn expectations(
-    judge: &Judge<'_>,
-    network: &Network,
-    lasts: Duration,
-    written: &[Spanned<Expectation>],
-) -> Judged<Vec<Expectation>> {
-    let mut expectations = Vec::new();
-    for spanned in written {
-        let (start, expected) = (spanned.span().start, spanned.get_ref());
-        let Expectation { from, to, group, nodes, because, .. } = expected;
-        judge.holds(from < to && to.0 <= lasts, start, || {
-            format!(
-                "from {from} to {to}: expected a window within the {} that the scenario lasts",
-                Span(lasts)
-            )
-        })?;
-        let there = group.0 <= network.shards;
-        judge.holds(there, start, || {
-            format!("there is no group {group}: they are 0 (root) to {}", network.shards)
-        })?;
-        judge.holds(!because.trim().is_empty(), start, || "because says nothing".into())?;
-        known(network, nodes).map_err(|why| judge.nonsense(start, why))?;
-        let members = network.members_of(*group);
-        let outside = nodes.iter().find(|who| who.place().is_none_or(|place| !members.contains(&place)));
-        judge.holds(outside.is_none(), start, || {
-            let outside = outside.map(Who::to_string).unwrap_or_default();
-            format!("{outside} is no node of group {group}: expected its members, by name")
-        })?;
-        expectations.push(expected.clone());
-        judge.holds(expectations.len() <= MAX_EXPECTATIONS, start, || {
-            format!("more than {MAX_EXPECTATIONS} expectations")
-        })?;
+    problems: &mut Problems<'_>,
+    network: Option<&Network>,
+    lasts: Option<Duration>,
+    tables: Vec<Table<'_>>,
+) -> Vec<Expectation> {
+    if let Some(excess) = tables.get(MAX_EXPECTATIONS) {
+        problems.add(excess.span().start, format!("more than {MAX_EXPECTATIONS} expectations"));
     }
-    Ok(expectations)
+    let mut expectations = Vec::new();
+    for table in tables {
+        let start = table.span().start;
+        let Some(expected) = problems.decode::<Expectation>(table, "").complete() else { continue };
+        let Expectation { from, to, because, .. } = &expected;
+        if let Some(lasts) = lasts {
+            problems.require(from < to && to.0 <= lasts, start, || {
+                format!(
+                    "from {from} to {to}: expected a window within the {} that the scenario lasts",
+                    Span(lasts)
+                )
+            });
+        }
+        problems.require(!because.trim().is_empty(), start, || "because says nothing".into());
+        if let Some(network) = network {
+            problems.check(start, check_observers(network, &expected));
+        }
+        expectations.push(expected);
+    }
+    expectations
+}
+
+/// Checks that an expectation's group exists, and that the nodes it names are members.
+fn check_observers(network: &Network, Expectation { group, nodes, .. }: &Expectation) -> Result<(), String> {
+    if group.0 > network.shards {
+        return Err(format!("there is no group {group}: they are 0 (root) to {}", network.shards));
+    }
+    known(network, nodes)?;
+    let members = network.members_of(*group);
+    match nodes.iter().find(|who| who.place().is_none_or(|place| !members.contains(&place))) {
+        Some(outside) => Err(format!("{outside} is no node of group {group}: expected its members, by name")),
+        None => Ok(()),
+    }
 }

@@ -116,6 +116,36 @@ fn what_is_wrong_is_told_with_its_line_and_what_was_expected() {
     }
 }
 
+#[test]
+fn all_problems_are_reported_at_once_with_line_and_column() {
+    let error = read(
+        "seed = 'x'\nload = { tps = 0 }\nsed = 1\n[[fault]]\nkind = 'kill'\nnodes = ['n9']\nat = 'soon'\n\
+         [[expect]]\nfrom = 1\nto = '2s'\nprogress = 'yes'\nbecause = 'x'\n[verdict]\nsafty = 'broken'\n",
+    )
+    .unwrap_err();
+    let positions: Vec<&str> =
+        error.lines().skip(1).map(|line| line.split(':').next().unwrap().trim()).collect();
+    let expected = [(5, 8), (6, 8), (7, 1), (8, 1), (11, 6), (13, 8), (15, 12), (18, 1)];
+    assert_eq!(positions, expected.map(|(line, column)| format!("line {line}, column {column}")), "{error}");
+
+    let error = read("seed = \nshards = 1 1\nsed = 1\n").unwrap_err();
+    assert!(error.contains("3 problems") && error.contains("line 7, column 1: unknown field"), "{error}");
+    assert!(Scenario::read("f", "").unwrap_err().to_string().contains("4 problems"));
+}
+
+#[test]
+fn a_file_may_be_utf16_but_neither_endless_nor_deeply_nested() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let text = format!("\u{feff}{}", HEAD.replace('\n', "\r"));
+    std::fs::write(&file, text.encode_utf16().flat_map(u16::to_be_bytes).collect::<Vec<u8>>()).unwrap();
+    assert_eq!(Scenario::open(file.path()).unwrap().network, read("").unwrap().network);
+    let endless = Scenario::open("/dev/zero".as_ref()).unwrap_err().to_string();
+    assert!(endless.contains("above the limit"), "{endless}");
+    let level = format!("{{{} = ", ["a"; 70].join("."));
+    let deep = read(&format!("[[fault]]\nline = {}1{}", level.repeat(70), "}".repeat(70))).unwrap_err();
+    assert!(deep.contains("nested deeper than the limit"), "{deep}");
+}
+
 fn check(kind: Kind, holds: Option<bool>) -> Checked {
     Checked { promise: "a promise".into(), kind, holds, evidence: "what was seen".into() }
 }
