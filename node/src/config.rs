@@ -4,16 +4,20 @@
 //! A value comes from the first that has it: a flag, the environment (`WITAN_RPC__LISTEN` for `rpc.listen`), the file
 //! `config.toml`, the default. A key that does not exist is an error, wherever it stands.
 
+mod environment;
+mod file;
 mod problems;
 mod setting;
 mod settings;
 
+pub use environment::{is_setting_variable, similar_variable};
 pub use problems::{ConfigError, Problem};
 pub use setting::{Follow, LogFormat, LogLevel, Optional, Setting};
 pub use settings::{Config, Log, Mempool, Metrics, Node, P2p, Rpc, Storage};
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use witan_input::Position;
 
 /// What environment variables that set configuration start with; two underscores stand for the dot.
 pub const ENVIRONMENT_PREFIX: &str = "WITAN_";
@@ -43,9 +47,19 @@ impl Overrides {
 /// Where a value came from, for error messages.
 #[derive(Debug, Clone, Copy)]
 enum Source<'a> {
-    File(&'a Path),
+    File(&'a Path, Position),
     Environment,
     Flag,
+}
+
+/// The state of loading, apart from the values.
+#[derive(Default)]
+struct Findings {
+    problems: Vec<Problem>,
+    /// The source of each key that was set, as messages show it.
+    sources: BTreeMap<String, String>,
+    /// Whether whole lines or sections were lost. Range checks would then blame the defaults that replaced them.
+    is_incomplete: bool,
 }
 
 impl Config {
@@ -54,7 +68,7 @@ impl Config {
     /// # Errors
     /// Every problem found, not only the first.
     pub fn load(file: Option<&Path>, overrides: &Overrides) -> Result<Config, ConfigError> {
-        // A variable that is not Unicode can't be one of ours: our names and values are ASCII.
+        // The command line warns about the variables that are dropped here.
         let environment = std::env::vars_os()
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
         Config::load_from(file, environment, overrides)
@@ -70,60 +84,28 @@ impl Config {
         overrides: &Overrides,
     ) -> Result<Config, ConfigError> {
         let mut config = Config::default();
-        let mut problems = Vec::new();
+        let mut findings = Findings::default();
         if let Some(path) = file {
-            config.apply_file(path, &mut problems);
+            file::apply(path, &mut config, &mut findings);
         }
         for (name, value) in environment {
-            if let Some(key) = key_of_variable(&name) {
-                config.apply_text(&key, &value, &name, Source::Environment, &mut problems);
+            if let Some(key) = environment::key_of_variable(&name) {
+                config.apply_text(&key, &value, &name, Source::Environment, &mut findings);
             }
         }
         for (key, value) in &overrides.values {
-            config.apply_text(key, value, key, Source::Flag, &mut problems);
+            config.apply_text(key, value, key, Source::Flag, &mut findings);
         }
-        if problems.is_empty() {
-            problems = config.check();
+        let Findings { mut problems, sources, is_incomplete } = findings;
+        if !is_incomplete {
+            problems.extend(problems::check(&config, &sources));
         }
         if problems.is_empty() { Ok(config) } else { Err(ConfigError { problems }) }
     }
 
     /// Every problem of values that are well-formed one by one.
     pub fn check(&self) -> Vec<Problem> {
-        problems::check(self)
-    }
-
-    fn apply_file(&mut self, path: &Path, problems: &mut Vec<Problem>) {
-        match read_table(path) {
-            Err(why) => problems.push(Problem { key: String::new(), message: why }),
-            Ok(table) => {
-                for (section, value) in &table {
-                    self.apply_section(section, value, Source::File(path), problems);
-                }
-            }
-        }
-    }
-
-    fn apply_section(
-        &mut self,
-        section: &str,
-        value: &toml::Value,
-        source: Source<'_>,
-        problems: &mut Vec<Problem>,
-    ) {
-        match value {
-            toml::Value::Table(entries) if settings::has_section(section) => {
-                for (name, value) in entries {
-                    let key = format!("{section}.{name}");
-                    match self.read(section, name, value) {
-                        None => problems.push(problems::unknown(&key, &key, source)),
-                        Some(Err(expected)) => problems.push(problems::wrong(&key, value, &expected, source)),
-                        Some(Ok(())) => {}
-                    }
-                }
-            }
-            _ => problems.push(problems::unknown(section, section, source)),
-        }
+        problems::check(self, &BTreeMap::new())
     }
 
     fn apply_text(
@@ -132,33 +114,23 @@ impl Config {
         text: &str,
         shown: &str,
         source: Source<'_>,
-        problems: &mut Vec<Problem>,
+        findings: &mut Findings,
     ) {
         let (section, name) = key.split_once('.').unwrap_or((key, ""));
         match self.read_text(section, name, text) {
-            None => problems.push(problems::unknown(key, shown, source)),
-            Some(Err(expected)) => problems.push(problems::wrong(shown, text, &expected, source)),
-            Some(Ok(())) => {}
+            None => {
+                findings.problems.push(problems::unknown(key, shown, source));
+            }
+            Some(Err(expected)) => {
+                // A variable may hold a secret by mistake, and this message goes to logs.
+                let value = if matches!(source, Source::Environment) { "invalid" } else { text };
+                findings.problems.push(problems::wrong(shown, value, &expected, source));
+            }
+            Some(Ok(())) => {
+                findings.sources.insert(key.to_owned(), source.to_string());
+            }
         }
     }
-}
-
-/// The key that an environment variable sets: those without two underscores are not ours.
-fn key_of_variable(name: &str) -> Option<String> {
-    let rest = name.strip_prefix(ENVIRONMENT_PREFIX)?;
-    let (section, name) = rest.split_once("__")?;
-    Some(format!("{}.{}", section.to_ascii_lowercase(), name.to_ascii_lowercase()))
-}
-
-fn read_table(path: &Path) -> Result<toml::Table, String> {
-    let shown = path.display();
-    let size = std::fs::metadata(path).map_err(|error| format!("can't read {shown}: {error}"))?.len();
-    if size > MAX_CONFIG_BYTES {
-        return Err(format!("{shown} has {size} bytes, above the limit of {MAX_CONFIG_BYTES}"));
-    }
-    let text = std::fs::read_to_string(path).map_err(|error| format!("can't read {shown}: {error}"))?;
-    text.parse()
-        .map_err(|error: toml::de::Error| format!("{shown} is not TOML: {}", error.to_string().trim_end()))
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ pub use crate::genesis_file::read_genesis;
 
 use crate::config::{Config, Overrides};
 use crate::error::NodeError;
-use crate::keys::{self, PasswordSource};
+use crate::keys::{self, Access, PasswordSource};
 use std::fs::{DirBuilder, File, TryLockError};
 use std::io::{Read as _, Seek as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
@@ -27,6 +27,7 @@ pub const MAX_GENESIS_BYTES: u64 = 64 * 1024 * 1024;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Home {
     root: PathBuf,
+    access: Access,
 }
 
 /// The secrets of a node.
@@ -73,7 +74,13 @@ pub struct DataLock {
 impl Home {
     /// The home in this folder, which need not exist yet.
     pub fn new(root: impl Into<PathBuf>) -> Home {
-        Home { root: root.into() }
+        Home { root: root.into(), access: Access::Owner }
+    }
+
+    /// Returns the same home, whose key and token files may grant `access`.
+    #[must_use]
+    pub fn with_access(&self, access: Access) -> Home {
+        Home { root: self.root.clone(), access }
     }
 
     /// The folder.
@@ -153,7 +160,8 @@ impl Home {
     /// Every problem of the configuration.
     pub fn config(&self, overrides: &Overrides) -> Result<Config, NodeError> {
         let path = self.config_path();
-        let file = path.exists().then_some(path.as_path());
+        // A broken link must be an error, not a node that runs on defaults.
+        let file = (path.exists() || path.is_symlink()).then_some(path.as_path());
         Ok(Config::load(file, overrides)?)
     }
 
@@ -172,8 +180,10 @@ impl Home {
     pub fn keys(&self, password: &PasswordSource) -> Result<Keys, NodeError> {
         let validator = self.validator_key_path();
         Ok(Keys {
-            node: keys::load(&self.node_key_path(), password)?,
-            validator: exists(&validator)?.then(|| keys::load(&validator, password)).transpose()?,
+            node: keys::load_with(&self.node_key_path(), password, self.access)?,
+            validator: exists(&validator)?
+                .then(|| keys::load_with(&validator, password, self.access))
+                .transpose()?,
         })
     }
 
@@ -183,8 +193,8 @@ impl Home {
     /// If the file can't be read, others may read it, or it holds no token.
     pub fn token(&self, path: &Path) -> Result<Token, NodeError> {
         let path = self.root.join(path);
-        let text = keys::read_secret(&path)?;
-        Token::parse(&text).map_err(|source| NodeError::Token { path, source })
+        let document = keys::read_secret(&path, self.access)?;
+        Token::parse(document.text()).map_err(|source| NodeError::Token { path, source })
     }
 
     /// Takes the data directory for this process.

@@ -1,10 +1,13 @@
-//! Key files: one ed25519 key each, as JSON, readable by their owner alone.
+//! Key files: one ed25519 key each, as JSON, readable by their owner alone unless [`Access`] allows more.
 //!
 //! A devnet's keys stand in plain. All others are encrypted: the password is stretched by Argon2id (RFC 9106) into the
 //! key of XChaCha20-Poly1305, which also binds the public key that stands beside it.
 
+mod access;
 mod password;
 
+pub use access::Access;
+pub(crate) use access::read_secret;
 pub use password::{Password, PasswordSource};
 
 use crate::error::NodeError;
@@ -13,13 +16,11 @@ use chacha20poly1305::aead::{Aead as _, KeyInit as _, Payload};
 use chacha20poly1305::{XChaCha20Poly1305, XNonce};
 use serde::{Deserialize, Serialize};
 use std::io::Write as _;
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use witan_types::{Hash, PublicKey, SecretKey};
 use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
 
-/// The most bytes a key file may have.
-const MAX_KEY_FILE_BYTES: u64 = 16 * 1024;
 /// Bounds on what a key file may ask of this machine to open it: memory in KiB, passes, lanes.
 const MAX_STRETCH: Stretch = Stretch { memory_kib: 1024 * 1024, passes: 16, lanes: 16 };
 /// How new files stretch a password: RFC 9106's second recommendation (64 MiB, 3 passes, 4 lanes).
@@ -111,7 +112,7 @@ pub fn write_encrypted(path: &Path, secret: &SecretKey, password: &Password) -> 
 /// # Errors
 /// If the file can't be read, or others may read it.
 pub fn read_public(path: &Path) -> Result<PublicKey, NodeError> {
-    public_of(path, &read(path)?)
+    Ok(inspect(path, Access::Owner)?.0)
 }
 
 /// Whether a key file needs a password.
@@ -119,7 +120,16 @@ pub fn read_public(path: &Path) -> Result<PublicKey, NodeError> {
 /// # Errors
 /// If the file can't be read, or others may read it.
 pub fn is_encrypted(path: &Path) -> Result<bool, NodeError> {
-    Ok(read(path)?.encrypted.is_some())
+    Ok(read(path, Access::Owner)?.encrypted.is_some())
+}
+
+/// Returns the public key of a key file, and whether the file needs a password.
+///
+/// # Errors
+/// If the file can't be read, or its mode grants more than `access`.
+pub fn inspect(path: &Path, access: Access) -> Result<(PublicKey, bool), NodeError> {
+    let file = read(path, access)?;
+    Ok((public_of(path, &file)?, file.encrypted.is_some()))
 }
 
 /// The key of a key file. `password` is asked for one only if the file needs it.
@@ -127,11 +137,19 @@ pub fn is_encrypted(path: &Path) -> Result<bool, NodeError> {
 /// # Errors
 /// If the file can't be read, others may read it, its password is wrong, or its two halves don't belong together.
 pub fn load(path: &Path, password: &PasswordSource) -> Result<SecretKey, NodeError> {
-    let file = read(path)?;
+    load_with(path, password, Access::Owner)
+}
+
+/// Loads a key like [`load`], from a file whose mode may grant `access`.
+///
+/// # Errors
+/// As [`load`].
+pub fn load_with(path: &Path, password: &PasswordSource, access: Access) -> Result<SecretKey, NodeError> {
+    let file = read(path, access)?;
     let public = public_of(path, &file)?;
     let seed = match (&file.seed, &file.encrypted) {
         (Some(seed), None) => bytes::<32>(path, "seed", &seed.0)?,
-        (None, Some(encrypted)) => decrypt(path, encrypted, &file.public, &password.ask(path)?)?,
+        (None, Some(encrypted)) => decrypt(path, encrypted, &file.public, &password.candidates(path)?)?,
         _ => return Err(refuse(path, "must have either a seed or an encrypted one")),
     };
     let secret = SecretKey::from_seed(*seed);
@@ -148,21 +166,28 @@ fn decrypt(
     path: &Path,
     file: &Encrypted,
     public: &str,
-    password: &Password,
+    passwords: &[Password],
 ) -> Result<Zeroizing<[u8; 32]>, NodeError> {
     if file.kdf != ARGON2ID || file.cipher != XCHACHA20POLY1305 {
         return Err(refuse(
             path,
-            format!("is encrypted by {} and {}, which this release can't open", file.kdf, file.cipher),
+            format!("its kdf or cipher is unknown; this release knows {ARGON2ID} and {XCHACHA20POLY1305}"),
         ));
     }
     let salt = bytes::<16>(path, "salt", &file.salt)?;
     let nonce = bytes::<24>(path, "nonce", &file.nonce)?;
     let ciphertext = bytes::<48>(path, "ciphertext", &file.ciphertext)?;
-    let payload = Payload { msg: ciphertext.as_slice(), aad: public.as_bytes() };
-    let opened = cipher(path, password, file.params, salt.as_slice())?
-        .decrypt(&XNonce::from(*nonce), payload)
-        .map_err(|_| refuse(path, "the password is wrong, or the file was changed"))?;
+    let mut opened = None;
+    for password in passwords {
+        let payload = Payload { msg: ciphertext.as_slice(), aad: public.as_bytes() };
+        opened = cipher(path, password, file.params, salt.as_slice())?
+            .decrypt(&XNonce::from(*nonce), payload)
+            .ok();
+        if opened.is_some() {
+            break;
+        }
+    }
+    let opened = opened.ok_or_else(|| refuse(path, "the password is wrong, or the file was changed"))?;
     let opened = Zeroizing::new(opened);
     let mut seed = Zeroizing::new([0; 32]);
     for (byte, source) in seed.iter_mut().zip(opened.iter()) {
@@ -193,26 +218,9 @@ fn cipher(
     Ok(XChaCha20Poly1305::new(&(*key).into()))
 }
 
-/// The text of a file with a secret, which nobody else may read.
-pub(crate) fn read_secret(path: &Path) -> Result<Zeroizing<String>, NodeError> {
-    let metadata = std::fs::metadata(path).map_err(NodeError::file("read", path))?;
-    let mode = metadata.permissions().mode() & 0o777;
-    if mode & 0o077 != 0 {
-        let why = format!("others may read it (mode {mode:04o}): run `chmod 600 {}`", path.display());
-        return Err(refuse(path, why));
-    }
-    if metadata.len() > MAX_KEY_FILE_BYTES {
-        return Err(refuse(path, format!("has {} bytes, above {MAX_KEY_FILE_BYTES}", metadata.len())));
-    }
-    std::fs::read_to_string(path).map(Zeroizing::new).map_err(NodeError::file("read", path))
-}
-
-fn read(path: &Path) -> Result<KeyFile, NodeError> {
-    let text = read_secret(path)?;
-    // The parser's own message may quote the text, and with it a secret.
-    serde_json::from_str(&text).map_err(|error| {
-        refuse(path, format!("is no key file: line {}, column {}", error.line(), error.column()))
-    })
+fn read(path: &Path, access: Access) -> Result<KeyFile, NodeError> {
+    let parsed = read_secret(path, access)?.json();
+    parsed.map_err(|error| refuse(path, format!("is no key file: {}", error.redacted().details())))
 }
 
 fn write(path: &Path, file: &KeyFile) -> Result<(), NodeError> {
@@ -228,9 +236,10 @@ fn write(path: &Path, file: &KeyFile) -> Result<(), NodeError> {
 
 fn public_of(path: &Path, file: &KeyFile) -> Result<PublicKey, NodeError> {
     if file.scheme != ED25519 {
-        return Err(refuse(path, format!("its scheme is {:?}; this release knows {ED25519}", file.scheme)));
+        return Err(refuse(path, format!("its scheme is unknown; this release knows {ED25519}")));
     }
-    let key: Hash = file.public.parse().map_err(|error| refuse(path, format!("its public key: {error}")))?;
+    let key: Hash =
+        file.public.parse().map_err(|_| refuse(path, "its public key is not 0x and 64 hex digits"))?;
     Ok(PublicKey(key.0))
 }
 

@@ -13,7 +13,7 @@ use crate::faults::Faults;
 use crate::groups::{self, Opening, mempool_limits};
 use crate::home::{DataLock, Home, Keys};
 use crate::inbound::{self, Judge};
-use crate::keys::PasswordSource;
+use crate::keys::{Access, PasswordSource};
 use crate::limits::connections_of_users;
 use crate::logging;
 use crate::metrics::{self, accused};
@@ -72,6 +72,7 @@ fn start_and_serve(
 ) -> Result<(), NodeError> {
     home.require()?;
     let config = home.config(overrides)?;
+    let home = &home.with_access(Access::of(&config));
     logging::start(&config).map_err(NodeError::Thread)?;
     let genesis = home.genesis()?;
     let keys = signals.while_prompting(|| home.keys(password))?;

@@ -6,8 +6,9 @@ use crate::output::Table;
 use serde::Serialize;
 use std::path::{Path, PathBuf};
 use witan_node::NodeError;
+use witan_node::config::Overrides;
 use witan_node::home::Home;
-use witan_node::keys::{self, Password, PasswordSource};
+use witan_node::keys::{self, Access, Password, PasswordSource};
 use witan_types::{Account, Hash, PublicKey};
 
 const EXAMPLE: &str = "\
@@ -108,8 +109,9 @@ impl KeyReport {
         Ok(KeyReport::new(role, secret.public(), password.is_some(), path))
     }
 
-    fn read(role: &str, path: &Path) -> Result<KeyReport, CliError> {
-        Ok(KeyReport::new(role, keys::read_public(path)?, keys::is_encrypted(path)?, path))
+    fn read(role: &str, path: &Path, access: Access) -> Result<KeyReport, CliError> {
+        let (public, encrypted) = keys::inspect(path, access)?;
+        Ok(KeyReport::new(role, public, encrypted, path))
     }
 
     fn new(role: &str, public: PublicKey, encrypted: bool, path: &Path) -> KeyReport {
@@ -153,9 +155,12 @@ pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
         What::List { home } => {
             let home = Home::new(home);
-            let mut reports = vec![KeyReport::read("node", &home.node_key_path())?];
+            // Listing keys does not require a valid configuration.
+            let configured = home.config(&Overrides::default()).map(|config| Access::of(&config));
+            let access = configured.or_else(|_| Access::from_environment()).map_err(NodeError::from)?;
+            let mut reports = vec![KeyReport::read("node", &home.node_key_path(), access)?];
             if home.validator_key_path().exists() {
-                reports.push(KeyReport::read("validator", &home.validator_key_path())?);
+                reports.push(KeyReport::read("validator", &home.validator_key_path(), access)?);
             }
             context.output.result(&reports, || KeyReport::table(&reports).to_string());
         }

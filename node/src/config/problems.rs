@@ -1,9 +1,11 @@
 //! What is wrong with a configuration, in words that lead to the right line.
 
+use super::environment::variable_of;
 use super::settings::KEYS;
 use super::{Config, Source};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 /// The most peers a configuration may name.
@@ -12,6 +14,8 @@ const MAX_PEERS: usize = 256;
 const MAX_NAME: usize = 64;
 /// How unlike a known key may be to be suggested: edits (Damerau-Levenshtein).
 const MAX_EDITS: usize = 3;
+/// The most characters of a key or value that a message quotes.
+const MAX_QUOTED_CHARS: usize = 200;
 
 /// One thing that is wrong.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,7 +50,7 @@ impl std::error::Error for ConfigError {}
 impl fmt::Display for Source<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Source::File(path) => write!(f, "{}", path.display()),
+            Source::File(path, position) => write!(f, "{} ({position})", path.display()),
             Source::Environment => f.write_str("the environment"),
             Source::Flag => f.write_str("the command line"),
         }
@@ -55,7 +59,8 @@ impl fmt::Display for Source<'_> {
 
 /// A key that does not exist. `shown` is how the user wrote it.
 pub(super) fn unknown(key: &str, shown: &str, source: Source<'_>) -> Problem {
-    let hint = match suggestion(key) {
+    let shown = excerpt(shown);
+    let hint = match suggestion(&excerpt(key).to_ascii_lowercase()) {
         Some((section, "")) => format!("did you mean `[{section}]`?"),
         Some((section, name)) => format!("did you mean `{}`?", written(section, name, key, source)),
         None => format!(
@@ -68,18 +73,25 @@ pub(super) fn unknown(key: &str, shown: &str, source: Source<'_>) -> Problem {
 
 /// A value that its setting can't have.
 pub(super) fn wrong(key: &str, value: impl fmt::Display, expected: &str, source: Source<'_>) -> Problem {
-    let value: String = value.to_string().chars().take(200).collect();
+    let value = excerpt(&value.to_string());
     Problem { key: key.to_owned(), message: format!("`{key}` in {source} is {value}: expected {expected}") }
+}
+
+/// Shortens a user's text, and escapes the characters that are invisible or would control a terminal.
+fn excerpt(text: &str) -> String {
+    let shown = |character: char| match character {
+        '"' | '\'' | '\\' => character.to_string(),
+        _ => character.escape_debug().to_string(),
+    };
+    text.chars().take(MAX_QUOTED_CHARS).map(shown).collect()
 }
 
 /// A known key, as the user would write it there.
 fn written(section: &str, name: &str, given: &str, source: Source<'_>) -> String {
     match source {
-        Source::Environment => {
-            format!("{}{}__{}", super::ENVIRONMENT_PREFIX, section.to_uppercase(), name.to_uppercase())
-        }
-        Source::File(_) if given.split('.').next() == Some(section) => name.to_owned(),
-        Source::File(_) | Source::Flag => format!("{section}.{name}"),
+        Source::Environment => variable_of(section, name),
+        Source::File(..) if given.split('.').next() == Some(section) => name.to_owned(),
+        Source::File(..) | Source::Flag => format!("{section}.{name}"),
     }
 }
 
@@ -103,22 +115,23 @@ fn suggestion(key: &str) -> Option<(&'static str, &'static str)> {
     })
 }
 
-fn closest<T: Copy>(
+pub(super) fn closest<'a, T: Copy>(
     given: &str,
     known: impl Iterator<Item = T>,
-    text: impl Fn(T) -> &'static str,
+    text: impl Fn(T) -> &'a str,
 ) -> Option<T> {
     let scored = known.map(|item| (strsim::damerau_levenshtein(given, text(item)), item));
     let best = scored.min_by_key(|(edits, _)| *edits)?;
     (best.0 <= MAX_EDITS.min(given.len().div_ceil(2))).then_some(best.1)
 }
 
-/// What no single value shows.
-pub(super) fn check(config: &Config) -> Vec<Problem> {
+/// Checks ranges and the relations between values. `sources` says where each key was set.
+pub(super) fn check(config: &Config, sources: &BTreeMap<String, String>) -> Vec<Problem> {
     let mut problems = Vec::new();
     let mut require = |holds: bool, key: &str, message: String| {
         if !holds {
-            problems.push(Problem { key: key.to_owned(), message: format!("`{key}` {message}") });
+            let source = sources.get(key).map(|source| format!(" in {source}")).unwrap_or_default();
+            problems.push(Problem { key: key.to_owned(), message: format!("`{key}`{source} {message}") });
         }
     };
     let (node, p2p, rpc) = (&config.node, &config.p2p, &config.rpc);
@@ -171,17 +184,21 @@ pub(super) fn check(config: &Config) -> Vec<Problem> {
         above("max_transactions"),
     );
     require(pool.max_per_signer >= 1, "mempool.max_per_signer", "must be at least 1".into());
+    for (key, address) in listeners_on_taken_ports(config) {
+        require(false, key, format!("is {address}, a port that another listener has"));
+    }
+    problems
+}
+
+fn listeners_on_taken_ports(config: &Config) -> Vec<(&'static str, SocketAddr)> {
     let listens = [
-        ("p2p.listen", Some(p2p.listen)),
-        ("rpc.listen", Some(rpc.listen)),
+        ("p2p.listen", Some(config.p2p.listen)),
+        ("rpc.listen", Some(config.rpc.listen)),
         ("metrics.listen", config.metrics.listen.0),
     ];
     let mut ports = BTreeSet::new();
-    for (key, address) in listens.iter().filter_map(|(key, address)| Some((key, (*address)?))) {
-        let free = address.port() == 0 || ports.insert(address.port());
-        require(free, key, format!("is {address}, a port that another listener has"));
-    }
-    problems
+    let listens = listens.into_iter().filter_map(|(key, address)| Some((key, address?)));
+    listens.filter(|(_, address)| address.port() != 0 && !ports.insert(address.port())).collect()
 }
 
 fn above(other: &str) -> String {

@@ -2,10 +2,13 @@
 
 use ipnet::IpNet;
 use std::fmt;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
 use std::path::PathBuf;
 use std::time::Duration;
 use witan_p2p::PeerAddress;
+
+/// The most bytes of a host name (RFC 1035).
+const MAX_HOST_NAME_BYTES: usize = 253;
 
 /// A type that a setting may have. Errors say what was expected.
 pub trait Setting: Sized {
@@ -130,15 +133,37 @@ impl Setting for Duration {
     }
 }
 
+/// Listen addresses. A host name is resolved once, to its first IPv4 address or else its first IPv6 address.
 impl Setting for SocketAddr {
     fn read(value: &toml::Value) -> Result<SocketAddr, String> {
-        let expected = "an address and a port such as \"127.0.0.1:27001\"";
-        text_of(value, expected)?.parse().map_err(|_| expected.into())
+        let expected = "an address and a port such as \"127.0.0.1:27001\" or \"localhost:27001\"";
+        let text = text_of(value, expected)?;
+        if let Ok(address) = text.parse() {
+            return Ok(address);
+        }
+        let (host, port) = text.rsplit_once(':').filter(|(host, _)| is_host_name(host)).ok_or(expected)?;
+        let port: u16 = port.parse().map_err(|_| expected)?;
+        let addresses =
+            (host, port).to_socket_addrs().map_err(|error| format!("a host name that resolves ({error})"))?;
+        addresses.min_by_key(SocketAddr::is_ipv6).ok_or_else(|| "a host name that has an address".into())
     }
 
     fn show(&self) -> String {
         quoted(self)
     }
+}
+
+/// Whether a text is a host name. The resolver would also take mistyped addresses: it reads `127.1` as 127.0.0.1, and
+/// `010.0.0.1` as 8.0.0.1.
+fn is_host_name(host: &str) -> bool {
+    let is_number = |label: &str| {
+        let label = label.to_ascii_lowercase();
+        let (digits, radix) = label.strip_prefix("0x").map_or((label.as_str(), 10), |digits| (digits, 16));
+        digits.chars().all(|digit| digit.is_digit(radix))
+    };
+    host.len() <= MAX_HOST_NAME_BYTES
+        && host.chars().all(|letter| letter.is_ascii_alphanumeric() || "-._".contains(letter))
+        && !host.split('.').all(is_number)
 }
 
 impl Setting for IpNet {

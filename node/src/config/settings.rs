@@ -85,6 +85,11 @@ fn comment(text: &mut String, line: &str) {
     text.push('\n');
 }
 
+/// Returns every key as its section and name.
+pub(super) fn keys() -> impl Iterator<Item = (&'static str, &'static str)> {
+    KEYS.iter().flat_map(|(section, names)| names.iter().map(move |name| (*section, *name)))
+}
+
 /// Whether there is such a section.
 pub(super) fn has_section(section: &str) -> bool {
     KEYS.iter().any(|(known, _)| *known == section)
@@ -100,10 +105,12 @@ settings! {
         /// The groups of users' keys to follow beside those that the validator key is a member of: "auto" (all if the
         /// node has no vote in any group, else none), "all", or a list of numbers. For others it asks their members.
         follow: Follow = Follow::Auto;
+        /// Whether the group of a key file or of the token file may read it, as with mode 0440 on a secret mount.
+        allow_group_readable_keys: bool = false;
     }
     /// The network between nodes.
     p2p: P2p {
-        /// Where other nodes connect to: address:port.
+        /// Where other nodes connect to: address:port or host:port.
         listen: SocketAddr = SocketAddr::from(([0, 0, 0, 0], 27000));
         /// Nodes to stay connected to, each `"0x<node id>@host:port"`. At most 256.
         peers: Vec<PeerAddress> = Vec::new();
@@ -114,7 +121,7 @@ settings! {
     }
     /// JSON-RPC over HTTP and WebSocket.
     rpc: Rpc {
-        /// Where clients connect to: address:port. Only this machine by default.
+        /// Where clients connect to: address:port or host:port. Only this machine by default.
         listen: SocketAddr = SocketAddr::from(([127, 0, 0, 1], 27001));
         /// Host names by which clients may call this node, beside localhost and addresses. Web pages of these hosts may call it and read its answers; "*" for any.
         hosts: Vec<String> = Vec::new();
@@ -145,7 +152,7 @@ settings! {
     }
     /// Figures for Prometheus.
     metrics: Metrics {
-        /// Where `/metrics` is served: address:port, or "off".
+        /// Where `/metrics` is served: address:port, host:port, or "off".
         listen: Optional<SocketAddr> = Optional(Some(SocketAddr::from(([127, 0, 0, 1], 27002))));
     }
     /// What the node writes on stderr.

@@ -151,6 +151,66 @@ fn a_file_that_is_not_toml_is_named_with_the_line() {
     assert!(text.contains("config.toml is not TOML") && text.contains("line 1"), "{text}");
 }
 
+#[test]
+fn syntax_errors_unknown_keys_wrong_values_and_ranges_have_positions() {
+    let text = refusal("[rpc]\nlisen = 1\n  max_calls = true\nmax_batch = 0\n");
+    for part in
+        ["3 problems", "(line 2, column 1): did", "(line 3, column 3) is true", "(line 4, column 1) must"]
+    {
+        assert!(text.contains(part), "{part} in {text}");
+    }
+    let text = refusal("[node]\nname = \u{201c}a\u{201d}\nnam = 1\n[log]\nlevel = 'info'\nlevel = 'warn'\n");
+    for part in ["3 problems", "line 2, column 8", "typographic", "`node.nam`", "line 6, column 1: duplicate"]
+    {
+        assert!(text.contains(part), "{part} in {text}");
+    }
+}
+
+#[test]
+fn a_file_may_be_utf16_with_any_line_ends() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let bytes: Vec<u8> =
+        "\u{feff}[node]\rname = 'caf\u{e9}'\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    std::fs::write(&file, bytes).unwrap();
+    assert_eq!(
+        Config::load_from(Some(file.path()), [], &Overrides::default()).unwrap().node.name,
+        "caf\u{e9}"
+    );
+}
+
+#[test]
+fn endless_and_deeply_nested_files_are_refused() {
+    let endless = Config::load_from(Some(Path::new("/dev/zero")), [], &Overrides::default()).unwrap_err();
+    assert!(endless.to_string().contains("above the limit"), "{endless}");
+    let dotted = ["a"; 70].join(".");
+    for text in [
+        format!("[rpc]\nhosts = {}", "[".repeat(100_000)),
+        format!("{} = 1", ["a"; 10_000].join(".")),
+        format!("[rpc]\nhosts = {}1{}", format!("{{{dotted} = ").repeat(70), "}".repeat(70)),
+    ] {
+        let error = refusal(&text);
+        assert!(error.contains("nested deeper than the limit"), "{error}");
+    }
+}
+
+#[test]
+fn a_listen_address_may_name_a_host_but_not_a_mistyped_address() {
+    let flags = [("p2p.listen", "localhost:1"), ("metrics.listen", "localhost:3")];
+    let config = load("[rpc]\nlisten = 'localhost:2'", &[], &flags).unwrap();
+    let listens = [config.p2p.listen, config.rpc.listen, config.metrics.listen.0.unwrap()];
+    assert_eq!(listens.map(|address| address.to_string()), ["127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"]);
+    for address in ["127.1:80", "010.0.0.1:80", "0x7f.1:80", "localhost", "http://localhost:80", ":80"] {
+        let error = load("", &[], &[("rpc.listen", address)]).unwrap_err();
+        assert!(error.contains("an address and a port"), "{address}: {error}");
+    }
+}
+
+#[test]
+fn an_invalid_variable_is_refused_without_its_value() {
+    let error = load("", &[("WITAN_RPC__MAX_BATCH", "hunter2")], &[]).unwrap_err();
+    assert!(error.contains("WITAN_RPC__MAX_BATCH") && !error.contains("hunter2"), "{error}");
+}
+
 proptest! {
     #[test]
     fn every_duration_is_shown_as_it_is_read(ms in 0_u64..10_000_000_000) {

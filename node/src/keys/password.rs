@@ -5,6 +5,8 @@ use nix::sys::termios::{LocalFlags, SetArg, tcgetattr, tcsetattr};
 use std::fs::File;
 use std::io::{Read, Write as _};
 use std::path::{Path, PathBuf};
+use witan_input::Document;
+use witan_input::sniff::{self, Unicode};
 use zeroize::Zeroizing;
 
 /// The environment variable that names the file with the password.
@@ -13,6 +15,8 @@ const PASSWORD_FILE_VARIABLE: &str = "WITAN_KEY_PASSWORD_FILE";
 const MIN_PASSWORD_BYTES: usize = 8;
 /// The most bytes of a password.
 const MAX_PASSWORD_BYTES: usize = 1024;
+/// The most bytes that are read from a password file.
+const MAX_PASSWORD_FILE_BYTES: u64 = 16 * 1024;
 
 /// A password. Wiped when dropped, never shown.
 pub struct Password(Zeroizing<String>);
@@ -40,8 +44,8 @@ pub enum PasswordSource {
 impl PasswordSource {
     /// The file given on the command line, else the one the environment names, else the terminal.
     pub fn choose(flag: Option<&Path>) -> PasswordSource {
-        let file =
-            flag.map(Path::to_owned).or_else(|| std::env::var_os(PASSWORD_FILE_VARIABLE).map(PathBuf::from));
+        let variable = || std::env::var_os(PASSWORD_FILE_VARIABLE).filter(|path| !path.is_empty());
+        let file = flag.map(Path::to_owned).or_else(|| variable().map(PathBuf::from));
         file.map_or(PasswordSource::Prompt, PasswordSource::File)
     }
 
@@ -51,8 +55,19 @@ impl PasswordSource {
     /// If the file can't be read, or there is no terminal to ask on.
     pub fn ask(&self, key: &Path) -> Result<Password, NodeError> {
         match self {
-            PasswordSource::File(path) => read_file(path),
+            PasswordSource::File(path) => read_file(path)?.decoded,
             PasswordSource::Prompt => prompt(&format!("Password of {}: ", key.display())),
+        }
+    }
+
+    /// Returns the passwords to try on an existing key: the decoded one, then the undecoded one if it differs.
+    pub(super) fn candidates(&self, key: &Path) -> Result<Vec<Password>, NodeError> {
+        let PasswordSource::File(path) = self else { return Ok(vec![self.ask(key)?]) };
+        let PasswordFile { decoded, undecoded } = read_file(path)?;
+        match (decoded, undecoded) {
+            (Ok(decoded), Some(undecoded)) if decoded.0 != undecoded.0 => Ok(vec![decoded, undecoded]),
+            (Ok(only), _) | (Err(_), Some(only)) => Ok(vec![only]),
+            (Err(error), None) => Err(error),
         }
     }
 
@@ -62,7 +77,7 @@ impl PasswordSource {
     /// If it is too short, the two differ, or there is none to be had.
     pub fn ask_new(&self) -> Result<Password, NodeError> {
         let password = match self {
-            PasswordSource::File(path) => read_file(path)?,
+            PasswordSource::File(path) => read_file(path)?.decoded?,
             PasswordSource::Prompt => {
                 let first = prompt("New password: ")?;
                 let second = prompt("The same again: ")?;
@@ -81,30 +96,58 @@ impl PasswordSource {
     }
 }
 
-fn read_file(path: &Path) -> Result<Password, NodeError> {
-    let file = File::open(path).map_err(NodeError::file("read", path))?;
-    first_line(file).map_err(NodeError::file("read", path))
+/// The first line of a password file.
+struct PasswordFile {
+    /// The line as an editor shows it.
+    decoded: Result<Password, NodeError>,
+    /// The line's bytes, with any byte order mark. Existing keys may be encrypted with these.
+    undecoded: Option<Password>,
 }
 
-/// Up to the first line end. Read into one buffer that is wiped, so no copy stays behind.
-fn first_line(mut source: impl Read) -> std::io::Result<Password> {
-    let mut buffer = Zeroizing::new(vec![0; MAX_PASSWORD_BYTES]);
+fn read_file(path: &Path) -> Result<PasswordFile, NodeError> {
+    let file = File::open(path).map_err(NodeError::file("read", path))?;
+    let head = read_head(&file).map_err(NodeError::file("read", path))?;
+    let name = path.display().to_string();
+    let document = match sniff::unicode(&head).0 {
+        // The rest is not read: it may be binary, or a pipe that stays open.
+        Unicode::Utf8 => Document::from_reader(name, first_line(&head), MAX_PASSWORD_FILE_BYTES),
+        // A line end byte may be half of a character here.
+        _ => Document::from_reader(name, head.as_slice().chain(file), MAX_PASSWORD_FILE_BYTES),
+    };
+    let decoded = document.map_err(|error| NodeError::Password(error.to_string())).and_then(|document| {
+        undecoded_password(document.text().as_bytes()).map_err(NodeError::file("read", path))
+    });
+    Ok(PasswordFile { decoded, undecoded: undecoded_password(&head).ok() })
+}
+
+/// Reads until a line end has arrived, into one buffer that is wiped, so no copy stays behind.
+fn read_head(mut source: impl Read) -> std::io::Result<Zeroizing<Vec<u8>>> {
+    // Twice the limit, so that a line that is too long remains so without its byte order mark.
+    let mut buffer = Zeroizing::new(vec![0; 2 * MAX_PASSWORD_BYTES]);
     let mut filled = 0;
     loop {
-        let free = buffer.get_mut(filled..).unwrap_or_default();
-        if free.is_empty() {
-            return Err(std::io::Error::other(format!("a password has at most {MAX_PASSWORD_BYTES} bytes")));
-        }
-        let count = source.read(free)?;
-        let line = buffer.get(..filled + count).unwrap_or_default();
-        let end = line.iter().position(|byte| *byte == b'\n' || *byte == b'\r');
-        if count == 0 || end.is_some() {
-            let line = line.get(..end.unwrap_or(line.len())).unwrap_or_default();
-            let text = std::str::from_utf8(line).map_err(std::io::Error::other)?;
-            return Ok(Password::new(text));
-        }
+        let count = source.read(buffer.get_mut(filled..).unwrap_or_default())?;
         filled += count;
+        if count == 0 || filled == buffer.len() || first_line(&buffer).len() < filled {
+            buffer.truncate(filled);
+            return Ok(buffer);
+        }
     }
+}
+
+fn first_line(bytes: &[u8]) -> &[u8] {
+    bytes.split(|byte| matches!(byte, b'\n' | b'\r')).next().unwrap_or_default()
+}
+
+/// Takes the first line of `bytes` as a password, byte for byte.
+fn undecoded_password(bytes: &[u8]) -> std::io::Result<Password> {
+    let line = first_line(bytes);
+    if line.len() >= MAX_PASSWORD_BYTES {
+        return Err(std::io::Error::other(format!(
+            "a password must be shorter than {MAX_PASSWORD_BYTES} bytes"
+        )));
+    }
+    std::str::from_utf8(line).map(Password::new).map_err(std::io::Error::other)
 }
 
 /// Asks on the terminal, which shows nothing of what is typed.
@@ -121,7 +164,7 @@ fn prompt(question: &str) -> Result<Password, NodeError> {
     silent.local_flags.remove(LocalFlags::ECHO);
     terminal.write_all(question.as_bytes()).map_err(failed)?;
     tcsetattr(&terminal, SetArg::TCSAFLUSH, &silent).map_err(|error| failed(error.into()))?;
-    let answer = first_line(&terminal);
+    let answer = read_head(&terminal).and_then(|head| undecoded_password(&head));
     tcsetattr(&terminal, SetArg::TCSAFLUSH, &before).map_err(|error| failed(error.into()))?;
     terminal.write_all(b"\n").map_err(failed)?;
     answer.map_err(failed)

@@ -1,5 +1,6 @@
 use super::*;
 use proptest::prelude::*;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
 const PASSWORD: &str = "correct horse battery";
@@ -8,7 +9,7 @@ fn folder() -> tempfile::TempDir {
     tempfile::tempdir().unwrap()
 }
 
-fn password_file(folder: &tempfile::TempDir, text: &str) -> PasswordSource {
+fn password_file(folder: &tempfile::TempDir, text: impl AsRef<[u8]>) -> PasswordSource {
     let path = folder.path().join("password");
     std::fs::write(&path, text).unwrap();
     PasswordSource::File(path)
@@ -43,7 +44,7 @@ fn an_encrypted_key_opens_with_its_password_alone_and_shows_no_seed() {
     assert!(!std::fs::read_to_string(&path).unwrap().contains(&hex::encode(secret.seed())));
     assert!(is_encrypted(&path).unwrap());
     assert_eq!(read_public(&path).unwrap(), secret.public());
-    let right = password_file(&folder, &format!("{PASSWORD}\nthe second line is no part of it\n"));
+    let right = password_file(&folder, format!("{PASSWORD}\nthe second line is no part of it\n"));
     assert_eq!(load(&path, &right).unwrap().seed(), secret.seed());
     let wrong = password_file(&folder, "incorrect horse battery");
     assert!(why(load(&path, &wrong)).contains("the password is wrong"));
@@ -122,8 +123,74 @@ fn a_new_password_must_not_be_short_and_no_password_may_be_endless() {
     let folder = folder();
     assert!(password_file(&folder, "1234567\n").ask_new().is_err());
     assert!(password_file(&folder, "12345678\n").ask_new().is_ok());
-    let endless = password_file(&folder, &"a".repeat(5000));
+    let endless = password_file(&folder, "a".repeat(5000));
     assert!(endless.ask(Path::new("k")).is_err());
+}
+
+fn utf16(text: &str) -> Vec<u8> {
+    text.encode_utf16().flat_map(u16::to_le_bytes).collect()
+}
+
+#[test]
+fn a_group_may_read_a_key_only_if_allowed_and_nobody_may_do_more() {
+    let folder = folder();
+    let path = folder.path().join("node.key");
+    write_plain(&path, &generate()).unwrap();
+    let load = |mode, access| {
+        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(mode)).unwrap();
+        load_with(&path, &no_password(), access)
+    };
+    assert!(why(load(0o440, Access::Owner)).contains("allow_group_readable_keys"));
+    assert!(load(0o440, Access::GroupReadable).is_ok() && load(0o640, Access::GroupReadable).is_ok());
+    for mode in [0o444, 0o460, 0o404, 0o602] {
+        let text = why(load(mode, Access::GroupReadable));
+        assert!(text.contains("chmod 600") && !text.contains("allow"), "{text}");
+    }
+}
+
+#[test]
+fn key_and_password_files_may_be_saved_by_any_editor() {
+    let folder = folder();
+    let (path, secret) = (folder.path().join("node.key"), generate());
+    write_plain(&path, &secret).unwrap();
+    let text = std::fs::read_to_string(&path).unwrap().replace('\n', "\r\n");
+    std::fs::write(&path, utf16(&format!("\u{feff}{text}"))).unwrap();
+    assert_eq!(load(&path, &no_password()).unwrap().seed(), secret.seed());
+    // One byte of U+010D in UTF-16 is a carriage return.
+    let password = "pass\u{10d}word";
+    let marked = format!("\u{feff}{password}\r\n");
+    for bytes in [utf16(&marked), marked.into_bytes(), [password.as_bytes(), b"\n\xff"].concat()] {
+        assert_eq!(password_file(&folder, bytes).ask_new().unwrap().as_bytes(), password.as_bytes());
+    }
+}
+
+#[test]
+fn a_key_that_was_encrypted_with_the_undecoded_first_line_still_opens() {
+    for line in ["\u{feff}password", "p\0a\0s\0s\0w\0o\0r\0d\0", "%PDF-password"] {
+        let folder = folder();
+        let (path, secret) = (folder.path().join("node.key"), generate());
+        write_encrypted(&path, &secret, &Password::new(line)).unwrap();
+        assert_eq!(load(&path, &password_file(&folder, line)).unwrap().seed(), secret.seed());
+    }
+}
+
+#[test]
+fn errors_of_a_key_file_name_the_cause_and_quote_nothing() {
+    let folder = folder();
+    let path = folder.path().join("node.key");
+    write_plain(&path, &generate()).unwrap();
+    for (file, cause) in [
+        (r#"{"scheme":"ed25519","public":"0x","hunter2":1}"#, "column 35: unknown field"),
+        (r#"{"scheme":"ed25519","public":"0x","encrypted":"hunter2"}"#, "wrong type"),
+        (r#"{"scheme":"ed25519","public":"0x","seed":"hunter2","seed":""}"#, "duplicate field"),
+        (r#"{"scheme":"hunter2","public":"0x"}"#, "scheme is unknown"),
+        (r#"{"scheme":"ed25519","public":"hunter2"}"#, "64 hex digits"),
+        ("hunter2", "invalid JSON"),
+    ] {
+        std::fs::write(&path, file).unwrap();
+        let text = why(load(&path, &no_password()));
+        assert!(text.contains(cause) && !text.contains("hunter2"), "{text}");
+    }
 }
 
 proptest! {

@@ -3,7 +3,7 @@
 use crate::context::Context;
 use crate::error::CliError;
 use std::path::Path;
-use witan_node::keys::{self, PasswordSource};
+use witan_node::keys::{self, Access, PasswordSource};
 use witan_types::{Hash, SecretKey};
 
 /// The key that `--from` means: an index into the development accounts of the local network, or the path of a key
@@ -22,7 +22,10 @@ pub(crate) fn find(from: &str, context: &Context) -> Result<SecretKey, CliError>
 pub(crate) fn find_named(from: &str, option: &str, context: &Context) -> Result<SecretKey, CliError> {
     match from.parse::<usize>() {
         Ok(index) if !Path::new(from).exists() => development_account(index, option, context),
-        _ => Ok(keys::load(Path::new(from), &PasswordSource::choose(None))?),
+        _ => {
+            let access = Access::from_environment().map_err(CliError::failed)?;
+            Ok(keys::load_with(Path::new(from), &PasswordSource::choose(None), access)?)
+        }
     }
 }
 
