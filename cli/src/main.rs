@@ -30,6 +30,9 @@ fn main() -> ExitCode {
         Ok(cli) => {
             let is_node = matches!(cli.command, commands::Command::Start(_));
             let context = context::Context::new(cli.global);
+            for warning in &cli.warnings {
+                context.output.note(&format!("warning: {warning}"));
+            }
             let result = commands::run(cli.command, &context);
             if is_node {
                 exit_node(context.output, result);

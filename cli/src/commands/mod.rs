@@ -6,8 +6,9 @@ pub(crate) mod completions;
 mod contact;
 pub(crate) mod explain;
 pub(crate) mod follow;
-pub(crate) mod genesis;
-mod import;
+mod genesis;
+mod ignored;
+pub(crate) mod import;
 pub(crate) mod init;
 pub(crate) mod keys;
 pub(crate) mod man;
@@ -36,6 +37,9 @@ pub(crate) struct Cli {
     pub(crate) global: Global,
     #[command(subcommand)]
     pub(crate) command: Command,
+    /// One warning for each flag or variable that has no effect.
+    #[arg(skip)]
+    pub(crate) warnings: Vec<String>,
 }
 
 const EXAMPLE: &str = "\
@@ -51,13 +55,19 @@ impl Cli {
     /// # Errors
     /// If it is wrong, or asks for help.
     pub(crate) fn read(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
-        let matches = without_empty_variables(Cli::command()).try_get_matches_from(words)?;
+        let command = Cli::command();
+        let matches = without_empty_variables(command.clone()).try_get_matches_from(words)?;
         let mut cli = Cli::from_arg_matches(&matches)?;
         let typed = |option: &str| matches.value_source(option) == Some(ValueSource::CommandLine);
         cli.global.rpc_is_typed = typed("rpc");
         // `witan testnet env` leaves a node of one network in WITAN_RPC: whoever names another network means that one.
         if !typed("rpc") && (typed("name") || typed("dir")) {
             cli.global.rpc.clear();
+        }
+        cli.warnings = ignored::flags(&command, &matches);
+        cli.warnings.extend(ignored::variables(&command, std::env::vars_os()));
+        if let Command::Start(args) = &cli.command {
+            cli.warnings.extend(args.overridden_settings());
         }
         Ok(cli)
     }

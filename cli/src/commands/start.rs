@@ -20,7 +20,7 @@ pub(crate) struct Args {
     /// The node's folder, as `witan init` makes it
     #[arg(long, default_value = "witan-home", env = "WITAN_HOME", hide_env_values = true)]
     home: PathBuf,
-    /// Where other nodes connect to
+    /// Where other nodes connect to; here and below, the address may be a host name
     #[arg(long, value_name = "ADDRESS:PORT")]
     p2p_listen: Option<String>,
     /// Where clients connect to
@@ -51,11 +51,32 @@ impl Args {
         for (key, value) in &self.settings {
             overrides.set(key.clone(), value.clone());
         }
-        overrides.set_optional("p2p.listen", self.p2p_listen.as_ref());
-        overrides.set_optional("rpc.listen", self.rpc_listen.as_ref());
-        overrides.set_optional("metrics.listen", self.metrics_listen.as_ref());
-        overrides.set_optional("log.level", self.log_level.as_ref());
+        for (_, key, value) in self.setting_flags() {
+            overrides.set_optional(key, value);
+        }
         overrides
+    }
+
+    /// Returns each flag that stands for a setting, with that setting's key and the flag's value.
+    fn setting_flags(&self) -> [(&'static str, &'static str, Option<&String>); 4] {
+        [
+            ("--p2p-listen", "p2p.listen", self.p2p_listen.as_ref()),
+            ("--rpc-listen", "rpc.listen", self.rpc_listen.as_ref()),
+            ("--metrics-listen", "metrics.listen", self.metrics_listen.as_ref()),
+            ("--log-level", "log.level", self.log_level.as_ref()),
+        ]
+    }
+
+    /// Returns a warning for each `--set` that another flag overrides.
+    pub(super) fn overridden_settings(&self) -> Vec<String> {
+        let warning = |(index, (key, _)): (usize, &(String, String))| {
+            let flag =
+                self.setting_flags().into_iter().find(|(_, sets, value)| sets == key && value.is_some());
+            let is_repeated = self.settings.iter().skip(index + 1).any(|(later, _)| later == key);
+            let winner = flag.map(|(flag, ..)| flag).or(is_repeated.then_some("a later --set"))?;
+            Some(format!("--set {} has no effect: {winner} overrides it", key.escape_debug()))
+        };
+        self.settings.iter().enumerate().filter_map(warning).collect()
     }
 }
 

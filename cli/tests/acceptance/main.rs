@@ -50,6 +50,7 @@ mod listing;
 mod load;
 mod mistakes;
 mod network;
+mod operator_input;
 mod outcome;
 mod probes;
 mod proofs;

@@ -1,0 +1,143 @@
+//! Warnings about flags and environment variables that have no effect. Scripts may pass them, so they are no errors.
+//! No warning shows a value, which may be a secret.
+
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Command};
+use std::ffi::OsString;
+use witan_node::config::{ENVIRONMENT_PREFIX, is_setting_variable, similar_variable};
+
+/// The flags that select a node or connect to it. A trailing `*` matches any ending.
+const RPC: &str = "rpc*";
+/// The flags with which `witan tx` builds and submits a transaction.
+const SUBMITTING: &[&str] = &["check", "expires", "wait", "dry-run"];
+
+/// Commands, subcommands included, with the inherited flags that they do not use.
+const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
+    (&["start", "init", "keys", "sim", "completions", "man"], &[RPC, "dir", "name"]),
+    (&["verify", "bench"], &[RPC]),
+    (&["bench", "testnet run"], &["name"]),
+    // These refuse `--rpc` itself.
+    (&["testnet"], &["rpc-*"]),
+    (&["testnet fault heal", "testnet fault list", "testnet fault resume"], &["for", "dry-run"]),
+    (&["tx watch", "tx list"], SUBMITTING),
+    (&["tx status"], &["from", "check", "expires", "dry-run"]),
+    (&["tx watch"], &["from"]),
+    (&["tx list", "state account"], &["hex"]),
+    (&["chain config", "chain evidence"], &["group"]),
+];
+/// The subcommands that use every flag, unlike their parent.
+const USE_ALL_FLAGS: [&str; 2] = ["testnet load", "testnet check"];
+/// Pairs of flags of a command: the first makes the second unnecessary.
+const OVERRIDDEN_FLAGS: [(&str, &str, &[&str]); 3] = [
+    ("verify", "genesis", &["dir", "name"]),
+    ("verify", "checkpoint", &["dir", "name"]),
+    ("tx", "dry-run", &["wait"]),
+];
+/// Commands with an unused flag, and the option that its user probably wants.
+const ALTERNATIVES: [(&str, &str, &str); 7] = [
+    ("start", "rpc", "--rpc-listen"),
+    ("start", "rpc-token", "--set rpc.auth=FILE"),
+    ("start", "name", "--set node.name=NAME"),
+    ("start", "dir", "--home"),
+    ("init", "dir", "--home"),
+    ("keys list", "dir", "--home"),
+    ("keys new", "dir", "--out"),
+];
+/// Variables that `witan testnet env` exports for other programs, without the prefix.
+const EXPORTED_VARIABLES: [&str; 5] = ["ACCOUNT", "CHAIN", "GENESIS", "SECRET", "WS"];
+/// Variables of this project's scripts and tests, without the prefix.
+const DEVELOPMENT_VARIABLES: [&str; 11] = [
+    "BANK_SECONDS",
+    "BINARY",
+    "FUZZ_*",
+    "MODEL_SOAK",
+    "PICTURES",
+    "SCREENSHOTS",
+    "SOAK_*",
+    "SURFACE_*",
+    "TESTNET",
+    "TEST_*",
+    "WRITE_*",
+];
+
+fn is_listed(patterns: &[&str], name: &str) -> bool {
+    patterns
+        .iter()
+        .any(|pattern| pattern.strip_suffix('*').map_or(*pattern == name, |start| name.starts_with(start)))
+}
+
+/// Returns a warning for each flag on the command line that the chosen command does not use.
+pub(super) fn flags(root: &Command, matches: &ArgMatches) -> Vec<String> {
+    let (path, typed) = typed_flags(root, matches);
+    let is_below = |command: &&str| format!("{path} ").starts_with(&format!("{command} "));
+    let warning = |flag: &&str| {
+        let is_unused =
+            |(commands, flags): &(&[&str], &[&str])| commands.iter().any(is_below) && is_listed(flags, flag);
+        if UNUSED_FLAGS.iter().any(is_unused) && !USE_ALL_FLAGS.iter().any(is_below) {
+            let alternative =
+                ALTERNATIVES.iter().find(|(command, unused, _)| *command == path && unused == flag);
+            let hint = alternative.map(|(.., meant)| format!(": did you mean {meant}?")).unwrap_or_default();
+            return Some(format!("--{flag} has no effect on `witan {path}`{hint}"));
+        }
+        let (_, other, _) = OVERRIDDEN_FLAGS.iter().find(|(command, other, flags)| {
+            is_below(command) && typed.contains(other) && flags.contains(flag)
+        })?;
+        Some(format!("--{flag} has no effect together with --{other}"))
+    };
+    typed.iter().filter_map(warning).collect()
+}
+
+/// Returns the words of the chosen command, and the long names of the flags on the command line.
+fn typed_flags<'a>(mut command: &'a Command, mut matches: &ArgMatches) -> (String, Vec<&'a str>) {
+    let (mut words, mut typed) = (Vec::new(), Vec::new());
+    loop {
+        let is_typed =
+            |arg: &&clap::Arg| matches.value_source(arg.get_id().as_str()) == Some(ValueSource::CommandLine);
+        typed.extend(command.get_arguments().filter(is_typed).filter_map(clap::Arg::get_long));
+        let chosen =
+            matches.subcommand().and_then(|(name, matches)| Some((command.find_subcommand(name)?, matches)));
+        let Some(chosen) = chosen else { return (words.join(" "), typed) };
+        (command, matches) = chosen;
+        words.push(command.get_name());
+    }
+}
+
+/// Returns a warning for each variable that looks like one of Witan's, and that nothing reads.
+pub(super) fn variables(
+    root: &Command,
+    environment: impl IntoIterator<Item = (OsString, OsString)>,
+) -> Vec<String> {
+    let known = flag_variables(root);
+    let warning = |(name, value): (OsString, OsString)| {
+        let name = name.to_string_lossy();
+        // An empty variable counts as unset.
+        if value.is_empty() || !name.to_ascii_uppercase().starts_with(ENVIRONMENT_PREFIX) {
+            return None;
+        }
+        if is_setting_variable(&name) {
+            return value
+                .to_str()
+                .is_none()
+                .then(|| format!("{name} is ignored: its value is not valid UTF-8"));
+        }
+        let is_for_others =
+            |rest| is_listed(&EXPORTED_VARIABLES, rest) || is_listed(&DEVELOPMENT_VARIABLES, rest);
+        if known.iter().any(|known| *known == name)
+            || name.strip_prefix(ENVIRONMENT_PREFIX).is_some_and(is_for_others)
+        {
+            return None;
+        }
+        let hint = similar_variable(&name, &known).map(|meant| format!(": did you mean {meant}?"));
+        Some(format!("unknown environment variable {}{}", name.escape_debug(), hint.unwrap_or_default()))
+    };
+    environment.into_iter().filter_map(warning).collect()
+}
+
+/// Returns the variables of the flags of a command and of all its subcommands.
+fn flag_variables(command: &Command) -> Vec<String> {
+    let own = command.get_arguments().filter_map(|arg| Some(arg.get_env()?.to_string_lossy().into_owned()));
+    own.chain(command.get_subcommands().flat_map(flag_variables)).collect()
+}
+
+#[cfg(test)]
+mod tests;
