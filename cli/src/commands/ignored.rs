@@ -2,7 +2,7 @@
 //! No warning shows a value, which may be a secret.
 
 use clap::parser::ValueSource;
-use clap::{ArgMatches, Command};
+use clap::{Arg, ArgMatches, Command};
 use std::ffi::OsString;
 use witan_node::config::{ENVIRONMENT_PREFIX, is_setting_variable, similar_variable};
 
@@ -70,30 +70,32 @@ fn is_listed(patterns: &[&str], name: &str) -> bool {
 pub(super) fn flags(root: &Command, matches: &ArgMatches) -> Vec<String> {
     let (path, typed) = typed_flags(root, matches);
     let is_below = |command: &&str| format!("{path} ").starts_with(&format!("{command} "));
-    let warning = |flag: &&str| {
+    let is_typed = |flag: &str| typed.iter().any(|arg| arg.get_long() == Some(flag));
+    let warning = |flag: &str| {
         let is_unused =
             |(commands, flags): &(&[&str], &[&str])| commands.iter().any(is_below) && is_listed(flags, flag);
         if UNUSED_FLAGS.iter().any(is_unused) && !USE_ALL_FLAGS.iter().any(is_below) {
             let alternative =
-                ALTERNATIVES.iter().find(|(command, unused, _)| *command == path && unused == flag);
+                ALTERNATIVES.iter().find(|(command, unused, _)| *command == path && *unused == flag);
             let hint = alternative.map(|(.., meant)| format!(": did you mean {meant}?")).unwrap_or_default();
             return Some(format!("--{flag} has no effect on `witan {path}`{hint}"));
         }
-        let (_, other, _) = OVERRIDDEN_FLAGS.iter().find(|(command, other, flags)| {
-            is_below(command) && typed.contains(other) && flags.contains(flag)
-        })?;
+        let (_, other, _) = OVERRIDDEN_FLAGS
+            .iter()
+            .find(|(command, other, flags)| is_below(command) && is_typed(other) && flags.contains(&flag))?;
         Some(format!("--{flag} has no effect together with --{other}"))
     };
-    typed.iter().filter_map(warning).collect()
+    // A command's own flags, such as `--rpc-listen`, are always used.
+    typed.iter().filter(|arg| arg.is_global_set()).filter_map(|arg| warning(arg.get_long()?)).collect()
 }
 
-/// Returns the words of the chosen command, and the long names of the flags on the command line.
-fn typed_flags<'a>(mut command: &'a Command, mut matches: &ArgMatches) -> (String, Vec<&'a str>) {
+/// Returns the words of the chosen command, and the flags on the command line.
+fn typed_flags<'a>(mut command: &'a Command, mut matches: &ArgMatches) -> (String, Vec<&'a Arg>) {
     let (mut words, mut typed) = (Vec::new(), Vec::new());
     loop {
         let is_typed =
-            |arg: &&clap::Arg| matches.value_source(arg.get_id().as_str()) == Some(ValueSource::CommandLine);
-        typed.extend(command.get_arguments().filter(is_typed).filter_map(clap::Arg::get_long));
+            |arg: &&Arg| matches.value_source(arg.get_id().as_str()) == Some(ValueSource::CommandLine);
+        typed.extend(command.get_arguments().filter(is_typed));
         let chosen =
             matches.subcommand().and_then(|(name, matches)| Some((command.find_subcommand(name)?, matches)));
         let Some(chosen) = chosen else { return (words.join(" "), typed) };
