@@ -73,7 +73,7 @@ fn what_is_wrong_is_told_with_its_line_and_what_was_expected() {
         ("[[fault]]\nkind = 'kill'\nnodes = ['n1']\nat = '1s'\nwhen = 2", ":5:", "unknown field `when`"),
         ("[[fault]]\nkind = 'kill'\nnodes = ['n1']", ":5:", "missing field `at`"),
         ("[[fault]]\nkind = 'kill'\nnodes = []\nat = '1s'", ":5:", "names no node"),
-        ("[[fault]]\nkind = 'melt'\nnodes = ['n1']\nat = '1s'", ":5:", "unknown variant `melt`"),
+        ("[[fault]]\nkind = 'melt'\nnodes = ['n1']\nat = '1s'", ":6:", "unknown variant `melt`"),
         ("[[fault]]\nkind = 'kill'\nnodes = ['n1']\nat = '1s'\nevery = '3s'", ":5:", "belong together"),
         (
             "[[fault]]\nkind = 'kill'\nnodes = ['n1']\nat = '1s'\nevery = '3s'\ntimes = 2",
