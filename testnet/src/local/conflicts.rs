@@ -37,6 +37,18 @@ pub(super) fn require_own_peers(folder: &Path, description: &Description) -> Res
     Ok(())
 }
 
+/// Refuses a node whose `rpc` address was edited apart from its ports: commands would send its transactions elsewhere.
+pub(super) fn require_own_rpc(node: &NodeEntry) -> Result<(), LocalError> {
+    let [_, port, _] = node.ports;
+    if ["127.0.0.1", "localhost"].iter().any(|host| node.rpc == format!("http://{host}:{port}")) {
+        return Ok(());
+    }
+    Err(LocalError::Unable(format!(
+        "`rpc` and `ports` of {} in testnet.json disagree: with these ports, `rpc` must be http://127.0.0.1:{port}",
+        node.name
+    )))
+}
+
 /// Whether the node was started by hand, with `witan start`. A node writes its process id into its data lock.
 fn runs_unrecorded(folder: &Path, node: &NodeEntry) -> bool {
     let pid = read_document(&node.home.join("data/LOCK")).ok().and_then(|lock| lock.text().parse().ok());

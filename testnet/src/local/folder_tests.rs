@@ -57,13 +57,17 @@ async fn a_moved_network_keeps_its_processes_and_a_copy_at_its_old_path_has_none
 }
 
 #[tokio::test]
-async fn edited_homes_and_names_do_not_lead_out_of_the_folder() {
+async fn edited_homes_addresses_and_names_do_not_lead_out_of_the_folder() {
     let (dir, outside) = (folder(), folder());
     let mut network = Network::create(&spec(&dir)).unwrap();
     network.add_follower().unwrap();
     edit(&network, |description| description["nodes"][4]["home"] = json!(outside.path()));
     Network::open(dir.path(), "local").unwrap().remove_follower("n4").await.unwrap();
     assert!(outside.path().exists() && !network.folder().join("n4").exists());
+
+    edit(&network, |description| description["nodes"][0]["rpc"] = json!("http://127.0.0.1:1"));
+    let error = network.clone().with_binary("true").start("n0").unwrap_err().to_string();
+    assert!(error.contains("`rpc` and `ports` of n0"), "{error}");
 
     for name in ["..", "../other", outside.path().to_str().unwrap(), "", "n0"] {
         edit(&network, |description| description["nodes"][3]["name"] = json!(name));

@@ -48,6 +48,7 @@ impl Network {
                 return Err(LocalError::PortTaken { node: node.name.clone(), port });
             }
             own_peers?;
+            conflicts::require_own_rpc(node)?;
             folder::require_home_inside(root, node)?;
             let process = process::spawn(&binary, &environment, node)?;
             record(node, Some(process));
