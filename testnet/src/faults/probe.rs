@@ -53,7 +53,9 @@ impl Probe {
         while self.under_way.try_join_next().is_some() {}
         let running: Vec<String> =
             network.node_names().into_iter().filter(|name| network.is_running(name)).collect();
-        let twins = network.description().twins.iter().map(|twin| twin.name.clone());
+        // The port of a stopped twin may belong to a copy of the network.
+        let twins = network.description().twins.iter().filter(|twin| twin.pid.is_some());
+        let twins = twins.map(|twin| twin.name.clone());
         let nodes: Vec<String> = running.into_iter().chain(twins).collect();
         for key in self.keys.values() {
             let signed = self.put(key.clone());
