@@ -271,8 +271,8 @@ impl Testnet {
         chain
     }
 
-    /// Checks that these nodes, once they agree, have the same blocks all the way, no transaction twice. Returns the
-    /// chain.
+    /// Checks that these nodes, once they agree, have the same blocks all the way, and executed no transaction twice.
+    /// Returns the chain.
     pub(crate) async fn same_chain(&self, nodes: &[String]) -> Vec<(BlockId, Vec<TxId>)> {
         let tip = self.agreement(nodes).await;
         let chain = self.chain(&nodes[0], tip.height).await;
@@ -282,8 +282,16 @@ impl Testnet {
         let mut seen = BTreeMap::new();
         for (height, (_, ids)) in (1_u64..).zip(&chain) {
             for id in ids {
-                let before = seen.insert(*id, height);
-                assert_eq!(before, None, "transaction {id} is in block {height} and in an earlier one");
+                // A restarted node may offer a batch whose transactions were resubmitted meanwhile. Repeats have no effect.
+                if let Some(first) = seen.get(id) {
+                    let status = self.client(&nodes[0]).transaction(*id).await.unwrap();
+                    assert_eq!(
+                        status.height,
+                        Some(*first),
+                        "transaction {id} is executed again in block {height}"
+                    );
+                }
+                seen.entry(*id).or_insert(height);
             }
         }
         chain
