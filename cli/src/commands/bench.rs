@@ -190,11 +190,6 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if !args.flood_nodes.is_empty() {
         return flood::be_the_flood(&args, context).await;
     }
-    if !context.wanted_rpcs().is_empty() {
-        context.output.note(
-            "warning: bench starts its own network and ignores --rpc and WITAN_RPC; to load running nodes, use `witan testnet load`",
-        );
-    }
     if args.flood {
         return flood::run(&args, context).await;
     }

@@ -28,13 +28,15 @@ const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
 /// The subcommands that use every flag, unlike their parent.
 const USE_ALL_FLAGS: [&str; 2] = ["testnet load", "testnet check"];
 /// Pairs of flags of a command: the first makes the second unnecessary.
-const OVERRIDDEN_FLAGS: [(&str, &str, &[&str]); 3] = [
+const OVERRIDDEN_FLAGS: [(&str, &str, &[&str]); 4] = [
+    ("import", "dry-run", &["rpc", "rpc-ca", "rpc-token"]),
     ("verify", "genesis", &["dir", "name"]),
     ("verify", "checkpoint", &["dir", "name"]),
     ("tx", "dry-run", &["wait"]),
 ];
 /// Commands with an unused flag, and the option that its user probably wants.
-const ALTERNATIVES: [(&str, &str, &str); 7] = [
+const ALTERNATIVES: [(&str, &str, &str); 8] = [
+    ("bench", "rpc", "`witan testnet load`"),
     ("start", "rpc", "--rpc-listen"),
     ("start", "rpc-token", "--set rpc.auth=FILE"),
     ("start", "name", "--set node.name=NAME"),

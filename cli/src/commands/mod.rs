@@ -138,7 +138,7 @@ pub(crate) fn run(command: Command, context: &Context) -> Result<(), CliError> {
     match command {
         Command::Testnet(args) => block_on(testnet::run(args, context)),
         Command::Init(args) => init::run(&args, context),
-        Command::Start(args) => start::run(&args),
+        Command::Start(args) => start::run(&args, context.output),
         Command::Keys(args) => keys::run(args, context),
         Command::Tx(args) => block_on(tx::run(args, context)),
         Command::State(args) => block_on(state::run(args, context)),

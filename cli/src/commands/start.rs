@@ -1,6 +1,8 @@
 //! `witan start`: runs a node until SIGTERM or Ctrl-C.
 
+use crate::commands::genesis;
 use crate::error::CliError;
+use crate::output::Output;
 use std::path::{Path, PathBuf};
 use witan_node::config::Overrides;
 use witan_node::home::Home;
@@ -96,8 +98,13 @@ fn require_genesis(home: &Path) -> Result<(), CliError> {
 ///
 /// # Errors
 /// If it can't start, or can't go on.
-pub(crate) fn run(args: &Args) -> Result<(), CliError> {
+pub(crate) fn run(args: &Args, output: Output) -> Result<(), CliError> {
     require_genesis(&args.home)?;
+    // The node itself reports only the first broken rule, and no warning.
+    let genesis_path = Home::new(&args.home).genesis_path();
+    if genesis_path.is_file() {
+        genesis::read(&genesis_path, output)?;
+    }
     let password = PasswordSource::choose(args.password_file.as_deref());
     Ok(witan_node::run(&args.home, &args.overrides(), &password)?)
 }

@@ -1,9 +1,9 @@
 //! The nodes that a command about a whole network speaks to: those of the local network, or those that are named.
 
+use crate::commands::genesis;
 use crate::context::Context;
 use crate::error::CliError;
 use std::path::{Path, PathBuf};
-use witan_node::home::read_genesis;
 use witan_testnet::check::acknowledged::FILE_NAME;
 use witan_testnet::rpc::redact_url;
 use witan_types::Genesis;
@@ -52,7 +52,12 @@ pub(super) fn find(context: &Context, genesis: Option<&Path>) -> Result<Whole, C
             }
         }
         let acknowledged = Some(network.writable_path(FILE_NAME)?);
-        return Ok(Whole { genesis: read_genesis(&genesis)?, nodes, stopped, acknowledged });
+        return Ok(Whole {
+            genesis: genesis::read(&genesis, context.output)?.genesis,
+            nodes,
+            stopped,
+            acknowledged,
+        });
     }
     if named.is_empty() {
         // Says that there is no such network, and what to do.
@@ -66,5 +71,10 @@ pub(super) fn find(context: &Context, genesis: Option<&Path>) -> Result<Whole, C
     let name =
         |url: &str| redact_url(url).trim_start_matches("http://").trim_start_matches("https://").to_owned();
     let nodes = named.into_iter().map(|url| NamedNode { name: name(url), rpc: url.to_owned() }).collect();
-    Ok(Whole { genesis: read_genesis(genesis)?, nodes, stopped: Vec::new(), acknowledged: None })
+    Ok(Whole {
+        genesis: genesis::read(genesis, context.output)?.genesis,
+        nodes,
+        stopped: Vec::new(),
+        acknowledged: None,
+    })
 }
