@@ -49,7 +49,11 @@ pub fn unicode(head: &[u8]) -> (Unicode, usize) {
         let units = head.as_chunks::<2>().0.iter().take(SAMPLE_BYTES / 2);
         let little = units.clone().filter(|[low, high]| *low != 0 && *high == 0).count();
         let big = units.clone().filter(|[high, low]| *low != 0 && *high == 0).count();
-        let dominates = |ours: usize, theirs: usize| ours * 3 >= units.len() && ours > theirs * 4;
+        // A file that starts as ASCII had UTF-16 appended to it.
+        let starts_as_ascii =
+            head.first_chunk::<4>().is_some_and(|start| start.iter().all(u8::is_ascii_graphic));
+        let dominates =
+            |ours: usize, theirs: usize| !starts_as_ascii && ours * 3 >= units.len() && ours > theirs * 4;
         match (dominates(little, big), dominates(big, little)) {
             (true, _) => (Unicode::Utf16Le, 0),
             (_, true) => (Unicode::Utf16Be, 0),

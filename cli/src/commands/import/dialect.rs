@@ -163,7 +163,7 @@ fn detect_format(text: &[u8], extension: &str, options: &Options) -> Format {
     let spans_lines = lines.clone().next().is_some_and(|line| !is_json(line))
         && !lines.clone().skip(1).take(1).any(is_record);
     match opening(text) {
-        [Some(b'['), Some(b'{' | b'[' | b']')] => Format::Json,
+        [Some(b'['), Some(b'{' | b'[' | b']')] if !is_csv_named || starts_with_json(text) => Format::Json,
         [Some(b'{'), Some(b'"')] if spans_lines && starts_with_json(text) => Format::Json,
         _ if matches!(extension, "json" | "jsonl" | "ndjson") => Format::Jsonl,
         _ if top.any(|line| is_record(line) || opening(line) == [Some(b'{'), Some(b'"')]) => Format::Jsonl,

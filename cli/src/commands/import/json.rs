@@ -15,7 +15,7 @@ use witan_input::Position;
 use witan_input::json::{Flaw, check_structure, compact};
 
 /// The most characters of a parser's message, which may quote the record.
-const MAX_DETAIL_CHARS: usize = 200;
+const MAX_DETAIL_CHARS: usize = 300;
 
 /// The names of a record's fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,6 +60,19 @@ impl Fields {
         }
     }
 
+    /// Reads a key. A number keeps its text, but only in a field that a flag has named.
+    fn key_of(&self, raw: &RawValue) -> Result<String, String> {
+        let text = raw.get();
+        if self.allows_others
+            && text.starts_with(|character: char| character == '-' || character.is_ascii_digit())
+        {
+            return Ok(text.to_owned());
+        }
+        serde_json::from_str(text).map_err(|_| {
+            format!("`{0}` is not a valid string; --key-column {0} also accepts numbers", self.key)
+        })
+    }
+
     fn entry(&self, line: u64, bytes: Option<&[u8]>) -> Entry {
         let mut is_plain = true;
         let content = match bytes.map(std::str::from_utf8) {
@@ -96,12 +109,15 @@ impl<'de> Visitor<'de> for &Fields {
         let (mut key, mut value) = (None, None);
         while let Some(name) = map.next_key::<String>()? {
             let is_repeated = match &name {
-                name if *name == self.key => key.replace(map.next_value()?).is_some(),
+                name if *name == self.key => {
+                    key.replace(self.key_of(map.next_value()?).map_err(A::Error::custom)?).is_some()
+                }
                 name if *name == self.value => value.replace(map.next_value()?).is_some(),
                 _ if self.allows_others => map.next_value().map(|IgnoredAny| false)?,
                 name => {
                     return Err(A::Error::custom(format!(
-                        "unknown field `{name}`, expected `key` and `value`; --key-column and --value-column select fields"
+                        "unknown field `{name}`, expected one object per record with `key` and `value`; --key-column and \
+                         --value-column select other fields, and `jq to_entries` turns a map into records"
                     )));
                 }
             };

@@ -33,6 +33,24 @@ pub(crate) enum Switch {
     No,
 }
 
+/// The character that quotes CSV fields.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Quote {
+    Double,
+    Single,
+    None,
+}
+
+impl Quote {
+    pub(crate) fn character(self) -> Option<u8> {
+        match self {
+            Quote::Double => Some(b'"'),
+            Quote::Single => Some(b'\''),
+            Quote::None => None,
+        }
+    }
+}
+
 #[derive(clap::Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Reading the file (detected by default)")]
 pub(crate) struct Options {
@@ -54,15 +72,15 @@ pub(crate) struct Options {
     /// Whether a CSV file has a row of column names
     #[arg(long, default_value = "auto")]
     pub(crate) header: Switch,
-    /// Skip this many lines at the top of a CSV file
-    #[arg(long, value_name = "N", default_value_t = 0, hide_default_value = true)]
-    pub(crate) skip_lines: u64,
+    /// Skip this many lines at the top of a CSV file; with --header yes, the next row is the header
+    #[arg(long, value_name = "N")]
+    pub(crate) skip_lines: Option<u64>,
     /// Whether spaces around unquoted CSV fields are padding
     #[arg(long, default_value = "auto")]
     pub(crate) trim: Switch,
-    /// Read quotes in a CSV file as ordinary characters
+    /// The quotes around CSV fields; double unless the file suggests otherwise
     #[arg(long)]
-    pub(crate) no_quoting: bool,
+    pub(crate) quote: Option<Quote>,
     /// Keys and values are hex
     #[arg(long)]
     pub(crate) hex: bool,
@@ -74,9 +92,9 @@ impl Options {
         let flags = [
             ("--delimiter", self.delimiter.is_some()),
             ("--header", self.header != Switch::Auto),
-            ("--skip-lines", self.skip_lines > 0),
+            ("--skip-lines", self.skip_lines.is_some()),
             ("--trim", self.trim != Switch::Auto),
-            ("--no-quoting", self.no_quoting),
+            ("--quote", self.quote.is_some()),
         ];
         flags.into_iter().find(|(_, is_set)| *is_set).map(|(flag, _)| flag)
     }

@@ -48,6 +48,7 @@ impl Survey {
     pub(super) fn take(source: &Source, dialect: &Dialect, progress: impl Fn(u64)) -> io::Result<Survey> {
         let mut survey = Survey { is_plain: dialect.is_plain(), ..Survey::default() };
         let (mut not_utf8, mut valid_non_ascii) = (Occurrences::default(), 0);
+        let is_guessed_csv = dialect.charset.is_assumed && dialect.format() == Format::Csv;
         let mut next_entry = dialect.entries(source)?;
         while let Some(entry) = next_entry()? {
             survey.rows += 1;
@@ -56,6 +57,13 @@ impl Survey {
                 survey.multiline.add(entry.line);
             }
             match entry.content {
+                Content::Pair(key, _) if is_guessed_csv && key.contains('\0') => {
+                    return Err(io::Error::other(format!(
+                        "the key in line {} has a zero byte, as UTF-16 appended to UTF-8 does: save the file as UTF-8, or \
+                         pass --encoding utf-8 to store it",
+                        entry.line
+                    )));
+                }
                 Content::Pair(key, value) => {
                     valid_non_ascii += u64::from(!key.is_ascii() || !value.is_ascii())
                 }
@@ -71,7 +79,7 @@ impl Survey {
         }
         survey.is_plain &= survey.skipped.is_empty();
         // JSON is UTF-8 by definition, but spreadsheets save CSV in local code pages, which cannot be told apart.
-        if dialect.charset.is_assumed && dialect.format() == Format::Csv && not_utf8.count > valid_non_ascii {
+        if is_guessed_csv && not_utf8.count > valid_non_ascii {
             return Err(io::Error::other(format!(
                 "line {} is not UTF-8: save the file as UTF-8, or name its encoding, such as --encoding windows-1252 for \
                  Excel in Western languages; --encoding utf-8 rejects only such rows",

@@ -3,10 +3,12 @@
 mod columns;
 mod delimiter;
 mod header;
+mod labels;
 mod rows;
+mod spelling;
 
 use super::lines::{BYTE_ORDER_MARK, LineEnds};
-use super::options::{self, Options, Switch};
+use super::options::{self, Options, Quote, Switch};
 use super::records::{Content, Entry, Skip};
 use columns::Columns;
 use rows::{Row, Rows, Syntax};
@@ -27,8 +29,8 @@ pub(super) struct Layout {
     preamble_end: u64,
     /// The header's line and cells.
     header: Option<(u64, Vec<String>)>,
-    /// Whether a later copy of the header is skipped, as concatenated files have one per part.
-    skips_repeated_header: bool,
+    /// Whether a quoted value is refused if each of its lines could be a row. Most tools write tab-separated files unquoted.
+    doubts_quotes: bool,
     columns: Columns,
 }
 
@@ -44,8 +46,9 @@ impl Layout {
         is_named_tsv: bool,
     ) -> io::Result<Layout> {
         let declared = declared_delimiter(sample);
-        let skip_lines = options.skip_lines.max(u64::from(declared.is_some()));
-        let syntax = |delimiter: u8, trim: bool| Syntax { delimiter, trim, quoting: !options.no_quoting };
+        let skip_lines = options.skip_lines.unwrap_or(0).max(u64::from(declared.is_some()));
+        let quote = options.quote.unwrap_or(Quote::Double).character();
+        let syntax = |delimiter: u8, trim: bool| Syntax { delimiter, trim, quote };
         let split = |syntax: Syntax| sample_rows(sample, ends, syntax, skip_lines);
         let delimiter = match options.delimiter.or(declared) {
             Some(delimiter) => delimiter,
@@ -54,11 +57,15 @@ impl Layout {
                 .map_err(|error| split(syntax(b',', false)).1.unwrap_or(error))?,
         };
         let trim = match options.trim {
-            Switch::Auto => is_padded(&split(syntax(delimiter, false)).0, options)?,
+            Switch::Auto => {
+                let [as_written, trimmed] = [false, true].map(|trim| split(syntax(delimiter, trim)).0);
+                spelling::is_padded(&as_written, &trimmed, options)?
+            }
             chosen => chosen == Switch::Yes,
         };
         let syntax = syntax(delimiter, trim);
         let (rows, _) = split(syntax);
+        spelling::refuse_single_quotes(&rows, options)?;
         let preamble = header::detect(&rows, options)?;
         let (above, body) = rows.split_at(preamble.length);
         Ok(Layout {
@@ -66,7 +73,7 @@ impl Layout {
             skip_lines,
             preamble_end: above.last().map_or(skip_lines, |row| row.line),
             header: preamble.header.map(|row| (row.line, row.cells.clone())),
-            skips_repeated_header: options.header == Switch::Auto,
+            doubts_quotes: options.quote.is_none() && delimiter == b'\t',
             columns: Columns::detect(preamble.header, body, options)?,
         })
     }
@@ -74,7 +81,7 @@ impl Layout {
     /// Whether it is `key,value` rows by RFC 4180, with no header or exactly that one.
     pub(super) fn is_plain(&self) -> bool {
         let is_plain_header = |(line, cells): &(u64, Vec<String>)| *line == 1 && cells == &["key", "value"];
-        self.syntax == Syntax { delimiter: b',', quoting: true, trim: false }
+        self.syntax == Syntax { delimiter: b',', quote: Some(b'"'), trim: false }
             && (self.columns.key, self.columns.value, self.columns.width) == (0, 1, 2)
             && self.header.as_ref().map_or(self.preamble_end == 0, is_plain_header)
     }
@@ -83,7 +90,7 @@ impl Layout {
     pub(super) fn to_json(&self) -> Value {
         json!({
             "delimiter": char::from(self.syntax.delimiter),
-            "quoting": self.syntax.quoting,
+            "quote": self.syntax.quote.map(char::from),
             "trim": self.syntax.trim,
             "skipLines": self.skip_lines,
             "headerLine": self.header.as_ref().map(|(line, _)| line),
@@ -133,13 +140,20 @@ impl<R: BufRead> Table<R> {
                 continue;
             }
             let (line, is_multiline) = (row.line, row.is_multiline);
-            let is_plain = !row.has_bare_quote && row.cells.len() <= 2;
-            let is_header =
-                self.layout.skips_repeated_header && header.is_some_and(|(_, cells)| *cells == row.cells);
+            if self.layout.doubts_quotes && row.may_be_several_rows {
+                return Err(io::Error::other(format!(
+                    "line {line} starts a quoted value whose lines all look like rows: pass --quote double if it is one \
+                     value, or --quote none if quotes are ordinary text in this file"
+                )));
+            }
+            let is_plain = !row.has_bare_quote && !row.has_extra_return && row.cells.len() <= 2;
+            // Concatenated files have one header per part.
+            let is_header = header.is_some_and(|(_, cells)| *cells == row.cells);
+            let is_ruler = header.is_some_and(|(header_line, _)| line == header_line + 1) && row.is_ruler();
             let content = match row.fault.take() {
                 _ if line <= self.layout.preamble_end => Content::Skipped(Skip::Title),
                 Some(fault) => Content::Rejected(fault),
-                None if row.is_empty() => Content::Skipped(Skip::EmptyRow),
+                None if row.is_empty() || is_ruler => Content::Skipped(Skip::EmptyRow),
                 None if is_header => Content::Skipped(Skip::RepeatedHeader),
                 None => match self.layout.columns.extract(row) {
                     Ok((key, value)) => Content::Pair(key, value),
@@ -177,23 +191,6 @@ fn declared_delimiter(sample: &[u8]) -> Option<u8> {
     let line = std::str::from_utf8(text.split(|byte| matches!(byte, b'\r' | b'\n')).next()?).ok()?;
     let (word, value) = line.trim_matches('"').split_once('=')?;
     word.eq_ignore_ascii_case("sep").then(|| options::delimiter(value).ok())?
-}
-
-/// Whether the rows have padding beside their first separator. Only a padded header proves that it is not data.
-fn is_padded(rows: &[Row], options: &Options) -> io::Result<bool> {
-    let header = header::find_named(rows, options).filter(|_| options.header != Switch::No);
-    let body = rows.iter().skip(header.map_or(0, |index| index + 1)).filter(|row| row.filled_cells() >= 2);
-    let is_padded = |row: &Row| row.cell(1).starts_with(' ') || row.cell(0).ends_with(' ');
-    let (count, padded) = (body.clone().count(), body.filter(|row| is_padded(row)).count());
-    let has_padded_header = header.and_then(|index| rows.get(index)).is_some_and(is_padded);
-    match (has_padded_header, padded * 2 > count) {
-        (true, true) => Ok(true),
-        (true, false) if padded == 0 => Ok(false),
-        (false, is_majority) if !is_majority || padded < 2 => Ok(false),
-        _ => Err(io::Error::other(
-            "the rows have spaces beside their separator: pass --trim yes to drop them, or --trim no to store them",
-        )),
-    }
 }
 
 /// Returns the most frequent number, and the smaller one on a tie.

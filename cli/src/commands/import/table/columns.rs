@@ -33,6 +33,19 @@ impl Columns {
             None if !is_selected && rows().filter(|row| row.width() <= 2).count() * 2 >= rows().count() => 2,
             None => usual_length,
         };
+        let has_extra_cell = |row: &&Row| header.is_some_and(|header| row.cells.len() > header.cells.len());
+        let longer = || rows().filter(|row| row.cells.len() == usual_length).filter(has_extra_cell);
+        // R writes row names without a name for their column. Rows whose last cell is empty would pass with shifted cells.
+        if let Some(header) = header
+            && longer().any(|row| row.width() > width)
+            && longer().any(|row| row.width() <= width)
+        {
+            return Err(io::Error::other(format!(
+                "most rows have {usual_length} columns, but the header has {width}: pass --skip-lines {} --header no, and \
+                 column numbers to --key-column and --value-column",
+                header.line
+            )));
+        }
         let select = |flag: &Option<String>, role: &str| match flag {
             Some(flag) => by_flag(header, width, flag, role).map(Some),
             None => by_name(header, role, role),

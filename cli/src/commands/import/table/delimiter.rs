@@ -1,7 +1,7 @@
 //! Detection of a CSV file's separator.
 
 use super::rows::Row;
-use super::{header, most_common};
+use super::{header, labels, most_common};
 use crate::commands::import::options::Options;
 use std::io;
 
@@ -31,6 +31,7 @@ pub(super) fn detect(
     narrow(&mut readings, |reading| is_named_tsv && reading.delimiter == b'\t');
     narrow(&mut readings, Reading::splits_most_rows);
     narrow(&mut readings, Reading::explains_most_quotes);
+    narrow(&mut readings, Reading::alone_splits_header);
     narrow(&mut readings, Reading::has_decimal_commas);
     let wins = |reading: &&Reading| {
         readings.iter().all(|other| other.delimiter == reading.delimiter || reading.outperforms(other))
@@ -85,11 +86,24 @@ impl Reading {
         self.split_rows().filter(|row| row.has_bare_quote).count() * 2 <= self.split_rows().count()
     }
 
-    /// Whether this separator leaves commas only inside numbers, as in `12,50`.
+    /// Whether the first row looks like a header that no other separator splits. Titles have commas too, so a comma counts
+    /// only between common column names.
+    fn alone_splits_header(&self) -> bool {
+        let is_evidence = |cell: &String| {
+            let has_separator = cell.bytes().any(|byte| CANDIDATES.contains(&byte));
+            !has_separator && (self.delimiter != b',' || cell.is_empty() || labels::is_column_word(cell))
+        };
+        labels::header_like(&self.rows).is_some_and(|row| row.cells.iter().all(is_evidence))
+    }
+
+    /// Whether this separator leaves commas only inside numbers such as `12,50`. One in the first column is no evidence:
+    /// `1,10;20` may be an id and a list.
     fn has_decimal_commas(&self) -> bool {
-        let mut with_comma =
-            self.split_rows().flat_map(|row| &row.cells).filter(|cell| cell.contains(',')).peekable();
-        self.delimiter != b',' && with_comma.peek().is_some() && with_comma.all(|cell| is_decimal(cell))
+        let cells = self.split_rows().flat_map(|row| row.cells.iter().enumerate());
+        let mut with_comma = cells.filter(|(_, cell)| cell.contains(',')).peekable();
+        self.delimiter != b','
+            && with_comma.peek().is_some()
+            && with_comma.all(|(column, cell)| column > 0 && is_decimal(cell))
     }
 
     /// Whether this separator splits every row that the other does, and a tenth more. Rows at the top and the last row are no
@@ -105,10 +119,11 @@ impl Reading {
     }
 }
 
-/// Recognizes amounts such as `12,50`, `-1.234,5` and `9,99 €`.
+/// Recognizes amounts such as `12,50`, `-1.234,5` and `9,99 kg`.
 fn is_decimal(cell: &str) -> bool {
     let is_unit = |character: char| character.is_whitespace() || "€$£%".contains(character);
-    let number = cell.trim_matches(is_unit).trim_start_matches(['-', '+']);
+    let number =
+        cell.trim_end_matches(char::is_alphabetic).trim_matches(is_unit).trim_start_matches(['-', '+']);
     number.split_once(',').is_some_and(|(whole, fraction)| {
         let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
         whole.split(['.', ' ', '\'', '\u{a0}', '\u{202f}']).all(is_digits) && is_digits(fraction)

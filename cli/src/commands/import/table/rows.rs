@@ -11,12 +11,14 @@ use std::io::{self, BufRead, Read};
 
 /// The most lines that are parsed again after unclosed quotes, which could otherwise take quadratic time.
 const MAX_REPARSED_LINES: usize = 1_000_000;
+/// The number of lines after a misplaced quote in which a lone closing quote counts as the end of the same value.
+const MAX_FRAGMENT_LINES: u64 = 100;
 
 /// The rules that split a text into rows and fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Syntax {
     pub(super) delimiter: u8,
-    pub(super) quoting: bool,
+    pub(super) quote: Option<u8>,
     /// Whether spaces around fields are dropped.
     pub(super) trim: bool,
 }
@@ -30,8 +32,12 @@ pub(super) struct Row {
     /// The reason to reject it. Its cells are then only good for detection.
     pub(super) fault: Option<Fault>,
     pub(super) is_multiline: bool,
+    /// Whether it spans lines that all contain the separator.
+    pub(super) may_be_several_rows: bool,
     /// Whether an unquoted field contains a quote, such as an inch mark.
     pub(super) has_bare_quote: bool,
+    /// Whether its line end has more than one CR.
+    pub(super) has_extra_return: bool,
 }
 
 impl Row {
@@ -42,6 +48,12 @@ impl Row {
     /// Whether it is a blank line or has only separators.
     pub(super) fn is_empty(&self) -> bool {
         self.fault.is_none() && self.filled_cells() == 0
+    }
+
+    /// Whether it is a line of dashes, as database shells print under a header.
+    pub(super) fn is_ruler(&self) -> bool {
+        let is_drawn = |cell: &String| cell.chars().all(|character| "-+: ".contains(character));
+        self.cells.iter().any(|cell| cell.contains("---")) && self.cells.iter().all(is_drawn)
     }
 
     pub(super) fn has_misplaced_quote(&self) -> bool {
@@ -69,6 +81,8 @@ pub(super) struct Rows<R> {
     syntax: Syntax,
     skip_lines: u64,
     reparsed_lines: usize,
+    /// The line of the last row with a misplaced quote.
+    misquoted_line: Option<u64>,
 }
 
 impl<R: BufRead> Rows<R> {
@@ -76,7 +90,14 @@ impl<R: BufRead> Rows<R> {
     pub(super) fn new(input: R, ends: LineEnds, syntax: Syntax, skip_lines: u64) -> Rows<R> {
         let lines = Lines::new(input, ends);
         let feed = Feed { lines, returned: VecDeque::new(), syntax, row: RowText::default() };
-        Rows { parser: Some(parser(feed)), record: ByteRecord::new(), syntax, skip_lines, reparsed_lines: 0 }
+        Rows {
+            parser: Some(parser(feed)),
+            record: ByteRecord::new(),
+            syntax,
+            skip_lines,
+            reparsed_lines: 0,
+            misquoted_line: None,
+        }
     }
 
     /// Returns the next row, or `None` at the end of the input.
@@ -91,7 +112,9 @@ impl<R: BufRead> Rows<R> {
         match first.too_long {
             None if first.is_blank() => return Ok(Some(row)),
             _ if row.line <= self.skip_lines => return Ok(Some(Row { cells: vec![String::new()], ..row })),
-            Some(quotes) if self.syntax.quoting && quotes % 2 == 1 => return Err(unclosed_quote(row.line)),
+            Some(quotes) if self.syntax.quote == Some(b'"') && quotes % 2 == 1 => {
+                return Err(unclosed_quote(row.line));
+            }
             Some(_) => return Ok(Some(Row { fault: Some(Fault::too_long()), ..row })),
             None => {}
         }
@@ -101,12 +124,22 @@ impl<R: BufRead> Rows<R> {
         match verify_spelling(&text.normalized, &self.record, self.syntax) {
             Some(has_bare_quote) => {
                 (row.has_bare_quote, row.is_multiline) = (has_bare_quote, text.lines.len() > 1);
+                row.may_be_several_rows = row.is_multiline
+                    && text.lines.iter().all(|line| line.text.contains(&self.syntax.delimiter));
+                row.has_extra_return = text.lines.last().is_some_and(|line| line.end.starts_with(b"\r\r"));
+                let ends_with_quote =
+                    self.syntax.quote.is_some_and(|quote| text.normalized.ends_with(&[quote, b'\n']));
+                let opening = self.misquoted_line.filter(|line| row.line - line <= MAX_FRAGMENT_LINES);
+                if let Some(line) = opening.filter(|_| has_bare_quote && ends_with_quote) {
+                    return Err(unclosed_quote(line));
+                }
                 fill_cells(&mut row, &self.record, &text.lines);
             }
             None => {
                 fill_cells(&mut row, &self.record, &text.lines);
-                let detail = "a quote is not closed, or text follows a closing quote; --no-quoting reads quotes as text";
+                let detail = "a quote is not closed, or text follows a closing quote; --quote none reads quotes as text";
                 row.fault = Some(Fault::new(Reason::BadCsv, detail));
+                self.misquoted_line = Some(row.line);
                 self.resume_after_first_line(row.line)?;
             }
         }
@@ -119,7 +152,12 @@ impl<R: BufRead> Rows<R> {
         let Some(mut feed) = self.parser.take().map(csv::Reader::into_inner) else { return Ok(()) };
         for swallowed in std::mem::take(&mut feed.row.lines).into_iter().skip(1).rev() {
             self.reparsed_lines += 1;
-            let is_row = swallowed.is_blank() || swallowed.text.contains(&self.syntax.delimiter);
+            // A separator with a space after it is more likely the punctuation of prose.
+            let is_prose = !self.syntax.trim
+                && swallowed.text.windows(2).any(|pair| pair == [self.syntax.delimiter, b' ']);
+            let has_quote = self.syntax.quote.is_some_and(|quote| swallowed.text.contains(&quote));
+            let is_row = swallowed.is_blank()
+                || swallowed.text.contains(&self.syntax.delimiter) && (!is_prose || has_quote);
             if !is_row || self.reparsed_lines > MAX_REPARSED_LINES {
                 return Err(unclosed_quote(line));
             }
@@ -134,33 +172,34 @@ impl<R: BufRead> Rows<R> {
 fn parser<R: BufRead>(feed: Feed<R>) -> csv::Reader<Feed<R>> {
     let mut builder = ReaderBuilder::new();
     builder.has_headers(false).flexible(true).terminator(Terminator::Any(b'\n'));
-    builder.delimiter(feed.syntax.delimiter).quoting(feed.syntax.quoting).from_reader(feed)
+    builder.quoting(feed.syntax.quote.is_some()).quote(feed.syntax.quote.unwrap_or(b'"'));
+    builder.delimiter(feed.syntax.delimiter).from_reader(feed)
 }
 
 fn unclosed_quote(line: u64) -> io::Error {
     io::Error::other(format!(
         "line {line} opens a quote that is not properly closed within {MAX_RECORD_BYTES} bytes, so the end of its row is \
-         unknown: correct that row, or pass --no-quoting if quotes are ordinary text in this file"
+         unknown: correct that row, or pass --quote none if quotes are ordinary text in this file"
     ))
 }
 
 /// Returns `None` unless `text` is exactly these fields, each unquoted or properly quoted. Otherwise returns whether an
 /// unquoted field contains a quote.
 fn verify_spelling(mut text: &[u8], record: &ByteRecord, syntax: Syntax) -> Option<bool> {
-    let mut has_bare_quote = false;
+    let (mut has_bare_quote, quote) = (false, syntax.quote.unwrap_or(b'"'));
     for field in record {
-        match text.strip_prefix(b"\"").filter(|_| syntax.quoting) {
+        match text.strip_prefix(&[quote]).filter(|_| syntax.quote.is_some()) {
             Some(mut quoted) => {
-                for part in field.split_inclusive(|byte| *byte == b'"') {
+                for part in field.split_inclusive(|byte| *byte == quote) {
                     quoted = quoted.strip_prefix(part)?;
-                    if part.ends_with(b"\"") {
-                        quoted = quoted.strip_prefix(b"\"")?;
+                    if part.ends_with(&[quote]) {
+                        quoted = quoted.strip_prefix(&[quote])?;
                     }
                 }
-                text = quoted.strip_prefix(b"\"")?;
+                text = quoted.strip_prefix(&[quote])?;
             }
             None => {
-                has_bare_quote |= field.contains(&b'"');
+                has_bare_quote |= field.contains(&quote);
                 text = text.strip_prefix(field)?;
             }
         }
@@ -253,18 +292,19 @@ impl<R: BufRead> Read for Feed<R> {
 
 /// Appends a line without the spaces around its fields. The parser recognizes a quote only directly after a separator.
 fn push_trimmed(line: &[u8], mut is_quoted: bool, syntax: Syntax, output: &mut Vec<u8>) {
-    let (mut is_field_start, mut has_opening_quote, mut spaces) = (!is_quoted, is_quoted, 0);
+    let (mut is_field_start, mut has_opening_quote, mut spaces) = (!is_quoted, is_quoted, Vec::new());
     for &byte in line {
         if !is_quoted && byte == syntax.delimiter {
-            (is_field_start, has_opening_quote, spaces) = (true, false, 0);
-        } else if !is_quoted && byte == b' ' {
-            spaces += usize::from(!is_field_start);
+            (is_field_start, has_opening_quote) = (true, false);
+            spaces.clear();
+        } else if !is_quoted && matches!(byte, b' ' | b'\t') {
+            spaces.extend((!is_field_start).then_some(byte));
             continue;
         } else {
-            has_opening_quote |= is_field_start && byte == b'"' && syntax.quoting;
-            is_quoted ^= has_opening_quote && byte == b'"';
+            has_opening_quote |= is_field_start && Some(byte) == syntax.quote;
+            is_quoted ^= has_opening_quote && Some(byte) == syntax.quote;
             is_field_start = false;
-            output.extend(std::iter::repeat_n(b' ', std::mem::take(&mut spaces)));
+            output.append(&mut spaces);
         }
         output.push(byte);
     }

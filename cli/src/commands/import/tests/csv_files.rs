@@ -15,7 +15,9 @@ fn common_layouts_are_read_without_flags() {
         "key,value,\npart/1,Hinge,\n,,\npart/2,Latch,,,\n",
         ",key,note,value\n0,part/1,,Hinge\n1,part/2,new,Latch\n",
         "Inventory, north;\n;\nkey;value\npart/1;Hinge\npart/2;Latch\n",
-        "Exported,2026-01-05\nBy,ops\n\nkey,value\npart/1,Hinge\npart/2,Latch\n",
+        "Inventory, north\n\nkey,value\npart/1,Hinge\npart/2,Latch\n",
+        "| key | value |\n|-----|-------|\n| part/1 | Hinge |\n| part/2 | Latch |\n",
+        "key,\tvalue\npart/1,\tHinge\npart/2,\tLatch\n",
         "# inventory, north\nkey,value\npart/1,Hinge\npart/2,Latch\n",
         "Inventory\n\npart/1,Hinge\npart/2,Latch\n",
         "\u{feff}sep=^\npart/1^Hinge\npart/2^Latch\n",
@@ -49,6 +51,21 @@ fn an_ambiguous_file_is_refused_with_the_flag_that_settles_it() {
             "--delimiter ; --skip-lines 1",
             &["p/1=x,y", "p/2=z,w"],
         ),
+        ("1,10;20\n2,30;40\n", "--delimiter ','", "--delimiter ,", &["1=10;20", "2=30;40"]),
+        (
+            "'key','value'\n'p/1','x,''y'\n'p/2','z'\n",
+            "--quote single",
+            "--quote single",
+            &["p/1=x,'y", "p/2=z"],
+        ),
+        ("key\tvalue\n1\t\"Al\n2\t12\"\n", "--quote none", "--quote none", &["1=\"Al", "2=12\""]),
+        ("p/1,x\n\nkey,value\np/2,y\n", "--skip-lines 2", "--skip-lines 2 --header yes", &["p/2=y"]),
+        (
+            "key\tvalue\n1\tp/1\t5\n2\tp/2\t\n",
+            "--skip-lines 1 --header no",
+            "--skip-lines 1 --header no --key-column 2 --value-column 3",
+            &["p/1=5", "p/2="],
+        ),
         ("p/1:x\np/2:y\n", "--delimiter", "--delimiter :", &["p/1=x", "p/2=y"]),
         ("Artikel,Preis\np/1,5\n", "--header yes", "--header yes", &["p/1=5"]),
         ("Fruit,Colour\nplum,blue\n", "--header yes", "--header yes", &["plum=blue"]),
@@ -65,7 +82,7 @@ fn an_ambiguous_file_is_refused_with_the_flag_that_settles_it() {
         ("p/1,new,5\np/2,,6\n", "--value-column", "--key-column 1 --value-column 3", &["p/1=5", "p/2=6"]),
         ("key,value,Key\np/1,x,p/2\n", "--key-column", "--key-column 3", &["p/2=x"]),
         ("p/1, x\np/2, y\n", "--trim no", "--trim no", &["p/1= x", "p/2= y"]),
-        ("p/1,\"x\nsome text\np/2,y\n", "--no-quoting", "--no-quoting", &["p/1=\"x", "2: BAD_CSV", "p/2=y"]),
+        ("p/1,\"x\nsome text\np/2,y\n", "--quote none", "--quote none", &["p/1=\"x", "2: BAD_CSV", "p/2=y"]),
     ] {
         assert_refused("a.csv", file, named);
         assert_eq!(outcome(&format!("a.csv {flags}"), file), records, "{file:?}");
@@ -81,6 +98,65 @@ fn a_declared_header_is_found_below_titles_and_with_an_unnamed_column() {
     }
     assert_refused("a.csv --header yes", ",colour\nplum,blue\nlime,green\n", "--skip-lines 1");
     assert_eq!(outcome("a.csv --key-column Item", "Count,Item\n5,p/1\n"), ["p/1=5"]);
+}
+
+#[test]
+fn a_header_with_its_own_names_is_never_loaded_without_a_flag() {
+    for file in [
+        "login,credit\nann,5\nbob,7\ncy,NULL\n",
+        "Part,Cost (EUR/kg)\nA-1,1.5\nA-2,2.5\n",
+        "Land,2024\nPeru,34\nChile,19\n",
+        "\"V1\",\"V2\"\nann,5\nbob,7\n",
+        "键,值\np/1,5\np/2,7\n",
+        "first_name,last_name\nAnn,Lee\nBob,Ray\n",
+        "Part;Cost\nA1;1,50\nBolt, M4;1,5 kg\nA3;2,25\n",
+        "id,tags\n1,2|3\n2,4|5\n",
+    ] {
+        assert_refused("a.csv", file, "line 1 (");
+        assert_eq!(
+            outcome("a.csv --header yes", file).iter().filter(|line| line.contains('=')).count(),
+            file.lines().count() - 1
+        );
+    }
+}
+
+#[test]
+fn records_are_not_mistaken_for_a_header() {
+    for file in [
+        "a,x\nb,1\nc,2\n",
+        "item1,none\nitem2,5\nitem3,6\n",
+        "plum,blue\nlime,green\n",
+        "name,Ann\n",
+        "[[Home]],1\n",
+    ] {
+        assert_eq!(
+            outcome("a.csv", file),
+            file.lines().map(|line| line.replace(',', "=")).collect::<Vec<_>>()
+        );
+    }
+    assert_eq!(outcome("a.csv", "key,value\n\"a\",\" 1\"\n\"b\",\" 2\"\n"), ["a= 1", "b= 2"]);
+}
+
+#[test]
+fn a_declared_header_never_costs_a_record() {
+    assert_eq!(outcome("a.csv --header yes", "# id,cost\n1,10\n2,20\n"), ["1=10", "2=20"]);
+    assert_eq!(outcome("a.csv --header yes", "Part,Cost\na,1\nPart,Cost\nb,2\n"), ["a=1", "b=2"]);
+    assert_eq!(outcome("a.csv --value-column Cost", "Cost,\n,\nPart,Cost\nA1,2\n"), ["A1=2"]);
+    for (file, first) in [
+        (",cost\nplum,\npear,2\n", "plum="),
+        ("term,meaning\nlock,latch\nkey,value\n", "lock=latch"),
+        ("Part,Stock\nA1,1\n\nWidget,none\nB1,5\nB2,6\n", "A1=1"),
+    ] {
+        assert_refused("a.csv --header yes", file, "--skip-lines 0");
+        assert_eq!(outcome("a.csv --header yes --skip-lines 0", file)[0], first);
+    }
+}
+
+#[test]
+fn fragments_of_a_damaged_value_are_never_loaded() {
+    for value in ["\"He said \"hi\", then\nleft,quickly\"\np/2,y\n", "\"Dear Ann,\nthanks, and\nbye, now"] {
+        assert_refused("a.csv", format!("key,value\np/1,{value}"), "line 2 opens a quote");
+    }
 }
 
 #[test]
@@ -117,7 +193,7 @@ fn the_lines_of_an_oversize_value_are_never_loaded_as_records() {
 
 #[test]
 fn quotes_that_would_take_quadratic_time_are_refused() {
-    assert_refused("a.csv", "key,value\n".to_owned() + &"x\",\"y\n".repeat(2000), "--no-quoting");
+    assert_refused("a.csv", "key,value\n".to_owned() + &"x\",\"y\n".repeat(2000), "--quote none");
 }
 
 #[test]

@@ -61,6 +61,10 @@ fn flags_select_fields_and_allow_others() {
     let file = r#"{"sku":"a","stock":3,"price":1.50}"#;
     assert_eq!(outcome("a.jsonl", file), ["1: BAD_JSON"]);
     assert_eq!(outcome("a.jsonl --key-column sku --value-column price", file), ["a=1.50"]);
+    assert_eq!(
+        outcome("a.jsonl --key-column id", r#"{"id":12345678901234567890123,"value":"x"}"#),
+        ["12345678901234567890123=x"]
+    );
 }
 
 #[test]

@@ -119,7 +119,7 @@ proptest! {
     fn csv_with_its_flags_comes_back_identically(pairs in pairs(), style in style(), storage in storage()) {
         let (text, skipped) = write_csv(&pairs, &style);
         let header = if style.header.is_some() { "yes" } else { "no" };
-        let command = format!("a.csv --delimiter {} --header {header} --trim no", style.delimiter);
+        let command = format!("a.csv --delimiter {} --header {header} --trim no --quote double", style.delimiter);
         let input = open(&command, store(&text, storage)).unwrap();
         prop_assert_eq!((pairs_of(&input), input.survey.skipped_rows()), (pairs, skipped), "{:?}", text);
     }
@@ -130,7 +130,7 @@ proptest! {
         match open("a.csv", store(&text, storage)) {
             Ok(input) => prop_assert_eq!((pairs_of(&input), input.survey.skipped_rows()), (pairs, skipped), "{:?}", text),
             // A header settles the separator.
-            Err(why) => prop_assert!(why.contains("--trim") || style.header.is_none() && why.contains(" --"), "{:?}: {}", text, why),
+            Err(why) => prop_assert!(why.contains("--trim") || why.contains("--quote double") || style.header.is_none() && why.contains(" --"), "{:?}: {}", text, why),
         }
     }
 

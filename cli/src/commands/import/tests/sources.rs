@@ -20,6 +20,12 @@ fn a_malformed_sequence_rejects_its_row_instead_of_being_replaced() {
 }
 
 #[test]
+fn utf16_appended_to_utf8_is_refused() {
+    let file = [b"key,value\r\n".to_vec(), utf16("p/1,x\r\np/2,y\r\np/3,z\r\n", u16::to_le_bytes)].concat();
+    assert_refused("a.csv", file, "UTF-16 appended to UTF-8");
+}
+
+#[test]
 fn a_code_page_is_never_guessed() {
     let file = b"p/1,plain\np/2,cr\xe8me \x80\n";
     assert_refused("a.csv", file, "line 2 is not UTF-8");
@@ -71,6 +77,7 @@ fn a_journal_is_shared_only_between_equal_readings() {
     for (name, file) in [
         ("a.csv", "p/1,2\" pipe\np/2,x\n"),
         ("a.csv", "p/1,x,\n"),
+        ("a.csv", "p/1,x\r\r\n"),
         ("a.jsonl", "{\"key\":\"a\",\"value\":1.50}"),
     ] {
         assert_ne!(fingerprint(name, file), released(file, &name[2..]));
