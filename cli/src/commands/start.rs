@@ -22,7 +22,7 @@ pub(crate) struct Args {
     /// The node's folder, as `witan init` makes it
     #[arg(long, default_value = "witan-home", env = "WITAN_HOME", hide_env_values = true)]
     home: PathBuf,
-    /// Where other nodes connect to; here and below, the address may be a host name
+    /// The address or host name on which other nodes connect
     #[arg(long, value_name = "ADDRESS:PORT")]
     p2p_listen: Option<String>,
     /// Where clients connect to

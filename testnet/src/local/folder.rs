@@ -12,7 +12,7 @@ use std::path::Path;
 pub(super) const MAX_NAME: usize = 64;
 /// The paths in a home that a node writes to.
 const WRITTEN_BY_NODE: [&str; 3] = ["node.log", "data", "signed"];
-/// How many levels below those paths a node writes: `data/ledger/FILE`.
+/// The depth below those paths at which a node writes: `data/ledger/FILE`.
 const WRITTEN_DEPTH: usize = 2;
 /// The marker with which a validator refuses to start from a copied home.
 const COPY_MARKER: &str = "data/consensus/ORIGINAL";
