@@ -141,7 +141,8 @@ fn syntax_hint(error: &serde_json::Error, text: &str, offset: usize) -> Option<&
     if error.is_eof() {
         return Some(if text.trim().is_empty() { "the text is empty" } else { "the text ends too early" });
     }
-    let character = text.get(offset..)?.chars().next().filter(|_| error.is_syntax())?;
+    let rest = text.get(offset..)?;
+    let character = rest.chars().next().filter(|_| error.is_syntax())?;
     if error.to_string().starts_with("invalid escape") {
         return Some("write a backslash as \\\\");
     }
@@ -150,6 +151,9 @@ fn syntax_hint(error: &serde_json::Error, text: &str, offset: usize) -> Option<&
         '}' | ']' if text.get(..offset)?.trim_end().ends_with(',') => Some("remove the trailing comma"),
         '/' | '#' => Some("JSON has no comments"),
         '\'' => Some("JSON needs double quotes"),
+        'N' | 'I' if ["NaN", "Infinity"].iter().any(|word| rest.starts_with(word)) => {
+            Some("JSON has no NaN or Infinity")
+        }
         '`' => Some("remove the Markdown fence"),
         '\u{2018}'..='\u{201f}' => Some("replace the typographic quote with \""),
         '\u{a0}' | '\u{202f}' => Some("replace the non-breaking space with a plain one"),

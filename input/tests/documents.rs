@@ -93,6 +93,7 @@ fn a_syntax_error_names_its_likely_cause() {
         ("{\"name\": \"C:\\dir\"}", "backslash"),
         ("{\"name\": 1,}", "trailing comma"),
         ("{\"name\": ", "ends too early"),
+        ("{\"name\": NaN}", "no NaN"),
         ("", "empty"),
     ] {
         let found = problems(text);

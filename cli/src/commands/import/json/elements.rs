@@ -68,6 +68,9 @@ impl<R: BufRead> Elements<R> {
         let (line, mut text) = (self.line, Vec::new());
         let (mut depth, mut in_string, mut is_escaped) = (0_usize, false, false);
         loop {
+            if in_string && !is_escaped {
+                self.copy_plain_text(&mut text)?;
+            }
             let byte = self.peek()?.ok_or_else(|| self.truncated())?;
             let is_outside = depth == 0 && !in_string;
             if is_outside && matches!(byte, b',' | b']') {
@@ -95,6 +98,19 @@ impl<R: BufRead> Elements<R> {
             }
         }
         Ok(Element { line, text: (text.len() <= MAX_RECORD_BYTES).then_some(text) })
+    }
+
+    /// Copies the buffered part of a string up to its next special byte. Strings are most of a typical file.
+    fn copy_plain_text(&mut self, text: &mut Vec<u8>) -> io::Result<()> {
+        let buffer = self.input.fill_buf()?;
+        let plain =
+            buffer.split(|byte| matches!(byte, b'"' | b'\\' | b'\r' | b'\n')).next().unwrap_or_default();
+        if text.len() <= MAX_RECORD_BYTES {
+            text.extend_from_slice(plain);
+        }
+        let length = plain.len();
+        self.input.consume(length);
+        Ok(())
     }
 
     fn peek(&mut self) -> io::Result<Option<u8>> {
