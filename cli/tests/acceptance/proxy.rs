@@ -187,7 +187,7 @@ async fn every_command_works(proxy: &Proxy, testnet: &Testnet) {
     assert!(first_line(&mut witan(&follow).spawn().unwrap()).await.starts_with("block 0 of group 1 "));
     // The impossible --dead stops it before it starts a network.
     let bench = proxy.run(&["bench", "--dead", "4"], &url).await;
-    assert!(bench.stderr.contains("ignores --rpc"), "{bench:?}");
+    assert!(bench.stderr.contains("--rpc has no effect on `witan bench`"), "{bench:?}");
 }
 
 /// Opens WebSockets from two loopback addresses, each time with another address in a forged header.
