@@ -139,7 +139,7 @@ impl World {
 
     /// A node and all its groups go down.
     pub(super) fn crash(&mut self, at: usize) {
-        self.trace.event(self.now_us, at, Line::Host("crash"));
+        self.trace.event(self.now_us, at, Line::Crash);
         self.crashes += 1;
         let lags = self.faults.has_ledger_lag(self.home(at));
         let planned = self.planned_crash().or(lags.then_some(Crash::Power));

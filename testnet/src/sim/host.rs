@@ -28,7 +28,7 @@ const LATE_ENVELOPE: u64 = 100;
 impl World {
     /// Starts a node's process from what its disks hold.
     pub(super) fn start(&mut self, at: usize) {
-        self.trace.event(self.now_us, at, Line::Host("start"));
+        self.trace.event(self.now_us, at, Line::Start);
         self.node(at).process = Some(Process { started_us: self.now_us, told: BTreeMap::new() });
         for group in self.groups_of(at) {
             self.open(at, group);
@@ -156,7 +156,7 @@ impl World {
         }
         for (ticket, admissions) in effects.admissions {
             self.trace.number(ticket.0);
-            self.trace.bytes(format!("{admissions:?}").as_bytes());
+            admissions.iter().for_each(|admission| self.trace.admission(admission));
         }
         for notice in effects.notices {
             self.tell(at, group, &notice);

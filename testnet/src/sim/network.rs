@@ -167,11 +167,11 @@ impl World {
             None => process.told.remove(&peer),
         };
         if known.is_some() && known != link {
-            self.trace.event(self.now_us, at, Line::Peer("lost", peer));
+            self.trace.event(self.now_us, at, Line::PeerDown(peer));
             self.step_all(at, || Event::PeerDown(id));
         }
         if link.is_some() && known != link {
-            self.trace.event(self.now_us, at, Line::Peer("found", peer));
+            self.trace.event(self.now_us, at, Line::PeerUp(peer));
             self.step_all(at, || Event::PeerUp(id));
         }
     }

@@ -34,20 +34,20 @@ impl World {
             Matter::LogSynced | Matter::Envelope(_) => {}
             Matter::Timer { timer, setting } => self.timer(at, group, timer, setting),
             Matter::Durable(seq) => {
-                self.trace.event_in(self.now_us, at, group, Line::Disk("records durable up to", seq));
+                self.trace.event_in(self.now_us, at, group, Line::RecordsDurable(seq));
                 self.step(at, group, Event::Durable(seq));
             }
             Matter::BatchesDurable(number) => {
-                self.trace.event_in(self.now_us, at, group, Line::Disk("batches durable up to", number));
+                self.trace.event_in(self.now_us, at, group, Line::BatchesDurable(number));
                 self.step(at, group, Event::BatchesDurable(number));
             }
             Matter::Written(seq) => {
-                self.trace.event_in(self.now_us, at, group, Line::Disk("ledger written up to", seq));
+                self.trace.event_in(self.now_us, at, group, Line::LedgerWritten(seq));
                 self.step(at, group, Event::Written(seq));
                 self.passes(at, Step::BlockTold);
             }
             Matter::LedgerDurable(seq) => {
-                self.trace.event_in(self.now_us, at, group, Line::Disk("ledger durable up to", seq));
+                self.trace.event_in(self.now_us, at, group, Line::LedgerDurable(seq));
                 self.step(at, group, Event::LedgerDurable(seq));
                 self.passes(at, Step::LedgerTold);
             }
@@ -55,7 +55,7 @@ impl World {
                 let replica = self.hosted(at, group).replica.as_mut();
                 let asked = replica.and_then(|replica| replica.requests.remove(&id));
                 if let Some(peer) = asked.and_then(|peer| self.ids.get(peer).copied()) {
-                    self.trace.event_in(self.now_us, at, group, Line::Host("a request failed"));
+                    self.trace.event_in(self.now_us, at, group, Line::RequestFailed);
                     self.step(at, group, Event::RequestFailed(peer));
                 }
             }
@@ -96,13 +96,7 @@ impl World {
 
     fn message(&mut self, at: usize, parcel: Parcel) {
         let Parcel { from, group, how, bytes } = parcel;
-        let name = match how {
-            How::OneWay => "message",
-            How::Gossip => "gossip",
-            How::Request(_) => "request",
-            How::Response(_) => "response",
-        };
-        let line = Line::Message { from, how: name, bytes: Arc::clone(&bytes) };
+        let line = Line::Message { from, how, bytes: Arc::clone(&bytes) };
         self.trace.event_in(self.now_us, at, group, line);
         self.messages += 1;
         let ticket = Ticket(self.number());

@@ -1,50 +1,105 @@
-//! The trace of a run: one running hash over everything that happened, and the newest events in full.
+//! The trace of a run: a running hash over all events, and the newest events in full.
+//!
+//! The hash takes numbers and wire bytes only, never a label or a `Debug` name, so renaming and rewording leave it unchanged.
 
 use super::engines::Speech;
+use super::world::How;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use witan_replica::{Message, Timer};
+use witan_replica::{Admission, Message, Timer};
 use witan_types::{GroupId, TxId, Wire};
 
-/// The events that are kept to be shown.
+/// The number of events that are kept for a failure report.
 const KEPT: usize = 40;
 
-/// What happened to a node, in the form that is hashed and kept.
+/// An event at a node.
 #[derive(Clone, Debug)]
 pub(super) enum Line {
-    Message { from: usize, how: &'static str, bytes: Arc<[u8]> },
+    Message {
+        from: usize,
+        how: How,
+        bytes: Arc<[u8]>,
+    },
     Timer(Timer),
-    Disk(&'static str, u64),
-    Peer(&'static str, usize),
+    RecordsDurable(u64),
+    BatchesDurable(u64),
+    LedgerWritten(u64),
+    LedgerDurable(u64),
+    PeerUp(usize),
+    PeerDown(usize),
     Client(TxId),
     Envelope(GroupId, u64),
-    Host(&'static str),
+    Start,
+    Crash,
+    RequestFailed,
+    /// A fault's description. Only its time is hashed; its effects show in the events that follow.
     Fault(String),
 }
 
 impl Line {
-    /// For people.
-    fn in_words(&self, speech: Option<&dyn Speech>) -> String {
+    /// Describes the event, with the engine's own names for messages and timers if `speech` gives them.
+    fn describe(&self, speech: Option<&dyn Speech>) -> String {
         match (self, speech) {
-            (Line::Message { from, how, bytes }, Some(speech)) => {
-                format!("{how} from {from}: {}", name(speech, bytes))
+            (Line::Message { from, how, bytes }, _) => {
+                let content =
+                    speech.map_or_else(|| format!("{} bytes", bytes.len()), |speech| name(speech, bytes));
+                let kind = match how {
+                    How::OneWay => "message",
+                    How::Gossip => "gossip",
+                    How::Request(_) => "request",
+                    How::Response(_) => "response",
+                };
+                format!("{kind} from {from}: {content}")
             }
             (Line::Timer(Timer::Engine(bytes)), Some(speech)) => format!("timer {}", speech.timer(bytes)),
-            (line, _) => line.in_plain_words(),
+            (Line::Timer(timer), _) => format!("timer {timer:?}"),
+            (Line::RecordsDurable(seq), _) => format!("records durable up to {seq}"),
+            (Line::BatchesDurable(number), _) => format!("batches durable up to {number}"),
+            (Line::LedgerWritten(seq), _) => format!("ledger written up to {seq}"),
+            (Line::LedgerDurable(seq), _) => format!("ledger durable up to {seq}"),
+            (Line::PeerUp(peer), _) => format!("connected to {peer}"),
+            (Line::PeerDown(peer), _) => format!("disconnected from {peer}"),
+            (Line::Client(id), _) => format!("a client submits {id}"),
+            (Line::Envelope(source, first), _) => {
+                format!("envelope from group {source}, starting at {first}")
+            }
+            (Line::Start, _) => "start".into(),
+            (Line::Crash, _) => "crash".into(),
+            (Line::RequestFailed, _) => "a request failed".into(),
+            (Line::Fault(description), _) => description.clone(),
         }
     }
 
-    /// The same where no engine's words are needed.
-    fn in_plain_words(&self) -> String {
+    /// Returns the hashed form: a code for the kind, two numbers and bytes. Changing a code changes every trace hash.
+    fn hashed(&self) -> ([u64; 3], &[u8]) {
         match self {
-            Line::Message { from, how, bytes } => format!("{how} from {from}: {} bytes", bytes.len()),
-            Line::Timer(timer) => format!("timer {timer:?}"),
-            Line::Disk(what, number) => format!("{what} {number}"),
-            Line::Peer(what, peer) => format!("{what} {peer}"),
-            Line::Client(id) => format!("a client submits {id}"),
-            Line::Envelope(source, first) => format!("group {source} says what comes from {first} on"),
-            Line::Host(what) => (*what).into(),
-            Line::Fault(what) => what.clone(),
+            Line::Message { from, how, bytes } => {
+                let how = match how {
+                    How::OneWay => 0,
+                    How::Gossip => 1,
+                    How::Request(_) => 2,
+                    How::Response(_) => 3,
+                };
+                ([0, *from as u64, how], bytes)
+            }
+            Line::Timer(Timer::Engine(bytes)) => ([1, 0, 0], bytes),
+            Line::Timer(Timer::Heartbeat) => ([1, 1, 0], &[]),
+            Line::Timer(Timer::Gather) => ([1, 2, 0], &[]),
+            Line::Timer(Timer::Propose) => ([1, 3, 0], &[]),
+            Line::Timer(Timer::Revalidate) => ([1, 4, 0], &[]),
+            Line::Timer(Timer::Due) => ([1, 5, 0], &[]),
+            Line::RecordsDurable(seq) => ([2, *seq, 0], &[]),
+            Line::BatchesDurable(number) => ([3, *number, 0], &[]),
+            Line::LedgerWritten(seq) => ([4, *seq, 0], &[]),
+            Line::LedgerDurable(seq) => ([5, *seq, 0], &[]),
+            Line::PeerUp(peer) => ([6, *peer as u64, 0], &[]),
+            Line::PeerDown(peer) => ([7, *peer as u64, 0], &[]),
+            Line::Client(id) => ([8, 0, 0], id.0.as_bytes()),
+            Line::Envelope(source, first) => ([9, u64::from(source.0), *first], &[]),
+            Line::Start => ([10, 0, 0], &[]),
+            Line::Crash => ([11, 0, 0], &[]),
+            Line::RequestFailed => ([12, 0, 0], &[]),
+            Line::Fault(_) => ([13, 0, 0], &[]),
         }
     }
 }
@@ -98,6 +153,22 @@ impl Trace {
         }
     }
 
+    /// Mixes in the mempool's answer to a transaction.
+    pub(super) fn admission(&mut self, admission: &Admission) {
+        let (code, number) = match admission {
+            Admission::Pending => (0, 0),
+            Admission::Started => (1, 0),
+            Admission::Final(height) => (2, *height),
+            Admission::Expired => (3, 0),
+            Admission::ExpiryTooFar(latest_ms) => (4, *latest_ms),
+            Admission::Elsewhere => (5, 0),
+            Admission::MempoolFull => (6, 0),
+            Admission::SignerFull => (7, 0),
+        };
+        self.number(code);
+        self.number(number);
+    }
+
     /// An event: what happened, when, to which node.
     pub(super) fn event(&mut self, at_us: u64, node: usize, line: Line) {
         self.take(Kept { at_us, node, group: None, line });
@@ -114,30 +185,9 @@ impl Trace {
         if let Some(group) = self.named(&kept) {
             self.number(u64::from(group.0));
         }
-        match &kept.line {
-            Line::Message { from, how, bytes } => {
-                self.number(*from as u64);
-                self.bytes(how.as_bytes());
-                self.bytes(bytes);
-            }
-            Line::Timer(Timer::Engine(bytes)) => self.bytes(bytes),
-            Line::Timer(timer) => self.bytes(format!("{timer:?}").as_bytes()),
-            Line::Client(id) => self.bytes(id.0.as_bytes()),
-            Line::Disk(what, number) => {
-                self.bytes(what.as_bytes());
-                self.number(*number);
-            }
-            Line::Peer(what, peer) => {
-                self.bytes(what.as_bytes());
-                self.number(*peer as u64);
-            }
-            Line::Envelope(source, first) => {
-                self.number(u64::from(source.0));
-                self.number(*first);
-            }
-            Line::Host(what) => self.bytes(what.as_bytes()),
-            Line::Fault(what) => self.bytes(what.as_bytes()),
-        }
+        let (numbers, bytes) = kept.line.hashed();
+        numbers.into_iter().for_each(|number| self.number(number));
+        self.bytes(bytes);
         if self.newest.len() == KEPT {
             self.newest.pop_front();
         }
@@ -161,7 +211,7 @@ impl Trace {
             let speech = group.and_then(|group| self.speeches.get(&group).copied());
             let group = self.named(kept).map_or(String::new(), |group| format!("group {group}  "));
             let (ms, us) = (at_us / 1_000, at_us % 1_000);
-            format!("{ms:>9}.{us:03} ms  node {node}  {group}{}", line.in_words(speech))
+            format!("{ms:>9}.{us:03} ms  node {node}  {group}{}", line.describe(speech))
         };
         self.newest.iter().map(line).collect()
     }
