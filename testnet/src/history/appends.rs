@@ -1,29 +1,29 @@
-//! Who appended what: the index of a history's appends, and whether the history is one.
+//! Index of a history's appends, and the well-formedness check that runs while it is built.
 
 use super::{History, Key, Malformed, MicroOperation, Outcome, Transaction, TransactionName, Value};
 use std::collections::{BTreeMap, HashMap};
 
-/// Which append a value is.
+/// The origin of an appended value.
 #[derive(Clone, Copy)]
 pub(super) struct Append {
-    /// The transaction that made it.
+    /// Index of the appending transaction.
     pub(super) writer: usize,
-    /// How many appends to the same key that transaction made before it.
+    /// Number of earlier appends to the same key in that transaction.
     pub(super) place: usize,
 }
 
-/// All appends of a history, whatever became of them.
+/// All appends of a history, regardless of their transaction's outcome.
 pub(super) struct Appends {
     by_value: HashMap<(Key, Value), Append>,
     by_writer: BTreeMap<(Key, usize), Vec<Value>>,
 }
 
 impl Appends {
-    /// Indexes a history.
+    /// Indexes the appends of a history.
     ///
     /// # Errors
     ///
-    /// If it is not well-formed.
+    /// If the history is malformed.
     pub(super) fn of(history: &History) -> Result<Self, Malformed> {
         let mut appends = Appends { by_value: HashMap::new(), by_writer: BTreeMap::new() };
         for (number, transaction) in history.transactions.iter().enumerate() {
@@ -50,34 +50,34 @@ impl Appends {
         }
     }
 
-    /// The append that put a value into a list, if there is one.
+    /// Returns the append that wrote `value` to `key`, if any.
     pub(super) fn find(&self, key: Key, value: Value) -> Option<Append> {
         self.by_value.get(&(key, value)).copied()
     }
 
-    /// Whether a transaction appended a value to a list.
+    /// Whether `writer` appended `value` to `key`.
     pub(super) fn made_by(&self, writer: usize, key: Key, value: Value) -> bool {
         self.find(key, value).is_some_and(|append| append.writer == writer)
     }
 
-    /// What a transaction appended to a list, in order.
+    /// Returns the values that `writer` appended to `key`, in program order.
     pub(super) fn by(&self, writer: usize, key: Key) -> &[Value] {
         self.by_writer.get(&(key, writer)).map_or(&[], Vec::as_slice)
     }
 
-    /// Who appended to a list, with what each appended, in order.
+    /// Returns the writers of `key` in ascending order, each with its values in program order.
     pub(super) fn to(&self, key: Key) -> impl Iterator<Item = (usize, &[Value])> {
         let writers = self.by_writer.range((key, 0)..=(key, usize::MAX));
         writers.map(|((_, writer), values)| (*writer, values.as_slice()))
     }
 
-    /// Each list that has an append; one with several writers comes several times.
+    /// Returns every key that has an append, once per writer.
     pub(super) fn keys(&self) -> impl Iterator<Item = Key> {
         self.by_writer.keys().map(|(key, _)| *key)
     }
 }
 
-/// Whether times and outcome of a transaction fit together.
+/// Checks that a transaction's timestamps and read results are consistent with its outcome.
 fn well_formed(name: TransactionName, transaction: &Transaction) -> Result<(), Malformed> {
     let unknown = transaction.outcome == Outcome::Unknown;
     if transaction.completed_us.is_none() != unknown {

@@ -1,33 +1,33 @@
-//! Strongly connected components, by R. Tarjan, "Depth-First Search and Linear Graph Algorithms" (SIAM Journal on
-//! Computing 1, 1972), with a stack of its own instead of recursion: a history may be longer than the thread's stack.
+//! Strongly connected components of the dependency graph.
+//!
+//! The algorithm is from R. Tarjan, "Depth-First Search and Linear Graph Algorithms" (SIAM Journal on Computing 1,
+//! 1972). It uses an explicit stack, because recursion over a long history could overflow the thread's stack.
 
 use super::Kind;
 use super::graph::Graph;
 
-/// A node that the search has not met. Numbers of nodes are far below.
+/// Sentinel for an unvisited node; real DFS numbers are far smaller.
 const UNMET: usize = usize::MAX;
 
-/// A node whose component is complete.
+/// Sentinel for a node that is already assigned to a component.
 const CLOSED: usize = usize::MAX - 1;
 
-/// A number for each node.
+/// A dense map from node to number.
 pub(super) struct Marks {
     marks: Vec<usize>,
     default: usize,
 }
 
 impl Marks {
-    /// The same number for every node.
+    /// Creates a map with every node set to `default`.
     pub(super) fn new(nodes: usize, default: usize) -> Self {
         Marks { marks: vec![default; nodes], default }
     }
 
-    /// The number of a node.
     pub(super) fn get(&self, node: usize) -> usize {
         self.marks.get(node).copied().unwrap_or(self.default)
     }
 
-    /// Gives a node a number.
     pub(super) fn set(&mut self, node: usize, mark: usize) {
         if let Some(place) = self.marks.get_mut(node) {
             *place = mark;
@@ -35,7 +35,8 @@ impl Marks {
     }
 }
 
-/// The components of more than one node, by edges up to a kind: every cycle lies in one of them.
+/// Returns the components with more than one node, using only edges of kind `up_to` or lower. Every cycle of such edges
+/// lies within one of them.
 pub(super) fn components(graph: &Graph, up_to: Kind) -> Vec<Vec<usize>> {
     let nodes = graph.len();
     let mut search = Search {
@@ -59,14 +60,14 @@ pub(super) fn components(graph: &Graph, up_to: Kind) -> Vec<Vec<usize>> {
 struct Search<'a> {
     graph: &'a Graph,
     up_to: Kind,
-    /// When each node was met: the first, the second and so on.
+    /// DFS preorder number of each node.
     number: Marks,
-    /// The earliest met node that is known to be reached from each node, and open.
+    /// Lowlink of each node: the smallest preorder number known to be reachable from it among open nodes.
     low: Marks,
     met: usize,
-    /// Nodes met whose component is not complete.
+    /// Tarjan's stack: visited nodes that are not yet assigned to a component.
     open: Vec<usize>,
-    /// The nodes between the root and here, each with how many of its edges were followed.
+    /// The DFS path from the root, with the number of edges already followed from each node.
     path: Vec<(usize, usize)>,
     found: Vec<Vec<usize>>,
 }
@@ -107,7 +108,8 @@ impl Search<'_> {
         self.low.set(node, low.min(self.low.get(node)));
     }
 
-    /// All edges of a node are followed. If it reaches nothing met before it, it and what is open since are a component.
+    /// Finishes a node whose edges have all been followed. If its lowlink equals its own number, it forms a component
+    /// with the nodes above it on the stack.
     fn leave(&mut self, node: usize) {
         let low = self.low.get(node);
         if low == self.number.get(node) {

@@ -1,27 +1,27 @@
-//! The search for a cycle of the most basic kind, and as short a one as is quickly found.
+//! Cycle search: finds a short cycle of the most basic dependency kind.
 
 use super::components::{Marks, components};
 use super::graph::Graph;
 use super::{Cycle, Dependency, History, Kind, Step, Violation};
 use std::collections::VecDeque;
 
-/// From how many transactions of a component the shortest way back is searched. More would find shorter cycles, rarely.
+/// Maximum number of start transactions tried in a component. More starts would rarely find a shorter cycle.
 const MAX_STARTS: usize = 64;
 
-/// A node that the search has not reached.
+/// Distance of a node that the search has not reached.
 const FAR: usize = usize::MAX;
 
-/// Whether the graph is free of cycles.
+/// Checks that the graph is acyclic.
 ///
 /// # Errors
 ///
-/// A cycle of the most basic kind that there is.
+/// A cycle of the most basic kind present.
 pub(super) fn none_in(history: &History, graph: &Graph) -> Result<(), Violation> {
     if components(graph, Kind::RealTime).is_empty() {
         return Ok(());
     }
     for kind in [Kind::WriteWrite, Kind::WriteRead, Kind::ReadWrite, Kind::RealTime] {
-        // A small component has few ways, and so short ones.
+        // The smallest component is likely to contain a short cycle.
         let smallest = components(graph, kind).into_iter().min_by_key(Vec::len);
         if let Some(way) = smallest.and_then(|component| shortest(graph, kind, &component)) {
             return Err(violation(kind, in_words(history, graph, &way)));
@@ -39,10 +39,10 @@ fn violation(kind: Kind, cycle: Cycle) -> Violation {
     }
 }
 
-/// A way round: each node with the dependency by which it was reached. The last is where the way starts.
+/// A cycle as a list of nodes, each with its incoming dependency. The last node is the start.
 type Way = Vec<(usize, Dependency)>;
 
-/// The shortest of the ways from some transactions of a component back to themselves.
+/// Returns the shortest cycle through any of the component's first `MAX_STARTS` transactions.
 fn shortest(graph: &Graph, up_to: Kind, component: &[usize]) -> Option<Way> {
     let mut inside = Marks::new(graph.len(), 0);
     component.iter().for_each(|node| inside.set(*node, 1));
@@ -51,14 +51,14 @@ fn shortest(graph: &Graph, up_to: Kind, component: &[usize]) -> Option<Way> {
     ways.min_by_key(|way| way.iter().filter(|(node, _)| graph.is_transaction(*node)).count())
 }
 
-/// A search, nearest nodes first, for the shortest way from a node back to itself. Helper nodes add no length.
+/// A 0-1 breadth-first search for the shortest cycle through `start`. Helper nodes have zero weight.
 struct Round<'a> {
     graph: &'a Graph,
     up_to: Kind,
     inside: &'a Marks,
     start: usize,
     distance: Marks,
-    /// From where each node was reached, and why.
+    /// The predecessor of each node, with the dependency that leads from it.
     reached: Vec<Option<(usize, Dependency)>>,
     queue: VecDeque<(usize, usize)>,
 }
@@ -73,7 +73,7 @@ impl<'a> Round<'a> {
 
     fn way(mut self) -> Option<Way> {
         while let Some((node, distance)) = self.queue.pop_front() {
-            // It was reached on a shorter way since it was put into the queue.
+            // Stale entry: a shorter path to this node was found after it was queued.
             if distance > self.distance.get(node) {
                 continue;
             }
@@ -107,7 +107,7 @@ impl<'a> Round<'a> {
         }
     }
 
-    /// The way by which a node was reached, closed by an edge from it to the start.
+    /// Reconstructs the path to `last` and closes it with the edge back to the start.
     fn back(&self, last: usize, dependency: Dependency) -> Way {
         let mut way = vec![(self.start, dependency)];
         let mut node = last;
@@ -120,7 +120,7 @@ impl<'a> Round<'a> {
     }
 }
 
-/// The steps from transaction to transaction of a way round.
+/// Converts a cycle of nodes into steps between transactions, dropping helper nodes.
 fn in_words(history: &History, graph: &Graph, way: &Way) -> Cycle {
     let stations = way.iter().filter(|(node, _)| graph.is_transaction(*node));
     let mut from = way.last().map_or(0, |(start, _)| *start);
@@ -133,7 +133,8 @@ fn in_words(history: &History, graph: &Graph, way: &Way) -> Cycle {
     Cycle { steps }
 }
 
-/// An edge of real time knows only the last moment before it. The step tells when the earlier transaction completed.
+/// Puts the earlier transaction's completion time into a real-time dependency. The edge itself only carries the time of
+/// the last helper node on the path.
 fn with_times(history: &History, from: usize, dependency: Dependency) -> Dependency {
     let completed = history.transactions.get(from).and_then(|one| one.completed_us);
     match (dependency, completed) {

@@ -1,76 +1,77 @@
-//! Why one transaction must precede another, and circles of such reasons, in words.
+//! Dependencies between transactions, dependency cycles, and their display format.
 
 use super::{Key, TransactionName, Value};
 use std::fmt;
 
-/// Transactions of which each must precede the next, and the last the first. Prints one line a step.
+/// A dependency cycle: each transaction must precede the next, and the last must precede the first. Displays as one
+/// line per step.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Cycle {
-    /// The steps in order, at least two; each starts where the one before it ends.
+    /// The steps in order, at least two; each starts where the previous one ends.
     pub steps: Vec<Step>,
 }
 
-/// One transaction that must precede another, and why.
+/// One edge of a cycle: `from` must precede `to`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Step {
-    /// The earlier.
+    /// The transaction that must come first.
     pub from: TransactionName,
-    /// The later.
+    /// The transaction that must come second.
     pub to: TransactionName,
-    /// Why.
+    /// The dependency that orders them.
     pub dependency: Dependency,
 }
 
-/// The kinds of dependency, from the most basic on (Adya, Elle).
+/// Dependency kinds as in Adya and Elle, ordered with the most basic first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Kind {
-    /// ww.
+    /// Write-write dependency (ww).
     WriteWrite,
-    /// wr.
+    /// Write-read dependency (wr).
     WriteRead,
-    /// rw, also called anti-dependency.
+    /// Read-write dependency (rw), also called an anti-dependency.
     ReadWrite,
-    /// One completed before the other was invoked.
+    /// Real-time order: one transaction completed before the other was invoked.
     RealTime,
 }
 
-/// Why one transaction must precede another.
+/// The reason that one transaction must precede another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Dependency {
-    /// Both appended to a list, one before the other.
+    /// Both transactions appended to the same list, in this order.
     WriteWrite {
-        /// Which list.
+        /// The list's key.
         key: Key,
-        /// What the earlier appended.
+        /// The value appended by the earlier transaction.
         earlier: Value,
-        /// What the later appended.
+        /// The value appended by the later transaction.
         later: Value,
     },
-    /// The later read what the earlier appended.
+    /// The later transaction read the earlier one's append.
     WriteRead {
-        /// In which list.
+        /// The list's key.
         key: Key,
-        /// What it read.
+        /// The value that was read.
         value: Value,
     },
-    /// The earlier read a list without what the later appended.
+    /// The earlier transaction read a list that lacked the later one's append.
     ReadWrite {
-        /// Which list.
+        /// The list's key.
         key: Key,
-        /// What it did not see.
+        /// The value missing from the read.
         value: Value,
     },
-    /// The earlier completed before the later was invoked.
+    /// The earlier transaction completed before the later one was invoked.
     RealTime {
-        /// When the earlier completed, in microseconds.
+        /// Completion time of the earlier transaction, in microseconds.
         completed_us: u64,
-        /// When the later was invoked, in microseconds.
+        /// Invocation time of the later transaction, in microseconds.
         invoked_us: u64,
     },
 }
 
 impl Dependency {
-    /// Its kind.
+    /// Returns the kind of this dependency.
     pub fn kind(&self) -> Kind {
         match self {
             Dependency::WriteWrite { .. } => Kind::WriteWrite,

@@ -1,38 +1,39 @@
-//! What depends on what: the edges between transactions that took effect, each from the one that must come first.
+//! The dependency graph of the transactions that took effect. Edges point from the earlier transaction to the later.
 
 use super::appends::Appends;
 use super::order::{Order, Orders};
 use super::{Dependency, EdgeCounts, History, Key, Value, reads};
 use std::collections::BTreeMap;
 
-/// An edge, at the node that it leaves.
+/// An outgoing edge.
 pub(super) struct Edge {
-    /// The node that it enters.
+    /// The target node.
     pub(super) to: usize,
-    /// Why. Through a helper node, the edge that leaves the helper tells it all.
+    /// The dependency. On a path through a helper node, the edge that leaves the helper has the accurate details.
     pub(super) dependency: Dependency,
 }
 
-/// Nodes by number: first the transactions of the history by theirs, then helper nodes, which stand for moments, or for
-/// the end of what was read of a list. Helpers spare an edge for each pair of transactions on their two sides, and form
-/// no cycle among themselves.
+/// Adjacency lists. The first nodes are the history's transactions, by index; the rest are helper nodes, each
+/// representing a completion time or the end of a list's observed prefix. A helper replaces the quadratic number of
+/// edges between the transactions on its two sides. Helpers form no cycle among themselves.
 pub(super) struct Graph {
     edges: Vec<Vec<Edge>>,
     transactions: usize,
     counts: EdgeCounts,
 }
 
-/// Readers of all that anyone read of one list, while committed appends to it stay unread.
+/// The readers of a list's whole observed prefix, for a list that also has unobserved committed appends.
 #[derive(Default)]
 struct End {
-    /// The helper node between these readers and the transactions of those appends.
+    /// The helper node between these readers and the writers of the unobserved appends.
     node: Option<usize>,
-    /// Up to two readers that made such an append themselves. They must not reach themselves through the helper.
+    /// Up to two readers that made an unobserved append themselves. They bypass the helper, which would give them a
+    /// false cycle to themselves.
     appending: Vec<usize>,
 }
 
 impl Graph {
-    /// All edges of a history whose reads are in order one by one.
+    /// Builds the graph of a history that has passed the per-read checks.
     pub(super) fn of(history: &History, appends: &Appends, orders: &Orders<'_>) -> Self {
         let transactions = history.transactions.len();
         let edges = (0..transactions).map(|_| Vec::new()).collect();
@@ -45,7 +46,7 @@ impl Graph {
         graph
     }
 
-    /// ww: from each append to the next of its list, and from the newest that was read to each that was not.
+    /// Adds ww edges: from each observed append to the next, and from the last observed append to every unobserved one.
     fn add_writes(&mut self, appends: &Appends, key: Key, order: &Order<'_>) {
         let writer = |value: &Value| appends.find(key, *value).map(|append| append.writer);
         for (earlier, later) in order.read.iter().zip(order.read.iter().skip(1)) {
@@ -60,7 +61,8 @@ impl Graph {
         }
     }
 
-    /// wr: from the newest append in each read to its reader; rw: from the reader to the first append that it lacks.
+    /// Adds wr edges from the last append in each read to the reader, and rw edges from the reader to the first append
+    /// that it missed.
     fn add_reads(&mut self, history: &History, appends: &Appends, orders: &Orders<'_>) {
         let mut ends: BTreeMap<Key, End> = BTreeMap::new();
         for (reader, key, values, order) in reads::all(history, orders) {
@@ -80,16 +82,16 @@ impl Graph {
         }
     }
 
-    /// rw: from a reader of all that was read of a list to every unread append that is not its own.
+    /// Adds rw edges from a reader of the whole observed prefix to every unobserved append other than its own.
     fn add_end(&mut self, end: &mut End, reader: usize, key: Key, order: &Order<'_>) {
-        // Writers stand in ascending order, as the index yields them.
+        // `unread` is sorted by writer, because the append index yields writers in ascending order.
         let appends_too = order.unread.binary_search_by_key(&reader, |(writer, _)| *writer).is_ok();
         if !appends_too {
             let node = *end.node.get_or_insert_with(|| self.end_node(key, order));
             let value = order.unread.first().map_or(0, |(_, value)| *value);
             self.add(reader, node, Dependency::ReadWrite { key, value });
         } else if end.appending.len() < 2 && !end.appending.contains(&reader) {
-            // Any two of these miss each other's append, so with two the history has a cycle and more would show nothing.
+            // Two such readers miss each other's append and already form a cycle, so more would add nothing.
             end.appending.push(reader);
             for &(to, value) in &order.unread {
                 self.add(reader, to, Dependency::ReadWrite { key, value });
@@ -105,13 +107,13 @@ impl Graph {
         node
     }
 
-    /// A new helper node.
+    /// Adds a helper node and returns its index.
     pub(super) fn helper(&mut self) -> usize {
         self.edges.push(Vec::new());
         self.edges.len() - 1
     }
 
-    /// Adds an edge, unless it leads from a node to itself: a transaction's own operations are in order already.
+    /// Adds an edge. Self-edges are dropped, because the order within a transaction is checked separately.
     pub(super) fn add(&mut self, from: usize, to: usize, dependency: Dependency) {
         if from == to {
             return;
@@ -128,22 +130,21 @@ impl Graph {
         *count += 1;
     }
 
-    /// How many nodes there are; they are numbered from 0.
+    /// Returns the number of nodes, helpers included.
     pub(super) fn len(&self) -> usize {
         self.edges.len()
     }
 
-    /// Whether a node is a transaction, and not a helper.
+    /// Whether a node is a transaction rather than a helper.
     pub(super) fn is_transaction(&self, node: usize) -> bool {
         node < self.transactions
     }
 
-    /// The edges that leave a node.
+    /// Returns a node's outgoing edges.
     pub(super) fn leaving(&self, node: usize) -> &[Edge] {
         self.edges.get(node).map_or(&[], Vec::as_slice)
     }
 
-    /// How many edges there are.
     pub(super) fn counts(&self) -> EdgeCounts {
         self.counts
     }

@@ -1,10 +1,32 @@
-//! Whether a recorded history of list-append transactions is strictly serializable: whether running its transactions
-//! one after another, in an order that respects real time, explains all that they read.
+//! A strict serializability checker for histories of list-append transactions.
 //!
-//! The method is Elle's (K. Kingsbury and P. Alvaro, "Elle: Inferring Isolation Anomalies from Experimental
-//! Observations", VLDB 2020) for lists. Values are unique, so the longest read of a key tells the order of its appends,
-//! and what depends on what follows. A history is strictly serializable exactly if no transaction depends on itself.
-//! The work is linear in the history, up to sorting.
+//! A history is strictly serializable if some serial order of its transactions respects real time and explains every
+//! read. The caller records a [`History`] of client invocations and outcomes and passes it to [`check`], which returns
+//! a [`Summary`] or one [`Violation`]. The checker sees only what clients saw and knows nothing about consensus.
+//!
+//! # Method
+//!
+//! The method is Elle's for lists (K. Kingsbury and P. Alvaro, "Elle: Inferring Isolation Anomalies from Experimental
+//! Observations", VLDB 2020). Appended values are unique per key, so the longest read of a key reveals its version
+//! order, and the dependencies between transactions follow from that order. A history whose reads are individually
+//! valid is strictly serializable if and only if its dependency graph is acyclic. The cost is linear in the size of the
+//! history, apart from sorting.
+//!
+//! The check runs in five stages and stops at the first violation:
+//!
+//! - `appends` indexes every append and rejects malformed histories.
+//! - `order` infers each key's version order and detects garbage reads, aborted reads (G1a) and duplicate appends.
+//! - `reads` checks each read for internal inconsistency, incompatible orders, misordered appends and intermediate
+//!   reads (G1b).
+//! - `graph` and `real_time` build the ww, wr, rw and real-time edges. Helper nodes keep the edge count linear.
+//! - `components` finds the strongly connected components, and `cycle` extracts a short [`Cycle`] of the most basic
+//!   [`Kind`] as the counterexample.
+//!
+//! # Recording a history
+//!
+//! All timestamps must come from one clock, and each value may be appended to a key at most once. Record a transaction
+//! whose result the client never learned as [`Outcome::Unknown`]: the checker treats it as committed if a committed
+//! transaction read one of its appends, and ignores it otherwise.
 
 mod appends;
 mod components;
@@ -25,101 +47,102 @@ use appends::Appends;
 use graph::Graph;
 use order::Orders;
 
-/// Names a list. Whoever records a history numbers the lists.
+/// A list's identifier, assigned by the recorder.
 pub type Key = u64;
 
-/// What is appended to a list, at most once to each.
+/// A list element. Each value is appended to a given list at most once.
 pub type Value = u64;
 
-/// All that clients asked and were told, in any order.
+/// All client transactions and their outcomes, in any order.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct History {
-    /// Finished and unfinished transactions. The place of one here is its number in reports, from 0.
+    /// Completed and incomplete transactions. Reports identify a transaction by its index here.
     pub transactions: Vec<Transaction>,
 }
 
-/// One transaction as its client saw it.
+/// One transaction as observed by its client.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Transaction {
-    /// Which client (process) asked for it. Reports name it; the check itself goes by times alone, and real time
-    /// includes the order of a client that does one thing at a time.
+    /// The client (process) that submitted it, used only in reports. The check uses timestamps alone: real-time order
+    /// already implies the session order of a sequential client.
     pub client: u64,
-    /// When the client asked, in microseconds of one clock that all clients share.
+    /// Invocation time in microseconds, on a clock shared by all clients.
     pub invoked_us: u64,
-    /// When the client was told the outcome, by the same clock. None if and only if the outcome is unknown.
+    /// Time at which the client learned the outcome, on the same clock. `None` if and only if the outcome is unknown.
     pub completed_us: Option<u64>,
-    /// What the client was told.
+    /// The outcome reported to the client.
     pub outcome: Outcome,
-    /// What it does, in order.
+    /// The operations in program order.
     pub operations: Vec<MicroOperation>,
 }
 
-/// What a client knows of its transaction's end.
+/// A transaction's outcome as known to its client.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Outcome {
-    /// It took effect.
+    /// The transaction took effect.
     Committed,
-    /// It had no effect and never will have. What it read is not judged.
+    /// The transaction had no effect and never will. Its reads are not checked.
     Aborted,
-    /// It may have taken effect since its invocation, may yet, or never will. It counts as committed once a committed
-    /// transaction reads one of its appends; if none does, nothing that was seen depends on it.
+    /// The transaction may take effect at any time after its invocation, or never. It counts as committed if a
+    /// committed transaction reads one of its appends; otherwise no observation depends on it.
     Unknown,
 }
 
-/// One step of a transaction.
+/// One operation of a transaction.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum MicroOperation {
-    /// Puts a value at the end of a list.
+    /// Appends a value to a list.
     Append {
-        /// Which list.
+        /// The list's key.
         key: Key,
-        /// What is put there. No other append of the history has this key and this value.
+        /// The appended value. The pair of key and value must be unique in the history.
         value: Value,
     },
     /// Reads a whole list.
     Read {
-        /// Which list.
+        /// The list's key.
         key: Key,
-        /// The list as read, oldest append first, the transaction's own earlier ones included. None if the client did
-        /// not see it: always if the outcome is unknown, never if it is committed.
+        /// The list as read, oldest first, including the transaction's own earlier appends. `None` if the client did
+        /// not see the result: always for an unknown outcome, never for a committed one.
         values: Option<Vec<Value>>,
     },
 }
 
-/// How much a history that passes held, so that one can tell a check of much from a check of nothing.
+/// Size of a history that passed, so that callers can detect a vacuous check.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Summary {
-    /// All transactions of the history.
+    /// Total number of transactions.
     pub transactions: usize,
-    /// Those whose outcome is committed.
+    /// Number of committed transactions.
     pub committed: usize,
-    /// Those of unknown outcome that took effect, as their appends were read.
+    /// Number of transactions with unknown outcome that are inferred to have committed, because their appends were
+    /// read.
     pub inferred: usize,
-    /// Keys that were read or appended to.
+    /// Number of keys read or appended to.
     pub keys: usize,
-    /// Edges between transactions, before search.
+    /// Number of edges in the dependency graph.
     pub edges: EdgeCounts,
 }
 
-/// Edges by kind. Edges through a helper node count for each half.
+/// Edge counts by kind. A dependency through a helper node counts both its edge into and its edge out of the helper.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct EdgeCounts {
-    /// From an append to the next one of its key.
+    /// Edges from an append to the next append to the same key.
     pub write_write: usize,
-    /// From an append to a read that saw it as the newest.
+    /// Edges from an append to a read that ends with it.
     pub write_read: usize,
-    /// From a read to the first append that it did not see.
+    /// Edges from a read to the first append that it missed.
     pub read_write: usize,
-    /// Into, between and out of moments of real time.
+    /// Edges into, between and out of the helper nodes for completion times.
     pub real_time: usize,
 }
 
-/// Judges a history. Two times that are equal count as concurrent.
+/// Checks a history for strict serializability. Equal timestamps count as concurrent.
 ///
 /// # Errors
 ///
-/// [`Violation::Malformed`] if it is no history, which is the recorder's fault; otherwise the first reason found why it
-/// is not strictly serializable, the most basic kind first. A history with many violations yields one.
+/// [`Violation::Malformed`] if the recording is invalid, which is a bug in the recorder. Otherwise the first anomaly
+/// found, most basic kind first. Only one violation is returned, even if the history has many.
 pub fn check(history: &History) -> Result<Summary, Violation> {
     let appends = Appends::of(history)?;
     let orders = Orders::of(history, &appends)?;
@@ -138,12 +161,12 @@ pub fn check(history: &History) -> Result<Summary, Violation> {
 }
 
 impl History {
-    /// The name of a transaction in reports.
+    /// Returns the name that reports use for a transaction.
     fn name(&self, number: usize) -> TransactionName {
         TransactionName { number, client: self.transactions.get(number).map_or(0, |one| one.client) }
     }
 
-    /// Each committed transaction with its number.
+    /// Returns the committed transactions with their indexes.
     fn committed(&self) -> impl Iterator<Item = (usize, &Transaction)> {
         let numbered = self.transactions.iter().enumerate();
         numbered.filter(|(_, transaction)| transaction.outcome == Outcome::Committed)
@@ -151,7 +174,7 @@ impl History {
 }
 
 impl Transaction {
-    /// The lists that it read, in order.
+    /// Returns the reads that have a result, in program order.
     fn reads(&self) -> impl Iterator<Item = (Key, &[Value])> {
         self.operations.iter().filter_map(|operation| match operation {
             MicroOperation::Read { key, values: Some(values) } => Some((*key, values.as_slice())),

@@ -1,34 +1,34 @@
-//! The order of each list's appends, as the longest read of the list tells it.
+//! The version order of each list, inferred from its longest read.
 
 use super::appends::Appends;
 use super::{History, Key, Outcome, Value, Violation};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-/// What is known of one list.
+/// The version order of one list.
 #[derive(Default)]
 pub(super) struct Order<'a> {
-    /// The longest list that a committed transaction read, oldest append first; empty if none read any.
+    /// The observed prefix: the longest read by a committed transaction, oldest first. Empty if there is no read.
     pub(super) read: &'a [Value],
-    /// Who read it: the first, if several did.
+    /// The first transaction that made that read.
     pub(super) reader: usize,
-    /// Transactions that took effect and have appends which no read shows, each with the first of these. They come after
-    /// all that was read, in an order that nobody saw.
+    /// Transactions that took effect and have unobserved appends, each with its first such value. These appends follow
+    /// the observed prefix in an unknown order.
     pub(super) unread: Vec<(usize, Value)>,
 }
 
-/// The orders of all lists.
+/// The version orders of all lists.
 pub(super) struct Orders<'a> {
     by_key: BTreeMap<Key, Order<'a>>,
-    /// Transactions of unknown outcome that took effect.
+    /// Transactions with unknown outcome that are inferred to have committed.
     inferred: BTreeSet<usize>,
 }
 
 impl<'a> Orders<'a> {
-    /// Takes the longest reads, and looks at what they hold.
+    /// Finds and validates the longest read of each list.
     ///
     /// # Errors
     ///
-    /// If a longest read holds what no list of committed appends can hold.
+    /// If a longest read contains a garbage, aborted or duplicate value.
     pub(super) fn of(history: &'a History, appends: &Appends) -> Result<Self, Violation> {
         let mut orders = Orders { by_key: BTreeMap::new(), inferred: BTreeSet::new() };
         orders.take_longest(history, appends);
@@ -72,22 +72,20 @@ impl<'a> Orders<'a> {
         }
     }
 
-    /// Whether a transaction took effect: committed, or of unknown outcome with an append that was read.
+    /// Whether a transaction took effect: it committed, or its outcome is unknown and one of its appends was read.
     pub(super) fn takes_effect(&self, history: &History, number: usize) -> bool {
         effective(history, &self.inferred, number)
     }
 
-    /// What is known of a list.
     pub(super) fn get(&self, key: Key) -> Option<&Order<'a>> {
         self.by_key.get(&key)
     }
 
-    /// All lists with what is known of them.
     pub(super) fn iter(&self) -> impl Iterator<Item = (Key, &Order<'a>)> {
         self.by_key.iter().map(|(key, order)| (*key, order))
     }
 
-    /// How many lists there are.
+    /// Returns the number of lists.
     pub(super) fn keys(&self) -> usize {
         self.by_key.len()
     }
@@ -102,11 +100,11 @@ fn effective(history: &History, inferred: &BTreeSet<usize>, number: usize) -> bo
     committed || inferred.contains(&number)
 }
 
-/// Whether a list as read holds only appends of transactions that did not abort, each once.
+/// Checks that every value in a read was appended by a transaction that did not abort, and appears only once.
 ///
 /// # Errors
 ///
-/// The first value that is not so.
+/// A garbage read, aborted read or duplicate append, for the first offending value.
 pub(super) fn sound(
     history: &History,
     appends: &Appends,

@@ -1,15 +1,15 @@
-//! Reads that no order of transactions explains, one by one.
+//! Per-read checks, for anomalies that need no dependency graph.
 
 use super::appends::Appends;
 use super::order::{Order, Orders, sound};
 use super::{History, Key, MicroOperation, Transaction, Value, Violation};
 use std::collections::BTreeMap;
 
-/// Looks at all that committed transactions read.
+/// Checks every read of every committed transaction.
 ///
 /// # Errors
 ///
-/// The first read that is wrong by itself, or beside the longest read of its list.
+/// The first read that is invalid by itself or conflicts with the longest read of its list.
 pub(super) fn check(history: &History, appends: &Appends, orders: &Orders<'_>) -> Result<(), Violation> {
     let reads = Reads { history, appends };
     for (number, transaction) in history.committed() {
@@ -27,7 +27,7 @@ pub(super) fn check(history: &History, appends: &Appends, orders: &Orders<'_>) -
     Ok(())
 }
 
-/// Each read of a committed transaction, beside what is known of its list.
+/// Returns every read of a committed transaction, with the version order of its list.
 pub(super) fn all<'a>(
     history: &'a History,
     orders: &'a Orders<'a>,
@@ -38,12 +38,12 @@ pub(super) fn all<'a>(
     })
 }
 
-/// What a transaction knows of a list by itself.
+/// A transaction's own view of a list.
 #[derive(Default)]
 struct Known<'a> {
-    /// What it read last.
+    /// Its latest read.
     read: Option<&'a [Value]>,
-    /// What it appended since.
+    /// Its appends since that read.
     appended: Vec<Value>,
 }
 
@@ -53,7 +53,8 @@ struct Reads<'a> {
 }
 
 impl<'a> Reads<'a> {
-    /// Whether a transaction's reads show its own appends and what it read before, as if it ran alone.
+    /// Checks internal consistency: each read must reflect the transaction's own earlier reads and appends, as if it
+    /// ran in isolation.
     fn internal(&self, number: usize, transaction: &'a Transaction) -> Result<(), Violation> {
         let mut lists: BTreeMap<Key, Known<'a>> = BTreeMap::new();
         for (operation, step) in transaction.operations.iter().enumerate() {
@@ -63,7 +64,7 @@ impl<'a> Reads<'a> {
                     let (key, values) = (*key, values.as_deref().unwrap_or_default());
                     let known = lists.entry(key).or_default();
                     if !self.fits(number, key, known, values) {
-                        // What stands in the list may say more than that the list is not the expected one.
+                        // Prefer a more specific anomaly, such as a garbage read, if the list contains one.
                         sound(self.history, self.appends, number, key, values)?;
                         let transaction = self.history.name(number);
                         return Err(Violation::InternalInconsistency { transaction, operation, key });
@@ -75,8 +76,8 @@ impl<'a> Reads<'a> {
         Ok(())
     }
 
-    /// Whether a list is what the transaction knows of it. A first read may begin with anything but the transaction's own
-    /// appends: an own append there was read before it was made, or out of order.
+    /// Whether a read matches the transaction's own view. A first read may start with any values except the
+    /// transaction's own: one of those would have been read before it was appended, or out of order.
     fn fits(&self, number: usize, key: Key, known: &Known<'_>, values: &[Value]) -> bool {
         match (known.read, values.strip_suffix(known.appended.as_slice())) {
             (_, None) => false,
@@ -88,7 +89,7 @@ impl<'a> Reads<'a> {
         }
     }
 
-    /// Whether the longest read of the list begins with this one.
+    /// Checks that a read is a prefix of the list's longest read.
     fn compatible(
         &self,
         number: usize,
@@ -110,7 +111,7 @@ impl<'a> Reads<'a> {
         }
     }
 
-    /// Whether the longest read shows each transaction's appends in the order in which it made them, from the first on.
+    /// Checks that the longest read contains a prefix of each transaction's appends, in program order.
     fn in_order_of_program(&self, key: Key, order: &Order<'_>) -> Result<(), Violation> {
         let mut seen: BTreeMap<usize, usize> = BTreeMap::new();
         for &value in order.read {
@@ -128,7 +129,8 @@ impl<'a> Reads<'a> {
         Ok(())
     }
 
-    /// Whether what others appended, at the end of a list as read, is all that its writer appended to it.
+    /// Checks for an intermediate read (G1b): the last value by another transaction must be that transaction's final
+    /// append to the list.
     fn not_intermediate(&self, number: usize, key: Key, values: &[Value]) -> Result<(), Violation> {
         let others = values.iter().rev().find(|value| !self.appends.made_by(number, key, **value));
         let Some((&value, append)) = others.and_then(|value| Some((value, self.appends.find(key, *value)?)))

@@ -1,12 +1,14 @@
-//! Edges of real time, as many as there are transactions, instead of one for each pair: a chain of moments, which a
-//! transaction enters where it completes and another leaves where it is invoked later.
+//! Real-time edges of the dependency graph.
+//!
+//! Completion times form a chain of helper nodes. A transaction has an edge to the node of its completion, and an edge
+//! from the last node before its invocation. This takes a linear number of edges instead of one per pair.
 
 use super::graph::Graph;
 use super::order::Orders;
 use super::{Dependency, History, Transaction};
 
 impl Graph {
-    /// From every transaction that completed to all that were invoked after that.
+    /// Adds a path from every completed transaction to all transactions invoked after its completion.
     pub(super) fn add_real_time(&mut self, history: &History, orders: &Orders<'_>) {
         let numbered = history.transactions.iter().enumerate();
         let effective: Vec<_> =
@@ -25,7 +27,8 @@ impl Graph {
         }
     }
 
-    /// A helper node for each moment at which something completed, each before the next, with its time in microseconds.
+    /// Chains one helper node per distinct completion time, in ascending order. Returns each time, in microseconds,
+    /// with its node.
     fn chain(&mut self, effective: &[(usize, &Transaction)]) -> Vec<(u64, usize)> {
         let mut times: Vec<u64> = effective.iter().filter_map(|(_, one)| one.completed_us).collect();
         times.sort_unstable();

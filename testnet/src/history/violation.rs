@@ -1,155 +1,157 @@
-//! What can be wrong with a history, in words. The names are Adya's and Elle's.
+//! The anomalies that the checker reports, named as in Adya and Elle.
 
 use super::{Cycle, Key, Value};
 use std::fmt;
 
-/// A transaction as reports name it: `T7 (client 2)`.
+/// A transaction's name in reports, such as `T7 (client 2)`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TransactionName {
-    /// Its place in the history, from 0.
+    /// The transaction's index in the history.
     pub number: usize,
-    /// Its client.
+    /// The client that submitted it.
     pub client: u64,
 }
 
-/// Why a recording is no history: a mistake of the recorder, which says nothing about the system.
+/// An invalid recording. It indicates a bug in the recorder and says nothing about the system under test.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Malformed {
-    /// Times run backwards.
+    /// The completion time precedes the invocation time.
     #[error("{0} completed before it was invoked")]
     CompletedBeforeInvoked(TransactionName),
-    /// It is committed or aborted at no time, or unknown at a time.
+    /// A known outcome has no completion time, or an unknown outcome has one.
     #[error("{0} must have a completion time if its outcome is known, and none if it is unknown")]
     CompletionAgainstOutcome(TransactionName),
-    /// It is committed and what it read is not there, or unknown and it is.
+    /// A committed transaction lacks a read result, or a transaction with unknown outcome has one.
     #[error("{0} must have the lists that it read if it committed, and none if its outcome is unknown")]
     ReadAgainstOutcome(TransactionName),
-    /// Two appends can't be told apart, or one was recorded twice.
+    /// Two appends have the same key and value, or one append was recorded twice.
     #[error("{first} and {second} both append {value} to key {key}, where each value may be appended once")]
     ValueNotUnique {
-        /// The earlier in the history.
+        /// The transaction that comes first in the history.
         first: TransactionName,
-        /// The later, or the same again.
+        /// The other transaction, which may be the same one.
         second: TransactionName,
-        /// To which list.
+        /// The list's key.
         key: Key,
-        /// What both append.
+        /// The repeated value.
         value: Value,
     },
 }
 
-/// Why a history is not strictly serializable.
+/// An anomaly that shows that a history is not strictly serializable.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Violation {
-    /// The recording itself is wrong.
+    /// The recording itself is invalid.
     #[error("this is no history: {0}")]
     Malformed(#[from] Malformed),
     /// An append took effect twice.
     #[error("duplicate append: {reader} read {value} twice in key {key}")]
     DuplicateAppend {
-        /// Who saw it.
+        /// The reading transaction.
         reader: TransactionName,
-        /// In which list.
+        /// The list's key.
         key: Key,
-        /// What stands there twice.
+        /// The value that appears twice.
         value: Value,
     },
-    /// A value from nowhere (Elle: garbage read).
+    /// A read returned a value that no transaction appended (Elle: garbage read).
     #[error("garbage read: {reader} read {value} in key {key}, which nobody appended there")]
     GarbageRead {
-        /// Who saw it.
+        /// The reading transaction.
         reader: TransactionName,
-        /// In which list.
+        /// The list's key.
         key: Key,
-        /// What it saw.
+        /// The value that was read.
         value: Value,
     },
-    /// A transaction that had no effect had one (Adya: G1a).
+    /// A read returned an aborted transaction's append (Adya: G1a).
     #[error(
         "aborted read: {reader} read {value} in key {key}, which {writer} appended, and {writer} aborted"
     )]
     AbortedRead {
-        /// Who saw it.
+        /// The reading transaction.
         reader: TransactionName,
-        /// Who appended it and aborted.
+        /// The aborted transaction.
         writer: TransactionName,
-        /// In which list.
+        /// The list's key.
         key: Key,
-        /// What it saw.
+        /// The value that was read.
         value: Value,
     },
-    /// The state in the middle of a transaction was seen (Adya: G1b).
+    /// A read returned another transaction's intermediate state (Adya: G1b).
     #[error(
         "intermediate read: {reader} read key {key} up to {value} of {writer}, without the append of {missing} that {writer} made after it"
     )]
     IntermediateRead {
-        /// Who saw it.
+        /// The reading transaction.
         reader: TransactionName,
-        /// Whose appends it saw a part of.
+        /// The transaction whose appends were partly visible.
         writer: TransactionName,
-        /// In which list.
+        /// The list's key.
         key: Key,
-        /// The newest that it saw.
+        /// The writer's last visible append.
         value: Value,
         /// The writer's next append to the same list.
         missing: Value,
     },
-    /// A transaction does not see what it did or saw itself (Elle: internal).
+    /// A read contradicts the transaction's own earlier reads or appends (Elle: internal).
     #[error(
         "internal inconsistency: operation {operation} of {transaction} reads key {key} other than its own appends and earlier reads make it"
     )]
     InternalInconsistency {
-        /// Which transaction.
+        /// The inconsistent transaction.
         transaction: TransactionName,
-        /// Which of its operations, from 0.
+        /// Index of the read among its operations.
         operation: usize,
-        /// Which list it reads there.
+        /// The key that was read.
         key: Key,
     },
-    /// Two reads of a list that only grows, of which neither begins with the other (Elle: incompatible order).
+    /// Two reads of an append-only list diverge: neither is a prefix of the other (Elle: incompatible order).
     #[error(
         "incompatible orders: at place {place} of key {key}, from 0, {first} read {first_value} and {second} read {second_value}"
     )]
     IncompatibleOrders {
-        /// Which list.
+        /// The list's key.
         key: Key,
-        /// Where they part, from 0.
+        /// The first index at which the reads differ.
         place: usize,
-        /// Who read one order.
+        /// The transaction that made the longest read.
         first: TransactionName,
-        /// What it read there.
+        /// The value that `first` read at that index.
         first_value: Value,
-        /// Who read the other.
+        /// The transaction that made the conflicting read.
         second: TransactionName,
-        /// What that one read there.
+        /// The value that `second` read at that index.
         second_value: Value,
     },
-    /// A list holds a transaction's appends in another order than it made them, or one of them without an earlier one.
+    /// A list contains a transaction's appends out of program order, or skips one of them.
     #[error(
         "misordered appends: {reader} read {value} of {writer} in key {key}, and not before it the {missing} that {writer} appended earlier"
     )]
     MisorderedAppends {
-        /// Who saw it.
+        /// The reading transaction.
         reader: TransactionName,
-        /// Whose appends they are.
+        /// The appending transaction.
         writer: TransactionName,
-        /// In which list.
+        /// The list's key.
         key: Key,
-        /// The later append, which stands there.
+        /// The later append, which is in the list.
         value: Value,
-        /// The earlier append, which does not stand before it.
+        /// The earlier append, which should precede it.
         missing: Value,
     },
-    /// Appends alone are in no order (Adya: G0).
+    /// A cycle of ww dependencies (Adya: G0).
     #[error("write cycle:\n{0}")]
     WriteCycle(Cycle),
-    /// Information flows in a circle: appends and reads of them are in no order (Adya: G1c).
+    /// Circular information flow: a cycle of ww and wr dependencies (Adya: G1c).
     #[error("information cycle:\n{0}")]
     InformationCycle(Cycle),
-    /// Some read missed an append that must precede it (Adya: G-single with one anti-dependency, G2 with more).
+    /// A cycle with anti-dependencies: a read missed an append that must precede it (Adya: G-single with one
+    /// anti-dependency, G2 with more).
     #[error("anti-dependency cycle:\n{0}")]
     AntiDependencyCycle(Cycle),
-    /// Serializable, in no order that respects real time. A committed append that a later read lacks comes out so.
+    /// The history is serializable, but in no order that respects real time. A stale read, which misses an append
+    /// committed before it began, is reported this way.
     #[error("real-time cycle (serializable, but not strictly):\n{0}")]
     RealTimeCycle(Cycle),
 }
