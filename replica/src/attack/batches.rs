@@ -1,4 +1,4 @@
-//! An attacker that abuses batches: what it says that it holds it gives to nobody, and as a leader it names what is of no use.
+//! Attacks on batch availability: withholding acknowledged batches, and proposing useless ones.
 
 use super::{Chance, Letter, Lies, Said, Signer};
 use crate::Message;
@@ -6,14 +6,15 @@ use witan_types::{
     Batch, BatchName, Block, HeldBatch, Holders, QuorumSignatures, Signature, ValidatorIndex, Wire, sha256,
 };
 
-/// The most names kept to be named again.
+/// Maximum number of certified batches kept for reuse.
 const KEPT: usize = 64;
-/// For how long what it makes up may be named, in milliseconds.
+/// The lifetime of a fabricated batch, in milliseconds.
 const MADE_UP_FOR_MS: u64 = 5_000;
 
-/// Each of its batches reaches about half of the others, always the same ones: with itself they are a quorum at times, and at times too
-/// few. So does the word that a quorum holds it. It says that it holds what others make, and gives batches to nobody. A third of its
-/// proposals name a batch that nobody has, under signatures that are none, and a third one that was in a block before.
+/// Sends each batch and each certificate to about half of the peers, the same half on every retransmission,
+/// so that only some batches reach a quorum. Acknowledges other members' batches but serves none. A third of
+/// the proposals reference a nonexistent batch with a forged certificate, and another third reuse an earlier
+/// batch.
 pub(super) fn withhold_batches(
     letter: &Letter,
     named: &mut Vec<HeldBatch>,
@@ -55,7 +56,8 @@ fn keep(named: &mut Vec<HeldBatch>, held: HeldBatch, chance: &mut dyn Chance) {
     }
 }
 
-/// Another block, the same for all who hear of it. None if it stays as it is.
+/// Adds a useless batch to a block, identically for all recipients. Returns `None` to leave the block
+/// unchanged.
 fn naming(block: &Block, named: &[HeldBatch], signer: Signer<'_>) -> Option<Block> {
     let id = block.id();
     let draw = usize::from(*id.0.as_bytes().first()?);
@@ -70,7 +72,7 @@ fn naming(block: &Block, named: &[HeldBatch], signer: Signer<'_>) -> Option<Bloc
     Some(other)
 }
 
-/// A batch that nobody has. One signature is good.
+/// Fabricates a batch whose certificate has at most one valid signature, the attacker's.
 fn made_up(block: &Block, Signer { instance, key }: Signer<'_>) -> HeldBatch {
     let digest = sha256(&[b"a batch that nobody has", block.id().0.as_bytes()]);
     let until_ms = block.header.time_ms.saturating_add(MADE_UP_FOR_MS);

@@ -1,22 +1,22 @@
-//! Attackers that change no word: they hold back, leave out, and repeat.
+//! Attacks that delay, drop or replay messages without modifying them.
 
 use super::{Chance, Letter, Lies, Said};
 use crate::Message;
 use std::sync::Arc;
 use witan_types::{Wire, sha256};
 
-/// The longest that a message is held back, in microseconds: past the longest time-out.
+/// Maximum delay of a message in microseconds, chosen to exceed the longest timeout.
 const HELD_BACK: u64 = 2_500_000;
-/// The most messages kept to be sent again.
+/// Maximum number of messages kept for replay.
 const KEPT: usize = 64;
 
-/// Everything leaves late, some of it in time.
+/// Delays most messages by a random time, so that only some arrive before a timeout.
 pub(super) fn delay(letter: &Letter, chance: &mut dyn Chance) -> Vec<Said> {
     let after_us = if chance.chance(30) { 0 } else { chance.below(HELD_BACK) };
     vec![Said { after_us, ..letter.truly() }]
 }
 
-/// A proposal reaches about half of the others, each time another half.
+/// Sends each proposal to about half of the peers, a different half each time.
 pub(super) fn withhold(letter: &Letter, lies: &dyn Lies) -> Vec<Said> {
     let proposal = match Message::decode(&letter.bytes) {
         Ok(Message::Engine(bytes)) => lies.is_proposal(&bytes),
@@ -27,7 +27,7 @@ pub(super) fn withhold(letter: &Letter, lies: &dyn Lies) -> Vec<Said> {
     if withheld { Vec::new() } else { vec![letter.truly()] }
 }
 
-/// Now and then an old message comes along, whoever it was for.
+/// Sometimes adds an old message, regardless of its original recipient.
 pub(super) fn replay(letter: &Letter, said: &mut Vec<Arc<[u8]>>, chance: &mut dyn Chance) -> Vec<Said> {
     let mut says = vec![letter.truly()];
     if chance.chance(40) {

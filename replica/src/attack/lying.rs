@@ -1,11 +1,11 @@
-//! Attackers that say something else than the replica they wrap.
+//! Attacks that modify the wrapped replica's messages.
 
 use super::{Chance, Letter, Lies, Said, Signer};
 use crate::Message;
 use crate::message::Heartbeat;
 use witan_types::{Hash, SealShare, SecretKey, ValidatorIndex, Wire};
 
-/// Some hear what the replica says, the others what contradicts it; now and then one hears both.
+/// Sends the original to some peers and a conflicting message to the others. Occasionally sends a peer both.
 pub(super) fn equivocate(
     letter: &Letter,
     signer: Signer<'_>,
@@ -27,7 +27,7 @@ pub(super) fn equivocate(
     }
 }
 
-/// Half of the messages arrive changed: a few bytes, or cut.
+/// Corrupts half of the messages by changing a few bytes, and sometimes truncates them.
 pub(super) fn corrupt(letter: &Letter, chance: &mut dyn Chance) -> Vec<Said> {
     if chance.chance(50) {
         return vec![letter.truly()];
@@ -44,7 +44,7 @@ pub(super) fn corrupt(letter: &Letter, chance: &mut dyn Chance) -> Vec<Said> {
     vec![letter.saying(bytes)]
 }
 
-/// Whatever helps others to catch up is false, and so is how it says it stands.
+/// Falsifies catch-up messages and heartbeats.
 pub(super) fn mislead_sync(letter: &Letter, lies: &dyn Lies, chance: &mut dyn Chance) -> Vec<Said> {
     let lie = match Message::decode(&letter.bytes) {
         Ok(Message::Engine(bytes)) => lies.misleading(&bytes, chance).map(Message::Engine),
@@ -94,7 +94,7 @@ fn wrong_blocks(mut blocks: Vec<witan_types::SealedBlock>, chance: &mut dyn Chan
     Message::Blocks(blocks)
 }
 
-/// Some are told of a result that nobody has, under a good signature; some of both.
+/// Sends validly signed shares of a false result, half of the time together with the true shares.
 pub(super) fn false_shares(
     letter: &Letter,
     place: ValidatorIndex,

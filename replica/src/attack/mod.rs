@@ -1,5 +1,5 @@
-//! Validators that lie: an attacker runs the production replica and says something else than it does. For the simulator,
-//! and for rehearsals on networks whose genesis says `devnet`.
+//! Byzantine fault injection. An attacker runs the production replica and rewrites its outgoing messages.
+//! Used by the simulator and by fault drills on networks whose genesis sets `devnet`.
 
 mod batches;
 mod dialect;
@@ -19,38 +19,39 @@ use std::sync::Arc;
 use witan_consensus::engine::Instance;
 use witan_types::{EngineKind, HeldBatch, SecretKey, ValidatorIndex, Wire as _};
 
-/// What an attacker does.
+/// A Byzantine behaviour.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Attack {
-    /// Says nothing.
+    /// Sends nothing.
     Mute,
-    /// Tells some one thing and others another: two proposals, two votes.
+    /// Sends conflicting proposals and votes to different peers.
     Equivocate,
-    /// Holds what it says back, often for longer than a time-out.
+    /// Delays its messages, often beyond a timeout.
     Delay,
-    /// Sends its proposals to some only.
+    /// Sends its proposals to only some peers.
     Withhold,
-    /// Runs twice with one key and one name, each half heard by a part of the group.
+    /// Runs two instances with the same key and identity, each connected to a part of the group.
     Twin,
-    /// Comes back again and again without its consensus records, and votes on.
+    /// Restarts repeatedly without its consensus records and keeps voting.
     Forget,
-    /// Sends old messages again.
+    /// Replays old messages.
     Replay,
-    /// Changes bytes of what it sends.
+    /// Corrupts bytes of its messages.
     Corrupt,
-    /// Answers whoever catches up with lies, and lies about how it stands.
+    /// Sends false catch-up responses and false heartbeats.
     MisleadSync,
-    /// Signs results that nobody has.
+    /// Signs false execution results.
     FalseShares,
-    /// Keeps its batches from many, gives none to who asks, and as a leader names what nobody has or what is done.
+    /// Withholds its batches from many peers and serves none on request. As leader, references nonexistent or
+    /// already executed batches.
     WithholdBatches,
-    /// As a leader, proposes one empty block shortly before each timeout.
+    /// As leader, proposes one empty block shortly before each timeout.
     SlowLeader,
 }
 
 impl Attack {
-    /// All there are.
+    /// All attacks.
     pub const ALL: [Attack; 12] = [
         Attack::Mute,
         Attack::Equivocate,
@@ -96,7 +97,7 @@ impl FromStr for Attack {
     }
 }
 
-/// Whether an encoded [`crate::Message`] of a group under this engine brings a new block to be voted on.
+/// Whether an encoded [`crate::Message`] is a block proposal under this engine.
 pub fn is_proposal(engine: EngineKind, bytes: &[u8]) -> bool {
     match crate::Message::decode(bytes) {
         Ok(crate::Message::Engine(bytes)) => lies(engine).is_proposal(&bytes),
@@ -104,22 +105,22 @@ pub fn is_proposal(engine: EngineKind, bytes: &[u8]) -> bool {
     }
 }
 
-/// Where an attacker's chance comes from: a seed, or the machine.
+/// An attacker's source of randomness, seeded or from the system.
 pub trait Chance {
-    /// Any number.
+    /// Returns a random number.
     fn number(&mut self) -> u64;
 
-    /// A number below `end`; 0 if there is none. The bias of the remainder is no matter here.
+    /// Returns a random number below `end`, or 0 if `end` is 0. Modulo bias does not matter here.
     fn below(&mut self, end: u64) -> u64 {
         self.number().checked_rem(end).unwrap_or(0)
     }
 
-    /// A place in a list of this length.
+    /// Returns a random index into a list of this length.
     fn place(&mut self, length: usize) -> usize {
         usize::try_from(self.below(length as u64)).unwrap_or(0)
     }
 
-    /// True this many times out of a hundred.
+    /// Returns true with a probability of `percent` in 100.
     fn chance(&mut self, percent: u64) -> bool {
         self.below(100) < percent
     }
@@ -128,43 +129,43 @@ pub trait Chance {
 /// A message that the wrapped replica sends to one node.
 #[derive(Clone, Debug)]
 pub struct Letter {
-    /// The receiver's place among the nodes: some of them hear one thing, the others another.
+    /// The receiver's node index, by which attacks send different messages to different peers.
     pub to: usize,
     /// An encoded [`crate::Message`].
     pub bytes: Arc<[u8]>,
 }
 
-/// What an attacker says in its stead.
+/// A message that the attacker sends in place of the original.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Said {
-    /// How many microseconds later.
+    /// The delay before sending, in microseconds.
     pub after_us: u64,
-    /// Whether it comes by itself, even where the letter was a request or an answer.
+    /// Whether to send it as a one-way message, even if the original was a request or a response.
     pub unasked: bool,
-    /// The message.
+    /// The encoded message.
     pub bytes: Arc<[u8]>,
 }
 
 impl Letter {
-    /// Unchanged.
+    /// Returns the original message, unchanged and without delay.
     pub fn truly(&self) -> Said {
         Said { after_us: 0, unasked: false, bytes: Arc::clone(&self.bytes) }
     }
 
-    /// In other words.
+    /// Returns `bytes` in place of the original message.
     fn saying(&self, bytes: impl Into<Arc<[u8]>>) -> Said {
         Said { bytes: bytes.into(), ..self.truly() }
     }
 }
 
-/// Whose key signs a lie, and where the signature counts.
+/// The key and signing domain for forged messages.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Signer<'a> {
     instance: &'a Instance,
     key: &'a SecretKey,
 }
 
-/// One validator that lies in one group.
+/// One Byzantine validator in one group.
 #[derive(Debug)]
 pub struct Attacker {
     attack: Attack,
@@ -172,14 +173,14 @@ pub struct Attacker {
     lies: &'static dyn Lies,
     place: ValidatorIndex,
     key: SecretKey,
-    /// What was said before, for [`Attack::Replay`].
+    /// Earlier messages, for [`Attack::Replay`].
     said: Vec<Arc<[u8]>>,
-    /// Batches that a quorum said it holds, for [`Attack::WithholdBatches`].
+    /// Certified batches, for [`Attack::WithholdBatches`].
     named: Vec<HeldBatch>,
 }
 
 impl Attacker {
-    /// A member of the group of `instance`, whose engine this is.
+    /// Creates an attacker for the member at index `place` of the group in `instance`, which runs `engine`.
     pub fn new(
         attack: Attack,
         instance: Instance,
@@ -190,13 +191,13 @@ impl Attacker {
         Attacker { attack, instance, lies: lies(engine), place, key, said: Vec::new(), named: Vec::new() }
     }
 
-    /// What it does.
+    /// The attack that this validator performs.
     pub fn attack(&self) -> Attack {
         self.attack
     }
 
-    /// The messages sent in place of a letter. [`Attack::Twin`], [`Attack::Forget`] and [`Attack::SlowLeader`] change
-    /// no message: whoever runs the replica stages them.
+    /// Returns the messages to send in place of `letter`. [`Attack::Twin`], [`Attack::Forget`] and
+    /// [`Attack::SlowLeader`] change no message: the host implements them.
     pub fn say(&mut self, letter: &Letter, chance: &mut dyn Chance) -> Vec<Said> {
         let signer = Signer { instance: &self.instance, key: &self.key };
         match self.attack {

@@ -1,7 +1,8 @@
-//! The slow leader: it proposes one empty block shortly before each timeout, and follows the protocol otherwise.
+//! The slow-leader attack: one empty block shortly before each timeout, and correct behaviour otherwise.
 //!
-//! The attack wraps the engine, because rewriting its messages would break the chain of a pipelining leader. It times
-//! each proposal by the engine's own view timer, so it adapts to whatever timeout the honest members apply to it.
+//! The attack wraps the engine, because rewriting its messages would break the chain of a pipelining leader.
+//! It times each proposal by the engine's own view timer, so it adapts to whatever timeout the honest members
+//! apply to it.
 
 use crate::{Now, Open, Opened, Replica, open_group};
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -14,11 +15,11 @@ use witan_consensus::pbft::Pbft;
 use witan_ledger::{LedgerError, Store};
 use witan_types::{Block, Committee, EngineKind, FaultModel, Payload, ValidatorIndex, Wire};
 
-/// The share of the timeout that passes before a proposal, in percent. The rest covers jitter and the votes.
+/// The percentage of the timeout that passes before a proposal. The rest covers jitter and the votes.
 const DELAY_PERCENT: u32 = 80;
 
-/// Like [`open_group`], for a validator that plays [`Attack::SlowLeader`](super::Attack::SlowLeader). Raft tolerates no
-/// attackers, and opens unchanged.
+/// Like [`open_group`], for a validator that performs [`Attack::SlowLeader`](super::Attack::SlowLeader). Raft
+/// tolerates no Byzantine faults, so a Raft group opens unchanged.
 ///
 /// # Errors
 /// As [`open_group`].
@@ -55,14 +56,14 @@ impl<T: Wire> Wire for Timer<T> {
 #[derive(Debug)]
 struct Slow<E> {
     engine: E,
-    /// The host's newest answer to a turn.
+    /// The latest payload for a turn, not yet given to the engine.
     held: Option<(Turn, Draft)>,
     /// Whether the view timer is about to fire.
     is_due: bool,
 }
 
 impl<E: Engine> Slow<E> {
-    /// Passes the engine's outputs on, and schedules a proposal whenever they set the view timer.
+    /// Forwards the engine's outputs, and schedules a proposal whenever they set the view timer.
     fn wrap(&mut self, outputs: Outputs<E>) -> Outputs<Self> {
         let Outputs { at_once, persist, truncate, send, timers, want, validate, decided, behind, accuse } =
             outputs;
@@ -74,7 +75,8 @@ impl<E: Engine> Slow<E> {
         Outputs { at_once, persist, truncate, send, timers, want, validate, decided, behind, accuse }
     }
 
-    /// The held payload, once it is due. Without a running timer nobody waits, and a delay would gain nothing.
+    /// Releases the held payload, emptied, once it is due. Without a running view timer no member is waiting,
+    /// so a delay would gain nothing.
     fn release(&mut self) -> Option<Input<E>> {
         let (turn, draft) = self.held.take_if(|_| self.is_due || self.engine.view_timer().is_none())?;
         self.is_due = false;

@@ -1,4 +1,4 @@
-//! How HotStuff's messages are lied about.
+//! Forged HotStuff messages.
 
 use super::{Change, Dialect, Signer, beside, misleading_answer, nothing};
 use crate::attack::Chance;

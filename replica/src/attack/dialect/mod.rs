@@ -1,4 +1,4 @@
-//! How the messages of each engine are lied about. An engine costs a file here and one arm in [`lies`].
+//! Engine-specific message forgery. A new engine needs a file here and an arm in [`lies`].
 
 mod hotstuff;
 mod pbft;
@@ -15,7 +15,7 @@ use witan_consensus::pbft::Pbft;
 use witan_consensus::raft::Raft;
 use witan_types::{Block, EngineKind, Hash, Height, Wire};
 
-/// How an engine's messages are lied about.
+/// Returns the message forger for an engine.
 pub(super) fn lies(engine: EngineKind) -> &'static dyn Lies {
     match engine {
         EngineKind::HotStuff => &Erased::<HotStuff>(PhantomData),
@@ -24,26 +24,27 @@ pub(super) fn lies(engine: EngineKind) -> &'static dyn Lies {
     }
 }
 
-/// Another block in the place of one; none if it stays.
+/// A function that replaces a block, or returns `None` to keep it.
 pub(super) type Change<'a> = &'a dyn Fn(&Block) -> Option<Block>;
 
-/// What a liar has to know of one engine.
+/// The engine-specific operations that attacks need.
 trait Dialect: Engine {
-    /// Whether the message brings a new block to be voted on.
+    /// Whether the message proposes a new block.
     fn is_proposal(message: &Self::Message) -> bool;
 
-    /// Another message of the same kind for the same place, which no honest author of `message` signs too. None if
-    /// there is none to this kind.
+    /// Returns an equivocation: a conflicting message of the same kind for the same position, or `None` if
+    /// this kind has none.
     fn conflicting(message: &Self::Message, signer: Signer<'_>) -> Option<Self::Message>;
 
-    /// The same proposal of another block. None if it is none, or the block stays as it is.
+    /// Returns the proposal re-signed with a changed block, or `None` if it is not a proposal or the block is
+    /// unchanged.
     fn changed(message: &Self::Message, change: Change<'_>, signer: Signer<'_>) -> Option<Self::Message>;
 
-    /// A message that misleads whoever catches up. None if `message` does not help anyone to.
+    /// Returns a falsified catch-up message, or `None` if `message` plays no part in catch-up.
     fn misleading(message: &Self::Message, chance: &mut dyn Chance) -> Option<Self::Message>;
 }
 
-/// A [`Dialect`] in bytes, for engines chosen at run time.
+/// A type-erased [`Dialect`] over encoded messages, for engines chosen at run time.
 pub(super) trait Lies: Debug + Sync {
     /// [`Dialect::is_proposal`].
     fn is_proposal(&self, bytes: &[u8]) -> bool;
@@ -79,14 +80,15 @@ impl<E: Dialect + 'static> Lies for Erased<E> {
     }
 }
 
-/// A block that stands in the same place as `block`, a little later: consistent, and another.
+/// A well-formed sibling of `block`, with a timestamp one millisecond later.
 fn beside(block: &Block) -> Block {
     let mut other = block.clone();
     other.header.time_ms = other.header.time_ms.saturating_add(1);
     other
 }
 
-/// What misleads whoever asked for `blocks`: other blocks, or the height from which the liar says it still has them.
+/// A false response to a block fetch: a different block, or (as `Err`) a false height below which blocks are
+/// pruned.
 fn misleading_answer(blocks: &Blocks, chance: &mut dyn Chance) -> Result<Blocks, Height> {
     match (chance.below(3), blocks.0.first()) {
         (0, _) | (_, None) => Err(Height::MAX),
@@ -95,7 +97,7 @@ fn misleading_answer(blocks: &Blocks, chance: &mut dyn Chance) -> Result<Blocks,
     }
 }
 
-/// An id that names nothing.
+/// A random hash that identifies no block.
 fn nothing(chance: &mut dyn Chance) -> Hash {
     let mut bytes = [0; 32];
     bytes.iter_mut().for_each(|byte| *byte = u8::try_from(chance.below(256)).unwrap_or(0));

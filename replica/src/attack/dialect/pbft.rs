@@ -1,4 +1,4 @@
-//! How PBFT's messages are lied about.
+//! Forged PBFT messages.
 
 use super::{Change, Dialect, Signer, beside, misleading_answer, nothing};
 use crate::attack::Chance;

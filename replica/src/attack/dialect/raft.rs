@@ -1,4 +1,4 @@
-//! Raft's members don't lie, so there is nothing to say about that, but they may keep entries from some.
+//! Attack support for Raft. It assumes crash faults, so nothing is forged, but entries may be withheld.
 
 use super::{Change, Dialect, Signer};
 use crate::attack::Chance;
