@@ -1,8 +1,10 @@
-//! The batches that this node knows: what it holds for its group, what a quorum holds, and what of it is in blocks.
+//! The batch store: contents, availability certificates and block inclusion of every batch that this node
+//! knows.
 //!
-//! A batch comes and is written down; once a quorum says that it survives a loss of power there, it may go into a block, until a final
-//! one carries it or others have carried all of its transactions. It is kept until no restart executes that block again. Its name may
-//! come before it does, with a quorum's word, and so may a block that names it.
+//! A received batch is persisted. Once a quorum certifies it as durable, it is *ready* for proposal until a
+//! decided block includes it, or until it is *spent* because other blocks included all its transactions. It
+//! is kept until no restart can re-execute its block. The certificate, or a block that references the batch,
+//! may arrive before the contents.
 
 mod known;
 
@@ -15,39 +17,40 @@ use witan_types::{
     BatchName, Hash, Height, HeldBatch, IdentifiedTransaction, QuorumSignatures, Signature, ValidatorIndex,
 };
 
-/// The most bytes of one author's batches that are held and not in a final block yet.
+/// Per-author quota for stored batches that are not yet in an executed block, in bytes.
 pub(crate) const MAX_AUTHOR_BYTES: usize = 16 * 1024 * 1024;
-/// The most bytes of a batch: the smallest block has room for two of them.
+/// Maximum batch size in bytes. The smallest allowed block fits two such batches.
 const MAX_BATCH_BYTES: usize = 128 * 1024;
-/// The most bytes of batches that count for nobody's room since all that is in them was executed otherwise.
+/// Shared quota for spent and dissolved batches, in bytes. Batches within it do not count against their
+/// author.
 const MAX_SPENT_BYTES: usize = 32 * 1024 * 1024;
-/// Each takes at least so much of its author's room, in bytes: what is known of it takes memory, too.
+/// Minimum quota charge per batch, in bytes, to account for its metadata.
 const LEAST_ROOM: usize = 1_024;
-/// The most batches known by name alone.
+/// Maximum number of batches known only by name.
 const MAX_NAMED: usize = 1_024;
 
-/// All of them.
+/// All batches known to this node.
 #[derive(Debug, Default)]
 pub(crate) struct Batches {
     known: BTreeMap<Hash, Known>,
-    /// How many of them are here, not by name alone.
+    /// The number of entries in `known` that have contents.
     held: usize,
-    /// What may go into a block, in the order in which a quorum's word came.
+    /// Batches ready for proposal, in the order in which their certificates arrived.
     ready: BTreeMap<u64, Hash>,
     next_number: u64,
-    /// What was written and may not survive a loss of power yet, by its number on disk.
+    /// Batches that are written but not yet durable, by storage number.
     undurable: BTreeMap<u64, Hash>,
-    /// The bytes that are held in each room.
+    /// The bytes charged to each quota.
     bytes: BTreeMap<Room, usize>,
-    /// The newest executed block that each batch was in, known or not, and after which time no later one may carry it.
+    /// For each executed batch, in `known` or not: the latest height that included it, and its expiry.
     done: BTreeMap<Hash, (Height, u64)>,
 }
 
-/// What must be written of a batch.
+/// A batch's storage number and its on-disk encoding.
 pub(crate) type Stored = (u64, Vec<u8>);
 
 impl Batches {
-    /// Starts with a batch that is on disk, and says its name.
+    /// Loads a batch from disk at startup and returns its name.
     pub(crate) fn restore(
         &mut self,
         now: Tick,
@@ -62,7 +65,8 @@ impl Batches {
         name
     }
 
-    /// Whether there is room for another batch of this author that this node does not hold yet, nor has executed.
+    /// Whether to accept a batch: it is neither stored nor executed, and fits the size limit and its author's
+    /// quota.
     pub(crate) fn wants(&self, author: ValidatorIndex, name: &BatchName) -> bool {
         !self.holds(&name.digest)
             && name.bytes as usize <= MAX_BATCH_BYTES
@@ -74,7 +78,7 @@ impl Batches {
         self.transactions(digest).is_some()
     }
 
-    /// Takes a batch in, and says what to write.
+    /// Stores a batch and returns the record to persist.
     pub(crate) fn hold(
         &mut self,
         now: Tick,
@@ -91,7 +95,8 @@ impl Batches {
 
     fn put(&mut self, now: Tick, name: BatchName, contents: Contents) {
         if self.known.get(&name.digest).is_some_and(|known| known.name != name) {
-            // Somebody named what is not: nothing that was said under that name counts.
+            // The known name had the right digest but false metadata, so discard everything recorded under
+            // it.
             self.remove(&name.digest);
         }
         let room = Room::Author(contents.author);
@@ -105,13 +110,13 @@ impl Batches {
         }
     }
 
-    /// Whether a room of so many bytes in all has some left for a batch.
+    /// Whether the batch fits in `room`, given a quota of `most` bytes.
     fn has_room(&self, room: Room, name: &BatchName, most: usize) -> bool {
         let held = self.bytes.get(&room).copied().unwrap_or(0);
         held.saturating_add(room_of(name)) <= most
     }
 
-    /// Counts the bytes of a batch in this room, and no longer where they were.
+    /// Moves the batch's charge from its current quota to `room`.
     fn count_in(&mut self, room: Option<Room>, digest: &Hash) {
         let Some(Known { name, contents: Some(contents), .. }) = self.known.get_mut(digest) else { return };
         if let Some(before) = std::mem::replace(&mut contents.room, room) {
@@ -124,7 +129,7 @@ impl Batches {
         }
     }
 
-    /// What is on disk up to this number survives a loss of power: the names of what does so since now, and who sent it.
+    /// Marks batches up to `number` as durable. Returns the author and name of each newly durable one.
     pub(crate) fn durable_up_to(&mut self, number: u64) -> Vec<(ValidatorIndex, BatchName)> {
         let later = self.undurable.split_off(&number.saturating_add(1));
         let durable = std::mem::replace(&mut self.undurable, later);
@@ -137,13 +142,14 @@ impl Batches {
         durable.into_values().filter_map(survives).collect()
     }
 
-    /// Whether a batch of this very name survives a loss of power here.
+    /// Whether a batch with exactly this name is durable here.
     pub(crate) fn is_durable(&self, name: &BatchName) -> bool {
         let known = self.known.get(&name.digest).filter(|known| known.name == *name);
         known.and_then(|known| known.contents.as_ref()).is_some_and(|contents| contents.is_durable)
     }
 
-    /// A member holds a batch that this node made. Once `quorum` do, gives their word, once.
+    /// Records a member's acknowledgement of this node's batch. Returns the certificate on reaching `quorum`;
+    /// the caller then marks the batch certified, so this happens once.
     pub(crate) fn acknowledged(
         &mut self,
         name: &BatchName,
@@ -160,8 +166,9 @@ impl Batches {
         })
     }
 
-    /// A quorum holds it, whose word was verified: it may go into a block of this time or later, whether it is here or not. Says
-    /// whether that is news: the same word may come again and again, also when no block may carry the batch any more.
+    /// Records a verified certificate, which makes the batch ready for blocks from `time_ms` on even without
+    /// its contents. Returns whether the certificate is new: duplicates may arrive, also after the batch was
+    /// executed or expired.
     pub(crate) fn certified(&mut self, now: Tick, held: HeldBatch, time_ms: u64) -> bool {
         let HeldBatch { name, held_by } = held;
         let is_known = self.known.contains_key(&name.digest);
@@ -179,19 +186,19 @@ impl Batches {
         is_news
     }
 
-    /// Whether a batch is known that no quorum is known to hold and no executed block carried.
+    /// Whether the batch is known but neither certified nor executed.
     pub(crate) fn is_under_way(&self, digest: &Hash) -> bool {
         let known = self.known.get(digest).filter(|_| !self.done.contains_key(digest));
         known.is_some_and(|known| matches!(known.availability, Availability::Acknowledged(_)))
     }
 
-    /// What may go into a block, oldest first.
+    /// The batches ready for proposal, oldest first.
     pub(crate) fn ready(&self) -> impl Iterator<Item = &Known> {
         self.ready.values().filter_map(|digest| self.known.get(digest))
     }
 
-    /// What of it fits, no more than `most` of each author: the authors in turn, each one's oldest first, so that whoever makes many
-    /// small batches takes no places from others.
+    /// The ready batches that satisfy `fits`, up to `most` per author. Authors are interleaved round-robin,
+    /// oldest batch first, so that one with many small batches cannot crowd out the others.
     pub(crate) fn ready_in_turn(&self, most: usize, fits: impl Fn(&BatchName) -> bool) -> Vec<&Known> {
         let mut taken: BTreeMap<Option<ValidatorIndex>, usize> = BTreeMap::new();
         let mut in_turn = Vec::new();
@@ -206,14 +213,15 @@ impl Batches {
         in_turn.into_iter().map(|(_, known)| known).collect()
     }
 
-    /// Takes those that bring nothing any more from what may go into a block: blocks carried all their transactions otherwise.
+    /// Removes from the ready queue all batches whose transactions were all executed by other means.
     pub(crate) fn put_spent_aside(&mut self, is_executed: impl Fn(&IdentifiedTransaction) -> bool) {
         for digest in self.ready.values().copied().collect::<Vec<Hash>>() {
             self.put_aside_if_spent(&digest, &is_executed);
         }
     }
 
-    /// The same for one of them. Its contents stay, since a leader that can't know may name it.
+    /// Removes one batch from the ready queue if it is spent. The contents stay, because a leader that does
+    /// not know this yet may reference it.
     pub(crate) fn put_aside_if_spent(
         &mut self,
         digest: &Hash,
@@ -229,8 +237,8 @@ impl Batches {
         }
     }
 
-    /// Takes a batch that is too expensive for any block from those that this node names, and returns its transactions. Its contents
-    /// stay, since another leader may name it.
+    /// Removes a batch that is too expensive for any block from the ready queue, and returns its
+    /// transactions. The contents stay, because another leader may reference it.
     pub(crate) fn dissolve(&mut self, digest: &Hash) -> Vec<IdentifiedTransaction> {
         self.take_from_ready(digest, Stage::Dissolved);
         if self
@@ -243,7 +251,7 @@ impl Batches {
         self.transactions(digest).cloned().unwrap_or_default()
     }
 
-    /// An author's batches whose transactions still wait for them.
+    /// The author's batches whose transactions are still withheld from inline proposal.
     pub(crate) fn pending_of(&self, author: ValidatorIndex) -> impl Iterator<Item = &Known> {
         self.known.values().filter(move |known| {
             let carries = known.contents.as_ref().is_some_and(|it| it.author == author && it.carries);
@@ -251,7 +259,7 @@ impl Batches {
         })
     }
 
-    /// It is in a block that is final: no later one should carry it.
+    /// Removes a batch from the ready queue because a decided block includes it.
     pub(crate) fn decided(&mut self, digest: &Hash) {
         self.take_from_ready(digest, Stage::Final);
     }
@@ -266,27 +274,28 @@ impl Batches {
         }
     }
 
-    /// What is in a batch.
+    /// The batch's transactions, if they are stored here.
     pub(crate) fn transactions(&self, digest: &Hash) -> Option<&Vec<IdentifiedTransaction>> {
         Some(&self.known.get(digest)?.contents.as_ref()?.transactions)
     }
 
-    /// The newest executed block that carried it.
+    /// The height of the latest executed block that included the batch.
     pub(crate) fn done_at(&self, digest: &Hash) -> Option<Height> {
         self.done.get(digest).map(|(height, _)| *height)
     }
 
-    /// The block at this height was executed, and these were in it.
+    /// Records that the executed block at `height` included the batch.
     pub(crate) fn executed(&mut self, height: Height, digest: Hash, until_ms: u64) {
         self.decided(&digest);
         self.count_in(None, &digest);
         let (newest, _) = self.done.entry(digest).or_insert((height, until_ms));
-        // Several blocks may carry the same one: who lacks it for the last of them has to find it somewhere.
+        // Several blocks may include the same batch, and a peer must be able to fetch it for the last of
+        // them.
         *newest = height.max(*newest);
     }
 
-    /// Forgets what is in blocks up to `stable`, which no restart executes again, and what no block of this time or later may
-    /// carry. Gives the numbers of what may leave the disk.
+    /// Drops batches executed at or below `stable`, which no restart re-executes, and unexecuted ones that
+    /// expired before `time_ms`. Returns the storage numbers to delete.
     pub(crate) fn forget(&mut self, stable: Height, time_ms: u64) -> Vec<u64> {
         let is_over = |known: &&Known| match self.done_at(&known.name.digest) {
             Some(height) => height <= stable,
@@ -297,7 +306,7 @@ impl Batches {
         over.iter().filter_map(|digest| self.remove(digest)).collect()
     }
 
-    /// Gives the number of what may leave the disk, if it was here.
+    /// Drops a batch. Returns its storage number if its contents were stored.
     fn remove(&mut self, digest: &Hash) -> Option<u64> {
         self.decided(digest);
         self.count_in(None, digest);
@@ -307,8 +316,8 @@ impl Batches {
         Some(number)
     }
 
-    /// Batches that are here and in no executed block, nor is all that they bring, and that came or were last sent up to this
-    /// moment.
+    /// The stored batches that are neither executed nor spent, and were received or last sent no later than
+    /// `before`.
     pub(crate) fn overdue(&mut self, before: Tick) -> impl Iterator<Item = &mut Known> {
         let done = &self.done;
         self.known.values_mut().filter(move |known| {
@@ -317,7 +326,7 @@ impl Batches {
         })
     }
 
-    /// Remembers that the transactions of a batch wait for it.
+    /// Records that the batch's transactions are withheld from inline proposal in favour of the batch.
     pub(crate) fn carries(&mut self, digest: &Hash) {
         if let Some(contents) = self.known.get_mut(digest).and_then(|known| known.contents.as_mut()) {
             contents.carries = true;
@@ -325,7 +334,7 @@ impl Batches {
     }
 }
 
-/// How much of its author's room a batch takes.
+/// The bytes that a batch is charged against a quota.
 fn room_of(name: &BatchName) -> usize {
     (name.bytes as usize).max(LEAST_ROOM)
 }

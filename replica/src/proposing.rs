@@ -1,4 +1,5 @@
-//! The leader's turn: a block is made once it is time for it (`pacing`), with what waits and no undecided block carries.
+//! Block proposal: the leader's pending turn, and tracking of undecided blocks so that proposals do not
+//! repeat their contents. `pacing` decides when to propose, and `drafting` selects the contents.
 
 mod drafting;
 mod pacing;
@@ -16,39 +17,39 @@ use witan_types::{
     BatchName, Block, BlockId, GroupId, Hash, Header, Height, IdentifiedTransaction, Payload, TxId,
 };
 
-/// The most undecided blocks whose transactions are remembered.
+/// Maximum number of undecided blocks tracked.
 const MAX_UNDECIDED: usize = 256;
 
-/// What must be remembered of an undecided block.
+/// A summary of an undecided block.
 #[derive(Debug)]
 struct Undecided {
-    /// When it came; if this node made it, when the next turn was told.
+    /// The arrival time or, for this node's own block, the time when the engine announced the next turn.
     since: Tick,
     height: Height,
     time_ms: u64,
-    /// Those that are in it, ascending.
+    /// The IDs of the inline transactions, sorted.
     transactions: Vec<TxId>,
-    /// The digests of the batches that it names.
+    /// The digests of the referenced batches.
     batches: Vec<Hash>,
-    /// How many transactions are in those.
+    /// The number of transactions in the referenced batches.
     named: usize,
-    /// For each group that it hears, the place after the last message.
+    /// For each envelope, its source group and the channel offset after its last message.
     heard: Vec<(GroupId, u64)>,
 }
 
-/// What the replica knows of undecided blocks and of its own turn.
+/// The pending turn and the undecided blocks.
 #[derive(Debug)]
 pub(crate) struct Proposing {
-    /// The turn that waits for an answer.
+    /// The turn for which the engine awaits a payload.
     turn: Option<Turn>,
-    /// The ancestors of the newest turn that are not executed here: undecided, or waiting for a batch.
+    /// The latest turn's ancestors that are not executed here: undecided, or waiting for a batch.
     ancestors: Vec<BlockId>,
-    /// What came into the mempool before this number is in an ancestor of the turn.
+    /// Mempool scan cursor: transactions with a lower arrival number are in an ancestor of the turn.
     news_from: u64,
     undecided: BTreeMap<BlockId, Undecided>,
-    /// When the newest block was executed.
+    /// The time when the latest block was executed.
     last_block: Tick,
-    /// When it came, and how many transactions are in it.
+    /// The arrival time and transaction count of that block.
     last_came: (Tick, usize),
     pub(crate) throttle: Throttle,
 }
@@ -72,8 +73,9 @@ impl Proposing {
         }
     }
 
-    /// The engine asks for a payload, while final blocks wait to be executed. A later turn replaces an earlier one. Ancestors that
-    /// nobody asked to judge here, since this node made them or voted for them before a restart, are remembered now.
+    /// Records the engine's request for a payload, replacing any earlier turn. `waiting` holds the decided
+    /// blocks that are not executed yet. Also starts tracking ancestors that were not validated here, because
+    /// this node proposed them or voted for them before a restart.
     pub(crate) fn take_turn(&mut self, now: Now, turn: Turn, waiting: &VecDeque<Arc<Block>>) {
         self.ancestors.clear();
         for block in turn.ancestors.iter().chain(waiting) {
@@ -86,7 +88,7 @@ impl Proposing {
         (self.turn, self.news_from) = (Some(turn), 0);
     }
 
-    /// A block was executed: what was undecided at its height no longer is.
+    /// Records an executed block and drops the undecided blocks at or below its height.
     pub(crate) fn executed(&mut self, now: Now, header: &Header) {
         self.last_block = now.tick;
         let known = self.undecided.get(&header.id());
@@ -94,7 +96,7 @@ impl Proposing {
         self.undecided.retain(|_, block| block.height > header.height);
     }
 
-    /// An undecided block counts from now on.
+    /// Starts tracking an undecided block.
     pub(crate) fn remember(&mut self, now: Now, id: BlockId, block: &Block) {
         if self.undecided.len() < MAX_UNDECIDED {
             let mut transactions: Vec<TxId> =
@@ -111,12 +113,12 @@ impl Proposing {
         }
     }
 
-    /// The time of an undecided block.
+    /// The timestamp of an undecided block.
     pub(crate) fn time_of(&self, id: &BlockId) -> Option<u64> {
         self.undecided.get(id).map(|block| block.time_ms)
     }
 
-    /// When the parent of a turn came, and how many transactions are in it.
+    /// The arrival time and transaction count of the turn's parent.
     fn parent(&self, turn: &Turn) -> (Tick, usize) {
         let parent = self.undecided.get(&turn.parent);
         parent.map_or(self.last_came, |parent| (parent.since, parent.carried()))
@@ -126,48 +128,49 @@ impl Proposing {
         self.ancestors.iter().filter_map(|ancestor| self.undecided.get(ancestor))
     }
 
-    /// What the ancestors of the newest turn hear of other groups: the place after the last message of each.
+    /// The source group and end offset of each envelope in the latest turn's ancestors.
     pub(crate) fn heard(&self) -> impl Iterator<Item = (GroupId, u64)> {
         self.ancestors().flat_map(|block| block.heard.iter().copied())
     }
 
-    /// The batches that ancestors of the newest turn name.
+    /// The batches that the latest turn's ancestors reference.
     fn carried_batches(&self) -> Vec<Hash> {
         self.ancestors().flat_map(|block| block.batches.iter().copied()).collect()
     }
 
-    /// How many transactions the ancestors of the newest turn carry.
+    /// The number of transactions in the latest turn's ancestors.
     fn undecided_transactions(&self) -> usize {
         self.ancestors().map(Undecided::carried).sum()
     }
 
-    /// Whether an ancestor of the newest turn does what is due at this time.
+    /// Whether an ancestor of the latest turn has a timestamp at or after `due_ms`, and so handles that
+    /// deadline.
     fn does_what_is_due(&self, due_ms: u64) -> bool {
         self.ancestors().any(|block| block.time_ms >= due_ms)
     }
 
-    /// What waited in the mempool without being news may be news now.
+    /// Resets the mempool scan cursor, because skipped transactions may have become eligible.
     pub(crate) fn look_again(&mut self) {
         self.news_from = 0;
     }
 
-    /// Whether an ancestor of the newest turn carries the transaction.
+    /// Whether an ancestor of the latest turn contains the transaction inline.
     fn is_repeated(&self, id: &TxId) -> bool {
         self.ancestors().any(|block| block.transactions.binary_search(id).is_ok())
     }
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// Answers the leader's turn as soon as a block should be made.
+    /// Gives the engine a payload for the pending turn, once a block is due.
     pub(crate) fn answer_turn(&mut self, now: Now, effects: &mut Effects) {
-        // What is decided and waits for a batch counts, too, so that there is a bound on it.
+        // Decided blocks that wait for a batch count as unsealed too, which bounds their number.
         let waiting = self.delivery.waiting().back().map(|block| block.header.height);
         let decided = waiting.max(Some(self.ledger.tip().height)).unwrap_or(0);
         let waits_for_seals = decided.saturating_sub(self.sealing.sealed()) >= MAX_UNSEALED;
         if self.is_disk_behind() {
             return;
         }
-        // Where nothing moves, others may lack this very block to decide, execute and seal those before it.
+        // In a stalled group, peers may need this block to decide, execute and seal its ancestors.
         let stands_still = self.catch_up.stands_still();
         let turn = self.proposing.turn.take_if(|turn| !waits_for_seals || (turn.at_once && stands_still));
         let Some(turn) = turn else { return };
@@ -190,12 +193,12 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.tell(now, Input::Payload(turn, draft), effects);
     }
 
-    /// Whether a block made now could name a batch that none of these is.
+    /// Whether a block proposed now could reference a batch that is not in `carried`.
     fn has_ready_batch(&self, now: Now, carried: &[Hash]) -> bool {
         self.fresh_batches(now, carried).next().is_some()
     }
 
-    /// All such batches, oldest first.
+    /// The batches outside `carried` that a block proposed now could reference, oldest first.
     fn fresh_batches(&self, now: Now, carried: &[Hash]) -> impl Iterator<Item = BatchName> {
         let clock_ms = self.catch_up.median_clock(now, &self.validators);
         let latest = clock_ms.saturating_add(self.ledger.parameters().max_tx_lifetime_ms);

@@ -1,8 +1,10 @@
-//! Relaying between groups: what a sealed block of this group says to another one goes to that one's replica on this
-//! node, and over the network to members of it that do not run this group, again and again until it tells that it has
-//! consumed it; what others say waits here for a block.
+//! Cross-group message relay.
 //!
-//! Nothing is lost if this node passes nothing on: every member of this group does the same.
+//! The envelopes of a sealed block go to the destination group's replica on this node, and over the network
+//! to its members that do not run this group. They are retransmitted until the destination acknowledges
+//! consuming them. Incoming envelopes wait in an inbox until a block includes them.
+//!
+//! Every member relays, so delivery does not depend on any single node.
 
 pub(crate) mod routes;
 
@@ -16,37 +18,37 @@ use witan_ledger::{Ledger, MAX_BLOCK_MESSAGES, MAX_ENVELOPES_BYTES, Store};
 use witan_types::block::MAX_ENVELOPES;
 use witan_types::{Envelope, GroupId, Height, NodeId, Seal, codec::encoded_length};
 
-/// The most envelopes of one group that wait here for a block. What comes on top is offered again.
+/// Maximum number of inbox envelopes per source group. The source retransmits any that are dropped.
 const MAX_WAITING: usize = 256;
-/// The most bytes that these take.
+/// Maximum total size of those envelopes, in bytes.
 const MAX_WAITING_BYTES: usize = 32 * 1024 * 1024;
-/// The most envelopes to one group that are offered again at once.
+/// Maximum number of envelopes retransmitted to one group per heartbeat.
 const OFFERED_AGAIN: usize = 64;
-/// The most bytes of envelopes to one group that go to each of its members over the network again at once.
+/// Limit on the envelope bytes retransmitted to each remote member of a group per heartbeat.
 const SENT_AGAIN_BYTES: usize = 1024 * 1024;
 
-/// What other groups say to this one.
+/// Incoming envelopes that wait for a block.
 #[derive(Debug, Default)]
 pub(crate) struct Inbox {
-    /// By sender and the place of the first message.
+    /// Envelopes by source group and the channel offset of their first message.
     waiting: BTreeMap<GroupId, BTreeMap<u64, Waiting>>,
-    /// Who said again what was consumed here before: they have not heard of that.
+    /// Groups that resent consumed messages, and so have missed the acknowledgement.
     repeats: BTreeSet<GroupId>,
 }
 
-/// An envelope that waits for a block.
+/// An inbox entry.
 #[derive(Debug)]
 struct Waiting {
     envelope: Arc<Envelope>,
-    /// Bytes of its encoding.
+    /// The encoded size.
     bytes: usize,
 }
 
-/// For each sender, the place of the next message that a block is to carry.
+/// For each source group, the channel offset of the next message to include in a block.
 pub(crate) type Cursors = BTreeMap<GroupId, u64>;
 
 impl Inbox {
-    /// Takes an envelope in, unless it is old. If too many wait, those that come last in the channel are dropped.
+    /// Adds an envelope unless it is stale. On overflow, drops the envelopes with the highest offsets.
     fn take<S: Store>(&mut self, envelope: Arc<Envelope>, ledger: &Ledger<S>) {
         let (source, first) = (envelope.source(), envelope.contents.first);
         if !is_news(&envelope, ledger) {
@@ -63,21 +65,21 @@ impl Inbox {
         }
         let bytes = encoded_length(&*envelope);
         waiting.insert(first, Waiting { envelope, bytes });
-        // The last ones go: without the first no other is any good.
+        // Channels are consumed in order, so later envelopes are useless without the first.
         let taken = |waiting: &BTreeMap<u64, Waiting>| waiting.values().map(|it| it.bytes).sum::<usize>();
         while waiting.len() > 1 && (waiting.len() > MAX_WAITING || taken(waiting) > MAX_WAITING_BYTES) {
             waiting.pop_last();
         }
     }
 
-    /// Drops what the newest block made old.
+    /// Drops the envelopes that the latest block made stale.
     fn forget<S: Store>(&mut self, ledger: &Ledger<S>) {
         for waiting in self.waiting.values_mut() {
             waiting.retain(|_, waiting| is_news(&waiting.envelope, ledger));
         }
     }
 
-    /// Whether a block should be made for what waits, on top of blocks that lead to these cursors.
+    /// Whether any channel has messages at its cursor, which calls for a block.
     fn has_messages(&self, cursors: &Cursors) -> bool {
         let has_next = |source: &GroupId, waiting: &BTreeMap<u64, Waiting>| {
             let next = waiting.get(&cursors.get(source).copied().unwrap_or(0));
@@ -86,7 +88,7 @@ impl Inbox {
         self.waiting.iter().any(|(source, waiting)| has_next(source, waiting))
     }
 
-    /// The groups that only tell what they have consumed.
+    /// The groups with a pending envelope that only acknowledges consumption.
     fn tellers(&self) -> impl Iterator<Item = &GroupId> {
         let only_tells = |waiting: &Waiting| waiting.envelope.contents.messages.is_empty();
         self.waiting
@@ -95,7 +97,8 @@ impl Inbox {
             .map(|(group, _)| group)
     }
 
-    /// What a block may carry, in the order of each channel, the senders in turn, another one first each time.
+    /// Selects envelopes for a block: in order within a channel, and round-robin across sources. `turn`
+    /// rotates the first source.
     fn select(&self, mut cursors: Cursors, turn: u64) -> Vec<Envelope> {
         let (mut selected, mut messages, mut bytes) = (Vec::new(), 0, 0);
         let mut sources: Vec<&GroupId> = self.waiting.keys().collect();
@@ -117,7 +120,7 @@ impl Inbox {
                 bytes += next.bytes;
                 *cursor = contents.next();
                 selected.push((*next.envelope).clone());
-                // What only tells of consumption leads nowhere.
+                // An acknowledgement-only envelope does not advance the cursor, so this source is done.
                 !contents.messages.is_empty()
             });
         }
@@ -125,26 +128,26 @@ impl Inbox {
     }
 }
 
-/// Whether an envelope holds messages that were not consumed, or tells of consumption that was not told.
+/// Whether an envelope has unconsumed messages or a new acknowledgement.
 fn is_news<S: Store>(envelope: &Envelope, ledger: &Ledger<S>) -> bool {
     let (source, contents) = (envelope.source(), &envelope.contents);
     contents.next() > ledger.consumed(source) || contents.consumed > ledger.acknowledged(source)
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// What another group says, from its replica on this node or from a member of it.
+    /// Handles an envelope from the source group's local replica or from one of its members.
     pub(crate) fn on_envelope(&mut self, envelope: Arc<Envelope>) {
         if envelope.contents.destination == self.group && envelope.source() != self.group {
             self.inbox.take(envelope, &self.ledger);
         }
     }
 
-    /// A block was executed: what it consumed waits no longer.
+    /// Drops the envelopes that an executed block consumed.
     pub(crate) fn forget_consumed(&mut self) {
         self.inbox.forget(&self.ledger);
     }
 
-    /// The cursors of the channels to this group, once the undecided ancestors of the turn are executed.
+    /// The cursors of the incoming channels as they will be after the turn's ancestors execute.
     fn cursors(&self) -> Cursors {
         let sources = self.inbox.waiting.keys();
         let mut cursors: Cursors = sources.map(|source| (*source, self.ledger.consumed(*source))).collect();
@@ -155,23 +158,24 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         cursors
     }
 
-    /// Whether another group says something that neither the newest block nor an ancestor of the turn carries.
+    /// Whether the inbox needs a block beyond the executed ones and the turn's ancestors.
     pub(crate) fn has_envelopes(&self) -> bool {
-        // Asked after each event, and mostly there is nothing.
+        // Fast path: this runs after every event, and the inbox is usually empty.
         if self.inbox.waiting.values().all(BTreeMap::is_empty) {
             return false;
         }
-        // What only tells of consumption can wait for any block, unless a transaction waits for the room that it makes.
+        // An acknowledgement can wait for the next block, unless a transaction is parked on the channel
+        // capacity that it frees.
         self.inbox.has_messages(&self.cursors())
             || self.inbox.tellers().any(|group| self.mempool.is_parked_on(&Parked::Group(*group)))
     }
 
-    /// What of it goes into a block at this turn.
+    /// The envelopes to include in the block for the current turn.
     pub(crate) fn envelopes(&self) -> Vec<Envelope> {
         self.inbox.select(self.cursors(), self.ledger.tip().height)
     }
 
-    /// A block is sealed: what it says to other groups can be proved.
+    /// Relays the envelopes of a newly sealed block, whose seal makes them provable.
     pub(crate) fn offer(&self, seal: &Seal, effects: &mut Effects) {
         let height = seal.outcome.height;
         let destinations = self.ledger.outbox().filter(|(_, at)| *at == height).map(|(group, _)| group);
@@ -182,8 +186,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Offers again what other groups have not told to have consumed, as much at once as is good, in turn. What only tells
-    /// of consumption is offered again to those who have not heard of it.
+    /// Retransmits unacknowledged envelopes, a bounded number at a time in rotation. Acknowledgement-only
+    /// envelopes are resent only to groups that have missed them.
     pub(crate) fn offer_again(&mut self, effects: &mut Effects) {
         let mut kept: BTreeMap<GroupId, Vec<Height>> = BTreeMap::new();
         for (group, height) in self.ledger.outbox() {
@@ -220,8 +224,9 @@ fn relay(envelope: Envelope, nodes: Vec<NodeId>) -> Relay {
     Relay { to: envelope.contents.destination, envelope: Arc::new(envelope), nodes }
 }
 
-/// As many heights as are offered again at once: those above the `last` one offered, and then from the lowest on. By height, not by
-/// place: what the receiver consumes meanwhile leaves the list at its front.
+/// The next heights to retransmit: up to `OFFERED_AGAIN`, starting above `last` and wrapping around. The
+/// cursor is a height and not an index, because acknowledged entries leave the front of the list between
+/// calls.
 fn next_in_turn(mut heights: Vec<Height>, last: Height) -> Vec<Height> {
     if heights.len() > OFFERED_AGAIN {
         let next = heights.partition_point(|height| *height <= last);

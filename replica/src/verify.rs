@@ -1,4 +1,5 @@
-//! Judging messages before a replica sees them: decoding, membership, signatures. Stateless, so it runs on any core.
+//! Verification of peer messages before a replica sees them: decoding, membership and signatures. It uses no
+//! replica state, so it can run on any thread.
 
 mod together;
 
@@ -16,48 +17,48 @@ use witan_types::{
     TransactionError, ValidatorIndex, Wire,
 };
 
-/// Why a peer's message is refused. Held against the peer that sent it.
+/// The reason for rejecting a message. It counts against the peer that sent it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Rejection {
-    /// Not an encoding of a message.
+    /// The bytes do not decode as a message.
     #[error(transparent)]
     Malformed(#[from] CodecError),
-    /// A message that only members of a group send, from someone else.
+    /// A non-member sent a message that only members may send.
     #[error("only members of the group send this")]
     NotAValidator,
-    /// The engine refuses it.
+    /// The engine rejected the message.
     #[error(transparent)]
     Engine(#[from] Rejected),
-    /// A transaction of wrong form.
+    /// A transaction is malformed.
     #[error(transparent)]
     Transaction(#[from] TransactionError),
-    /// A transaction for another network.
+    /// A transaction has another network's chain ID.
     #[error("a transaction for another chain")]
     WrongChain,
-    /// A client's signature that does not verify.
+    /// A client signature is invalid.
     #[error("a transaction that its signer did not sign")]
     ClientSignature,
-    /// A message of another group that proves nothing, in a block or alone.
+    /// A cross-group envelope, standalone or in a block, has an invalid proof.
     #[error("a message of another group that its seal does not prove")]
     Envelope,
-    /// A word that a batch of transactions is held, that is not the sender's.
+    /// A batch acknowledgement lacks the sender's valid signature.
     #[error("a batch that is said to be held without the holder's signature")]
     Held,
-    /// A seal, share or sealed block that proves nothing.
+    /// A seal, seal share, sealed block or availability certificate is invalid.
     #[error("a seal, share or sealed block does not verify")]
     Seal,
 }
 
-/// Remembers client signatures already found valid, so that a block's transactions are not verified again.
-/// Forgetting is always allowed.
+/// A cache of verified client signatures, which avoids verifying transactions again when they appear in a
+/// block. An implementation may evict any entry.
 pub trait SignatureCache: Send + Sync {
-    /// The places, ascending, of the transactions whose very signature was not found valid before.
+    /// Returns the ascending indices of the transactions whose exact signature is not cached.
     fn unknown(&self, transactions: &[&IdentifiedTransaction]) -> Vec<usize>;
-    /// Their signatures were found valid.
+    /// Caches the signatures of these transactions as valid.
     fn learn(&self, transactions: &[&IdentifiedTransaction]);
 }
 
-/// Remembers nothing.
+/// A signature cache that stores nothing.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoCache;
 
@@ -68,28 +69,28 @@ impl SignatureCache for NoCache {
     fn learn(&self, _: &[&IdentifiedTransaction]) {}
 }
 
-/// A message found acceptable by the rules of one group, and so for that group alone. Only [`MessageVerifier`] makes one.
+/// A message verified for one group, and valid only for that group. Only [`MessageVerifier`] constructs one.
 pub struct VerifiedMessage {
     group: GroupId,
     pub(crate) content: Content,
 }
 
 pub(crate) enum Content {
-    /// An engine's `Verified<E::Message>`, and the blocks it carries: their payload is their header's, and their transactions
-    /// have the right form, chain and, unless a trusted member vouches for them, signatures.
+    /// An engine's `Verified<E::Message>` and the IDs of its blocks. Each payload matches its header, and its
+    /// transactions have a valid format, chain ID and (unless the sender is trusted) signature.
     Engine(Box<dyn Any + Send>, Vec<BlockId>),
-    /// Transactions whose signatures are good, or vouched for by a member that the group trusts.
+    /// Transactions whose signatures are verified or whose sender is a trusted member.
     Transactions(Vec<IdentifiedTransaction>),
-    /// A member's batch, its transactions judged like those.
+    /// A member's batch, verified like `Transactions`.
     Batch(JudgedBatch),
-    /// Anything else, as it was sent.
+    /// Any other message, unchanged.
     Plain(Box<Message>),
 }
 
-/// A batch with its name, and the encoding whose hash is in it.
+/// A verified batch with its name and the encoding that its digest covers.
 #[derive(Debug)]
 pub(crate) struct JudgedBatch {
-    /// Who sent it.
+    /// The sender.
     pub(crate) author: ValidatorIndex,
     pub(crate) name: BatchName,
     pub(crate) transactions: Vec<IdentifiedTransaction>,
@@ -97,22 +98,22 @@ pub(crate) struct JudgedBatch {
 }
 
 impl VerifiedMessage {
-    /// The group that it is for.
+    /// The group that the message was verified for.
     pub fn group(&self) -> GroupId {
         self.group
     }
 
-    /// Whether it is transactions.
+    /// Whether the message holds unbatched transactions.
     pub fn is_transactions(&self) -> bool {
         matches!(self.content, Content::Transactions(..))
     }
 
-    /// Whether it is what another group says.
+    /// Whether the message is a cross-group envelope.
     pub fn is_envelope(&self) -> bool {
         matches!(&self.content, Content::Plain(message) if matches!(**message, Message::Envelope(_)))
     }
 
-    /// Whether it is a sealed header.
+    /// Whether the message is a sealed header.
     pub fn is_sealed_header(&self) -> bool {
         matches!(&self.content, Content::Plain(message) if matches!(**message, Message::SealedHeader(_)))
     }
@@ -129,7 +130,7 @@ impl fmt::Debug for VerifiedMessage {
     }
 }
 
-/// A message that was read and is not judged yet.
+/// A decoded message whose signatures are not verified yet.
 #[derive(Debug)]
 pub struct ReadMessage {
     from: NodeId,
@@ -138,12 +139,12 @@ pub struct ReadMessage {
 }
 
 impl ReadMessage {
-    /// Who sent it.
+    /// The sender.
     pub fn from(&self) -> NodeId {
         self.from
     }
 
-    /// The transactions that it brings, as far as their signatures must be verified.
+    /// The transactions whose signatures need verification. Empty if the sender is trusted.
     pub fn to_verify(&self) -> &[IdentifiedTransaction] {
         if self.is_trusted { &[] } else { self.brought() }
     }
@@ -156,37 +157,38 @@ impl ReadMessage {
     }
 }
 
-/// What clients signed, in a message.
+/// The policy for the client signatures in a message.
 #[derive(Clone, Copy)]
 enum Clients<'a> {
-    /// Verify what is not known to be valid.
+    /// Verify those that are not cached.
     Check(&'a dyn SignatureCache),
-    /// Verified by who sent it, whom the group trusts. Nothing is learnt of it: outside the group the word of a member
-    /// counts no more than anyone's.
+    /// Skip verification, because a trusted member has done it. Nothing is cached, since that trust does not
+    /// extend to other groups.
     Trust,
 }
 
-/// An accepted engine message, its type erased, and the blocks whose payload is still to be judged.
+/// A verified, type-erased engine message, and its blocks, whose transactions and envelopes are still
+/// unverified.
 type JudgedEngineMessage = (Box<dyn Any + Send>, Vec<Arc<Block>>);
 type EngineVerify =
     fn(&Instance, &Committee, ValidatorIndex, &[u8]) -> Result<JudgedEngineMessage, Rejection>;
 
-/// The members of another group, who sign its seals and may bring what it says.
+/// The members of another group, who sign its seals and may deliver its envelopes.
 #[derive(Clone, Debug)]
 pub struct OtherGroup {
-    /// Their keys.
+    /// The members' keys.
     pub committee: Committee,
-    /// Their network identities, in the order of the committee.
+    /// The members' node IDs, in committee order.
     pub nodes: Vec<NodeId>,
 }
 
-/// Judges the messages of one group in one epoch.
+/// Verifies the messages of one group in one epoch.
 #[derive(Clone)]
 pub struct MessageVerifier {
     instance: Instance,
     committee: Committee,
     validators: Arc<BTreeMap<NodeId, ValidatorIndex>>,
-    /// Of the other groups, whose seals come with what they say.
+    /// The other groups' members, for verifying the seals on envelopes.
     others: Arc<BTreeMap<GroupId, OtherGroup>>,
     engine: EngineVerify,
 }
@@ -198,7 +200,7 @@ impl fmt::Debug for MessageVerifier {
 }
 
 impl MessageVerifier {
-    /// A verifier for engine `E`; `validators` are the network identities of the committee, in its order.
+    /// Creates a verifier for engine `E`. `validators` are the members' node IDs, in committee order.
     pub fn new<E: Engine>(
         instance: Instance,
         committee: Committee,
@@ -211,10 +213,10 @@ impl MessageVerifier {
         MessageVerifier { instance, committee, validators, others, engine: verify_engine::<E> }
     }
 
-    /// Judges the bytes that `from` sent as its own words.
+    /// Decodes and verifies a message that `from` sent directly, as opposed to forwarding it as gossip.
     ///
     /// # Errors
-    /// What is wrong with them.
+    /// If the message is malformed or invalid, or `from` may not send it.
     pub fn verify(
         &self,
         cache: &dyn SignatureCache,
@@ -224,21 +226,22 @@ impl MessageVerifier {
         self.verify_message(self.clients(cache, from), from, Message::decode(bytes)?)
     }
 
-    /// Reads bytes that `from` sent as its own words, and judges the form of the transactions that they bring: what is left are
-    /// signatures, those of several messages together, and then [`MessageVerifier::verify_read`].
+    /// Decodes a direct message from `from` and checks the format of its transactions. The caller can then
+    /// batch-verify the signatures of several messages, and finish each with
+    /// [`MessageVerifier::verify_read`].
     ///
     /// # Errors
-    /// What is wrong with them.
+    /// If the message or a transaction is malformed, or a transaction is for another chain.
     pub fn read(&self, from: NodeId, bytes: &[u8]) -> Result<ReadMessage, Rejection> {
         let read = ReadMessage { from, is_trusted: self.trusts(&from), message: Message::decode(bytes)? };
         self.check_forms(read.brought().iter())?;
         Ok(read)
     }
 
-    /// Judges what was read. Signatures that the cache knows are not verified again.
+    /// Completes the verification of a decoded message, skipping cached signatures.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// If the message is invalid, or its sender may not send it.
     pub fn verify_read(
         &self,
         cache: &dyn SignatureCache,
@@ -247,10 +250,11 @@ impl MessageVerifier {
         self.verify_message(self.clients(cache, read.from), read.from, read.message)
     }
 
-    /// Judges bytes that `from` passed on without having judged them.
+    /// Decodes and verifies a message that `from` forwarded unverified. Client signatures are checked even if
+    /// `from` is trusted.
     ///
     /// # Errors
-    /// What is wrong with them.
+    /// If the message is malformed or invalid, or `from` may not send it.
     pub fn verify_passed_on(
         &self,
         cache: &dyn SignatureCache,
@@ -264,7 +268,8 @@ impl MessageVerifier {
         if self.trusts(&from) { Clients::Trust } else { Clients::Check(cache) }
     }
 
-    /// Members of a crash-model group are trusted to have verified what clients signed when they took it in.
+    /// Whether `from` is trusted to have verified client signatures on admission, as members of a crash-fault
+    /// group are.
     pub fn trusts(&self, from: &NodeId) -> bool {
         self.committee.faults() == FaultModel::Crash && self.validators.contains_key(from)
     }
@@ -314,10 +319,11 @@ impl MessageVerifier {
         Ok(VerifiedMessage { group: self.instance.group, content })
     }
 
-    /// Form, chain and signature of client transactions: those not known yet as one batch.
+    /// Checks the format, chain ID and signature of client transactions. Uncached signatures are
+    /// batch-verified.
     ///
     /// # Errors
-    /// The first rule that one of them breaks.
+    /// The first check that any transaction fails.
     pub fn check_signatures<'a>(
         &self,
         cache: &dyn SignatureCache,
@@ -336,7 +342,7 @@ impl MessageVerifier {
         })
     }
 
-    /// Form, chain and, as far as need be, signatures.
+    /// Checks the format, the chain ID and, unless the sender is trusted, the signatures.
     fn judge_transactions<'a>(
         &self,
         clients: Clients<'_>,
@@ -345,7 +351,7 @@ impl MessageVerifier {
         let transactions: Vec<&IdentifiedTransaction> = transactions.collect();
         self.check_forms(transactions.iter().copied())?;
         let Clients::Check(cache) = clients else { return Ok(()) };
-        // One wrong signature refuses all that came with it. To look for it would cost many times as much.
+        // One invalid signature rejects the whole message. Identifying it would cost many times more.
         match learn_together(self.committee.scheme(), cache, &transactions) {
             true => Ok(()),
             false => Err(Rejection::ClientSignature),
@@ -385,7 +391,7 @@ impl MessageVerifier {
         Holders { chain, group, epoch }
     }
 
-    /// That it holds a batch each member says for itself.
+    /// Verifies a batch acknowledgement, which must come from its signer.
     fn check_holder(
         &self,
         from: NodeId,
@@ -403,7 +409,8 @@ impl MessageVerifier {
         }
     }
 
-    /// What a group says is brought by its members alone: others would only cost what judging it costs.
+    /// Accepts an envelope only from a member of its source group. Other senders would only add verification
+    /// cost.
     fn check_bearer(&self, from: NodeId, envelope: &Envelope) -> Result<(), Rejection> {
         let other = self.others.get(&envelope.source());
         match other.is_some_and(|other| other.nodes.contains(&from)) {
@@ -412,7 +419,7 @@ impl MessageVerifier {
         }
     }
 
-    /// What other groups say counts for their seals: those of the group that it comes from, in an epoch that is known.
+    /// Verifies each envelope against a seal of its source group in a known epoch.
     fn check_envelopes(&self, envelopes: &[Envelope]) -> Result<(), Rejection> {
         if envelopes.iter().all(|envelope| self.is_authentic(envelope)) {
             Ok(())
@@ -450,8 +457,8 @@ impl MessageVerifier {
     }
 }
 
-/// Whether all these transactions are signed by their signers. Those not known to be are verified as one batch; if all are right, the cache
-/// learns them, and if one is wrong none.
+/// Returns whether all the transactions have valid signatures. Uncached ones are batch-verified, and are
+/// cached only if all are valid.
 pub fn learn_together(
     scheme: Scheme,
     cache: &dyn SignatureCache,
@@ -467,8 +474,8 @@ pub fn learn_together(
     are_right
 }
 
-/// The places, ascending, of the transactions that their signers did not sign. Those not known to be signed are verified as one
-/// batch, and the cache learns the right ones of them.
+/// Returns the ascending indices of the transactions with invalid signatures. Uncached signatures are
+/// batch-verified, and the valid ones are cached.
 pub fn wrong_signatures(
     scheme: Scheme,
     cache: &dyn SignatureCache,

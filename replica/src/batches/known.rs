@@ -1,68 +1,68 @@
-//! One batch: what is here of it, who holds it, and what blocks make of it.
+//! The state of one batch: contents, availability and inclusion in blocks.
 
 use std::collections::BTreeMap;
 use witan_consensus::engine::Tick;
 use witan_types::{BatchName, HeldBatch, IdentifiedTransaction, QuorumSignatures, Signature, ValidatorIndex};
 
-/// A batch that this node knows.
+/// A batch known to this node.
 #[derive(Debug)]
 pub(crate) struct Known {
     pub(crate) name: BatchName,
-    /// What is here of it, unless that is its name alone.
+    /// The contents, or `None` if only the name is known.
     pub(super) contents: Option<Contents>,
     pub(super) availability: Availability,
-    /// When it was last sent to who may not have it, or first heard of.
+    /// The time when the batch was first seen or last retransmitted.
     pub(super) since: Tick,
 }
 
-/// A batch that is here.
+/// A locally stored batch.
 #[derive(Debug)]
 pub(super) struct Contents {
-    /// Who sent it first: it takes that member's room.
+    /// The member that sent it first, whose quota is charged.
     pub(super) author: ValidatorIndex,
     pub(super) transactions: Vec<IdentifiedTransaction>,
-    /// Under which number it is on disk.
+    /// The batch's key on disk.
     pub(super) number: u64,
-    /// Whether it survives a loss of power.
+    /// Whether the batch is fsynced.
     pub(super) is_durable: bool,
-    /// Whether its transactions wait for it to bring them into a block.
+    /// Whether its transactions are withheld from inline proposal in favour of this batch.
     pub(super) carries: bool,
-    /// Whose room its bytes take; nobody's once a block that carries it was executed.
+    /// The quota charged, or `None` once a block that includes the batch is executed.
     pub(super) room: Option<Room>,
 }
 
-/// Where bytes are counted.
+/// A storage quota.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Room {
     Author(ValidatorIndex),
-    /// Of all that is spent.
+    /// The quota shared by all spent and dissolved batches.
     Spent,
 }
 
-/// Who holds a batch, as far as this node knows.
+/// A batch's availability, as known to this node.
 #[derive(Debug)]
 pub(super) enum Availability {
-    /// No quorum yet. These members say that they do, to whoever made it.
+    /// Not certified yet. Holds the acknowledgements that the author has collected.
     Acknowledged(BTreeMap<ValidatorIndex, Signature>),
-    /// A quorum, whose word this is: blocks may name it.
+    /// Certified by a quorum, so blocks may reference it.
     Certified { held_by: QuorumSignatures, stage: Stage },
 }
 
-/// What blocks make of a batch that a quorum holds.
+/// The inclusion status of a certified batch.
 #[derive(Debug)]
 pub(super) enum Stage {
-    /// It may go into one; this is its place among all that may.
+    /// Ready for proposal, at this position in the ready queue.
     Ready(u64),
-    /// It is in a final one.
+    /// Included in a decided block.
     Final,
-    /// They carried all of its transactions without it.
+    /// Redundant: blocks included all its transactions by other means.
     Spent,
-    /// It is too expensive to execute in one: this node proposes its transactions inline.
+    /// Too expensive to execute in one block, so this node proposes its transactions inline.
     Dissolved,
 }
 
 impl Contents {
-    /// What is being written under this number.
+    /// Contents that are being written under `number` and are not durable yet.
     pub(super) fn new(
         number: u64,
         author: ValidatorIndex,
@@ -73,39 +73,40 @@ impl Contents {
 }
 
 impl Known {
-    /// One of which nothing but the name is known yet.
+    /// A batch known only by name.
     pub(super) fn named(now: Tick, name: BatchName) -> Known {
         let availability = Availability::Acknowledged(BTreeMap::new());
         Known { name, contents: None, availability, since: now }
     }
 
-    /// Whose room it takes here, if it is here.
+    /// The member that the batch is attributed to, if its contents are stored here.
     pub(crate) fn author(&self) -> Option<ValidatorIndex> {
         self.contents.as_ref().map(|contents| contents.author)
     }
 
-    /// What is in it; nothing if it is not here.
+    /// The batch's transactions. Empty if only the name is known.
     pub(crate) fn transactions(&self) -> &[IdentifiedTransaction] {
         self.contents.as_ref().map_or(&[], |contents| &contents.transactions)
     }
 
-    /// It is sent again now.
+    /// Records a retransmission.
     pub(crate) fn sent(&mut self, now: Tick) {
         self.since = now;
     }
 
-    /// Its transactions wait for it no longer: those that did.
+    /// Stops withholding the batch's transactions from inline proposal, and returns them if they were
+    /// withheld.
     pub(crate) fn release(&mut self) -> impl Iterator<Item = &IdentifiedTransaction> {
         let waited = self.contents.as_mut().is_some_and(|contents| std::mem::take(&mut contents.carries));
         self.transactions().iter().filter(move |_| waited)
     }
 
-    /// Whether a member said that it holds it, while no quorum is known to.
+    /// Whether `member` has acknowledged the batch. Always false once the batch is certified.
     pub(crate) fn is_acknowledged_by(&self, member: ValidatorIndex) -> bool {
         matches!(&self.availability, Availability::Acknowledged(by) if by.contains_key(&member))
     }
 
-    /// Its name with a quorum's word, if there is one.
+    /// The batch's name and availability certificate, if it is certified.
     pub(crate) fn held(&self) -> Option<HeldBatch> {
         match &self.availability {
             Availability::Acknowledged(_) => None,
@@ -115,7 +116,7 @@ impl Known {
         }
     }
 
-    /// Whether blocks carried all of its transactions without it, or are to.
+    /// Whether the batch is spent or dissolved, so that its transactions reach blocks without it.
     pub(super) fn is_spent(&self) -> bool {
         matches!(self.availability, Availability::Certified { stage: Stage::Spent | Stage::Dissolved, .. })
     }

@@ -10,16 +10,16 @@ use witan_ledger::mempool::Wanted;
 use witan_ledger::{MAX_NAMED_BATCHES, Origin, Store, clock};
 use witan_types::{Batch, BatchName, Block, Hash, HeldBatch, IdentifiedTransaction, Payload};
 
-/// Ready batches, and what a block makes of them.
+/// Batch selection for one block.
 struct Naming<'a> {
     ready: VecDeque<&'a Known>,
     named: Vec<HeldBatch>,
-    /// Too expensive for any block: made by a node that misjudged them, or does not look.
+    /// Batches too expensive for any block. Their author underestimated the cost or did not check it.
     oversized: Vec<(Hash, Origin)>,
 }
 
 impl Naming<'_> {
-    /// Names batches in order while the block stays within `1 / parts` of its budgets.
+    /// Selects batches in order while the block stays within `1 / parts` of its budgets.
     fn fill<S: Store>(
         &mut self,
         budget: &mut Budget<'_, S>,
@@ -42,7 +42,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     pub(super) fn draft(&mut self, now: Now, turn: &Turn) -> Draft {
         let time_ms =
             clock::propose_time(turn.parent_time_ms, self.catch_up.median_clock(now, &self.validators));
-        // A transaction may have been taken in by a clock ahead of the block's.
+        // The clock that admitted a transaction may be ahead of the block's timestamp.
         let expiry_ms = time_ms..=time_ms.saturating_add(self.ledger.parameters().max_tx_lifetime_ms);
         let (carried, expensive) = (self.proposing.carried_batches(), !self.is_throttled(time_ms));
         let fits = |name: &BatchName| expiry_ms.contains(&name.until_ms) && !carried.contains(&name.digest);
@@ -56,7 +56,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         for block in turn.ancestors.iter().chain(self.delivery.waiting()) {
             contents(block, &self.batches).for_each(|known| budget.note_writes(known));
         }
-        // However many batches there are, inline transactions get half of the block if they need it.
+        // Reserve half of the block for inline transactions, if any are pending, however many batches are
+        // ready.
         naming.fill(&mut budget, if self.mempool.has_unparked() { 2 } else { 1 }, origin);
         let exclude = |known: &IdentifiedTransaction| {
             !expiry_ms.contains(&known.transaction.expires_at_ms) || self.proposing.is_repeated(&known.id())
@@ -70,7 +71,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         Draft { time_ms, payload: Payload { batches, envelopes: self.envelopes() } }
     }
 
-    /// Makes the transactions of these batches wait individually.
+    /// Splits these batches into individual mempool transactions.
     fn dissolve(&mut self, now: Now, batches: Vec<(Hash, Origin)>) {
         for (digest, origin) in batches {
             let latest = self.latest_expiry(now);
@@ -83,7 +84,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     }
 }
 
-/// The transactions of a block, those of its named batches as far as they are here.
+/// The transactions of a block, including those of the referenced batches that are available locally.
 fn contents<'a>(block: &'a Block, batches: &'a Batches) -> impl Iterator<Item = &'a IdentifiedTransaction> {
     let named = block.payload.named().filter_map(|held| batches.transactions(&held.name.digest));
     named.flatten().chain(block.payload.transactions())

@@ -1,4 +1,4 @@
-//! When a block is made: at once if there is work, later where blocks had better carry more, and now and then if there is none.
+//! Block timing: immediate when there is work, delayed under load to fill blocks, and periodic when idle.
 
 use crate::event::{Effects, Now, Timer};
 use crate::replica::Replica;
@@ -8,18 +8,21 @@ use witan_consensus::engine::{Engine, Turn};
 use witan_ledger::{MAX_NAMED_BATCHES, Store};
 use witan_types::{FaultModel, IdentifiedTransaction};
 
-/// When blocks keep a distance, so that each carries what comes meanwhile: it costs every member the same, whatever it carries.
+/// A minimum interval between blocks under load. It amortizes the fixed cost that each block has for every
+/// member.
 #[derive(Clone, Copy)]
 struct Pace {
-    /// So many transactions are in blocks that are not decided yet, or in the parent alone, be it decided or not.
+    /// The load threshold: the number of transactions in all undecided ancestors, or in the parent alone
+    /// (decided or not).
     from_transactions: usize,
-    /// How long a leader then waits for more to carry, unless as many wait as the parent carried.
+    /// The leader's delay above that threshold. It ends once as many transactions are pending as the parent
+    /// had.
     gap: Duration,
 }
 
 impl Pace {
-    /// Whether a leader waits for more to carry: where its host's processor is short, or much is under way; but not once as many
-    /// fresh ones wait as the parent carried, since clients that go on when they are answered are all back then.
+    /// Whether the leader delays its block, which it does under CPU pressure or load. It stops once as many
+    /// new transactions are pending as the parent had, because closed-loop clients have then all resubmitted.
     fn is_kept(self, is_short: bool, in_parent: usize, undecided: usize, fresh: usize) -> bool {
         let is_much = in_parent.max(undecided) >= self.from_transactions;
         let are_back = in_parent >= self.from_transactions && fresh >= in_parent;
@@ -27,19 +30,20 @@ impl Pace {
     }
 }
 
-/// A leader waits for more to carry no longer than this, however short its host's processor is.
+/// Upper bound on the leader's delay, whatever the CPU pressure.
 const LONGEST_GAP: Duration = Duration::from_millis(400);
-/// Nor does it wait longer than the base time-out divided by this: else others would soon give it up.
+/// The delay is also capped at the base timeout divided by this, so that followers do not time out.
 pub(super) const TIMEOUT_BY_GAP: u64 = 2;
 
-/// A block costs every member a quorum of signatures.
+/// Pacing in BFT groups, where a block costs every member a quorum of signatures.
 const SIGNED_PACE: Pace = Pace { from_transactions: 256, gap: stretch::USUAL };
-/// Members who trust each other don't sign blocks. A block costs them messages and writes.
+/// Pacing in crash-fault groups, where blocks are unsigned and cost only messages and writes.
 const TRUSTED_PACE: Pace = Pace { from_transactions: 4, gap: Duration::from_millis(20) };
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// Whether a block should be made: transactions wait, the first block is due, or the group was idle for long.
-    /// A follower of an idle leader waits one more interval before it calls that work.
+    /// Whether a block is needed: transactions, batches or envelopes are pending, a deadline or the first
+    /// block is due, or the group has long been idle. Idleness counts only after two intervals, which gives
+    /// the leader one to spare.
     pub(crate) fn has_work(&self, now: Now) -> bool {
         self.mempool.has_unparked()
             || self.has_ready_batch(now, &[])
@@ -49,8 +53,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             || self.idle_for(now) >= self.idle_interval().saturating_mul(2)
     }
 
-    /// The block time at which something is due next: a deadline or an attempt of a transaction across groups, the end of
-    /// one that waits for something in the mempool, of its backoff, or of a claim that it waits for.
+    /// The block time of the next deadline: a cross-shard timeout or retry, or the end of a parked
+    /// transaction's lifetime, of its backoff, or of a claim that blocks it.
     fn next_due_ms(&self) -> Option<u64> {
         let parked = self.mempool.parked_until_ms().map(|until_ms| until_ms.saturating_add(1));
         let claims = if self.mempool.is_parked_on_locks() { self.ledger.claims_until_ms() } else { None };
@@ -68,12 +72,12 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.next_due_ms().is_some_and(|due_ms| due_ms <= clock_ms())
     }
 
-    /// Whether something is due that no ancestor of the turn does.
+    /// Whether a deadline has passed that no ancestor of the turn handles.
     pub(super) fn has_due_news(&self, now: Now) -> bool {
         self.is_due(now) && self.next_due_ms().is_some_and(|due_ms| !self.proposing.does_what_is_due(due_ms))
     }
 
-    /// Asks to be woken when something is due, once for each moment.
+    /// Sets `Timer::Due` for the next deadline, once per deadline.
     pub(crate) fn wake_when_due(&mut self, now: Now, effects: &mut Effects) {
         let due_ms = self.next_due_ms();
         if due_ms == self.due_timer {
@@ -99,7 +103,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         Duration::from_millis(self.ledger.parameters().idle_interval_ms)
     }
 
-    /// How long to wait before making a block at this turn; `None` if it is time.
+    /// The delay before proposing for this turn, or `None` to propose now.
     pub(super) fn wait_before_block(&mut self, now: Now, turn: &Turn) -> Option<Duration> {
         let gap = self.gap_left(now, turn);
         if gap.is_some()
@@ -111,15 +115,15 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             return gap;
         }
         if !turn.ancestors.is_empty() {
-            // They are decided without this block, and then the engine tells the turn anew.
+            // The ancestors get decided without this block, and the engine then announces the turn again.
             return Some(self.idle_interval());
         }
         let left = self.idle_left(now);
         (!left.is_zero() && !self.first_block_due(now)).then_some(left)
     }
 
-    /// What is left until an idle group makes a block: at the next multiple of the interval by the clock of all, so that the groups
-    /// of a network are at it together, and few syncs do for all of them. Never later than an interval after the last block.
+    /// Time until an idle group's next block: the next multiple of the idle interval on the median clock, and
+    /// at most one interval after the last block. The alignment lets a network's groups share fsyncs.
     fn idle_left(&self, now: Now) -> Duration {
         let interval_ms = self.ledger.parameters().idle_interval_ms;
         let due_ms = self.ledger.tip().time_ms.saturating_add(1).checked_next_multiple_of(interval_ms);
@@ -128,12 +132,12 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         left.min(self.idle_interval().saturating_sub(self.idle_for(now)))
     }
 
-    /// What is left of the least time between blocks.
+    /// Time left in the minimum interval between blocks.
     fn gap_left(&self, now: Now, turn: &Turn) -> Option<Duration> {
         self.block_time_left(now, turn).max(self.pace_left(now, turn))
     }
 
-    /// What is left until the network's block time is over, by the same clocks that give a block its time.
+    /// Time left in the configured block time, measured on the median clock that also timestamps blocks.
     fn block_time_left(&self, now: Now, turn: &Turn) -> Option<Duration> {
         let gap = self.ledger.parameters().block_time_ms;
         if gap == 0 {
@@ -144,8 +148,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         (left > 0).then(|| Duration::from_millis(left.min(gap)))
     }
 
-    /// What is left of the distance that blocks keep under load, or where the processor is short, by this node's own clocks: who made the
-    /// parent has no say in it. A lost round was distance enough, and a full block keeps none.
+    /// Time left in the pacing delay under load or CPU pressure. It uses local clocks, so the parent's
+    /// proposer cannot influence it. Time spent in a failed round counts toward it, and a full block is not
+    /// delayed.
     fn pace_left(&self, now: Now, turn: &Turn) -> Option<Duration> {
         let pace = match self.committee.faults() {
             FaultModel::Byzantine => SIGNED_PACE,
@@ -160,20 +165,21 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         (is_kept && !left.is_zero() && !self.is_block_full(now)).then_some(left)
     }
 
-    /// Whether batches that no ancestor of the turn carries fill a block: it would carry no more later.
+    /// Whether the ready batches outside the turn's ancestors already fill a block, so that waiting gains
+    /// nothing.
     fn is_block_full(&self, now: Now) -> bool {
         let carried = self.proposing.carried_batches();
         let fresh = self.fresh_batches(now, &carried).take(MAX_NAMED_BATCHES);
         fresh.map(|name| u64::from(name.bytes)).sum::<u64>() >= self.ledger.parameters().max_block_bytes
     }
 
-    /// How many transactions at least wait, those in batches left out, that no ancestor of the turn carries.
+    /// A lower bound on the number of pending unbatched transactions that are in no ancestor of the turn.
     fn fresh_transactions(&self) -> usize {
         let carried: usize = self.proposing.ancestors().map(|block| block.transactions.len()).sum();
         self.mempool.unparked().saturating_sub(carried)
     }
 
-    /// Whether a transaction waits that no ancestor of the turn carries. What was looked at is not looked at again.
+    /// Whether any pending transaction is in no ancestor of the turn. A cursor avoids rescanning the mempool.
     fn has_news(&mut self, now: Now) -> bool {
         if self.has_ready_batch(now, &self.proposing.carried_batches()) {
             return true;

@@ -1,24 +1,23 @@
-//! Envelopes over the network: which members of the receiving group have no replica of this one on their node, and who
-//! sends to whom.
+//! Network routes for envelopes to destination members that have no local replica of the source group.
 
 use std::collections::BTreeMap;
 use witan_types::{Genesis, GroupId, NodeId};
 
-/// Where what this node's group says to one other group has to go beside the replica on this node.
+/// The remote recipients of this node's envelopes for one destination group.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Route {
-    /// The members that hear of it from this node as soon as the block is sealed.
+    /// The members that this node sends to as soon as a block is sealed.
     pub(crate) first: Vec<NodeId>,
-    /// All members that are not members of this group too: they hear from every member of it while they have not told
-    /// to have consumed it.
+    /// All destination members outside this group. Every member of this group retransmits to all of them
+    /// until the envelope is acknowledged.
     pub(crate) all: Vec<NodeId>,
 }
 
-/// The routes of a node from its group to each other one; none if it has no vote in its own group.
+/// A node's routes from `group` to each other group. Empty if the node is not a member of `group`.
 ///
-/// As soon as a block is sealed, each member of the other group that is not a member of this one gets as many copies as
-/// there may be faulty members here, and one: from the members whose places follow its own, round and round. Lost
-/// ones are made up for when all is offered again.
+/// When a block is sealed, each destination member outside this group gets `f + 1` copies, where `f` is this
+/// group's fault bound. The senders are consecutive members, starting at the receiver's index and wrapping
+/// around. Retransmission covers lost copies.
 pub(crate) fn routes(genesis: &Genesis, group: GroupId, me: &NodeId) -> BTreeMap<GroupId, Route> {
     let members: Vec<NodeId> = genesis.members(group).into_iter().map(|member| member.node).collect();
     let Some(place) = members.iter().position(|member| member == me) else { return BTreeMap::new() };

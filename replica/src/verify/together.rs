@@ -1,17 +1,17 @@
-//! Judging messages that came together. What members are said to have signed in all of them is verified as one batch, which
-//! costs about half of verifying each signature by itself.
+//! Batch verification of the validator signatures in several messages, which costs about half as much as
+//! verifying each signature separately.
 
 use super::{MessageVerifier, Rejection, SignatureCache, VerifiedMessage};
 use witan_types::{Claims, NodeId};
 
-/// What a node sent as its own words.
+/// An unverified message that a node sent directly.
 #[derive(Clone, Copy, Debug)]
 pub struct Sent<'a> {
-    /// The rules of the group that it is for.
+    /// The verifier of the destination group.
     pub verifier: &'a MessageVerifier,
-    /// Who sent it.
+    /// The sender.
     pub from: NodeId,
-    /// What.
+    /// The encoded message.
     pub bytes: &'a [u8],
 }
 
@@ -26,7 +26,7 @@ impl Sent<'_> {
     }
 }
 
-/// Judges each message as [`MessageVerifier::verify`] does, and gives the same verdicts, in the same order.
+/// Verifies the messages together. Returns the same results as [`MessageVerifier::verify`], in input order.
 pub fn verify_together(
     cache: &dyn SignatureCache,
     messages: &[Sent<'_>],
@@ -37,6 +37,6 @@ pub fn verify_together(
     if claims.are_right(scheme) {
         return believed;
     }
-    // Somebody lies, which must cost only who does.
+    // Some signature is invalid. Verify each message separately, so that only its sender is penalized.
     messages.iter().map(|sent| sent.verify(cache)).collect()
 }
