@@ -1,5 +1,8 @@
-//! Transactions that bypass batches. A leader takes or leaves a batch as a whole, so what it must schedule individually travels
-//! inline: expensive transactions, and those of other clients when this node's batches have a backlog.
+//! Transactions that bypass batches.
+//!
+//! A leader includes or omits a batch as a whole, so transactions that it must schedule individually travel
+//! inline: expensive ones, and, while this node's batches have a backlog, those of signers with nothing else
+//! pending.
 
 use crate::event::{Effects, Now};
 use crate::replica::Replica;
@@ -8,26 +11,28 @@ use witan_consensus::engine::Engine;
 use witan_ledger::Store;
 use witan_types::{Account, IdentifiedTransaction, Lookup};
 
-/// This node's batches have a backlog once they would fill more than so many blocks.
+/// This node's pending batches count as a backlog once they would fill more than this many blocks.
 const BACKLOG_BLOCKS: u64 = 2;
-/// The most bytes of one gathering that overtake a backlog. More than that is the load itself, which is cheaper in batches.
+/// Maximum bytes per flush that may overtake a backlog. More than this is bulk load, which is cheaper in
+/// batches.
 const MAX_OVERTAKING_BYTES: usize = 4 * 1024;
 
-/// Transactions that travel inline once their signer's earlier batches are executed or overdue, so that they do not overtake those.
-/// All of them are in the mempool, which bounds them.
+/// Inline transactions held until their signer's earlier batches are executed or overdue, to preserve the
+/// signer's order. All of them are in the mempool, which bounds their number.
 #[derive(Debug, Default)]
 pub(crate) struct Bypass {
     held: Vec<IdentifiedTransaction>,
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// Holds what bypasses batches, and returns the rest. All of one signer's transactions go the same way, to stay in order.
+    /// Holds the transactions that bypass batches and returns the rest. All of a signer's transactions take
+    /// the same path, to stay in order.
     pub(crate) fn without_bypassing(
         &mut self,
         list: Vec<IdentifiedTransaction>,
     ) -> Vec<IdentifiedTransaction> {
         let mut signers = self.newcomers(&list);
-        // Further batches of a signer would overtake what is held for it, and keep it held.
+        // Further batches from such a signer would overtake its held transactions and keep them held.
         signers.extend(self.dissemination.bypass.held.iter().map(|known| known.transaction.signer));
         let (bypassing, rest): (Vec<_>, Vec<_>) = list.into_iter().partition(|known| {
             let signer = &known.transaction.signer;
@@ -37,7 +42,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         rest
     }
 
-    /// If this node's batches have a backlog: the signers that have nothing waiting but light transactions in this list.
+    /// The signers that may overtake a backlog: those whose only pending transactions are light ones in
+    /// `list`. Empty if there is no backlog.
     fn newcomers(&self, list: &[IdentifiedTransaction]) -> BTreeSet<Account> {
         let pending = self.place().into_iter().flat_map(|me| self.batches.pending_of(me));
         let backlog: u64 = pending.map(|known| u64::from(known.name.bytes)).sum();
@@ -64,13 +70,13 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         newcomers
     }
 
-    /// Sends the held transactions that may go now.
+    /// Forwards the held transactions that can be released.
     pub(crate) fn send_bypassing(&mut self, now: Now, effects: &mut Effects) {
         let free = self.release_bypassing();
         self.send_one_by_one(now, free, effects);
     }
 
-    /// Takes out the held transactions whose signers have nothing in this node's pending batches.
+    /// Removes and returns the held transactions whose signers have nothing in this node's pending batches.
     pub(crate) fn release_bypassing(&mut self) -> Vec<IdentifiedTransaction> {
         let mut held = std::mem::take(&mut self.dissemination.bypass.held);
         held.retain(|known| self.mempool.contains(&known.id()));

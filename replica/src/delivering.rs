@@ -1,5 +1,5 @@
-//! From final blocks to whole ones: they execute in order, each once the batches that it names are here. What is missing is fetched
-//! from members that hold it.
+//! In-order delivery of decided blocks to execution. A block waits until all batches that it references are
+//! available, and missing ones are fetched from other members.
 
 use crate::event::{Effects, Now};
 use crate::message::{BLOCKS_BYTES, MAX_BATCHES_ASKED, Message};
@@ -14,40 +14,39 @@ use witan_types::{
     ValidatorIndex,
 };
 
-/// The most blocks that are read for one member between two heartbeats, to answer when it asks for batches: reading takes the time of
-/// votes.
+/// Maximum number of blocks read per member and heartbeat to serve batch requests, because reads delay votes.
 const MAX_BLOCKS_READ: usize = 32;
 
-/// With so many final blocks waiting for the disk, this node takes no part in consensus: else what it knows of the chain would grow for as
-/// long as its disk is slower than the group.
+/// Backpressure: with this many decided blocks waiting for the disk, the node suspends consensus. Otherwise
+/// the queue would grow for as long as the disk is slower than the group.
 const MAX_WAITING: usize = 64;
 
-/// What waits, and who was asked for what it lacks.
+/// The queue of decided blocks and the state of batch fetching.
 #[derive(Debug, Default)]
 pub(crate) struct Delivery {
-    /// Final blocks that wait for a batch or for the disk, oldest first.
+    /// Decided blocks that wait for a batch or for the disk, oldest first.
     waiting: VecDeque<Arc<Block>>,
-    /// Who is asked for batches.
+    /// Outstanding batch requests.
     questions: Questions,
-    /// How many did not answer since the last heartbeat.
+    /// The number of failed batch requests since the last heartbeat.
     retries: usize,
-    /// How many blocks were read for each member since then.
+    /// The number of blocks read for each member since the last heartbeat.
     read_for: BTreeMap<NodeId, usize>,
 }
 
 impl Delivery {
-    /// Final blocks that wait for a batch or for the disk, oldest first.
+    /// Decided blocks that wait for a batch or for the disk, oldest first.
     pub(crate) fn waiting(&self) -> &VecDeque<Arc<Block>> {
         &self.waiting
     }
 
-    /// Once a second.
+    /// Resets the per-heartbeat limits.
     pub(crate) fn beat(&mut self) {
         self.retries = 0;
         self.read_for.clear();
     }
 
-    /// Whether one more block may be read for a member now.
+    /// Counts a block read for `member` and returns whether it is within the limit.
     fn may_read_for(&mut self, member: NodeId) -> bool {
         let read = self.read_for.entry(member).or_default();
         *read += 1;
@@ -56,7 +55,7 @@ impl Delivery {
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// A final block from the engine: it executes once all before it have, and all that it names is here.
+    /// Queues a decided block. It executes after its predecessors, once its batches are available.
     pub(crate) fn on_decided(&mut self, now: Now, block: Arc<Block>, effects: &mut Effects) {
         for held in block.payload.named() {
             self.batches.decided(&held.name.digest);
@@ -65,11 +64,11 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.deliver(now, effects);
     }
 
-    /// Executes final blocks as far as all that they name is here, and asks for what is missing of the next. They wait as well while
-    /// the disk is behind: what a block changed takes more memory than the block.
+    /// Executes queued blocks until one lacks a batch, and requests that block's missing batches. Also stops
+    /// while the disk is behind, because a block's state changes take more memory than the block.
     pub(crate) fn deliver(&mut self, now: Now, effects: &mut Effects) {
         while let Some(block) = self.delivery.waiting.front() {
-            // Catching up may have executed it already.
+            // Catch-up may have executed it already.
             if block.header.height > self.ledger.tip().height {
                 if self.is_disk_behind() {
                     return;
@@ -86,13 +85,13 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.delivery.questions.settle(now.tick);
     }
 
-    /// Whether the disk is so far behind that the engine hears no more. Once it has caught up, what was missed comes as it does after any
-    /// absence.
+    /// Whether the disk is so far behind that messages to the engine are dropped. Afterwards the node catches
+    /// up as it does after any outage.
     pub(crate) fn is_overwhelmed(&self) -> bool {
         self.delivery.waiting.len() >= MAX_WAITING && self.is_disk_behind()
     }
 
-    /// The block with what it names, if all of that is here.
+    /// The block with its referenced batches inlined, or `None` if one is missing.
     fn whole(&self, block: &Arc<Block>) -> Option<Arc<Block>> {
         if block.payload.is_whole() {
             return Some(Arc::clone(block));
@@ -105,7 +104,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         Some(Arc::new(Block { header: block.header.clone(), payload }))
     }
 
-    /// What is in a batch: as it is held, or from the block that carried it.
+    /// A batch's transactions, from the batch store or from the executed block that included it.
     fn contents(&self, digest: &Hash) -> Option<Vec<IdentifiedTransaction>> {
         if let Some(transactions) = self.batches.transactions(digest) {
             return Some(transactions.clone());
@@ -115,9 +114,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         Some(batch.transactions().to_vec())
     }
 
-    /// Asks one who holds them for the batches that the next block lacks, then another one.
+    /// Requests the next block's missing batches from one member at a time.
     pub(crate) fn ask_for_missing(&mut self, now: Now, effects: &mut Effects) {
-        // As many between two heartbeats as there are members: more would be without a pause where nobody can be reached.
+        // Allow one retry per member and heartbeat, to avoid a busy loop when no peer is reachable.
         if self.delivery.retries >= self.validators.len() {
             return;
         }
@@ -128,7 +127,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let me = self.identity.node;
         let signers: Vec<ValidatorIndex> = first.held_by.signers.iter().collect();
         let signed = |place: &ValidatorIndex| signers.contains(place);
-        // Who voted because it holds it did not look at who signed.
+        // Non-signers are candidates too: a member that had the batch voted without verifying the
+        // certificate.
         let (holders, others): (Vec<ValidatorIndex>, Vec<_>) = self.committee.validators().partition(signed);
         let holders = holders.into_iter().chain(others).filter_map(|place| self.validators.get(place.at()));
         let holders: Vec<NodeId> = holders.filter(|node| **node != me).copied().collect();
@@ -138,7 +138,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Batches that were asked for, as far as a block waits for them: their digests say that they are those a quorum holds.
+    /// Handles a batch response. Keeps only batches that a queued block references; the digest authenticates
+    /// them.
     pub(crate) fn on_batches(
         &mut self,
         now: Now,
@@ -168,7 +169,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// A node that was asked for batches does not answer: another one is asked.
+    /// Retries a failed batch request with another member.
     pub(crate) fn on_batches_unanswered(&mut self, now: Now, node: &NodeId, effects: &mut Effects) {
         if self.delivery.questions.is_asked(node) {
             self.delivery.questions.unanswered(now.tick, node);
@@ -181,8 +182,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.ask_for_missing(now, effects);
     }
 
-    /// What is here of the batches that a member asks for, each once, within the bounds of an answer and of what may be read for it;
-    /// none for a member that has had its share.
+    /// Serves a batch request from local data, without duplicates and within the response size and read
+    /// limits. Returns nothing if the member has used up its quota.
     pub(crate) fn batches_asked_for(
         &mut self,
         now: Now,
@@ -210,8 +211,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         lists
     }
 
-    /// A block is executed, `whole` as it is and `known` as the engine had it. Whether it named its batches or not: some members may know
-    /// it the other way, and ask for what it carried. Members who trust each other name none.
+    /// Marks a block's batches as executed. `known` is the block as the engine had it, and `whole` has its
+    /// batches inlined. Inline batches count too, because other members may have them by reference and
+    /// request them. Crash-fault groups reference no batches.
     pub(crate) fn batches_executed(&mut self, known: &Block, whole: &Block) {
         if self.committee.faults() == FaultModel::Crash {
             return;

@@ -1,9 +1,12 @@
-//! Dissemination: transactions travel ahead of proposals, in batches. Whoever took them in makes a batch and sends it to the other
-//! members; each verifies it once, writes it down, and says so; with a quorum's word a block carries the batch's name alone.
-//! So a vote waits for no transactions, and no member can make a leader wait for them. Where few transactions come, they go
-//! to the mempools one by one, and into blocks themselves.
+//! Batch dissemination, which distributes transactions ahead of proposals.
 //!
-//! The idea is Narwhal's (Danezis et al., 2022, section 3): availability first, order afterwards.
+//! The member that accepts transactions batches them and broadcasts the batch. Each receiver verifies it
+//! once, persists it and signs an acknowledgement. A quorum of acknowledgements is an availability
+//! certificate, with which a block references the batch by name. Votes therefore never wait for transaction
+//! data, and no member can stall a leader by withholding it. At low load, transactions go to the mempools
+//! unbatched and into blocks inline.
+//!
+//! The design follows Narwhal (Danezis et al., 2022, section 3): availability first, ordering afterwards.
 
 use crate::batches::Known;
 use crate::bypass::Bypass;
@@ -23,33 +26,33 @@ use witan_types::{
     ValidatorIndex,
 };
 
-/// Transactions that come within this time of each other travel together.
+/// The normal batching delay: transactions that arrive within it are sent together.
 const GATHER: Duration = Duration::from_millis(5);
-/// While no quorum is known to hold the batch before, or many groups share a processor that is short for long, they are gathered for as long
-/// as this: where the members are busy, batches grow, and each costs them less.
+/// The batching delay while the previous batch is uncertified or the host is crowded (see `stretch`). Larger
+/// batches cost busy members less per transaction.
 const GATHER_BUSY: Duration = Duration::from_millis(50);
-/// The longest that they are, however short the host's processor is.
+/// Upper bound on the batching delay, whatever the CPU pressure.
 const LONGEST_GATHER: Duration = Duration::from_millis(400);
-/// How long they are among members who trust each other: these make no batches, so more of them together save messages and no
-/// signatures.
+/// The delay in crash-fault groups. They create no batches, so waiting saves only messages, not signatures.
 const GATHER_TRUSTED: Duration = Duration::from_millis(2);
-/// Fewer bytes of transactions than these go to the mempools one by one, unless a host wants it otherwise.
+/// The default minimum batch size in bytes. Smaller amounts of transactions are forwarded to mempools
+/// unbatched.
 pub const MIN_BATCH_BYTES: usize = 4 * 1024;
-/// So many bytes travel without waiting for more.
+/// A buffer of this many bytes is flushed without further delay.
 const FULL_BATCH_BYTES: usize = 96 * 1024;
-/// A batch that no quorum is known to hold after this long is sent again, and its transactions may go into blocks without it.
+/// A batch not executed after this long is retransmitted, and its transactions may be proposed inline.
 const OVERDUE: Duration = Duration::from_secs(3);
 
-/// What is on its way out or in.
+/// The buffer of outgoing transactions.
 #[derive(Debug)]
 pub(crate) struct Dissemination {
     min_batch_bytes: usize,
-    /// Transactions that wait for others to travel with.
+    /// Transactions waiting for the batching delay to end.
     gathered: Vec<IdentifiedTransaction>,
     gathered_bytes: usize,
-    /// When transactions last left.
+    /// The time of the last flush.
     left: Option<Tick>,
-    /// The batch in which they did.
+    /// The digest of the last batch created here.
     newest: Option<Hash>,
     pub(crate) bypass: Bypass,
 }
@@ -68,25 +71,26 @@ impl Dissemination {
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// Who holds batches for each other here.
+    /// The signing domain of this group's batch acknowledgements.
     pub(crate) fn holders(&self) -> Holders {
         let tip = self.ledger.tip();
         Holders { chain: tip.chain, group: tip.group, epoch: tip.epoch }
     }
 
-    /// Whether transactions travel in batches: members who trust each other gain nothing by a quorum's word.
+    /// Whether this node creates batches. Crash-fault groups gain nothing from availability certificates.
     fn makes_batches(&self) -> bool {
         self.committee.faults() == FaultModel::Byzantine && self.engine.is_some()
     }
 
-    /// Sends transactions that were taken in here on their way.
+    /// Buffers transactions accepted here for dissemination. A node without an engine forwards them
+    /// immediately.
     pub(crate) fn disseminate(&mut self, now: Now, list: Vec<IdentifiedTransaction>, effects: &mut Effects) {
         if list.is_empty() || self.engine.is_none() {
             return self.pass_on(now, list, effects);
         }
         let in_batches = self.makes_batches();
         for known in list.iter().filter(|_| in_batches) {
-            // It is on its way, so it goes into no block of this node by itself: others would have to judge it there first.
+            // Do not propose it inline meanwhile: peers would have to verify it before they could vote.
             self.mempool.set_batched(&known.id(), true);
         }
         let Dissemination { gathered, gathered_bytes, .. } = &mut self.dissemination;
@@ -99,7 +103,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Sends what was gathered if it is time, and looks again when it will be.
+    /// Flushes the buffer if the batching delay is over, and otherwise sets a timer for its end.
     pub(crate) fn gather(&mut self, now: Now, effects: &mut Effects) {
         if self.dissemination.gathered.is_empty() {
             return;
@@ -110,7 +114,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// How long what was gathered still waits for more; none if it does not.
+    /// Time left in the batching delay, or `None` if it is over.
     fn gathering_left(&self, now: Now) -> Option<Duration> {
         let Dissemination { newest, left, .. } = &self.dissemination;
         let is_busy =
@@ -124,7 +128,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         (!left.is_zero()).then_some(left)
     }
 
-    /// What was gathered leaves: in batches, or one by one if it is little.
+    /// Flushes the buffer: as batches, or unbatched if it is below the minimum batch size.
     fn send_gathered(&mut self, now: Now, effects: &mut Effects) {
         let mut list = std::mem::take(&mut self.dissemination.gathered);
         (self.dissemination.gathered_bytes, self.dissemination.left) = (0, Some(now.tick));
@@ -163,21 +167,22 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.pass_on(now, list, effects);
     }
 
-    /// A member's batch, its transactions judged: written down, and acknowledged once it survives a loss of power here.
+    /// Persists a member's verified batch. The acknowledgement follows once the batch is durable.
     pub(crate) fn on_batch(&mut self, now: Now, from: NodeId, batch: JudgedBatch, effects: &mut Effects) {
         let JudgedBatch { author, name, transactions, encoding } = batch;
         if self.batches.is_durable(&name) {
-            // Whoever sends it again has not heard so.
+            // A retransmission means that the sender has not received the acknowledgement.
             return self.acknowledge(&name, from, effects);
         }
         let latest = self.latest_expiry(now);
-        // No block can hold what has expired by its time, and to write that down would be work for nothing.
+        // No block can include an expired batch, so persisting it would be wasted work.
         let fits = name.until_ms > self.ledger.tip().time_ms && name.until_ms <= latest;
         if !self.makes_batches() || !fits || !self.batches.wants(author, &name) {
             return;
         }
         for known in &transactions {
-            // One that came otherwise waits on its own: an author that keeps its batch back keeps nothing from anyone.
+            // A transaction already in the mempool stays eligible inline, so an author cannot censor it by
+            // withholding the batch.
             if self.take_in(latest, Origin::Peer(from), known).is_new() {
                 self.mempool.set_batched(&known.id(), true);
             }
@@ -197,7 +202,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         effects.send.push(Outgoing { to: Recipient::Node(to), class: Class::Consensus, bytes });
     }
 
-    /// Batches up to this number survive a loss of power here.
+    /// Acknowledges the batches up to `number`, which have become durable.
     pub(crate) fn on_batches_durable(&mut self, now: Now, number: u64, effects: &mut Effects) {
         for (author, name) in self.batches.durable_up_to(number) {
             let Some((me, key)) = &self.identity.validator else { return };
@@ -211,7 +216,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// A member holds a batch that this node made; its signature was judged.
+    /// Counts a verified acknowledgement of this node's batch, and broadcasts the certificate on reaching a
+    /// quorum.
     pub(crate) fn on_held(
         &mut self,
         now: Now,
@@ -227,13 +233,13 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// A quorum holds a batch, whose word was verified.
+    /// Handles a verified availability certificate.
     pub(crate) fn on_batch_ready(&mut self, now: Now, held: HeldBatch) {
         let digest = held.name.digest;
         if !self.batches.certified(now.tick, held, self.ledger.tip().time_ms) {
             return;
         }
-        // Its word may come when it is in a final block already, or all that it brings is.
+        // The certificate may arrive after the batch was decided or all its transactions were executed.
         let mut waiting = self.delivery.waiting().iter();
         if waiting.any(|block| block.payload.named().any(|held| held.name.digest == digest)) {
             self.batches.decided(&digest);
@@ -243,13 +249,14 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Batches whose transactions blocks carried otherwise go into none.
+    /// Removes spent batches from the ready queue.
     pub(crate) fn put_spent_aside(&mut self) {
         let ledger = &self.ledger;
         self.batches.put_spent_aside(|known| ledger.is_seen(known));
     }
 
-    /// Whether a block's batches will be there for who executes it: this node holds them, or a quorum says that it does.
+    /// Whether every batch that the block references will be available for execution: it is durable here or
+    /// has a valid certificate.
     pub(crate) fn are_held(&self, block: &Block) -> bool {
         let holders = self.holders();
         block
@@ -258,8 +265,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             .all(|held| self.batches.is_durable(&held.name) || held.verify(&holders, &self.committee).is_ok())
     }
 
-    /// Once a second: what is in no block for too long goes again to those who have not said that they hold it, or the word that a
-    /// quorum does goes to all; and its transactions may go into blocks without it.
+    /// Runs once a second. Makes the transactions of overdue batches eligible inline. Resends this node's own
+    /// overdue batches to the members that have not acknowledged them, or rebroadcasts the certificate if
+    /// there is one.
     pub(crate) fn batches_again(&mut self, now: Now, effects: &mut Effects) {
         let before = Tick(now.tick.0.saturating_sub(OVERDUE));
         let me = self.place();
@@ -290,7 +298,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.deliver(now, effects);
     }
 
-    /// At a start: the batches on disk, and those in blocks that later ones may still name, or that others may still have to execute.
+    /// Restores the stored batches at startup. Also marks as executed the batches of recent and unsealed
+    /// blocks, which later blocks may reference again and peers may still need.
     pub(crate) fn restore_batches(&mut self, now: Now, stored: Vec<(u64, Vec<u8>)>, effects: &mut Effects) {
         if self.committee.faults() != FaultModel::Byzantine {
             return;
@@ -320,7 +329,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     }
 }
 
-/// A batch as it was written down.
+/// Decodes a stored batch into its author and transactions.
 fn read_stored(bytes: &[u8]) -> Option<(ValidatorIndex, Vec<IdentifiedTransaction>)> {
     let (author, encoding) = bytes.split_first_chunk()?;
     Some((ValidatorIndex(u16::from_le_bytes(*author)), borsh::from_slice(encoding).ok()?))

@@ -1,4 +1,4 @@
-//! Driving the engine: it is given inputs, and what it says is done.
+//! The engine driver, which feeds inputs to the consensus engine and applies its outputs.
 
 use crate::event::{Effects, Now, Timer};
 use crate::replica::Replica;
@@ -8,7 +8,7 @@ use witan_ledger::Store;
 use witan_types::Wire;
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// Gives inputs to the engine, one after another, and does what it says.
+    /// Feeds `inputs` to the engine in order and applies its outputs, which may queue further inputs.
     pub(crate) fn drive(&mut self, now: Now, mut inputs: VecDeque<Input<E>>, effects: &mut Effects) {
         while let Some(input) = inputs.pop_front() {
             let Some(engine) = &mut self.engine else { return };
@@ -17,7 +17,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Gives one input to the engine and does what it says.
+    /// Feeds one input to the engine and applies its outputs.
     pub(crate) fn tell(&mut self, now: Now, input: Input<E>, effects: &mut Effects) {
         self.drive(now, VecDeque::from([input]), effects);
     }

@@ -1,4 +1,4 @@
-//! What goes into a replica and what comes out.
+//! Inputs ([`Event`]) and outputs ([`Effects`]) of a replica's step function.
 
 use crate::message::Message;
 use crate::verify::VerifiedMessage;
@@ -9,7 +9,7 @@ use witan_consensus::engine::{Evidence, Seq, Tick};
 use witan_ledger::{BlockCommit, Origin};
 use witan_types::{Envelope, GroupId, Height, IdentifiedTransaction, NodeId, Seal, SealedHeader, TxId};
 
-/// The host's clocks at one moment.
+/// A reading of the host's two clocks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Now {
     /// Monotonic time since the host started.
@@ -18,26 +18,26 @@ pub struct Now {
     pub wall_ms: u64,
 }
 
-/// Names an open question of the host, to be answered once.
+/// Identifies a pending request or submission, which gets exactly one response.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Ticket(pub u64);
 
-/// The order of ledger writes, ascending by one from 1 since the replica was opened.
+/// Sequence number of a ledger write. It starts at 1 when the replica opens and has no gaps.
 pub type WriteSeq = u64;
 
-/// How a message came.
+/// The sender of a message and the way it was delivered.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Source {
-    /// One way, or as the answer to a request of ours.
+    /// A one-way message, or the response to a request from this node.
     Node(NodeId),
-    /// As gossip, which this peer may have passed on.
+    /// A gossip message, which this peer may only have forwarded.
     Gossip(NodeId),
-    /// As a request: exactly one [`Effects::replies`] with this ticket is due, in the same step.
+    /// A request. The same step must return exactly one entry with this ticket in [`Effects::replies`].
     Request(NodeId, Ticket),
 }
 
 impl Source {
-    /// Who sent it.
+    /// The peer that delivered the message.
     pub fn node(&self) -> NodeId {
         match self {
             Source::Node(node) | Source::Gossip(node) | Source::Request(node, _) => *node,
@@ -45,92 +45,96 @@ impl Source {
     }
 }
 
-/// Wakes the replica at a moment it chose. Setting one again replaces its earlier setting.
+/// A timer that the host runs for the replica. Setting a timer again replaces its deadline.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Timer {
-    /// One of the engine's, in wire form.
+    /// An engine timer, encoded.
     Engine(Vec<u8>),
-    /// Tell peers how we stand, and look at what has waited too long.
+    /// Sends heartbeats and retries overdue work.
     Heartbeat,
-    /// Transactions have waited long enough for others to travel with.
+    /// Ends the batching delay of buffered transactions.
     Gather,
-    /// Look again whether the leader's turn can be answered.
+    /// Rechecks whether the leader should propose.
     Propose,
-    /// Look again at blocks that came too early.
+    /// Revalidates blocks whose timestamp was too far in the future.
     Revalidate,
-    /// Something is due by block time, for a transaction across groups or for one that waits.
+    /// Fires at a block-time deadline of a cross-shard or parked transaction.
     Due,
 }
 
-/// What happens to a replica.
+/// An input to a replica.
 #[derive(Debug)]
 pub enum Event {
-    /// A peer's message, judged by [`crate::MessageVerifier`].
+    /// A peer's message, verified by [`crate::MessageVerifier`].
     Message(Source, VerifiedMessage),
-    /// Clients' transactions, their form, chain and signatures judged. Answered in the same step, by [`Effects::admissions`].
+    /// Client transactions whose format, chain ID and signatures are verified. The same step returns the
+    /// results in [`Effects::admissions`].
     Submit(Ticket, Vec<IdentifiedTransaction>),
     /// A timer fired.
     Timer(Timer),
-    /// Every consensus record up to this one is durable.
+    /// All consensus records up to this sequence number are durable.
     Durable(Seq),
-    /// Every batch up to this number is durable.
+    /// All batches up to this number are durable.
     BatchesDurable(u64),
-    /// Every ledger write up to this one can be read from the store, and survives an end of the process.
+    /// All ledger writes up to this one are readable from the store and survive a process crash.
     Written(WriteSeq),
-    /// Every ledger write up to this one is durable: it survives a loss of power, too.
+    /// All ledger writes up to this one are fsynced, so they also survive power loss.
     LedgerDurable(WriteSeq),
-    /// A peer can be reached.
+    /// A peer connected.
     PeerUp(NodeId),
-    /// A peer can't be reached any more.
+    /// A peer disconnected.
     PeerDown(NodeId),
-    /// A request of ours was not answered.
+    /// A request to this peer got no response.
     RequestFailed(NodeId),
-    /// What another group says to this one, from its replica on this node. From other nodes it comes as a message.
+    /// A cross-group envelope from the source group's replica on this node. Envelopes from other nodes arrive
+    /// as messages.
     Envelope(Arc<Envelope>),
-    /// From now on blocks and batches wait so many times as long as usual for more to carry; 1 is as usual. A host whose processor is short says
-    /// so, since each costs every member the same, whatever it carries.
+    /// Sets the factor that multiplies the batching delays of blocks and batches; 1 is normal. The host
+    /// raises it under CPU pressure, because each block or batch has a fixed cost for every member.
     Stretch(u32),
-    /// From now on this node says nothing in consensus, and tells others that it does not vote; or it does again.
+    /// Pauses (`true`) or resumes voting. A paused node sends no consensus messages and reports itself as
+    /// non-voting.
     PauseVoting(bool),
-    /// The host stops soon: what is sent in this step still leaves.
+    /// The host is shutting down. It still sends the messages of this step.
     Leaving,
-    /// [`Event::Submit`] with the source of each transaction, so that sources share the mempool and blocks fairly.
+    /// [`Event::Submit`] with each transaction's origin, so that origins share the mempool and blocks fairly.
     SubmitFrom(Ticket, Vec<(Origin, IdentifiedTransaction)>),
 }
 
-/// What became of one submitted transaction.
+/// The result of submitting one transaction.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Admission {
-    /// In the mempool now, or was already.
+    /// The transaction is in the mempool, whether added by this submission or an earlier one.
     Pending,
-    /// Begun before: it spans groups, and its outcome is open.
+    /// The transaction is cross-shard and has started, but has no outcome yet.
     Started,
-    /// Executed before, in the block at this height.
+    /// The transaction was already executed, in the block at this height.
     Final(Height),
-    /// It expires at or before the newest block's time.
+    /// The expiry is at or before the latest block's timestamp.
     Expired,
-    /// It expires later than the network remembers ids; the latest possible expiry in Unix milliseconds.
+    /// The expiry is beyond the network's deduplication window. Holds the latest allowed expiry in Unix
+    /// milliseconds.
     ExpiryTooFar(u64),
-    /// It touches a key that is another group's.
+    /// The transaction touches a key that another group owns.
     Elsewhere,
     /// The mempool is full.
     MempoolFull,
-    /// The signer has as many transactions waiting as one may have.
+    /// The signer has reached its limit of pending transactions.
     SignerFull,
 }
 
-/// How urgent a message is.
+/// The priority class of a message.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Class {
-    /// Consensus messages and seal shares.
+    /// Consensus messages, seal shares, and batch acknowledgements and certificates.
     Consensus,
-    /// Transactions.
+    /// Transactions and batches.
     Transactions,
-    /// Anything that helps a peer catch up.
+    /// Heartbeats and catch-up traffic.
     Sync,
 }
 
-/// To whom a one-way message goes.
+/// The destination of a one-way message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Recipient {
     /// Every other validator of the group.
@@ -142,99 +146,104 @@ pub enum Recipient {
 /// A one-way message, encoded once.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Outgoing {
-    /// To whom.
+    /// The destination.
     pub to: Recipient,
-    /// How urgent.
+    /// The priority class.
     pub class: Class,
     /// The encoded [`Message`].
     pub bytes: Arc<[u8]>,
 }
 
-/// What a sealed block of this group says to another one: for that one's replica on this node, if there is one, and for
-/// these nodes, to which it goes as a one-way message of the receiving group, in the class of all that helps to catch up.
+/// An envelope from a sealed block of this group to another group. The host delivers it to the destination's
+/// local replica, if there is one, and sends it to `nodes` as a one-way message of the destination group in
+/// the sync class.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Relay {
-    /// The receiving group.
+    /// The destination group.
     pub to: GroupId,
-    /// What is said, and its proof.
+    /// The cross-group messages and their proof.
     pub envelope: Arc<Envelope>,
-    /// The nodes that get it over the network; none where every node runs every group.
+    /// The remote recipients. Empty if every node runs every group.
     pub nodes: Vec<NodeId>,
 }
 
 impl Relay {
-    /// The encoded [`Message`] for the nodes.
+    /// The encoded [`Message`] to send to `nodes`.
     pub fn bytes(&self) -> Arc<[u8]> {
         Message::Envelope(Arc::clone(&self.envelope)).bytes()
     }
 }
 
-/// One write to the ledger's store; writes happen in order.
+/// One write to the ledger store. The host applies writes in order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum LedgerWrite {
-    /// A block with all that came of it, atomically.
+    /// A block and its execution results, written atomically.
     Block(Arc<BlockCommit>),
     /// A block's seal.
     Seal(Box<Seal>),
 }
 
-/// What the host's users may want to know. It is in the store when it is said. A loss of power may take it from there, but not from the
-/// group: what decided it is durable at a quorum, and executing it again gives the same.
+/// A notification for the host's clients, emitted once the data is readable from the store. Power loss may
+/// drop the data from this node but not from the group: the decision is durable on a quorum, and re-execution
+/// is deterministic.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Notice {
-    /// A block was executed and can be read.
+    /// A block was executed and is readable.
     Committed(Arc<BlockCommit>),
-    /// A block is sealed: provable.
+    /// A block was sealed, so its results are provable.
     Sealed(Box<SealedHeader>),
-    /// Transactions that left the mempool because they expired.
+    /// These transactions expired and left the mempool.
     Expired(Vec<TxId>),
 }
 
-/// Consensus records that nobody needs any more, and why.
+/// A prefix of the consensus log that is safe to delete, and the sealed height that supersedes it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Truncation {
-    /// Those before this one.
+    /// Records with a lower sequence number may be deleted.
     pub before: Seq,
-    /// What they told is in the ledger, up to this sealed block. It is written down with the truncation, for [`Open::stable`]: a member
-    /// whose ledger ends below it does not know any more what it promised.
+    /// The sealed height up to which the ledger supersedes those records. The host persists it with the
+    /// truncation and passes it back as [`Open::stable`]: a member whose ledger ends below it has lost safety
+    /// state.
     ///
     /// [`Open::stable`]: crate::Open::stable
     pub stable: Height,
 }
 
-/// What the host must do, field by field in this order.
+/// The actions that the host must perform after a step, in field order.
 #[derive(Debug, Default)]
 #[must_use]
 pub struct Effects {
-    /// Consensus records to make durable, in one synced write with those of other groups; then say `Durable`.
+    /// Consensus records to persist, in one fsynced write shared with other groups. The host then reports
+    /// `Durable`.
     pub persist: Vec<(Seq, Vec<u8>)>,
-    /// Consensus records that may be deleted, once `persist` is durable.
+    /// Consensus records that may be deleted once `persist` is durable.
     pub truncate: Option<Truncation>,
-    /// Batches to make durable, in the same write, each under its number, ascending; then say `BatchesDurable`.
+    /// Batches to persist in the same write, by ascending number. The host then reports `BatchesDurable`.
     pub batches: Vec<(u64, Vec<u8>)>,
     /// The numbers of batches that may be deleted.
     pub forget_batches: Vec<u64>,
-    /// Ledger writes; then say `Written`, and once they are durable `LedgerDurable`.
+    /// Ledger writes. The host reports `Written` once they are readable and `LedgerDurable` once they are
+    /// fsynced.
     pub writes: Vec<(WriteSeq, LedgerWrite)>,
-    /// Messages to send now: what had to wait for durability has waited.
+    /// Messages to send immediately. The records that they depend on are already durable.
     pub send: Vec<Outgoing>,
-    /// Requests to other nodes; the answer comes as a message, its absence as `RequestFailed`.
+    /// Requests to other nodes. The host reports a response as a message and a failure as `RequestFailed`.
     pub requests: Vec<(NodeId, Message)>,
-    /// Answers to requests.
+    /// Responses to peers' requests.
     pub replies: Vec<(Ticket, Message)>,
-    /// What this group says to others. What is lost is offered again.
+    /// Envelopes for other groups. The replica retransmits lost ones.
     pub relays: Vec<Relay>,
-    /// Sealed headers for nodes outside the group, and transactions from there: only ever a way to be faster.
+    /// Gossip: sealed headers for non-members, and transactions from a non-member. It only reduces latency.
     pub gossip: Vec<Message>,
     /// Timers to set.
     pub timers: Vec<(Timer, Duration)>,
-    /// Answers to submissions, in the order of their transactions.
+    /// The results of each submission, in transaction order.
     pub admissions: Vec<(Ticket, Vec<Admission>)>,
-    /// News for users.
+    /// Notifications for clients.
     pub notices: Vec<Notice>,
-    /// Members caught signing what honest ones never sign.
+    /// Evidence of equivocation by members.
     pub accuse: Vec<Evidence>,
-    /// The sealed block at this height carries the signature of this member, which started without records. It does not vote in this
-    /// epoch, and the host should remember that.
+    /// Set if this member started without consensus records but its signature is on the sealed block at this
+    /// height. It will not vote in this epoch, and the host should persist that fact.
     pub signed_before: Option<Height>,
 }

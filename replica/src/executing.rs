@@ -1,4 +1,5 @@
-//! From a final block to the disk: execute, sign the result, write, and tell whoever waits.
+//! Execution of decided blocks: applying them to the ledger, signing the result, writing it and notifying
+//! clients.
 
 use crate::event::{Class, Effects, LedgerWrite, Notice, Now, WriteSeq};
 use crate::faults::PlantedFault;
@@ -11,35 +12,38 @@ use witan_ledger::mempool::Parked;
 use witan_ledger::{BlockCommit, Origin, Stopped, Store};
 use witan_types::{Block, Key, Outcome, SealShare, SealedHeader, TxId, ValidatorIndex};
 
-/// With more ledger writes than this under way, or more bytes in them, the disk is behind.
+/// The disk counts as behind when the in-flight ledger writes exceed this count or the size below.
 const MAX_UNWRITTEN: usize = 256;
 const MAX_UNWRITTEN_BYTES: usize = 128 * 1024 * 1024;
 
-/// Of the transactions across groups that found no room, so many are tried again after a block beside as many as ended in it.
+/// Transactions parked for lack of cross-shard capacity are retried after a block: one for each cross-shard
+/// transaction that ended in it, plus this many.
 const SPARE_PLACES: usize = 16;
-/// Of the transactions that wait for a key, so many are tried once it is given back.
+/// The number of transactions parked on a key that are retried when it is first unlocked.
 const FIRST_AT_KEY: usize = 4;
 
-/// What follows once a ledger write can be read.
+/// An in-flight ledger write, with the data for the notifications that follow it.
 #[derive(Debug)]
 pub(crate) enum Unwritten {
-    /// The block, its bytes, and the transactions that expired with it.
+    /// A block, its size in bytes, and the transactions that expired at its timestamp.
     Block(Arc<BlockCommit>, usize, Vec<TxId>),
-    /// The seal.
+    /// A seal with its header.
     Seal(Box<SealedHeader>),
 }
 
-/// Keys that were given back and for which transactions wait.
+/// Unlocked keys on which transactions are still parked.
 #[derive(Debug, Default)]
 pub(crate) struct FreeKeys {
-    /// Those that nobody has met since, and how many of the transactions that would lock them go next.
+    /// Keys with no conflict since they were unlocked, each with the number of locking transactions to retry
+    /// next.
     places: BTreeMap<Key, usize>,
-    /// Those that were left to transactions that leave them free: the others go next.
+    /// Keys for which only non-locking transactions were retried. The locking ones go next.
     passed_over: BTreeSet<Key>,
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// A final block from the engine. Catching up may have executed it already.
+    /// Executes a decided block and broadcasts this node's seal share, unless catch-up has already executed
+    /// the block.
     pub(crate) fn decide(&mut self, now: Now, block: Arc<Block>, effects: &mut Effects) {
         if block.header.height <= self.ledger.tip().height {
             return;
@@ -53,7 +57,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.seal_ready(effects);
     }
 
-    /// Executes the next block of the chain and hands it to the disk.
+    /// Executes the next block, updates the mempool and issues the ledger write.
     pub(crate) fn execute(&mut self, now: Now, block: Arc<Block>, effects: &mut Effects) -> Outcome {
         let executed = self.ledger.execute(block);
         let commit = executed.commit;
@@ -82,8 +86,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         outcome
     }
 
-    /// What a block deferred goes into a later one by itself, whatever brought it into this one. Where there is no room for it,
-    /// others keep it, and whoever took it in sends it again.
+    /// Keeps a block's deferred transactions in the mempool for inline proposal, even those that came in a
+    /// batch. If the mempool is full, other members keep them and the node that accepted them retransmits.
     fn keep_deferred(&mut self, block: &Block, deferred: &[(TxId, Stopped)]) {
         let ids = deferred.iter().map(|(id, _)| *id);
         let mut missing: BTreeSet<TxId> = ids.filter(|id| !self.mempool.set_batched(id, false)).collect();
@@ -96,7 +100,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Transactions that met something wait until it is gone: they are no work until then. `ended` is how many across groups made room.
+    /// Parks deferred transactions until their obstacle clears, so that they do not count as pending work,
+    /// and unparks those that can be retried. `ended` is the number of cross-shard transactions that ended
+    /// and freed capacity.
     fn park(&mut self, deferred: Vec<(TxId, Stopped)>, freed: &BTreeSet<Key>, ended: usize) {
         let (height, time_ms) = (self.ledger.tip().height, self.ledger.tip().time_ms);
         let mut crowded_out = Vec::new();
@@ -117,14 +123,14 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
                         self.mempool.get(&id).and_then(|known| self.sizes.measure(&self.ledger, known));
                     crowded_out.extend(cost.map(|cost| (id, cost)));
                 }
-                // Another group's: nothing that this one does can change that.
+                // It belongs to another group, so it can never execute here.
                 Stopped::Elsewhere => {
                     self.mempool.remove(&id);
                     self.intake.forget(&id);
                 }
             }
         }
-        // Not all at once: most would be refused again, and crowd others out of blocks.
+        // Unpark only some: most would be deferred again and crowd other transactions out of blocks.
         let has_room = !freed.is_empty() || self.ledger.next_due_ms().is_none();
         let places = if has_room { ended.saturating_add(SPARE_PLACES) } else { 0 };
         let mut offered = self.mempool.end_backoffs(time_ms);
@@ -140,8 +146,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Of those that would lock a free key a few go first, and twice as many after each block in which nobody met it: if one takes it,
-    /// all others would be in blocks for nothing.
+    /// Unparks transactions that would lock a freed key: a few at first, doubling after each block without a
+    /// conflict on it. If one of them takes the lock, the rest would only waste block space.
     fn unpark_keys(&mut self, freed: &BTreeSet<Key>) -> usize {
         let passed_over = std::mem::take(&mut self.free_keys.passed_over);
         for key in freed.union(&passed_over).filter(|key| self.mempool.is_parked_on_key(key)) {
@@ -157,9 +163,10 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         offered
     }
 
-    /// Those that would leave the key free go all at once, and before the others.
+    /// Unparks transactions waiting on `key`. If it is free, the non-locking ones go first, all at once.
     fn unpark_key(&mut self, key: &Key, places: usize) -> usize {
-        // Deposits hold a key together: each that ends may make room for others.
+        // Deposits (adds to a balance) share a lock, so each one that ends may make room for others while the
+        // key stays locked.
         let is_locked = self.ledger.is_locked(key);
         let passing =
             self.mempool.unpark(&Parked::Key(key.clone()), if is_locked { places } else { usize::MAX });
@@ -168,12 +175,12 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             return passing;
         }
         let obstacle = Parked::Lock(key.clone());
-        // Whoever claims it goes before the others, who would be refused.
+        // Transactions with a claim on the key go first, since the others would be deferred again.
         let claimants = self.mempool.unpark_these(self.ledger.claimants(key), &obstacle, places);
         passing + claimants + self.mempool.unpark(&obstacle, places - claimants)
     }
 
-    /// Signs a result, if this node votes.
+    /// Signs an execution result, unless this node is not a validator or screening withholds its shares.
     pub(crate) fn own_share(&mut self, outcome: Outcome) -> Option<SealShare> {
         let (me, key) = self.identity.validator.as_ref().filter(|_| !self.screening.holds_shares())?;
         let share = SealShare::sign(outcome, *me, key);
@@ -181,14 +188,15 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         Some(share)
     }
 
-    /// Turns shares into seals as far as they reach.
+    /// Assembles and writes every seal that has a quorum of shares, in height order.
     pub(crate) fn seal_ready(&mut self, effects: &mut Effects) {
         while let Some(sealed) = self.sealing.next_seal(&self.committee) {
             self.write_seal(sealed, effects);
         }
     }
 
-    /// Whether no block is made, executed or fetched until the disk catches up: what it has not taken yet is held in memory.
+    /// Whether to stop proposing, executing and fetching blocks until the disk catches up. In-flight writes
+    /// are held in memory.
     pub(crate) fn is_disk_behind(&self) -> bool {
         self.unwritten.len() > MAX_UNWRITTEN || self.unwritten_bytes > MAX_UNWRITTEN_BYTES
     }
@@ -206,8 +214,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.unwritten.push_back((self.written, Unwritten::Block(commit, bytes, expired)));
     }
 
-    /// Hands a seal to the disk, and tells of it unless others did long ago: what they say to other groups and was not heard is offered
-    /// again anyway.
+    /// Issues a seal's ledger write and announces the seal. A node that is far behind skips the announcement:
+    /// other members made it long ago, and unacknowledged envelopes are retransmitted anyway.
     pub(crate) fn write_seal(&mut self, sealed: SealedHeader, effects: &mut Effects) {
         self.screen_seal(&sealed, effects);
         if !self.is_well_behind() {
@@ -218,7 +226,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.unwritten.push_back((self.written, Unwritten::Seal(Box::new(sealed))));
     }
 
-    /// The other groups hear what a sealed block says to them; its proposer tells the nodes outside the group.
+    /// Relays a sealed block's envelopes. The block's proposer also gossips the header to non-members.
     fn tell_of(&self, sealed: &SealedHeader, effects: &mut Effects) {
         if self.place() == Some(sealed.header.proposer) {
             effects.gossip.push(Message::SealedHeader(sealed.clone()));
@@ -230,7 +238,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.identity.validator.as_ref().map(|(place, _)| *place)
     }
 
-    /// Ledger writes up to `seq` can be read: users may hear of them.
+    /// Emits the notifications for ledger writes up to `seq`, which have become readable.
     pub(crate) fn on_written(&mut self, now: Now, seq: WriteSeq, effects: &mut Effects) {
         while self.unwritten.front().is_some_and(|(next, _)| *next <= seq) {
             match self.unwritten.pop_front() {
@@ -250,12 +258,12 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             }
         }
         self.forget_too_early(now, seq, effects);
-        // Final blocks and fetching may have waited for the disk.
+        // Execution and fetching may have been waiting for the disk.
         self.deliver(now, effects);
         self.fetch_rest(now, effects);
     }
 
-    /// Planted mistakes: what only what is durable allows.
+    /// Mutants that treat written data as durable.
     fn forget_too_early(&mut self, now: Now, seq: WriteSeq, effects: &mut Effects) {
         if self.planted.is(PlantedFault::StableAtWritten) {
             self.on_ledger_durable(now, seq, effects);
@@ -268,8 +276,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Ledger writes up to `seq` are durable: what is sealed in them is never executed again, so the engine may forget it, and
-    /// batches that are in it may leave the disk. Until then both are what a loss of power is made good from.
+    /// Handles the fsync of ledger writes up to `seq`. Blocks sealed in them are never re-executed, so the
+    /// engine may truncate their records and their batches may be deleted. Until then, recovery from power
+    /// loss needs both.
     pub(crate) fn on_ledger_durable(&mut self, now: Now, seq: WriteSeq, effects: &mut Effects) {
         let durable = self.undurable.partition_point(|(written, _)| *written <= seq);
         let stable: VecDeque<Input<E>> =

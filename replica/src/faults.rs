@@ -1,19 +1,20 @@
-//! The mistakes that tests plant in what a replica makes durable, says and forgets, to prove that they would be found.
+//! Mutants of the replica's durability, acknowledgement and admission rules, which prove that the tests
+//! detect such bugs.
 
-/// A mistake planted when a group is opened, by tests alone: a test that lets it live is too weak.
+/// A deliberate bug that only tests enable, when opening a group. A test that misses it is too weak.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PlantedFault {
-    /// A member says that it holds a batch as soon as it gets one.
+    /// A member acknowledges a batch on receipt, before it is durable.
     HeldBeforeDurable,
-    /// Batches leave the disk once the blocks that carry them can be read, durable or not.
+    /// Batches are deleted once the blocks that contain them are written, without waiting for fsync.
     ForgetsAtWritten,
-    /// The engine hears that blocks are stable once they can be read, durable or not.
+    /// Blocks are reported to the engine as stable once they are written, without waiting for fsync.
     StableAtWritten,
-    /// The mempool admits everything, whatever its limits.
+    /// The mempool ignores its limits.
     UnboundedMempool,
 }
 
-/// The mistake planted, if any. Without the feature `planted-faults` there is no room for one.
+/// The enabled mutant, if any. Zero-sized outside tests and without the `planted-faults` feature.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Planted {
     #[cfg(any(test, feature = "planted-faults"))]
@@ -21,19 +22,19 @@ pub(crate) struct Planted {
 }
 
 impl Planted {
-    /// This one.
+    /// Enables `fault`.
     #[cfg(feature = "planted-faults")]
     pub(crate) fn one(fault: PlantedFault) -> Planted {
         Planted { fault: Some(fault) }
     }
 
-    /// Whether it is this one.
+    /// Whether `fault` is enabled.
     #[cfg(any(test, feature = "planted-faults"))]
     pub(crate) fn is(self, fault: PlantedFault) -> bool {
         self.fault == Some(fault)
     }
 
-    /// Whether it is this one.
+    /// Always false: this build has no mutants.
     #[cfg(not(any(test, feature = "planted-faults")))]
     pub(crate) fn is(self, _fault: PlantedFault) -> bool {
         false

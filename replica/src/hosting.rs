@@ -1,4 +1,4 @@
-//! Hosting an engine: what it says is held back until the records it rests on are durable.
+//! The persist-before-send rule: engine messages are buffered until the records they depend on are durable.
 
 use crate::event::{Class, Outgoing, Recipient, Truncation};
 use crate::message::Message;
@@ -8,29 +8,30 @@ use std::time::Duration;
 use witan_consensus::engine::{Engine, Input, Outputs, Seq, Tick, To};
 use witan_types::{Height, NodeId, Wire};
 
-/// The most bytes of messages held back. What comes on top is lost, as any message may be, and said again by the engine.
+/// Maximum size of the buffered messages. Further ones are dropped, which the engine treats as ordinary
+/// message loss and retransmits.
 const MAX_HELD_BYTES: usize = 64 * 1024 * 1024;
 
-/// An engine with the messages that wait for its records.
+/// An engine and the outgoing messages that are waiting for its records.
 #[derive(Debug)]
 pub(crate) struct Hosted<E: Engine> {
     engine: E,
-    /// The newest record handed out to be persisted.
+    /// The last record passed to the host to persist.
     recorded: Seq,
-    /// The newest record known to be durable.
+    /// The last record reported as durable.
     durable: Seq,
-    /// What leaves at once.
+    /// Messages that depend on no record and can be sent immediately.
     free: Vec<Outgoing>,
-    /// Held back, first in first out, each with the record it waits for.
+    /// FIFO queue of buffered messages, each with the record that it waits for.
     held: VecDeque<(Seq, Outgoing)>,
     held_bytes: usize,
-    /// The validators' network identities, by place.
+    /// The validators' node IDs, in committee order.
     nodes: Vec<NodeId>,
-    /// What was last said about pending work.
+    /// The last `Input::Pending` value given to the engine.
     pending: bool,
-    /// The newest block that the engine was told is stable.
+    /// The highest height given to the engine as `Input::Stable`.
     stable: Height,
-    /// The last timer set that gives a view up, and when it fires.
+    /// The last view timer set, and its deadline.
     view_timer: Option<(E::Timer, Tick)>,
 }
 
@@ -54,7 +55,7 @@ impl<E: Engine> Hosted<E> {
         &self.engine
     }
 
-    /// Steps the engine.
+    /// Steps the engine, tracking the durable record, the stable height and the view timer.
     pub(crate) fn step(&mut self, now: Tick, input: Input<E>) -> Outputs<E> {
         match &input {
             Input::Durable(seq) => self.durable = self.durable.max(*seq),
@@ -66,7 +67,7 @@ impl<E: Engine> Hosted<E> {
         outputs
     }
 
-    /// Remembers when the view's timer fires, if these outputs set it.
+    /// Records the view timer's deadline, if `outputs` set that timer.
     pub(crate) fn note_view_timer(&mut self, now: Tick, outputs: &Outputs<E>) {
         let Some(timer) = self.engine.view_timer() else { return };
         if let Some((_, after)) = outputs.timers.iter().rev().find(|(set, _)| *set == timer) {
@@ -74,20 +75,21 @@ impl<E: Engine> Hosted<E> {
         }
     }
 
-    /// How long until the current view is given up, if its timer runs and has not fired.
+    /// Time until the current view times out, if its timer is running and has not fired.
     pub(crate) fn next_timeout(&self, now: Tick) -> Option<Duration> {
         let running = self.engine.view_timer()?;
         let (_, due) = self.view_timer.filter(|(timer, _)| *timer == running)?;
         due.0.checked_sub(now.0).filter(|left| !left.is_zero())
     }
 
-    /// Takes the messages out of `outputs`, most of them to be released once its records are durable. Gives what may be deleted.
+    /// Moves the messages out of `outputs` and buffers those that must wait for durable records. Returns the
+    /// log prefix that may be deleted.
     ///
-    /// Whatever the engine truncates, its newest record stays: a validator that has signed and finds no record takes them
-    /// for lost, and would not vote again.
+    /// The newest record is never truncated: a validator that has signed and restarts with an empty log
+    /// assumes that its records are lost, and stops voting.
     ///
     /// # Panics
-    /// If the engine's records do not ascend.
+    /// If the engine's record numbers are not ascending.
     pub(crate) fn hold(&mut self, outputs: &mut Outputs<E>) -> Option<Truncation> {
         if let Some((seq, _)) = outputs.persist.last() {
             assert!(*seq > self.recorded, "records must ascend");
@@ -117,7 +119,8 @@ impl<E: Engine> Hosted<E> {
         Some(Outgoing { to, class: Class::Consensus, bytes })
     }
 
-    /// What leaves at once, then the messages whose records are durable, oldest first.
+    /// Takes the messages that can be sent: the immediate ones, then those whose records are durable, oldest
+    /// first.
     pub(crate) fn released(&mut self) -> Vec<Outgoing> {
         let mut released = mem::take(&mut self.free);
         while let Some((_, message)) = self.held.pop_front_if(|(seq, _)| *seq <= self.durable) {
@@ -127,12 +130,12 @@ impl<E: Engine> Hosted<E> {
         released
     }
 
-    /// Whether a message waits for its records.
+    /// Whether any message is waiting for its records.
     pub(crate) fn holds_back(&self) -> bool {
         !self.held.is_empty()
     }
 
-    /// Whether `pending` differs from what the engine was last told; remembers it.
+    /// Stores `pending` and returns whether it differs from the last value given to the engine.
     pub(crate) fn pending_changed(&mut self, pending: bool) -> bool {
         mem::replace(&mut self.pending, pending) != pending
     }

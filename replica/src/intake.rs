@@ -1,5 +1,7 @@
-//! Taking in transactions: into the mempool, and on to the validators. What this node took in it sends again until it
-//! is final or expired, since any single message may be lost.
+//! Transaction admission to the mempool and forwarding to validators.
+//!
+//! Any message may be lost, so the node that accepts a transaction retransmits it until it is final or
+//! expired.
 
 use crate::event::{Admission, Class, Effects, Now, Outgoing, Recipient, Source, Ticket};
 use crate::message::{MAX_RELAYED, Message};
@@ -10,51 +12,50 @@ use witan_consensus::engine::{Engine, Tick};
 use witan_ledger::{Origin, Refusal, Store};
 use witan_types::{FaultModel, IdentifiedTransaction, NodeId, TxId, ValidatorIndex};
 
-/// A transaction taken in here that is not final after this long is sent again.
+/// A transaction accepted here is retransmitted if it is not final after this long.
 const RELAY_AGAIN: Duration = Duration::from_secs(3);
-/// The most bytes sent again at once, a second.
+/// Maximum bytes retransmitted per heartbeat, that is, per second.
 const RELAY_AGAIN_BYTES: usize = 256 * 1024;
-/// The most bytes of transactions in one message, unless a single one is larger.
+/// Maximum bytes of transactions in one message, unless a single transaction is larger.
 pub(crate) const RELAY_BYTES: usize = 128 * 1024;
 
-/// What this node took in from clients and has to see through.
+/// Forwarding state of the transactions that this node is responsible for.
 #[derive(Debug, Default)]
 pub(crate) struct Intake {
     relayed: BTreeMap<TxId, Tick>,
-    /// The newest term and its leader, to whom they were sent, among members who trust each other.
+    /// The latest term and its leader, to which transactions are forwarded. Used only in crash-fault groups.
     leader: (u64, Option<ValidatorIndex>),
-    /// Which validator a node outside the group hands transactions to next.
+    /// A non-member's round-robin cursor over the validators that it forwards to.
     next_validator: usize,
 }
 
-/// What became of a transaction that reached this node.
+/// The result of offering a transaction to the mempool.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Taken {
-    /// It waits in the mempool since now.
+    /// Added to the mempool.
     New,
-    /// It waited there before.
+    /// Already in the mempool.
     Waits,
-    /// It was executed, or is pending across groups.
+    /// Already executed, or in progress as a cross-shard transaction.
     Executed,
-    /// It is void at the newest block's time; it may have been executed before.
+    /// Expired at the latest block's timestamp. It may have been executed earlier.
     Expired,
-    /// It expires later than the network remembers ids: at latest possible, in Unix milliseconds.
+    /// Expires beyond the deduplication window. Holds the latest allowed expiry in Unix milliseconds.
     ExpiryTooFar(u64),
-    /// It touches a key of another group: no block of this one would ever execute it.
+    /// Touches another group's key, so no block of this group would execute it.
     Elsewhere,
     MempoolFull,
     SignerFull,
 }
 
 impl Taken {
-    /// It waits in the mempool since now.
     pub(crate) fn is_new(self) -> bool {
         self == Taken::New
     }
 }
 
 impl Intake {
-    /// It is final or expired.
+    /// Stops retransmitting a transaction that is final or expired.
     pub(crate) fn forget(&mut self, id: &TxId) {
         self.relayed.remove(id);
     }
@@ -76,7 +77,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             admissions.push(self.admission(&known.id(), taken));
             match taken {
                 Taken::New => fresh.push(known),
-                // Whoever brought it here may not bring it anywhere else.
+                // Take over retransmission: the earlier sender may not deliver it to anyone else.
                 Taken::Waits => {
                     self.intake.relayed.entry(known.id()).or_insert(now.tick);
                 }
@@ -87,9 +88,10 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.relay(now, fresh, effects);
     }
 
-    /// Transactions from a peer. Those handed over as a request came from outside the group: this validator answers
-    /// for them from now on. Where one leads until it fails, the leader gets what is new here: whoever sent it may not reach it.
-    /// Gossip reaches the leader by itself.
+    /// Handles transactions from a peer. A request comes from a non-member and makes this validator
+    /// responsible for retransmission. In a crash-fault group, new transactions from one-way messages are
+    /// forwarded to the leader, which the sender may be unable to reach. Gossip reaches the leader without
+    /// help.
     pub(crate) fn on_transactions(
         &mut self,
         now: Now,
@@ -103,7 +105,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         for known in list {
             match self.take_in(latest, Origin::Peer(source.node()), &known) {
                 Taken::New => fresh.push(known),
-                // Gossip was faster.
+                // Gossip delivered it first, but the request still makes this node responsible.
                 Taken::Waits if is_request => {
                     self.intake.relayed.entry(known.id()).or_insert(now.tick);
                 }
@@ -119,15 +121,15 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// The latest expiry that a block made now could hold. The validators' clocks decide, not this node's alone: what
-    /// they don't let into a block would only wait here.
+    /// The latest expiry that a block proposed now could include. It uses the validators' median clock
+    /// instead of the local one, since a transaction that they reject would only sit in the mempool.
     pub(crate) fn latest_expiry(&self, now: Now) -> u64 {
         let time_ms = self.ledger.tip().time_ms.max(self.catch_up.median_clock(now, &self.validators));
         time_ms.saturating_add(self.ledger.parameters().max_tx_lifetime_ms)
     }
 
-    /// Takes a transaction in, unless what this node remembers speaks against it. Reads the store only for the sizes of
-    /// values that its gets return.
+    /// Admits a transaction to the mempool unless in-memory state rules it out. Reads the store only for the
+    /// sizes of the values that its gets return.
     pub(crate) fn take_in(&mut self, latest: u64, origin: Origin, known: &IdentifiedTransaction) -> Taken {
         let time = self.ledger.tip().time_ms;
         let expires = known.transaction.expires_at_ms;
@@ -152,7 +154,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// What a client hears. One that asks again about what was executed long ago gets the same answer as ever.
+    /// Maps an admission result to the client's response. Resubmitting an executed transaction returns its
+    /// height, even after it has expired.
     fn admission(&self, id: &TxId, taken: Taken) -> Admission {
         let executed = || self.ledger.find_transaction(id).map(|(height, _)| Admission::Final(height));
         match taken {
@@ -166,20 +169,21 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Sends transactions on and remembers to do so again.
+    /// Disseminates transactions and tracks them for retransmission.
     fn relay(&mut self, now: Now, list: Vec<IdentifiedTransaction>, effects: &mut Effects) {
         self.intake.relayed.extend(list.iter().map(|known| (known.id(), now.tick)));
         self.disseminate(now, list, effects);
     }
 
-    /// Sends transactions to who may lead next; a node outside the group hands them to one validator.
+    /// Forwards transactions to the possible next leaders. A non-member forwards them to one validator.
     pub(crate) fn pass_on(&mut self, now: Now, list: Vec<IdentifiedTransaction>, effects: &mut Effects) {
         let to = self.takers();
         self.pass_on_to(to, now, list, effects);
     }
 
-    /// Who should have transactions that were taken in here: all validators, since each leads in turn. Among members who trust each
-    /// other one leads for as long as it lives, and all others get them in its blocks.
+    /// The recipients of forwarded transactions. In a BFT group these are all validators, since leadership
+    /// rotates. In a crash-fault group the leader is stable and is the only recipient; followers get the
+    /// transactions in its blocks.
     fn takers(&self) -> Option<Recipient> {
         if self.committee.faults() == FaultModel::Byzantine {
             return Some(Recipient::Validators);
@@ -209,7 +213,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Where one leads until it fails, another leader, or the same after a new start, gets what waits here.
+    /// In a crash-fault group, forwards the mempool to the leader whenever the leader or the term changes.
     pub(crate) fn look_for_leader(&mut self, now: Now, effects: &mut Effects) {
         if self.committee.faults() == FaultModel::Byzantine {
             return;
@@ -225,7 +229,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// All that waits in the mempool, whoever brought it here: the one who did may be gone.
+    /// Forwards the whole mempool regardless of origin, because the original sender may be down.
     fn pass_all_on(&mut self, to: Recipient, now: Now, effects: &mut Effects) {
         let waiting: Vec<IdentifiedTransaction> =
             self.mempool.since(0).map(|(_, known)| known.clone()).collect();
@@ -235,7 +239,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.pass_on_to(Some(to), now, waiting, effects);
     }
 
-    /// Validators in turn, those that can be reached.
+    /// The next reachable validator in round-robin order.
     fn next_validator(&mut self, now: Now) -> Option<NodeId> {
         let reachable: Vec<_> =
             self.validators.iter().filter(|node| self.catch_up.is_reached(now, node)).copied().collect();
@@ -244,17 +248,18 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         reachable.get(place).copied()
     }
 
-    /// A leader that leaves has told nobody of what it took in.
+    /// Broadcasts the mempool at shutdown in a crash-fault group, where a leader has not forwarded its
+    /// transactions.
     pub(crate) fn hand_on(&mut self, now: Now, effects: &mut Effects) {
         if self.committee.faults() == FaultModel::Crash {
             self.pass_all_on(Recipient::Validators, now, effects);
         }
     }
 
-    /// Sends again, to all, what was taken in here and is still not final, within a bound.
+    /// Rebroadcasts overdue transactions that this node is responsible for, up to `RELAY_AGAIN_BYTES`.
     pub(crate) fn relay_again(&mut self, now: Now, effects: &mut Effects) {
         let is_due = |sent: &Tick| now.tick.0.saturating_sub(sent.0) >= RELAY_AGAIN;
-        // What was sent longest ago goes first: nothing is kept back for ever by what is sent again and again.
+        // Least recently sent first, so that repeated retransmissions starve no transaction.
         let due = self.intake.relayed.iter().filter(|(_, sent)| is_due(sent));
         let due: BTreeSet<(Tick, TxId)> = due.map(|(id, sent)| (*sent, *id)).collect();
         let mut bytes = 0;
@@ -274,7 +279,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     }
 }
 
-/// Cuts a list into parts that fit a message each.
+/// Splits transactions into chunks that each fit in a message.
 pub(crate) fn parts(list: Vec<IdentifiedTransaction>) -> Vec<Vec<IdentifiedTransaction>> {
     let (mut parts, mut part, mut bytes) = (Vec::new(), Vec::new(), 0);
     for known in list {

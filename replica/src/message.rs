@@ -1,4 +1,4 @@
-//! What replicas of a group tell each other.
+//! Wire messages between the replicas of a group.
 
 use crate::intake::RELAY_BYTES;
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -10,31 +10,31 @@ use witan_types::{
     SealedHeader, Signature, ValidatorIndex, Wire, bounded_transactions,
 };
 
-/// The most bytes one message may take.
+/// Maximum size of an encoded message, in bytes.
 pub const MAX_MESSAGE_BYTES: usize = 4 * 1024 * 1024 - 64;
-/// The most transactions one message may carry.
+/// Maximum number of transactions in a message.
 pub const MAX_RELAYED: usize = 4096;
-/// The most batches that are asked for at once.
+/// Maximum number of batches in a request.
 pub const MAX_BATCHES_ASKED: usize = 64;
-/// The most seal shares or seals one message may carry.
+/// Maximum number of seal shares or seals in a message.
 pub const MAX_SHARES: usize = 64;
-/// The most blocks one answer may carry.
+/// Maximum number of blocks in a response.
 pub const MAX_BLOCKS: usize = 128;
-/// An answer with blocks stops growing past this many bytes.
+/// Size limit of a response with blocks or batches, in bytes.
 pub const BLOCKS_BYTES: usize = 2 * 1024 * 1024;
 
-/// How a node stands; what peers need to notice that they are behind, and to agree on the time.
+/// A node's periodic status. Peers use it to detect that they are behind and to estimate the group's clock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Heartbeat {
     /// The sender's wall clock, Unix milliseconds.
     pub wall_ms: u64,
-    /// Its newest executed height.
+    /// The sender's latest executed height.
     pub executed: Height,
-    /// Its newest sealed height.
+    /// The sender's latest sealed height.
     pub sealed: Height,
-    /// Whether it votes: a validator that lost what it had signed follows without a vote.
+    /// Whether the sender votes. A validator that lost its consensus records follows without voting.
     pub votes: bool,
-    /// Whether it reaches a quorum of the group's validators that vote.
+    /// Whether the sender can reach a quorum of voting validators.
     pub reaches_quorum: bool,
 }
 
@@ -45,76 +45,78 @@ pub struct Heartbeat {
 )]
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub enum Message {
-    /// The engine's, in its wire form.
+    /// An encoded engine message.
     Engine(#[borsh(deserialize_with = "bounded_bytes::<MAX_MESSAGE_BYTES, _>")] Vec<u8>),
-    /// Transactions to put into the mempool.
+    /// Transactions for the mempool.
     Transactions(
         #[borsh(deserialize_with = "bounded_transactions::<MAX_RELAYED, _>")] Vec<IdentifiedTransaction>,
     ),
-    /// The answer to a request that asks for nothing else: it arrived. Transactions handed over may still not have
-    /// found room; whoever took them in from a client hands them on again until they are final or expired.
+    /// Acknowledges a request that needs no other response. It does not imply that forwarded transactions
+    /// were admitted: the node that received them from the client retransmits them until they are final or
+    /// expired.
     Accepted,
     /// Seal shares.
     Shares {
-        /// Whether they were sent before: whoever holds the seal answers with it.
+        /// Whether this is a retransmission. If so, a receiver that has the seals responds with them.
         again: bool,
         /// The shares.
         #[borsh(deserialize_with = "bounded::<MAX_SHARES, _, _>")]
         shares: Vec<SealShare>,
     },
-    /// Seals for someone who still collects shares.
+    /// Seals for a peer that is still collecting shares for them.
     Seals(#[borsh(deserialize_with = "bounded::<MAX_SHARES, _, _>")] Vec<Seal>),
-    /// How the sender stands. As a request it asks for the same.
+    /// The sender's status. Sent as a request, it asks for the receiver's status.
     Heartbeat(Heartbeat),
-    /// Asks for sealed blocks from this height on.
+    /// Requests sealed blocks.
     BlocksRequest {
         /// The first height wanted.
         from: Height,
     },
-    /// Sealed blocks, ascending without gaps; none if the sender has none.
+    /// Consecutive sealed blocks in ascending order. Empty if the sender has none to serve.
     Blocks(#[borsh(deserialize_with = "bounded::<MAX_BLOCKS, _, _>")] Vec<SealedBlock>),
     /// A sealed header, gossiped to nodes outside the group.
     SealedHeader(SealedHeader),
-    /// What another group says to this one, from a member of it to a member of this one that does not run it.
+    /// A cross-group envelope, from a member of the source group to a member of this group that does not run
+    /// the source.
     Envelope(Arc<Envelope>),
-    /// A batch that the sender made, to be held and acknowledged.
+    /// A batch created by the sender, for the receiver to persist and acknowledge.
     Batch(#[borsh(deserialize_with = "bounded_transactions::<MAX_RELAYED, _>")] Vec<IdentifiedTransaction>),
-    /// The sender holds a batch, to who made it.
+    /// Acknowledges to a batch's author that the sender has persisted the batch.
     BatchHeld {
-        /// Which one.
+        /// The batch.
         name: BatchName,
-        /// Who holds it.
+        /// The acknowledging validator.
         by: ValidatorIndex,
-        /// Its signature on the name.
+        /// The validator's signature over the batch name.
         signature: Signature,
     },
-    /// A quorum holds a batch: blocks may name it.
+    /// An availability certificate: a quorum has persisted the batch, so blocks may reference it.
     BatchReady(HeldBatch),
-    /// Asks for batches by their digests.
+    /// Requests batches by digest.
     BatchesRequest(#[borsh(deserialize_with = "bounded::<MAX_BATCHES_ASKED, _, _>")] Vec<Hash>),
-    /// Batches, as far as the sender has them.
+    /// The requested batches that the sender has.
     Batches(#[borsh(deserialize_with = "bounded::<MAX_BATCHES_ASKED, _, _>")] Vec<BatchContents>),
 }
 
-/// What is in a batch: as much as a block may carry in one.
+/// The transactions of one batch, bounded like a batch inside a block.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct BatchContents(
     #[borsh(deserialize_with = "bounded_transactions::<MAX_BATCH_TRANSACTIONS, _>")]
     pub  Vec<IdentifiedTransaction>,
 );
 
-/// The first bytes of the encodings of [`Message::Transactions`] and [`Message::Batch`].
+/// The Borsh variant tags of [`Message::Transactions`] and [`Message::Batch`].
 const TRANSACTIONS: [u8; 2] = [1, 10];
 
 impl Message {
-    /// Whether these bytes, if they encode a message at all, are one of those that bring clients' transactions: they cost more
-    /// than others to judge, and nothing waits for any single one. A longer one than members send is none of them, so that it
-    /// is not let wait among many.
+    /// Whether `bytes` look like a message with client transactions, going by the tag alone. Such messages
+    /// are expensive to verify and none is urgent, so the host may queue many. Messages larger than members
+    /// send are excluded, to keep them out of that queue.
     pub fn brings_transactions(bytes: &[u8]) -> bool {
         bytes.len() <= 2 * RELAY_BYTES && bytes.first().is_some_and(|first| TRANSACTIONS.contains(first))
     }
 
-    /// The encoding, shared by all its recipients.
+    /// Encodes the message into a buffer that all recipients share.
     pub fn bytes(&self) -> Arc<[u8]> {
         encode(self).into()
     }

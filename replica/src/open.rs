@@ -1,4 +1,4 @@
-//! Opening a group from what is on disk, wherever a crash left it.
+//! Startup and crash recovery of a replica from its on-disk state.
 
 use crate::batches::Batches;
 use crate::delivering::Delivery;
@@ -29,48 +29,49 @@ use witan_types::{
     EngineKind, Epoch, Genesis, GroupId, Header, Height, NodeId, Scheme, SecretKey, ValidatorIndex, Wire,
 };
 
-/// Who this node is in the group.
+/// This node's identity in the group.
 #[derive(Clone, Debug)]
 pub struct Identity {
-    /// Its network identity.
+    /// The node's network identity.
     pub node: NodeId,
-    /// Its place among the group's members and its key, if it votes.
+    /// The node's committee index and signing key, if it votes.
     pub validator: Option<(ValidatorIndex, SecretKey)>,
 }
 
-/// What a replica starts from.
+/// The configuration and persisted state that a replica opens with.
 #[derive(Debug)]
 pub struct Open<'a, S> {
-    /// The network's genesis, checked.
+    /// The network's genesis, already validated.
     pub genesis: &'a Genesis,
-    /// Which group.
+    /// The group to open.
     pub group: GroupId,
-    /// Who this node is.
+    /// This node's identity.
     pub identity: Identity,
-    /// The flushed ledger.
+    /// The ledger store, with all earlier writes flushed.
     pub store: S,
-    /// Every consensus record on disk, ascending.
+    /// All consensus records on disk, in ascending order.
     pub records: Vec<(Seq, Vec<u8>)>,
-    /// The block that was stable when records were last deleted, as [`Truncation::stable`] says.
+    /// The [`Truncation::stable`] height of the last log truncation.
     ///
     /// [`Truncation::stable`]: crate::Truncation::stable
     pub stable: Height,
-    /// Every batch on disk, ascending by number.
+    /// All batches on disk, by ascending number.
     pub batches: Vec<(u64, Vec<u8>)>,
-    /// Bounds of the mempool.
+    /// The mempool's limits.
     pub mempool: Limits,
-    /// So many bytes of transactions travel in a batch; fewer go to the mempools one by one. [`crate::MIN_BATCH_BYTES`] as a rule.
+    /// Minimum batch size in bytes, normally [`crate::MIN_BATCH_BYTES`]. Smaller amounts of transactions are
+    /// forwarded to mempools unbatched.
     pub min_batch_bytes: usize,
-    /// Where the engine's jitter comes from.
+    /// The seed for the engine's jitter.
     pub seed: u64,
-    /// How signatures are judged: [`Scheme::Ed25519`] outside the simulator.
+    /// The signature scheme: [`Scheme::Ed25519`] outside the simulator.
     pub scheme: Scheme,
 }
 
-/// What an engine starts from besides the ledger.
+/// The engine's startup state, apart from the ledger.
 #[derive(Debug)]
 pub(crate) struct Promised {
-    /// The records rest on the blocks up to this one.
+    /// The records depend on the blocks up to this height.
     stable: Height,
     records: Vec<(Seq, Vec<u8>)>,
     base: Header,
@@ -78,23 +79,24 @@ pub(crate) struct Promised {
     seed: u64,
 }
 
-/// A group whose engine was chosen at run time, with what judges its messages and its first effects.
+/// An opened replica with its engine type erased, its message verifier and its initial effects.
 pub type Opened = (Box<dyn Group>, MessageVerifier, Effects);
 
-/// Opens a group with the engine that genesis names. A member without records votes at once, so the host must know that its key is
-/// new; otherwise see [`open_group_screened`].
+/// Opens a group with the engine that the genesis specifies. A member without consensus records votes
+/// immediately, so the host must know that its key is unused. Otherwise use [`open_group_screened`].
 ///
 /// # Errors
-/// If the ledger on disk contradicts itself or the genesis.
+/// If the stored ledger is inconsistent or does not match the genesis.
 pub fn open_group<S: Store + Send + 'static>(open: Open<'_, S>, now: Now) -> Result<Opened, LedgerError> {
     open_any(open, now, false)
 }
 
-/// Like [`open_group`], but a member without records first catches up with a quorum. If the sealed chain carries its signature, it has
-/// lost its records: it never votes, and reports that in [`Effects::signed_before`].
+/// Like [`open_group`], but a member without consensus records first catches up with a quorum. If the sealed
+/// chain contains its signature, it has lost its records: it never votes, and reports this in
+/// [`Effects::signed_before`].
 ///
 /// # Errors
-/// If the ledger on disk contradicts itself or the genesis.
+/// If the stored ledger is inconsistent or does not match the genesis.
 pub fn open_group_screened<S: Store + Send + 'static>(
     open: Open<'_, S>,
     now: Now,
@@ -102,7 +104,7 @@ pub fn open_group_screened<S: Store + Send + 'static>(
     open_any(open, now, true)
 }
 
-/// Adding an engine costs one arm here.
+/// Dispatches on the engine kind. A new engine needs an arm here.
 fn open_any<S: Store + Send + 'static>(
     open: Open<'_, S>,
     now: Now,
@@ -125,18 +127,18 @@ fn open_with<E: Engine + Send + 'static, S: Store + Send + 'static>(
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// Opens the group from what is on disk.
+    /// Opens the group from its on-disk state.
     ///
     /// # Errors
-    /// If the ledger on disk contradicts itself or the genesis.
+    /// If the stored ledger is inconsistent or does not match the genesis.
     pub fn open(open: Open<'_, S>, now: Now) -> Result<(Self, MessageVerifier, Effects), LedgerError> {
         Replica::open_from(open, now, E::open)
     }
 
-    /// Opens the group as [`open_group_screened`] does.
+    /// Opens the group with screening, like [`open_group_screened`].
     ///
     /// # Errors
-    /// If the ledger on disk contradicts itself or the genesis.
+    /// If the stored ledger is inconsistent or does not match the genesis.
     pub fn open_screened(
         open: Open<'_, S>,
         now: Now,
@@ -144,11 +146,11 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         Replica::build(open, now, true, E::open)
     }
 
-    /// Opens the group with an engine that starts in another way than by [`Engine::open`]: with a mistake planted in
-    /// its rules, which the simulator has to find.
+    /// Opens the group with `start` in place of [`Engine::open`]. Tests use this to run an engine mutant that
+    /// the simulator must detect.
     ///
     /// # Errors
-    /// If the ledger on disk contradicts itself or the genesis.
+    /// If the stored ledger is inconsistent or does not match the genesis.
     pub fn open_from(
         open: Open<'_, S>,
         now: Now,
@@ -226,14 +228,14 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         Ok((replica, verifier, effects))
     }
 
-    /// The same with a mistake planted in its ledger, which the simulator has to find.
+    /// Enables a ledger mutant that the simulator must detect.
     #[cfg(feature = "planted-faults")]
     #[must_use]
     pub fn planted(self, fault: witan_ledger::two_phase::PlantedFault) -> Self {
         Replica { ledger: self.ledger.planted(fault), ..self }
     }
 
-    /// The same with a mistake of its own planted.
+    /// Enables a replica mutant that the simulator must detect.
     #[cfg(feature = "planted-faults")]
     #[must_use]
     pub fn mistaken(self, fault: crate::faults::PlantedFault) -> Self {
@@ -246,9 +248,10 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         replica
     }
 
-    /// Starts the engine with a ledger that is sealed up to this height. If that is less than its records rest on, since somebody moved a
-    /// damaged ledger away, say, it waits: what this member promised may be about the blocks that are missing, so it says nothing until
-    /// they are back.
+    /// Starts the engine on a ledger sealed up to `sealed`, unless screening is in progress or the ledger
+    /// ends below the height that the records depend on (for example after a damaged ledger was removed).
+    /// This member's earlier votes may concern the missing blocks, so it must not vote until it has fetched
+    /// them.
     fn start_or_wait(
         &mut self,
         now: Now,
@@ -265,7 +268,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         Ok(())
     }
 
-    /// More of the ledger is sealed and durable: an engine that waits for that may start.
+    /// Starts a waiting engine if it can, given that the ledger is sealed and durable up to `sealed`.
     pub(crate) fn start_if_complete(&mut self, now: Now, sealed: Height, effects: &mut Effects) {
         self.screening.note_stable(sealed);
         if let Some(promised) = self.promised.take() {
@@ -274,13 +277,14 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// What the engine starts from, if this node votes, with a ledger that is sealed up to this height.
+    /// Builds the engine's setup for a ledger sealed up to `sealed`. Returns `None` if this node does not
+    /// vote.
     fn setup(&self, promised: &Promised, sealed: Height) -> Result<Option<Setup>, LedgerError> {
         let Some((me, key)) = self.identity.validator.clone() else { return Ok(None) };
         let tip = self.ledger.tip().height;
         let missing = LedgerError::Missing { what: "block", height: sealed, tip };
         let stable = self.ledger.block(sealed).ok_or(missing)?.header.clone();
-        // The base block of the epoch is none of its blocks.
+        // The epoch's base block does not belong to the epoch.
         let blocks = (promised.base.height.saturating_add(1)..=sealed)
             .rev()
             .map_while(|height| self.ledger.block(height));
@@ -319,7 +323,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.drive(now, inputs, effects);
     }
 
-    /// After a restart the shares above the last seal are made again from the stored results.
+    /// Recreates this node's shares above the last seal from the stored execution results, as after a
+    /// restart.
     pub(crate) fn remake_shares(&mut self) {
         for height in self.sealing.sealed().saturating_add(1)..=self.ledger.tip().height {
             if let (Some(block), Some(outcome)) = (self.ledger.block(height), self.ledger.outcome(height)) {
@@ -330,7 +335,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     }
 }
 
-/// All groups but one, by their ids.
+/// The members of every group except `group`, by group ID.
 fn other_groups(genesis: &Genesis, group: GroupId, scheme: Scheme) -> BTreeMap<GroupId, OtherGroup> {
     let others = genesis.groups.iter().map(|other| other.id).filter(|id| *id != group);
     let of = |id| {
@@ -339,12 +344,12 @@ fn other_groups(genesis: &Genesis, group: GroupId, scheme: Scheme) -> BTreeMap<G
     others.filter_map(of).collect()
 }
 
-/// The network identities of a group's members, in the order of its committee.
+/// The node IDs of a group's members, in committee order.
 fn nodes(genesis: &Genesis, group: GroupId) -> Vec<NodeId> {
     genesis.members(group).into_iter().map(|member| member.node).collect()
 }
 
-/// The network identities of the validators that are not among these members.
+/// The node IDs of the validators that are not in `members`.
 fn outsiders(genesis: &Genesis, members: &[NodeId]) -> Vec<NodeId> {
     genesis.validators.iter().map(|validator| validator.node).filter(|node| !members.contains(node)).collect()
 }

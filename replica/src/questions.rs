@@ -1,34 +1,36 @@
-//! Questions that any of several peers can answer. One is asked at a time; who keeps silent is passed over, and asked last from then on,
-//! so that nobody is held up by one that does not answer.
+//! Peer selection and retry for requests that any of several peers can serve.
+//!
+//! One peer is asked at a time. An unresponsive peer is skipped and then ranked last, so it cannot stall the
+//! requester.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_consensus::engine::Tick;
 use witan_types::NodeId;
 
-/// How long who was asked last has before another one is asked too. It doubles with each question in vain, for then lines may be
-/// slow, and answers that come twice would make them slower.
+/// Timeout before another peer is also asked. It doubles with each unanswered request, because the links may
+/// be slow and duplicate responses would slow them further.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// So often it doubles at most: then it is longer than a question stays open.
+/// Maximum number of doublings, at which the timeout exceeds `GIVEN_UP_AFTER`.
 const MOST_DOUBLED: u32 = 4;
-/// A question that is open for so long is given up.
+/// An outstanding request is abandoned after this long.
 const GIVEN_UP_AFTER: Duration = Duration::from_secs(12);
 
-/// Who was asked, and who answers.
+/// Outstanding requests and each peer's failure count.
 #[derive(Debug, Default)]
 pub(crate) struct Questions {
-    /// Who owes an answer, and since when.
+    /// The send time of the outstanding request to each peer.
     open: BTreeMap<NodeId, Tick>,
-    /// How often each brought nothing since it last brought something.
+    /// Each peer's number of failed or empty responses since its last useful one.
     failures: BTreeMap<NodeId, u32>,
-    /// How many more questions nobody answered than brought something lately.
+    /// The backoff exponent: incremented by a timeout, decremented by a useful response.
     in_vain: u32,
     turn: usize,
 }
 
 impl Questions {
-    /// Who to ask next of those who may know: in turn, whoever brought something last time before others. `None` while the one asked
-    /// last has time left, and if all owe an answer.
+    /// Picks the next peer from `able`, round-robin among those with the fewest failures. Returns `None`
+    /// while a request is within its timeout, or if every candidate has one outstanding.
     pub(crate) fn next(&mut self, now: Tick, able: &[NodeId]) -> Option<NodeId> {
         let age = |since: Tick| now.0.saturating_sub(since.0);
         let given_up: Vec<NodeId> = self
@@ -53,33 +55,34 @@ impl Questions {
         Some(node)
     }
 
-    /// Whether this node was asked and has not answered yet.
+    /// Whether a request to `node` is outstanding.
     pub(crate) fn is_asked(&self, node: &NodeId) -> bool {
         self.open.contains_key(node)
     }
 
-    /// It answered, and brought something or nothing.
+    /// Records a response. `brought` is whether it contained anything useful.
     pub(crate) fn answered(&mut self, node: &NodeId, brought: bool) {
         self.open.remove(node);
         if brought {
             self.failures.remove(node);
-            // The line is as slow as before.
+            // Reduce the backoff by only one step, since the link is probably still slow.
             self.in_vain = self.in_vain.saturating_sub(1);
         } else {
             self.note_failure(node);
         }
     }
 
-    /// What was asked for came another way: who still had time to answer owes nothing.
+    /// Cancels the requests still within the initial timeout, without penalty, because the data arrived
+    /// another way.
     pub(crate) fn settle(&mut self, now: Tick) {
         self.open.retain(|_, since| now.0.saturating_sub(since.0) >= PATIENCE);
     }
 
-    /// It did not answer, and won't.
+    /// Records a failed request.
     pub(crate) fn unanswered(&mut self, now: Tick, node: &NodeId) {
         let Some(since) = self.open.remove(node) else { return };
         self.note_failure(node);
-        // A connection that ended at once says nothing about slow lines.
+        // An immediate connection failure does not indicate a slow link.
         if now.0.saturating_sub(since.0) >= PATIENCE {
             self.in_vain = self.in_vain.saturating_add(1).min(MOST_DOUBLED);
         }

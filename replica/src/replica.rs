@@ -1,4 +1,4 @@
-//! The replica: engine, ledger, mempool, sealing and catching up, behind one step function.
+//! The replica's state and its step function, which dispatches events to the other modules.
 
 use crate::batches::Batches;
 use crate::delivering::Delivery;
@@ -28,71 +28,73 @@ use witan_types::{
     Committee, EngineKind, GroupId, Header, Height, NodeId, Outcome, SealedHeader, TxId, ValidatorIndex, Wire,
 };
 
-/// How a group stands on this node.
+/// A snapshot of a group's status on this node.
 #[derive(Clone, Debug)]
 pub struct GroupStatus {
-    /// Which group.
+    /// The group's ID.
     pub group: GroupId,
-    /// Its engine.
+    /// The group's consensus engine.
     pub engine: EngineKind,
-    /// The newest executed block.
+    /// The header of the latest executed block.
     pub tip: Header,
-    /// What came out of it.
+    /// The execution result of that block.
     pub outcome: Outcome,
-    /// The newest sealed height.
+    /// The latest sealed height.
     pub sealed: Height,
-    /// The engine, if this node votes.
+    /// The engine's status, if this node runs the engine.
     pub consensus: Option<EngineStatus>,
-    /// Transactions waiting.
+    /// The number of transactions in the mempool.
     pub mempool_count: usize,
-    /// Their bytes.
+    /// The total size of those transactions, in bytes.
     pub mempool_bytes: usize,
-    /// Validators that can be reached and vote, this one included.
+    /// The reachable voting validators, including this node if it votes.
     pub connected_validators: Vec<ValidatorIndex>,
-    /// Validators that make a quorum.
+    /// The quorum size.
     pub quorum: usize,
-    /// Whether the group can make blocks: a quorum is reached from here, or by a validator that says so to a node without a vote.
+    /// Whether the group can produce blocks: this node reaches a quorum or, if it is not a validator, a
+    /// validator reports reaching one.
     pub has_quorum: bool,
-    /// The newest sealed height that an honest validator can be taken to have, by what validators say.
+    /// The highest sealed height that at least one honest validator has, according to heartbeats.
     pub sealed_elsewhere: Height,
-    /// Whether a quorum sealed another chain than this node's, which a quorum had sealed too: members forgot their votes, or lie.
+    /// Whether a fork was detected: a quorum sealed a chain that conflicts with this node's sealed chain.
+    /// Members have lost their votes or are Byzantine.
     pub contradicted: bool,
-    /// Whether this node takes no part in consensus until its disk has caught up.
+    /// Whether this node has suspended consensus until its disk catches up.
     pub waits_for_disk: bool,
-    /// Whether work waits for a block.
+    /// Whether there is pending work that needs a block.
     pub has_work: bool,
-    /// How long until the current view is given up, if this node votes and its timer runs.
+    /// Time until the current view times out, if this node votes and the view timer is running.
     pub next_timeout: Option<Duration>,
-    /// How many milliseconds the clocks of other validators are ahead of this node's, as far as they said lately.
+    /// Each other validator's clock offset from this node, in milliseconds, according to recent heartbeats.
     pub clocks_ahead_ms: Vec<(ValidatorIndex, i64)>,
 }
 
-/// A replica of some engine, as the host sees it.
+/// The host's interface to a replica, independent of the engine type.
 pub trait Group: Send + Debug {
-    /// Takes one event.
+    /// Processes one event and returns the effects for the host to apply.
     fn step(&mut self, now: Now, event: Event) -> Effects;
-    /// How it stands.
+    /// Returns the current status.
     fn status(&self, now: Now) -> GroupStatus;
-    /// The trees of the newest blocks, for making proofs elsewhere.
+    /// Returns the state trees of the latest blocks, for building proofs on another thread.
     fn proofs(&self) -> ProofWindow;
-    /// Whether the transaction waits in the mempool or for other groups, or was executed and has not expired: whoever finds
-    /// no receipt of it on disk learns so that one is on its way there.
+    /// Whether the transaction is in the mempool, is waiting for other groups, or was executed and has not
+    /// expired. A caller that finds no receipt on disk can use this to tell that one is still to come.
     fn is_pending(&self, id: &TxId) -> bool;
-    /// Whether something it said still waits for the records it rests on.
+    /// Whether any outgoing message is waiting for its consensus records to become durable.
     fn holds_back(&self) -> bool;
 }
 
-/// One group on one node.
+/// The state machine of one consensus group on one node.
 #[derive(Debug)]
 pub struct Replica<E: Engine, S: Store> {
     pub(crate) group: GroupId,
     pub(crate) committee: Committee,
     pub(crate) validators: Vec<NodeId>,
-    /// Validators of the network that are no members of the group, and as a rule have no replica of it.
+    /// The network's validators that are not members of this group. They normally have no replica of it.
     pub(crate) outsiders: Vec<NodeId>,
     pub(crate) identity: Identity,
     pub(crate) engine: Option<Hosted<E>>,
-    /// What it starts from once the ledger is complete, if it waits for that.
+    /// The engine's startup state, kept while the engine waits for screening or for missing blocks.
     pub(crate) promised: Option<Promised>,
     pub(crate) screening: Screening,
     pub(crate) ledger: Ledger<S>,
@@ -103,28 +105,28 @@ pub struct Replica<E: Engine, S: Store> {
     pub(crate) proposing: Proposing,
     pub(crate) validating: Validating,
     pub(crate) inbox: Inbox,
-    /// The last height that was offered again, by the group it was offered to.
+    /// The last height whose envelope was retransmitted, by destination group.
     pub(crate) offered_again: BTreeMap<GroupId, Height>,
-    /// To which nodes what this group says goes over the network, by the group it is for.
+    /// The remote recipients of envelopes, by destination group.
     pub(crate) abroad: BTreeMap<GroupId, Route>,
     pub(crate) intake: Intake,
     pub(crate) batches: Batches,
     pub(crate) dissemination: Dissemination,
     pub(crate) delivery: Delivery,
     pub(crate) catch_up: CatchUp,
-    /// How many times as long as usual blocks and batches wait for more to carry.
+    /// The batching delay factor for blocks and batches.
     pub(crate) stretch: u32,
-    /// The owner wants it to say nothing in consensus.
+    /// Whether the operator has paused voting.
     pub(crate) is_voting_paused: bool,
-    /// The block time for which the host was asked to wake this replica; Unix milliseconds.
+    /// The block time for which `Timer::Due` is set, in Unix milliseconds.
     pub(crate) due_timer: Option<u64>,
-    /// The newest ledger write handed out.
+    /// The sequence number of the last ledger write issued.
     pub(crate) written: WriteSeq,
-    /// The writes not known to be in the store yet.
+    /// Writes that the host has not yet reported as `Written`.
     pub(crate) unwritten: VecDeque<(WriteSeq, Unwritten)>,
-    /// Of the blocks in them.
+    /// The total size of the blocks in `unwritten`.
     pub(crate) unwritten_bytes: usize,
-    /// Sealed headers that are written and may not be durable yet.
+    /// Sealed headers that are written but not yet reported as durable.
     pub(crate) undurable: VecDeque<(WriteSeq, Box<SealedHeader>)>,
     pub(crate) planted: Planted,
 }
@@ -132,7 +134,8 @@ pub struct Replica<E: Engine, S: Store> {
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     /// Whether this node takes part in consensus.
     pub(crate) fn votes(&self) -> bool {
-        // Every member of a new network is screened until a quorum is up, and counts toward that quorum.
+        // Every member of a new network is in screening until a quorum is up, so it must count toward that
+        // quorum.
         let is_about_to_start = self.screening.holds_engine() && !self.is_well_behind();
         (self.engine.is_some() || is_about_to_start) && !self.is_voting_paused && !self.is_overwhelmed()
     }
@@ -167,7 +170,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
                 let lists = lists.into_iter().map(|BatchContents(list)| list).collect();
                 self.on_batches(now, from, lists, effects);
             }
-            // Answered, if at all, by the reply that every request gets.
+            // These are handled by `reply` or `on_message`, or need no action.
             Message::BlocksRequest { .. }
             | Message::BatchesRequest(_)
             | Message::Accepted
@@ -177,7 +180,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// A node that was asked for something won't answer.
+    /// Handles a failed request to `node`.
     fn on_unanswered(&mut self, now: Now, node: &NodeId, effects: &mut Effects) {
         self.catch_up.questions.unanswered(now.tick, node);
         self.on_batches_unanswered(now, node, effects);
@@ -185,7 +188,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
 
     fn on_timer(&mut self, now: Now, timer: Timer, effects: &mut Effects) {
         match timer {
-            // A view that it does not hear of is not its to give up.
+            // The engine is receiving no messages, so a timeout would not mean that the view failed. Postpone
+            // it.
             Timer::Engine(_) if self.is_overwhelmed() => effects.timers.push((timer, 2 * HEARTBEAT)),
             Timer::Engine(bytes) => {
                 if let Ok(timer) = E::Timer::decode(&bytes) {
@@ -200,7 +204,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Once a second: tell how we stand, send again what may have been lost, notice that we are behind.
+    /// Runs once a second: retransmits what may be lost, sends heartbeats and checks whether this node is
+    /// behind.
     fn on_beat(&mut self, now: Now, effects: &mut Effects) {
         self.sealing.beat();
         if self.catch_up.is_sealing_stuck(self.sealing.sealed()) {
@@ -212,8 +217,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.beat(now, effects);
     }
 
-    /// What may follow from any event: the engine hears whether work waits, the leader's turn may be answered, and
-    /// what waited for records is released.
+    /// Runs after every event: tells the engine whether work is pending, proposes if it is time, and releases
+    /// messages whose records are durable.
     pub(crate) fn settle(&mut self, now: Now, effects: &mut Effects) {
         self.pass_screening_if_caught_up(now, effects);
         self.look_for_leader(now, effects);
@@ -228,7 +233,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Every request gets exactly one answer, in the step that takes it.
+    /// Responds to a request. Every request gets exactly one response, in the step that receives it.
     fn reply(&mut self, now: Now, source: Source, message: &VerifiedMessage, effects: &mut Effects) {
         let Source::Request(node, ticket) = source else { return };
         let answer = match &message.content {
@@ -246,7 +251,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     }
 }
 
-/// A message for every other validator.
+/// Builds a broadcast to all other validators.
 pub(crate) fn outgoing(class: Class, message: &Message) -> Outgoing {
     Outgoing { to: Recipient::Validators, class, bytes: message.bytes() }
 }
@@ -255,7 +260,8 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
     fn step(&mut self, now: Now, event: Event) -> Effects {
         let mut effects = Effects::default();
         match event {
-            // An answer that was judged by the rules of another group proves nothing here.
+            // A response verified against another group's committee proves nothing here, so the request
+            // failed.
             Event::Message(source, message) if message.group() != self.group => {
                 self.on_unanswered(now, &source.node(), &mut effects);
             }
@@ -292,7 +298,7 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
         }
         self.settle(now, &mut effects);
         if self.is_voting_paused {
-            // To others that is a node whose messages are lost: safe under every engine.
+            // To peers this looks like message loss, which is safe under every engine.
             effects.send.retain(|outgoing| outgoing.class != Class::Consensus);
         }
         effects

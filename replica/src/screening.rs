@@ -11,7 +11,7 @@ use witan_consensus::engine::Engine;
 use witan_ledger::Store;
 use witan_types::{Header, Height, NodeId, Seal, SealedHeader, ValidatorIndex};
 
-/// How far a member is in its screening.
+/// A member's progress through screening.
 #[derive(Debug, Default)]
 pub(crate) struct Screening(Phase);
 
@@ -19,7 +19,8 @@ pub(crate) struct Screening(Phase);
 enum Phase {
     /// The engine has not started.
     CatchingUp {
-        /// The lowest sealed height that each other member reported. The newest reports would be a moving target.
+        /// The lowest sealed height that each other member reported. The latest reports would be a moving
+        /// target.
         reported: BTreeMap<NodeId, Height>,
         /// The newest sealed height that is durable here.
         stable: Height,
@@ -45,14 +46,14 @@ impl Screening {
         !matches!(self.0, Phase::Over)
     }
 
-    /// Another member reported its sealed height.
+    /// Records another member's sealed height.
     pub(crate) fn report(&mut self, member: NodeId, sealed: Height) {
         if let Phase::CatchingUp { reported, .. } = &mut self.0 {
             reported.entry(member).and_modify(|lowest| *lowest = sealed.min(*lowest)).or_insert(sealed);
         }
     }
 
-    /// The ledger is sealed and durable up to `height`.
+    /// Records that the ledger is sealed and durable up to `height`.
     pub(crate) fn note_stable(&mut self, height: Height) {
         if let Phase::CatchingUp { stable, .. } = &mut self.0 {
             *stable = height;
@@ -65,7 +66,7 @@ fn is_signed_by(member: ValidatorIndex, seal: &Seal, header: Option<&Header>) ->
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// Screens the seals that the ledger holds at opening, newest first.
+    /// Screens the seals already in the ledger at startup, newest first.
     pub(crate) fn screen_stored_seals(&mut self, effects: &mut Effects) {
         let Some(me) = self.place().filter(|_| self.screening.holds_engine()) else { return };
         let mut seals =
@@ -75,7 +76,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Screens a verified seal that is new here.
+    /// Screens a newly verified seal.
     pub(crate) fn screen_seal(&mut self, sealed: &SealedHeader, effects: &mut Effects) {
         let me = self.place().filter(|_| self.screening.holds_engine());
         if me.is_some_and(|me| is_signed_by(me, &sealed.seal, Some(&sealed.header))) {
@@ -91,8 +92,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         effects.signed_before = Some(signed);
     }
 
-    /// Starts the engine once this member has every block that a quorum, itself included, reported. Members that are down or
-    /// exaggerate cannot delay that, as long as the group could decide without them.
+    /// Starts the engine once this member has every block that a quorum, itself included, reported. Members
+    /// that are down or overstate their height cannot delay this, as long as the group could decide without
+    /// them.
     pub(crate) fn pass_screening_if_caught_up(&mut self, now: Now, effects: &mut Effects) {
         let Phase::CatchingUp { reported, stable } = &self.screening.0 else { return };
         let reached = reported.values().filter(|height| **height <= self.sealing.sealed()).count();
@@ -103,7 +105,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// A consensus record is durable, so the shares that waited for the first one are made and sent.
+    /// Signs and sends the withheld seal shares once the first consensus record is durable.
     pub(crate) fn release_shares(&mut self, effects: &mut Effects) {
         if matches!(self.screening.0, Phase::Unrecorded) {
             self.screening = Screening::default();

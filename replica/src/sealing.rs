@@ -1,5 +1,8 @@
-//! Sealing: shares of this validator are made when a block was executed, those of others are collected, and a quorum
-//! of them on the same result is the seal. Lost shares are sent again; whoever holds the seal answers with it.
+//! Assembly of seals (execution certificates).
+//!
+//! Each validator signs the result of a block that it executed and broadcasts this share. A quorum of shares
+//! on the same result forms the seal. Shares are retransmitted while sealing stalls, and a peer that has the
+//! seal responds with it.
 
 use crate::event::{Class, Effects, Outgoing, Recipient};
 use crate::message::{MAX_SHARES, Message};
@@ -12,51 +15,53 @@ use witan_types::{
     ValidatorIndex,
 };
 
-/// At this many decided but unsealed blocks leaders wait, unless nothing moves and undecided ones need the next; votes do not.
+/// Leaders stop proposing at this many decided but unsealed blocks, unless the group is stalled and undecided
+/// blocks need a successor. Voting continues.
 pub(crate) const MAX_UNSEALED: u64 = 16;
-// Proofs are made for sealed blocks: the newest of them must still be in the window.
+// Proofs are built for sealed blocks, so the latest sealed block must stay within the proof window.
 const _: () = assert!(witan_ledger::PROOF_WINDOW as u64 > MAX_UNSEALED);
-/// Shares are kept for this many heights above the newest executed one.
+/// Shares are accepted up to this many heights above the latest executed block.
 const SHARE_WINDOW: u64 = 2 * MAX_UNSEALED;
 
-/// The shares of the blocks above the last seal.
+/// The shares collected for blocks above the last seal.
 #[derive(Debug, Default)]
 pub(crate) struct Sealing {
     shares: BTreeMap<Height, BTreeMap<ValidatorIndex, SealShare>>,
     own: BTreeMap<Height, SealShare>,
-    /// What was executed here above the last seal.
+    /// The local execution results above the last seal.
     executed: BTreeMap<Height, (Header, Outcome)>,
     sealed: Height,
-    /// Who was caught signing two results: said once.
+    /// Validators already reported for signing two results, so that each is reported once.
     accused: BTreeSet<ValidatorIndex>,
-    /// Who was handed seals since the last heartbeat: members ask once in that time, and reading seals takes that of votes.
+    /// Peers that were sent seals since the last heartbeat. Honest members ask once per heartbeat, and
+    /// reading seals delays votes.
     handed: BTreeSet<NodeId>,
 }
 
 impl Sealing {
-    /// Starts above the newest sealed height.
+    /// Starts collecting above the height `sealed`.
     pub(crate) fn new(sealed: Height) -> Sealing {
         Sealing { sealed, ..Sealing::default() }
     }
 
-    /// The newest sealed height.
+    /// The latest sealed height.
     pub(crate) fn sealed(&self) -> Height {
         self.sealed
     }
 
-    /// Once a second.
+    /// Resets the per-heartbeat limit on seal responses.
     pub(crate) fn beat(&mut self) {
         self.handed.clear();
     }
 
-    /// A block was executed here with this result.
+    /// Records a local execution result.
     pub(crate) fn executed(&mut self, header: Header, outcome: Outcome) {
         if outcome.height > self.sealed {
             self.executed.insert(outcome.height, (header, outcome));
         }
     }
 
-    /// This validator's share; counted like any other, and kept to be sent again.
+    /// Adds this validator's share, and keeps it for retransmission.
     pub(crate) fn add_own(&mut self, share: SealShare) {
         if share.outcome.height > self.sealed {
             self.own.insert(share.outcome.height, share.clone());
@@ -64,8 +69,9 @@ impl Sealing {
         }
     }
 
-    /// A verified share. One too far ahead, or below the last seal, is dropped. A second one of the same validator at
-    /// a height is dropped too, and returned beside the first if it names another result: evidence, once of each.
+    /// Adds a verified share, unless it is too far ahead, already sealed, or the validator's second at that
+    /// height. If a second share has a different result, returns both as evidence of equivocation, once per
+    /// validator.
     pub(crate) fn add(&mut self, share: SealShare) -> Option<(SealShare, SealShare)> {
         let height = share.outcome.height;
         let newest = self.executed.last_key_value().map_or(self.sealed, |(height, _)| *height);
@@ -78,10 +84,12 @@ impl Sealing {
         is_lie.then(|| (first.clone(), share))
     }
 
-    /// The seal of the lowest unsealed height that has a quorum now. Seals come in order of height, without gaps.
+    /// Assembles the seal of the lowest unsealed height, if it has a quorum. Seals form in height order
+    /// without gaps.
     ///
     /// # Panics
-    /// If a quorum signed another result than this node's: executing went wrong here, and going on would spread it.
+    /// If more than `f` validators signed a different result: local execution has diverged, and continuing
+    /// would spread the damage.
     pub(crate) fn next_seal(&mut self, committee: &Committee) -> Option<SealedHeader> {
         let height = self.sealed.checked_add(1)?;
         let (header, ours) = self.executed.get(&height)?;
@@ -102,10 +110,10 @@ impl Sealing {
         Some(sealed)
     }
 
-    /// A verified seal from a peer with the header of its block, if it is the next one that is missing here.
+    /// Accepts a peer's verified seal if it is for the next unsealed height and that block is executed here.
     ///
     /// # Panics
-    /// If the quorum sealed another result than this node's.
+    /// If the sealed result differs from the local one.
     pub(crate) fn accept(&mut self, seal: Seal) -> Option<SealedHeader> {
         let height = seal.outcome.height;
         if height != self.sealed.saturating_add(1) {
@@ -117,7 +125,7 @@ impl Sealing {
         Some(SealedHeader { header, seal })
     }
 
-    /// Own shares above the last seal, lowest first, as many as a message holds: what to send again.
+    /// This node's shares to retransmit: those above the last seal, lowest first, up to one message's worth.
     pub(crate) fn unsealed_shares(&self) -> Vec<SealShare> {
         self.own.values().take(MAX_SHARES).cloned().collect()
     }
@@ -132,7 +140,7 @@ impl Sealing {
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// Says again what may have been lost: the shares above the last seal.
+    /// Retransmits this node's shares above the last seal.
     pub(crate) fn share_again(&self, effects: &mut Effects) {
         let shares = self.sealing.unsealed_shares();
         if !shares.is_empty() {
@@ -162,7 +170,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.seal_ready(effects);
     }
 
-    /// Whoever still collects shares of sealed blocks gets the seals.
+    /// Sends seals to a peer that is still collecting shares for them.
     fn hand_seals(&self, to: NodeId, heights: BTreeSet<Height>, effects: &mut Effects) {
         let store = self.ledger.store();
         let seals: Vec<Seal> = heights.into_iter().filter_map(|height| store.seal(height)).collect();

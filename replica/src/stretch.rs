@@ -1,5 +1,8 @@
-//! How long blocks and batches wait for more to carry. Each costs every member messages, signatures and writes, whatever it carries; so
-//! where a host's processor is short, and the more groups share it, fewer of them are made.
+//! The batching delay factor ("stretch") for blocks and batches.
+//!
+//! Each block or batch costs every member messages, signatures and writes, whatever its size. A host under
+//! CPU pressure therefore produces fewer and larger ones, the more so the more groups share the CPU. A host
+//! is *crowded* when several groups are active and verification queues are long.
 
 use crate::event::Now;
 use std::collections::BTreeMap;
@@ -7,31 +10,31 @@ use std::time::Duration;
 use witan_consensus::engine::Tick;
 use witan_types::GroupId;
 
-/// What was seen counts for so long.
+/// The lifetime of an observation.
 const COUNTS_FOR: Duration = Duration::from_millis(500);
-/// The usual distance of blocks. What transactions wait for the processor is counted in it.
+/// The base interval between blocks under load, and the unit that converts queueing delay into a factor.
 pub(crate) const USUAL: Duration = Duration::from_millis(25);
-/// Blocks wait no more than so many times as long as usual, unless the host is crowded.
+/// The maximum factor on a host that is not crowded.
 pub(crate) const USUAL_MOST: u32 = 8;
-/// Then they wait so many times as long, the same on every host, so that all keep one beat.
+/// The factor on a crowded host. It is the same on all hosts, so that their delays end at the same times.
 const CROWDED: u32 = 16;
-/// A host is crowded where so many groups are at work,
+/// The minimum number of active groups on a crowded host.
 const CROWDED_GROUPS: usize = 3;
-/// and transactions wait so long for the processor.
+/// The minimum verification queueing delay on a crowded host.
 const CROWDED_WAIT: Duration = Duration::from_millis(75);
-/// That counts for several beats: between two of them nothing may be seen.
+/// A host stays crowded for several block intervals, because there may be no observation between two blocks.
 const CROWDED_FOR: Duration = Duration::from_secs(2);
 
-/// What a host sees of its processor and its groups, and what these were last told.
+/// Computes a host's batching delay factor from its CPU pressure and its number of active groups.
 #[derive(Debug)]
 pub struct Stretch {
-    /// When the processor was last seen to be short.
+    /// The last time that CPU pressure was observed.
     short: Option<Tick>,
-    /// The longest that transactions had waited for it of late, and when that was seen.
+    /// The longest recent verification queueing delay, and the time of that observation.
     longest_wait: (Tick, Duration),
-    /// When each group last wrote to the ledger.
+    /// The time of each group's last ledger write.
     wrote: BTreeMap<GroupId, Tick>,
-    /// When it was last seen to be crowded.
+    /// The last time that the host was observed to be crowded.
     crowded: Option<Tick>,
     told: u32,
 }
@@ -49,7 +52,7 @@ impl Default for Stretch {
 }
 
 impl Stretch {
-    /// The processor was seen to be short, and transactions had waited so long to be verified.
+    /// Records CPU pressure, with the time that transactions `waited` for verification.
     pub fn saw_shortage(&mut self, now: Tick, waited: Duration) {
         self.short = Some(now);
         let (seen, longest) = self.longest_wait;
@@ -61,14 +64,16 @@ impl Stretch {
         }
     }
 
-    /// A group made progress.
+    /// Records a ledger write, which marks the group as active.
     pub fn wrote(&mut self, group: GroupId, now: Tick) {
         self.wrote.insert(group, now);
     }
 
-    /// How many times as long as usual blocks and batches are to wait, if that is not what groups were told. While the processor is
-    /// short, once more for each group at work, or so that they wait about as long as transactions did before, if that is longer,
-    /// within the bounds above; longest on a crowded host. It is for [`Event::Stretch`](crate::Event::Stretch).
+    /// Returns the factor for [`Event::Stretch`](crate::Event::Stretch), if it changed since the last call.
+    ///
+    /// The factor is normally 1. Under CPU pressure it is the number of active groups plus one, or the recent
+    /// queueing delay in base intervals if that is larger, up to a cap. A crowded host uses a fixed, higher
+    /// factor.
     pub fn changed(&mut self, now: Tick) -> Option<u32> {
         let for_groups = u32::try_from(self.at_work(now)).unwrap_or(u32::MAX).saturating_add(1);
         let waited = u32::try_from(self.longest_wait.1.as_millis() / USUAL.as_millis()).unwrap_or(u32::MAX);
@@ -87,15 +92,16 @@ impl Stretch {
     }
 }
 
-/// What is left of a wait that began at `since`. On a crowded host it ends on the beat, at the next multiple of its
-/// length by the wall clock: then all groups, on all members, speak at the same moments, and share packets, syncs and batches of
-/// signatures. Whatever that clock does, it takes no longer than its length.
+/// Time left in a delay of length `wait` that began at `since`. On a crowded host the delay ends at the next
+/// wall-clock multiple of `wait`, so that all groups on all members send together and share packets, fsyncs
+/// and signature batches. It never exceeds `wait`, whatever the wall clock does.
 pub(crate) fn left_of(wait: Duration, since: Tick, now: Now, stretch: u32) -> Duration {
     let waited = now.tick.0.saturating_sub(since.0);
     let wait_ms = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
     let since_beat = now.wall_ms.checked_rem(wait_ms).filter(|_| stretch > USUAL_MOST);
     match since_beat.map(Duration::from_millis) {
-        // One that began just before a beat, as clocks differ, does not end with it.
+        // A delay that began just before a boundary, as happens with clock skew, does not end at that
+        // boundary.
         Some(since_beat) if waited > since_beat + wait / 8 => Duration::ZERO,
         Some(since_beat) => wait.saturating_sub(since_beat.max(waited)),
         None => wait.saturating_sub(waited),
@@ -110,7 +116,7 @@ fn is_recent(moment: Tick, now: Tick) -> bool {
 mod tests {
     use super::*;
 
-    /// What groups are told at this moment, while so many are at work and transactions waited so long.
+    /// The factor reported at time `at`, given the number of active groups and the queueing delay.
     fn told(stretch: &mut Stretch, at: Duration, groups: u32, waited: Duration) -> Option<u32> {
         (1..=groups).for_each(|group| stretch.wrote(GroupId(group), Tick(at)));
         stretch.saw_shortage(Tick(at), waited);
@@ -167,7 +173,8 @@ mod tests {
         assert_eq!(stretch.changed(Tick(start + CROWDED_FOR)), Some(1));
     }
 
-    /// After how many milliseconds a wait of 400 is over that is looked at whenever it says, where `wall_ms` tells the clock after so many.
+    /// The actual length in milliseconds of a 400 ms delay that is rechecked whenever its timer fires.
+    /// `wall_ms` maps elapsed time to the wall clock.
     fn over_after(stretch: u32, wall_ms: impl Fn(u64) -> u64) -> u64 {
         let mut waited_ms = 0;
         loop {

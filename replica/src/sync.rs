@@ -1,5 +1,5 @@
-//! Knowing how peers stand, and catching up by fetching sealed blocks. Nothing is believed because a peer said it:
-//! a block counts for its seal.
+//! Heartbeats, peer tracking and catch-up by fetching sealed blocks. Peers are not trusted: a fetched block
+//! is accepted only on the strength of its seal.
 
 use crate::event::{Class, Effects, Now, Outgoing, Recipient, Timer};
 use crate::message::{BLOCKS_BYTES, Heartbeat, MAX_BLOCKS, Message};
@@ -12,34 +12,35 @@ use witan_consensus::engine::{Engine, Input, Tick};
 use witan_ledger::{Store, clock};
 use witan_types::{Height, NodeId, SealedBlock, SealedHeader, ValidatorIndex};
 
-/// The time between heartbeats.
+/// The heartbeat interval.
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(1000);
-/// Bytes of blocks and batches a second that members may fetch here, all together, and as many for nodes outside the group: reading them
-/// must not keep the votes waiting. Each of the two shares them equally.
+/// Rate limit for serving blocks and batches, so that reads do not delay votes. Members share one such budget
+/// equally, and non-members share another.
 const SERVED_BYTES_A_SECOND: usize = 16 * 1024 * 1024;
-/// A connected peer that says nothing for this long counts as not reached.
+/// A connected peer counts as unreachable after this long without a heartbeat.
 const SILENCE: Duration = Duration::from_secs(4);
-/// What serving a block counts for at least: finding it costs too.
+/// Minimum charge for serving a block, to account for the lookup.
 const MIN_SERVED_BYTES: usize = 4 * 1024;
-/// Bytes of blocks in the first answer to a peer, as much as a slow line carries in time.
+/// Size limit of the first block response to a peer, small enough for a slow link to deliver before the
+/// timeout.
 const FIRST_ANSWER_BYTES: usize = 256 * 1024;
-/// Answers shrink no further than this where they do not arrive, but for their first block, which may be larger.
+/// Floor of the adaptive response size limit. A response's first block may exceed the limit.
 const LEAST_ANSWER_BYTES: usize = 16 * 1024;
-/// The most peers remembered, the validators apart.
+/// Maximum number of peers tracked. Validators are tracked even beyond it.
 const MAX_PEERS: usize = 1024;
 
-/// What a peer last said of itself.
+/// A peer's connection state and last heartbeat.
 #[derive(Clone, Copy, Debug)]
 struct Peer {
     connected: bool,
     since: Tick,
     heard: Option<(Heartbeat, Tick)>,
-    /// From which height it last fetched blocks here, and how many bytes of them it could get.
+    /// The start height of the peer's last block request, and the size limit of the response.
     fetched: (Height, usize),
 }
 
 impl Peer {
-    /// One that is connected since now.
+    /// A peer that has just connected.
     fn new(now: Now) -> Peer {
         Peer { connected: true, since: now.tick, heard: None, fetched: (0, FIRST_ANSWER_BYTES) }
     }
@@ -50,40 +51,41 @@ impl Peer {
     }
 }
 
-/// What a peer's clock shows now, by what it said and the time since.
+/// Estimates a peer's wall clock from its last heartbeat and the time since.
 fn clock_of(now: Now, (heartbeat, at): (Heartbeat, Tick)) -> u64 {
     let since = now.tick.0.saturating_sub(at.0).as_millis();
     heartbeat.wall_ms.saturating_add(u64::try_from(since).unwrap_or(u64::MAX))
 }
 
-/// What is known of the peers, and who is asked for blocks.
+/// Peer state, outstanding block requests and serving quotas.
 #[derive(Debug, Default)]
 pub(crate) struct CatchUp {
     peers: BTreeMap<NodeId, Peer>,
-    /// The height the engine asked to be brought to; it asks again while it needs to.
+    /// The height that the engine asked to catch up to. The engine repeats the request for as long as it
+    /// needs to.
     wanted: Height,
     pub(crate) questions: Questions,
     served_to_members: Served,
     served_to_strangers: Served,
-    /// Executed and sealed heights at the last heartbeat: no progress since then means something was lost.
+    /// The executed and sealed heights at the last heartbeat. No progress since then suggests message loss.
     last_beat: (Height, Height),
     /// Whether there was no progress between the last two heartbeats.
     stands_still: bool,
-    /// Whether a quorum sealed a block that does not follow the newest one here, which a quorum had sealed too.
+    /// Whether a fork was detected: a fetched sealed block does not extend this node's sealed tip.
     is_contradicted: bool,
 }
 
-/// What nodes of one kind fetched in this second.
+/// The bytes served to one class of peers (members or non-members) in the current second.
 #[derive(Debug, Default)]
 struct Served {
     since: Tick,
     bytes_of: BTreeMap<NodeId, usize>,
-    /// How many fetched in the second before.
+    /// The number of peers served in the previous second.
     before: usize,
 }
 
 impl Served {
-    /// Counts what a node fetches, and says whether it has stayed within its share.
+    /// Charges `bytes` to `node` and returns whether it is still within its fair share.
     fn count(&mut self, now: Now, node: NodeId, bytes: usize) -> bool {
         if now.tick.0.saturating_sub(self.since.0) >= Duration::from_secs(1) {
             let before = self.bytes_of.len();
@@ -93,7 +95,7 @@ impl Served {
         *of_node = of_node.saturating_add(bytes);
         let fetched = *of_node;
         let all: usize = self.bytes_of.values().sum();
-        // A share is left for one more, who may come late in the second.
+        // Reserve a share for one more peer, which may arrive late in the second.
         let sharers = self.bytes_of.len().max(self.before).saturating_add(1);
         all <= SERVED_BYTES_A_SECOND && fetched.saturating_mul(sharers) <= SERVED_BYTES_A_SECOND
     }
@@ -106,13 +108,13 @@ impl CatchUp {
         }
     }
 
-    /// Whether the validator votes, unless it said otherwise.
+    /// Whether the validator votes, which is assumed until a heartbeat says otherwise.
     fn votes(&self, node: &NodeId) -> bool {
         let heard = self.peers.get(node).and_then(|peer| peer.heard);
         heard.is_none_or(|(heartbeat, _)| heartbeat.votes)
     }
 
-    /// Whether the node can be reached, and says that it reaches a quorum.
+    /// Whether the node is reachable and reports that it reaches a quorum.
     fn is_told_of_quorum(&self, now: Now, node: &NodeId) -> bool {
         let peer = self.peers.get(node).filter(|peer| peer.is_reached(now));
         peer.and_then(|peer| peer.heard).is_some_and(|(heartbeat, _)| heartbeat.reaches_quorum)
@@ -123,8 +125,8 @@ impl CatchUp {
         self.peers.get(node).is_some_and(|peer| peer.is_reached(now))
     }
 
-    /// The sealed height that at least one honest validator has, going by what connected ones say of themselves:
-    /// at most `max_faulty` of them lie.
+    /// The highest sealed height that at least one honest validator has, according to the heartbeats of
+    /// connected validators, of which at most `max_faulty` are Byzantine.
     fn sealed_elsewhere(&self, validators: &[NodeId], max_faulty: usize) -> Height {
         let peers = validators.iter().filter_map(|node| self.peers.get(node)).filter(|peer| peer.connected);
         let mut claims: Vec<Height> =
@@ -133,7 +135,7 @@ impl CatchUp {
         claims.get(max_faulty).copied().unwrap_or(0)
     }
 
-    /// Whether quorums have sealed two chains, of which this node has one.
+    /// Whether a sealed chain was seen that conflicts with this node's.
     pub(crate) fn is_contradicted(&self) -> bool {
         self.is_contradicted
     }
@@ -148,7 +150,7 @@ impl CatchUp {
         self.stands_still
     }
 
-    /// The median of the validators' clocks as last heard plus the time since, this node's own included.
+    /// The median of the validators' estimated wall clocks and this node's own.
     pub(crate) fn median_clock(&self, now: Now, validators: &[NodeId]) -> u64 {
         let heard = validators.iter().filter_map(|node| self.peers.get(node)).filter_map(|peer| peer.heard);
         let mut clocks: Vec<u64> = heard.map(|heard| clock_of(now, heard)).collect();
@@ -156,7 +158,7 @@ impl CatchUp {
         clock::median(&clocks).unwrap_or(now.wall_ms)
     }
 
-    /// How many milliseconds a peer's clock is ahead of this node's, if it is reached and has said so.
+    /// A peer's clock offset from this node in milliseconds, if it is reachable and has sent a heartbeat.
     fn clock_ahead_ms(&self, now: Now, node: &NodeId) -> Option<i64> {
         let heard = self.peers.get(node).filter(|peer| peer.is_reached(now))?.heard?;
         let ahead = i128::from(clock_of(now, heard)) - i128::from(now.wall_ms);
@@ -170,8 +172,8 @@ impl CatchUp {
         }
     }
 
-    /// How many bytes of blocks from this height on a peer gets at once. An answer that its line takes too long for never arrives: who
-    /// asks for the same again gets half as much, and who goes on gets more.
+    /// Adapts and returns the size limit of a peer's block response. A response that is too large for the
+    /// link times out, so a repeated request halves the limit and any other request raises it by a quarter.
     fn answer_bytes(&mut self, node: &NodeId, from: Height) -> usize {
         let Some(peer) = self.peers.get_mut(node) else { return FIRST_ANSWER_BYTES };
         let (last, bytes) = peer.fetched;
@@ -181,8 +183,9 @@ impl CatchUp {
         bytes
     }
 
-    /// The connected peers that may have sealed blocks above `sealed`: validators that say so; else, if the engine knows of such blocks, all
-    /// validators, who may have sealed them since they last spoke; else anybody who says so, and may only boast.
+    /// The connected peers to ask for blocks above `sealed`. Validators that report a higher seal come first.
+    /// Failing that, if the engine knows of such blocks, any validator may have sealed them since its last
+    /// heartbeat. The last resort is non-members that report a higher seal, perhaps falsely.
     fn sources(&self, sealed: Height, validators: &[NodeId]) -> Vec<NodeId> {
         let connected = self.peers.iter().filter(|(_, peer)| peer.connected);
         let (members, others): (Vec<_>, Vec<_>) = connected.partition(|(node, _)| validators.contains(node));
@@ -202,7 +205,7 @@ impl CatchUp {
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// Validators that can be reached and vote as far as they said, this one included.
+    /// The reachable validators that vote according to their heartbeats, including this node if it votes.
     pub(crate) fn connected_validators(&self, now: Now) -> Vec<ValidatorIndex> {
         let votes = |node: &NodeId| match *node == self.identity.node {
             true => self.votes(),
@@ -212,7 +215,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         places.filter(|(_, node)| votes(node)).map(|(place, _)| place).collect()
     }
 
-    /// How far the clocks of other validators are ahead of this node's, as far as they said lately.
+    /// The clock offsets of the other reachable validators from this node, in milliseconds.
     pub(crate) fn clocks_ahead_ms(&self, now: Now) -> Vec<(ValidatorIndex, i64)> {
         let places = self.committee.validators().zip(&self.validators);
         let others = places.filter(|(_, node)| **node != self.identity.node);
@@ -229,7 +232,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// How this node stands, for its peers.
+    /// Builds this node's heartbeat.
     pub(crate) fn heartbeat(&self, now: Now) -> Heartbeat {
         Heartbeat {
             wall_ms: now.wall_ms,
@@ -240,13 +243,15 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Whether a validator says that a quorum is there. Only a node that does not vote takes that word: it may reach few of them.
+    /// Whether a validator reports reaching a quorum. Only non-validators rely on this, since they may be
+    /// connected to few validators.
     pub(crate) fn is_told_of_quorum(&self, now: Now) -> bool {
         self.identity.validator.is_none()
             && self.validators.iter().any(|node| self.catch_up.is_told_of_quorum(now, node))
     }
 
-    /// Tells a fellow validator how we stand; asks anyone else who may have a replica.
+    /// Sends a heartbeat: one-way between validators, and otherwise as a request if the peer may have a
+    /// replica.
     fn ask(&mut self, now: Now, node: NodeId, effects: &mut Effects) {
         let message = Message::Heartbeat(self.heartbeat(now));
         if self.identity.validator.is_some() && self.validators.contains(&node) {
@@ -262,7 +267,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// The heartbeat itself, and the look at whether this node is behind.
+    /// Sends heartbeats, and fetches blocks if this node is stalled or behind.
     pub(crate) fn beat(&mut self, now: Now, effects: &mut Effects) {
         effects.timers.push((Timer::Heartbeat, HEARTBEAT));
         let up: Vec<NodeId> =
@@ -293,8 +298,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.ask_if_ahead(now, from, heartbeat.executed, effects);
     }
 
-    /// A member has executed more, and no block came here since the last heartbeat: what was said of it may be lost. Sealed blocks need not
-    /// fill the gap, for it may take this very member to seal them. So the engine asks.
+    /// Prompts the engine to query a member that is ahead, if nothing was executed here since the last
+    /// heartbeat: the consensus messages may be lost. Fetching sealed blocks may not close the gap, because
+    /// sealing them may need this node's share.
     fn ask_if_ahead(&mut self, now: Now, node: NodeId, executed: Height, effects: &mut Effects) {
         let tip = self.ledger.tip().height;
         if executed <= tip || self.catch_up.last_beat.0 != tip {
@@ -324,21 +330,21 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// The engine asks for what peers' engines have forgotten. A peer's word may be behind that, so it counts only
-    /// until nobody has more or a fetch brought nothing.
+    /// Handles the engine's request for blocks that peers' engines have pruned. The height may come from an
+    /// untrusted peer, so it is dropped once no peer has more or a fetch returns nothing.
     pub(crate) fn on_behind(&mut self, now: Now, height: Height, effects: &mut Effects) {
         self.catch_up.wanted = self.catch_up.wanted.max(height);
         self.fetch_if_told(now, effects);
     }
 
-    /// Fetches if the engine asked for it, or if there is no engine to bring blocks here.
+    /// Fetches blocks if the engine asked for them, or if this node has no engine to decide them.
     fn fetch_if_told(&mut self, now: Now, effects: &mut Effects) {
         if self.engine.is_none() || self.catch_up.wanted > self.sealing.sealed() {
             self.fetch(now, effects);
         }
     }
 
-    /// Asks one peer for the sealed blocks that are missing here, if someone has any.
+    /// Requests the missing sealed blocks from one peer that may have them.
     fn fetch(&mut self, now: Now, effects: &mut Effects) {
         if self.is_disk_behind() {
             return;
@@ -352,10 +358,10 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Sealed blocks: their seals were verified, so each is executed and its result compared with what was sealed.
+    /// Executes fetched blocks, whose seals are already verified, and compares each result with its seal.
     ///
     /// # Panics
-    /// If executing a sealed block gives another result here: going on would spread the damage.
+    /// If a local result differs from the sealed one, because continuing would spread the damage.
     pub(crate) fn on_blocks(
         &mut self,
         now: Now,
@@ -383,8 +389,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Takes the next sealed block over; only its seal, if the block was executed here before. Says whether it was
-    /// the next.
+    /// Applies a sealed block, or only its seal if the block is already executed. Returns false if it is not
+    /// the next block of this chain.
     fn follow(&mut self, now: Now, sealed: SealedBlock, effects: &mut Effects) -> bool {
         let SealedBlock { block, seal } = sealed;
         let (header, tip) = (&block.header, self.ledger.tip());
@@ -404,7 +410,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         true
     }
 
-    /// More blocks at once, as long as this node is well behind.
+    /// Continues fetching without waiting for a heartbeat while this node is far behind or `fetch_if_told`
+    /// applies.
     pub(crate) fn fetch_rest(&mut self, now: Now, effects: &mut Effects) {
         if self.is_well_behind() {
             self.fetch(now, effects);
@@ -412,17 +419,18 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.fetch_if_told(now, effects);
     }
 
-    /// Whether others have sealed many blocks that are not sealed here.
+    /// Whether the group's sealed height is more than half a full block response ahead of this node's.
     pub(crate) fn is_well_behind(&self) -> bool {
         self.sealed_elsewhere().saturating_sub(self.sealing.sealed()) > MAX_BLOCKS as u64 / 2
     }
 
-    /// The newest sealed height that an honest validator can be taken to have.
+    /// The highest sealed height that at least one honest validator has.
     pub(crate) fn sealed_elsewhere(&self) -> Height {
         self.catch_up.sealed_elsewhere(&self.validators, self.committee.max_faulty())
     }
 
-    /// The sealed blocks kept here from a height on, within the bounds of an answer; none for a node that has had its share.
+    /// Serves sealed blocks starting at `from`, within the response limits. Returns nothing if the peer has
+    /// used up its quota.
     pub(crate) fn sealed_blocks(&mut self, now: Now, to: NodeId, from: Height) -> Vec<SealedBlock> {
         if !self.serve(now, to, 0) {
             return Vec::new();
@@ -444,7 +452,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         blocks
     }
 
-    /// Counts bytes that a node fetches here, and says whether it has stayed within its share of this second.
+    /// Charges served bytes to `node` and returns whether it is still within its share for this second.
     pub(crate) fn serve(&mut self, now: Now, node: NodeId, bytes: usize) -> bool {
         let served = match self.validators.contains(&node) {
             true => &mut self.catch_up.served_to_members,

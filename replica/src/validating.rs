@@ -1,4 +1,4 @@
-//! The judgement of a block before this validator votes for it.
+//! Validation of a proposed block before this validator votes for it.
 
 use crate::event::{Effects, Now, Timer};
 use crate::replica::Replica;
@@ -8,27 +8,27 @@ use witan_consensus::engine::{Engine, Input, Verdict};
 use witan_ledger::{Store, Validity};
 use witan_types::{Block, BlockId, Header, Height};
 
-/// The most blocks that wait to be judged again.
+/// Maximum number of blocks waiting for revalidation.
 const MAX_TOO_EARLY: usize = 64;
 
-/// Blocks on their way to a vote.
+/// The state of block validation.
 #[derive(Debug, Default)]
 pub(crate) struct Validating {
-    /// Those that came with the message of this step, their payload judged.
+    /// Blocks in the current step's message, whose payloads the verifier has already checked.
     pub(crate) arrived: Vec<BlockId>,
-    /// Those whose time is still to come.
+    /// Blocks whose timestamp is still too far in the future.
     too_early: Vec<Arc<Block>>,
 }
 
 impl Validating {
-    /// A block was executed at this height: others up to there need no judgement.
+    /// Drops the waiting blocks at or below an executed height.
     pub(crate) fn executed(&mut self, height: Height) {
         self.too_early.retain(|block| block.header.height > height);
     }
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// Judges a block before this validator votes for it; no answer means that it came too early.
+    /// Validates a block before voting. Returns `None` if its timestamp is too far in the future.
     pub(crate) fn judge(
         &mut self,
         now: Now,
@@ -59,14 +59,15 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         answer
     }
 
-    /// The time of a block's parent as far as it is remembered here; engines hold the parent and compare for good.
+    /// The parent's timestamp, or a lower bound if the parent is unknown here. The engine has the parent and
+    /// makes the definitive check.
     fn parent_time(&self, header: &Header) -> u64 {
         let tip = self.ledger.tip();
         let undecided = self.proposing.time_of(&header.parent);
         undecided.unwrap_or(if tip.height < header.height { tip.time_ms } else { 0 })
     }
 
-    /// Looks again at the blocks that came too early.
+    /// Revalidates the blocks whose timestamp was too far in the future.
     pub(crate) fn revalidate(&mut self, now: Now, effects: &mut Effects) {
         for block in std::mem::take(&mut self.validating.too_early) {
             let id = block.id();
@@ -77,7 +78,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     }
 }
 
-/// The ledger's judgement in the engine's words.
+/// Converts the ledger's validation result to the engine's.
 fn verdict(validity: Validity) -> Option<Verdict> {
     match validity {
         Validity::Valid => Some(Verdict::Valid),
