@@ -1,17 +1,17 @@
-//! One group over all its nodes, seen from outside: the checkers of its chain.
+//! The checkers of one group's chain, across all nodes.
 
 use super::check::{Agreement, Durability, Fairness, Liveness, Seals};
 use super::scenario::Scenario;
 use witan_types::{Genesis, GroupId};
 
-/// What is known of one group.
+/// Per-group checker state.
 #[derive(Debug)]
 pub(super) struct Chain {
     pub(super) agreement: Agreement,
     pub(super) seals: Seals,
     pub(super) durability: Durability,
     pub(super) fairness: Fairness,
-    /// Once all faults have healed.
+    /// Set once all faults have healed.
     pub(super) liveness: Option<Liveness>,
     /// The highest round, view or term of an honest node.
     pub(super) views: u64,

@@ -1,4 +1,4 @@
-//! Clients: what they want done, drawn from the seed. Where there are several groups, half of the transactions span some.
+//! The client workload: seeded random transactions, some of them cross-shard if there are several shards.
 
 use super::random::Random;
 use super::scenario::{LASTING_MS, LIFETIME_MS, Scenario};
@@ -8,13 +8,13 @@ use witan_types::{
     Account, ChainId, Check, Genesis, GroupId, Key, Op, SecretKey, SignedTransaction, Transaction,
 };
 
-/// The share of transactions that span groups, where there are several; in percent.
+/// Default percentage of cross-shard transactions, if there are several shards.
 const ACROSS: u64 = 35;
-/// How large the transactions of a load are that is measured, and how large one that puts an empty value under an empty key.
+/// Size of a load transaction, and (`PUT_BYTES`) the size of a put with an empty key and value.
 const LOAD_BYTES: usize = 256;
 const PUT_BYTES: usize = 161;
 
-/// What one group holds of what clients use.
+/// The workload's accounts and keys that one shard owns.
 #[derive(Debug)]
 struct Holdings {
     signers: Vec<SecretKey>,
@@ -23,7 +23,7 @@ struct Holdings {
     lists: Vec<Key>,
 }
 
-/// What a client wants: checks and ops.
+/// The body of a transaction: checks and ops.
 type Wish = (Vec<Check>, Vec<Op>);
 
 impl Holdings {
@@ -58,7 +58,7 @@ impl Holdings {
         })
     }
 
-    /// To anyone here, the signer included; now and then of more than anyone has.
+    /// Returns a transfer to a random account of this shard, possibly the signer's. Some amounts exceed every balance.
     fn transfer(&self, random: &mut Random) -> Op {
         let to = drawn(&self.signers, random).map(|key| Account(key.public()));
         let most = if random.chance(10) { 100_000 } else { 300 };
@@ -73,12 +73,12 @@ fn drawn<T: Clone>(list: &[T], random: &mut Random) -> Option<T> {
     list.get(random.place(list.len())).cloned()
 }
 
-/// Everyone who submits transactions.
+/// The transaction generator for all clients.
 #[derive(Debug)]
 pub(super) struct Clients {
     chain: ChainId,
     holdings: BTreeMap<GroupId, Holdings>,
-    /// The share of transactions that span groups, in percent.
+    /// Percentage of cross-shard transactions.
     across: u64,
     salt: u64,
 }
@@ -90,7 +90,7 @@ impl Clients {
         Clients { chain: genesis.chain(), holdings: holdings.collect(), across, salt: 0 }
     }
 
-    /// The next transaction, signed at this wall-clock time. Some live briefly, and some will fail.
+    /// Generates a random transaction at wall-clock time `wall_ms`. Some expire quickly, and some will fail.
     pub(super) fn next(&mut self, random: &mut Random, wall_ms: u64) -> Option<SignedTransaction> {
         let group = self.draw(random)?;
         let lives = if random.chance(10) { random.within(1..=500) } else { LIFETIME_MS };
@@ -100,8 +100,8 @@ impl Clients {
         self.sign(random, wall_ms.saturating_add(lives), group, wish?)
     }
 
-    /// One for this group that lives long enough to be committed by whoever is well; where there are several groups, one
-    /// that reads every list, if that is wanted.
+    /// Generates a transaction for `group` that lives long enough for a healthy network to commit it. With `reads_all`
+    /// and several shards, it reads every list.
     pub(super) fn lasting(
         &mut self,
         random: &mut Random,
@@ -117,7 +117,7 @@ impl Clients {
         self.sign(random, wall_ms.saturating_add(LASTING_MS), group, wish?)
     }
 
-    /// One of a load: 256 bytes that put one value.
+    /// Generates a load transaction: one put, 256 bytes in total.
     pub(super) fn put(
         &mut self,
         random: &mut Random,
@@ -130,7 +130,7 @@ impl Clients {
         self.sign(random, wall_ms.saturating_add(LASTING_MS), group, wish)
     }
 
-    /// Something that several groups have to do together, this one first.
+    /// Generates a cross-shard transaction body that starts from `group`.
     fn wish_across(&self, random: &mut Random, group: GroupId) -> Option<Wish> {
         let (here, there) = (self.holdings.get(&group)?, self.other(random, group)?);
         Some(match random.below(20) {
@@ -158,7 +158,7 @@ impl Clients {
         others.get(random.place(others.len())).copied()
     }
 
-    /// Appends to lists and reads of them, of any groups, this one first.
+    /// Generates appends and reads on lists of random shards, the first in `group`.
     fn on_lists(&self, random: &mut Random, group: GroupId) -> Option<Vec<Op>> {
         let mut ops = Vec::new();
         let mut holdings = self.holdings.get(&group)?;
@@ -171,7 +171,7 @@ impl Clients {
         Some(ops)
     }
 
-    /// An append to a list of this group, and a read of every list there is.
+    /// Generates an append to a list of `group`, followed by a read of every list.
     fn append_and_read_all(&self, random: &mut Random, group: GroupId) -> Option<Wish> {
         let key = drawn(&self.holdings.get(&group)?.lists, random)?;
         let append = Op::Append { key, item: random.number().to_le_bytes().to_vec() };
@@ -179,20 +179,20 @@ impl Clients {
         Some((vec![], std::iter::once(append).chain(lists.map(|key| Op::Get { key })).collect()))
     }
 
-    /// Where every balance stands.
+    /// Returns the keys of all client balances.
     fn balances(&self) -> impl Iterator<Item = Key> {
         let signers = self.holdings.values().flat_map(|holdings| &holdings.signers);
         signers.map(|key| Key::balance_of(&Account(key.public())))
     }
 
-    /// Whether a transaction reads every balance, and does nothing else.
+    /// Whether a transaction reads every balance and does nothing else.
     pub(super) fn reads_all_balances(&self, signed: &SignedTransaction) -> bool {
         let reads = |(key, op): (Key, &Op)| matches!(op, Op::Get { key: read } if *read == key);
         let ops = &signed.transaction.ops;
         ops.len() == self.balances().count() && self.balances().zip(ops).all(reads)
     }
 
-    /// One that appends to a list of every group.
+    /// Generates a transaction that appends to one list in every shard.
     pub(super) fn spanning(&mut self, wall_ms: u64) -> Option<SignedTransaction> {
         let first = self.holdings.values().next()?;
         let signer = first.signers.first()?.clone();
@@ -213,7 +213,7 @@ impl Clients {
         Some(transaction.sign(&signer))
     }
 
-    /// Any group; where there is only one, nothing is drawn.
+    /// Picks a random shard. With a single shard, it consumes no randomness.
     fn draw(&self, random: &mut Random) -> Option<GroupId> {
         let several = self.holdings.len() > 1;
         let place = if several { random.place(self.holdings.len()) } else { 0 };

@@ -1,4 +1,4 @@
-//! The course of a run: clients come, faults come and go, everything heals, and every group has to go on.
+//! The phases of a run: client load, fault injection, and the heal that starts the liveness check.
 
 use super::check::Liveness;
 use super::faults::Fault;
@@ -11,19 +11,19 @@ use witan_ledger::execute::groups_of;
 use witan_ledger::{first_owner, slot_of};
 use witan_types::{GroupId, Height, IdentifiedTransaction, Key, SignedTransaction};
 
-/// A run counts if every group decided this many blocks while faults came and went.
+/// A run counts only if every shard decided this many blocks during the fault phase.
 const BLOCKS_UNDER_FAULTS: u64 = 50;
-/// And if there were this many kinds of them.
+/// A run counts only if it injected this many kinds of fault.
 const KINDS_OF_FAULT: usize = 3;
-/// Faults come and go for at least this long, and until the run counts; microseconds.
+/// Minimum length of the fault phase, in microseconds. It is extended until the run counts.
 const FAULTS_AT_LEAST: u64 = 10_000_000;
-/// A run that does not count after this long never will; microseconds.
+/// Maximum length of the fault phase, in microseconds, even if the run does not count yet.
 const FAULTS_AT_MOST: u64 = 240_000_000;
-/// A group whose disks break their word may never go on; microseconds.
+/// Shorter maximum for runs whose disks violate durability, since the group may never progress; microseconds.
 const PLANTED_AT_MOST: u64 = 20_000_000;
 
 impl World {
-    /// The group that takes a transaction in: the owner of its first key, or the root group.
+    /// Returns the group that admits a transaction: the owner of its first key, or the root group.
     pub(super) fn group_of(&self, transaction: &SignedTransaction) -> GroupId {
         let owner = |key: &Key| first_owner(&self.genesis, slot_of(key));
         groups_of(&transaction.transaction, owner).next().unwrap_or(GROUP)
@@ -36,7 +36,7 @@ impl World {
         if let Plan::Prospect(prospect) = &self.scenario.plan {
             return self.offer(prospect.offered);
         }
-        // A transaction across groups holds its keys for many blocks: more of them would only queue for the few keys.
+        // A cross-shard transaction holds its locks for many blocks, so a higher rate would only queue on the few keys.
         let pause = self.random.within(1..=2 * self.client_pause_us);
         self.after(pause, Happening::ClientWakes);
         let wall_ms = self.wall_ms();
@@ -57,9 +57,9 @@ impl World {
         }
     }
 
-    /// The newest height of the group with keys that has got least far.
+    /// Returns the height of the shard that has made the least progress.
     fn shortest(&self) -> Height {
-        // The root group is idle for long, and makes few.
+        // The root group is mostly idle and produces few blocks.
         let others = self.chains.iter().filter(|(group, _)| **group != GroupId::ROOT);
         others.map(|(_, chain)| chain.agreement.newest()).min().unwrap_or(0)
     }
@@ -86,8 +86,8 @@ impl World {
         self.follow_faults();
     }
 
-    /// The end of all faults. Each honest node gets a new transaction for each group, which every
-    /// honest node must commit. Attackers attack on.
+    /// Ends all faults and starts the liveness check. Each honest node receives a new transaction per group, which all
+    /// honest nodes must commit. Byzantine nodes keep attacking.
     pub(super) fn heal(&mut self) {
         self.trace.event(self.now_us, 0, Line::Fault("all faults heal".into()));
         self.faults.end_all();
@@ -103,7 +103,7 @@ impl World {
             let newest = self.chain(group).agreement.newest();
             let mut liveness = Liveness::healed(now_us, newest, max_timeout_ms, honest.iter().copied());
             for (place, at) in honest.iter().enumerate() {
-                // Where one transaction alone is looked at, no other spans groups.
+                // Crash enumeration studies specific transactions, so it adds no other cross-shard ones.
                 let reads_all = place == 0
                     && !matches!(self.scenario.plan, Plan::CrashAt { .. } | Plan::CrashInPipeline(_));
                 let wanted = self.clients.lasting(&mut self.random, wall_ms, group, reads_all);
@@ -117,7 +117,7 @@ impl World {
         }
     }
 
-    /// Brings nodes and connections to where the faults want them.
+    /// Reconciles processes and connections with the active faults.
     pub(super) fn follow_faults(&mut self) {
         for at in 0..self.nodes.len() {
             let home = self.home(at);
@@ -137,7 +137,7 @@ impl World {
         self.follow_links();
     }
 
-    /// A node and all its groups go down.
+    /// Crashes a node with all its groups.
     pub(super) fn crash(&mut self, at: usize) {
         self.trace.event(self.now_us, at, Line::Crash);
         self.crashes += 1;
@@ -147,14 +147,14 @@ impl World {
         if let Some(node) = nodes.get_mut(at) {
             node.crash(planned, random);
         }
-        // Disks of several groups stand at moments of their own: their sum means something at rest alone.
+        // Shards persist at different moments, so with several the sum of balances is only meaningful at rest.
         let has_ledger = self.scenario.disks.of(self.home(at)) != Disks::LoseLedger;
         if self.scenario.shards == 1 && self.is_honest(at) && has_ledger {
             self.look_at_balances(at);
         }
     }
 
-    /// A forgetful attacker goes down and is back at once; starting, it forgets.
+    /// Restarts an amnesia attacker at once. It loses its consensus log on startup.
     pub(super) fn forget(&mut self, at: usize) {
         if !self.attackers.forgets(at) {
             return;

@@ -1,5 +1,7 @@
-//! A node's disk: the consensus log and the ledger, apart. What is written waits for a sync; a crash keeps what was
-//! synced and any prefix of the rest. The ledger can be read before it is synced.
+//! A simulated disk, with a separate consensus log (WAL) and ledger.
+//!
+//! Writes become durable when a sync completes. A crash keeps all synced writes and a random prefix of the rest. Ledger
+//! writes are readable before they are synced.
 
 use super::pipeline::Crash;
 use super::random::Random;
@@ -11,12 +13,13 @@ use witan_ledger::{Entry, MemoryStore, Receipt, Store};
 use witan_replica::{LedgerWrite, Truncation, WriteSeq};
 use witan_types::{Block, Height, Key, Outcome, Seal, TxId};
 
-/// How often a sync also obeys a wish to truncate, in percent: it may come late, or never before a crash.
+/// Percentage of deletions (log truncations and batch removals) that a sync applies. Replicas must tolerate a deletion
+/// that is late or does not happen before a crash.
 const TRUNCATES: u64 = 70;
-/// The most durable records that a forgetful disk loses in a crash.
+/// Maximum number of durable records that a `ForgetRecords` disk loses in a crash.
 const FORGETS: usize = 4;
 
-/// A flushed ledger that a replica reads and its disk writes.
+/// The readable ledger, shared between the replica that reads it and the disk that writes it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SharedStore(Arc<Mutex<MemoryStore>>);
 
@@ -67,7 +70,7 @@ impl Store for SharedStore {
     }
 }
 
-/// Writes in order: those that the sync under way covers, and those behind it.
+/// An ordered write queue: the writes covered by the sync in progress, and those waiting behind it.
 #[derive(Debug)]
 struct Queue<T> {
     syncing: Vec<T>,
@@ -81,7 +84,7 @@ impl<T> Default for Queue<T> {
 }
 
 impl<T> Queue<T> {
-    /// Starts a sync of all that waits, if something does and none is under way.
+    /// Starts a sync of all waiting writes. Returns false if none is waiting or a sync is in progress.
     fn start(&mut self) -> bool {
         let starts = self.syncing.is_empty() && !self.waiting.is_empty();
         if starts {
@@ -90,7 +93,7 @@ impl<T> Queue<T> {
         starts
     }
 
-    /// What a crash leaves of the writes that were not synced.
+    /// Drains the queue and returns the random prefix that survives a crash.
     fn surviving(&mut self, random: &mut Random) -> Vec<T> {
         let mut writes = std::mem::take(&mut self.syncing);
         writes.append(&mut self.waiting);
@@ -107,7 +110,7 @@ enum LogWrite {
     Forget(u64),
 }
 
-/// What the sync of a log covers, above all.
+/// The main content of a log sync, which selects its crash point. Earlier variants take precedence.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Covers {
     Batches,
@@ -116,7 +119,7 @@ pub(super) enum Covers {
     Records,
 }
 
-/// What is on disk since a sync of the log, or all the same after a crash, and what is not any more.
+/// The log writes and batch deletions that became durable through a sync, or that survived a crash.
 #[derive(Debug, Default)]
 pub(super) struct Synced {
     pub(super) records: Vec<(Seq, Vec<u8>)>,
@@ -124,68 +127,68 @@ pub(super) struct Synced {
     pub(super) forgotten: Vec<u64>,
 }
 
-/// The disk of one node.
+/// The disk of one replica.
 #[derive(Debug, Default)]
 pub(super) struct Disk {
-    /// The ledger as it can be read.
+    /// The readable ledger, including unsynced writes.
     pub(super) store: SharedStore,
-    /// As much of it as survives a crash at least.
+    /// The part of the ledger that is guaranteed to survive a crash.
     durable_ledger: MemoryStore,
     log: BTreeMap<Seq, Vec<u8>>,
-    /// The block that was stable when records were last deleted.
+    /// The stable height at the last log truncation.
     pub(super) stable: Height,
     batches: BTreeMap<u64, Vec<u8>>,
     log_queue: Queue<LogWrite>,
-    /// Ledger writes that can't be read yet, and those that can and wait for a sync.
+    /// Ledger writes that are not readable yet; they then move to `ledger_syncs` to await a sync.
     ledger_writes: Queue<(WriteSeq, LedgerWrite)>,
     ledger_syncs: Queue<(WriteSeq, LedgerWrite)>,
     honesty: Disks,
-    /// How often a wish to forget is obeyed, in percent.
+    /// Percentage of deletions that are applied.
     obeys: u64,
 }
 
 impl Disk {
-    /// An empty one, which forgets what it is told to or takes its time.
+    /// Creates an empty disk. With `forgets_at_once`, every deletion is applied.
     pub(super) fn new(honesty: Disks, forgets_at_once: bool) -> Disk {
         Disk { honesty, obeys: if forgets_at_once { 100 } else { TRUNCATES }, ..Disk::default() }
     }
 
-    /// Takes consensus records in.
+    /// Queues consensus records and an optional truncation.
     pub(super) fn write_log(&mut self, records: Vec<(Seq, Vec<u8>)>, truncate: Option<Truncation>) {
         let records = records.into_iter().map(|(seq, bytes)| LogWrite::Record(seq, bytes));
         self.log_queue.waiting.extend(records);
         self.log_queue.waiting.extend(truncate.map(LogWrite::Truncate));
     }
 
-    /// Takes batches in, and what may be forgotten of them.
+    /// Queues batch writes and deletions.
     pub(super) fn write_batches(&mut self, batches: Vec<(u64, Vec<u8>)>, forgotten: Vec<u64>) {
         let batches = batches.into_iter().map(|(number, bytes)| LogWrite::Batch(number, bytes));
         self.log_queue.waiting.extend(batches);
         self.log_queue.waiting.extend(forgotten.into_iter().map(LogWrite::Forget));
     }
 
-    /// Takes ledger writes in.
+    /// Queues ledger writes.
     pub(super) fn take_ledger(&mut self, writes: Vec<(WriteSeq, LedgerWrite)>) {
         self.ledger_writes.waiting.extend(writes);
     }
 
-    /// Starts writing what waits for the ledger: how many writes that is.
+    /// Starts the queued ledger writes and returns their count.
     pub(super) fn start_ledger_write(&mut self) -> usize {
         self.ledger_writes.start();
         self.ledger_writes.syncing.len()
     }
 
-    /// Starts a sync of the log if one is due.
+    /// Starts a log sync if writes are waiting and none is in progress. Returns whether it did.
     pub(super) fn start_log_sync(&mut self) -> bool {
         self.log_queue.start()
     }
 
-    /// Starts a sync of what was written to the ledger since the last one.
+    /// Starts a sync of the ledger writes completed since the last one.
     pub(super) fn start_ledger_sync(&mut self) {
         self.ledger_syncs.start();
     }
 
-    /// What the sync under way covers.
+    /// Classifies the log sync in progress.
     pub(super) fn syncs(&self) -> Covers {
         let any = |is: fn(&LogWrite) -> bool| self.log_queue.syncing.iter().any(is);
         if any(|write| matches!(write, LogWrite::Batch(..))) {
@@ -199,7 +202,7 @@ impl Disk {
         }
     }
 
-    /// The sync of the log is done: what is durable now.
+    /// Completes the log sync and returns the changes that became durable.
     pub(super) fn finish_log_sync(&mut self, random: &mut Random) -> Synced {
         let mut synced = Synced::default();
         for write in std::mem::take(&mut self.log_queue.syncing) {
@@ -225,7 +228,7 @@ impl Disk {
         synced
     }
 
-    /// Writing the ledger is done: the newest write that can be read now.
+    /// Completes the ledger writes and returns the sequence number of the latest readable one.
     pub(super) fn finish_ledger_write(&mut self) -> Option<WriteSeq> {
         let mut newest = None;
         for (seq, write) in std::mem::take(&mut self.ledger_writes.syncing) {
@@ -236,7 +239,7 @@ impl Disk {
         newest
     }
 
-    /// The sync of the ledger is done: the newest write that is durable now.
+    /// Completes the ledger sync and returns the sequence number of the latest durable write.
     pub(super) fn finish_ledger_sync(&mut self) -> Option<WriteSeq> {
         let mut newest = None;
         for (seq, write) in std::mem::take(&mut self.ledger_syncs.syncing) {
@@ -246,8 +249,8 @@ impl Disk {
         newest
     }
 
-    /// The node goes down: it keeps what was synced, and what this crash leaves of the rest; whatever chance does, if none is
-    /// planned. Returns what was not called durable and survived all the same.
+    /// Simulates a crash. Synced writes survive; `planned` decides the fate of the rest, or chance if it is `None`.
+    /// Returns the log writes that survived without having been reported durable.
     pub(super) fn crash(&mut self, planned: Option<Crash>, random: &mut Random) -> Synced {
         match planned {
             Some(Crash::Power) => {
@@ -283,12 +286,12 @@ impl Disk {
         if self.honesty == Disks::LoseLedger {
             self.durable_ledger = MemoryStore::default();
         }
-        // Whoever reads the store of before is gone with the node.
+        // The old store can be replaced, because its only reader died with the process.
         self.store = SharedStore(Arc::new(Mutex::new(self.durable_ledger.clone())));
         survived
     }
 
-    /// The consensus log is gone.
+    /// Erases the consensus log and the batches.
     pub(super) fn lose_log(&mut self) {
         self.log.clear();
         self.batches.clear();
@@ -296,17 +299,17 @@ impl Disk {
         self.log_queue = Queue::default();
     }
 
-    /// The consensus log as it is read at a start.
+    /// Returns the consensus records for recovery at startup.
     pub(super) fn records(&self) -> Vec<(Seq, Vec<u8>)> {
         self.log.iter().map(|(seq, bytes)| (*seq, bytes.clone())).collect()
     }
 
-    /// The batches as they are read at a start.
+    /// Returns the stored batches for recovery at startup.
     pub(super) fn batches(&self) -> Vec<(u64, Vec<u8>)> {
         self.batches.iter().map(|(number, bytes)| (*number, bytes.clone())).collect()
     }
 
-    /// How many records the log holds.
+    /// Returns the number of records in the log.
     pub(super) fn log_length(&self) -> usize {
         self.log.len()
     }

@@ -1,4 +1,6 @@
-//! What goes wrong, and for how long. A fault is a state of the world that begins and ends; undoing is forgetting it.
+//! Randomized faults and the set of active faults.
+//!
+//! Each fault is a condition that the world queries while it lasts, so ending one only removes it from the set.
 
 use super::random::Random;
 use super::staged::Staged;
@@ -8,13 +10,13 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use witan_types::GroupId;
 
-/// How far apart honest clocks may be in either direction, in milliseconds.
+/// Maximum baseline error of an honest clock in either direction, in milliseconds.
 pub(super) const CLOCK_ERROR_MS: u64 = 150;
 
-/// How long a node stays down, in microseconds.
+/// Downtime of a crashed node, in microseconds.
 const DOWN: RangeInclusive<u64> = 1_000..=1_500_000;
 
-/// The kinds of fault.
+/// The kinds of fault that the simulator injects.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum FaultKind {
@@ -22,25 +24,25 @@ pub enum FaultKind {
     Loss,
     /// Some messages arrive twice.
     Duplication,
-    /// Messages take long, and overtake each other.
+    /// Messages are delayed and reordered.
     Delay,
-    /// One node does not hear another.
+    /// Messages from one node to another are dropped.
     OneWayCut,
-    /// Two sides do not hear each other.
+    /// Messages between two sets of nodes are dropped.
     Partition,
-    /// Two nodes lose their connection, and know it.
+    /// Two nodes lose their connection, and both detect it.
     Disconnect,
-    /// A node crashes and loses what was not synced.
+    /// A node crashes and may lose unsynced writes.
     Crash,
-    /// Several nodes crash at one moment.
+    /// Several nodes crash simultaneously.
     PowerLoss,
-    /// A node's disk takes long to sync.
+    /// A node's disk syncs slowly.
     SlowDisk,
-    /// A node's wall clock is wrong.
+    /// A node's wall clock is skewed.
     ClockSkew,
-    /// A node stands still, and hears everything at once afterwards.
+    /// A node's process is suspended, and receives all queued events when it resumes.
     Pause,
-    /// No validator hears another in one group.
+    /// All messages of one group are dropped.
     Stall,
 }
 
@@ -63,7 +65,7 @@ impl fmt::Display for FaultKind {
     }
 }
 
-/// One fault while it lasts. Nodes are named by place.
+/// An active fault. Nodes are identified by index.
 #[derive(Clone, Debug)]
 pub(super) enum Fault {
     Loss { percent: u64 },
@@ -82,7 +84,7 @@ pub(super) enum Fault {
 }
 
 impl Fault {
-    /// What begins at one moment among this many nodes, and how long each lasts in microseconds.
+    /// Draws faults that start together on a network of `nodes` nodes, each with its duration in microseconds.
     pub(super) fn draw(random: &mut Random, nodes: usize) -> Vec<(Fault, u64)> {
         let fault = match random.below(14) {
             0 => return power_loss(random, nodes, 60),
@@ -134,32 +136,32 @@ impl Fault {
     }
 }
 
-/// The power of this share of the nodes, in percent, goes at one moment and comes back at one after another.
+/// Crashes each node with probability `percent`, all at the same moment. They restart at independent times.
 fn power_loss(random: &mut Random, nodes: usize, percent: u64) -> Vec<(Fault, u64)> {
     let hit: Vec<usize> = (0..nodes).filter(|_| random.chance(percent)).collect();
     hit.into_iter().map(|node| (Fault::PowerLoss { node }, random.within(DOWN))).collect()
 }
 
-/// Within what validators forgive, and sometimes far beyond.
+/// Draws a clock skew in milliseconds: usually within the validators' tolerance, sometimes far beyond it.
 fn skew(random: &mut Random) -> i64 {
     let most = if random.chance(30) { 5_000 } else { 400 };
     let amount = i64::try_from(random.below(most)).unwrap_or(0);
     if random.chance(50) { amount } else { -amount }
 }
 
-/// The faults that last.
+/// The active faults.
 #[derive(Debug, Default)]
 pub(super) struct Faults {
     active: BTreeMap<u64, Fault>,
     begun: u64,
-    /// What a scenario stages beside them.
+    /// Faults scheduled by a scenario file.
     pub(super) staged: Staged,
-    /// How often each kind began, however many nodes it hit.
+    /// Number of injections of each kind, regardless of how many nodes each one hit.
     pub(super) counts: BTreeMap<FaultKind, u64>,
 }
 
 impl Faults {
-    /// Begins a fault; the number names it.
+    /// Activates a fault and returns the ID with which to end it.
     pub(super) fn begin(&mut self, fault: Fault) -> u64 {
         self.begun += 1;
         self.active.insert(self.begun, fault);
@@ -179,25 +181,25 @@ impl Faults {
         self.active.values()
     }
 
-    /// The share of messages that are lost, in percent.
+    /// Returns the percentage of messages that are lost.
     pub(super) fn loss(&self) -> u64 {
         let loss = |fault: &Fault| if let Fault::Loss { percent } = fault { *percent } else { 0 };
         self.all().map(loss).max().unwrap_or(0)
     }
 
-    /// The share of messages that arrive twice, in percent.
+    /// Returns the percentage of messages that are duplicated.
     pub(super) fn duplication(&self) -> u64 {
         let share = |fault: &Fault| if let Fault::Duplication { percent } = fault { *percent } else { 0 };
         self.all().map(share).max().unwrap_or(0)
     }
 
-    /// The most that a message takes longer, in microseconds.
+    /// Returns the maximum extra message delay, in microseconds.
     pub(super) fn delay(&self) -> u64 {
         let delay = |fault: &Fault| if let Fault::Delay { up_to_us } = fault { *up_to_us } else { 0 };
         self.all().map(delay).max().unwrap_or(0)
     }
 
-    /// Whether messages from one to the other vanish unnoticed.
+    /// Whether messages from `from` to `to` are silently dropped.
     pub(super) fn is_cut(&self, from: usize, to: usize) -> bool {
         let is_drawn = self.all().any(|fault| match fault {
             Fault::OneWayCut { from: deaf_to, to: deaf } => (*deaf_to, *deaf) == (from, to),
@@ -207,17 +209,17 @@ impl Faults {
         is_drawn || self.staged.is_cut(from, to)
     }
 
-    /// Whether all messages of a group vanish.
+    /// Whether all messages of a group are dropped.
     pub(super) fn is_stalled(&self, group: GroupId) -> bool {
         self.all().any(|fault| matches!(fault, Fault::Stall(stalled) if *stalled == group))
     }
 
-    /// The group whose messages all vanish, if there is one.
+    /// Returns the stalled group, if any.
     pub(super) fn stalled(&self) -> Option<GroupId> {
         self.all().find_map(|fault| if let Fault::Stall(stalled) = fault { Some(*stalled) } else { None })
     }
 
-    /// Whether the two have lost their connection.
+    /// Whether the connection between two nodes is down.
     pub(super) fn is_disconnected(&self, a: usize, b: usize) -> bool {
         self.all().any(|fault| match fault {
             Fault::Disconnect { one, other } => (*one, *other) == (a, b) || (*one, *other) == (b, a),
@@ -248,7 +250,7 @@ impl Faults {
         self.all().any(|fault| matches!(fault, Fault::LedgerLag { node } if *node == at))
     }
 
-    /// How wrong the node's wall clock is beyond the usual, in milliseconds.
+    /// Returns the injected clock skew in milliseconds, which adds to the node's baseline error.
     pub(super) fn skew(&self, at: usize) -> i64 {
         let skews = self.all().filter_map(|fault| match fault {
             Fault::ClockSkew { node, ms } if *node == at => Some(*ms),

@@ -1,30 +1,31 @@
-//! One client floods a group with expensive transactions, while another one submits small puts at the same node.
+//! The flood workload: one client floods a group with expensive transactions while a regular client submits small puts
+//! to the same node.
 
 use super::scenario::GROUP;
 use super::world::{Happening, Matter, World};
 use witan_ledger::Limits;
 use witan_types::{Account, IdentifiedTransaction, Key, Op, SecretKey, Transaction, sha256};
 
-/// Times in microseconds: the large values are written, the flood comes, and the run ends with the usual liveness check.
+/// The schedule in microseconds: write the large values, start the flood, then start the usual liveness check.
 pub(super) const PREPARES_AT: u64 = 1_000_000;
 const FLOODS_AT: u64 = 2_000_000;
 pub(super) const HEALS_AT: u64 = 6_000_000;
-/// The other client submits a put this often after the flood, in microseconds.
+/// Interval between the regular client's puts after the flood starts, in microseconds.
 const PUT_EVERY: u64 = 150_000;
 const PUTS: u64 = 8;
 /// The flood expires before the run ends, but after the first puts would be overdue.
 const LIFETIME_MS: u64 = 3_000;
 const VALUE_BYTES: usize = 63 * 1024;
 const VALUES: usize = 4;
-/// Transactions in one request.
+/// Transactions per submission request.
 const REQUEST: usize = 100;
-/// The least that genesis allows, so that a flood fills many blocks.
+/// The smallest block size that genesis allows, so that a flood fills many blocks.
 pub(super) const BLOCK_BYTES: u64 = 256 * 1024;
 
 /// The parameters of a flood.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Flood {
-    /// The kind of its transactions.
+    /// The kind of transaction in the flood.
     pub cost: FloodCost,
     /// Whether every transaction has a new signer.
     pub new_signers: bool,
@@ -35,9 +36,9 @@ pub struct Flood {
 /// A kind of expensive transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FloodCost {
-    /// It is small and reads four values of 63 KiB, so a block executes four of them.
+    /// A small transaction that reads four values of 63 KiB; a block executes four such transactions.
     LargeReads,
-    /// It writes a value of 63 KiB, so four of them fill a block.
+    /// A transaction that writes a value of 63 KiB; four of them fill a block.
     LargeWrites,
 }
 
@@ -71,7 +72,7 @@ fn large_put(number: usize) -> Op {
 }
 
 impl World {
-    /// Takes the step of the flood that is due: the large values, the flood itself, or a put of the other client.
+    /// Runs the step that is due: writing the large values, the flood itself, or one put by the regular client.
     pub(super) fn flood_step(&mut self, flood: Flood) {
         let at = usize::try_from(self.scenario.seed).unwrap_or(0) % self.scenario.nodes.max(1);
         if self.now_us < FLOODS_AT {
@@ -96,7 +97,7 @@ impl World {
         }
     }
 
-    /// A transaction of the flooding client, whose signers have no funds.
+    /// Builds a flood transaction. Its signer has no funds.
     fn of_flood(&mut self, signer: usize, ops: Vec<Op>) -> IdentifiedTransaction {
         let seed = sha256(&[b"witan simulation flood", &(signer as u64).to_le_bytes()]);
         let key = SecretKey::from_seed(seed.0).under(self.scenario.scheme);

@@ -1,4 +1,4 @@
-//! What a node's host does: it starts the process, opens its groups, and obeys each replica's effects in their order.
+//! The simulated host: it starts a node's process, opens its replicas and applies their effects in order.
 
 use super::check::{Order, WriteAhead};
 use super::disk::SharedStore;
@@ -20,13 +20,13 @@ use witan_replica::{
 };
 use witan_types::{Envelope, GroupId, TxId, ValidatorIndex};
 
-/// How long a slow one takes, in microseconds.
+/// Duration of a sync on a slow disk, in microseconds.
 const SLOW_SYNC: std::ops::RangeInclusive<u64> = 20_000..=400_000;
-/// A late envelope takes this many times as long as others.
+/// Delay multiplier for a late envelope.
 const LATE_ENVELOPE: u64 = 100;
 
 impl World {
-    /// Starts a node's process from what its disks hold.
+    /// Starts a node's process from the state on its disks.
     pub(super) fn start(&mut self, at: usize) {
         self.trace.event(self.now_us, at, Line::Start);
         self.node(at).process = Some(Process { started_us: self.now_us, told: BTreeMap::new() });
@@ -35,7 +35,7 @@ impl World {
         }
     }
 
-    /// Opens one of its groups.
+    /// Opens the node's replica of one group.
     fn open(&mut self, at: usize, group: GroupId) {
         let now = self.clocks(at);
         let home = self.home(at);
@@ -91,12 +91,12 @@ impl World {
         if let Some(fault) = self.scenario.replica_fault {
             return open_with_replica_fault(open, now, fault);
         }
-        // Attackers and disks that forget are there to vote without records.
+        // Skip lost-record detection for attackers and faulty disks: their purpose is to vote without records.
         let screens = self.is_honest(at) && self.scenario.disks.keep_their_word();
         if screens { open_group_screened(open, now) } else { open_group(open, now) }
     }
 
-    /// Does what a replica asks, in the order of the fields.
+    /// Applies a replica's effects in field order, stopping if the node crashes partway.
     pub(super) fn obey(&mut self, at: usize, group: GroupId, mut effects: Effects) {
         let life = self.node(at).life;
         self.hand_to_disks(at, group, &mut effects);
@@ -108,7 +108,7 @@ impl World {
         }
     }
 
-    /// What goes to the disks; unless the node goes down before.
+    /// Queues the disk writes, unless the node crashes at a crash point first.
     fn hand_to_disks(&mut self, at: usize, group: GroupId, effects: &mut Effects) {
         let Effects { batches, forget_batches, persist, truncate, writes, .. } = effects;
         let steps = [
@@ -125,7 +125,7 @@ impl World {
         self.write(at, group, mem::take(writes));
     }
 
-    /// What leaves for other nodes.
+    /// Sends the outgoing messages.
     fn speak(&mut self, at: usize, group: GroupId, effects: &mut Effects) {
         for outgoing in mem::take(&mut effects.send) {
             self.send(at, group, &outgoing);
@@ -149,7 +149,7 @@ impl World {
         }
     }
 
-    /// What stays within the node, or goes to its users.
+    /// Applies the local effects: timers, admissions, notifications and equivocation reports.
     fn settle(&mut self, at: usize, group: GroupId, effects: Effects) {
         for (timer, after) in effects.timers {
             self.set_timer(at, group, timer, after);
@@ -172,7 +172,7 @@ impl World {
         }
     }
 
-    /// What one group of a node says to another goes to that one's replica on the node, and to other nodes.
+    /// Delivers a cross-group envelope to the listed nodes, and to the target group's local replica if there is one.
     fn pass_on(&mut self, at: usize, relay: Relay) {
         let Relay { to, envelope, nodes } = &relay;
         if self.faults.staged.is_unheard(envelope.source(), *to) {
@@ -192,7 +192,7 @@ impl World {
         }
     }
 
-    /// Inside a node it is lost now and then, comes twice, or overtakes what was said before.
+    /// Delivers an envelope within a node, with random loss, duplication and reordering.
     fn hand_over(&mut self, at: usize, to: GroupId, envelope: &Arc<Envelope>) {
         let times = match self.random.below(10) {
             0 => 0,
@@ -314,7 +314,7 @@ impl World {
         self.after_within(us, at, group, Matter::Timer { timer, setting });
     }
 
-    /// News for users: a committed block acknowledges its transactions.
+    /// Feeds a client notification to the checkers. A commit notification acknowledges the block's transactions.
     fn tell(&mut self, at: usize, group: GroupId, notice: &Notice) {
         if !self.is_honest(at) {
             return;

@@ -1,22 +1,24 @@
-//! The ledger's writer of a node, one for all its groups, as `node/src/writers.rs` has it: one thing after another it writes what came,
-//! says so, and makes it durable some time after the first write that is not, or after so many. What it says is heard in that order.
+//! A model of the real node's ledger writer, shared by all groups of a node.
+//!
+//! It performs one operation at a time: it writes the queued blocks and seals, reports them written, and syncs after a
+//! delay or after enough writes. Its reports reach the replicas in order.
 
 use super::pipeline::Step;
 use super::world::{Matter, What, Work, World};
 use witan_types::GroupId;
 
-/// The ledger is durable so soon after it was written, in microseconds,
+/// A sync is due this long after the first unsynced write, in microseconds.
 const SYNC_WITHIN: u64 = 250_000;
-/// or after so many writes.
+/// A sync is also due after this many unsynced writes.
 const SYNC_AFTER_WRITES: usize = 16;
 
-/// What it is at.
+/// The state of a node's ledger writer.
 #[derive(Debug, Default)]
 pub(super) struct LedgerWriter {
     is_busy: bool,
-    /// When the first write began that is not durable, and how many there are.
+    /// Start time of the oldest unsynced write, and the number of unsynced writes.
     unsynced: Option<(u64, usize)>,
-    /// When the newest of what it said is heard.
+    /// Delivery time of the latest report, used to keep reports in order.
     heard_us: u64,
 }
 
@@ -30,10 +32,11 @@ impl LedgerWriter {
 }
 
 impl World {
-    /// The writer of a node takes up what is to be done, unless it is at something.
+    /// Starts the next sync or write, unless the writer is busy.
     pub(super) fn write_ledgers(&mut self, at: usize) {
         let (now_us, lags) = (self.now_us, self.faults.has_ledger_lag(self.home(at)));
-        // A small window would otherwise wait for every sync, not only for those of a lagging ledger.
+        // Sync eagerly with a small PBFT window, which would otherwise stall on every sync, not only on a lagging
+        // ledger's.
         let is_eager = self.scenario.small_window().is_some();
         let writer = &self.node(at).ledger_writer;
         let is_due = writer.is_sync_due(now_us) || (is_eager && writer.unsynced.is_some());
@@ -68,7 +71,7 @@ impl World {
         }
     }
 
-    /// What it was at is done.
+    /// Handles a completed write, a completed sync or the sync timer.
     pub(super) fn disk_worked(&mut self, at: usize, work: Work) {
         let (during, after) = match work {
             Work::LedgerWritten => (Step::BlockWriting, Step::BlockWritten),
@@ -101,7 +104,7 @@ impl World {
         self.write_ledgers(at);
     }
 
-    /// The host hears of it, after all that it was told before.
+    /// Schedules a report to the replica, after all earlier reports.
     fn reports(&mut self, at: usize, group: GroupId, matter: Matter) {
         let (now_us, takes) = (self.now_us, self.random.within(self.pace.hearing.clone()));
         let writer = &mut self.node(at).ledger_writer;

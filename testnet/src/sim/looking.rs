@@ -1,4 +1,4 @@
-//! Measures taken now and then, and what is looked at in the end.
+//! Periodic sampling, detection of the end of a run, and the final checks.
 
 use super::check::{Bounds, Broken, Promise, Standing};
 use super::plan::Plan;
@@ -12,7 +12,7 @@ use witan_replica::Now;
 use witan_types::GroupId;
 
 impl World {
-    /// How a group stands on the honest nodes, if all of them run.
+    /// Returns a group's progress on each honest node, or `None` if one of them is down.
     fn standings(&self, group: GroupId) -> Option<Vec<Standing>> {
         let standing = |at: usize| {
             let hosted = self.nodes.get(at)?.groups.get(&group)?;
@@ -26,7 +26,7 @@ impl World {
         self.honest().filter(|at| self.hosts(*at, group)).map(standing).collect()
     }
 
-    /// Takes measures, and notices the end.
+    /// Runs the periodic checks and, after the heal, tests for the end of the run.
     pub(super) fn look(&mut self) {
         self.after(LOOK_EVERY, Happening::Look);
         self.look_for_leaders();
@@ -59,7 +59,8 @@ impl World {
         self.note_in(group, verdict);
     }
 
-    /// The run is over once every group is well at one moment: then nothing is on its way in any of them.
+    /// Ends the run when the liveness deadline passes, or when all groups are healthy at the same moment, which means
+    /// that nothing is in flight in any of them.
     fn look_for_the_end(&mut self) {
         let (mut well, mut late, mut rested) = (true, Vec::new(), Vec::new());
         for (group, chain) in &self.chains {
@@ -68,7 +69,7 @@ impl World {
             well &= reached;
             rested.extend(reached.then_some(*group));
             let in_time = liveness.in_time(self.now_us, &standings);
-            // A group that has got there once is not the one to name.
+            // Prefer to blame a group that never recovered.
             let reached = reached || self.rested.contains(group);
             late.extend(in_time.err().map(|broken| (reached, *group, broken)));
         }
@@ -78,7 +79,7 @@ impl World {
         if !late.is_empty() && late.iter().all(|(reached, ..)| *reached) {
             late.extend(configured.err().map(|broken| (false, GroupId::ROOT, broken)));
         }
-        // Where everything else is well, what is left open is what keeps the run from its end.
+        // If only open transactions keep a group from finishing, report orphan locks instead of a liveness failure.
         for (reached, group, broken) in &mut late {
             let open = self.open_transactions(*group);
             if !*reached && !open.is_empty() && self.is_well_but_for_open(*group) {
@@ -99,7 +100,7 @@ impl World {
             .is_some_and(|(liveness, standings)| liveness.is_reached(&standings))
     }
 
-    /// The transactions that honest nodes hold open in a group: pending, or prepared and undecided.
+    /// Lists a group's open cross-shard transactions on honest nodes: pending, or prepared and undecided.
     fn open_transactions(&self, group: GroupId) -> Vec<String> {
         let mut open = BTreeSet::new();
         for at in self.honest() {
@@ -111,11 +112,11 @@ impl World {
         open.into_iter().collect()
     }
 
-    /// What honest disks hold in the end.
+    /// Runs the final checks: serializability, lock durations, and durability and conservation on honest disks.
     pub(super) fn look_at_disks(&mut self) {
         let judged = self.recorder.judge();
         self.note(judged);
-        // Under drawn faults a group may stand still for longer than any time-out.
+        // Random faults can stall a group for longer than any timeout, so lock durations are bounded only here.
         if matches!(self.scenario.plan, Plan::CrashAt { .. }) {
             let locked = self.locking.within(self.genesis.parameters.prepare_timeout_ms);
             self.note(locked);
@@ -131,7 +132,8 @@ impl World {
         }
     }
 
-    /// What all groups hold together, each as this node has it, or else the first honest node that hosts it.
+    /// Checks conservation over all shards, using this node's store for each, or else that of the first honest node
+    /// that hosts it.
     pub(super) fn look_at_balances(&mut self, at: usize) {
         let of = |at: usize, group: GroupId| self.nodes.get(at)?.groups.get(&group);
         let anywhere = |group| self.honest().find_map(|other| of(other, group));
@@ -141,7 +143,7 @@ impl World {
         self.note(verdict);
     }
 
-    /// The summary so far.
+    /// Builds the run's report.
     pub(super) fn report(self) -> Report {
         Report {
             seed: self.scenario.seed,

@@ -1,13 +1,13 @@
-//! Machines on which work takes time, and distances between them: where a run is to tell how fast a network would be. In all other runs
-//! work takes none.
+//! The hardware model for performance prediction: CPU time, bandwidth and inter-region latency. In all other runs,
+//! computation takes no virtual time.
 
 use super::world::{Matter, What};
 use std::fmt;
 use std::time::Duration;
 use witan_replica::Message;
 
-/// Half of the round trips, in milliseconds, that were measured in 2017 between data centres of one provider in Virginia, Oregon, Frankfurt,
-/// Tokyo and Sydney.
+/// One-way latencies in milliseconds: half the round-trip times measured in 2017 between one provider's data centres in
+/// Virginia, Oregon, Frankfurt, Tokyo and Sydney.
 const DISTANCES_MS: [[u64; REGIONS]; REGIONS] = [
     [0, 44, 44, 73, 115],
     [44, 0, 80, 45, 81],
@@ -15,32 +15,33 @@ const DISTANCES_MS: [[u64; REGIONS]; REGIONS] = [
     [73, 45, 118, 0, 52],
     [115, 81, 162, 52, 0],
 ];
-/// How many regions there are.
+/// Number of regions in the latency model.
 pub const REGIONS: usize = 5;
-/// How long a machine's line takes for a byte, in nanoseconds: a gigabit a second.
+/// Transmission time per byte, in nanoseconds (1 Gbit/s).
 const LINE_NS: u64 = 8;
-/// Work that takes so many times as long as it would alone tells that the processor is short, as in `node/src/shortage.rs`.
+/// The CPU counts as overloaded when work takes this many times its own CPU time, as in the real node.
 const SHORT: u64 = 3;
 
-/// What work costs, in nanoseconds of one core.
+/// CPU costs, in nanoseconds on one core.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Costs {
-    /// A transaction of 256 bytes on each node of its group: verified, executed, hashed into the state tree, written.
+    /// Cost of a 256-byte transaction on each node of its group: verification, execution, state tree hashing and
+    /// writing.
     pub transaction: u64,
-    /// A message on each of its two ends: sent or heard, signed or verified, and what follows from it.
+    /// Cost of a message at each end: sending or receiving, signing or verifying, and handling.
     pub message: u64,
 }
 
-/// The machines of a network.
+/// The simulated hardware of a network.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Hardware {
-    /// How many there are. Nodes stand on them in turn.
+    /// Number of machines. Nodes are assigned to them round-robin.
     pub machines: usize,
-    /// Processor cores of each.
+    /// CPU cores per machine.
     pub cores: u64,
-    /// Over how many regions they are spread in turn, up to [`REGIONS`].
+    /// Number of regions, at most [`REGIONS`]. Machines are assigned to them round-robin.
     pub regions: usize,
-    /// What work costs on them.
+    /// CPU costs on these machines.
     pub costs: Costs,
 }
 
@@ -52,37 +53,37 @@ impl fmt::Display for Hardware {
     }
 }
 
-/// Something that keeps a processor busy.
+/// A unit of CPU work.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Work {
     ns: u64,
-    /// Whether it goes before what brings transactions.
+    /// Whether it takes priority over transaction processing.
     is_urgent: bool,
 }
 
-/// How one machine stands; all times in nanoseconds.
+/// The state of one machine. All times are in nanoseconds.
 #[derive(Clone, Copy, Debug, Default)]
 struct Machine {
-    /// Until when urgent work keeps its processor busy, and until when all work does.
+    /// End of the queued urgent work; `busy_until` is the end of all queued work.
     urgent_until: u64,
     busy_until: u64,
-    /// Until when its line is taken.
+    /// End of the queued transmissions on the uplink.
     line_until: u64,
-    /// When its processor was last seen to be short, and how long transactions waited for it then.
+    /// Time of the last CPU overload, and how long transactions waited for the CPU then.
     short: Option<(u64, u64)>,
     used: Used,
 }
 
-/// What a machine was used for since somebody began to count.
+/// A machine's resource use since the counters were reset.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Used {
-    /// Time of all its cores.
+    /// CPU time over all cores.
     pub(super) processor_ns: u64,
-    /// Bytes that its nodes sent to other machines.
+    /// Bytes sent to other machines.
     pub(super) sent: u64,
 }
 
-/// All machines of a run; none where work takes no time.
+/// All machines of a run; empty if there is no hardware model.
 #[derive(Debug, Default)]
 pub(super) struct Machines {
     hardware: Option<Hardware>,
@@ -94,7 +95,7 @@ impl Machines {
         Machines { hardware: Some(hardware), each: vec![Machine::default(); hardware.machines.max(1)] }
     }
 
-    /// How long a node is at something before it takes effect; microseconds.
+    /// Charges a node's CPU for an event and returns the delay until it is processed, in microseconds.
     pub(super) fn works(&mut self, now_us: u64, at: usize, what: &What) -> u64 {
         let Some(Hardware { costs, .. }) = self.hardware else { return 0 };
         let Some(work) = costs.of(what) else { return 0 };
@@ -104,7 +105,7 @@ impl Machines {
     fn take(&mut self, now_us: u64, at: usize, Work { ns: alone, is_urgent }: Work) -> u64 {
         let Some(Hardware { cores, .. }) = self.hardware else { return 0 };
         let Some(machine) = self.machine(at) else { return 0 };
-        // All cores share what there is to do.
+        // Work is assumed to spread evenly over all cores.
         let (now, ns) = (now_us.saturating_mul(1_000), alone / cores.max(1));
         machine.used.processor_ns += alone;
         machine.busy_until = machine.busy_until.max(now) + ns;
@@ -121,7 +122,8 @@ impl Machines {
         takes / 1_000
     }
 
-    /// A node says something to another: how long until that arrives, beside what chance adds; microseconds.
+    /// Charges the sender for a message and returns its CPU, transmission and propagation delay in microseconds. The
+    /// caller adds the random delay.
     pub(super) fn carry(&mut self, now_us: u64, (from, to): (usize, usize), bytes: usize) -> u64 {
         let Some(Hardware { costs, machines, regions, .. }) = self.hardware else { return 0 };
         let handled = self.take(now_us, from, Work { ns: costs.message, is_urgent: true });
@@ -138,14 +140,14 @@ impl Machines {
         left / 1_000 + distance.copied().unwrap_or(0) * 1_000
     }
 
-    /// How long transactions waited for a node's processor if it was seen to be short in the last microseconds.
+    /// Returns how long transactions waited for a node's CPU, if it was overloaded within the past `last_us`.
     pub(super) fn shortage(&mut self, now_us: u64, at: usize, last_us: u64) -> Option<Duration> {
         let since = now_us.saturating_sub(last_us).saturating_mul(1_000);
         let (_, waited) = self.machine(at)?.short.filter(|(moment, _)| *moment >= since)?;
         Some(Duration::from_nanos(waited))
     }
 
-    /// What each was used for since this was last asked.
+    /// Returns and resets each machine's resource counters.
     pub(super) fn used(&mut self) -> Vec<Used> {
         self.each.iter_mut().map(|machine| std::mem::take(&mut machine.used)).collect()
     }
@@ -157,7 +159,7 @@ impl Machines {
 }
 
 impl Costs {
-    /// What something costs the node that it reaches.
+    /// Returns an event's CPU cost to the node that receives it.
     fn of(&self, what: &What) -> Option<Work> {
         let transactions = |bytes: usize| self.transaction * bytes as u64 / 256;
         match what {

@@ -1,4 +1,4 @@
-//! The network: connections between nodes, and the messages that their groups send over them.
+//! The simulated network: connections between nodes and message delivery.
 
 use super::staged::{Sent, micros};
 use super::trace::Line;
@@ -9,9 +9,9 @@ use witan_replica::attack::Letter;
 use witan_replica::{Event, Message, Outgoing, Recipient};
 use witan_types::{GroupId, NodeId};
 
-/// A request is given up after this long; microseconds.
+/// Request timeout, in microseconds.
 const REQUEST_TIMEOUT: u64 = 3_000_000;
-/// The share of gossip that is lost at any time, in percent.
+/// Percentage of gossip that is lost, even without faults.
 const GOSSIP_LOSS: u64 = 20;
 
 impl World {
@@ -62,11 +62,11 @@ impl World {
         }
     }
 
-    /// Sends a message on its way, or what an attacker says in its stead.
+    /// Sends a message, after any Byzantine rewriting and twin routing.
     pub(super) fn carry(&mut self, to: usize, parcel: Parcel) {
         let Parcel { from, group, how, .. } = parcel;
         let goes_down = self.passes_message(from, group, &parcel.bytes, false);
-        // Who went down while it said things to some says them to no others.
+        // A node that crashed partway through a broadcast sends nothing to the remaining peers.
         if goes_down || self.node(from).process.is_none() || self.pipeline.loses(to, &parcel.bytes) {
             return;
         }
@@ -83,7 +83,8 @@ impl World {
         }
     }
 
-    /// A message may be lost, and one that goes one way may arrive twice.
+    /// Applies network faults and schedules delivery. Any message may be lost; one-way messages and gossip may also be
+    /// duplicated.
     fn travel(&mut self, to: usize, after_us: u64, parcel: &Parcel) {
         let (sender, receiver) = (self.home(parcel.from), self.home(to));
         let is_cut = self.faults.is_cut(sender, receiver) || self.faults.is_stalled(parcel.group);
@@ -106,7 +107,7 @@ impl World {
         }
     }
 
-    /// The same over a line that a scenario made bad.
+    /// Schedules delivery over a link that a scenario file has degraded.
     fn travel_badly(&mut self, to: usize, takes_us: u64, parcel: &Parcel, line: &BadLine) {
         if self.random.chance(u64::from(line.loss_percent)) {
             return;
@@ -125,13 +126,14 @@ impl World {
         }
     }
 
-    /// The number of the connection between two nodes, while there is one.
+    /// Returns the ID of the connection between two nodes, if it is up.
     fn link(&self, a: usize, b: usize) -> Option<u64> {
         let (a, b) = (self.home(a), self.home(b));
         self.links.get(&(a.min(b), a.max(b))).copied()
     }
 
-    /// Makes and breaks connections. A node that crashed lost all of them, even if it is back at once.
+    /// Opens and closes connections to match the processes and faults. A crash closes all of a node's connections, even
+    /// if it restarts at once.
     pub(super) fn follow_links(&mut self) {
         let nodes = self.scenario.all_nodes();
         for a in 0..nodes {
@@ -157,7 +159,7 @@ impl World {
         }
     }
 
-    /// A node hears how its connection to a peer stands now, and tells all its groups.
+    /// Notifies all groups of a node if its connection to `peer` has changed.
     pub(super) fn peer_changed(&mut self, at: usize, peer: usize) {
         let (link, Some(id)) = (self.link(at, peer), self.ids.get(peer).copied()) else { return };
         let Some(process) = &mut self.node(at).process else { return };

@@ -1,4 +1,4 @@
-//! A node: one process on one machine, and the groups that it hosts.
+//! The state of a simulated node: one process on one machine, and the groups that it hosts.
 
 use super::check::{Order, WriteAhead};
 use super::disk::Disk;
@@ -10,30 +10,30 @@ use std::collections::BTreeMap;
 use witan_replica::{Group, MessageVerifier, Stretch, Ticket, Timer};
 use witan_types::GroupId;
 
-/// A node: its groups, and its process while it runs.
+/// A node's groups, and its process while it is running.
 #[derive(Debug)]
 pub(super) struct Node {
-    /// Ascends with each crash.
+    /// Incarnation number, incremented by each crash.
     pub(super) life: u64,
-    /// How wrong its wall clock always is, in milliseconds.
+    /// Baseline wall-clock error, in milliseconds.
     pub(super) skew_ms: i64,
     pub(super) process: Option<Process>,
-    /// What happened while it stood still.
+    /// Events queued while the process is paused.
     pub(super) stash: Vec<What>,
     pub(super) ledger_writer: LedgerWriter,
     pub(super) stretch: Stretch,
     pub(super) groups: BTreeMap<GroupId, Hosted>,
 }
 
-/// A process that runs, and what all its groups share.
+/// The state of a running process that all its groups share.
 #[derive(Debug)]
 pub(super) struct Process {
     pub(super) started_us: u64,
-    /// The connection to each peer that the groups know of.
+    /// The connection ID last reported to the groups, by peer.
     pub(super) told: BTreeMap<usize, u64>,
 }
 
-/// One group on one node: what outlives a crash, and its replica while the node runs.
+/// One group on one node: its state that survives crashes, and its replica while the node is running.
 #[derive(Debug)]
 pub(super) struct Hosted {
     pub(super) disk: Disk,
@@ -42,16 +42,16 @@ pub(super) struct Hosted {
     pub(super) replica: Option<Replica>,
 }
 
-/// A replica that runs, and what its host has to remember for it.
+/// A running replica and the host's bookkeeping for it.
 #[derive(Debug)]
 pub(super) struct Replica {
     pub(super) group: Box<dyn Group>,
     pub(super) verifier: MessageVerifier,
-    /// The newest setting of each timer.
+    /// The latest generation of each timer; expirations of older ones are ignored.
     pub(super) timers: BTreeMap<Timer, u64>,
-    /// Open requests, and whom they went to.
+    /// Outstanding requests: the peer's index, by request ID.
     pub(super) requests: BTreeMap<u64, usize>,
-    /// Whom to answer: the node, and its name for the request.
+    /// Incoming requests that await a reply: the requester's index and its request ID.
     pub(super) questions: BTreeMap<Ticket, (usize, u64)>,
 }
 
@@ -68,7 +68,7 @@ impl Replica {
 }
 
 impl Node {
-    /// The process is gone, and with it whatever this crash leaves on no disk.
+    /// Kills the process and discards all state that does not survive on disk.
     pub(super) fn crash(&mut self, planned: Option<Crash>, random: &mut Random) {
         self.process = None;
         self.life += 1;

@@ -1,5 +1,6 @@
-//! Operators, where the root group runs beside the others: they approve changes of the parameters while things go wrong,
-//! and once everything has healed every group has to go by the newest ones.
+//! Simulated operators, for runs with the root group.
+//!
+//! They approve parameter changes during the fault phase. After the heal, every group must adopt the latest parameters.
 
 use super::check::{Broken, Promise};
 use super::scenario::{LIFETIME_MS, Scenario};
@@ -11,17 +12,17 @@ use witan_types::{
     Account, Change, ChangeKind, Genesis, GroupId, Op, SecretKey, SignedTransaction, Transaction,
 };
 
-/// When the first operator comes, and how long after each other they come at the most; microseconds.
+/// Time of the first approval, and (`PAUSE`) the interval between approvals, in microseconds.
 pub(super) const FIRST: u64 = 1_200_000;
 const PAUSE: std::ops::RangeInclusive<u64> = 50_000..=600_000;
 
-/// Those who may change the configuration.
+/// The operators that may change the configuration.
 #[derive(Debug)]
 pub(super) struct Approving {
     keys: Vec<SecretKey>,
     genesis: Genesis,
     salt: u64,
-    /// The version that has to be there in the end: one more than when everything healed.
+    /// The version that the run must reach: one above the version at the heal.
     target: Option<u64>,
 }
 
@@ -30,7 +31,7 @@ impl Approving {
         Approving { keys: scenario.operator_keys(), genesis: genesis.clone(), salt: 0, target: None }
     }
 
-    /// One of two changes that make this version.
+    /// Returns one of two competing changes for a version.
     fn change(&self, version: u64, choice: u64) -> Change {
         let parameters = Parameters {
             idle_interval_ms: 400 + 50 * (version % 3) + 25 * choice,
@@ -57,26 +58,26 @@ impl Approving {
 }
 
 impl World {
-    /// The newest configuration on an honest disk.
+    /// Returns the latest configuration on any honest disk.
     fn newest_configuration(&self) -> Option<Configuration> {
         let stores = self.honest().filter_map(|at| self.nodes.get(at)?.groups.get(&GroupId::ROOT));
         let configurations = stores.filter_map(|hosted| reading::configuration(&hosted.disk.store));
         configurations.max_by_key(|configuration| configuration.version)
     }
 
-    /// How many changes have happened.
+    /// Returns the number of committed configuration changes.
     pub(super) fn changes(&self) -> u64 {
         self.newest_configuration().map_or(0, |configuration| configuration.version.saturating_sub(1))
     }
 
-    /// Everything healed: one more change has to come.
+    /// Requires one more change after the heal.
     pub(super) fn expect_a_change(&mut self) {
         let version = self.newest_configuration().map(|configuration| configuration.version);
         self.operators.target = version.map(|version| version.saturating_add(1));
     }
 
-    /// While things go wrong one operator at a time approves one of two changes; afterwards all approve the same, until it
-    /// has happened.
+    /// Submits approvals. Before the heal, one random operator approves one of two competing changes. After it, all
+    /// operators approve the same change until it commits.
     pub(super) fn operator_wakes(&mut self) {
         let newest = self.newest_configuration().map(|configuration| configuration.version);
         if newest.is_some() && self.operators.target.is_some_and(|target| newest >= Some(target)) {
@@ -102,7 +103,8 @@ impl World {
         }
     }
 
-    /// Whether, after the heal, every group on every honest disk goes by the parameters of the newest version.
+    /// Checks that the change required after the heal has committed, and that every group on every honest disk has the
+    /// latest parameters.
     pub(super) fn configured(&self) -> Result<(), Broken> {
         let Some(target) = self.operators.target else { return Ok(()) };
         let broken = |what: String| Err(Broken { promise: Promise::Configuration, what });

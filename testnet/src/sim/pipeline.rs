@@ -1,5 +1,6 @@
-//! The pipeline that transactions go through, from a client's hand until ledgers are durable and logs have forgotten them: the places
-//! at which a node can stand in it when it crashes. One run counts them, and for each of them others crash there.
+//! Crash point enumeration along the transaction pipeline, from submission to ledger sync and log truncation.
+//!
+//! One run lists the crash points that nodes pass; further runs then crash at each of them.
 
 use super::disk::Covers;
 use super::faults::Fault;
@@ -12,90 +13,90 @@ use witan_replica::Message;
 use witan_replica::attack::is_proposal;
 use witan_types::{GroupId, IdentifiedTransaction, Wire as _};
 
-/// Places are counted for so long after clients came, in microseconds: by then all that they wanted is durable everywhere, and
-/// forgotten.
+/// How long after submission crash points are counted, in microseconds. By then the transactions are durable everywhere
+/// and deleted from the logs.
 const WATCHED_FOR: u64 = 800_000;
-/// For how long nodes stay down that crash, and by how much each of them longer than the one before; microseconds.
+/// Downtime of the first crashed node, and (`APART`) the increment for each further one, in microseconds.
 const DOWN: u64 = 1_000_000;
 const APART: usize = 30_000;
-/// Who makes the batches, and how many transactions clients bring there.
+/// The main batch author, and (`TO_AUTHOR`) the number of transactions submitted to it.
 const AUTHOR: usize = 1;
 const TO_AUTHOR: usize = 3;
-/// Who makes one more.
+/// The node that authors one more batch.
 const SECOND_AUTHOR: usize = 2;
-/// Whom no batch reaches: it has to ask for those that a block names.
+/// The node that receives no batches, so it must fetch those that a block references.
 const DEAF: usize = 3;
 
-/// A place of the pipeline at which a node stands.
+/// A stage of the pipeline at which a node can crash.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Step {
     /// A client's transactions reach the node.
     Asked,
-    /// It has made a batch or got one, and has not handed it to its disk.
+    /// The node has created or received a batch, but not queued it for writing.
     BatchToWrite,
     /// The batch is being written.
     BatchWriting,
-    /// The batch is on disk, and nobody has heard of that.
+    /// The batch is on disk, but the replica has not been notified.
     BatchWritten,
-    /// A batch is about to leave, for one member.
+    /// The node is about to send a batch to one member.
     BatchSent,
-    /// A batch reaches it.
+    /// A batch reaches the node.
     BatchHeard,
-    /// It is about to say that it holds a batch.
+    /// The node is about to acknowledge that it stores a batch.
     HeldSent,
-    /// Somebody says so to it.
+    /// A batch acknowledgement reaches the node.
     HeldHeard,
-    /// It is about to tell one member that a quorum holds a batch.
+    /// The node is about to send one member the certificate that a quorum stores a batch.
     ReadySent,
-    /// It hears so.
+    /// A batch certificate reaches the node.
     ReadyHeard,
-    /// A proposal is about to leave, for one member.
+    /// The node is about to send a proposal to one member.
     ProposalSent,
-    /// A proposal reaches it.
+    /// A proposal reaches the node.
     ProposalHeard,
-    /// It is about to ask for a batch that a decided block names.
+    /// The node is about to request a batch that a decided block references.
     FetchSent,
-    /// It is asked for one.
+    /// A batch request reaches the node.
     FetchHeard,
-    /// It is about to give it.
+    /// The node is about to answer a batch request.
     FetchedSent,
-    /// It gets it.
+    /// The response to a batch request reaches the node.
     FetchedHeard,
-    /// It has consensus records, and has not handed them to its disk.
+    /// The node has consensus records, but has not queued them for writing.
     RecordsToWrite,
-    /// Records are being written, and nothing else.
+    /// A log sync that contains only consensus records is in progress.
     RecordsWriting,
-    /// They are on disk, and nobody has heard of that.
+    /// The records are on disk, but the replica has not been notified.
     RecordsWritten,
-    /// It has a block or a seal for the ledger, and has not handed it to its disk.
+    /// The node has a block or seal for the ledger, but has not queued it for writing.
     BlockToWrite,
-    /// Blocks and seals are being written, not synced.
+    /// Blocks and seals are being written, without a sync.
     BlockWriting,
-    /// They can be read, and nobody has heard of that.
+    /// Blocks and seals are readable, but the replica has not been notified.
     BlockWritten,
-    /// Users have heard of them.
+    /// Clients have been notified of the blocks and seals.
     BlockTold,
     /// The ledger is being synced.
     LedgerSyncing,
-    /// It is durable, and the engine has not heard of that.
+    /// The ledger is durable, but the engine has not been notified.
     LedgerSynced,
-    /// The engine has heard of that, and what it may forget is on its way to the disk.
+    /// The engine knows that the ledger is durable, and the resulting deletions are queued.
     LedgerTold,
-    /// It has batches to forget, and has not told its disk.
+    /// The node has batches to delete, but has not queued the deletion.
     ForgetToWrite,
-    /// The disk forgets batches.
+    /// Batches are being deleted.
     Forgetting,
-    /// Batches are forgotten.
+    /// The batches have been deleted.
     Forgotten,
-    /// The disk forgets records, and no batches.
+    /// The log is being truncated, in a sync that deletes no batches.
     Truncating,
-    /// Records are forgotten.
+    /// The log has been truncated.
     Truncated,
 }
 
 impl Step {
-    /// All there are.
+    /// All steps.
     pub const ALL: [Step; 31] = [
         Step::Asked,
         Step::BatchToWrite,
@@ -130,7 +131,7 @@ impl Step {
         Step::Truncated,
     ];
 
-    /// Whether only a group that sends transactions in batches comes there.
+    /// Whether this step occurs only in groups that disseminate transactions in batches.
     pub fn is_of_batches(self) -> bool {
         !matches!(
             self,
@@ -153,80 +154,81 @@ impl Step {
     }
 }
 
-/// Who crashes where a node stands at a place.
+/// The nodes to crash when the crash point is reached.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Whom {
-    /// Who made most of the batches.
+    /// The author of most of the batches.
     Author,
-    /// Who leads at that moment.
+    /// The current leader.
     Leader,
-    /// Who is neither: the node that stands there, or the first one.
+    /// A validator that is neither author nor leader: the one at the crash point if it qualifies, otherwise the first
+    /// that does.
     Other,
-    /// Every node at one moment, those that follow too: what they have could make up for what the others lost.
+    /// All nodes at once, including followers, whose data could otherwise mask what the validators lost.
     All,
 }
 
 impl Whom {
-    /// All there are.
+    /// All targets.
     pub const ALL: [Whom; 4] = [Whom::Author, Whom::Leader, Whom::Other, Whom::All];
 }
 
-/// What a crash leaves.
+/// The kind of crash, which determines the writes that survive.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Crash {
-    /// Power is lost: what was synced stays, and nothing else.
+    /// Power loss: only synced writes survive.
     Power,
-    /// The process ends: what was written to the ledger stays, too.
+    /// Process crash: completed ledger writes survive too, even if unsynced.
     Process,
 }
 
-/// A crash at a place of the pipeline.
+/// A planned crash at one crash point of the pipeline.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PipelineCrash {
-    /// Which place, numbered from 1 in the order in which nodes come to them; at 0 nobody crashes.
+    /// The crash point, numbered from 1 in the order in which nodes reach them; 0 means no crash.
     pub place: usize,
-    /// Who crashes.
+    /// The nodes to crash.
     pub whom: Whom,
-    /// What that leaves.
+    /// The kind of crash.
     pub crash: Crash,
 }
 
-/// A crash that happened there.
+/// The record of a planned crash that occurred.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Crashed {
-    /// Which node stood at the place.
+    /// The node that reached the crash point.
     pub node: usize,
-    /// What it was at.
+    /// That node's pipeline step.
     pub step: Step,
-    /// Which nodes crashed.
+    /// The nodes that crashed.
     pub hit: Vec<usize>,
 }
 
-/// What is known of the places of a run.
+/// The crash points seen in a run.
 #[derive(Debug, Default)]
 pub(super) struct Pipeline {
-    /// Until when they are counted; not before there is something in the pipeline.
+    /// End of the counting window; `None` before the transactions are submitted and after counting stops.
     open_until_us: Option<u64>,
-    /// Each with the node that came there, in order.
+    /// The crash points in order, each with the node that reached it.
     pub(super) places: Vec<(usize, Step)>,
     pub(super) crashed: Option<Crashed>,
 }
 
 impl Pipeline {
-    /// Whether a batch does not arrive.
+    /// Whether to drop this message because it is a batch for the `DEAF` node.
     pub(super) fn loses(&self, to: usize, bytes: &[u8]) -> bool {
         self.open_until_us.is_some() && to == DEAF && matches!(Message::decode(bytes), Ok(Message::Batch(_)))
     }
 }
 
 impl World {
-    /// How a crash leaves disks, if that is enumerated.
+    /// Returns the kind of crash, if this run enumerates pipeline crash points.
     pub(super) fn planned_crash(&self) -> Option<Crash> {
         if let Plan::CrashInPipeline(planned) = self.scenario.plan { Some(planned.crash) } else { None }
     }
 
-    /// Clients come, all at one moment.
+    /// Submits all transactions at once and starts counting crash points.
     pub(super) fn fill_pipeline(&mut self) {
         self.pipeline.open_until_us = Some(self.now_us.saturating_add(WATCHED_FOR));
         let wall_ms = self.wall_ms();
@@ -238,7 +240,7 @@ impl World {
         }
     }
 
-    /// A node stands at a place; true if it goes down there.
+    /// Registers a crash point and triggers the planned crash if it is due. Returns whether this node crashed.
     pub(super) fn passes(&mut self, at: usize, step: Step) -> bool {
         let Plan::CrashInPipeline(planned) = self.scenario.plan else { return false };
         let is_open = self.pipeline.open_until_us.is_some_and(|until| self.now_us < until);
@@ -262,7 +264,7 @@ impl World {
         self.node(at).life != life
     }
 
-    /// The same where it is about to send a message, or gets one.
+    /// Like `passes`, for a message that is about to be sent or, with `is_heard`, received.
     pub(super) fn passes_message(&mut self, at: usize, group: GroupId, bytes: &[u8], is_heard: bool) -> bool {
         if self.pipeline.open_until_us.is_none() {
             return false;
@@ -281,7 +283,7 @@ impl World {
         self.passes(at, if is_heard { heard } else { sent })
     }
 
-    /// The same where the sync of a log is under way, or just done.
+    /// Like `passes`, for a log sync that is in progress or, with `is_done`, just completed.
     pub(super) fn passes_sync(&mut self, at: usize, covers: Covers, is_done: bool) -> bool {
         let (during, after) = match covers {
             Covers::Batches => (Step::BatchWriting, Step::BatchWritten),

@@ -1,5 +1,4 @@
-//! What goes wrong in a run, and when: drawn from the seed, or one thing at a place that is enumerated. And what goes on
-//! all the same.
+//! Fault plans, their schedules, and the measurement of progress while a group is stalled.
 
 use super::faults::Fault;
 use super::flood::{self, Flood};
@@ -15,58 +14,57 @@ use std::sync::Arc;
 use witan_ledger::{BlockCommit, TransactionOutcome};
 use witan_types::{GroupId, Height, IdentifiedTransaction};
 
-/// When what an enumerated crash is about is submitted; microseconds.
+/// Submission time of the transactions in a crash enumeration, in microseconds.
 const SUBMITTED_AT: u64 = 1_500_000;
-/// For how long the node stays down; microseconds.
+/// Downtime of the crashed node, in microseconds.
 const DOWN: u64 = 1_000_000;
-/// When a group stalls, and for how long; microseconds.
+/// Start time and (`STALLS_FOR`) duration of a group's stall, in microseconds.
 const STALLS_AT: u64 = 2_000_000;
 const STALLS_FOR: u64 = 8_000_000;
-/// When everything heals after an enumerated crash: the node is back, and the deadline is over; microseconds.
+/// Heal time for `CrashAt`, in microseconds: the node has restarted and the prepare deadline has passed.
 const HEALS_AFTER_CRASH: u64 = 5_000_000;
-/// The same after one in the pipeline: a batch that too few got was sent again, too; microseconds.
+/// Heal time for `CrashInPipeline`, in microseconds. It also allows for resending a batch that missed its quorum.
 const HEALS_AFTER_PIPELINE: u64 = 6_500_000;
-/// When everything heals after a group has stalled; microseconds.
+/// Heal time for `Stall`, in microseconds.
 const HEALS_AFTER_STALL: u64 = 11_000_000;
 
-/// What goes wrong.
+/// The faults and workload of a run.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum Plan {
-    /// Whatever the seed says.
+    /// Random faults and transactions, drawn from the seed.
     #[default]
     Drawn,
-    /// One transaction spans all groups, nothing else is asked for, and this node crashes just before this message
-    /// between groups reaches any node; they are numbered from 1 in the order of their arrival. 0 is no message.
+    /// The workload is one transaction that spans all shards, and a node crashes just before a given cross-group
+    /// message reaches any node.
     CrashAt {
-        /// Which node.
+        /// The node to crash.
         node: usize,
-        /// Before which message.
+        /// The message, numbered from 1 in order of arrival; 0 means no crash.
         message: u64,
     },
-    /// A few transactions go through the pipeline in batches, nothing else is asked for, and where a node stands at a place of it
-    /// somebody crashes.
+    /// The workload is a few batched transactions, and nodes crash at a given crash point of the pipeline.
     CrashInPipeline(PipelineCrash),
-    /// Clients come as always, and for some seconds no validator hears another in this group.
+    /// The usual workload runs while all messages of this group are dropped for several seconds.
     Stall(GroupId),
-    /// These faults at these times, as a scenario has them.
+    /// Faults at fixed times, from a scenario file.
     Timetable(Arc<Timetable>),
-    /// Nothing, and it is measured how fast the network is.
+    /// A fault-free run that predicts performance.
     Prospect(Prospect),
-    /// One client floods the first group, and another one must not notice much.
+    /// One client floods the first shard, and another client's transactions must still commit promptly.
     Flood(Flood),
 }
 
-/// What the other groups commit while one stands still.
+/// Counts of the transactions that other groups commit while one is stalled.
 #[derive(Debug, Default)]
 pub(super) struct StallWatch {
-    /// By group, for every group that applied something then.
+    /// Counts for each group that applied a transaction during the stall.
     pub(super) beside: BTreeMap<GroupId, Beside>,
-    /// The newest block of each group that anybody told of.
+    /// The highest height reported for each group.
     newest: BTreeMap<GroupId, Height>,
 }
 
 impl StallWatch {
-    /// A node tells of a block; the first to do so counts.
+    /// Counts a committed block's transactions. Only the first report of a height counts.
     pub(super) fn committed(&mut self, commit: &BlockCommit, stalled: Option<GroupId>) {
         let (group, height) = (commit.block.header.group, commit.block.header.height);
         let newest = self.newest.entry(group).or_default();
@@ -86,7 +84,7 @@ impl StallWatch {
 }
 
 impl World {
-    /// Sets the plan of the run in motion.
+    /// Schedules the plan's initial events.
     pub(super) fn begin_plan(&mut self) {
         if self.scenario.root {
             self.after(operators::FIRST, Happening::OperatorWakes);
@@ -121,7 +119,7 @@ impl World {
         }
     }
 
-    /// What was planned for this moment.
+    /// Runs the plan's action that is due.
     pub(super) fn planned(&mut self) {
         match self.scenario.plan {
             Plan::Drawn | Plan::Timetable(_) => {}
@@ -137,7 +135,7 @@ impl World {
         }
     }
 
-    /// One transaction that spans all groups, handed to every node.
+    /// Submits one transaction that spans all shards to every node of its coordinating group.
     fn submit_everywhere(&mut self) {
         let wall_ms = self.wall_ms();
         let Some(transaction) = self.clients.spanning(wall_ms) else { return };
@@ -148,7 +146,7 @@ impl World {
         }
     }
 
-    /// A message between groups is about to reach a node: the moment at which the planned crash may come.
+    /// Counts a cross-group message that is about to reach a node, and triggers the planned crash if it is due.
     pub(super) fn crosses(&mut self) {
         self.crossings += u64::from(self.healed_us.is_none());
         if let Plan::CrashAt { node, message } = self.scenario.plan

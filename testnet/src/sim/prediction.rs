@@ -1,5 +1,5 @@
-//! How fast a network would be: a run without faults, on machines whose work takes time, under a load of clients. What it tells is a
-//! prediction, as good as the costs of the work.
+//! Performance prediction: a fault-free run under client load on modelled hardware. The result is only as accurate as
+//! the CPU costs that it is given.
 
 use super::machines::{Hardware, Used};
 use super::plan::Plan;
@@ -15,35 +15,37 @@ use witan_ledger::BlockCommit;
 use witan_replica::Event;
 use witan_types::{GroupId, Height, IdentifiedTransaction, Scheme, TxId};
 
-/// When clients begin: nodes have met; microseconds.
+/// Start of the load, after the nodes have connected, in microseconds.
 const BEGINS: u64 = 1_000_000;
-/// For how long nothing is measured then; microseconds.
+/// Warm-up time before measurement starts, in microseconds.
 const WARM_UP: u64 = 2_000_000;
-/// The most transactions that a client hands in at once, and how often clients do that where fewer come; as `witan bench` has it.
+/// Maximum transactions per submission, and (`TIMES_A_SECOND`) submissions per second at lower rates. Both match `witan
+/// bench`.
 const MOST_AT_ONCE: u64 = 100;
 const TIMES_A_SECOND: u64 = 20;
-/// The longest that a transaction is measured to take; microseconds.
+/// Upper bound of the latency histogram, in microseconds.
 const LONGEST_US: u64 = 600_000_000;
 
-/// What is to be foretold.
+/// The configuration of a performance prediction.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Prospect {
-    /// On what the network runs.
+    /// The hardware that the network runs on.
     pub hardware: Hardware,
-    /// How many validators each group has, which are taken in turn; all of them if none is said.
+    /// Validators per group, assigned round-robin; `None` puts all validators in every group.
     pub members: Option<u16>,
-    /// What clients ask of it.
+    /// The offered load.
     pub offered: Offered,
-    /// For how long it is measured.
+    /// The measurement duration.
     pub lasts: Duration,
 }
 
-/// What clients ask for: transactions of 256 bytes that put one value each, up to 100 at once, evenly over all groups and their members.
+/// The offered load: 256-byte transactions with one put each, in submissions of up to 100, spread evenly over all
+/// shards and their members.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Offered {
-    /// So many hundreds of each group are under way at any time.
+    /// Closed loop: this many submissions of 100 transactions are in flight per shard.
     UnderWay(usize),
-    /// So many transactions a second in all, whatever became of those before.
+    /// Open loop: this many transactions per second in total, regardless of completions.
     Rate(u64),
 }
 
@@ -60,7 +62,7 @@ impl fmt::Display for Prospect {
 }
 
 impl Scenario {
-    /// The same without anything that goes wrong, to tell how fast such a network would be.
+    /// Turns the scenario into a fault-free performance prediction.
     #[must_use]
     pub fn foretold(self, prospect: Prospect) -> Scenario {
         let nodes = u32::try_from(self.nodes).unwrap_or(u32::MAX).max(1);
@@ -78,37 +80,37 @@ impl Scenario {
     }
 }
 
-/// What is foretold.
+/// The predicted performance.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Prediction {
-    /// Transactions committed a second, in all groups.
+    /// Committed transactions per second, over all groups.
     pub tx_per_s: u64,
-    /// From when a client hands a transaction in until that node tells that it is committed: the median.
+    /// Median latency from submission to the same node's commit notification, in milliseconds.
     pub p50_ms: f64,
-    /// The same, 99 of 100.
+    /// 99th percentile of that latency, in milliseconds.
     pub p99_ms: f64,
-    /// Blocks a second, of all groups together.
+    /// Blocks per second, over all groups.
     pub blocks_per_s: u64,
-    /// How much of its processor the busiest machine uses, in percent.
+    /// CPU utilization of the busiest machine, in percent.
     pub processor_percent: u64,
-    /// Processor time of all machines a transaction, in microseconds.
+    /// CPU time per transaction, summed over all machines, in microseconds.
     pub processor_us_per_tx: u64,
-    /// What a machine sends to others, in kilobytes a second; on average.
+    /// Mean outbound traffic per machine, in kilobytes per second.
     pub sent_kb_per_s: u64,
-    /// The same of the one that sends most.
+    /// Highest outbound traffic of any machine, in kilobytes per second.
     pub most_sent_kb_per_s: u64,
 }
 
-/// What became of the load so far.
+/// Load generator state and measurements.
 #[derive(Debug, Default)]
 pub(super) struct Tally {
-    /// Which submission each transaction came in that the node which took it in has not told of.
+    /// The submission ID of each transaction that its receiving node has not yet reported committed.
     open: BTreeMap<TxId, u64>,
     submissions: BTreeMap<u64, Submission>,
-    /// How many came so far: they go to groups and their members in turn.
+    /// Number of submissions so far, which drives the round-robin over groups and members.
     count: usize,
-    /// Since when it is measured, and how many blocks there were.
+    /// Start time of the measurement, and the block count at that time.
     since: Option<(u64, Height)>,
     committed: u64,
     latencies_us: Option<Histogram<u64>>,
@@ -116,7 +118,7 @@ pub(super) struct Tally {
 
 #[derive(Debug)]
 struct Submission {
-    /// Which node took it in.
+    /// The node that received it.
     at: usize,
     group: GroupId,
     handed_in_us: u64,
@@ -124,7 +126,7 @@ struct Submission {
 }
 
 impl Tally {
-    /// A node told of a block. Returns the groups of the submissions that ended with it.
+    /// Records a node's commit notification. Returns the group of each submission that it completes.
     fn committed(&mut self, at: usize, now_us: u64, commit: &BlockCommit) -> Vec<GroupId> {
         let mut ended = Vec::new();
         for receipt in &commit.receipts {
@@ -169,7 +171,7 @@ impl World {
         self.after(BEGINS + WARM_UP + micros(lasts), Happening::Heals);
     }
 
-    /// Clients begin, or go on at their rate.
+    /// Starts the closed loop, or makes the next open-loop submission.
     pub(super) fn offer(&mut self, offered: Offered) {
         let groups: Vec<GroupId> = self.scenario.groups().collect();
         match offered {
@@ -188,7 +190,7 @@ impl World {
         }
     }
 
-    /// A client hands transactions in, to the next member of their group.
+    /// Submits `count` transactions to the group's next member.
     fn hand_in(&mut self, group: GroupId, count: u64) {
         let (hosts, groups) = (self.hosts_of(group), self.scenario.groups().count().max(1));
         let turn = self.tally.count / groups;
@@ -202,7 +204,7 @@ impl World {
         self.after_within(0, at, group, Matter::Load(list));
     }
 
-    /// A node told of a block: clients whose transactions it ends hand in more, unless they keep a rate.
+    /// Records a commit notification and, in a closed loop, replaces each completed submission.
     pub(super) fn go_on(&mut self, at: usize, commit: &BlockCommit) {
         let Some(offered) = self.prospect().map(|prospect| prospect.offered) else { return };
         let ended = self.tally.committed(at, self.now_us, commit);
@@ -211,7 +213,7 @@ impl World {
         }
     }
 
-    /// Hosts whose processor is short have their groups wait longer, as real ones do.
+    /// Updates each node's batching delay factor from its CPU load, as the real node does.
     pub(super) fn follow_shortage(&mut self) {
         if self.prospect().is_none() {
             return;
@@ -232,14 +234,14 @@ impl World {
         self.chains.values().map(|chain| chain.agreement.newest()).sum()
     }
 
-    /// What comes from now on counts.
+    /// Ends the warm-up and starts measuring.
     pub(super) fn begin_to_measure(&mut self) {
         self.tally.since = Some((self.now_us, self.blocks()));
         self.tally.latencies_us = Histogram::new_with_bounds(1, LONGEST_US, 3).ok();
         self.machines.used();
     }
 
-    /// What was measured until now.
+    /// Ends the measurement and computes the prediction.
     pub(super) fn foretell(&mut self) -> Option<Prediction> {
         let cores = self.prospect()?.hardware.cores.max(1);
         let (since_us, blocks) = self.tally.since?;

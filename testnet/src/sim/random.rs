@@ -1,11 +1,11 @@
-//! The one source of chance in a run.
+//! The seeded random number generator of a run.
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 use std::ops::RangeInclusive;
 use witan_replica::attack::Chance;
 
-/// Draws that follow from a seed alone, on every machine.
+/// A generator whose output depends only on the seed, on every platform.
 #[derive(Debug)]
 pub(super) struct Random(ChaCha8Rng);
 
@@ -18,12 +18,12 @@ impl Random {
         self.0.next_u64()
     }
 
-    /// A number below `end`; 0 if there is none. The bias of the remainder is no matter here.
+    /// Returns a number below `end`, or 0 if `end` is 0. Modulo bias does not matter here.
     pub(super) fn below(&mut self, end: u64) -> u64 {
         self.number().checked_rem(end).unwrap_or(0)
     }
 
-    /// A place in a list of this length.
+    /// Returns an index into a list of this length.
     pub(super) fn place(&mut self, length: usize) -> usize {
         usize::try_from(self.below(length as u64)).unwrap_or(0)
     }
@@ -33,7 +33,7 @@ impl Random {
         range.start().saturating_add(self.below(span))
     }
 
-    /// True this many times out of a hundred.
+    /// Returns true with a probability of `percent` percent.
     pub(super) fn chance(&mut self, percent: u64) -> bool {
         self.below(100) < percent
     }

@@ -1,4 +1,4 @@
-//! What reaches a node, and which of its groups hear of it.
+//! Event delivery to a node and its replicas.
 
 use super::check::{Promise, holds};
 use super::pipeline::Step;
@@ -8,11 +8,12 @@ use std::sync::Arc;
 use witan_replica::{Event, NoCache, Source, Ticket, Timer, VerifiedMessage};
 use witan_types::{Envelope, GroupId, IdentifiedTransaction};
 
-/// After the heal a refused client comes again after this long; microseconds.
+/// Retry delay for a submission that is rejected after the heal, in microseconds.
 const SUBMIT_AGAIN: u64 = 300_000;
 
 impl World {
-    /// The disk works on while the process stands still; everything else waits.
+    /// Dispatches an event to a node. Disk operations continue while the process is paused; all other events are
+    /// queued.
     pub(super) fn reach(&mut self, at: usize, what: What) {
         match what {
             What::Within(_, Matter::LogSynced) | What::Disk(Work::LedgerWritten | Work::LedgerSynced)
@@ -30,7 +31,7 @@ impl World {
 
     fn reach_within(&mut self, at: usize, group: GroupId, matter: Matter) {
         match matter {
-            // Taken care of before.
+            // Handled in `reach`.
             Matter::LogSynced | Matter::Envelope(_) => {}
             Matter::Timer { timer, setting } => self.timer(at, group, timer, setting),
             Matter::Durable(seq) => {
@@ -68,7 +69,7 @@ impl World {
         }
     }
 
-    /// What another group says reaches a group of the node, unless the node goes down at this very moment.
+    /// Delivers an envelope from another local group, unless it triggers this node's planned crash.
     fn envelope(&mut self, at: usize, group: GroupId, envelope: Arc<Envelope>) {
         let life = self.node(at).life;
         self.crosses();
@@ -79,7 +80,7 @@ impl World {
         }
     }
 
-    /// One group of a node takes an event in.
+    /// Steps one replica with an event and applies its effects.
     pub(super) fn step(&mut self, at: usize, group: GroupId, event: Event) {
         let now = self.clocks(at);
         let Some(replica) = &mut self.hosted(at, group).replica else { return };
@@ -87,7 +88,7 @@ impl World {
         self.obey(at, group, effects);
     }
 
-    /// Every group of a node does.
+    /// Steps every replica of a node with the same event.
     pub(super) fn step_all(&mut self, at: usize, event: impl Fn() -> Event) {
         for group in self.groups_of(at) {
             self.step(at, group, event());
@@ -118,7 +119,7 @@ impl World {
                 replica.questions.remove(&ticket);
                 let verdict = self.innocence.rejected(at, self.home(from), &why);
                 self.note_in(group, verdict);
-                // An answer that is refused is none.
+                // A rejected response counts as a failed request.
                 if matches!(how, How::Response(_)) {
                     self.step(at, group, Event::RequestFailed(sender));
                 }
@@ -132,8 +133,7 @@ impl World {
         );
     }
 
-    /// A judged message reaches a group of the node, unless it is of another group and the node goes down at this very
-    /// moment.
+    /// Delivers a verified message, unless it is a cross-group envelope that triggers this node's planned crash.
     fn hear(&mut self, at: usize, group: GroupId, source: Source, message: VerifiedMessage) {
         let life = self.node(at).life;
         if message.is_envelope() {
@@ -162,7 +162,7 @@ impl World {
         let replica = self.hosted(at, group).replica.as_ref();
         let waits = replica.is_some_and(|replica| replica.group.is_pending(&id));
         let liveness = self.chain(group).liveness.as_ref();
-        // A full mempool may refuse it: then the client comes again.
+        // Retry if the transaction was not admitted, for example because the mempool is full.
         if !waits && liveness.is_some_and(|liveness| liveness.misses(at, &id)) {
             self.after_within(SUBMIT_AGAIN, at, group, Matter::Submit(transaction));
         }

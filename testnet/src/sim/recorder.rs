@@ -1,5 +1,5 @@
-//! What clients were told of transactions on lists, recorded to be judged for strict serializability; and what they read
-//! of all balances at once.
+//! The recorder of client observations: list transactions for the strict serializability check, and snapshots of all
+//! balances for the conservation check.
 
 use super::check::{Promise, Verdict, holds};
 use super::report::Across;
@@ -8,24 +8,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use witan_ledger::{AbortReason, Read, Receipt, TransactionOutcome, Value};
 use witan_types::{Key, Op, SignedTransaction, TxId};
 
-/// The record of a run.
+/// The client observations of a run.
 #[derive(Debug, Default)]
 pub(super) struct Recorder {
     history: History,
-    /// The place of each transaction in the history.
+    /// Each transaction's index in the history.
     places: BTreeMap<TxId, usize>,
-    /// The number of each list.
+    /// The history key assigned to each list.
     lists: BTreeMap<Key, u64>,
-    /// Transactions that read every balance there is.
+    /// Pending transactions that read every balance.
     snapshots: BTreeSet<TxId>,
-    /// How many of them were told what they read.
+    /// Number of balance snapshots that returned a result.
     pub(super) snapshots_read: usize,
-    /// How each transaction across groups ended that somebody was told of.
+    /// The outcome of each cross-shard transaction that was reported to a client.
     ended: BTreeMap<TxId, TransactionOutcome>,
 }
 
 impl Recorder {
-    /// A client asks for a transaction; recorded if it appends to lists and reads lists, and does nothing else.
+    /// Records an invocation, if the transaction consists only of list appends and list reads.
     pub(super) fn invoke(&mut self, now_us: u64, signed: &SignedTransaction) {
         let transaction = &signed.transaction;
         let operations: Option<Vec<MicroOperation>> =
@@ -60,12 +60,13 @@ impl Recorder {
         key.0.starts_with(b"list").then(|| *self.lists.entry(key.clone()).or_insert(next))
     }
 
-    /// This transaction reads every balance.
+    /// Marks a transaction as a snapshot of all balances.
     pub(super) fn reads_all_balances(&mut self, id: TxId) {
         self.snapshots.insert(id);
     }
 
-    /// Some node tells its users how a transaction ended. The first to do so counts: what it says is durable.
+    /// Records a transaction's outcome, and checks conservation if it is a balance snapshot. The first node to report
+    /// an outcome sets the completion time, since a reported outcome is durable.
     pub(super) fn complete(&mut self, now_us: u64, issued: u128, receipt: &Receipt) -> Verdict {
         if !receipt.participants.is_empty() {
             self.ended.entry(receipt.id).or_insert_with(|| receipt.outcome.clone());
@@ -99,7 +100,7 @@ impl Recorder {
         }
     }
 
-    /// How transactions across groups ended.
+    /// Counts cross-shard transactions by outcome.
     pub(super) fn across(&self) -> Across {
         let mut across = Across::default();
         for outcome in self.ended.values() {
@@ -113,7 +114,7 @@ impl Recorder {
         across
     }
 
-    /// Judges all that was recorded.
+    /// Checks the recorded history for strict serializability.
     pub(super) fn judge(&self) -> Verdict {
         let judged = check(&self.history);
         holds(Promise::Serializability, judged.is_ok(), || {
@@ -122,7 +123,7 @@ impl Recorder {
     }
 }
 
-/// What the gets returned, in their order.
+/// Copies the results of a transaction's gets into its read operations, in order.
 fn fill(operations: &mut [MicroOperation], reads: &[Read]) {
     let gets = operations.iter_mut().filter_map(|operation| match operation {
         MicroOperation::Read { values, .. } => Some(values),

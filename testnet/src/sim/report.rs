@@ -1,4 +1,4 @@
-//! What a run tells.
+//! The report of a run.
 
 use super::check::Promise;
 use super::faults::FaultKind;
@@ -11,17 +11,17 @@ use std::fmt;
 use witan_replica::attack::Attack;
 use witan_types::{EngineKind, GroupId};
 
-/// A promise that did not hold.
+/// A violated invariant.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Violation {
-    /// Which.
+    /// The invariant.
     pub promise: Promise,
-    /// What was seen.
+    /// A description of the violation.
     pub what: String,
-    /// When, in virtual milliseconds.
+    /// Time of detection, in virtual milliseconds.
     pub at_ms: u64,
-    /// The newest events before it, oldest first.
+    /// The last events before the violation, oldest first.
     pub events: Vec<String>,
 }
 
@@ -31,92 +31,93 @@ pub struct Violation {
 pub struct Report {
     /// The seed.
     pub seed: u64,
-    /// How many validators.
+    /// Number of validators.
     pub nodes: usize,
     /// The engine of every group that `group_engines` does not name.
     pub engine: EngineKind,
-    /// How many groups share the keys.
+    /// Number of shards.
     pub shards: u32,
-    /// The groups that have another engine.
+    /// The groups whose engine differs from `engine`.
     pub group_engines: BTreeMap<GroupId, EngineKind>,
-    /// The command that runs it again.
+    /// The command that replays the run.
     pub replay: String,
-    /// Who attacked, by place, and how.
+    /// The attack of each Byzantine validator, by node index.
     pub attackers: BTreeMap<usize, Attack>,
-    /// How often an attacker was accused, with proof.
+    /// Number of valid equivocation reports against attackers.
     pub accusations: u64,
-    /// The newest heights of all groups, added up.
+    /// Sum of the heights of all groups.
     pub blocks: u64,
-    /// The highest round, view or term that an honest validator was in, added up over groups; the epoch starts from 0.
+    /// The highest round, view or term of an honest validator, summed over groups. Each epoch starts at 0.
     pub views: u64,
-    /// Transactions that a node told a client are committed.
+    /// Number of transactions acknowledged as committed.
     pub transactions: usize,
-    /// Batches of transactions that honest nodes wrote down.
+    /// Number of transaction batches written by honest nodes.
     pub batches: u64,
-    /// Messages that arrived.
+    /// Number of messages delivered.
     pub messages: u64,
-    /// Messages between groups of a node that arrived before the heal.
+    /// Number of cross-group messages delivered before the heal.
     pub crossings: u64,
-    /// How transactions that span groups ended.
+    /// Outcomes of cross-shard transactions.
     pub across: Across,
-    /// What each other group committed while one stood still.
+    /// Transactions that each other group committed while one group was stalled.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub beside_stall: BTreeMap<GroupId, Beside>,
-    /// How often the configuration was changed; 0 unless the root group runs.
+    /// Number of configuration changes; 0 unless the root group runs.
     pub changes: u64,
-    /// How often all balances were read at once.
+    /// Number of completed snapshots of all balances.
     pub snapshots: usize,
-    /// The longest that a transaction across groups held keys, in milliseconds of block time.
+    /// Longest time that a cross-shard transaction held locks, in milliseconds of block time.
     pub longest_lock_ms: u64,
-    /// Crashes of single nodes.
+    /// Number of node crashes.
     pub crashes: u64,
-    /// How often each kind of fault began.
+    /// Number of injections of each kind of fault.
     pub faults: BTreeMap<FaultKind, u64>,
-    /// Virtual time, milliseconds.
+    /// Duration of the run, in virtual milliseconds.
     pub virtual_ms: u64,
-    /// How long after the heal everything was well again, in virtual milliseconds.
+    /// Time from the heal to full recovery, in virtual milliseconds; `None` if the run did not recover.
     pub well_after_ms: Option<u64>,
-    /// Whether enough blocks were decided in every group under enough kinds of fault for the run to say something.
+    /// Whether the run is meaningful. With random faults, every shard must have decided enough blocks under enough
+    /// kinds of fault.
     pub counts: bool,
-    /// The hash of all that happened: the same for the same seed.
+    /// Hash of all events; identical for the same scenario and seed.
     pub trace: String,
-    /// The first promise that did not hold.
+    /// The first violated invariant.
     pub violation: Option<Violation>,
-    /// Where nodes stood in the pipeline, in order, where places of it are enumerated.
+    /// The crash points that nodes passed, in order, if the run enumerates pipeline crash points.
     #[serde(skip)]
     pub places: Vec<(usize, Step)>,
-    /// The crash at one of them.
+    /// The planned pipeline crash, if it occurred.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub crashed: Option<Crashed>,
-    /// What a scenario wanted to be seen; its verdict shows it.
+    /// The observations that a scenario file asked for, which appear in its verdict.
     #[serde(skip)]
     pub course: Course,
-    /// How fast the network would be, where that was to be told.
+    /// The predicted performance, if this was a prediction run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prediction: Option<Prediction>,
 }
 
-/// How transactions that span groups ended.
+/// Counts of cross-shard transactions by outcome.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Across {
-    /// Applied in all their groups.
+    /// Applied in all participating shards.
     pub applied: usize,
-    /// Given up because other transactions held keys that they wanted.
+    /// Aborted because of a lock conflict.
     pub conflicts: usize,
-    /// Given up because not every group answered in time.
+    /// Aborted because a shard did not respond before the deadline.
     pub late: usize,
-    /// Without effect for any other reason.
+    /// Failed or aborted for any other reason.
     pub failed: usize,
 }
 
-/// What a group committed while another one stood still, told then.
+/// Counts of the transactions that a group reported committed while another group was stalled.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Beside {
-    /// Transactions of this group alone.
+    /// Single-shard transactions.
     pub alone: usize,
-    /// Transactions that this group coordinated and that did not need the one that stood still.
+    /// Cross-shard transactions that this group coordinated and that did not involve the stalled group.
     pub across: usize,
 }
 

@@ -1,4 +1,4 @@
-//! Runs scenarios: one by one, or many on several threads. A run itself knows no threads.
+//! Entry points that run one scenario, or many in parallel. Each run is single-threaded.
 
 use super::check::{Broken, Promise};
 use super::report::Report;
@@ -10,14 +10,14 @@ use std::sync::Mutex;
 use std::sync::PoisonError;
 use std::sync::mpsc::channel;
 
-/// Runs a scenario to its end, or to the first promise that does not hold.
+/// Runs a scenario to its end or to the first violated invariant.
 ///
 /// # Errors
-/// If the scenario can't be run.
+/// If the scenario is invalid.
 pub fn run(scenario: &Scenario) -> Result<Report, CannotRun> {
     scenario.check()?;
     let mut world = World::new(scenario.clone());
-    // A panic is a finding like any other: it must not hide the seed and the events that led to it.
+    // Report a panic as a violation, so that the seed and the preceding events are not lost.
     if let Err(panic) = catch_unwind(AssertUnwindSafe(|| world.run())) {
         world.note(Err(Broken { promise: Promise::NoPanic, what: text_of(panic.as_ref()) }));
     }
@@ -29,11 +29,10 @@ fn text_of(panic: &(dyn Any + Send)) -> String {
     text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "a panic without text".into())
 }
 
-/// Runs scenarios on this many threads, taking the next whenever a thread is free, and hands each report over as it
-/// comes, in no order.
+/// Runs scenarios on a pool of `threads` threads and passes each report to `each`, in completion order.
 ///
 /// # Errors
-/// If one of them can't be run; none is begun after it.
+/// If a scenario is invalid. The thread that drew it stops; other threads continue with the remaining scenarios.
 pub fn run_all<I>(scenarios: I, threads: usize, each: &mut dyn FnMut(Report)) -> Result<(), CannotRun>
 where
     I: IntoIterator<Item = Scenario>,
@@ -51,7 +50,7 @@ where
                 for scenario in std::iter::from_fn(next) {
                     let result = scenario.and_then(|scenario| run(&scenario));
                     let ends = result.is_err();
-                    // Nobody listens any more if the caller gave up.
+                    // Sending fails if the caller has stopped receiving.
                     if sender.send(result).is_err() || ends {
                         return;
                     }

@@ -1,4 +1,4 @@
-//! The description of a run. Everything that happens in it follows from this.
+//! The scenario: a description that fully determines a run.
 
 use super::check::Promise;
 #[cfg(feature = "planted-faults")]
@@ -15,65 +15,67 @@ use witan_replica::attack::Attack;
 use witan_types::genesis::MAX_GROUPS;
 use witan_types::{EngineKind, FaultModel, GroupId, Scheme};
 
-/// The first group that holds keys; the only one unless a scenario has several.
+/// The first shard, and the only one unless the scenario has several.
 pub(super) const GROUP: GroupId = GroupId(1);
-/// The time of the base block, Unix milliseconds.
+/// The genesis block's time, in Unix milliseconds.
 pub(super) const GENESIS_MS: u64 = 1_700_000_000_000;
-/// The most that a transaction lives while faults come and go, in milliseconds; below what genesis allows by more than clocks differ.
+/// Maximum transaction lifetime during the fault phase, in milliseconds. It is below the genesis limit by more than the
+/// clock skew.
 pub(super) const LIFETIME_MS: u64 = 14_000;
-/// What one lives that has to be committed after all faults: whatever came before it and wants the same keys has its turn or expires
-/// first. Below what genesis allows; clocks agree again by then.
+/// Lifetime of a transaction that must commit after the heal, in milliseconds. Earlier transactions on the same keys
+/// finish or expire first. It can be closer to the genesis limit because injected clock skew has ended.
 pub(super) const LASTING_MS: u64 = LIFETIME_MS + 4_500;
 /// One seed in this many uses real signatures.
 const REAL_SIGNATURES: u64 = 20;
-/// Attackers are drawn apart from everything else in a run.
+/// Seed mask that gives attacker selection its own random stream.
 const ATTACKERS: u64 = 0x6174_7461_636b;
 
-/// Whether disks keep their word.
+/// The durability behaviour of the simulated disks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Disks {
-    /// What a disk calls durable survives.
+    /// Writes that were reported durable survive crashes.
     #[default]
     Honest,
-    /// So it does, but whoever runs the first validator moves its ledger away after each crash, as one does with a damaged one.
+    /// Like `Honest`, but the first validator's ledger is removed after each crash, as an operator would remove a
+    /// damaged one.
     LoseLedger,
-    /// A planted fault: consensus records that the disk called durable are lost in a crash.
+    /// A mutant: a crash loses consensus records that were reported durable.
     ForgetRecords,
-    /// A planted fault: the host says that records are durable before the disk has synced them.
+    /// A mutant: the host reports records as durable before they are synced.
     ReportEarly,
 }
 
 impl Disks {
-    /// Whether what a disk calls durable is there after a crash, unless somebody takes it away.
+    /// Whether durable writes survive a crash, apart from deliberate removal.
     pub(super) fn keep_their_word(self) -> bool {
         matches!(self, Disks::Honest | Disks::LoseLedger)
     }
 
-    /// Those of one node.
+    /// Returns the behaviour of one node's disk.
     pub(super) fn of(self, node: usize) -> Disks {
         if self == Disks::LoseLedger && node != 0 { Disks::Honest } else { self }
     }
 }
 
-/// Whether a node hands on between its groups what one of them says to another until that one has heard it.
+/// The retransmission behaviour for cross-group messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Relays {
-    /// It is offered again and again.
+    /// A message is retransmitted until the target group has received it.
     #[default]
     Patient,
-    /// A planted fault: it is offered once, and what is lost then stays lost.
+    /// A mutant: a message is sent once, so a loss is permanent.
     OfferOnce,
 }
 
-/// How the signatures of a run are made and judged.
+/// The choice of signature scheme for a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Signatures {
-    /// By ed25519.
+    /// Ed25519 signatures.
     Real,
-    /// By hashes that anyone could make and that cost nothing: enough while nobody forges any.
+    /// Cheap, forgeable hashes, which suffice as long as no attacker forges them.
     StandIn,
-    /// Real ones for one seed in twenty, stand-ins for the others.
+    /// Real signatures for one seed in twenty, stand-ins for the others.
     #[default]
     Mixed,
 }
@@ -101,15 +103,15 @@ impl FromStr for Signatures {
     }
 }
 
-/// Who attacks in a run.
+/// The Byzantine behaviour in a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Attacks {
-    /// Nobody.
+    /// All validators are honest.
     #[default]
     None,
-    /// As many validators as the group withstands; how follows from the seed.
+    /// As many validators as the group tolerates are Byzantine, with attacks drawn from the seed.
     Drawn,
-    /// As many, all in this way.
+    /// As many validators as the group tolerates are Byzantine, all with this attack.
     All(Attack),
 }
 
@@ -121,68 +123,68 @@ impl FromStr for Attacks {
     }
 }
 
-/// What to simulate.
+/// The complete configuration of a simulated run.
 #[derive(Clone, Debug)]
 pub struct Scenario {
-    /// Where all chance comes from.
+    /// The seed of all randomness.
     pub seed: u64,
-    /// How many validators; at least one.
+    /// Number of validators; at least one.
     pub nodes: usize,
-    /// How many nodes that follow without voting.
+    /// Number of non-voting followers.
     pub followers: usize,
-    /// How many groups share the keys.
+    /// Number of shards.
     pub shards: u32,
-    /// Whether the root group runs beside them, and operators change the parameters of all.
+    /// Whether the root group runs too, with operators that change the parameters of all groups.
     pub root: bool,
-    /// The members of single groups, by the places of validators, ascending; all are members of any other. A node hosts
-    /// the groups that it is a member of, and one that follows without voting hosts all.
+    /// Per-group membership, as ascending validator indexes; an unlisted group includes all validators. A validator
+    /// hosts the groups that it is a member of, and a follower hosts all groups.
     pub members: BTreeMap<GroupId, Vec<u16>>,
     /// The consensus engine of every group that `engines` does not name.
     pub engine: EngineKind,
-    /// The engines of single groups.
+    /// Per-group engine overrides.
     pub engines: BTreeMap<GroupId, EngineKind>,
-    /// How signatures are made and judged.
+    /// The signature scheme.
     pub scheme: Scheme,
-    /// Who attacks.
+    /// The Byzantine behaviour.
     pub attacks: Attacks,
-    /// Whether disks keep their word.
+    /// The durability behaviour of the disks.
     pub disks: Disks,
-    /// Whether messages between groups are offered until they are heard.
+    /// The retransmission behaviour for cross-group messages.
     pub relays: Relays,
-    /// What goes wrong.
+    /// The faults and workload.
     pub plan: Plan,
-    /// A mistake planted in the rules of an engine, on every validator and in every group that runs it.
+    /// A mutant of an engine's rules, applied on every validator in every group that runs that engine.
     #[cfg(feature = "planted-faults")]
     pub rule_fault: Option<RuleFault>,
-    /// A mistake planted in the two-phase commit of every group on every node.
+    /// A mutant of two-phase commit, applied in every group on every node.
     #[cfg(feature = "planted-faults")]
     pub ledger_fault: Option<witan_ledger::two_phase::PlantedFault>,
-    /// A mistake planted in every replica.
+    /// A mutant of the replica's logic, applied to every replica.
     #[cfg(feature = "planted-faults")]
     pub replica_fault: Option<witan_replica::PlantedFault>,
-    /// Promises that are not looked after: to see which others a planted fault breaks.
+    /// Invariants whose violations are ignored, to find out which others a mutant violates.
     pub unchecked: BTreeSet<Promise>,
 }
 
-/// Why a scenario can't be run.
+/// The reason that a scenario is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CannotRun {
-    /// The engine trusts its members not to lie.
+    /// Attacks were requested for an engine that tolerates only crash faults.
     #[error("{0} trusts its members not to lie: it has no defence against attackers to try")]
     Trusting(EngineKind),
-    /// So few validators withstand no attacker.
+    /// There are too few validators to tolerate a Byzantine one.
     #[error("{0} validators withstand no attacker: at least 4 do")]
     TooFew(usize),
-    /// No group, or more than a network can have.
+    /// The shard count is zero or above the maximum.
     #[error("{0} groups: 1 to {most} are possible", most = MAX_GROUPS - 1)]
     Shards(u32),
-    /// An engine or members for a group that is not there.
+    /// An engine or membership is configured for a group that does not exist.
     #[error("there is no group {0}: they are 0 (root) to {1}")]
     NoGroup(GroupId, u32),
-    /// Members that are no validators, or none.
+    /// A group's member list is empty, is not ascending or names an unknown validator, or the group is the root group.
     #[error("the members of group {0} must be some of n0 to n{1}")]
     Members(GroupId, usize),
-    /// Attackers lie in one group only.
+    /// Attacks were requested with more than one group.
     #[error("attackers know how to attack one group alone: {0} groups run without attackers only")]
     AttackedShards(u32),
 }
@@ -231,8 +233,8 @@ impl fmt::Display for Scenario {
 }
 
 impl Scenario {
-    /// The run of a seed with this many validators, and one node that follows them. Most seeds use signatures that
-    /// cost nothing, a fixed share real ones.
+    /// Creates the default scenario for a seed, with `nodes` validators and one follower. Most seeds use stand-in
+    /// signatures; a fixed fraction uses real ones.
     pub fn of(seed: u64, nodes: usize) -> Scenario {
         Scenario {
             seed,
@@ -258,25 +260,25 @@ impl Scenario {
         }
     }
 
-    /// The same with another engine.
+    /// Sets the default engine.
     #[must_use]
     pub fn with(self, engine: EngineKind) -> Scenario {
         Scenario { engine, ..self }
     }
 
-    /// The same with several groups that share the keys.
+    /// Sets the number of shards.
     #[must_use]
     pub fn sharded(self, shards: u32) -> Scenario {
         Scenario { shards, ..self }
     }
 
-    /// The same with the root group, whose operators change the parameters.
+    /// Enables the root group, whose operators change the parameters.
     #[must_use]
     pub fn rooted(self) -> Scenario {
         Scenario { root: true, ..self }
     }
 
-    /// The same with one group for each of these lists of members, which are places of validators, ascending.
+    /// Creates one shard per member list. Each list contains ascending validator indexes.
     #[must_use]
     pub fn among(self, members: &[&[u16]]) -> Scenario {
         let members: BTreeMap<GroupId, Vec<u16>> =
@@ -284,35 +286,35 @@ impl Scenario {
         Scenario { shards: u32::try_from(members.len()).unwrap_or(u32::MAX), members, ..self }
     }
 
-    /// The same with these engines for the groups that it has, one after another and over again.
+    /// Assigns these engines to the current shards, round-robin.
     #[must_use]
     pub fn mixed(self, engines: &[EngineKind]) -> Scenario {
         let engines = self.groups().zip(engines.iter().copied().cycle()).collect();
         Scenario { engines, ..self }
     }
 
-    /// The same with other things going wrong than those that the seed draws.
+    /// Sets the fault plan.
     #[must_use]
     pub fn planned(self, plan: Plan) -> Scenario {
         Scenario { plan, ..self }
     }
 
-    /// The same with attackers.
+    /// Sets the Byzantine behaviour.
     #[must_use]
     pub fn under(self, attacks: Attacks) -> Scenario {
         Scenario { attacks, ..self }
     }
 
-    /// The same with other signatures.
+    /// Sets the signature scheme.
     #[must_use]
     pub fn signed(self, signatures: Signatures) -> Scenario {
         Scenario { scheme: signatures.of(self.seed), ..self }
     }
 
-    /// Whether it can be run here.
+    /// Validates the scenario.
     ///
     /// # Errors
-    /// If not, why.
+    /// The first reason that it cannot run.
     pub fn check(&self) -> Result<(), CannotRun> {
         if !usize::try_from(self.shards).is_ok_and(|shards| (1..MAX_GROUPS).contains(&shards)) {
             return Err(CannotRun::Shards(self.shards));
@@ -338,12 +340,12 @@ impl Scenario {
         }
     }
 
-    /// The groups that hold keys.
+    /// Returns the IDs of the shards.
     pub fn groups(&self) -> impl Iterator<Item = GroupId> + use<> {
         (1..=self.shards).map(GroupId)
     }
 
-    /// All groups that run: the root group among them, if it does.
+    /// Returns all running groups, including the root group if it is enabled.
     pub(super) fn running(&self) -> impl Iterator<Item = GroupId> + use<> {
         self.root.then_some(GroupId::ROOT).into_iter().chain(self.groups())
     }
@@ -354,7 +356,7 @@ impl Scenario {
         group != GroupId(0) && ascending && places.last().is_some_and(|last| usize::from(*last) < self.nodes)
     }
 
-    /// The place of a validator among the members of a group, if it is one.
+    /// Returns a node's validator index within a group, if it is a member.
     pub(super) fn place_in(&self, group: GroupId, at: usize) -> Option<u16> {
         let at = u16::try_from(at).ok().filter(|_| at < self.nodes)?;
         match self.members.get(&group) {
@@ -363,7 +365,7 @@ impl Scenario {
         }
     }
 
-    /// Whether the node at a place hosts a group: as a member, or because it follows without voting.
+    /// Whether a node hosts a group, as a member or as a follower.
     pub(super) fn is_hosted(&self, group: GroupId, at: usize) -> bool {
         at >= self.nodes || self.place_in(group, at).is_some()
     }
@@ -372,18 +374,18 @@ impl Scenario {
         self.engines.get(&group).copied().unwrap_or(self.engine)
     }
 
-    /// The groups whose engine is not the one of all others.
+    /// Returns the groups whose engine differs from the default.
     pub(super) fn other_engines(&self) -> BTreeMap<GroupId, EngineKind> {
         let named = self.engines.iter().filter(|(_, engine)| **engine != self.engine);
         named.map(|(group, engine)| (*group, *engine)).collect()
     }
 
-    /// How a group speaks.
+    /// Returns the type-erased support for a group's engine.
     pub(super) fn speech(&self, group: GroupId) -> &'static dyn Speech {
         speech(self.engine_of(group))
     }
 
-    /// The mistake that a group's engine makes.
+    /// Returns the mutant that applies to a group's engine, if any.
     #[cfg(feature = "planted-faults")]
     pub(super) fn rule_fault_of(&self, group: GroupId) -> Option<RuleFault> {
         self.rule_fault.filter(|fault| fault.engine() == self.engine_of(group))
@@ -393,9 +395,10 @@ impl Scenario {
         self.genesis().committee(GROUP).map_or(0, |committee| committee.max_faulty())
     }
 
-    /// How many bytes of transactions travel in a batch: with nothing planted every single one does in half of the seeds, and wherever
-    /// crashes in the pipeline are enumerated. The seeds of the other tests are chosen for what happens in them at the pace of few
-    /// transactions.
+    /// Returns the size threshold for disseminating transactions in a batch.
+    ///
+    /// Pipeline crash enumeration batches every transaction, and so do half of the seeds without mutants. Runs with
+    /// mutants keep the default, because their seeds were chosen for their behaviour at a low transaction rate.
     pub(super) fn min_batch_bytes(&self) -> usize {
         #[cfg(feature = "planted-faults")]
         let is_planted =
@@ -432,7 +435,7 @@ impl Scenario {
         attackers
     }
 
-    /// Validators and followers.
+    /// Returns the number of nodes, validators and followers together.
     pub fn all_nodes(&self) -> usize {
         self.nodes.saturating_add(self.followers)
     }

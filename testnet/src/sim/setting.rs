@@ -1,4 +1,4 @@
-//! The network that a scenario runs: its genesis, and everybody's keys.
+//! The network that a scenario runs on: genesis, keys and limits.
 
 use super::check::MEMPOOL;
 use super::flood;
@@ -10,11 +10,11 @@ use witan_ledger::{Limits, first_owner, slot_of};
 use witan_types::genesis::{GenesisBalance, GenesisGroup, GenesisValidator, Operators, Parameters};
 use witan_types::{Account, EngineKind, Genesis, GroupId, Hash, Key, NodeId, SecretKey, sha256};
 
-/// Clients' accounts in each group.
+/// Number of client accounts per shard.
 const ACCOUNTS: usize = 6;
-/// What each account has at first.
+/// Initial balance of each account.
 const BALANCE: u128 = 1_000;
-/// How many operators there are where the root group runs, and how many of them have to agree.
+/// Number of operators in a run with the root group, and (`THRESHOLD`) the approvals that a change needs.
 const OPERATORS: usize = 3;
 const THRESHOLD: u16 = 2;
 
@@ -27,7 +27,7 @@ impl Scenario {
         SecretKey::from_seed(named_hash("validator", place).0).under(self.scheme)
     }
 
-    /// Those who may change the configuration.
+    /// Returns the operators' keys; empty without the root group.
     pub(super) fn operator_keys(&self) -> Vec<SecretKey> {
         let key = |place| SecretKey::from_seed(named_hash("operator", place).0).under(self.scheme);
         if self.root { (0..OPERATORS).map(key).collect() } else { Vec::new() }
@@ -39,7 +39,7 @@ impl Scenario {
         Operators { accounts: keys.iter().map(|key| Account(key.public())).collect(), threshold }
     }
 
-    /// The clients whose accounts a group holds.
+    /// Returns the keys of the clients whose accounts belong to `group`.
     pub(super) fn client_keys(&self, genesis: &Genesis, group: GroupId) -> Vec<SecretKey> {
         let key = |place| SecretKey::from_seed(named_hash("client", place).0).under(self.scheme);
         let is_of_group = |key: &SecretKey| {
@@ -49,7 +49,8 @@ impl Scenario {
         (0..).map(key).filter(is_of_group).take(ACCOUNTS).collect()
     }
 
-    /// Time-outs are short, so that much happens in little virtual time.
+    /// Returns the chain parameters. Except in predictions, timeouts are short, so that much happens in little virtual
+    /// time.
     pub(super) fn parameters(&self) -> Parameters {
         if let Plan::Prospect(_) = self.plan {
             return Parameters::default();
@@ -74,22 +75,22 @@ impl Scenario {
         }
     }
 
-    /// How many transactions may wait on a node.
+    /// Returns the mempool limits of each replica.
     pub(super) fn mempool(&self) -> Limits {
         match self.plan {
-            // Few accounts sign all of the load.
+            // A few accounts sign the whole load, so lift the per-signer limit.
             Plan::Prospect(_) => Limits { max_per_signer: usize::MAX, ..Limits::default() },
             Plan::Flood(flood) => flood.mempool(),
             _ => MEMPOOL,
         }
     }
 
-    /// How long things take that chance alone decides.
+    /// Returns the ranges of the random delays.
     pub(super) fn pace(&self) -> Pace {
         if let Plan::Prospect(_) = self.plan { Pace::REAL } else { Pace::WILD }
     }
 
-    /// Machines on which work takes time, if it is to.
+    /// Returns the hardware model, which is empty except in predictions.
     pub(super) fn machines(&self) -> Machines {
         match &self.plan {
             Plan::Prospect(prospect) => Machines::new(prospect.hardware),

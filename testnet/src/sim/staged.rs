@@ -1,29 +1,31 @@
-//! Faults of the shared vocabulary while they last, as scenarios stage them. Nodes are named by place; only lines may
-//! still name a leader, who is followed as it changes.
+//! The active faults of a scenario file, in the vocabulary of `crate::faults`.
+//!
+//! Targets are resolved to node indexes, except in link faults, which may name a group's leader and follow it as it
+//! changes.
 
 use crate::faults::{DiskTrouble, Fault, Line, Who};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use witan_types::GroupId;
 
-/// How much later than its place in the line something arrives that is overtaken; microseconds.
+/// Extra delay of a reordered message, in microseconds.
 const OVERTAKEN_US: u64 = 60_000;
 
-/// The faults that last, by their number in the timetable.
+/// The active faults, by their index in the timetable.
 #[derive(Debug, Default)]
 pub(super) struct Staged {
     active: BTreeMap<usize, Fault>,
-    /// Nodes whose process ended because its disk failed; they stay down until that is over.
+    /// Nodes that exited because their disk failed; they stay down until the disk fault ends.
     ended: BTreeSet<usize>,
     lanes: BTreeMap<(usize, usize), Lane>,
 }
 
-/// How one node's line to another stands, while something is wrong with it.
+/// The state of a degraded link in one direction.
 #[derive(Clone, Copy, Debug, Default)]
 struct Lane {
-    /// When the newest message that keeps its place arrives.
+    /// Arrival time of the latest in-order message.
     newest_us: u64,
-    /// Until when earlier messages take up its width.
+    /// Time until which earlier messages occupy the link's bandwidth.
     busy_us: u64,
 }
 
@@ -50,7 +52,7 @@ impl Staged {
         self.active.values()
     }
 
-    /// Whether what one says does not reach the other.
+    /// Whether messages from `from` to `to` are dropped.
     pub(super) fn is_cut(&self, from: usize, to: usize) -> bool {
         self.all().any(|fault| match fault {
             Fault::Isolate { nodes } => has(nodes, from) || has(nodes, to),
@@ -74,7 +76,7 @@ impl Staged {
         self.all().any(|fault| matches!(fault, Fault::Pause { nodes } if has(nodes, at)))
     }
 
-    /// How wrong the node's wall clock is, in milliseconds.
+    /// Returns the node's injected clock skew, in milliseconds.
     pub(super) fn skew(&self, at: usize) -> i64 {
         let skew = |fault: &Fault| match fault {
             Fault::Clock { nodes, offset_ms } if has(nodes, at) => *offset_ms,
@@ -90,7 +92,7 @@ impl Staged {
         })
     }
 
-    /// How much longer each sync of the node's disk takes, in microseconds.
+    /// Returns the extra duration of each sync on the node's disk, in microseconds.
     pub(super) fn sync_takes_longer(&self, at: usize) -> u64 {
         let longer = self.troubles(at).map(|trouble| match trouble {
             DiskTrouble::Slow(delay) => micros(delay.0),
@@ -99,24 +101,24 @@ impl Staged {
         longer.fold(0, u64::saturating_add)
     }
 
-    /// What keeps the node's disk from any further write.
+    /// Returns the fault that makes the node's disk reject writes, if any.
     pub(super) fn fails(&self, at: usize) -> Option<DiskTrouble> {
         self.troubles(at).find(|trouble| !matches!(trouble, DiskTrouble::Slow(_)))
     }
 
-    /// The node's process ended because of that.
+    /// Records that the node exited because of a disk fault.
     pub(super) fn ends(&mut self, at: usize) {
         self.ended.insert(at);
     }
 
-    /// Whether one group is kept from hearing another.
+    /// Whether cross-group messages from `from` to `to` are dropped.
     pub(super) fn is_unheard(&self, from: GroupId, to: GroupId) -> bool {
         self.all().any(
             |fault| matches!(fault, Fault::TwoPhase { from: one, to: other } if (*one, *other) == (from, to)),
         )
     }
 
-    /// What the line from one node to another does to a message; `leads` says whether a node leads a group by now.
+    /// Returns the combined link faults from one node to another. `leads` tests whether a node currently leads a group.
     pub(super) fn line(
         &self,
         from: usize,
@@ -147,8 +149,8 @@ impl Staged {
         })
     }
 
-    /// When a message of so many bytes that would take `takes_us` arrives over a bad line, counted from now. One that is
-    /// overtaken lets those behind it pass; all others keep their order.
+    /// Returns a message's delay on a degraded link, in microseconds from now. Later messages may pass one that is
+    /// marked `overtaken`; all others stay in order.
     pub(super) fn arrives(&mut self, lane: (usize, usize), line: &Line, sent: Sent) -> u64 {
         let lane = self.lanes.entry(lane).or_default();
         let Sent { now_us, takes_us, bytes, overtaken } = sent;
@@ -164,22 +166,22 @@ impl Staged {
     }
 }
 
-/// A message that starts over a bad line.
+/// A message that enters a degraded link.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sent {
     pub(super) now_us: u64,
-    /// How long it would take without the line's delay and width, jitter included.
+    /// Latency including jitter, but excluding the link's fixed delay and bandwidth limit.
     pub(super) takes_us: u64,
     pub(super) bytes: usize,
     pub(super) overtaken: bool,
 }
 
-/// The lesser of two rates, of which 0 is none.
+/// Returns the lower of two rate limits, where 0 means unlimited.
 fn narrower(one: u32, other: u32) -> u32 {
     if one == 0 || other == 0 { one.max(other) } else { one.min(other) }
 }
 
-/// In microseconds.
+/// Converts a duration to microseconds, saturating.
 pub(super) fn micros(time: Duration) -> u64 {
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }

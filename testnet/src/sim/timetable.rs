@@ -1,4 +1,4 @@
-//! Faults at given times, as a scenario has them: what begins and ends when, and what is to be seen of it.
+//! Timetables: the fault schedule of a scenario file, and the observations collected for its verdict.
 
 use super::attack::Lies;
 use super::plan::Plan;
@@ -17,30 +17,30 @@ use witan_replica::{GroupStatus, Now};
 use witan_types::GroupId;
 use witan_types::genesis::Parameters;
 
-/// How long nodes have to meet before the times of a scenario count; microseconds.
+/// Time for the nodes to connect before the timetable's clock starts, in microseconds.
 const MEETING: u64 = 1_000_000;
 
-/// Faults at given times, and all else that a scenario wants of a run.
+/// The fault schedule and other run settings from a scenario file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Timetable {
-    /// The scenario's file, for the command that runs it again.
+    /// Path of the scenario file, for the replay command.
     pub file: String,
-    /// What goes wrong.
+    /// The faults, with their start and end times.
     pub faults: Vec<Timed>,
-    /// When everything heals.
+    /// The time at which all faults heal.
     pub lasts: Duration,
-    /// When the heights of all nodes are noted.
+    /// The times at which all validators' heights are sampled.
     pub looks: BTreeSet<Duration>,
-    /// What clients ask for; nothing until everything heals if there is none.
+    /// The client load; with `None`, nothing is submitted before the heal.
     pub load: Option<Load>,
-    /// The numbers that all validators share.
+    /// The chain parameters.
     pub parameters: Parameters,
-    /// Whether theory says that the chain forks: the run goes on after that, until everything heals.
+    /// Whether the faults are expected to fork the chain. If so, the run continues past the violation until the heal.
     pub forks: bool,
 }
 
 impl Timetable {
-    /// Who lies at some time, and how at first.
+    /// Returns every node that is Byzantine at some time, with its first listed attack.
     pub(super) fn attackers(&self) -> BTreeMap<usize, Attack> {
         let mut attackers = BTreeMap::new();
         for timed in &self.faults {
@@ -57,7 +57,7 @@ impl Timetable {
     }
 }
 
-/// A moment of a timetable. Faults are named by their place in it.
+/// A timetable event. Faults are identified by their index in the timetable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Moment {
     Begins(usize),
@@ -65,18 +65,18 @@ pub(super) enum Moment {
     Looks,
 }
 
-/// What was seen of a timetable.
+/// The observations from a timetable run.
 #[derive(Clone, Debug, Default)]
 pub struct Course {
-    /// The heights of all nodes, whenever they were wanted.
+    /// The validators' heights at each sampling time.
     pub samples: Vec<Sample>,
-    /// What happened, in order.
+    /// The event log, in order.
     pub notes: Vec<Note>,
-    /// Faults that never began, since the group whose leader they are for had none.
+    /// Faults that never started, because they target the leader of a group that had none.
     pub unbegun: Vec<String>,
-    /// How long each node led the first group before the heal, by place.
+    /// How long each node led the first shard before the heal, by node index.
     pub led: BTreeMap<usize, Duration>,
-    /// Faults that wait for a leader.
+    /// Faults that are waiting for a leader to be elected.
     waiting: BTreeSet<usize>,
 }
 
@@ -85,30 +85,30 @@ impl Scenario {
         if let Plan::Timetable(timetable) = &self.plan { Some(timetable) } else { None }
     }
 
-    /// The numbers that a timetable wants.
+    /// Returns the timetable's chain parameters.
     pub(super) fn timetabled_parameters(&self) -> Option<Parameters> {
         self.timetable().map(|timetable| timetable.parameters.clone())
     }
 
-    /// The pause between two clients that a timetable wants, on average; microseconds.
+    /// Returns the timetable's mean interval between transactions, in microseconds.
     pub(super) fn client_pause_us(&self) -> Option<u64> {
         let tps = self.timetable()?.load?.tps;
         Some(1_000_000_u64.checked_div(u64::from(tps)).unwrap_or(1_000_000))
     }
 
-    /// The share of what clients ask for that spans groups, as a timetable wants it; in percent.
+    /// Returns the timetable's percentage of cross-shard transactions.
     pub(super) fn across_percent(&self) -> Option<u64> {
         Some(u64::from(self.timetable()?.load?.cross_shard_percent))
     }
 
-    /// The command that runs a timetable again.
+    /// Returns the path of the scenario file, for the replay command.
     pub(super) fn file(&self) -> Option<&str> {
         self.timetable().map(|timetable| timetable.file.as_str())
     }
 }
 
 impl World {
-    /// Whether the run goes on although a promise is broken, as it had to be.
+    /// Whether the run continues after a violation, because the timetable expects a fork.
     pub(super) fn goes_on_broken(&self) -> bool {
         self.scenario.timetable().is_some_and(|timetable| timetable.forks)
     }
@@ -118,7 +118,7 @@ impl World {
         if timetable.load.is_some() {
             self.after(MEETING / 2, Happening::ClientWakes);
         }
-        // At one moment it is looked at first, and an end comes before a beginning.
+        // Insertion order breaks ties: samples first, then fault ends, then fault starts.
         for look in &timetable.looks {
             self.after(at(*look), Happening::Timetabled(Moment::Looks));
         }
@@ -142,14 +142,14 @@ impl World {
         }
     }
 
-    /// Faults that wait for a leader look for one again.
+    /// Retries the faults that are waiting for a leader.
     pub(super) fn look_for_leaders(&mut self) {
         for place in self.course.waiting.clone() {
             self.timed_begins(place);
         }
     }
 
-    /// Attributes the time since the last look to the first group's leader.
+    /// Attributes the last sampling interval to the first shard's leader.
     pub(super) fn count_leading_time(&mut self) {
         let is_measured = self.scenario.timetable().is_some() && self.healed_us.is_none();
         if let Some(leader) = is_measured.then(|| self.leader(GROUP)).flatten() {
@@ -163,7 +163,7 @@ impl World {
 
     fn timed_begins(&mut self, place: usize) {
         let Some(Timed { fault, .. }) = self.timed(place) else { return };
-        // A line follows its leader by itself.
+        // A link fault resolves its leader per message, so it stays unresolved here.
         let is_link = matches!(fault, Fault::Link { .. });
         let leader = |group| self.leader(group).and_then(|at| u16::try_from(at).ok());
         let resolved = if is_link { Ok(fault) } else { fault.resolve(&leader) };
@@ -204,7 +204,7 @@ impl World {
         }
     }
 
-    /// A second that just started hears of the connections that its first has had for long.
+    /// Notifies a newly started twin of the original's existing connections.
     fn tell_second(&mut self, first: usize) {
         let Some(second) = self.attackers.twins().second(first) else { return };
         for peer in (0..self.scenario.all_nodes()).filter(|peer| *peer != first) {
@@ -238,7 +238,8 @@ impl World {
         self.course.notes.push(Note { at, text });
     }
 
-    /// A disk that takes no write ends its node: it must not say what is not durable.
+    /// Stops the node if its disk rejects writes, since it must not send anything that is not durable. Returns whether
+    /// it did.
     pub(super) fn disk_ends(&mut self, at: usize) -> bool {
         let home = self.home(at);
         let Some(trouble) = self.faults.staged.fails(home) else { return false };
@@ -248,19 +249,19 @@ impl World {
         true
     }
 
-    /// How a group stands on a node that runs.
+    /// Returns a replica's status, if its node is running.
     fn status(&self, at: usize, group: GroupId) -> Option<GroupStatus> {
         let replica = self.nodes.get(at)?.groups.get(&group)?.replica.as_ref()?;
         Some(replica.group.status(Now { tick: Tick(Duration::ZERO), wall_ms: 0 }))
     }
 
-    /// Whether a node takes itself for the leader of a group.
+    /// Whether a node considers itself the leader of a group.
     pub(super) fn leads(&self, at: usize, group: GroupId) -> bool {
         let leader = self.status(at, group).and_then(|status| status.consensus?.leader);
         leader.is_some() && leader.map(|leader| leader.0) == self.scenario.place_in(group, at)
     }
 
-    /// Whom those who got furthest take for the leader of a group.
+    /// Returns a group's leader according to the validator with the highest view among those that know one.
     fn leader(&self, group: GroupId) -> Option<usize> {
         let engines = (0..self.scenario.nodes).filter_map(|at| self.status(at, group)?.consensus);
         let led = engines.filter_map(|engine| Some((engine.view, engine.leader?)));
@@ -268,7 +269,7 @@ impl World {
         (0..self.scenario.nodes).find(|at| self.scenario.place_in(group, *at) == Some(leader.0))
     }
 
-    /// How far every node that runs is in each of its groups.
+    /// Samples the height of every running validator in each of its groups.
     fn sample(&self) -> Sample {
         let mut standings = Vec::new();
         for at in 0..self.scenario.nodes {

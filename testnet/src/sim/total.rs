@@ -1,4 +1,4 @@
-//! Many runs together.
+//! Aggregate statistics over many runs.
 
 use super::report::Report;
 use serde::Serialize;
@@ -7,36 +7,36 @@ use std::fmt;
 use std::time::Duration;
 use witan_replica::attack::Attack;
 
-/// Sums over runs.
+/// Totals over a set of runs.
 #[derive(Clone, PartialEq, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Total {
-    /// Runs.
+    /// Number of runs.
     pub runs: u64,
-    /// Those in which enough happened to say something.
+    /// Number of runs with enough activity to be meaningful.
     pub counted: u64,
-    /// Those that broke a promise.
+    /// Number of runs that violated an invariant.
     pub violations: u64,
-    /// Blocks.
+    /// Number of blocks.
     pub blocks: u64,
-    /// The highest rounds, views or terms, added up.
+    /// Sum of the highest rounds, views or terms.
     pub views: u64,
-    /// Committed transactions.
+    /// Number of committed transactions.
     pub transactions: u64,
-    /// Messages that arrived.
+    /// Number of messages delivered.
     pub messages: u64,
-    /// How often each attack was played.
+    /// Number of attackers that used each attack.
     pub attacks: BTreeMap<Attack, u64>,
-    /// Proven accusations of attackers.
+    /// Number of valid equivocation reports against attackers.
     pub accusations: u64,
-    /// Virtual time, milliseconds.
+    /// Virtual time, in milliseconds.
     pub virtual_ms: u64,
-    /// Real time that all of it took, milliseconds; for whoever started the runs to say.
+    /// Elapsed real time in milliseconds, set by the caller through [`Total::took`].
     pub wall_ms: u64,
 }
 
 impl Total {
-    /// Adds a run.
+    /// Adds a run's report to the totals.
     pub fn add(&mut self, report: &Report) {
         self.runs += 1;
         self.counted += u64::from(report.counts);
@@ -50,17 +50,17 @@ impl Total {
         self.virtual_ms += report.virtual_ms;
     }
 
-    /// All of it took this long.
+    /// Sets the elapsed real time.
     pub fn took(&mut self, wall: Duration) {
         self.wall_ms = u64::try_from(wall.as_millis()).unwrap_or(u64::MAX);
     }
 
-    /// Whether every promise held, and every run says something.
+    /// Whether every run was meaningful and none violated an invariant.
     pub fn is_good(&self) -> bool {
         self.violations == 0 && self.counted == self.runs
     }
 
-    /// Runs an hour, at the pace of these.
+    /// Returns the rate of runs per hour of real time.
     pub fn seeds_per_hour(&self) -> u64 {
         self.runs.saturating_mul(3_600_000).checked_div(self.wall_ms).unwrap_or(0)
     }

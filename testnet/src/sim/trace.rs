@@ -1,6 +1,7 @@
-//! The trace of a run: a running hash over all events, and the newest events in full.
+//! The trace of a run: a running hash over all events, and the latest events in full.
 //!
-//! The hash takes numbers and wire bytes only, never a label or a `Debug` name, so renaming and rewording leave it unchanged.
+//! The hash takes numbers and wire bytes only, never a label or a `Debug` name, so renaming and rewording leave it
+//! unchanged.
 
 use super::engines::Speech;
 use super::world::How;
@@ -104,7 +105,7 @@ impl Line {
     }
 }
 
-/// A message in few words.
+/// Formats a message, truncated to 160 characters.
 fn name(speech: &dyn Speech, bytes: &[u8]) -> String {
     let full = match Message::decode(bytes) {
         Ok(Message::Engine(bytes)) => speech.message(&bytes),
@@ -114,20 +115,20 @@ fn name(speech: &dyn Speech, bytes: &[u8]) -> String {
     full.chars().take(160).collect()
 }
 
-/// An event that is kept to be shown.
+/// An event retained for the failure report.
 #[derive(Debug)]
 struct Kept {
     at_us: u64,
     node: usize,
-    /// Unless it is about the whole node.
+    /// `None` for an event that concerns the whole node.
     group: Option<GroupId>,
     line: Line,
 }
 
-/// Hash and newest events.
+/// The running hash and the latest events.
 #[derive(Debug)]
 pub(super) struct Trace {
-    /// How each group speaks.
+    /// The message and timer formatter of each group.
     speeches: BTreeMap<GroupId, &'static dyn Speech>,
     hash: u64,
     newest: VecDeque<Kept>,
@@ -138,12 +139,12 @@ impl Trace {
         Trace { speeches, hash: 0xcbf2_9ce4_8422_2325, newest: VecDeque::new() }
     }
 
-    /// Mixes a number in.
+    /// Mixes a number into the hash.
     pub(super) fn number(&mut self, number: u64) {
         self.hash = (self.hash ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15).rotate_left(29);
     }
 
-    /// Mixes bytes in, eight at a time, their length included.
+    /// Mixes the length and then the bytes into the hash, eight at a time.
     pub(super) fn bytes(&mut self, bytes: &[u8]) {
         self.number(bytes.len() as u64);
         for chunk in bytes.chunks(8) {
@@ -153,7 +154,7 @@ impl Trace {
         }
     }
 
-    /// Mixes in the mempool's answer to a transaction.
+    /// Mixes a transaction's admission result into the hash.
     pub(super) fn admission(&mut self, admission: &Admission) {
         let (code, number) = match admission {
             Admission::Pending => (0, 0),
@@ -169,12 +170,12 @@ impl Trace {
         self.number(number);
     }
 
-    /// An event: what happened, when, to which node.
+    /// Records an event that concerns a whole node.
     pub(super) fn event(&mut self, at_us: u64, node: usize, line: Line) {
         self.take(Kept { at_us, node, group: None, line });
     }
 
-    /// An event in one group of a node. Where there is only one, nothing names it.
+    /// Records an event in one group of a node. The group is hashed and shown only if the run has several.
     pub(super) fn event_in(&mut self, at_us: u64, node: usize, group: GroupId, line: Line) {
         self.take(Kept { at_us, node, group: Some(group), line });
     }
@@ -194,17 +195,17 @@ impl Trace {
         self.newest.push_back(kept);
     }
 
-    /// The group of an event, if there are several.
+    /// Returns an event's group, if the run has several.
     fn named(&self, kept: &Kept) -> Option<GroupId> {
         kept.group.filter(|_| self.speeches.len() > 1)
     }
 
-    /// The hash so far, as hex.
+    /// Returns the current hash in hex.
     pub(super) fn hash(&self) -> String {
         format!("{:016x}", self.hash)
     }
 
-    /// The newest events as text, oldest first.
+    /// Returns the latest events as text, oldest first.
     pub(super) fn newest(&self) -> Vec<String> {
         let line = |kept: &Kept| {
             let Kept { at_us, node, group, line } = kept;

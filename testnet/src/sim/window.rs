@@ -1,5 +1,5 @@
-//! Runs in which PBFT reaches the end of its window: the window is small, and ledgers postpone their syncs, so that a
-//! member's stable block lags behind what it has decided.
+//! Runs that exhaust PBFT's watermark window: the window is small, and ledgers postpone their syncs, so that a member's
+//! stable block lags behind its decided blocks.
 
 use super::disk::SharedStore;
 use super::faults::Fault;
@@ -17,13 +17,14 @@ use witan_types::EngineKind;
 const SMALL_WINDOW_SEEDS: u64 = 7;
 /// The largest small window, in heights.
 const LARGEST_SMALL_WINDOW: u64 = 3;
-/// The share of drawn faults that a ledger lag accompanies, in percent.
+/// Percentage of random faults that are accompanied by a ledger lag.
 const LAG_PERCENT: u64 = 25;
 /// How long a ledger postpones its syncs, in microseconds.
 const LAG: RangeInclusive<u64> = 500_000..=4_000_000;
 
 impl Scenario {
-    /// PBFT's window in heights, if this run shrinks it: one seed in seven does, with one group and drawn faults.
+    /// Returns PBFT's window in heights, if this run shrinks it. One seed in seven does, given a single group and
+    /// random faults.
     pub fn small_window(&self) -> Option<usize> {
         let is_eligible = self.plan == Plan::Drawn
             && self.running().eq([GROUP])
@@ -32,7 +33,7 @@ impl Scenario {
         usize::try_from(size).ok().filter(|_| is_eligible && self.seed.is_multiple_of(SMALL_WINDOW_SEEDS))
     }
 
-    /// Opens a PBFT replica with a window of `size` heights, and with the run's rule fault if it has one.
+    /// Opens a PBFT replica with a window of `size` heights, and with the run's mutant if it has one.
     pub(super) fn open_with_window(
         &self,
         open: Open<'_, SharedStore>,
@@ -51,7 +52,7 @@ impl Scenario {
 }
 
 impl World {
-    /// In a run with a small window, sometimes lets one validator's ledger lag.
+    /// In a run with a small window, randomly starts a ledger lag on one validator.
     pub(super) fn draw_ledger_lag(&mut self) {
         if self.scenario.small_window().is_none() || !self.random.chance(LAG_PERCENT) {
             return;

@@ -1,4 +1,4 @@
-//! The world: nodes, network and clocks behind one heap of events.
+//! The discrete-event loop and the state of a run: nodes, network, clocks and checkers.
 
 use super::attack::Attackers;
 use super::chain::Chain;
@@ -28,12 +28,12 @@ use witan_replica::attack::Attack;
 use witan_replica::{Now, Stretch, Timer, WriteSeq};
 use witan_types::{Envelope, Genesis, GroupId, Height, IdentifiedTransaction, NodeId};
 
-/// How often measures are taken, in microseconds.
+/// Interval of the periodic checks, in microseconds.
 pub(super) const LOOK_EVERY: u64 = 40_000;
-/// How long a forgetful attacker stays up, in microseconds.
+/// Uptime of an amnesia attacker between restarts, in microseconds.
 pub(super) const FORGETS_AFTER: std::ops::RangeInclusive<u64> = 300_000..=3_000_000;
 
-/// How a message travels.
+/// A message's delivery mode. Requests and responses carry the request ID.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum How {
     OneWay,
@@ -42,7 +42,8 @@ pub(super) enum How {
     Response(u64),
 }
 
-/// A message for the replica of a group on another node: from one of that group, or from one of another group.
+/// A network message for a replica of `group`. The sender is a replica of the same group or, for an envelope, of
+/// another.
 #[derive(Clone, Debug)]
 pub(super) struct Parcel {
     pub(super) from: usize,
@@ -51,17 +52,17 @@ pub(super) struct Parcel {
     pub(super) bytes: Arc<[u8]>,
 }
 
-/// Something that reaches one node.
+/// An event for one node.
 #[derive(Clone, Debug)]
 pub(super) enum What {
     Message(Parcel),
     PeerChanged(usize),
     Disk(Work),
-    /// One of its groups alone.
+    /// An event for one of the node's groups.
     Within(GroupId, Matter),
 }
 
-/// What the ledger's writer of a node is done with, or has to look at.
+/// A ledger writer event: a completed operation or the sync timer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Work {
     LedgerWritten,
@@ -69,7 +70,7 @@ pub(super) enum Work {
     SyncDue,
 }
 
-/// Something that reaches one group of a node from that node itself, or from a client.
+/// An event for one replica, from its own node or from a client.
 #[derive(Clone, Debug)]
 pub(super) enum Matter {
     Timer {
@@ -82,36 +83,36 @@ pub(super) enum Matter {
     Written(WriteSeq),
     LedgerDurable(WriteSeq),
     RequestExpired(u64),
-    /// What another group says, from its replica on this node.
+    /// A cross-group message from another group's replica on this node.
     Envelope(Arc<Envelope>),
     Submit(IdentifiedTransaction),
-    /// Some of a load whose speed is measured.
+    /// A bulk submission from a prediction or flood workload.
     Load(Vec<IdentifiedTransaction>),
 }
 
-/// Something that happens.
+/// An entry of the event queue.
 #[derive(Clone, Debug)]
 pub(super) enum Happening {
-    /// To a node, unless it crashed since: its life is numbered.
+    /// An event for a node, tagged with its incarnation so that a crash cancels it.
     At(usize, u64, What),
-    /// The same once the node has done what work it costs.
+    /// An `At` event whose modelled CPU time has elapsed.
     Done(usize, u64, What),
     ClientWakes,
     OperatorWakes,
-    /// What the plan of the run has for this moment.
+    /// The plan's next action is due.
     Planned,
-    /// Everything heals, in a run that does not draw its faults.
+    /// All faults heal, in a run without random faults.
     Heals,
     FaultBegins,
     FaultEnds(u64),
-    /// What a scenario has for this moment.
+    /// A timetable event.
     Timetabled(Moment),
-    /// An attacker comes back without its consensus records.
+    /// An amnesia attacker restarts without its consensus records.
     Forgets(usize),
     Look,
 }
 
-/// A whole run.
+/// The complete state of a run.
 #[derive(Debug)]
 pub(super) struct World {
     pub(super) scenario: Scenario,
@@ -121,46 +122,46 @@ pub(super) struct World {
     pub(super) pace: Pace,
     pub(super) machines: Machines,
     heap: BTreeMap<(u64, u64), Happening>,
-    /// Ascends: breaks ties in the heap, and numbers whatever needs a number.
+    /// A counter that breaks ties in the event queue and provides unique IDs.
     pub(super) numbers: u64,
     pub(super) nodes: Vec<Node>,
     pub(super) ids: Vec<NodeId>,
     pub(super) faults: Faults,
-    /// The connection between two nodes, the lower place first; each is numbered.
+    /// The ID of each open connection, keyed by its two node indexes, lower first.
     pub(super) links: BTreeMap<(usize, usize), u64>,
     pub(super) clients: Clients,
     pub(super) operators: Approving,
     pub(super) client_pause_us: u64,
     pub(super) attackers: Attackers,
     pub(super) trace: Trace,
-    /// Each group, over all nodes.
+    /// The checkers of each group.
     pub(super) chains: BTreeMap<GroupId, Chain>,
     pub(super) conservation: Conservation,
     pub(super) recorder: Recorder,
     pub(super) locking: Locking,
     pub(super) stall: StallWatch,
     pub(super) pipeline: Pipeline,
-    /// Messages between groups that reached a node.
+    /// Number of cross-group messages that reached a node before the heal.
     pub(super) crossings: u64,
-    /// What each node offered to each of its groups: of which group, and from which of its blocks. Kept only if relays
-    /// offer nothing again.
+    /// Envelopes already relayed, as (node, target group, source group, source height). Tracked only for the
+    /// `OfferOnce` mutant.
     pub(super) offered: BTreeSet<(usize, GroupId, GroupId, Height)>,
     pub(super) innocence: Innocence,
-    /// What a scenario wants to be seen.
+    /// The observations for a scenario file's verdict.
     pub(super) course: Course,
     pub(super) tally: Tally,
-    /// What a run foretells.
+    /// The result of a prediction run.
     pub(super) prediction: Option<Prediction>,
-    /// When all faults healed.
+    /// The time at which all faults healed.
     pub(super) healed_us: Option<u64>,
     pub(super) counts: bool,
     pub(super) batches: u64,
     pub(super) messages: u64,
     pub(super) crashes: u64,
     pub(super) violation: Option<Violation>,
-    /// Every node goes on after the heal, in every group.
+    /// Whether every group has recovered on every honest node after the heal.
     pub(super) well: bool,
-    /// The groups that were well at some moment after the heal.
+    /// The groups that were healthy at some point after the heal.
     pub(super) rested: BTreeSet<GroupId>,
     pub(super) done: bool,
 }
@@ -220,7 +221,7 @@ impl World {
         }
     }
 
-    /// Runs to the end, or to the first broken promise.
+    /// Runs to the end or to the first violated invariant.
     pub(super) fn run(&mut self) {
         self.follow_faults();
         self.begin_plan();
@@ -249,13 +250,13 @@ impl World {
         self.heap.insert((self.now_us.saturating_add(us), number), happening);
     }
 
-    /// Lets something happen to a node, unless it crashes before.
+    /// Schedules an event for a node. A crash cancels it.
     pub(super) fn after_at(&mut self, us: u64, at: usize, what: What) {
         let life = self.node(at).life;
         self.after(us, Happening::At(at, life, what));
     }
 
-    /// Lets something happen to one group of a node, unless the node crashes before.
+    /// Schedules an event for one group of a node. A crash cancels it.
     pub(super) fn after_within(&mut self, us: u64, at: usize, group: GroupId, matter: Matter) {
         self.after_at(us, at, What::Within(group, matter));
     }
@@ -265,7 +266,7 @@ impl World {
         &mut self.nodes[at]
     }
 
-    /// A group on a node.
+    /// Returns a node's state for a group that it hosts.
     pub(super) fn hosted(&mut self, at: usize, group: GroupId) -> &mut Hosted {
         self.node(at).groups.get_mut(&group).expect("only groups that the node hosts are asked for")
     }
@@ -275,37 +276,37 @@ impl World {
         self.nodes.get(at).is_some_and(|node| node.groups.contains_key(&group))
     }
 
-    /// The groups that a node hosts.
+    /// Returns the groups that a node hosts.
     pub(super) fn groups_of(&self, at: usize) -> Vec<GroupId> {
         self.nodes.get(at).map(|node| node.groups.keys().copied().collect()).unwrap_or_default()
     }
 
-    /// The nodes that host a group.
+    /// Returns the nodes that host a group.
     pub(super) fn hosts_of(&self, group: GroupId) -> Vec<usize> {
         (0..self.nodes.len()).filter(|at| self.hosts(*at, group)).collect()
     }
 
-    /// A group over all nodes.
+    /// Returns a group's checkers.
     pub(super) fn chain(&mut self, group: GroupId) -> &mut Chain {
         self.chains.get_mut(&group).expect("every group of the scenario has its chain")
     }
 
-    /// Whether the node follows the protocol: checkers look at no other.
+    /// Whether the node follows the protocol. Checkers ignore all other nodes.
     pub(super) fn is_honest(&self, at: usize) -> bool {
         self.attackers.is_honest(at)
     }
 
-    /// The places of the nodes that follow the protocol.
+    /// Returns the indexes of the honest nodes.
     pub(super) fn honest(&self) -> impl Iterator<Item = usize> {
         (0..self.nodes.len()).filter(|at| self.is_honest(*at))
     }
 
-    /// Whose machine a node stands on: faults hit that.
+    /// Returns the machine that a node runs on. Faults target machines, so they hit both twins.
     pub(super) fn home(&self, at: usize) -> usize {
         self.attackers.twins().home(at)
     }
 
-    /// Remembers the first promise that did not hold.
+    /// Records the first violation, ignoring the invariants that the scenario leaves unchecked.
     pub(super) fn note(&mut self, verdict: Verdict) {
         let Err(Broken { promise, what }) = verdict else { return };
         if self.violation.is_none() && !self.scenario.unchecked.contains(&promise) {
@@ -314,7 +315,7 @@ impl World {
         }
     }
 
-    /// The same, of what a checker saw in one group.
+    /// Like `note`, but names the group in the description if the run has several.
     pub(super) fn note_in(&mut self, group: GroupId, verdict: Verdict) {
         let several = self.scenario.shards > 1 || self.scenario.root;
         let named = |Broken { promise, what }| Broken { promise, what: format!("group {group}: {what}") };
@@ -338,7 +339,7 @@ impl World {
             Happening::Heals => {
                 self.counts = true;
                 self.prediction = self.foretell();
-                // A chain that has forked as it had to will not go on.
+                // A chain that forked as expected cannot recover, so skip the liveness check.
                 self.done = self.violation.is_some();
                 if !self.done {
                     self.heal();
@@ -355,7 +356,7 @@ impl World {
         }
     }
 
-    /// A node's clocks.
+    /// Returns a node's monotonic and wall-clock time.
     pub(super) fn clocks(&mut self, at: usize) -> Now {
         let skew = self.node(at).skew_ms.saturating_add(self.faults.skew(self.home(at)));
         let wall_ms = self.wall_ms().saturating_add_signed(skew);
@@ -364,7 +365,7 @@ impl World {
         Now { tick: Tick(Duration::from_micros(now_us.saturating_sub(started))), wall_ms }
     }
 
-    /// What a clock without error shows; the network is some seconds older than the run.
+    /// Returns the true wall-clock time. The run starts ten seconds after genesis.
     pub(super) fn wall_ms(&self) -> u64 {
         GENESIS_MS.saturating_add(10_000 + self.now_us / 1_000)
     }
@@ -376,7 +377,7 @@ fn attackers(scenario: &Scenario, places: &BTreeMap<usize, Attack>, genesis: &Ge
     if matches!(scenario.plan, Plan::Timetable(_)) { attackers.honest_at_first() } else { attackers }
 }
 
-/// A node on this machine, before it first starts.
+/// Creates a node on machine `home`, not yet started.
 fn node(scenario: &Scenario, home: usize, random: &mut Random) -> Node {
     let hosted = |group| Hosted {
         disk: Disk::new(scenario.disks.of(home), matches!(scenario.plan, Plan::CrashInPipeline(_))),
@@ -387,7 +388,7 @@ fn node(scenario: &Scenario, home: usize, random: &mut Random) -> Node {
     let drawn_ms = i64::try_from(random.below(2 * CLOCK_ERROR_MS)).unwrap_or(0) - CLOCK_ERROR_MS as i64;
     Node {
         life: 0,
-        // Clocks of scenarios are wrong by what they say, and by nothing else.
+        // Timetables and predictions have no baseline clock error; only explicit faults skew their clocks.
         skew_ms: if matches!(scenario.plan, Plan::Timetable(_) | Plan::Prospect(_)) { 0 } else { drawn_ms },
         process: None,
         stash: Vec::new(),

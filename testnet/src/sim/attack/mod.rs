@@ -1,5 +1,7 @@
-//! Who attacks in a run: up to as many validators as the group withstands; they never heal. What they do follows from the
-//! seed.
+//! The Byzantine validators of a run.
+//!
+//! A randomized run has as many as the group tolerates. Their behaviour derives from the seed and continues after
+//! faults heal.
 
 #[cfg(test)]
 mod tests;
@@ -14,68 +16,67 @@ use witan_consensus::engine::Instance;
 use witan_replica::attack::{Attack, Attacker, Letter, Said};
 use witan_types::{Epoch, Genesis, GroupId, NodeId, ValidatorIndex};
 
-/// What a node says in each of its groups instead of what its replica does.
+/// A Byzantine node's message rewriter for each of its groups.
 pub(super) type Lies = BTreeMap<GroupId, Attacker>;
 
-/// The attackers of a run, by place.
+/// The Byzantine nodes of a run.
 #[derive(Debug)]
 pub(super) struct Attackers {
-    /// What each does in each of its groups; nothing while it follows the protocol.
+    /// Behaviours by node index. An entry is empty while that node follows the protocol.
     attackers: BTreeMap<usize, Lies>,
     twins: Twins,
 }
 
 impl Attackers {
-    /// These; `nodes` is how many nodes run without twins.
+    /// Creates the set; `nodes` is the node count without twins.
     pub(super) fn new(attackers: BTreeMap<usize, Lies>, seed: u64, nodes: usize) -> Attackers {
         let doubled = attackers.iter().filter(|(_, lies)| plays(lies, Attack::Twin));
         let twins = Twins::new(seed, doubled.map(|(place, _)| *place), nodes);
         Attackers { attackers, twins }
     }
 
-    /// The same, who follow the protocol until they are told to attack.
+    /// Disables all behaviours until a timetable activates them.
     pub(super) fn honest_at_first(mut self) -> Attackers {
         self.attackers.values_mut().for_each(Lies::clear);
         self.twins = self.twins.alone();
         self
     }
 
-    /// An attacker says this from now on; nothing else than its replica if it is empty.
+    /// Replaces a node's behaviour. With empty `lies`, its messages pass unchanged.
     pub(super) fn turn(&mut self, at: usize, lies: Lies) {
         self.attackers.insert(at, lies);
     }
 
-    /// A second begins to run, heard by these nodes; or, if by none, ends.
+    /// Starts the twin of `first` with this audience, or stops it if the audience is empty.
     pub(super) fn double(&mut self, first: usize, audience: BTreeSet<usize>) {
         self.twins.double(first, audience);
     }
 
-    /// Whether a node is there at all: a second may come later.
+    /// Whether a node should exist; false for a twin that is not active.
     pub(super) fn is_there(&self, at: usize) -> bool {
         self.twins.is_there(at)
     }
 
-    /// Who runs twice.
     pub(super) fn twins(&self) -> &Twins {
         &self.twins
     }
 
-    /// Whether the node at this place follows the protocol.
+    /// Whether the node follows the protocol for the whole run.
     pub(super) fn is_honest(&self, at: usize) -> bool {
         !self.attackers.contains_key(&self.twins.home(at))
     }
 
-    /// Whether the node loses its consensus records with every crash.
+    /// Whether the node loses its consensus records at every crash (an amnesia attack).
     pub(super) fn forgets(&self, at: usize) -> bool {
         self.attackers.get(&at).is_some_and(|lies| plays(lies, Attack::Forget))
     }
 
-    /// The places of those who do.
+    /// Returns the indexes of the nodes that run the amnesia attack.
     pub(super) fn forgetful(&self) -> Vec<usize> {
         self.attackers.keys().copied().filter(|at| self.forgets(*at)).collect()
     }
 
-    /// What leaves when the replica of a group at a place sends a letter; none if it is honest.
+    /// Returns the messages that a Byzantine node sends in place of `letter`, or `None` if the letter passes unchanged.
     pub(super) fn say(
         &mut self,
         (from, group): (usize, GroupId),
@@ -94,7 +95,7 @@ impl Scenario {
             .any(|(at, attack)| attack == Attack::SlowLeader && self.node_id(at) == node)
     }
 
-    /// What an attacker at a place says in each of its groups.
+    /// Builds the message rewriters of node `at`, one for each group that it is a member of.
     pub(super) fn lies(&self, at: usize, attack: Attack, genesis: &Genesis) -> Lies {
         let lie = |group| {
             let instance = Instance { chain: genesis.chain(), group, epoch: Epoch(1) };

@@ -1,5 +1,8 @@
-//! Twins: a validator that runs twice, with one key and one name. Each of the others talks to one of the two, and to
-//! which changes now and then. The world runs the second at a place behind all other nodes.
+//! The Twins attack: two instances of one validator, with the same key and node ID.
+//!
+//! Every other node talks to exactly one instance, and the assignment changes periodically. The code calls the original
+//! the *first* and its twin the *second*; twins have indexes after all other nodes. A twin's *audience* is the set of
+//! nodes that talk to it.
 //!
 //! Source: Bano et al., "Twins: BFT Systems Made Robust" (OPODIS 2021).
 
@@ -7,16 +10,16 @@ use crate::sim::world::How;
 use std::collections::{BTreeMap, BTreeSet};
 use witan_types::sha256;
 
-/// How long an audience stays as it is, in microseconds.
+/// Interval at which audiences are redrawn, in microseconds.
 const AUDIENCE: u64 = 1_500_000;
 
-/// Who runs twice.
+/// The duplicated validators and their audiences.
 #[derive(Debug)]
 pub(in crate::sim) struct Twins {
     seed: u64,
-    /// The second's place, by the first's.
+    /// The twin's index, by the original's index.
     seconds: BTreeMap<usize, usize>,
-    /// Who hears each second that runs, by the first's place; none if the audiences follow from the seed.
+    /// The audience of each active twin, by the original's index. `None` if audiences derive from the seed.
     audiences: Option<BTreeMap<usize, BTreeSet<usize>>>,
 }
 
@@ -25,12 +28,12 @@ impl Twins {
         Twins { seed, seconds: firsts.zip(nodes..).collect(), audiences: None }
     }
 
-    /// The same before any second runs, with audiences to be named.
+    /// Switches to explicit audiences, with no twin active yet.
     pub(super) fn alone(self) -> Twins {
         Twins { audiences: Some(BTreeMap::new()), ..self }
     }
 
-    /// The second of this node runs from now on, heard by these; or, if by none, does not run.
+    /// Starts the twin of `first` with this audience, or stops it if the audience is empty.
     pub(super) fn double(&mut self, first: usize, audience: BTreeSet<usize>) {
         if let Some(audiences) = &mut self.audiences {
             audiences.remove(&first);
@@ -40,35 +43,35 @@ impl Twins {
         }
     }
 
-    /// Whether the node at this place is no second, or one that runs.
+    /// Whether the node is an original or an active twin.
     pub(super) fn is_there(&self, at: usize) -> bool {
         let home = self.home(at);
         at == home || self.audiences.as_ref().is_none_or(|audiences| audiences.contains_key(&home))
     }
 
-    /// The places of the firsts, one for each second, in the order of the seconds' places.
+    /// Returns the indexes of the duplicated validators, in the order of their twins' indexes.
     pub(in crate::sim) fn firsts(&self) -> impl Iterator<Item = usize> {
         self.seconds.keys().copied()
     }
 
-    /// The second of the node at this place.
+    /// Returns the index of a node's twin, if it has one.
     pub(in crate::sim) fn second(&self, at: usize) -> Option<usize> {
         self.seconds.get(&at).copied()
     }
 
-    /// Whose machine the node at this place stands on: its first's, if it is a second.
+    /// Returns the machine that a node runs on: the original's index for a twin, otherwise its own.
     pub(in crate::sim) fn home(&self, at: usize) -> usize {
         let first = self.seconds.iter().find(|(_, second)| **second == at);
         first.map_or(at, |(first, _)| *first)
     }
 
-    /// Who hears what one place sends to another at this moment. None if nobody does.
+    /// Routes a message: returns the instance that receives it, or `None` if it is dropped.
     pub(in crate::sim) fn hearer(&self, now_us: u64, from: usize, to: usize, how: How) -> Option<usize> {
         let (sender, receiver) = (self.home(from), self.home(to));
         if sender == receiver {
             return None;
         }
-        // An answer goes to whoever asked.
+        // A response goes to the instance that sent the request.
         if matches!(how, How::Response(_)) {
             return Some(to);
         }
@@ -82,7 +85,7 @@ impl Twins {
         }
     }
 
-    /// Whether a node belongs to the audience of the second of `first`.
+    /// Whether `node` is in the audience of the twin of `first`.
     fn is_seconds(&self, now_us: u64, first: usize, node: usize) -> bool {
         if let Some(audiences) = &self.audiences {
             return audiences.get(&first).is_some_and(|audience| audience.contains(&node));

@@ -1,17 +1,18 @@
-//! Agreement: one block and one result at each height, whoever executes it and however often.
+//! The agreement checker: every execution of a height, on any node and across restarts, yields the same block and
+//! result.
 
 use super::{Promise, Verdict, holds};
 use std::collections::BTreeMap;
 use witan_types::{Height, Outcome};
 
-/// The first result seen at each height. It names the block.
+/// The first outcome seen at each height, with the node that produced it. An outcome includes the block ID.
 #[derive(Debug, Default)]
 pub(in crate::sim) struct Agreement {
     outcomes: BTreeMap<Height, (usize, Outcome)>,
 }
 
 impl Agreement {
-    /// A node executed a block.
+    /// Checks a node's execution of a block against the first one at that height.
     pub(in crate::sim) fn executed(&mut self, node: usize, outcome: &Outcome) -> Verdict {
         let first = self.outcomes.entry(outcome.height).or_insert_with(|| (node, outcome.clone()));
         holds(Promise::Agreement, first.1 == *outcome, || {
@@ -24,12 +25,12 @@ impl Agreement {
         })
     }
 
-    /// What came out at a height, if anyone got there.
+    /// Returns the outcome at a height, if any node has executed it.
     pub(in crate::sim) fn outcome(&self, height: Height) -> Option<&Outcome> {
         self.outcomes.get(&height).map(|(_, outcome)| outcome)
     }
 
-    /// The newest height that anyone executed.
+    /// Returns the highest height that any node has executed.
     pub(in crate::sim) fn newest(&self) -> Height {
         self.outcomes.last_key_value().map_or(0, |(height, _)| *height)
     }

@@ -1,18 +1,19 @@
-//! Bounds: mempool, consensus log and open requests stay within limits, whatever happens.
+//! The resource bounds checker: the mempool, the consensus log and outstanding requests stay within limits under any
+//! fault.
 
 use super::{Promise, Verdict, holds};
 use witan_ledger::Limits;
 use witan_replica::GroupStatus;
 
-/// Small enough that a stalled run meets them.
+/// Mempool limits, small enough that a stalled run reaches them.
 pub(in crate::sim) const MEMPOOL: Limits =
     Limits { max_transactions: 150, max_bytes: 64 * 1024, max_per_signer: 60 };
-/// The most records of the consensus log that a node ever needs.
+/// Maximum number of records in a node's consensus log.
 const MAX_RECORDS: usize = 4_000;
-/// The most requests that a node has open.
+/// Maximum number of outstanding requests per replica.
 const MAX_REQUESTS: usize = 256;
 
-/// What is measured of one node.
+/// A sample of one replica's resource use, with its mempool limits.
 #[derive(Debug)]
 pub(in crate::sim) struct Bounds {
     pub(in crate::sim) node: usize,

@@ -1,10 +1,10 @@
-//! Conservation: the sum of all balances is what genesis issued, over all groups together.
+//! The conservation checker: balances summed over all groups equal the genesis supply.
 
 use super::{Promise, Verdict, holds};
 use witan_ledger::{Store, Value};
 use witan_types::Genesis;
 
-/// What genesis issued.
+/// The total supply issued at genesis.
 #[derive(Debug)]
 pub(in crate::sim) struct Conservation {
     pub(in crate::sim) issued: u128,
@@ -15,7 +15,7 @@ impl Conservation {
         Conservation { issued: genesis.balances.iter().map(|entry| entry.balance).sum() }
     }
 
-    /// Adds up what the groups of a node have on disk; a disk that does not hold genesis yet holds nothing.
+    /// Checks the sum of the balances in `stores`. Passes if any store does not contain genesis yet.
     pub(in crate::sim) fn on_disks(&self, node: usize, stores: &[&dyn Store]) -> Verdict {
         let mut sum = 0_u128;
         for store in stores {

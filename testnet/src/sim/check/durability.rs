@@ -1,18 +1,18 @@
-//! Durability: what a client was told is committed is in every node's chain at the end, once.
+//! The durability checker: at the end of a run, every acknowledged transaction is in every node's chain exactly once.
 
 use super::{Promise, Verdict, holds};
 use std::collections::{BTreeMap, BTreeSet};
 use witan_ledger::{BlockCommit, Store};
 use witan_types::{Height, TxId};
 
-/// What was acknowledged, and where first.
+/// Acknowledged transactions, with the height of their first acknowledgement.
 #[derive(Debug, Default)]
 pub(in crate::sim) struct Durability {
     acknowledged: BTreeMap<TxId, Height>,
 }
 
 impl Durability {
-    /// A node told its users that this block is committed.
+    /// Records a commit notification, and checks that none of its transactions was acknowledged at another height.
     pub(in crate::sim) fn acknowledge(&mut self, commit: &BlockCommit) -> Verdict {
         let height = commit.outcome.height;
         for receipt in &commit.receipts {
@@ -24,12 +24,12 @@ impl Durability {
         Ok(())
     }
 
-    /// How many transactions were acknowledged.
+    /// Returns the number of acknowledged transactions.
     pub(in crate::sim) fn count(&self) -> usize {
         self.acknowledged.len()
     }
 
-    /// Looks through a node's whole chain on disk.
+    /// Scans a node's stored chain for duplicate and lost transactions.
     pub(in crate::sim) fn at_end(&self, node: usize, store: &dyn Store) -> Verdict {
         let mut found = BTreeSet::new();
         for height in 1..=store.tip().unwrap_or(0) {

@@ -1,36 +1,37 @@
-//! Fairness under a flood: another client's transactions commit promptly, and blocks do not carry the same transactions again and
-//! again without executing them.
+//! The fairness checker for floods: a regular client's transactions commit promptly, and blocks do not repeatedly carry
+//! transactions without executing them.
 
 use super::{Promise, Verdict, holds};
 use std::collections::BTreeMap;
 use witan_types::{Height, TxId};
 
-/// The longest that a transaction of the other client may wait, in microseconds.
+/// Maximum commit latency for the regular client, in microseconds.
 const MAX_WAIT_US: u64 = 2_000_000;
 
-/// Watches one group. It checks nothing until a flood is announced.
+/// Fairness state of one group. It checks nothing until a flood is announced.
 #[derive(Debug, Default)]
 pub(in crate::sim) struct Fairness {
-    /// The other client's transactions that are not committed yet, with the time of their submission.
+    /// The regular client's uncommitted transactions, with their submission times.
     waiting: BTreeMap<TxId, u64>,
     flooded: usize,
-    /// How often a block carried a transaction and did not execute it.
+    /// Number of times that a block carried a transaction without executing it.
     deferrals: usize,
     newest: Height,
 }
 
 impl Fairness {
-    /// The flooding client submitted this many transactions.
+    /// Records `count` transactions from the flooding client.
     pub(in crate::sim) fn flooded(&mut self, count: usize) {
         self.flooded += count;
     }
 
-    /// The other client submitted a transaction.
+    /// Records a transaction from the regular client.
     pub(in crate::sim) fn submitted(&mut self, id: TxId, now_us: u64) {
         self.waiting.insert(id, now_us);
     }
 
-    /// A node reports a block that carried `carried` transactions and executed these. The first report of a height counts.
+    /// Records a block that carried `carried` transactions and executed `executed`, and checks the deferral bound. Only
+    /// the first report of a height counts.
     pub(in crate::sim) fn committed(&mut self, height: Height, carried: usize, executed: &[TxId]) -> Verdict {
         if self.flooded == 0 || height <= self.newest {
             return Ok(());
@@ -45,7 +46,7 @@ impl Fairness {
         })
     }
 
-    /// Whether no transaction of the other client is overdue.
+    /// Checks that none of the regular client's transactions is overdue.
     pub(in crate::sim) fn in_time(&self, now_us: u64) -> Verdict {
         let overdue =
             self.waiting.values().filter(|since| now_us.saturating_sub(**since) > MAX_WAIT_US).count();

@@ -1,5 +1,6 @@
-//! Innocence: no message of an honest node is refused, and no honest validator is accused. An accusation of an
-//! attacker proves itself to anyone: two different statements, both signed by the accused.
+//! The innocence checker: no honest node's message is rejected, and no honest validator is accused of equivocation.
+//!
+//! Evidence against an attacker must be verifiable by anyone: two different messages, both signed by the accused.
 
 use super::{Promise, Verdict, holds};
 use std::collections::BTreeSet;
@@ -7,7 +8,7 @@ use witan_consensus::engine::Evidence;
 use witan_replica::Rejection;
 use witan_types::{PublicKey, Scheme};
 
-/// Who attacks, and how often that was proven.
+/// The Byzantine validators, and a count of valid accusations against them.
 #[derive(Debug)]
 pub(in crate::sim) struct Innocence {
     keys: Vec<PublicKey>,
@@ -17,24 +18,24 @@ pub(in crate::sim) struct Innocence {
 }
 
 impl Innocence {
-    /// The validators' keys by place, and who of them attacks.
+    /// Creates a checker from the validators' keys, in index order, and the indexes of the Byzantine ones.
     pub(in crate::sim) fn new(keys: Vec<PublicKey>, scheme: Scheme, attackers: BTreeSet<usize>) -> Innocence {
         Innocence { keys, scheme, attackers, accusations: 0 }
     }
 
-    /// Accusations so far; all of them true.
+    /// Returns the number of valid accusations so far.
     pub(in crate::sim) fn accusations(&self) -> u64 {
         self.accusations
     }
 
-    /// A node refused another's message.
+    /// Checks that a rejected message came from a Byzantine node.
     pub(in crate::sim) fn rejected(&self, node: usize, from: usize, why: &Rejection) -> Verdict {
         holds(Promise::Innocence, self.attackers.contains(&from), || {
             format!("node {node} refuses a message of node {from}: {why}")
         })
     }
 
-    /// A node accused a validator.
+    /// Checks that the evidence is valid and names a Byzantine validator.
     pub(in crate::sim) fn accused(&mut self, node: usize, evidence: &Evidence) -> Verdict {
         let (validator, conflict) = (evidence.validator, evidence.conflict);
         holds(Promise::Innocence, self.is_proof(evidence), || {
@@ -47,7 +48,7 @@ impl Innocence {
         Ok(())
     }
 
-    /// What a third party would check, with the committee's keys alone.
+    /// Verifies evidence as a third party would, using only the committee's keys.
     fn is_proof(&self, evidence: &Evidence) -> bool {
         let Evidence { validator, key, first, second, .. } = evidence;
         let signed = [first, second]

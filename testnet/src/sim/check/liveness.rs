@@ -1,27 +1,29 @@
-//! Liveness after heal: within a stated number of the longest time-outs every honest node has new blocks of the group, all
-//! stand at one sealed height, and what clients submitted after the heal is committed everywhere.
+//! The liveness checker.
+//!
+//! Within a bounded time after faults heal, all honest nodes of a group must gain new blocks, converge on one sealed
+//! height, and commit every transaction submitted after the heal.
 
 use super::{Promise, Verdict, holds};
 use std::collections::{BTreeMap, BTreeSet};
 use witan_types::{Height, TxId};
 
-/// The blocks that every node must gain.
+/// Number of blocks that every node must gain after the heal.
 const BLOCKS: u64 = 5;
-/// The longest time-outs that this may take.
+/// The deadline, as a multiple of the maximum consensus timeout.
 const TIMEOUTS: u64 = 20;
 
-/// How a node stands.
+/// A node's progress in one group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(in crate::sim) struct Standing {
-    /// Executed here.
+    /// Highest executed block.
     pub(in crate::sim) executed: Height,
-    /// Flushed here.
+    /// Highest block written to the ledger store.
     pub(in crate::sim) flushed: Height,
-    /// Sealed here, and the seal flushed.
+    /// Highest seal written to the ledger store.
     pub(in crate::sim) sealed: Height,
 }
 
-/// What must happen, and until when.
+/// The progress that a group must make after the heal, and its deadline.
 #[derive(Debug)]
 pub(in crate::sim) struct Liveness {
     target: Height,
@@ -32,7 +34,8 @@ pub(in crate::sim) struct Liveness {
 }
 
 impl Liveness {
-    /// The heal, when the newest block anywhere was at this height, and who must go on from it.
+    /// Starts the check at the heal. `newest` is the highest height on any node; the `honest` nodes must advance past
+    /// it.
     pub(in crate::sim) fn healed(
         at_us: u64,
         newest: Height,
@@ -45,25 +48,25 @@ impl Liveness {
         Liveness { target, deadline_us, fresh: BTreeSet::new(), committed }
     }
 
-    /// A client submitted this after the heal.
+    /// Records a transaction submitted after the heal.
     pub(in crate::sim) fn submitted(&mut self, id: TxId) {
         self.fresh.insert(id);
     }
 
-    /// Whether a node has not committed a transaction that was submitted after the heal.
+    /// Whether `id` was submitted after the heal and `node` has not committed it yet.
     pub(in crate::sim) fn misses(&self, node: usize, id: &TxId) -> bool {
         let committed = self.committed.get(&node).is_some_and(|committed| committed.contains(id));
         self.fresh.contains(id) && !committed
     }
 
-    /// A node told its users of a committed transaction.
+    /// Records a node's commit notification for a transaction.
     pub(in crate::sim) fn committed(&mut self, node: usize, id: &TxId) {
         if let Some(committed) = self.committed.get_mut(&node).filter(|_| self.fresh.contains(id)) {
             committed.insert(*id);
         }
     }
 
-    /// Whether all of it has happened.
+    /// Whether all liveness conditions are met.
     pub(in crate::sim) fn is_reached(&self, standings: &[Standing]) -> bool {
         let together = standings.windows(2).all(|pair| pair.first() == pair.last());
         let far = |stands: &Standing| {
@@ -74,7 +77,7 @@ impl Liveness {
         together && standings.iter().all(far) && fresh
     }
 
-    /// Whether there is still time.
+    /// Checks that the deadline has not passed.
     pub(in crate::sim) fn in_time(&self, now_us: u64, standings: &[Standing]) -> Verdict {
         holds(Promise::Liveness, now_us < self.deadline_us, || {
             let fresh: Vec<usize> = self.committed.values().map(BTreeSet::len).collect();

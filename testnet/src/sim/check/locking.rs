@@ -1,5 +1,6 @@
-//! No orphans: keys are held for as long as a decision takes, and no longer. What is held shows in the records that blocks
-//! write.
+//! The orphan lock checker: two-phase commit holds keys no longer than a decision takes.
+//!
+//! Lock state is derived from the coordinator and participant records that blocks write.
 
 use super::{Promise, Verdict, holds};
 use std::collections::BTreeMap;
@@ -8,21 +9,21 @@ use witan_ledger::two_phase::{CoordinatorRecord, CoordinatorStage, ParticipantRe
 use witan_ledger::{BlockCommit, Entry, Value};
 use witan_types::{GroupId, Height, TxId, Wire};
 
-/// What the blocks of all groups show of locks.
+/// Lock state observed in the blocks of all groups.
 #[derive(Debug, Default)]
 pub(in crate::sim) struct Locking {
     /// The block time at which a transaction locked its keys in a group; Unix milliseconds.
     held: BTreeMap<(GroupId, TxId), u64>,
-    /// The newest block of each group that was looked at, and its time.
+    /// Height and time of the latest block observed in each group.
     newest: BTreeMap<GroupId, (Height, u64)>,
-    /// The longest that keys were held, in milliseconds of block time.
+    /// Longest time that a lock was held, in milliseconds of block time.
     pub(in crate::sim) longest_ms: u64,
     /// The longest time between two blocks of a group, in milliseconds.
     longest_gap_ms: u64,
 }
 
 impl Locking {
-    /// A node tells of a block; the first to do so counts.
+    /// Records the locks that a block takes and releases. Only the first report of a height counts.
     pub(in crate::sim) fn committed(&mut self, commit: &BlockCommit) {
         let header = &commit.block.header;
         let newest = self.newest.get(&header.group).copied();
@@ -54,7 +55,7 @@ impl Locking {
         self.longest_ms = self.longest_ms.max(held_ms);
     }
 
-    /// Whether no key was held for longer than the time-out and two blocks, nor is held now.
+    /// Checks that no lock is still held, and that none outlasted the prepare timeout plus two block intervals.
     pub(in crate::sim) fn within(&self, prepare_timeout_ms: u64) -> Verdict {
         let most_ms = prepare_timeout_ms.saturating_add(2 * self.longest_gap_ms);
         holds(Promise::NoOrphans, self.held.is_empty() && self.longest_ms <= most_ms, || {

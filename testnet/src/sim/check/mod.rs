@@ -1,5 +1,6 @@
-//! The promises, each with a checker of its own. Checkers look at what replicas do from outside, and share nothing
-//! with them.
+//! The invariants that the simulator checks ([`Promise`]) and their checkers.
+//!
+//! Checkers observe replicas from outside and share no state with them.
 
 mod agreement;
 mod bounds;
@@ -30,42 +31,43 @@ pub(super) use write_ahead::WriteAhead;
 use serde::Serialize;
 use std::fmt;
 
-/// What Witan promises.
+/// An invariant that Witan guarantees and the simulator checks.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Promise {
-    /// One block and one result at each height, over all nodes and restarts.
+    /// Each height has one block and one result, across all nodes and restarts.
     Agreement,
-    /// Every seal carries a quorum's signatures on the result that everyone has.
+    /// Every seal carries a quorum of signatures over the agreed result.
     ValidSeals,
-    /// What a client was told is committed stays so everywhere, once.
+    /// Every acknowledged transaction stays in every node's chain, exactly once.
     Durability,
-    /// There is an order of all transactions, in accord with real time, that explains all that was read.
+    /// Strict serializability: some order of all transactions respects real time and explains every read.
     Serializability,
-    /// No transaction stays pending, and no key locked, once all groups go on.
+    /// No transaction stays pending, and no key stays locked, once all groups make progress.
     NoOrphans,
-    /// Transfers move balance and never make or lose any.
+    /// Transfers neither create nor destroy balance.
     Conservation,
-    /// After all faults have healed, every node goes on within a stated time, in every group.
+    /// After all faults heal, every node makes progress in every group within a deadline.
     Liveness,
-    /// Once everything has healed, a change of the parameters comes through, and every group goes by it.
+    /// After all faults heal, a parameter change commits and every group adopts it.
     Configuration,
-    /// Decisions, writes and notices ascend without gaps, across restarts too.
+    /// Decisions, writes and notifications ascend without gaps, including across restarts.
     Order,
-    /// Nothing is said before what it rests on is durable.
+    /// No message is sent before the state that it depends on is durable.
     WriteAhead,
-    /// No honest node's message is refused, no honest validator is accused, and accusations prove themselves.
+    /// No honest node's message is rejected, no honest validator is accused, and all equivocation evidence is valid.
     Innocence,
-    /// Everything stays within its bounds.
+    /// The mempool, the consensus log and outstanding requests stay within their limits.
     Bounds,
     /// Nothing panics.
     NoPanic,
-    /// A flood of expensive transactions neither delays another client nor fills blocks with what cannot execute.
+    /// A flood of expensive transactions neither delays another client nor fills blocks with transactions that cannot
+    /// execute.
     Fairness,
 }
 
 impl Promise {
-    /// All there are.
+    /// All invariants.
     pub const ALL: [Promise; 14] = [
         Promise::Agreement,
         Promise::ValidSeals,
@@ -105,17 +107,17 @@ impl fmt::Display for Promise {
     }
 }
 
-/// A promise that did not hold, and what was seen.
+/// A violated invariant, with a description of the observation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Broken {
     pub(super) promise: Promise,
     pub(super) what: String,
 }
 
-/// What a checker says.
+/// The result of a check.
 pub(super) type Verdict = Result<(), Broken>;
 
-/// The promise holds if `holds`; `what` tells otherwise.
+/// Returns `Ok` if `holds`, otherwise a violation of `promise` described by `what`.
 pub(super) fn holds(promise: Promise, holds: bool, what: impl FnOnce() -> String) -> Verdict {
     if holds { Ok(()) } else { Err(Broken { promise, what: what() }) }
 }

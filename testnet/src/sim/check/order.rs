@@ -1,10 +1,11 @@
-//! Order: executed blocks, ledger writes and notices ascend one by one, and a restart goes on where the disk stands.
+//! The order checker: executed blocks, ledger writes and notifications ascend without gaps, and a restart resumes from
+//! the state on disk.
 
 use super::{Promise, Verdict, holds};
 use witan_replica::WriteSeq;
 use witan_types::Height;
 
-/// What must come next from one node in one life.
+/// The next expected sequence number and heights of one replica, since its last start.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::sim) struct Order {
     node: usize,
@@ -16,7 +17,7 @@ pub(in crate::sim) struct Order {
 }
 
 impl Order {
-    /// A node starts from a disk with this tip and this newest sealed height.
+    /// Initializes the expectations from the ledger tip and sealed height on disk.
     pub(in crate::sim) fn starts(node: usize, tip: Option<Height>, sealed: Height) -> Order {
         let next = tip.map_or(0, |tip| tip.saturating_add(1));
         let seal = sealed.saturating_add(1);

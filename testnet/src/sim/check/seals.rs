@@ -1,15 +1,15 @@
-//! Validity of seals: each is judged again, from genesis alone, and compared with what was executed.
+//! The seal checker: each seal is verified independently, from genesis alone, and compared with the executed result.
 
 use super::{Agreement, Promise, Verdict, holds};
 use witan_light::Verifier;
 use witan_types::{Committee, Genesis, GroupId, Scheme, Seal};
 
-/// Judges seals.
+/// Seal verifiers for one group.
 #[derive(Debug)]
 pub(in crate::sim) struct Seals {
-    /// The committee under the run's signatures.
+    /// The group's committee, under the run's signature scheme.
     committee: Option<Committee>,
-    /// The light client's verifier; it knows real signatures only.
+    /// The light client's verifier. `None` with stand-in signatures, which it does not support.
     light: Option<Verifier>,
 }
 
@@ -19,7 +19,7 @@ impl Seals {
         Seals { committee: genesis.committee(group).map(|committee| committee.under(scheme)), light }
     }
 
-    /// A node holds this seal.
+    /// Checks a seal that a node writes to its ledger.
     pub(in crate::sim) fn sealed(&self, node: usize, seal: &Seal, agreement: &Agreement) -> Verdict {
         let by_quorum = self.committee.as_ref().is_some_and(|committee| seal.verify(committee).is_ok());
         let by_light = self.light.as_ref().is_none_or(|light| light.verify_seal(seal).is_ok());

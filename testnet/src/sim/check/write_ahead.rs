@@ -1,5 +1,7 @@
-//! Nothing before it is durable: when a node says something that it promises, the records on its disk know of it; when it says that it
-//! holds a batch, its disk does; when it tells users of a block or a seal, its ledger on disk holds it.
+//! The write-ahead checker, which enforces persist-before-send.
+//!
+//! A consensus message requires its safety records on disk, a batch acknowledgement requires the batch on disk, and a
+//! block or seal notification requires that block or seal in the ledger store.
 
 use super::{Promise, Verdict, holds};
 use crate::sim::disk::Synced;
@@ -9,32 +11,32 @@ use witan_ledger::Store;
 use witan_replica::{Message, Notice};
 use witan_types::{Hash, ValidatorIndex, Wire, sha256};
 
-/// What one node's disk holds of its promises.
+/// The checker's view of one replica's durable records and batches.
 #[derive(Debug)]
 pub(in crate::sim) struct WriteAhead {
     promised: Box<dyn Promised>,
-    /// The batches on disk: the digest of each, by its number.
+    /// Digests of the batches on disk, by batch number.
     batches: BTreeMap<u64, Hash>,
 }
 
 impl WriteAhead {
-    /// An empty disk.
+    /// Creates the view of an empty disk.
     pub(in crate::sim) fn new(speech: &dyn Speech) -> WriteAhead {
         WriteAhead { promised: speech.disk(), batches: BTreeMap::new() }
     }
 
-    /// This is on disk, or not any more.
+    /// Applies the writes and deletions that became durable.
     pub(in crate::sim) fn synced(&mut self, synced: &Synced) {
         synced.records.iter().for_each(|(_, record)| self.promised.remember(record));
         for (number, bytes) in &synced.batches {
-            // Behind who made it stand its transactions.
+            // Skip the two-byte author index that precedes the transactions.
             let encoding = bytes.get(2..).unwrap_or_default();
             self.batches.insert(*number, sha256(&[b"witan batch", encoding]));
         }
         self.batches.retain(|number, _| !synced.forgotten.contains(number));
     }
 
-    /// The node, with this place in the group, sends this.
+    /// Checks an outgoing message. `place` is the sender's validator index in the group, if it is a member.
     pub(in crate::sim) fn sends(&self, node: usize, place: Option<u16>, bytes: &[u8]) -> Verdict {
         let held = match Message::decode(bytes) {
             Ok(Message::Engine(bytes)) => {
@@ -53,7 +55,7 @@ impl WriteAhead {
         })
     }
 
-    /// The node tells its users this.
+    /// Checks that a notified block or seal is in the ledger store.
     pub(in crate::sim) fn tells(node: usize, notice: &Notice, store: &dyn Store) -> Verdict {
         let (what, height, on_disk) = match notice {
             Notice::Committed(commit) => ("block", commit.outcome.height, store.tip()),

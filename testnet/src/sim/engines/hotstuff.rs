@@ -1,10 +1,10 @@
-//! HotStuff in the simulator.
+//! The simulator's write-ahead rules for HotStuff.
 
 use super::Dialect;
 use witan_consensus::hotstuff::{HotStuff, Message, Record, SafetyState};
 
 impl Dialect for HotStuff {
-    /// Everything signed so far is one record.
+    /// A single safety record covers everything signed so far.
     type Promises = Option<Box<SafetyState>>;
 
     fn remember(promises: &mut Self::Promises, record: Record) {

@@ -1,5 +1,6 @@
-//! What the simulator has to know of each engine by name: how its messages and timers read, and what on disk they
-//! rest on. An engine costs a file here and one arm in [`speech`].
+//! Engine-specific support: formatting of messages and timers, and the durable records that each message requires.
+//!
+//! A new engine needs a file here and one arm in [`speech`].
 
 mod hotstuff;
 mod pbft;
@@ -22,7 +23,7 @@ use witan_consensus::pbft::Pbft;
 use witan_consensus::raft::Raft;
 use witan_types::{EngineKind, Wire};
 
-/// How an engine speaks.
+/// Returns the type-erased [`Dialect`] of an engine.
 pub(super) fn speech(engine: EngineKind) -> &'static dyn Speech {
     match engine {
         EngineKind::HotStuff => &Erased::<HotStuff>(PhantomData),
@@ -31,33 +32,33 @@ pub(super) fn speech(engine: EngineKind) -> &'static dyn Speech {
     }
 }
 
-/// What the simulator has to know of one engine.
+/// An engine's write-ahead rules.
 pub(super) trait Dialect: Engine {
-    /// What is read from the records on one disk: all that the node may have said.
+    /// The safety state reconstructed from a disk's records, which determines the messages that the node may send.
     type Promises: Default + Debug + Send + 'static;
 
-    /// A record became durable.
+    /// Applies a record that became durable.
     fn remember(promises: &mut Self::Promises, record: Self::Record);
 
-    /// Whether the disk knows of everything that the message promises: the records it rests on are there.
+    /// Whether the records that `message` depends on are durable.
     fn rests_on(promises: &Self::Promises, message: &Self::Message) -> bool;
 }
 
-/// A [`Dialect`] in bytes, for engines chosen at run time.
+/// A type-erased [`Dialect`] over wire bytes, for engines chosen at run time.
 pub(super) trait Speech: Debug + Sync {
-    /// A message in words.
+    /// Formats an encoded message for the trace.
     fn message(&self, bytes: &[u8]) -> String;
-    /// A timer in words.
+    /// Formats an encoded timer for the trace.
     fn timer(&self, bytes: &[u8]) -> String;
-    /// A disk that holds nothing yet.
+    /// Returns the safety state of an empty disk.
     fn disk(&self) -> Box<dyn Promised>;
 }
 
-/// What one node's disk holds of its promises.
+/// A replica's durable safety state, type-erased.
 pub(super) trait Promised: Debug + Send {
-    /// A record became durable.
+    /// Applies an encoded record that became durable.
     fn remember(&mut self, record: &[u8]);
-    /// Whether this may be said. In words what it is, if not.
+    /// Checks that an encoded message may be sent. The error is the formatted message.
     fn allows(&self, message: &[u8]) -> Result<(), String>;
 }
 

@@ -1,11 +1,11 @@
-//! PBFT in the simulator.
+//! The simulator's write-ahead rules for PBFT.
 
 use super::Dialect;
 use std::collections::{BTreeMap, BTreeSet};
 use witan_consensus::pbft::{Commit, Message, Pbft, PrePrepare, Prepare, Record, View, Vote};
 use witan_types::{BlockId, Height};
 
-/// What one disk ever held, by view and height.
+/// All votes, view changes and new views that were ever durable on one disk.
 #[derive(Debug, Default)]
 pub(in crate::sim) struct Given {
     prepares: BTreeMap<(View, Height), BlockId>,

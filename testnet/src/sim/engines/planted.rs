@@ -1,5 +1,5 @@
-//! Engines with a mistake planted in their rules, ledgers with one in two-phase commit, and replicas with one of their own, to see
-//! whether the checkers notice. For tests alone.
+//! Mutants for testing the checkers: replicas with a deliberate bug in the engine's rules, in two-phase commit or in
+//! the replica itself. For tests only.
 
 use crate::sim::disk::SharedStore;
 use witan_consensus::engine::Engine;
@@ -11,19 +11,20 @@ use witan_ledger::two_phase::PlantedFault;
 use witan_replica::{Effects, MessageVerifier, Now, Open, Opened, Replica};
 use witan_types::EngineKind;
 
-/// A mistake in an engine's rules. Adding an engine costs one variant here, and an arm in each function below.
+/// A deliberate bug (mutant) in an engine's rules. A new engine needs a variant here and an arm in each `match` of this
+/// file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RuleFault {
-    /// One of HotStuff's.
+    /// A HotStuff mutant.
     HotStuff(hotstuff::PlantedFault),
-    /// One of PBFT's.
+    /// A PBFT mutant.
     Pbft(pbft::PlantedFault),
-    /// One of Raft's.
+    /// A Raft mutant.
     Raft(raft::PlantedFault),
 }
 
 impl RuleFault {
-    /// The engine that makes it.
+    /// Returns the engine that this mutant applies to.
     pub(in crate::sim) fn engine(self) -> EngineKind {
         match self {
             RuleFault::HotStuff(_) => EngineKind::HotStuff,
@@ -33,7 +34,7 @@ impl RuleFault {
     }
 }
 
-/// Opens a group whose engine makes this mistake.
+/// Opens a replica with a mutated engine.
 pub(in crate::sim) fn open_with_fault(
     open: Open<'_, SharedStore>,
     now: Now,
@@ -55,7 +56,7 @@ pub(in crate::sim) fn open_with_fault(
     }
 }
 
-/// Opens a group whose ledger makes this mistake.
+/// Opens a replica with a mutated two-phase commit.
 pub(in crate::sim) fn open_with_ledger_fault(
     open: Open<'_, SharedStore>,
     now: Now,
@@ -64,7 +65,7 @@ pub(in crate::sim) fn open_with_ledger_fault(
     open_planted(open, now, Mistake::OfLedger(fault))
 }
 
-/// Opens a group whose replica makes this mistake.
+/// Opens a replica with a mutation in the replica's own logic.
 pub(in crate::sim) fn open_with_replica_fault(
     open: Open<'_, SharedStore>,
     now: Now,
@@ -73,7 +74,7 @@ pub(in crate::sim) fn open_with_replica_fault(
     open_planted(open, now, Mistake::OfReplica(fault))
 }
 
-/// A mistake that is the same under every engine.
+/// An engine-independent mutant.
 enum Mistake {
     OfLedger(PlantedFault),
     OfReplica(witan_replica::PlantedFault),

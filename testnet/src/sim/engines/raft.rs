@@ -1,11 +1,11 @@
-//! Raft in the simulator.
+//! The simulator's write-ahead rules for Raft.
 
 use super::Dialect;
 use std::collections::BTreeMap;
 use witan_consensus::raft::{Message, Raft, Record, Term};
 use witan_types::ValidatorIndex;
 
-/// The votes that one disk ever held.
+/// All votes that were ever durable on one disk, by term.
 #[derive(Debug, Default)]
 pub(in crate::sim) struct Held(BTreeMap<Term, ValidatorIndex>);
 
@@ -19,8 +19,8 @@ impl Dialect for Raft {
         }
     }
 
-    /// That a match is on disk can't be told from records alone, since a seal may stand for entries. What a leader appends need not be
-    /// on its own yet, but its vote in that term must.
+    /// Append acknowledgements are not checked: a seal may replace log entries, so the records alone cannot show that a
+    /// match is durable. A leader may send entries before persisting them, but its vote in that term must be durable.
     fn rests_on(held: &Held, message: &Message) -> bool {
         match message {
             Message::RequestVote(request) => held.0.contains_key(&request.term),
