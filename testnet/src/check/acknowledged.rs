@@ -1,5 +1,5 @@
-//! What a network acknowledged, written down by whoever was told: one line of JSON a transaction, so that it can be asked for
-//! later.
+//! The journal of acknowledged transactions, one JSON line each. Clients append to it; the
+//! durability check reads it.
 
 use super::CheckError;
 use serde::{Deserialize, Serialize};
@@ -9,25 +9,25 @@ use std::io::{BufRead as _, BufReader, BufWriter, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use witan_types::{ChainId, GroupId, Height, TxId};
 
-/// The name of the file in a network's folder.
+/// The journal's file name in a network's folder.
 pub const FILE_NAME: &str = "acknowledged.jsonl";
-/// A file that has grown past this many bytes is put aside, as `acknowledged.jsonl.old`, before anything is added.
+/// The size above which the journal is rotated to `acknowledged.jsonl.old` before an append.
 pub const MAX_FILE_BYTES: u64 = 64 * 1024 * 1024;
-/// The most entries that are asked for: the newest.
+/// The maximum number of entries to check. The newest are kept.
 pub const MAX_ENTRIES: usize = 20_000;
 
-/// A transaction that a node said is committed.
+/// A transaction that a node reported as committed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Acknowledged {
-    /// Its id.
+    /// The transaction id.
     pub id: TxId,
-    /// The group whose block decided it.
+    /// The group that decided the transaction.
     pub group: GroupId,
-    /// That block's height.
+    /// The height of the deciding block.
     pub height: Height,
 }
 
-/// The same as a line of the file.
+/// One line of the journal.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Line {
@@ -38,20 +38,21 @@ struct Line {
     height: Height,
 }
 
-/// The only status that is written down.
+/// The only status that the journal records.
 const COMMITTED: &str = "committed";
 
-/// Adds to the file, which is made if it is not there. A last line that was cut off is dropped: it would run into what follows.
+/// Appends entries to the journal, creating it if needed. A torn last line is truncated first,
+/// since it would merge with the next entry.
 ///
 /// # Errors
-/// If it can't be written.
+/// Fails if the file cannot be written.
 pub fn append(path: &Path, chain: ChainId, entries: &[Acknowledged]) -> Result<(), CheckError> {
     let refuse = |source| CheckError::File { path: path.to_owned(), why: error_text(&source) };
     if std::fs::metadata(path).is_ok_and(|data| data.len() > MAX_FILE_BYTES) {
         std::fs::rename(path, old(path)).map_err(refuse)?;
     }
     let mut file = File::options().read(true).create(true).append(true).open(path).map_err(refuse)?;
-    // Another load may be writing its lines.
+    // Another load run may be appending concurrently.
     file.lock().and_then(|()| drop_torn_line(&mut file)).map_err(refuse)?;
     let mut file = BufWriter::new(file);
     for Acknowledged { id, group, height } in entries {
@@ -82,21 +83,22 @@ fn error_text(error: &std::io::Error) -> String {
     error.to_string()
 }
 
-/// What stands in a file.
+/// The contents of a journal file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Journal {
     /// The newest entries of this chain, at most [`MAX_ENTRIES`].
     pub entries: Vec<Acknowledged>,
-    /// Entries of this chain before those.
+    /// The number of older entries of this chain that were skipped.
     pub older: usize,
-    /// Entries of other chains: of a network that was made anew.
+    /// The number of entries of other chains, such as one from before a network reset.
     pub foreign: usize,
 }
 
-/// Reads a file; one that is not there holds nothing.
+/// Reads a journal. A missing file is an empty journal.
 ///
 /// # Errors
-/// If it can't be read, or a line is none of [`append`]'s. A last line that was cut off is passed over.
+/// Fails if the file cannot be read or a line is not in [`append`]'s format. A torn last line is
+/// ignored.
 pub fn read(path: &Path, chain: ChainId) -> Result<Journal, CheckError> {
     let refuse = |why: String| CheckError::File { path: path.to_owned(), why };
     let file = match File::open(path) {

@@ -1,5 +1,5 @@
-//! Agreement: every node that hosts a group holds the same block, with the same result, at every height, and each node's chain
-//! hangs together.
+//! The agreement check: all hosts of a group have the same block and execution result at each
+//! height, and each node's blocks form a hash chain.
 
 use super::evidence::{Evidence, HeldBlock};
 use super::report::{Finding, MAX_EVIDENCE};
@@ -11,24 +11,26 @@ use witan_rpc::BlockView;
 use witan_rpc::methods::MAX_PAGE;
 use witan_types::{BlockId, GroupId, Hash, Height};
 
-/// The most heights of a group that are compared: the newest. What is below follows from the parents that blocks name.
+/// The maximum number of recent heights compared per group. Parent hashes imply agreement on older
+/// blocks.
 pub(super) const MAX_HEIGHTS: u64 = 100_000;
 
-/// The blocks that were found at each height, of each group; where nodes differ, the one of the first.
+/// The block id at each height of each group. If nodes disagree, the first node's block is
+/// recorded.
 pub(super) type Chains = BTreeMap<GroupId, BTreeMap<Height, BlockId>>;
 
-/// One group's comparison.
+/// The state of one group's comparison, carried across pages.
 #[derive(Default)]
 struct Comparison {
-    /// The block below the next page, of each node.
+    /// The last block seen from each node, which its next block must name as parent.
     below: BTreeMap<String, (Height, BlockId)>,
     chain: BTreeMap<Height, BlockId>,
-    /// Heights that at least two nodes hold.
+    /// The number of heights that at least two nodes returned.
     compared: usize,
     forks: Vec<(Height, Vec<Held>)>,
 }
 
-/// A block, and who holds it.
+/// A block and the nodes that have it.
 #[derive(Clone)]
 struct Held {
     block: BlockView,
@@ -36,7 +38,8 @@ struct Held {
 }
 
 impl Held {
-    /// Whether another node's block is the same, with the same result as far as both know it.
+    /// Whether `block` has the same id and execution roots. A root that either side lacks is not
+    /// compared.
     fn is(&self, block: &BlockView) -> bool {
         let same =
             |ours: Option<Hash>, theirs: Option<Hash>| ours == theirs || ours.is_none() || theirs.is_none();
@@ -47,7 +50,7 @@ impl Held {
 }
 
 impl Comparison {
-    /// Compares what the nodes hold in a stretch of heights.
+    /// Compares one page of blocks across nodes.
     fn page(&mut self, group: GroupId, pages: Vec<(String, Vec<BlockView>)>, finding: &mut Finding) {
         let mut held: BTreeMap<Height, Vec<Held>> = BTreeMap::new();
         for (node, blocks) in pages {
@@ -72,7 +75,8 @@ impl Comparison {
         }
     }
 
-    /// Whether a node's block names the one below it as its parent.
+    /// Records a violation if a node's block does not name that node's previous block as its
+    /// parent.
     fn hangs_together(&mut self, group: GroupId, node: &str, block: &BlockView, finding: &mut Finding) {
         let before = self.below.insert(node.to_owned(), (block.height, block.block_id));
         let Some((height, below)) = before else { return };
@@ -153,7 +157,7 @@ async fn compare<S: Source>(
     comparison
 }
 
-/// What stands at a height, with the seals that nodes have for it.
+/// Builds the evidence for a fork: each conflicting block, with its seal if available.
 async fn shown<S: Source>(
     network: &Network<'_, S>,
     group: GroupId,

@@ -1,7 +1,8 @@
-//! Conservation: what all accounts of all groups hold together is what genesis issued.
+//! The conservation check: the balances of all groups sum to the supply issued at genesis.
 //!
-//! All balances come from a scan. With few enough accounts, one strict read of them all is one moment of all groups, whatever is
-//! under way; with more, or where nothing may be written, the scan counts if the whole network was at rest before and after it.
+//! A scan lists the accounts, but is not an atomic snapshot across groups. If the accounts fit in
+//! one strict read, that read gives a snapshot even under load. Otherwise, or if writes are
+//! disabled, the scan counts only if the network was quiescent before and after it.
 
 use super::evidence::Evidence;
 use super::report::{Finding, Verdict};
@@ -13,12 +14,12 @@ use witan_rpc::methods::MAX_KEYS;
 use witan_rpc::{ClientError, RpcError, ValueView};
 use witan_types::{GroupId, Height, Key};
 
-/// How often a look is repeated that did not come to anything.
+/// The maximum number of attempts to get a consistent snapshot.
 const TRIES: usize = 6;
-/// How long a strict read may take.
+/// The timeout of a strict read.
 const READ_WITHIN: Duration = Duration::from_secs(10);
 
-/// What all accounts hold together.
+/// The sum of all balances, and the method used to read it.
 struct Total {
     sum: u128,
     accounts: usize,
@@ -61,7 +62,7 @@ pub(super) async fn check<S: Source>(network: &mut Network<'_, S>, strict: bool)
     finding
 }
 
-/// What all accounts hold by the word of one node, or why it can't be told.
+/// Returns the total balance according to one node, or the reason why it is unavailable.
 async fn total<S: Source>(
     network: &mut Network<'_, S>,
     place: usize,
@@ -98,7 +99,9 @@ async fn total<S: Source>(
     Err(format!("{name}: the network was not at rest, and a scan of its groups is no moment of all of them"))
 }
 
-/// Where no node lists all accounts, since none hosts all groups: those of genesis, if they hold all of it, or more.
+/// Sums the genesis accounts, as a fallback for a node that does not host every group and so cannot
+/// list all accounts. A sum below the supply is inconclusive, since other accounts may hold the
+/// rest.
 async fn of_genesis<S: Source>(
     network: &Network<'_, S>,
     witness: &Witness<'_, S>,
@@ -135,7 +138,8 @@ fn refuse<S: Source>(witness: &Witness<'_, S>, error: &ClientError) -> String {
     }
 }
 
-/// One strict read of all balances; none if there are too many for one or it does not succeed.
+/// Reads all balances in one strict read. Returns `None` if there are too many accounts or every
+/// attempt fails.
 async fn at_one_moment<S: Source>(
     witness: &Witness<'_, S>,
     issued: u128,
@@ -153,7 +157,8 @@ async fn at_one_moment<S: Source>(
         };
         let sum = sum_of(&values);
         let after = witness.source.balances().await?;
-        // An account that appeared meanwhile may hold what seems to be missing.
+        // An account created since the scan could explain a shortfall, so retry if the key set
+        // changed.
         let same = after.items.iter().map(|(key, _)| key).eq(keys.iter());
         if sum == issued || same {
             return Ok(Some(Total { sum, accounts: keys.len(), how: "one strict read" }));
@@ -163,7 +168,8 @@ async fn at_one_moment<S: Source>(
     Ok(None)
 }
 
-/// Where all groups stand, if all nodes stand at the same place, and nothing is locked.
+/// Returns each group's height if the network is quiescent: hosts agree on the height and no key is
+/// locked.
 async fn at_rest<S: Source>(network: &Network<'_, S>) -> Option<Vec<(GroupId, Height)>> {
     let mut stand = Vec::new();
     for group in network.groups() {

@@ -1,4 +1,5 @@
-//! Durability: what the network acknowledged as committed, every node that hosts its group tells the same, in the same block.
+//! The durability check: every host of a group reports each acknowledged transaction as committed
+//! in the same block.
 
 use super::acknowledged::{Acknowledged, Journal};
 use super::evidence::Evidence;
@@ -11,9 +12,9 @@ use std::collections::BTreeSet;
 use tokio::time::sleep;
 use witan_rpc::{TransactionState, TxStatusView};
 
-/// Questions under way at once.
+/// The maximum number of concurrent requests.
 const AT_ONCE: usize = 64;
-/// How often a node that does not tell it yet is asked again.
+/// The number of polling rounds, which gives lagging nodes time to catch up.
 const LOOKS: usize = 10;
 
 pub(super) async fn check<S: Source>(network: &mut Network<'_, S>, journal: &Journal) -> Finding {
@@ -81,7 +82,7 @@ pub(super) async fn check<S: Source>(network: &mut Network<'_, S>, journal: &Jou
     finding
 }
 
-/// Those that a node does not tell as they were acknowledged.
+/// Returns the (node index, entry) pairs that the node does not confirm.
 async fn unkept<'j, S: Source>(
     network: &Network<'_, S>,
     open: Vec<(usize, &'j Acknowledged)>,
@@ -101,14 +102,14 @@ async fn unkept<'j, S: Source>(
         .await
 }
 
-/// Whether a node tells it as it was acknowledged.
+/// Whether the reported status matches the acknowledgement.
 fn holds(entry: &Acknowledged, told: &TxStatusView) -> bool {
     told.status == TransactionState::Committed
         && told.group == Some(entry.group)
         && told.height == Some(entry.height)
 }
 
-/// Whether the node has not executed the block that decided it.
+/// Whether the node has yet to execute the deciding block.
 fn is_behind<S: Source>(witness: &Witness<'_, S>, entry: &Acknowledged, told: &TxStatusView) -> bool {
     let reached = witness.group(entry.group).is_some_and(|status| status.height >= entry.height);
     !reached && !told.status.is_executed()

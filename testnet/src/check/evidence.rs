@@ -1,117 +1,117 @@
-//! What shows that a promise was broken: who said what, so that somebody else can look again.
+//! Evidence of invariant violations, detailed enough to be verified independently.
 
 use serde::Serialize;
 use std::fmt;
 use witan_types::{GroupId, Height};
 
-/// One of several blocks that stand at one place.
+/// One of several conflicting blocks at the same height.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct HeldBlock {
-    /// The block.
+    /// The block id.
     pub block_id: String,
-    /// The state after it, where it is known.
+    /// The state root after the block, if known.
     pub state_root: Option<String>,
-    /// The name of the member that proposed it, as the block says.
+    /// The name of the proposer recorded in the block.
     pub proposer: String,
-    /// Its time, Unix milliseconds.
+    /// The block time in Unix milliseconds.
     pub time_ms: u64,
-    /// The nodes that hold it.
+    /// The nodes that have this block.
     pub nodes: Vec<String>,
-    /// The seal that one of them has for it, in its wire format: what `witan verify` judges.
+    /// One node's seal for the block, in the wire format that `witan verify` accepts.
     pub seal: Option<String>,
 }
 
-/// One violation.
+/// A single invariant violation.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(tag = "kind", rename_all = "camelCase", rename_all_fields = "camelCase")]
 pub enum Evidence {
-    /// Two blocks, or two results of one block, at one height of a group.
+    /// Nodes have different blocks, or different execution results, at the same height.
     Fork {
-        /// The group.
+        /// The forked group.
         group: GroupId,
-        /// The height.
+        /// The height of the conflict.
         height: Height,
-        /// What stands there.
+        /// The conflicting blocks.
         blocks: Vec<HeldBlock>,
     },
-    /// A node's own chain does not hang together.
+    /// A node's blocks do not form a hash chain.
     Torn {
-        /// Which node.
+        /// The node's name.
         node: String,
-        /// The group.
+        /// The affected group.
         group: GroupId,
-        /// Where.
+        /// The height of the block with the mismatched parent.
         height: Height,
-        /// The parent that the block there names.
+        /// The parent id in that block.
         parent: String,
-        /// What the node holds below it.
+        /// The id of the node's block at the previous height.
         below: String,
     },
-    /// A seal that proves nothing, or another block than the chain has.
+    /// A seal is missing or invalid, or certifies a block that is not in the chain.
     Seal {
-        /// Who holds it.
+        /// The node that was asked for the seal.
         node: String,
-        /// The group.
+        /// The seal's group.
         group: GroupId,
-        /// The height.
+        /// The seal's height.
         height: Height,
-        /// What is wrong with it.
+        /// The reason for rejecting the seal.
         why: String,
     },
-    /// An acknowledged transaction that a node tells otherwise.
+    /// A node contradicts the acknowledgement of a transaction.
     Acknowledged {
-        /// Which transaction.
+        /// The transaction id.
         tx_id: String,
-        /// What was acknowledged.
+        /// The acknowledged status.
         acknowledged: String,
-        /// Who tells otherwise.
+        /// The node that contradicts it.
         node: String,
-        /// What it says.
+        /// The status that the node reports.
         says: String,
     },
-    /// Balances that do not add up.
+    /// The balances do not sum to the genesis supply.
     Balance {
-        /// By whose word.
+        /// The node that reported the balances.
         node: String,
-        /// What all accounts hold together.
+        /// The sum of the balances.
         total: String,
-        /// What genesis issued.
+        /// The supply issued at genesis.
         issued: String,
-        /// How many accounts.
+        /// The number of accounts read.
         accounts: usize,
-        /// How it was read.
+        /// The method used to read the balances.
         how: String,
     },
-    /// A history that no order explains.
+    /// The recorded history is not strictly serializable.
     History {
-        /// The violation.
+        /// A description of the anomaly.
         violation: String,
     },
-    /// A lock that outlives its transaction.
+    /// A lock outlived its transaction.
     Lock {
-        /// Which node shows it.
+        /// The node that reports the lock.
         node: String,
-        /// The group.
+        /// The group that owns the key.
         group: GroupId,
-        /// The locked key, hex.
+        /// The locked key, in hex.
         key: String,
-        /// The transaction that holds it.
+        /// The transaction that holds the lock.
         tx_id: String,
-        /// The block since which it is under way.
+        /// The height since which the transaction has been in flight.
         since_height: Height,
-        /// Why it should be gone.
+        /// The reason why the lock should have been released.
         why: String,
     },
-    /// A transaction that does not come through.
+    /// A test transaction did not commit, or the root group makes no progress.
     Stalled {
-        /// The group.
+        /// The stalled group.
         group: GroupId,
-        /// Through which node.
+        /// The node through which the stall was observed.
         node: String,
-        /// What happened to it.
+        /// The observed failure.
         why: String,
-        /// What the node says about itself.
+        /// The node's own diagnosis, from `node_explain`.
         explanation: String,
     },
 }
@@ -158,7 +158,8 @@ impl fmt::Display for HeldBlock {
     }
 }
 
-/// Up to the first end of a sentence: a point before a space, which decimal points are not.
+/// Returns the first sentence of `text`. Only a period followed by a space ends a sentence, so
+/// decimals stay intact.
 pub fn first_sentence(text: &str) -> &str {
     text.find(". ").and_then(|end| text.get(..=end)).unwrap_or(text)
 }

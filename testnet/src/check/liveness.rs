@@ -1,5 +1,6 @@
-//! Liveness: a transaction for each group, submitted to each node, commits in bounded time; and no node says that its part of the
-//! root group, to which users can't write, stands still.
+//! The liveness check: a transaction for each shard, submitted through each node, commits within a
+//! timeout. Users cannot write to the root group, so its progress is taken from each node's own
+//! diagnosis.
 
 use super::evidence::Evidence;
 use super::report::Finding;
@@ -14,11 +15,12 @@ use witan_ledger::{first_owner, slot_of};
 use witan_rpc::{RpcError, TransactionState, Wait};
 use witan_types::{Account, GroupId, Key, Op, SecretKey, Transaction, Wire as _};
 
-/// How much later the answer may come.
+/// Extra time for the response to arrive after the commit timeout.
 const GRACE: Duration = Duration::from_secs(2);
-/// Before a node that has no room is asked again.
+/// The delay before retrying a node that is not ready or has a full mempool.
 const PAUSE: Duration = Duration::from_millis(200);
-/// How many names of keys are tried to find one of a group: all groups of a network have some thirty of them among these.
+/// The number of candidate keys tried to find one that a group owns. Even in the largest network,
+/// each group owns dozens of them.
 const MAX_NAMES: u64 = 4_096;
 
 pub(super) async fn check<S: Source>(network: &Network<'_, S>, write: bool) -> Finding {
@@ -53,7 +55,8 @@ pub(super) async fn check<S: Source>(network: &Network<'_, S>, write: bool) -> F
     finding
 }
 
-/// Submits a transaction of a group through a node, and waits until it commits; else why it did not.
+/// Submits a transaction for `group` through one node and waits for it to commit. The error is the
+/// reason why it did not.
 async fn submit<S: Source>(
     network: &Network<'_, S>,
     group: GroupId,
@@ -64,7 +67,7 @@ async fn submit<S: Source>(
         .map(|number| Key(format!("check/{tag:016x}/{}/{number}", witness.name()).into_bytes()));
     let key = names.into_iter().find(|key| first_owner(network.genesis, slot_of(key)) == group);
     let key = key.ok_or("no key of the group was found")?;
-    // A put needs no balance, so anybody may sign it.
+    // A put needs no balance, so a throwaway key can sign it.
     let secret = SecretKey::from_seed(rand::rng().random());
     let lifetime_ms = network.genesis.parameters.max_tx_lifetime_ms / 2;
     let transaction = Transaction {
@@ -98,7 +101,7 @@ async fn submit<S: Source>(
     }
 }
 
-/// What a node says about itself, in a sentence or two.
+/// Returns the summary of a node's self-diagnosis.
 async fn explain<S: Source>(witness: &Witness<'_, S>) -> String {
     match witness.source.explain().await {
         Ok(explanation) => explanation.summary,
@@ -106,7 +109,7 @@ async fn explain<S: Source>(witness: &Witness<'_, S>) -> String {
     }
 }
 
-/// Whether a node finds that its part of the root group goes on.
+/// Records a violation if the node reports that the root group is not progressing.
 async fn root_goes_on<S: Source>(witness: &Witness<'_, S>, finding: &mut Finding) {
     let explanation = match witness.source.explain().await {
         Ok(explanation) => explanation,

@@ -1,4 +1,5 @@
-//! No orphan locks: no key stays locked once the transaction that locked it is over, or could not be alive any more.
+//! The orphan lock check: no key stays locked after its transaction has finished or exceeded its
+//! maximum lifetime.
 
 use super::evidence::Evidence;
 use super::report::{Finding, Verdict};
@@ -10,10 +11,12 @@ use tokio::time::{Instant, sleep};
 use witan_rpc::{LockView, TxStatusView};
 use witan_types::{GroupId, Height, TxId};
 
-/// Blocks that a group must have made meanwhile for its locks to be judged.
+/// The number of blocks that a group must commit during the check before a finished transaction's
+/// lock counts as orphaned.
 const BLOCKS: u64 = 2;
 
-/// Whose lock it is: the place of the node that shows it, the group, the transaction, and the block since which it is under way.
+/// A lock holder: the reporting node's index, the group, the transaction, and the height since
+/// which it has been in flight.
 type Holder = (usize, GroupId, TxId, Height);
 
 pub(super) async fn check<S: Source>(network: &mut Network<'_, S>) -> Finding {
@@ -42,7 +45,7 @@ pub(super) async fn check<S: Source>(network: &mut Network<'_, S>) -> Finding {
     finding
 }
 
-/// The height of each group at each node.
+/// Returns the height of each group, indexed by node and then by group.
 fn heights<S: Source>(network: &Network<'_, S>) -> Vec<Vec<Height>> {
     let of = |witness: &Witness<'_, S>| {
         network.groups().map(|group| witness.group(group).map_or(0, |status| status.height)).collect()
@@ -50,7 +53,7 @@ fn heights<S: Source>(network: &Network<'_, S>) -> Vec<Vec<Height>> {
     network.witnesses.iter().map(of).collect()
 }
 
-/// What is locked, one key a holder, and how many answers say so.
+/// Returns one lock per holder, and the number of successful responses.
 async fn look<S: Source>(
     network: &Network<'_, S>,
     finding: &mut Finding,
@@ -72,7 +75,7 @@ async fn look<S: Source>(
     (found, answers)
 }
 
-/// Those of these locks that are there all the time.
+/// Polls for up to `wait` and returns the locks in `held` that were never released.
 async fn outlast<S: Source>(
     network: &Network<'_, S>,
     mut held: BTreeMap<Holder, LockView>,
@@ -88,7 +91,8 @@ async fn outlast<S: Source>(
     held
 }
 
-/// Those whose transaction is over by the word of the node that shows the lock, with that word.
+/// Returns the holders whose transaction is final according to the node that reports the lock, with
+/// that status.
 async fn told<S: Source>(
     network: &Network<'_, S>,
     held: &BTreeMap<Holder, LockView>,
@@ -152,7 +156,7 @@ async fn judge<S: Source>(
     });
 }
 
-/// The block time between two heights of a group, in milliseconds.
+/// Returns the block time elapsed between two heights of a group, in milliseconds.
 async fn age<S: Source>(witness: &Witness<'_, S>, group: GroupId, from: Height, to: Height) -> Option<u64> {
     let (from, to) = (witness.source.blocks(group, from, 1).await, witness.source.blocks(group, to, 1).await);
     let time = |page: Result<Vec<witan_rpc::BlockView>, _>| Some(page.ok()?.first()?.time_ms);

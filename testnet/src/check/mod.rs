@@ -1,8 +1,22 @@
-//! What the simulator promises, asked of a live network through public RPC alone: a file a promise. A check changes nothing but
-//! keys of its own, and says what it looked at, so that a promise of which nothing was seen is never told as kept.
+//! Invariant checks for a running network, behind `witan testnet check`.
 //!
-//! It believes no node: seals are judged from genesis alone, and what nodes say is compared with what others say. What no node
-//! shows, it can't see: a network whose nodes all tell the same lie about a height without a seal passes.
+//! [`run`] checks invariants that the simulator also enforces, using only the public RPC API. Each
+//! has its own file:
+//!
+//! - Liveness: a transaction for each shard commits through each node.
+//! - Strict serializability: a short list-append workload shows no anomaly.
+//! - Durability: acknowledged transactions are still committed in the same block.
+//! - No orphan locks: no lock outlives its transaction.
+//! - Conservation: balances sum to the genesis supply.
+//! - Agreement: nodes have the same block and execution result at each height.
+//! - Valid seals: each seal has a quorum of signatures and matches the chain.
+//!
+//! A check writes only to its own keys. Each [`Finding`] states its coverage, so an invariant for
+//! which nothing was observed is reported as not checked, never as passed.
+//!
+//! No single node is trusted: seals are verified from genesis alone, and responses are compared
+//! across nodes. The check sees only what nodes report, so it passes if all of them return the same
+//! false data for an unsealed height.
 
 pub mod acknowledged;
 mod agreement;
@@ -31,7 +45,8 @@ use witan_light::{LightError, Verifier};
 use witan_rpc::{GroupStatus, NodeStatus};
 use witan_types::{ChainId, Genesis, GroupId, Height, ValidatorIndex};
 
-/// The promises in the order in which they are looked at: first what writes, so that its blocks are looked at too.
+/// The invariants in the order in which they are checked. Checks that write run first, so that
+/// later checks cover their blocks.
 pub const PROMISES: [Promise; 7] = [
     Promise::Liveness,
     Promise::Serializability,
@@ -42,69 +57,70 @@ pub const PROMISES: [Promise; 7] = [
     Promise::ValidSeals,
 ];
 
-/// Why a network can't be checked.
+/// An error that prevents a check from running.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CheckError {
-    /// No node answers.
+    /// No node responds.
     #[error("no node answers: {why}; start the network, or name running nodes with --rpc")]
     NobodyAnswers {
-        /// What each of them said instead.
+        /// The failure of each node.
         why: String,
     },
-    /// A node of another network.
+    /// A node belongs to a different chain.
     #[error(
         "{node} is a node of chain {found}, and the genesis is that of chain {expected}: name the right --genesis"
     )]
     OtherChain {
-        /// Which node.
+        /// The node's name.
         node: String,
-        /// Its chain.
+        /// The node's chain id.
         found: ChainId,
-        /// The chain of genesis.
+        /// The chain id of the genesis.
         expected: ChainId,
     },
-    /// A genesis from which nothing can be judged.
+    /// The genesis cannot serve as a root of trust.
     #[error("the genesis proves nothing: {0}")]
     Genesis(#[from] LightError),
-    /// An address that can't be called.
+    /// A node's address or client settings are invalid.
     #[error("{name}: {why}")]
     Address {
-        /// Whose.
+        /// The node's name.
         name: String,
-        /// What is wrong with it.
+        /// The cause.
         why: String,
     },
-    /// A file of acknowledged transactions that can't be used.
+    /// The journal of acknowledged transactions cannot be read or written.
     #[error("{}: {why}", path.display())]
     File {
-        /// Which file.
+        /// The journal's path.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The cause.
         why: String,
     },
 }
 
-/// Whom to ask.
+/// The network to check.
 #[derive(Clone, Debug)]
 pub struct Subject<S> {
-    /// What everything is judged by.
+    /// The genesis, which is the root of trust.
     pub genesis: Genesis,
-    /// The nodes to ask.
+    /// The nodes to query.
     pub nodes: Vec<S>,
-    /// Nodes that are known and can't be asked, with the reason.
+    /// Known nodes that cannot be queried, as (name, reason).
     pub absent: Vec<(String, String)>,
 }
 
-/// How long a check waits for what may come late. Users have no reason to change it.
+/// The timeouts of a check. Users have no reason to change the defaults.
 #[derive(Clone, Copy, Debug)]
 pub struct Waits {
-    /// How long a transaction may take to commit.
+    /// The time allowed for a transaction to commit.
     pub commit: Duration,
-    /// What a lock has beside two prepare time-outs to go by itself.
+    /// The time allowed for a lock to be released, on top of two prepare timeouts.
     pub lock: Duration,
-    /// How long a decision may take to a lock whose transaction is over.
+    /// The time allowed for a finished transaction's decision to reach the group that holds its
+    /// lock.
     pub decision: Duration,
-    /// Between two looks at the same.
+    /// The polling interval.
     pub look: Duration,
 }
 
@@ -119,19 +135,19 @@ impl Default for Waits {
     }
 }
 
-/// How to look.
+/// The options of a check.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The first height that is compared in each group; by default the first of all, or of as many of the newest as a check
-    /// compares.
+    /// The lowest height to compare in each group. By default, the check goes back as far as its
+    /// limit allows.
     pub from: Option<Height>,
-    /// How long clients append to lists and read them.
+    /// The duration of the list-append workload.
     pub window: Duration,
-    /// Whether transactions may be submitted.
+    /// Whether the check may submit transactions.
     pub write: bool,
-    /// Where acknowledged transactions were written down.
+    /// The path of the journal of acknowledged transactions.
     pub acknowledged: Option<PathBuf>,
-    /// How long to wait for what comes late.
+    /// The timeouts.
     pub waits: Waits,
 }
 
@@ -142,7 +158,7 @@ impl Default for Options {
     }
 }
 
-/// A node that answered.
+/// A responsive node and its latest status.
 struct Witness<'a, S> {
     source: &'a S,
     status: NodeStatus,
@@ -153,13 +169,13 @@ impl<S: Source> Witness<'_, S> {
         self.source.name()
     }
 
-    /// How a group stands there, if it hosts it.
+    /// Returns the group's status on this node, if the node hosts it.
     fn group(&self, group: GroupId) -> Option<&GroupStatus> {
         self.status.groups.iter().find(|status| status.group == group)
     }
 }
 
-/// A network as checkers see it.
+/// The responsive nodes and the context that all checks share.
 struct Network<'a, S> {
     genesis: &'a Genesis,
     chain: ChainId,
@@ -168,7 +184,7 @@ struct Network<'a, S> {
 }
 
 impl<'a, S: Source> Network<'a, S> {
-    /// Asks every node how it is.
+    /// Queries every node's status and keeps the nodes that respond.
     async fn meet(subject: &'a Subject<S>, waits: Waits) -> Result<(Network<'a, S>, Vec<Asked>), CheckError> {
         let chain = subject.genesis.chain();
         let answers = join_all(subject.nodes.iter().map(Source::status)).await;
@@ -200,7 +216,8 @@ impl<'a, S: Source> Network<'a, S> {
         Ok((Network { genesis: &subject.genesis, chain, waits, witnesses }, asked))
     }
 
-    /// Asks the nodes again how they are; those that do not answer any more keep what they said before, and are named.
+    /// Refreshes each node's status and returns the names of unresponsive nodes, which keep their
+    /// previous status.
     async fn look_again(&mut self) -> Vec<String> {
         let answers = join_all(self.witnesses.iter().map(|witness| witness.source.status())).await;
         let mut silent = Vec::new();
@@ -213,22 +230,22 @@ impl<'a, S: Source> Network<'a, S> {
         silent
     }
 
-    /// All groups, the root group first.
+    /// Returns all groups, starting with the root group.
     fn groups(&self) -> impl Iterator<Item = GroupId> {
         self.genesis.groups.iter().map(|group| group.id)
     }
 
-    /// The groups that hold keys of users.
+    /// Returns the shards: all groups except the root.
     fn user_groups(&self) -> impl Iterator<Item = GroupId> {
         self.groups().filter(|group| *group != GroupId::ROOT)
     }
 
-    /// The nodes that host a group.
+    /// Returns the nodes that host `group`.
     fn hosts(&self, group: GroupId) -> Vec<&Witness<'a, S>> {
         self.witnesses.iter().filter(|witness| witness.group(group).is_some()).collect()
     }
 
-    /// The name of a member of a group.
+    /// Returns the name of the validator at a committee index of `group`.
     fn member(&self, group: GroupId, place: ValidatorIndex) -> String {
         let members = self.genesis.groups.iter().find(|entry| entry.id == group);
         let place = match members.and_then(|entry| entry.members.as_ref()) {
@@ -244,10 +261,11 @@ impl<'a, S: Source> Network<'a, S> {
     }
 }
 
-/// Checks every promise and tells each finding as soon as it stands.
+/// Checks every invariant, passing each finding to `tell` as soon as it is ready.
 ///
 /// # Errors
-/// If nothing can be judged: no node answers, one is of another chain, or the file of acknowledged transactions can't be read.
+/// Fails if the genesis is unusable, no node responds, a node belongs to another chain, or the
+/// journal of acknowledged transactions cannot be read.
 pub async fn run<S: Source + Sync>(
     subject: &Subject<S>,
     options: &Options,
@@ -287,5 +305,5 @@ pub async fn run<S: Source + Sync>(
     Ok(CheckReport::new(subject.genesis.chain().to_string(), asked, findings))
 }
 
-/// Why what writes is left out.
+/// The reason reported for checks that `--no-write` skips.
 const NO_WRITE: &str = "left out, since nothing is to be written (--no-write)";

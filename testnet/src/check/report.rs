@@ -1,47 +1,47 @@
-//! What a check found.
+//! The results of a check.
 
 use super::evidence::Evidence;
 use crate::sim::Promise;
 use serde::Serialize;
 use std::fmt;
 
-/// The most pieces of evidence that people are shown of one promise.
+/// The maximum number of violations printed per invariant.
 const SHOWN: usize = 5;
-/// The most pieces of evidence that are kept of one promise; the others are counted.
+/// The maximum number of violations stored per invariant. Further ones are only counted.
 pub const MAX_EVIDENCE: usize = 20;
 
-/// What is thought of one promise.
+/// The verdict on one invariant.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Verdict {
-    /// It held in all that was looked at.
+    /// The invariant held for everything examined.
     Kept,
-    /// It did not hold.
+    /// The invariant was violated.
     Broken,
-    /// Nothing can be said, and why.
+    /// The check was skipped or inconclusive.
     NotJudged,
 }
 
-/// What was found of one promise.
+/// The result of checking one invariant.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Finding {
-    /// Which promise.
+    /// The invariant.
     pub promise: Promise,
-    /// What is thought of it.
+    /// The verdict.
     pub verdict: Verdict,
-    /// What was looked at, or why nothing was.
+    /// A description of what was examined, or the reason for skipping the check.
     pub covered: String,
-    /// What was left out, and why.
+    /// Gaps in coverage, each with its reason.
     pub left: Vec<String>,
-    /// How often it was broken; pieces of evidence beyond [`MAX_EVIDENCE`] are only counted.
+    /// The number of violations, including those beyond [`MAX_EVIDENCE`].
     pub violations: usize,
-    /// What was seen.
+    /// The evidence for the first violations.
     pub evidence: Vec<Evidence>,
 }
 
 impl Finding {
-    /// A promise that is looked at.
+    /// Creates a finding that passes until a violation is recorded.
     pub(super) fn of(promise: Promise) -> Finding {
         Finding {
             promise,
@@ -53,12 +53,12 @@ impl Finding {
         }
     }
 
-    /// A promise of which nothing can be said.
+    /// Creates the finding of a skipped or inconclusive check.
     pub(super) fn not_judged(promise: Promise, why: impl Into<String>) -> Finding {
         Finding { verdict: Verdict::NotJudged, covered: why.into(), ..Finding::of(promise) }
     }
 
-    /// It was broken.
+    /// Records a violation.
     pub(super) fn broken_by(&mut self, evidence: Evidence) {
         self.verdict = Verdict::Broken;
         self.violations = self.violations.saturating_add(1);
@@ -67,7 +67,7 @@ impl Finding {
         }
     }
 
-    /// Something was not looked at.
+    /// Records a gap in coverage.
     pub(super) fn leaves_out(&mut self, what: impl Into<String>) {
         let what = what.into();
         if !self.left.contains(&what) && self.left.len() < MAX_EVIDENCE {
@@ -76,12 +76,13 @@ impl Finding {
     }
 }
 
-/// Whether a broken promise means that the network stands still rather than that it says what is not so.
+/// Whether violating this invariant is a liveness failure rather than a safety failure.
 pub fn is_about_liveness(promise: Promise) -> bool {
     matches!(promise, Promise::Liveness | Promise::NoOrphans)
 }
 
-/// What people read for a promise: a network that was never hurt has nothing to heal.
+/// Returns an invariant's display name. Two differ from the simulator's, since a checked network
+/// need not be recovering from a fault.
 fn name(promise: Promise) -> String {
     match promise {
         Promise::Liveness => "liveness".to_owned(),
@@ -90,20 +91,20 @@ fn name(promise: Promise) -> String {
     }
 }
 
-/// What all findings come to; safety wins.
+/// The overall result, ordered by severity: a safety failure outranks a liveness failure.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Outcome {
-    /// No promise was found broken.
+    /// No violation was found.
     Kept,
-    /// The network does not go on where it should.
+    /// A liveness invariant was violated.
     Liveness,
-    /// The network says what is not so.
+    /// A safety invariant was violated.
     Safety,
 }
 
 impl Outcome {
-    /// 0, 3 for a liveness failure, 4 for a safety failure.
+    /// Returns the exit status: 0 for success, 3 for a liveness failure, 4 for a safety failure.
     pub fn exit_code(self) -> u8 {
         match self {
             Outcome::Kept => 0,
@@ -113,32 +114,32 @@ impl Outcome {
     }
 }
 
-/// A node that was asked, or was not.
+/// A node and whether the check queried it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Asked {
-    /// Its name.
+    /// The node's name.
     pub name: String,
-    /// Why it was not asked; null if it was.
+    /// The reason why the node was skipped; null if it was queried.
     pub not_asked: Option<String>,
 }
 
-/// All that a check found.
+/// The full report of a check.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CheckReport {
-    /// The network.
+    /// The chain id.
     pub chain: String,
-    /// What the findings come to.
+    /// The overall result.
     pub outcome: Outcome,
-    /// Every node of the network that is known.
+    /// All known nodes of the network.
     pub nodes: Vec<Asked>,
-    /// One a promise.
+    /// One finding per invariant.
     pub findings: Vec<Finding>,
 }
 
 impl CheckReport {
-    /// What these findings come to.
+    /// Creates a report whose outcome is that of the most severe finding.
     pub(super) fn new(chain: String, nodes: Vec<Asked>, findings: Vec<Finding>) -> CheckReport {
         let broken = findings.iter().filter(|finding| finding.verdict == Verdict::Broken);
         let each =
@@ -151,7 +152,7 @@ impl CheckReport {
         CheckReport { chain, outcome, nodes, findings }
     }
 
-    /// What was found of a promise.
+    /// Returns the finding for an invariant.
     pub fn finding(&self, promise: Promise) -> Option<&Finding> {
         self.findings.iter().find(|finding| finding.promise == promise)
     }

@@ -1,5 +1,5 @@
-//! Validity of seals: what a node says is sealed, a quorum signed, as far as genesis alone can tell; and it is the block that the
-//! chain has there.
+//! The seal check: each seal verifies against genesis alone and certifies the block that the chain
+//! has at its height.
 
 use super::agreement::Chains;
 use super::evidence::Evidence;
@@ -14,18 +14,19 @@ use witan_light::{LightError, Verifier};
 use witan_rpc::{ClientError, RpcError};
 use witan_types::{BlockId, Epoch, GroupId, Height, Seal, Wire as _};
 
-/// The most seals of a group that are judged: the newest. Each seals all blocks below it, by their parents.
+/// The maximum number of recent seals verified per group. A seal also covers older blocks through
+/// parent hashes.
 pub(super) const MAX_SEALS: u64 = 5_000;
-/// Seals that are asked for at once.
+/// The maximum number of concurrent seal requests.
 const AT_ONCE: usize = 32;
 
-/// What came of asking for the seal of one height.
+/// The result of fetching one seal.
 enum Told {
-    /// A node gave one.
+    /// A node returned a seal.
     Seal { node: String, bytes: Vec<u8> },
-    /// A node says that there is one, and has none.
+    /// A node reports the height as sealed but has no seal for it.
     Missing { node: String },
-    /// No node could say.
+    /// Every request failed.
     Nothing(String),
 }
 
@@ -83,7 +84,7 @@ pub(super) async fn check<S: Source>(
     finding
 }
 
-/// Asks one node in turn; the next ones if it can't say.
+/// Fetches a seal from a host chosen round-robin by height, falling back to the others on error.
 async fn fetch<S: Source>(group: GroupId, height: Height, hosts: &[&Witness<'_, S>]) -> Told {
     let holds =
         |host: &&&Witness<'_, S>| host.group(group).is_some_and(|status| status.sealed_height >= height);
@@ -102,7 +103,7 @@ async fn fetch<S: Source>(group: GroupId, height: Height, hosts: &[&Witness<'_, 
     last
 }
 
-/// Which seal is wanted.
+/// The group, height and, if known, block id that a seal must match.
 struct Place {
     group: GroupId,
     height: Height,
@@ -130,7 +131,7 @@ async fn judge<S: Source>(
     }
 }
 
-/// Has the verifier learn an epoch from the first node that proves it.
+/// Teaches the verifier an epoch, using the first host that returns a valid proof.
 async fn learn<S: Source>(
     hosts: &[&Witness<'_, S>],
     verifier: &mut Verifier,

@@ -1,5 +1,5 @@
-//! Strict serializability: clients append to lists of all groups and read them, by transactions and by strict reads, for a few
-//! seconds, and what they were told is judged.
+//! The strict serializability check: a short list-append workload of transactions and strict reads
+//! across all shards, whose history is then verified.
 
 use super::evidence::Evidence;
 use super::report::{Finding, Verdict};
@@ -11,13 +11,13 @@ use rand::RngExt;
 use std::time::Duration;
 use witan_types::SecretKey;
 
-/// Clients that work at once.
+/// The number of concurrent clients.
 const CLIENTS: usize = 8;
-/// Lists in use at one time; few, so that transactions meet.
+/// The number of active lists, kept small so that transactions conflict.
 const LISTS: u64 = 12;
-/// In how many of a hundred turns a client makes a strict read.
+/// The percentage of operations that are strict reads.
 const STRICT_READS: u32 = 25;
-/// The longest that a transaction lives.
+/// The maximum transaction lifetime.
 const LIFETIME: Duration = Duration::from_secs(10);
 
 pub(super) async fn check<S: Source + Sync>(network: &Network<'_, S>, window: Duration) -> Finding {
@@ -31,7 +31,7 @@ pub(super) async fn check<S: Source + Sync>(network: &Network<'_, S>, window: Du
         window,
         lifetime: LIFETIME.min(longest),
     };
-    // Lists need no balance, so anybody may write them.
+    // Appending needs no balance, so a throwaway key can sign.
     let key = SecretKey::from_seed(rand::rng().random());
     match run_lists(&nodes, network.chain, &key, &plan).await {
         Ok(report) => {

@@ -1,4 +1,4 @@
-//! What a check reads of a node: public RPC, and nothing else.
+//! The checks' interface to a node, limited to the public RPC API.
 
 use super::CheckError;
 use crate::workload::Reach;
@@ -13,55 +13,55 @@ use witan_rpc::{
 };
 use witan_types::{Epoch, GroupId, Height, TxId};
 
-/// How long a node may take to answer a read, or to begin answering a submission.
+/// The timeout for a read, or for the start of the response to a submission.
 const ANSWER_WITHIN: Duration = Duration::from_secs(20);
-/// How long a node may take to say how it is; one that takes longer is not asked anything else.
+/// The timeout for `node_status`. A node that misses it at the start is excluded from the check.
 const STATUS_WITHIN: Duration = Duration::from_secs(5);
-/// How often a call is made again that a node's limits refused.
+/// The maximum number of retries of a rate-limited call.
 const MAX_TRIES: u32 = 50;
-/// The most pages of a scan or of a list of locks that are read.
+/// The maximum number of pages read from a scan or a lock list.
 const MAX_PAGES: usize = 200;
 
-/// What the keys that accounts own begin with, their balances among them.
+/// The prefix of account-owned keys, which include balances.
 const ACCOUNTS: &[u8] = b"@";
 
 type Answer<T> = Result<T, ClientError>;
 
-/// All balances that a node lists, and whether those are all there are.
+/// The balances listed by a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Balances {
-    /// The key of each balance, with what it holds.
+    /// Each balance as (key, amount).
     pub items: Vec<(Vec<u8>, u128)>,
-    /// False if there are more than a check reads.
+    /// False if the scan stopped at the page limit.
     pub complete: bool,
 }
 
-/// A node as checks see it. What a real one answers comes through [`Node`]; tests give answers of their own.
+/// The RPC calls that checks make. [`Node`] implements them for a real node; tests use a fake.
 pub trait Source: Reach {
-    /// The node's name for people.
+    /// Returns the node's display name.
     fn name(&self) -> &str;
-    /// `node_status`.
+    /// Calls `node_status`.
     fn status(&self) -> impl Future<Output = Answer<NodeStatus>>;
-    /// `node_explain`.
+    /// Calls `node_explain`.
     fn explain(&self) -> impl Future<Output = Answer<Explanation>>;
-    /// `chain_listBlocks`, ascending from a height.
+    /// Calls `chain_listBlocks` in ascending order from a height.
     fn blocks(
         &self,
         group: GroupId,
         from: Height,
         limit: u32,
     ) -> impl Future<Output = Answer<Vec<BlockView>>>;
-    /// `chain_getSeal`.
+    /// Calls `chain_getSeal`.
     fn seal(&self, group: GroupId, height: Height) -> impl Future<Output = Answer<SealView>>;
-    /// `chain_getEpoch`, with its proof.
+    /// Calls `chain_getEpoch`, requesting a proof.
     fn epoch(&self, group: GroupId, epoch: Epoch) -> impl Future<Output = Answer<EpochView>>;
-    /// `shard_locks`, all pages.
+    /// Calls `shard_locks`, following pagination.
     fn locks(&self, group: GroupId) -> impl Future<Output = Answer<Vec<LockView>>>;
-    /// `state_scan` of everything that accounts own, for the balances among it.
+    /// Calls `state_scan` over account-owned keys and returns the balances.
     fn balances(&self) -> impl Future<Output = Answer<Balances>>;
 }
 
-/// A node behind its RPC address.
+/// A node reached over JSON-RPC.
 #[derive(Clone, Debug)]
 pub struct Node {
     name: String,
@@ -69,10 +69,10 @@ pub struct Node {
 }
 
 impl Node {
-    /// The node of this name at this address, and the token that it asks for, if it does.
+    /// Creates a client for the node at `url`, with an access token if the node requires one.
     ///
     /// # Errors
-    /// If the address or the token can't be used.
+    /// Fails if the URL or token is invalid.
     pub fn new(name: &str, url: &str, token: Option<&str>) -> Result<Node, CheckError> {
         Node::with_options(name, url, &ClientOptions::default().token(token))
     }
@@ -88,7 +88,7 @@ impl Node {
     }
 }
 
-/// Calls again when a node's limits refused it, as soon as the node says.
+/// Retries a rate-limited call after the delay that the node suggests.
 async fn patiently<T, F: Future<Output = Answer<T>>>(mut call: impl FnMut() -> F) -> Answer<T> {
     for _ in 0..MAX_TRIES {
         match call().await {
