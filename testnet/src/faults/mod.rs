@@ -1,5 +1,18 @@
-//! What goes wrong in a network: one vocabulary for the simulator and for real processes, for scenario files and for
-//! `witan testnet fault`.
+//! Fault types, their expected effects, and fault injection on local networks.
+//!
+//! [`Fault`] is the vocabulary shared by the simulator, real processes, scenario files and
+//! `witan testnet fault`. It covers crashes, pauses, partitions, degraded links, twins, Byzantine
+//! behaviour, clock skew, disk faults and lost cross-shard messages. [`Who`] names a fault's
+//! target, and [`Fault::sense`] validates a fault against a network.
+//!
+//! - [`theory`] predicts, for each group, whether it stays live and whether it can fork.
+//! - [`stage`] injects faults into a local network and heals them.
+//! - [`watch`] tracks heights and detects forks while faults are active.
+//! - [`rehearse`] combines these: it injects one fault, heals it and compares the result with the
+//!   prediction.
+//!
+//! An idle group commits no blocks and so looks halted. [`Probe`] submits transactions to every
+//! shard to tell the two cases apart.
 
 mod probe;
 mod reach;
@@ -24,114 +37,116 @@ use std::time::Duration;
 use witan_replica::attack::Attack;
 use witan_types::GroupId;
 
-/// One fault, as long as it lasts.
+/// A fault that stays active until it is healed.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case", rename_all_fields = "kebab-case", deny_unknown_fields)]
 pub enum Fault {
-    /// Nodes die at once, without a chance to tidy up; they are started again when it ends.
+    /// Nodes crash without cleanup. Healing restarts them.
     Kill {
-        /// Which.
+        /// The nodes to kill.
         nodes: Vec<Who>,
     },
-    /// Nodes stand still, and go on where they stood when it ends.
+    /// Nodes are suspended. Healing resumes them with their state intact.
     Pause {
-        /// Which.
+        /// The nodes to pause.
         nodes: Vec<Who>,
     },
-    /// Nothing passes between these sides. A node in none of them still reaches all.
+    /// Messages between sides are dropped. A node on no side still reaches all nodes.
     Partition {
-        /// Disjoint sides, two at least.
+        /// Two or more disjoint sets of nodes.
         sides: Vec<Vec<Who>>,
-        /// Whether only what the first side says is lost, while it hears the others.
+        /// Whether to drop only the first side's outgoing messages.
         #[serde(default)]
         one_way: bool,
     },
-    /// Nothing passes between each of these nodes and any other.
+    /// Each listed node is disconnected from every other node.
     Isolate {
-        /// Which.
+        /// The nodes to isolate.
         nodes: Vec<Who>,
     },
-    /// What travels from some nodes to others meets a bad line.
+    /// Links from some nodes to others are degraded.
     Link {
-        /// Who sends; a leader is followed as it changes.
+        /// The senders. A leader target tracks leader changes.
         from: Vec<Who>,
-        /// Who receives; everyone if empty.
+        /// The receivers; all nodes if empty.
         #[serde(default)]
         to: Vec<Who>,
-        /// What the line does.
+        /// The impairments to apply.
         line: Line,
     },
-    /// A validator runs twice, with one key and one name: the second process is heard by the audience, the first by all
-    /// others.
+    /// A validator runs as two processes with the same key and name. The audience is connected to
+    /// the second process, and all other nodes to the first.
     Twin {
-        /// Who runs twice.
+        /// The validator to duplicate.
         node: Who,
-        /// Who hears the second one alone.
+        /// The nodes connected to the second process instead of the first.
         audience: Vec<Who>,
     },
-    /// A validator lies.
+    /// A validator behaves in a Byzantine way.
     Byzantine {
-        /// Which.
+        /// The Byzantine validator.
         node: Who,
-        /// How.
+        /// The attack that it runs.
         behaviour: Attack,
     },
-    /// Wall clocks are wrong.
+    /// Wall clocks are skewed.
     Clock {
-        /// Whose.
+        /// The affected nodes.
         nodes: Vec<Who>,
-        /// So many milliseconds ahead; behind if negative.
+        /// The skew in milliseconds: positive is ahead, negative is behind.
         offset_ms: i64,
     },
-    /// Disks do badly.
+    /// Disks are slow, full or failing.
     Disk {
-        /// Whose.
+        /// The affected nodes.
         nodes: Vec<Who>,
-        /// How.
+        /// The kind of disk fault.
         trouble: DiskTrouble,
     },
-    /// What one group says to another (asks, votes and decisions of two-phase commit) does not arrive.
+    /// Two-phase commit messages (prepare requests, votes and decisions) from one group to another
+    /// are dropped.
     TwoPhase {
-        /// The group that speaks.
+        /// The sending group.
         from: GroupId,
-        /// The group that should hear it.
+        /// The receiving group.
         to: GroupId,
     },
 }
 
-/// What a line does to what travels over it. All that is 0 does nothing.
+/// The impairments of a network link. A zero field has no effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", default, deny_unknown_fields)]
 pub struct Line {
-    /// Everything takes this much longer.
+    /// The fixed delay added to each message.
     #[serde(skip_serializing_if = "Span::is_zero")]
     pub delay: Span,
-    /// And up to this much more, each message its own share; they still arrive in order.
+    /// The maximum random delay added to each message. Jitter preserves order.
     #[serde(skip_serializing_if = "Span::is_zero")]
     pub jitter: Span,
-    /// So many of 100 messages are lost.
+    /// The percentage of messages dropped.
     #[serde(skip_serializing_if = "is_zero")]
     pub loss_percent: u8,
-    /// So many of 100 arrive twice.
+    /// The percentage of messages delivered twice.
     #[serde(skip_serializing_if = "is_zero")]
     pub duplicate_percent: u8,
-    /// So many of 100 are overtaken by what was sent after them.
+    /// The percentage of messages delivered after later ones.
     #[serde(skip_serializing_if = "is_zero")]
     pub reorder_percent: u8,
-    /// At most so many kilobytes a second pass from one node to another; 0 is no limit.
+    /// The bandwidth limit from one node to another; 0 means unlimited.
     #[serde(skip_serializing_if = "is_unlimited")]
     pub kilobytes_per_second: u32,
 }
 
-/// What is wrong with a disk.
+/// A kind of disk fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DiskTrouble {
-    /// Each sync takes so much longer.
+    /// Each fsync takes this much longer.
     Slow(Span),
-    /// It has no room: the node must stop voting before it loses a write.
+    /// The disk is full. The node must stop voting before it loses a write.
     Full,
-    /// Syncs fail: the node must end rather than say what is not durable.
+    /// Each fsync fails. The node must exit rather than send messages that depend on unsynced
+    /// state.
     FailSync,
 }
 
@@ -146,7 +161,7 @@ fn is_unlimited(rate: &u32) -> bool {
 }
 
 impl Fault {
-    /// The word for its kind: what follows `witan testnet fault`.
+    /// Returns the fault's subcommand name under `witan testnet fault`.
     pub fn kind(&self) -> &'static str {
         match self {
             Fault::Kill { .. } => "kill",
@@ -162,7 +177,7 @@ impl Fault {
         }
     }
 
-    /// Everyone it names.
+    /// Returns every target that the fault names.
     pub fn named(&self) -> Vec<Who> {
         match self {
             Fault::Kill { nodes }
@@ -178,15 +193,15 @@ impl Fault {
         }
     }
 
-    /// Whether it hits whoever leads while it lasts, not who leads when it begins.
+    /// Whether the fault tracks leader changes instead of binding to the leader at its start.
     pub fn follows_leaders(&self) -> bool {
         matches!(self, Fault::Link { from, .. } if from.iter().any(|who| who.place().is_none()))
     }
 
-    /// The same with every leader replaced by the node that leads now.
+    /// Returns the fault with each leader target replaced by the current leader.
     ///
     /// # Errors
-    /// The group that has no leader now.
+    /// Returns the id of a group that has no leader.
     pub fn resolve(&self, leader: &dyn Fn(GroupId) -> Option<u16>) -> Result<Fault, GroupId> {
         let one = |who: &Who| match who {
             Who::Node(place) => Ok(Who::Node(*place)),
@@ -265,7 +280,7 @@ impl fmt::Display for Line {
     }
 }
 
-/// Whole milliseconds, as the interface counts times.
+/// Converts to whole milliseconds, the RPC API's unit of time.
 fn millis(span: Duration) -> u64 {
     u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }
@@ -273,7 +288,7 @@ fn millis(span: Duration) -> u64 {
 impl FromStr for Line {
     type Err = String;
 
-    /// As `delay=40ms,jitter=5ms,loss=1%,duplicate=1%,reorder=1%,bandwidth=500`.
+    /// Parses a list such as `delay=40ms,jitter=5ms,loss=1%,duplicate=1%,reorder=1%,bandwidth=500`.
     fn from_str(text: &str) -> Result<Line, String> {
         let mut line = Line::default();
         for part in text.split(',') {
@@ -305,10 +320,10 @@ impl FromStr for Line {
     }
 }
 
-/// So many of 100: `1%`, or `1`.
+/// Parses a percentage written as `1%` or `1`.
 ///
 /// # Errors
-/// What was expected instead.
+/// Returns a message describing the expected format.
 pub fn percent(text: &str) -> Result<u8, String> {
     let number = text.strip_suffix('%').unwrap_or(text).parse().ok().filter(|percent| *percent <= 100);
     number.ok_or_else(|| format!("{text:?} is no share: expected 0% to 100%"))

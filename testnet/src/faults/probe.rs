@@ -1,4 +1,5 @@
-//! Work for every group while faults last: an idle group makes no blocks, so that nobody could tell whether it goes on.
+//! Probe transactions for use during faults. An idle group commits no blocks, so without them it
+//! would look halted.
 
 use crate::local::Network;
 use crate::unix_ms;
@@ -9,16 +10,16 @@ use witan_ledger::{first_owner, slot_of};
 use witan_rpc::{Client, Wait};
 use witan_types::{Account, Genesis, GroupId, Hash, Key, Op, SecretKey, SignedTransaction, Transaction};
 
-/// How long a node may take to take a probe in.
+/// The timeout for a node to accept a probe.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
-/// How long a probe lives: no longer than it takes to see that a group stands.
+/// A probe's lifetime, just long enough to detect a halted group.
 const LIFETIME_MS: u64 = 30_000;
-/// The most probes under way.
+/// The maximum number of probes in flight.
 const MAX_UNDER_WAY: usize = 256;
-/// How many keys are tried to find one of each group.
+/// The number of candidate keys tried to find one for each shard.
 const MAX_TRIES: u32 = 100_000;
 
-/// Gives every group something to do.
+/// A source of probe transactions for every shard.
 #[derive(Debug)]
 pub struct Probe {
     signer: SecretKey,
@@ -28,7 +29,8 @@ pub struct Probe {
 }
 
 impl Probe {
-    /// Probes signed by the network's first development account; none if it has no accounts.
+    /// Creates a probe that signs with the first development account. Returns `None` if there is no
+    /// such account.
     pub fn of(network: &Network, genesis: &Genesis) -> Option<Probe> {
         let secret = network.description().accounts.first()?.secret.parse::<Hash>().ok()?;
         let mut keys = BTreeMap::new();
@@ -48,7 +50,7 @@ impl Probe {
         })
     }
 
-    /// Hands one transaction of each group to every node that runs, and waits for none of them.
+    /// Submits one transaction per shard to every running node, without waiting for responses.
     pub fn send(&mut self, network: &Network) {
         while self.under_way.try_join_next().is_some() {}
         let running: Vec<String> =
@@ -70,7 +72,7 @@ impl Probe {
                 let signed = signed.clone();
                 self.under_way.spawn(async move {
                     if let Ok(client) = Client::with_timeout(&url, ANSWER_WITHIN) {
-                        // A node that is cut off or dead does not take it in: that is what is watched.
+                        // Failures are expected: the node may be partitioned or down.
                         client.submit(&signed, Wait::Accepted, ANSWER_WITHIN).await.ok();
                     }
                 });

@@ -1,8 +1,8 @@
-//! Who hears whom.
+//! The connectivity graph of a network under faults.
 
 use std::collections::BTreeSet;
 
-/// Pairs of nodes of which the first is not heard by the second.
+/// Directed connectivity between nodes, stored as the set of cut (sender, receiver) links.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Reach {
     nodes: u16,
@@ -10,12 +10,12 @@ pub struct Reach {
 }
 
 impl Reach {
-    /// Everyone hears everyone.
+    /// Creates a fully connected network.
     pub fn whole(nodes: u16) -> Reach {
         Reach { nodes, cut: BTreeSet::new() }
     }
 
-    /// What some say does not reach others; no others are all.
+    /// Cuts the links from `from` to `to`. An empty `to` means all nodes.
     pub fn cut(&mut self, from: &BTreeSet<u16>, to: &BTreeSet<u16>) {
         let all: BTreeSet<u16> = (0..self.nodes).collect();
         for one in from {
@@ -24,7 +24,7 @@ impl Reach {
         }
     }
 
-    /// Nothing passes between the sides; one way, only what the first says is lost.
+    /// Cuts the links between sides. With `one_way`, cuts only the first side's outgoing links.
     pub fn part(&mut self, sides: &[BTreeSet<u16>], one_way: bool) {
         for (at, side) in sides.iter().enumerate().filter(|(at, _)| *at == 0 || !one_way) {
             for (_, other) in sides.iter().enumerate().filter(|(place, _)| *place != at) {
@@ -33,14 +33,14 @@ impl Reach {
         }
     }
 
-    /// Nothing passes between each of these and anyone.
+    /// Cuts all links to and from each of these nodes.
     pub fn isolate(&mut self, alone: &BTreeSet<u16>) {
         let all: BTreeSet<u16> = (0..self.nodes).collect();
         self.cut(alone, &all);
         self.cut(&all, alone);
     }
 
-    /// The cuts that touch a node: whom it does not hear, and who does not hear it.
+    /// Returns the peers that `node` cannot receive from, and the peers that it cannot send to.
     pub fn around(&self, node: u16) -> (BTreeSet<u16>, BTreeSet<u16>) {
         let deaf_to = self.cut.iter().filter(|(_, to)| *to == node).map(|(from, _)| *from).collect();
         let unheard_by = self.cut.iter().filter(|(from, _)| *from == node).map(|(_, to)| *to).collect();
@@ -51,8 +51,10 @@ impl Reach {
         !self.cut.contains(&(one, other)) && !self.cut.contains(&(other, one))
     }
 
-    /// The most of these nodes that all hear each other, as far as a greedy search finds them: around each node, whoever
-    /// has most cuts within the circle leaves first. Sides of partitions are found exactly.
+    /// Returns the largest fully connected subset of `nodes` that a greedy search finds.
+    ///
+    /// The search starts from each node's neighbours and repeatedly removes the one with the most
+    /// cut links. The result is exact for partitions.
     pub fn largest_together(&self, nodes: &[u16]) -> Vec<u16> {
         let circle = |center: &u16| {
             let mut circle: Vec<u16> =

@@ -1,4 +1,5 @@
-//! One fault from beginning to end: what theory expects, what happens, and a verdict.
+//! A fault rehearsal: predict a fault's effect, inject it, heal it and compare the result with the
+//! prediction.
 
 use super::probe::Probe;
 use super::stage::{Stage, StageError};
@@ -13,92 +14,96 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use witan_types::{GroupId, Height};
 
-/// What was under way when a fault began may still end: blocks count from this much later.
+/// The delay before progress is measured, since blocks in flight at the start of a fault may still
+/// commit.
 const SETTLES: Duration = Duration::from_secs(2);
-/// A group that has to change leaders may need so long for the next block: shorter looks prove no halt.
+/// The minimum fault duration that can demonstrate a halt. A leader change may delay the next block
+/// this long.
 const ENOUGH: Duration = Duration::from_secs(8);
-/// How often it is looked at.
+/// The polling interval.
 const LOOK: Duration = Duration::from_millis(500);
-/// How long after the heal every node may take to be level and to go on. Time-outs that grew meanwhile have to pass.
+/// The time allowed after healing for every node to catch up and commit. Timeouts that backed off
+/// must expire first.
 const RECOVERY: Duration = Duration::from_secs(90);
 
-/// The most conflicts that people are shown.
+/// The maximum number of conflicts printed.
 const SHOWN: usize = 2;
 
-/// What became of a group.
+/// A group's observed progress during a fault.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GroupSeen {
-    /// Which.
+    /// The group id.
     pub group: GroupId,
-    /// What theory expected.
+    /// The predicted progress.
     pub expected: Progress,
-    /// The highest block soon after the fault began, and when it ended.
+    /// The group's highest block shortly after the fault began.
     pub from: Height,
-    /// See `from`.
+    /// The group's highest block when the fault ended.
     pub to: Height,
-    /// Whether that is what theory expected; none if it was looked at for too short.
+    /// Whether progress matched the prediction; `None` if the observation was inconclusive.
     pub as_expected: Option<bool>,
 }
 
-/// What became of a network after the heal.
+/// The result of waiting for recovery after healing.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Recovery {
-    /// Every node that could had gone on after so long.
+    /// Every node expected to recover did so within this time.
     After(Span),
-    /// These did not.
+    /// Some nodes did not recover in time.
     Never {
-        /// Their names.
+        /// The names of those nodes.
         late: Vec<String>,
     },
-    /// There was nothing to wait for: a chain has forked, or what is still staged keeps every group from going on.
+    /// Recovery was not checked: a chain forked, or the remaining faults prevent progress in every
+    /// shard.
     NotJudged,
 }
 
-/// How a rehearsal ended.
+/// The overall result of a rehearsal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// As theory expects.
+    /// The network behaved as predicted.
     AsExpected,
-    /// It lasted for too short to tell.
+    /// The fault was too brief for a conclusion.
     TooShort,
-    /// A group halted or went on, or did not recover, against theory.
+    /// A group halted, progressed or failed to recover, contrary to the prediction.
     Liveness,
-    /// A chain forked that theory says can't fork.
+    /// A chain forked although the prediction ruled that out.
     Safety,
 }
 
-/// The verdict.
+/// The report of a rehearsal or a heal.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Verdict {
-    /// What was staged; empty for a heal.
+    /// The faults that were injected or healed.
     pub faults: Vec<Fault>,
-    /// What theory expected.
+    /// The prediction.
     pub theory: Option<Theory>,
-    /// For how long it lasted.
+    /// The fault's duration; `None` for a heal.
     pub lasted: Option<Span>,
-    /// What each group did that holds keys; the root group is mostly idle, which proves nothing.
+    /// The progress of each shard. The root group is omitted because it is usually idle.
     pub groups: Vec<GroupSeen>,
-    /// Different blocks at one height.
+    /// The forks detected.
     pub conflicts: Vec<Conflict>,
-    /// How many heights were compared.
+    /// The number of heights compared.
     pub compared: usize,
-    /// What became of it after the heal.
+    /// The recovery after healing.
     pub recovery: Recovery,
-    /// The end.
+    /// The overall result.
     pub outcome: Outcome,
     /// The command that lists all conflicts.
     #[serde(skip)]
     pub check: String,
 }
 
-/// Stages a fault, watches while it lasts, heals it, and watches until all is well.
+/// Injects a fault, observes the network for `lasts`, heals the fault and waits for recovery.
 ///
 /// # Errors
-/// If it can't be staged or ended.
+/// Fails if the fault cannot be injected or healed.
 pub async fn rehearse(
     stage: &mut Stage,
     fault: &Fault,
@@ -130,20 +135,20 @@ pub async fn rehearse(
     })
 }
 
-/// What theory expects once this fault is staged beside those that are.
+/// Predicts the combined effect of `fault` and the active faults.
 ///
 /// # Errors
-/// If it makes no sense on this network.
+/// Fails if the fault is invalid for this network.
 pub async fn expects(stage: &Stage, fault: &Fault) -> Result<Theory, StageError> {
     let mut all: Vec<Fault> = stage.staged().iter().map(|staged| staged.now.clone()).collect();
     all.push(stage.resolve(fault).await?);
     Ok(Theory::of(&stage.setting(), &all))
 }
 
-/// Ends all faults, and watches until all is well.
+/// Heals all faults and waits for recovery.
 ///
 /// # Errors
-/// If one can't be ended.
+/// Fails if a fault cannot be healed.
 pub async fn heal(stage: &mut Stage, tell: &mut (dyn FnMut(&str) + Send)) -> Result<Verdict, StageError> {
     let mut probe = Probe::of(stage.network(), &stage.network().genesis()?);
     let faults: Vec<Fault> = stage.staged().iter().map(|staged| staged.now.clone()).collect();
@@ -167,7 +172,7 @@ pub async fn heal(stage: &mut Stage, tell: &mut (dyn FnMut(&str) + Send)) -> Res
     })
 }
 
-/// Looks until the fault's time is up. Returns the heights once it had settled, and at its end.
+/// Polls until the fault's time is up. Returns the heights after the settling delay and at the end.
 async fn watch_while(
     stage: &mut Stage,
     watch: &mut Watch,
@@ -199,8 +204,8 @@ async fn watch_while(
     }
 }
 
-/// Waits until every node that can has gone on, beyond what anybody had, in each of its groups that holds keys: what is
-/// staged beside the fault that ended still keeps some from it.
+/// Waits until nodes commit beyond the highest block seen so far in each of their shards. Nodes
+/// that the remaining faults block are exempt.
 async fn recover(
     stage: &Stage,
     watch: &mut Watch,
@@ -219,7 +224,7 @@ async fn recover(
             probe.send(stage.network());
         }
         let heights = watch.look(stage.network()).await;
-        // No wait mends a chain that has forked.
+        // A fork is permanent, so waiting is pointless.
         if !watch.conflicts().is_empty() {
             return Recovery::NotJudged;
         }
@@ -234,7 +239,7 @@ async fn recover(
     Recovery::Never { late }
 }
 
-/// A node that has to go on in a group.
+/// A height that a node must exceed in a group to count as recovered.
 struct Goal {
     group: GroupId,
     node: String,
@@ -242,7 +247,7 @@ struct Goal {
 }
 
 impl Goal {
-    /// A node that does not answer has not reached it.
+    /// An unresponsive node has not reached its goal.
     fn is_reached(&self, heights: &Heights) -> bool {
         heights
             .get(&self.group)
@@ -251,7 +256,7 @@ impl Goal {
     }
 }
 
-/// Who has to go on: the members that hear each other, of each group that theory says goes on.
+/// Returns a goal for each connected honest member of each shard that is predicted to progress.
 fn goals(theory: &Theory, highest: &BTreeMap<GroupId, Height>) -> Vec<Goal> {
     let goes_on = |group: &&GroupTheory| {
         group.group != GroupId::ROOT && matches!(group.progress, Progress::GoesOn | Progress::GoesOnSlowly)
@@ -266,7 +271,8 @@ fn goals(theory: &Theory, highest: &BTreeMap<GroupId, Height>) -> Vec<Goal> {
 
 fn seen(theory: &Theory, from: &Heights, to: &Heights, lasts: Duration, works: bool) -> Vec<GroupSeen> {
     let with_keys = theory.groups.iter().filter(|group| group.group != GroupId::ROOT);
-    // A short look proves no halt, and neither does an idle group.
+    // A lack of blocks demonstrates a halt only if the fault lasted long enough and probes were
+    // sent.
     let proves = lasts >= ENOUGH && works;
     let look = |group: &GroupTheory| {
         let (from, to) = (highest(from, group.group), highest(to, group.group));

@@ -1,4 +1,4 @@
-//! Whether a fault makes sense on a network: one judgement for scenario files and for the command line.
+//! Validation of a fault against a network, shared by scenario files and the CLI.
 
 use super::theory::Setting;
 use super::{DiskTrouble, Fault, Line, Who};
@@ -8,14 +8,14 @@ use witan_replica::attack::Attack;
 use witan_rpc::methods::MAX_FAULT_DELAY_MS;
 use witan_types::GroupId;
 
-/// The longest that a line or a disk holds anything up: what nodes take in.
+/// The maximum link or disk delay that nodes accept.
 const LONGEST: Duration = Duration::from_millis(MAX_FAULT_DELAY_MS);
 
 impl Fault {
-    /// Judges it against a network.
+    /// Validates the fault against a network.
     ///
     /// # Errors
-    /// What makes no sense, for people.
+    /// Returns a user-facing description of the problem.
     pub fn sense(&self, setting: &Setting) -> Result<(), String> {
         known(setting, &self.named())?;
         match self {
@@ -121,7 +121,7 @@ fn known(setting: &Setting, whos: &[Who]) -> Result<(), String> {
     Ok(())
 }
 
-/// Who lies or runs twice has to be a validator, by name.
+/// Requires the target of a Byzantine or twin fault to be a validator given by name.
 fn member(setting: &Setting, node: Who) -> Result<(), String> {
     let Some(place) = node.place() else {
         return Err(format!("{node}: who lies or runs twice must be named, such as n2"));

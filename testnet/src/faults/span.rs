@@ -1,16 +1,16 @@
-//! A time as people write it.
+//! A duration with a human-readable text form.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// How long something takes: written as `200ms`, `3s` or `1m`; 0 is `0s`.
+/// A duration written as `200ms`, `3s` or `1m`. Zero is `0s`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub struct Span(pub Duration);
 
 impl Span {
-    /// Whether it is no time at all.
+    /// Whether the duration is zero.
     pub fn is_zero(&self) -> bool {
         self.0.is_zero()
     }

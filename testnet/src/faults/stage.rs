@@ -1,6 +1,8 @@
-//! Stages faults on a local network of real processes: signals to processes, and `fault_set` on the nodes for what
-//! happens inside them. What is staged stands in `faults.json` beside the network's description, so that another command
-//! can list and heal it.
+//! Fault injection on a local network, using signals for process faults and `fault_set` for faults
+//! inside a node.
+//!
+//! Active faults are recorded in `faults.json`, next to `testnet.json`, so that a later command can
+//! list and heal them.
 
 mod effects;
 mod kept;
@@ -18,52 +20,52 @@ use std::time::Duration;
 use witan_rpc::{Client, ClientError, RpcError};
 use witan_types::{Genesis, GroupId};
 
-/// How long a node may take to take a fault in.
+/// The timeout for a node to apply or clear a fault.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
-/// How long a node may take to tell what is staged in it.
+/// The timeout for a node to list its active faults.
 const TELLS_WITHIN: Duration = Duration::from_secs(1);
-/// How long a node that is started again may take to answer.
+/// The timeout for a restarted node to respond.
 const BACK_WITHIN: Duration = Duration::from_secs(30);
-/// A node ends its faults by itself so much later than whoever staged them wants to.
+/// The time after a fault's planned end at which a node clears it automatically.
 const MARGIN: Duration = Duration::from_secs(10);
-/// The longest that nodes keep a fault that ends by itself.
+/// The longest expiry that nodes accept for a fault.
 const LONGEST: Duration = Duration::from_millis(witan_rpc::methods::MAX_FAULT_MS);
-/// The most faults staged at a time.
+/// The maximum number of active faults.
 const MAX_STAGED: usize = 16;
 
-/// Why a fault can't be staged or ended.
+/// An error injecting or healing a fault.
 #[derive(Debug, thiserror::Error)]
 pub enum StageError {
-    /// The network itself.
+    /// An operation on the local network failed.
     #[error(transparent)]
     Local(#[from] LocalError),
-    /// A node that there is not, or a fault that makes no sense.
+    /// The fault is invalid or names an unknown node, or too many faults are active.
     #[error("{0}")]
     Senseless(String),
-    /// A group that nobody leads now.
+    /// The fault targets the leader of a group that has none.
     #[error("group {0} has no leader now, so there is nobody to hit: name a node, such as n0")]
     NoLeader(GroupId),
-    /// A node that did not take it in.
+    /// A node failed to apply or clear the fault.
     #[error("{node} does not take the fault, or its end, in: {why}; see `{status}`")]
     Node {
-        /// Which.
+        /// The node's name.
         node: String,
-        /// What it said.
+        /// The RPC error.
         why: String,
-        /// The command that shows how it is.
+        /// The command that shows the node's status.
         status: String,
     },
-    /// No such fault, or no more.
+    /// The fault does not exist or was already healed.
     #[error("there is no fault {id}: another command may have ended it; see `{list}`")]
     Unknown {
-        /// The number that was asked for.
+        /// The requested fault id.
         id: u64,
-        /// The command that shows those there are.
+        /// The command that lists active faults.
         list: String,
     },
 }
 
-/// A network with the faults that are staged on it.
+/// A local network and its active faults.
 #[derive(Debug)]
 pub struct Stage {
     network: Network,
@@ -72,31 +74,31 @@ pub struct Stage {
 }
 
 impl Stage {
-    /// Takes the stage of a network, with what earlier commands staged.
+    /// Wraps a network and loads the faults that earlier commands injected.
     ///
     /// # Errors
-    /// If the network's files can't be read.
+    /// Fails if the network's files cannot be read.
     pub fn open(network: Network) -> Result<Stage, StageError> {
         let (genesis, staged) = (network.genesis()?, kept::read(network.folder())?);
         Ok(Stage { network, genesis, staged })
     }
 
-    /// The network.
+    /// Returns the network.
     pub fn network(&self) -> &Network {
         &self.network
     }
 
-    /// The network, which keeps what is staged.
+    /// Returns the network, leaving its faults active.
     pub fn into_network(self) -> Network {
         self.network
     }
 
-    /// What is staged now, oldest first.
+    /// Returns the active faults, oldest first.
     pub fn staged(&self) -> &[Staged] {
         &self.staged
     }
 
-    /// The network as theory sees it.
+    /// Returns the network parameters that predictions need.
     pub fn setting(&self) -> Setting {
         let groups = self.genesis.groups.iter().map(|group| Members {
             group: group.id,
@@ -115,11 +117,12 @@ impl Stage {
         }
     }
 
-    /// A fault with leaders replaced by who leads now, if it makes sense here. Lines from a leader stay those of whoever
-    /// leads.
+    /// Replaces leader targets with the current leaders and validates the fault. A link fault from
+    /// a leader stays unresolved, because it tracks leader changes.
     ///
     /// # Errors
-    /// If it names nobody, or nothing that is there, or a group that nobody leads.
+    /// Fails if the fault is invalid for this network or targets the leader of a group that has
+    /// none.
     pub async fn resolve(&self, fault: &Fault) -> Result<Fault, StageError> {
         let led = |who: Who| if let Who::Leader(group) = who { Some(group) } else { None };
         let resolved = if fault.follows_leaders() {
@@ -132,7 +135,7 @@ impl Stage {
         Ok(resolved)
     }
 
-    /// Who leads a group now, as the node says that is furthest.
+    /// Returns the index of a group's leader, according to the node in the highest view.
     pub async fn leader(&self, group: GroupId) -> Option<u16> {
         self.leaders(&BTreeSet::from([group])).await.remove(&group)
     }
@@ -148,7 +151,7 @@ impl Stage {
                 let leader =
                     group.leader.and_then(|place| self.network.description().member(group.group, place));
                 let place = leader.and_then(|name| self.place(name));
-                // The node that is furthest knows best.
+                // The node in the highest view has the most recent information.
                 if let Some(place) =
                     place.filter(|_| views.get(&group.group).is_none_or(|(view, _)| group.view > *view))
                 {
@@ -164,7 +167,7 @@ impl Stage {
         u16::try_from(found).ok()
     }
 
-    /// The name of a node, if there is one at that place.
+    /// Returns the name of the node that `who` indexes, if it exists.
     pub fn name_of(&self, who: Who) -> Option<&str> {
         let node = self.network.description().nodes.get(usize::from(who.place()?))?;
         Some(&node.name)
@@ -174,11 +177,14 @@ impl Stage {
         whos.iter().filter_map(|who| self.name_of(*who)).map(str::to_owned).collect()
     }
 
-    /// Stages a fault until it is ended; nodes end what happens inside them by themselves some time after `lasts`, so that
-    /// a command that is lost leaves nothing behind. Returns its number.
+    /// Injects a fault and returns its id.
+    ///
+    /// The fault stays active until it is healed. If `lasts` is given, nodes clear their part
+    /// automatically somewhat later, in case this command dies first.
     ///
     /// # Errors
-    /// As [`Stage::resolve`], or if a running node does not take it in; what was staged until then is ended again.
+    /// As [`Stage::resolve`], or if a running node rejects the fault. A partly applied fault is
+    /// rolled back.
     pub async fn begin(&mut self, fault: &Fault, lasts: Option<Duration>) -> Result<u64, StageError> {
         self.refresh()?;
         let now = self.resolve(fault).await?;
@@ -187,7 +193,8 @@ impl Stage {
             _ => Vec::new(),
         };
         let mut id = None;
-        // Written down before it is done: whatever becomes of this command, the next one can heal it.
+        // Record the fault before applying it, so that a later command can heal it if this one
+        // dies.
         self.keep(|kept| {
             if kept.len() < MAX_STAGED {
                 let next = kept.iter().map(|staged| staged.id).max().unwrap_or(0).saturating_add(1);
@@ -232,14 +239,14 @@ impl Stage {
         self.set_on(id, &self.on_nodes(id, fault), lasts).await
     }
 
-    /// What a fault stages on which nodes.
+    /// Returns the per-node effects of a fault.
     fn on_nodes(&self, id: u64, fault: &Fault) -> Vec<OnNode> {
         let twin =
             self.staged.iter().find(|staged| staged.id == id).and_then(|staged| staged.twin.as_deref());
         on_nodes(fault, &self.network.description().nodes, twin)
     }
 
-    /// Stages its part on each of these nodes that runs.
+    /// Applies each effect to its node, skipping nodes that are not running.
     async fn set_on(&mut self, id: u64, on: &[OnNode], lasts: Option<Duration>) -> Result<(), StageError> {
         for OnNode { name, effect } in on {
             let Some(pid) = self.pid(name) else { continue };
@@ -251,11 +258,11 @@ impl Stage {
         Ok(())
     }
 
-    /// Nodes that start anew have forgotten what was staged in them: these get their part of it again, unless they have it. Returns
-    /// the faults of which they got any.
+    /// Reapplies active faults to restarted nodes, which lose them on restart. Effects already in
+    /// place are skipped. Returns the faults that were reapplied.
     ///
     /// # Errors
-    /// If one of them does not take it in.
+    /// Fails if a node rejects a fault.
     pub async fn stage_again(&mut self, nodes: &[String]) -> Result<Vec<Staged>, StageError> {
         let mut again = Vec::new();
         for staged in self.staged.clone() {
@@ -277,10 +284,10 @@ impl Stage {
         Ok(again)
     }
 
-    /// Has kills name no node any more that another command started again.
+    /// Removes from kill faults the nodes that another command has restarted.
     ///
     /// # Errors
-    /// If what is staged can't be read or written.
+    /// Fails if `faults.json` cannot be read or written.
     pub fn forget_returned(&mut self) -> Result<(), StageError> {
         self.refresh()?;
         let pid = |who: &Who| self.pid(self.name_of(*who)?);
@@ -294,19 +301,21 @@ impl Stage {
         Ok(())
     }
 
-    /// The process of a node or of the second process of one, if it runs.
+    /// Returns the process id of a running node or twin.
     fn pid(&self, name: &str) -> Option<u32> {
         let twin = self.network.description().twins.iter().find(|twin| twin.name == name);
         twin.map_or_else(|| self.network.pid(name), |twin| twin.pid)
     }
 
-    /// Ends a fault: undoes it, and starts again the nodes that it ended. One that can't be undone stays listed.
+    /// Heals a fault and restarts the nodes that it terminated. A fault that cannot be healed stays
+    /// listed.
     ///
     /// # Errors
-    /// If there is no such fault, or a node does not take its end in, or does not come back.
+    /// Fails if the fault does not exist, a node fails to clear it, or a node does not restart.
     pub async fn end(&mut self, id: u64) -> Result<Staged, StageError> {
         let begun_ms = self.staged.iter().find(|staged| staged.id == id).map(|staged| staged.begun_ms);
-        // Another command may have healed it, or stopped the network, whose next fault may have the same number.
+        // Another command may have healed the fault or stopped the network, after which its id can
+        // be reused.
         self.refresh()?;
         let is_it = |staged: &&Staged| staged.id == id && Some(staged.begun_ms) == begun_ms;
         let staged = self.staged.iter().find(is_it).cloned().ok_or_else(|| {
@@ -321,7 +330,8 @@ impl Stage {
             Fault::Kill { nodes } => back = self.names(nodes),
             Fault::Disk { nodes, trouble: DiskTrouble::Full | DiskTrouble::FailSync } => {
                 back = self.names(nodes);
-                // It may be on its way out, or not have written since.
+                // The node may be exiting, or still running because it has not written since the
+                // fault began.
                 for name in &back {
                     self.network.stop(name).await?;
                 }
@@ -340,7 +350,8 @@ impl Stage {
         Ok(staged)
     }
 
-    /// Ends all faults, the newest first, and then those that others staged on nodes.
+    /// Heals all recorded faults, newest first, and then clears faults that other clients set on
+    /// nodes.
     ///
     /// # Errors
     /// As [`Stage::end`].
@@ -349,7 +360,7 @@ impl Stage {
         while let Some(newest) = self.staged.last().map(|staged| staged.id) {
             match self.end(newest).await {
                 Ok(staged) => ended.push(staged),
-                // Another command was faster.
+                // Another command healed it first.
                 Err(StageError::Unknown { .. }) => {}
                 Err(error) => return Err(error),
             }
@@ -361,8 +372,8 @@ impl Stage {
         Ok(ended)
     }
 
-    /// The nodes that have faults which did not come from here, but over JSON-RPC, as from the explorer. One that doesn't answer
-    /// has none that it tells.
+    /// Returns the nodes with unrecorded faults, set directly over JSON-RPC by a client such as the
+    /// explorer. Unresponsive nodes are omitted.
     pub async fn staged_by_others(&self) -> Vec<String> {
         let mut nodes = Vec::new();
         for NodeEntry { name, .. } in &self.network.description().nodes {
@@ -371,7 +382,7 @@ impl Stage {
             let from_here: Vec<u64> =
                 from_here.filter(|on| on.0 == *name && on.2 == pid).map(|on| on.1).collect();
             let Ok(client) = self.client(name) else { continue };
-            // One that is paused never answers.
+            // A paused node never responds.
             let faults = tokio::time::timeout(TELLS_WITHIN, client.faults()).await;
             let faults = faults.ok().and_then(Result::ok).unwrap_or_default();
             if faults.iter().any(|fault| !from_here.contains(&fault.id)) {
@@ -381,7 +392,7 @@ impl Stage {
         nodes
     }
 
-    /// Ends what happens inside nodes. A process that is gone has nothing staged any more.
+    /// Clears a fault's effects on nodes. A process that has exited has nothing to clear.
     async fn clear(&self, staged: &Staged) -> Result<(), StageError> {
         for (name, id, pid) in &staged.on_nodes {
             if self.pid(name) != Some(*pid) {
@@ -389,7 +400,7 @@ impl Stage {
             }
             match self.client(name)?.clear_faults(Some(*id)).await {
                 Ok(_) | Err(ClientError::Rpc(RpcError::NotFound { .. })) => {}
-                // It ended meanwhile, and what was staged in it with it.
+                // The process has exited, and its faults ended with it.
                 Err(_) if !self.network.is_running(name) => {}
                 Err(error) => return Err(self.refused(name, &error)),
             }
@@ -397,7 +408,7 @@ impl Stage {
         Ok(())
     }
 
-    /// Reads again what other commands may have changed.
+    /// Reloads state that other commands may have changed.
     fn refresh(&mut self) -> Result<(), StageError> {
         self.network.refresh()?;
         self.staged = kept::read(self.network.folder())?;
@@ -412,7 +423,7 @@ impl Stage {
         })
     }
 
-    /// Changes what is written down, one command at a time.
+    /// Updates `faults.json` under the network's lock.
     fn keep(&mut self, change: impl FnOnce(&mut Vec<Staged>)) -> Result<(), StageError> {
         self.staged = kept::change(&self.network, change)?;
         Ok(())

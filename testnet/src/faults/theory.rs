@@ -1,9 +1,9 @@
-//! What theory expects of a network under faults: who has a quorum, who goes on, and whether a chain may fork. Told before
-//! a fault is staged, so that what happens then can prove it wrong.
+//! Predictions of liveness and safety under faults, derived from quorum sizes and connectivity. A
+//! prediction is made before injection, so that the run can refute it.
 //!
-//! Sources: Castro and Liskov, "Practical Byzantine Fault Tolerance" (OSDI 1999), section 2; Ongaro and Ousterhout, "In
-//! Search of an Understandable Consensus Algorithm" (ATC 2014), section 5; Dwork, Lynch and Stockmeyer, "Consensus in
-//! the Presence of Partial Synchrony" (JACM 1988).
+//! Sources: Castro and Liskov, "Practical Byzantine Fault Tolerance" (OSDI 1999), section 2; Ongaro
+//! and Ousterhout, "In Search of an Understandable Consensus Algorithm" (ATC 2014), section 5;
+//! Dwork, Lynch and Stockmeyer, "Consensus in the Presence of Partial Synchrony" (JACM 1988).
 
 use super::reach::Reach;
 use super::{DiskTrouble, Fault, Line, Who, millis};
@@ -14,97 +14,98 @@ use std::time::Duration;
 use witan_replica::attack::Attack;
 use witan_types::{Committee, EngineKind, FaultModel, GroupId, PublicKey};
 
-/// A line that loses more than this share of messages, in percent, may keep a group from ever finishing a view.
+/// The message loss rate above which a group may never complete a view.
 const HEAVY_LOSS_PERCENT: u8 = 50;
-/// A block takes about this many messages one after another.
+/// The approximate number of sequential message delays per block.
 const HOPS: u32 = 4;
 
-/// What theory has to know of a group.
+/// A group's engine and membership.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Members {
-    /// Which group.
+    /// The group id.
     pub group: GroupId,
-    /// Its engine.
+    /// The group's consensus engine.
     pub engine: EngineKind,
-    /// The places of its members.
+    /// The node indices of the members.
     pub places: Vec<u16>,
 }
 
-/// What theory has to know of a network.
+/// The network parameters that a prediction depends on.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Setting {
-    /// Its groups.
+    /// All groups of the network.
     pub groups: Vec<Members>,
-    /// How many nodes there are.
+    /// The number of nodes.
     pub nodes: u16,
-    /// The longest time-out of a view.
+    /// The maximum view timeout.
     pub max_timeout: Duration,
-    /// How far a block's time may be ahead of a voter's clock.
+    /// The maximum lead of a block's timestamp over a voter's clock.
     pub max_drift: Duration,
-    /// After how long a transaction across groups is given up.
+    /// The timeout after which a cross-shard transaction aborts.
     pub prepare_timeout: Duration,
 }
 
-/// Whether a group makes blocks.
+/// A group's predicted liveness.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Progress {
-    /// It does.
+    /// The group commits blocks normally.
     GoesOn,
-    /// It does, with time-outs and retries between.
+    /// The group commits blocks, delayed by timeouts and retries.
     GoesOnSlowly,
-    /// It may or may not: chance decides.
+    /// Progress is possible but not guaranteed.
     MayHalt,
-    /// It does not.
+    /// The group commits no blocks.
     Halts,
 }
 
-/// Whether two nodes may hold different blocks at a height.
+/// A group's predicted safety: whether nodes may commit different blocks at one height.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Forks {
-    /// Never.
+    /// The engine rules out a fork.
     Never,
-    /// The engine does not promise that they don't.
+    /// The faults exceed the engine's fault model.
     Possible,
 }
 
-/// What theory expects of one group.
+/// The prediction for one group.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GroupTheory {
-    /// Which group.
+    /// The group id.
     pub group: GroupId,
-    /// Its engine.
+    /// The group's consensus engine.
     pub engine: EngineKind,
-    /// How many members it has.
+    /// The number of members.
     pub members: usize,
-    /// How many of them decide.
+    /// The quorum size.
     pub quorum: usize,
-    /// How many faulty ones it withstands.
+    /// The number of faulty members tolerated.
     pub max_faulty: usize,
-    /// The most honest members that all hear each other.
+    /// The largest fully connected set of honest members.
     pub together: Vec<String>,
-    /// Whether it makes blocks.
+    /// The predicted liveness.
     pub progress: Progress,
-    /// Whether it may fork.
+    /// The predicted safety.
     pub forks: Forks,
-    /// Why, in a sentence.
+    /// A one-sentence reason for the predicted liveness.
     pub why: String,
 }
 
-/// What theory expects.
+/// The prediction for a whole network.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Theory {
-    /// One a group.
+    /// One prediction per group.
     pub groups: Vec<GroupTheory>,
-    /// What else is to be expected: of nodes, of transactions across groups.
+    /// Other expected effects, on nodes and cross-shard transactions.
     pub notes: Vec<String>,
 }
 
 impl Theory {
-    /// What to expect of a network while these faults last. Leaders have been resolved; one that is not is nobody.
+    /// Predicts the network's behaviour while `faults` are active. Resolve leader targets first: an
+    /// unresolved one matches no node, except in a link fault that tracks the leader.
     pub fn of(setting: &Setting, faults: &[Fault]) -> Theory {
         let world = World::under(setting, faults);
         Theory {
@@ -113,22 +114,22 @@ impl Theory {
         }
     }
 
-    /// Whether theory promises that no chain forks.
+    /// Whether no group can fork.
     pub fn is_safe(&self) -> bool {
         self.groups.iter().all(|group| group.forks == Forks::Never)
     }
 }
 
-/// Who does what under the faults.
+/// The state of nodes and links under a set of faults.
 struct World<'a> {
     setting: &'a Setting,
-    /// Nodes that say nothing, or nothing that counts.
+    /// Nodes that cast no usable votes.
     silent: BTreeSet<u16>,
-    /// Nodes that lie; they may also help.
+    /// Byzantine nodes, which may still help to form a quorum.
     liars: BTreeSet<u16>,
     reach: Reach,
     lines: Vec<(BTreeSet<u16>, Line)>,
-    /// How late whoever leads a group is heard.
+    /// The delay on the messages of each group's current leader.
     late_leaders: BTreeMap<GroupId, Duration>,
 }
 
@@ -149,7 +150,8 @@ impl World<'_> {
                 Fault::Disk { nodes, trouble: DiskTrouble::Full | DiskTrouble::FailSync } => {
                     world.silent.extend(places(nodes));
                 }
-                // To a clock far behind every block comes from the future: it has no vote until that has passed.
+                // A node whose clock lags by more than the drift bound sees every block as
+                // future-dated and delays its vote.
                 Fault::Clock { nodes, offset_ms } => {
                     let behind = *offset_ms < 0 && offset_ms.unsigned_abs() > millis(setting.max_drift);
                     world.silent.extend(places(nodes).into_iter().filter(|_| behind));
@@ -221,7 +223,7 @@ impl World<'_> {
         }
     }
 
-    /// How fast a group with a quorum goes on.
+    /// Predicts the progress of a group that has an honest, connected quorum.
     fn pace(&self, group: &Members, together: &[u16], out: usize) -> (Progress, String) {
         let quorum = committee(group).quorum();
         match self.late_leaders.get(&group.group) {
@@ -235,7 +237,7 @@ impl World<'_> {
             }
             None => {}
         }
-        // The quorum that is least hurt by lines decides.
+        // The quorum with the best links determines progress.
         let mut worst: Vec<(bool, bool)> = together.iter().map(|place| self.line_of(*place)).collect();
         worst.sort_unstable();
         let (hopeless, bad) = worst.get(quorum.saturating_sub(1)).copied().unwrap_or_default();
@@ -267,7 +269,8 @@ impl World<'_> {
         }
     }
 
-    /// Whether a node's lines are hopeless, and whether they are bad.
+    /// Returns whether a node's outgoing links are too poor to complete a view, and whether they
+    /// are degraded at all.
     fn line_of(&self, place: u16) -> (bool, bool) {
         let own = self.lines.iter().filter(|(from, _)| from.contains(&place));
         own.fold((false, false), |(hopeless, _), (_, line)| {
@@ -278,7 +281,7 @@ impl World<'_> {
     }
 }
 
-/// What a fault means beside consensus.
+/// Describes a fault's effects other than group liveness and safety.
 fn note(setting: &Setting, fault: &Fault) -> Option<String> {
     let list = |whos: &[Who]| whos.iter().map(Who::to_string).collect::<Vec<_>>().join(", ");
     Some(match fault {

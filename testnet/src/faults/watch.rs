@@ -1,4 +1,4 @@
-//! Watches the chains of a network while faults last: how high each node is, and whether any two hold different blocks.
+//! A chain monitor that tracks each node's height and detects forks while faults are active.
 
 use crate::local::Network;
 use serde::Serialize;
@@ -8,48 +8,48 @@ use std::time::Duration;
 use witan_rpc::{Client, Order};
 use witan_types::{BlockId, GroupId, Height};
 
-/// The most blocks read of one node's chain at a time, and the most times at one look.
+/// The page size, and the maximum number of pages read per chain in one poll.
 const PAGE: u32 = 100;
 const PAGES: usize = 20;
-/// How long a node may take to answer a page.
+/// The timeout for reading one page.
 const READ_WITHIN: Duration = Duration::from_secs(2);
-/// The most heights of a chain that are remembered: older ones were compared while they were young.
+/// The number of recent heights retained per chain. Older ones were compared before eviction.
 const REMEMBERED: usize = 20_000;
-/// The most conflicts that are told.
+/// The maximum number of conflicts recorded.
 const MAX_CONFLICTS: usize = 16;
 
-/// Two nodes with different blocks at one height.
+/// A fork: two nodes with different blocks at the same height.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Conflict {
-    /// Whose chain.
+    /// The forked group.
     pub group: GroupId,
-    /// Where.
+    /// The height of the conflict.
     pub height: Height,
-    /// A node with its block.
+    /// The first node's name and block id.
     pub one: (String, String),
-    /// Another node with another block.
+    /// The second node's name and block id.
     pub other: (String, String),
 }
 
-/// What has been seen so far.
+/// The blocks and conflicts observed so far.
 #[derive(Debug, Default)]
 pub struct Watch {
     chains: BTreeMap<GroupId, BTreeMap<Height, (BlockId, String)>>,
-    /// How far each node's chains were read.
+    /// The last height read for each node and group.
     read: BTreeMap<(String, GroupId), Height>,
     conflicts: Vec<Conflict>,
 }
 
-/// How high each node was in each group at one moment.
+/// A snapshot of each node's height in each group.
 pub type Heights = BTreeMap<GroupId, BTreeMap<String, Height>>;
 
 impl Watch {
-    /// Begins at the newest blocks of now: what is older is for `witan testnet check`.
+    /// Starts monitoring at the current heights. `witan testnet check` covers older blocks.
     pub async fn begin(network: &Network) -> Watch {
         let mut watch = Watch::default();
         for (group, nodes) in heights(network).await {
-            // Every chain is read from the lowest, so that all of them meet.
+            // Start every node at the lowest height, so that the ranges read overlap.
             let lowest = nodes.values().min().copied().unwrap_or_default();
             let from = lowest.saturating_sub(1);
             watch.read.extend(nodes.into_keys().map(|node| ((node, group), from)));
@@ -57,7 +57,7 @@ impl Watch {
         watch
     }
 
-    /// Reads what is new on every node that answers, second processes of twins among them. Returns how high each is.
+    /// Reads new blocks from every responsive node and twin, and returns their heights.
     pub async fn look(&mut self, network: &Network) -> Heights {
         let heights = heights(network).await;
         for (group, nodes) in &heights {
@@ -105,30 +105,30 @@ impl Watch {
         }
     }
 
-    /// The conflicts seen so far.
+    /// Returns the conflicts seen so far.
     pub fn conflicts(&self) -> &[Conflict] {
         &self.conflicts
     }
 
-    /// The greatest height of each group that was ever seen.
+    /// Returns the highest height seen in each group.
     pub fn highest(&self) -> BTreeMap<GroupId, Height> {
         let newest =
             |(group, chain): (&GroupId, &BTreeMap<Height, _>)| Some((*group, *chain.last_key_value()?.0));
         self.chains.iter().filter_map(newest).collect()
     }
 
-    /// How many heights were compared.
+    /// Returns the number of heights compared.
     pub fn compared(&self) -> usize {
         self.chains.values().map(BTreeMap::len).sum()
     }
 }
 
-/// A client of the same node that waits for no node that stands still.
+/// Returns a client with a short timeout, so that a paused node cannot block the monitor.
 fn impatient(client: &Client) -> Option<Client> {
     Client::with_timeout(client.url(), READ_WITHIN).ok()
 }
 
-/// How high every node is that answers, second processes of twins among them.
+/// Returns the heights of all responsive nodes and twins.
 pub async fn heights(network: &Network) -> Heights {
     let (nodes, twins) = futures::future::join(network.status(), network.twins()).await;
     let mut heights = Heights::new();
@@ -140,7 +140,7 @@ pub async fn heights(network: &Network) -> Heights {
     heights
 }
 
-/// The greatest height of a group that any node told.
+/// Returns the highest height that any node reported for `group`.
 pub fn highest(heights: &Heights, group: GroupId) -> Height {
     heights.get(&group).and_then(|nodes| nodes.values().max().copied()).unwrap_or_default()
 }

@@ -1,21 +1,21 @@
-//! Whom a fault hits.
+//! The target of a fault.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 use std::str::FromStr;
 use witan_types::GroupId;
 
-/// A node by its place, or whoever leads a group at that moment.
+/// A node given by index, or the current leader of a group.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Who {
-    /// `n3`.
+    /// A node index, written as `n3`.
     Node(u16),
-    /// `leader` of group 1, or `leader:2` of another.
+    /// A group's leader, written as `leader` for group 1 or `leader:2` for group 2.
     Leader(GroupId),
 }
 
 impl Who {
-    /// The node's place, if it is named by that.
+    /// Returns the node index, or `None` for a leader target.
     pub fn place(self) -> Option<u16> {
         match self {
             Who::Node(place) => Some(place),

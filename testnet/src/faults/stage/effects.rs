@@ -1,4 +1,4 @@
-//! What a fault means on each node.
+//! Translation of a fault into per-node `fault_set` effects.
 
 use crate::faults::{DiskTrouble, Fault, Reach, Who, millis};
 use crate::local::NodeEntry;
@@ -6,20 +6,19 @@ use std::collections::BTreeSet;
 use witan_replica::attack::Attack;
 use witan_rpc::{BadLine, CutDirection, FaultEffect, Lie};
 
-/// What is to be staged on one node.
+/// An effect to apply to one node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct OnNode {
-    /// The node, or the second process of one.
+    /// The name of a node or twin.
     pub(super) name: String,
-    /// What.
     pub(super) effect: FaultEffect,
 }
 
-/// What a resolved fault stages on which nodes. What is done to processes from outside stages nothing in them.
+/// Returns the per-node effects of a resolved fault. Faults applied by signal have none.
 pub(super) fn on_nodes(fault: &Fault, nodes: &[NodeEntry], twin: Option<&str>) -> Vec<OnNode> {
     let names: Vec<String> = nodes.iter().map(|node| node.name.clone()).collect();
     let mut on = by_name(fault, &names, twin);
-    // A node knows the names of validators alone, and of others their ids.
+    // Nodes know only validators by name, so peers are identified by node id.
     let id = |name: &mut String| {
         if let Some(node) = nodes.iter().find(|node| node.name == *name) {
             name.clone_from(&node.node_id);
@@ -99,7 +98,7 @@ fn by_name(fault: &Fault, names: &[String], twin: Option<&str>) -> Vec<OnNode> {
     }
 }
 
-/// Whom each node is cut off from.
+/// Returns the links that each node must drop for a partition or isolation.
 fn cuts(fault: &Fault, names: &[String]) -> Vec<OnNode> {
     let places = |whos: &[Who]| whos.iter().filter_map(|who| who.place()).collect::<BTreeSet<u16>>();
     let mut reach = Reach::whole(u16::try_from(names.len()).unwrap_or(u16::MAX));
@@ -129,7 +128,7 @@ fn cuts(fault: &Fault, names: &[String]) -> Vec<OnNode> {
     on
 }
 
-/// The audience hears the second process alone, all others the first.
+/// Connects the audience only to the twin, and all other nodes only to the original process.
 fn between_twins(first: &[String], audience: &[String], names: &[String], twin: Option<&str>) -> Vec<OnNode> {
     let apart = |drop: Vec<String>| FaultEffect::Network { drop, direction: CutDirection::Both };
     let (Some(first), Some(twin)) = (first.first(), twin) else { return Vec::new() };
@@ -142,7 +141,7 @@ fn between_twins(first: &[String], audience: &[String], names: &[String], twin: 
     on
 }
 
-/// A way to lie in a node's words; none for what is staged from outside.
+/// Maps an attack to its RPC form. Returns `None` for attacks that `fault_set` does not offer.
 fn lie(attack: Attack) -> Option<Lie> {
     match attack {
         Attack::Mute => Some(Lie::Mute),

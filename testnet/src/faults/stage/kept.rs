@@ -1,4 +1,4 @@
-//! `faults.json`: what is staged on a network, for the next command.
+//! The `faults.json` file, which persists active faults between commands.
 
 use crate::faults::{Fault, Span};
 use crate::local::{LocalError, Network, read_json, write_json};
@@ -7,28 +7,29 @@ use serde::{Deserialize, Serialize};
 use std::path::Path;
 use std::time::Duration;
 
-/// Its name beside the network's description.
+/// The file name within the network's folder.
 const FILE: &str = "faults.json";
 
-/// A fault that is staged.
+/// An active fault.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Staged {
-    /// Its number.
+    /// The fault id.
     pub id: u64,
-    /// What was asked for.
+    /// The fault as requested.
     pub fault: Fault,
-    /// The same with the leaders of now.
+    /// The fault with its leader targets resolved at injection time.
     pub now: Fault,
-    /// When it began; Unix milliseconds.
+    /// The start time in Unix milliseconds.
     pub begun_ms: u64,
-    /// After how long it is to end.
+    /// The planned duration, if any.
     pub lasts: Option<Span>,
-    /// What is staged inside nodes: names, the numbers there, and the processes, since numbers begin anew with each.
+    /// The applied effects, as (node name, fault id on that node, pid). The pid is needed because
+    /// each process numbers its faults afresh.
     pub(super) on_nodes: Vec<(String, u64, u32)>,
-    /// The second process of a twin.
+    /// The name of the second process of a twin fault.
     pub twin: Option<String>,
-    /// The processes that a kill ends: a node that runs as another one was started again.
+    /// The pids that a kill fault terminated. A node running under another pid has been restarted.
     #[serde(default)]
     pub(super) killed: Vec<u32>,
 }
@@ -48,17 +49,19 @@ impl Staged {
     }
 }
 
-/// What is staged on the network in `folder`.
+/// Reads the active faults of the network in `folder`.
 pub(super) fn read(folder: &Path) -> Result<Vec<Staged>, LocalError> {
     let path = folder.join(FILE);
     if path.exists() { read_json(&path) } else { Ok(Vec::new()) }
 }
 
-/// Forgets what is staged on a network that is about to be stopped: it starts without it. Called after the stop it would come too
-/// late for a fault that ends meanwhile and starts its nodes again.
+/// Discards the record of active faults, so that the network next starts without them.
+///
+/// Call this before stopping the network. Otherwise a fault that ends during the stop could restart
+/// its nodes.
 ///
 /// # Errors
-/// If the file can't be removed.
+/// Fails if the file cannot be removed.
 pub fn forget(network: &Network) -> Result<(), LocalError> {
     let _lock = network.lock()?;
     let path = network.folder().join(FILE);
@@ -69,7 +72,7 @@ pub fn forget(network: &Network) -> Result<(), LocalError> {
     }
 }
 
-/// Changes what is written down, while no other command does. Returns all of it.
+/// Updates the file under the network's lock and returns the new contents.
 pub(super) fn change(
     network: &Network,
     change: impl FnOnce(&mut Vec<Staged>),
