@@ -8,11 +8,12 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 impl Network {
-    /// Moves a stopped network to new ports if another program holds any of its own: from `base` on, or free ones if that is 0.
-    /// Returns whether it moved.
+    /// Moves a stopped network to new ports if another program holds any of its current ones. The
+    /// new ports start at `base`, or are any free ones if `base` is 0. Returns whether the network
+    /// moved.
     ///
     /// # Errors
-    /// If a new port is taken too, or a node's configuration can't be rewritten.
+    /// Fails if a new port is also taken, or a node's configuration cannot be rewritten.
     pub fn move_off_taken_ports(&mut self, base: u16) -> Result<bool, LocalError> {
         let mut moved = false;
         self.change(|folder, description| {
@@ -37,7 +38,8 @@ pub(super) fn require_own_peers(folder: &Path, description: &Description) -> Res
     Ok(())
 }
 
-/// Refuses a node whose `rpc` address was edited apart from its ports: commands would send its transactions elsewhere.
+/// Rejects a node whose `rpc` address does not match its ports, since commands would send its
+/// transactions elsewhere.
 pub(super) fn require_own_rpc(node: &NodeEntry) -> Result<(), LocalError> {
     let [_, port, _] = node.ports;
     if ["127.0.0.1", "localhost"].iter().any(|host| node.rpc == format!("http://{host}:{port}")) {
@@ -49,7 +51,8 @@ pub(super) fn require_own_rpc(node: &NodeEntry) -> Result<(), LocalError> {
     )))
 }
 
-/// Whether the node was started by hand, with `witan start`. A node writes its process id into its data lock.
+/// Whether the node was started manually with `witan start`. A node writes its pid into its data
+/// lock file.
 fn runs_unrecorded(folder: &Path, node: &NodeEntry) -> bool {
     let pid = read_document(&node.home.join("data/LOCK")).ok().and_then(|lock| lock.text().parse().ok());
     pid.is_some_and(|pid| process::has_open_file_in(pid, folder))

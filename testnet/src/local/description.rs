@@ -1,4 +1,4 @@
-//! `testnet.json`: what programs need to know of a network.
+//! The `testnet.json` file, a machine-readable description of a local network.
 
 use super::error::LocalError;
 use super::folder;
@@ -11,101 +11,101 @@ use std::path::{Path, PathBuf};
 use witan_input::{Document, InputError};
 use witan_types::{EngineKind, FaultModel, GroupId, ValidatorIndex};
 
-/// The most bytes of a file in a network's folder that commands read. A genesis may be this large.
+/// The size limit for reading a file in a network's folder. A genesis may be this large.
 const MAX_FILE_BYTES: u64 = 64 * 1024 * 1024;
 
-/// A network, as `testnet.json` says it.
+/// The contents of `testnet.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Description {
     /// The network's name.
     pub name: String,
-    /// The chain's id, `0x` hex.
+    /// The chain id, as `0x` hex.
     pub chain: String,
-    /// The page that shows the network, as its first node serves it.
+    /// The URL of the explorer on the first node.
     #[serde(default)]
     pub explorer: String,
     /// All nodes, in order; validators come first.
     pub nodes: Vec<NodeEntry>,
-    /// Development accounts, all of which have a balance at genesis.
+    /// The development accounts, all funded at genesis.
     pub accounts: Vec<AccountEntry>,
     /// All groups, in order.
     pub groups: Vec<GroupEntry>,
-    /// Second processes of validators that are made to run twice.
+    /// The second processes of validators under a twin fault.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub twins: Vec<NodeEntry>,
 }
 
-/// One node.
+/// A node's identity, addresses and process.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeEntry {
-    /// Its name: n0, n1, ...
+    /// The node's name: `n0`, `n1` and so on.
     pub name: String,
-    /// `http://host:port`, where its JSON-RPC is.
+    /// The JSON-RPC URL, `http://host:port`.
     pub rpc: String,
-    /// `ws://host:port/ws`, where its subscriptions are.
+    /// The WebSocket URL for subscriptions, `ws://host:port/ws`.
     pub ws: String,
-    /// `host:port`, where other nodes connect to.
+    /// The peer-to-peer listen address, `host:port`.
     pub p2p: String,
-    /// `http://host:port/metrics`.
+    /// The metrics URL, `http://host:port/metrics`.
     pub metrics: String,
-    /// Its network identity, `0x` hex.
+    /// The peer-to-peer node id, as `0x` hex.
     pub node_id: String,
-    /// Whether it has a validator key.
+    /// Whether the node has a validator key.
     pub validator: bool,
-    /// Its process, if it was started and not stopped since.
+    /// The process id, if the node was started and has not been stopped.
     pub pid: Option<u32>,
-    /// When that process started, in the kernel's ticks since boot: with the id it names one process for sure.
+    /// The process start time in clock ticks since boot, which guards against pid reuse.
     pub start_time: Option<u64>,
-    /// Its home: the folder of its name in the network's folder, whatever the file says.
+    /// The home directory. It is always `<network folder>/<name>`, regardless of the stored value.
     pub home: PathBuf,
-    /// Its three ports: p2p, RPC, metrics.
+    /// The peer-to-peer, RPC and metrics ports.
     pub ports: [u16; 3],
 }
 
-/// One development account.
+/// A development account.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AccountEntry {
-    /// `witan1...`
+    /// The address, `witan1...`.
     pub address: String,
-    /// The ed25519 seed, `0x` hex. Known to whoever can read this file.
+    /// The Ed25519 seed, as unencrypted `0x` hex. Anyone who can read the file can sign with it.
     pub secret: String,
 }
 
-/// One group.
+/// A consensus group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct GroupEntry {
-    /// Its number; 0 is the root.
+    /// The group id; 0 is the root group.
     pub id: u32,
-    /// Its engine.
+    /// The consensus engine.
     pub engine: EngineKind,
-    /// What its members may do wrong.
+    /// The engine's fault model.
     pub faults: FaultModel,
-    /// The names of its members.
+    /// The names of the members.
     pub validators: Vec<String>,
 }
 
-/// Keeps other commands from changing a description for as long as it lives.
+/// A guard for the exclusive file lock that serializes changes to a network.
 pub(super) struct DescriptionLock {
     file: File,
 }
 
 impl Drop for DescriptionLock {
     fn drop(&mut self) {
-        // Closing the file would do it too.
+        // Errors are harmless: closing the file also releases the lock.
         self.file.unlock().ok();
     }
 }
 
-/// Where the description of the network in `folder` is.
+/// Returns the path of `testnet.json` in `folder`.
 pub(super) fn path(folder: &Path) -> PathBuf {
     folder.join("testnet.json")
 }
 
-/// Waits until no other command changes the network in `folder`.
+/// Blocks until it acquires the lock of the network in `folder`.
 pub(super) fn lock(folder: &Path) -> Result<DescriptionLock, LocalError> {
     let path = folder.join(".lock");
     folder::require_inside(folder, &path)?;
@@ -117,22 +117,22 @@ pub(super) fn lock(folder: &Path) -> Result<DescriptionLock, LocalError> {
 }
 
 impl Description {
-    /// The name of the member at a place of a group's committee.
+    /// Returns the name of the member at an index of a group's committee.
     pub fn member(&self, group: GroupId, place: ValidatorIndex) -> Option<&str> {
         let group = self.groups.iter().find(|entry| entry.id == group.0)?;
         group.validators.get(usize::from(place.0)).map(String::as_str)
     }
 
-    /// Reads the description as it holds for `folder`.
+    /// Reads the description and adjusts it to `folder`, which may have been copied or moved.
     pub(super) fn read(folder: &Path) -> Result<Description, LocalError> {
         Ok(folder::localize(Description::read_stored(folder)?, folder))
     }
 
-    /// Reads the description as it is stored. Its homes and processes may be those of another folder.
+    /// Reads the description unadjusted. Its homes and processes may belong to another folder.
     pub(super) fn read_stored(folder: &Path) -> Result<Description, LocalError> {
         let path = path(folder);
         let document = read_document(&path)?;
-        // The file holds the secrets of the accounts.
+        // Redact parse errors, because the file contains account secrets.
         let description = document.json().map_err(|error| invalid(&path, &error.redacted()))?;
         let names = folder::invalid_names(&description);
         if names.is_empty() { Ok(description) } else { Err(invalid(&path, &document.json_error(names))) }
@@ -143,12 +143,12 @@ impl Description {
     }
 }
 
-/// The address of the page that the first of these nodes serves.
+/// Returns the explorer URL of the first node.
 pub(super) fn explorer(nodes: &[NodeEntry]) -> String {
     nodes.first().map_or_else(String::new, |node| format!("{}/ui", node.rpc))
 }
 
-/// What a file holds as JSON.
+/// Reads and parses a JSON file.
 pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, LocalError> {
     read_document(path)?.json().map_err(|error| invalid(path, &error))
 }
@@ -164,7 +164,7 @@ fn invalid(path: &Path, error: &InputError) -> LocalError {
     LocalError::Description { path: path.to_owned(), why: error.details() }
 }
 
-/// Replaces a file in one move, so that a reader sees the old or the new one, whole.
+/// Writes a JSON file by atomic rename, so that readers never see a partial file.
 pub(crate) fn write_json<T: Serialize>(path: &Path, value: &T) -> Result<(), LocalError> {
     let mut text = to_json(value, path)?;
     text.push('\n');
@@ -173,13 +173,13 @@ pub(crate) fn write_json<T: Serialize>(path: &Path, value: &T) -> Result<(), Loc
     std::fs::rename(&staged, path).map_err(LocalError::file("write", path))
 }
 
-/// `value` as readable JSON, for the file `path`.
+/// Serializes `value` as pretty-printed JSON. `path` is used only in errors.
 pub(super) fn to_json<T: Serialize>(value: &T, path: &Path) -> Result<String, LocalError> {
     serde_json::to_string_pretty(value)
         .map_err(|error| LocalError::Description { path: path.to_owned(), why: error.to_string() })
 }
 
-/// Writes a file that only its owner may read: most of these hold keys.
+/// Writes a file with owner-only permissions, since most of these files contain keys.
 pub(super) fn write_private(path: &Path, text: &str) -> Result<(), LocalError> {
     let mut options = File::options();
     let file =

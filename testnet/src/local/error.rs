@@ -1,131 +1,132 @@
-//! Why a local network can't do what it is told.
+//! Errors of local network operations.
 
 use super::command;
 use std::path::{Path, PathBuf};
 use witan_types::{EngineKind, GenesisError};
 
-/// A local network's failure. Its text says what went wrong, with which value, and the next step.
+/// An error from a local network. Its message states the problem, the value involved and the
+/// remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum LocalError {
-    /// A file that can't be read or written.
+    /// A file operation failed.
     #[error("can't {what} {}: {source}", path.display())]
     File {
-        /// What was tried.
+        /// The operation attempted.
         what: &'static str,
-        /// On which file.
+        /// The file's path.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
-    /// No network of this name.
+    /// No network has this name.
     #[error("there is no network {name:?} in {}: make one with `{}`, or name another with --dir and --name", dir.display(), command(&dir.join(name), "testnet up"))]
     Missing {
-        /// Its name.
+        /// The requested name.
         name: String,
-        /// Where it was looked for.
+        /// The directory searched.
         dir: PathBuf,
     },
-    /// A network of this name exists.
+    /// A network with this name already exists.
     #[error("{} already holds a network: `{}` resumes it, --reset makes it anew", folder.display(), command(folder, "testnet up"))]
     Exists {
-        /// Its folder.
+        /// The existing network's folder.
         folder: PathBuf,
     },
-    /// A description that can't be understood.
+    /// One of the network's files is invalid.
     #[error(
         "{} is no description of a network: {why}; make the network anew with `{}`",
         path.display(),
         command(path.parent().unwrap_or(path), "testnet up --reset")
     )]
     Description {
-        /// Which file.
+        /// The file's path.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The cause.
         why: String,
     },
-    /// A network that can't be.
+    /// The network specification is invalid.
     #[error("{0}")]
     Spec(String),
-    /// What this network can't do, as it is now.
+    /// The operation is not possible in the network's current state.
     #[error("{0}")]
     Unable(String),
-    /// An engine whose members trust each other, in a network that anyone may join.
+    /// A crash-fault-tolerant engine was requested for a network that is not permissioned.
     #[error(
         "{0} trusts its members not to lie, so only listed nodes may connect to its network: add --permissioned, or \
          take hotstuff or pbft"
     )]
     NeedsPermission(EngineKind),
-    /// A permissioned network whose genesis lists no node that is not there yet.
+    /// A permissioned network has no spare node identity left in its genesis.
     #[error(
         "{node} can't join: genesis lists the nodes of this permissioned network, and there is no spare one left; make \
          it anew with `{}`, or take an open one",
         command(folder, "testnet up --reset --permissioned")
     )]
     NoSpare {
-        /// The next node's name.
+        /// The name of the node to add.
         node: String,
         /// The network's folder.
         folder: PathBuf,
     },
-    /// The generated genesis breaks a rule.
+    /// The generated genesis is invalid.
     #[error(transparent)]
     Genesis(#[from] GenesisError),
-    /// No node of this name.
+    /// No node has this name.
     #[error("there is no node {name:?}: the network has {known}")]
     NoNode {
-        /// The name.
+        /// The requested name.
         name: String,
-        /// The nodes there are.
+        /// The names of the existing nodes.
         known: String,
     },
-    /// A port that another program has.
+    /// Another program is using a node's port.
     #[error(
         "port {port} of {node} is in use by another program: stop that one, or take free ports with --port-base 0"
     )]
     PortTaken {
-        /// Whose port.
+        /// The node's name.
         node: String,
-        /// Which port.
+        /// The port in use.
         port: u16,
     },
-    /// No free ports.
+    /// No range of free ports was found.
     #[error("no {wanted} free ports in a row were found")]
     NoPorts {
-        /// How many were wanted.
+        /// The number of consecutive ports needed.
         wanted: u16,
     },
-    /// A process that could not be started or ended.
+    /// A process could not be started or stopped.
     #[error("{node}: {why}")]
     Process {
-        /// Which node.
+        /// The node's name.
         node: String,
-        /// What went wrong.
+        /// The cause.
         why: String,
     },
-    /// A node that ended by itself.
+    /// A node exited unexpectedly.
     #[error("{node} ended by itself; the end of {}:\n{tail}", log.display())]
     Ended {
-        /// Which node.
+        /// The node's name.
         node: String,
-        /// Its log.
+        /// The path of the node's log.
         log: PathBuf,
         /// The log's last lines.
         tail: String,
     },
-    /// Nodes that did not get as far as they should.
+    /// Nodes did not become ready before the timeout.
     #[error("after {seconds} s, {nodes}: see `{}`", command(folder, "testnet logs"))]
     NotReady {
-        /// Their network's folder.
+        /// The network's folder.
         folder: PathBuf,
-        /// How long was waited.
+        /// The time waited.
         seconds: u64,
-        /// What each of them lacks.
+        /// The state of each node that is not ready.
         nodes: String,
     },
 }
 
 impl LocalError {
-    /// For `map_err`: a failure to do `what` with `path`.
+    /// Returns a `map_err` closure that adds the operation and path to an I/O error.
     pub(crate) fn file(what: &'static str, path: &Path) -> impl FnOnce(std::io::Error) -> LocalError {
         let path = path.to_owned();
         move |source| LocalError::File { what, path, source }

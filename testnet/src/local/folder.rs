@@ -1,4 +1,5 @@
-//! Keeps a network inside its folder, which may have been copied, moved or edited since `testnet.json` was written.
+//! Path checks that confine a network to its folder, which may have been copied, moved or edited
+//! since `testnet.json` was written.
 
 use super::description::{Description, NodeEntry, explorer};
 use super::error::LocalError;
@@ -8,13 +9,13 @@ use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-/// The most characters of the name of a network or a node, which is also a folder's name.
+/// The maximum length of a network or node name, which is also used as a directory name.
 pub(super) const MAX_NAME: usize = 64;
 /// The paths in a home that a node writes to.
 const WRITTEN_BY_NODE: [&str; 3] = ["node.log", "data", "signed"];
 /// The depth below those paths at which a node writes: `data/ledger/FILE`.
 const WRITTEN_DEPTH: usize = 2;
-/// The marker with which a validator refuses to start from a copied home.
+/// The marker file that stops a validator from starting in a copied home.
 const COPY_MARKER: &str = "data/consensus/ORIGINAL";
 
 /// Whether a name is a single, ordinary path component.
@@ -23,7 +24,7 @@ pub(super) fn is_plain_name(name: &str) -> bool {
     (1..=MAX_NAME).contains(&name.len()) && name.chars().all(plain)
 }
 
-/// Returns the JSON path and the cause for each node name that cannot name a home of its own.
+/// Returns the JSON path and error message for each node name that is invalid or duplicated.
 pub(super) fn invalid_names(description: &Description) -> Vec<(String, String)> {
     let (mut seen, mut invalid) = (BTreeSet::new(), Vec::new());
     for (list, nodes) in [("nodes", &description.nodes), ("twins", &description.twins)] {
@@ -37,12 +38,13 @@ pub(super) fn invalid_names(description: &Description) -> Vec<(String, String)> 
     invalid
 }
 
-/// Returns the description as it holds for `folder`: with that folder's name and homes, and only its processes.
+/// Adjusts a description to `folder`: derives the name and homes from it, and drops processes that
+/// run elsewhere.
 pub(super) fn localize(mut description: Description, folder: &Path) -> Description {
     if let Some(name) = folder.file_name() {
         description.name = name.to_string_lossy().into_owned();
     }
-    // Released files may lack this field.
+    // Files written by released versions may lack this field.
     description.explorer = explorer(&description.nodes);
     for node in description.nodes.iter_mut().chain(&mut description.twins) {
         node.home = folder.join(&node.name);
@@ -53,8 +55,9 @@ pub(super) fn localize(mut description: Description, folder: &Path) -> Descripti
     description
 }
 
-/// Lets the validators of a copied network start. Their markers guard against one validator that returns to its peers with
-/// old records, whereas a copy of all validators is a separate network.
+/// Removes the copy markers so that the validators of a copied network can start. A marker prevents
+/// one validator from rejoining its peers with stale safety state, whereas a copy of all validators
+/// is a separate network.
 pub(super) fn adopt_copied_homes(stored: &Description, folder: &Path) -> Result<(), LocalError> {
     for node in &stored.nodes {
         let home = folder.join(&node.name);
@@ -72,7 +75,7 @@ pub(super) fn is_same_file(one: &Path, other: &Path) -> bool {
     identity(one).is_some_and(|one| Some(one) == identity(other))
 }
 
-/// Refuses a path below `folder` that a symbolic link leads out of it. The path need not exist.
+/// Rejects a path under `folder` that escapes it through a symbolic link. The path need not exist.
 pub(super) fn require_inside(folder: &Path, path: &Path) -> Result<(), LocalError> {
     let root = folder.canonicalize().map_err(LocalError::file("find", folder))?;
     let leads_out =

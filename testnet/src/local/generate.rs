@@ -1,4 +1,4 @@
-//! A network's files: keys, genesis, homes. The same seed gives the same chain.
+//! Generation of a network's keys, genesis and node homes. The same seed produces the same chain.
 
 use super::description::{
     AccountEntry, Description, GroupEntry, NodeEntry, explorer, read_document, read_json, to_json,
@@ -18,51 +18,55 @@ use witan_types::genesis::{
 };
 use witan_types::{Account, EngineKind, FaultModel, Genesis, GroupId, Hash, NodeId, SecretKey, sha256};
 
-/// What each development account has at genesis.
+/// The genesis balance of each development account.
 pub const BALANCE: u128 = 1_000_000_000;
-/// The most groups that hold keys.
+/// The maximum number of shards; the root group takes the remaining group id.
 const MAX_SHARDS: usize = MAX_GROUPS - 1;
-/// The most development accounts.
+/// The maximum number of development accounts.
 const MAX_ACCOUNTS: usize = 10_000;
-/// How many of the development accounts are operators too.
+/// The number of development accounts that are also operators.
 const OPERATORS: usize = 3;
-/// Nodes that a permissioned network's genesis lists beside its validators, so that they can be added later.
+/// The number of spare node identities in a permissioned genesis, for followers added later.
 const SPARES: usize = 8;
-/// The time of a seeded network's genesis (2026-01-01): a clock would make each run another chain.
+/// The genesis time of a seeded network (2026-01-01). Using the clock would change the chain id on
+/// each run.
 const SEEDED_TIME_MS: u64 = 1_767_225_600_000;
-/// A view must outlast several blocks, or a slow pace would look like a dead leader.
+/// The view timeout must span several blocks, or a slow block rate would look like a failed leader.
 const BLOCKS_PER_TIMEOUT: u64 = 4;
-/// The longest least time between blocks: time-outs that outlast it grow with it, and genesis allows an hour at most.
+/// The largest allowed block time. The view timeout scales with it, and genesis caps that timeout
+/// at one hour.
 const MAX_BLOCK_TIME: Duration = Duration::from_secs(3_600 / BLOCKS_PER_TIMEOUT);
 
-/// What network to make.
+/// The specification of a network to create.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Spec {
-    /// The folder that holds networks.
+    /// The parent directory of network folders.
     pub dir: PathBuf,
     /// The network's name: letters, digits, `-` and `_`.
     pub name: String,
-    /// How many validators.
+    /// The number of validators.
     pub validators: usize,
-    /// Their engine, in every group that `group_engines` does not name.
+    /// The consensus engine of every group not listed in `group_engines`.
     pub engine: EngineKind,
-    /// How many groups hold keys, beside the root group.
+    /// The number of shards, which excludes the root group.
     pub shards: u32,
-    /// The engines of single groups.
+    /// Per-group engine overrides.
     pub group_engines: BTreeMap<GroupId, EngineKind>,
-    /// The members of single groups, by the places of their nodes, ascending; all validators are members of any other.
+    /// Per-group members, as ascending node indices. An unlisted group includes all validators.
     pub group_nodes: BTreeMap<GroupId, Vec<u16>>,
-    /// Where all keys come from: the same seed gives the same chain. None draws them at random.
+    /// The seed from which all keys are derived, making the chain reproducible. `None` generates
+    /// random keys.
     pub seed: Option<u64>,
-    /// Node i has ports from here plus 10 i; 0 takes free ones.
+    /// The first port. Node `i` uses ports from `port_base + 10 * i`; 0 selects free ports.
     pub port_base: u16,
-    /// The least time between blocks.
+    /// The minimum interval between blocks.
     pub block_time: Duration,
-    /// How far ahead of block time a transaction may expire; as genesis has it by default if not given.
+    /// The maximum time from block time to a transaction's expiry. `None` uses the genesis default.
     pub max_tx_lifetime: Option<Duration>,
-    /// How many development accounts.
+    /// The number of development accounts.
     pub accounts: usize,
-    /// Whether only listed nodes may connect: the validators, and a few that [`super::Network::add_follower`] makes.
+    /// Whether only nodes listed in genesis may connect: the validators and a few spares for
+    /// [`super::Network::add_follower`].
     pub permissioned: bool,
 }
 
@@ -86,7 +90,7 @@ impl Default for Spec {
     }
 }
 
-/// Where keys come from: a root, and a name for each.
+/// Derives each key from a root secret, a purpose and an index.
 struct KeySource {
     root: [u8; 32],
 }
@@ -102,24 +106,23 @@ impl KeySource {
     }
 }
 
-/// The keys of one node to be.
 struct NodeKeys {
     node: SecretKey,
     validator: Option<SecretKey>,
 }
 
-/// A network that can be: all that is decided before its first file.
+/// A validated network, fully determined before any file is written.
 pub(super) struct Plan {
     genesis: Genesis,
     nodes: Vec<NodeKeys>,
     ports: Vec<[u16; 3]>,
     accounts: Vec<SecretKey>,
-    /// Nodes that genesis lists and that are not there yet, by their places.
+    /// The spare node identities listed in genesis, with their future node indices.
     spares: Vec<(usize, SecretKey)>,
 }
 
-/// Decides all of a network whose specification [`check`] has taken, and touches nothing. Its ports must be free, or among
-/// those that it takes `over`.
+/// Plans a network from a specification that passed [`check`], without writing anything. Each port
+/// must be free or listed in `over`, the ports of the network being replaced.
 pub(super) fn plan(spec: &Spec, over: &[u16]) -> Result<Plan, LocalError> {
     let keys = KeySource::new(spec.seed);
     let ports = ports::assign(spec.port_base, spec.validators)?;
@@ -142,8 +145,8 @@ pub(super) fn plan(spec: &Spec, over: &[u16]) -> Result<Plan, LocalError> {
     Ok(Plan { genesis, nodes, ports, accounts, spares })
 }
 
-/// Makes all files of the network in `folder`. What is there before a failure is not taken for a network: the
-/// description comes last.
+/// Writes the network's files into `folder`. The description is written last, so a partial result
+/// is not mistaken for a network.
 pub(super) fn write(spec: &Spec, plan: &Plan, folder: &Path) -> Result<Description, LocalError> {
     let Plan { genesis, nodes, ports, accounts, spares } = plan;
     make_folder(folder)?;
@@ -177,12 +180,12 @@ fn spare_folder(folder: &Path) -> PathBuf {
     folder.join("spare")
 }
 
-/// The identity of a node that genesis lists and that is not there yet.
+/// Returns the path of a spare node's key file.
 fn spare_key(folder: &Path, place: usize) -> PathBuf {
     spare_folder(folder).join(format!("n{place}.key"))
 }
 
-/// Makes the home of one more node, which follows without a vote, and writes it down.
+/// Creates the home of a new non-voting follower and adds it to the description.
 pub(super) fn add_follower(folder: &Path, description: &mut Description) -> Result<NodeEntry, LocalError> {
     let place = description.nodes.len();
     let first = description.nodes.iter().map(|node| node.ports).max();
@@ -201,7 +204,8 @@ pub(super) fn add_follower(folder: &Path, description: &mut Description) -> Resu
     Ok(node)
 }
 
-/// The identity of one more node: a new one, or in a permissioned network one that genesis lists.
+/// Returns a follower's node key: a random one, or in a permissioned network a spare listed in
+/// genesis.
 fn follower_key(folder: &Path, place: usize, genesis: &Genesis) -> Result<SecretKey, LocalError> {
     let Some(admitted) = genesis.admitted() else { return Ok(SecretKey::from_seed(rand::random())) };
     let no_spare = || LocalError::NoSpare { node: format!("n{place}"), folder: folder.to_owned() };
@@ -213,7 +217,7 @@ fn follower_key(folder: &Path, place: usize, genesis: &Genesis) -> Result<Secret
     key.filter(|key| admitted.contains(&node_id(key))).ok_or_else(no_spare)
 }
 
-/// Refuses what makes no sense, whatever is on the disk and on the ports.
+/// Validates a specification without consulting the disk or ports.
 pub(super) fn check(spec: &Spec) -> Result<(), LocalError> {
     if !is_plain_name(&spec.name) {
         let rule = format!("1 to {MAX_NAME} letters, digits, - and _");
@@ -306,7 +310,7 @@ fn genesis(
     Ok(genesis)
 }
 
-/// The first development accounts, a majority of which may change the configuration.
+/// Makes the first development accounts operators. A majority of them can change the configuration.
 fn operators(accounts: &[SecretKey]) -> Operators {
     let accounts: Vec<Account> =
         accounts.iter().take(OPERATORS).map(|account| Account(account.public())).collect();
@@ -314,7 +318,7 @@ fn operators(accounts: &[SecretKey]) -> Operators {
     Operators { threshold: u16::try_from(threshold).unwrap_or(u16::MAX), accounts }
 }
 
-/// The root group and those that hold keys.
+/// Returns the root group and the shards.
 fn groups(spec: &Spec) -> Vec<GenesisGroup> {
     let group = |id| GenesisGroup {
         id,
@@ -330,7 +334,7 @@ fn parameters_of(spec: &Spec) -> Parameters {
     Parameters { max_tx_lifetime_ms: lifetime_ms.unwrap_or(usual.max_tx_lifetime_ms), ..usual }
 }
 
-/// The numbers of a network with this least time between blocks.
+/// Returns the default parameters with this block time, and timeouts scaled to match.
 pub(crate) fn parameters(block_time: Duration) -> Parameters {
     let defaults = Parameters::default();
     let block_time_ms = u64::try_from(block_time.as_millis()).unwrap_or(u64::MAX);
@@ -367,7 +371,7 @@ fn entry(folder: &Path, place: usize, keys: &NodeKeys, ports: [u16; 3]) -> NodeE
     NodeEntry { validator: keys.validator.is_some(), ..entry_at(folder.join(&name), name, identity, ports) }
 }
 
-/// A node without a vote, with its home and ports.
+/// Creates the entry of a non-validator with the given home and ports.
 pub(super) fn entry_at(home: PathBuf, name: String, node_id: String, ports: [u16; 3]) -> NodeEntry {
     let [p2p, rpc, metrics] = ports;
     NodeEntry {
@@ -385,7 +389,7 @@ pub(super) fn entry_at(home: PathBuf, name: String, node_id: String, ports: [u16
     }
 }
 
-/// The home of the second process of a validator: its keys, its genesis, and the audience as peers.
+/// Writes a twin's home: the original's keys and genesis, with the audience as its only peers.
 pub(super) fn write_twin(
     twin: &NodeEntry,
     first: &NodeEntry,
@@ -401,7 +405,7 @@ pub(super) fn write_twin(
     write_private(&twin.home.join("config.toml"), &config(twin, audience))
 }
 
-/// Writes a node's home, with every one of `nodes` but itself as a peer.
+/// Writes a node's home, with all other `nodes` as its peers.
 fn write_home(
     root: &Path,
     node: &NodeEntry,
@@ -422,7 +426,7 @@ fn write_home(
     }
 }
 
-/// A key file in plain, as the node reads it.
+/// Writes an unencrypted key file in the node's format.
 fn write_key(path: &Path, secret: &SecretKey) -> Result<(), LocalError> {
     let file = serde_json::json!({
         "scheme": "ed25519",

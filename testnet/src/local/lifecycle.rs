@@ -1,4 +1,4 @@
-//! Starting and stopping nodes, one or all.
+//! The lifecycle of nodes: start, stop, pause, add and remove.
 
 use super::description::{self, Description, NodeEntry};
 use super::error::LocalError;
@@ -9,12 +9,12 @@ use nix::sys::signal::Signal;
 use std::path::Path;
 
 impl Network {
-    /// Whether this node's process runs. A node that does not exist does not run.
+    /// Whether the node's process is running. Returns false for an unknown node.
     pub fn is_running(&self, name: &str) -> bool {
         self.node(name).ok().and_then(Process::recorded).is_some_and(Process::is_running)
     }
 
-    /// The process id of this node, if it runs.
+    /// Returns the node's process id, if it is running.
     pub fn pid(&self, name: &str) -> Option<u32> {
         self.node(name)
             .ok()
@@ -23,19 +23,19 @@ impl Network {
             .map(|process| process.pid)
     }
 
-    /// The ports of its processes that run.
+    /// Returns the ports of all running nodes and twins.
     pub(super) fn held_ports(&self) -> Vec<u16> {
         let nodes = self.description.nodes.iter().chain(&self.description.twins);
         let running = nodes.filter(|node| Process::recorded(node).is_some_and(Process::is_running));
         running.flat_map(|node| node.ports).collect()
     }
 
-    /// Starts a node, from its keys and data as they are. One that runs is left alone. Returns at once; see
-    /// [`Network::wait_answering`] and [`Network::wait_ready`].
+    /// Starts a node with its existing keys and data, unless it is already running. Does not wait;
+    /// see [`Network::wait_answering`] and [`Network::wait_ready`].
     ///
     /// # Errors
-    /// If there is no such node, one of its ports or the peer port of a stopped node is taken, its home leads out of the
-    /// folder, or its process can't be started.
+    /// Fails if the node is unknown, one of its ports or a stopped node's peer port is taken, its
+    /// home escapes the network's folder, or its process cannot be spawned.
     pub fn start(&mut self, name: &str) -> Result<(), LocalError> {
         let (binary, environment) = (self.binary.clone(), self.environment.clone());
         self.change(|root, description| {
@@ -59,15 +59,16 @@ impl Network {
     /// Starts all nodes.
     ///
     /// # Errors
-    /// As [`Network::start`]; the nodes before the one that fails are running then.
+    /// As [`Network::start`]. Nodes started before the failure keep running.
     pub fn start_all(&mut self) -> Result<(), LocalError> {
         self.node_names().iter().try_for_each(|name| self.start(name))
     }
 
-    /// Stops a node: SIGTERM, and SIGKILL after 10 s. One that does not run is left alone.
+    /// Stops a node with SIGTERM, followed by SIGKILL after 10 s. Does nothing if it is not
+    /// running.
     ///
     /// # Errors
-    /// If there is no such node, or nothing ends it.
+    /// Fails if the node is unknown or its process does not exit.
     pub async fn stop(&mut self, name: &str) -> Result<(), LocalError> {
         let process = Process::recorded(self.node(name)?);
         if let Some(process) = process
@@ -78,10 +79,10 @@ impl Network {
         self.forget(&[name.to_owned()])
     }
 
-    /// Kills a node (SIGKILL), which has no chance to tidy up.
+    /// Kills a node with SIGKILL, which allows no cleanup.
     ///
     /// # Errors
-    /// If there is no such node, or it is still there.
+    /// Fails if the node is unknown or its process does not exit.
     pub async fn kill(&mut self, name: &str) -> Result<(), LocalError> {
         let process = Process::recorded(self.node(name)?);
         if let Some(process) = process
@@ -92,18 +93,18 @@ impl Network {
         self.forget(&[name.to_owned()])
     }
 
-    /// Makes a node stand still (SIGSTOP) until it is resumed. One that does not run is left alone.
+    /// Suspends a node with SIGSTOP. Does nothing if it is not running.
     ///
     /// # Errors
-    /// If there is no such node.
+    /// Fails if the node is unknown.
     pub fn pause(&self, name: &str) -> Result<(), LocalError> {
         self.signal(name, Signal::SIGSTOP)
     }
 
-    /// Lets a node go on that stands still.
+    /// Resumes a paused node with SIGCONT.
     ///
     /// # Errors
-    /// If there is no such node.
+    /// Fails if the node is unknown.
     pub fn resume(&self, name: &str) -> Result<(), LocalError> {
         self.signal(name, Signal::SIGCONT)
     }
@@ -115,10 +116,10 @@ impl Network {
         Ok(())
     }
 
-    /// Kills all nodes at once, as a power cut would.
+    /// Kills all nodes simultaneously, to simulate a total outage.
     ///
     /// # Errors
-    /// If one is still there.
+    /// Fails if a process does not exit.
     pub async fn kill_all(&mut self) -> Result<(), LocalError> {
         for process in self.description.nodes.iter().filter_map(Process::recorded) {
             process.signal(Signal::SIGKILL);
@@ -138,10 +139,10 @@ impl Network {
         self.start(name)
     }
 
-    /// Stops every node, all at the same time, and sees that none of their ports is held any more.
+    /// Stops all nodes concurrently and verifies that their ports were released.
     ///
     /// # Errors
-    /// If a process does not end, or a port of a stopped node is still in use.
+    /// Fails if a process does not exit or a stopped node's port is still in use.
     pub async fn down(&mut self) -> Result<(), LocalError> {
         self.refresh()?;
         for twin in self.description.twins.clone() {
@@ -173,8 +174,8 @@ impl Network {
         std::fs::remove_dir_all(&self.folder).map_err(LocalError::file("remove", &self.folder))
     }
 
-    /// Removes the network of this name, running or not, so that it can be made anew. None is no error; a folder that
-    /// holds no network is left alone.
+    /// Stops and removes the named network so that it can be recreated. Does nothing if there is no
+    /// such network, even if a folder has that name.
     ///
     /// # Errors
     /// As [`Network::remove`].
@@ -182,7 +183,8 @@ impl Network {
         match Network::open(dir, name) {
             Ok(network) => network.remove().await,
             Err(LocalError::Missing { .. }) => Ok(()),
-            // Its processes can't be known any more: their ports will tell if they still run.
+            // An unreadable description hides the pids. Surviving processes will show up as port
+            // conflicts.
             Err(LocalError::Description { .. }) => {
                 let folder = dir.join(name);
                 std::fs::remove_dir_all(&folder).map_err(LocalError::file("remove", &folder))
@@ -191,11 +193,10 @@ impl Network {
         }
     }
 
-    /// Makes the home of one more node, without a validator key: it follows and has no vote. Returns its name; it is
-    /// not started.
+    /// Creates a non-voting follower and returns its name. Does not start it.
     ///
     /// # Errors
-    /// If there are no free ports, or a file can't be written.
+    /// Fails if there are no free ports or a file cannot be written.
     pub fn add_follower(&mut self) -> Result<String, LocalError> {
         let mut name = String::new();
         self.change(|folder, description| {
@@ -206,10 +207,11 @@ impl Network {
         Ok(name)
     }
 
-    /// Stops the node that was added last, and removes its home. Its number is free again then.
+    /// Stops the most recently added follower and removes its home, which frees its index.
     ///
     /// # Errors
-    /// If there is no such node, it has a vote, another one was added after it, or a file can't be removed.
+    /// Fails if the node is unknown, is a validator or was not added last, or if a file cannot be
+    /// removed.
     pub async fn remove_follower(&mut self, name: &str) -> Result<(), LocalError> {
         let node = self.node(name)?.clone();
         if node.validator {
@@ -232,21 +234,21 @@ impl Network {
         std::fs::remove_dir_all(&node.home).map_err(LocalError::file("remove", &node.home))
     }
 
-    /// Reads the description again: another command may have started or stopped nodes.
+    /// Reloads the description, since another command may have started or stopped nodes.
     ///
     /// # Errors
-    /// If it can't be read.
+    /// Fails if the description cannot be read.
     pub fn refresh(&mut self) -> Result<(), LocalError> {
         self.description = Description::read(&self.folder)?;
         Ok(())
     }
 
-    /// Notes that these nodes were stopped.
+    /// Clears the recorded processes of these nodes.
     fn forget(&mut self, names: &[String]) -> Result<(), LocalError> {
         self.change(|_, description| {
             for name in names {
                 let node = find(description, name)?;
-                // Another command may have started it again in the meantime.
+                // Another command may have restarted the node.
                 if !Process::recorded(node).is_some_and(Process::is_running) {
                     record(node, None);
                 }
@@ -255,7 +257,7 @@ impl Network {
         })
     }
 
-    /// Changes the description, one command at a time.
+    /// Updates the description under the network's lock.
     pub(super) fn change(
         &mut self,
         change: impl FnOnce(&Path, &mut Description) -> Result<(), LocalError>,

@@ -1,12 +1,18 @@
-//! Networks of real processes on this machine.
+//! Local networks of real node processes, behind `witan testnet`.
 //!
-//! A network is a folder `<dir>/<name>`: `testnet.json`, which says where everything is ([`Description`]),
-//! `genesis.json`, and a home for each node. A node is the process `witan start --home <home>` with its log beside it.
-//! It lives on when the command that started it ends, and it is told to stop only if both its process id and its start
-//! time are the recorded ones, so that no stranger who got the same id is ever hit.
+//! [`Network::create`] generates a network from a [`Spec`], and [`Network::open`] loads an existing
+//! one. A network is a folder `<dir>/<name>` that contains:
 //!
-//! A network belongs to its folder, which may be copied or moved. A home is always `<folder>/<node name>`, and a recorded
-//! process counts only if it has a file open in the folder.
+//! - `testnet.json`, the [`Description`] of nodes, addresses, accounts and groups;
+//! - `genesis.json`;
+//! - one home directory per node, with its configuration, keys, data and log.
+//!
+//! Each node runs as `witan start --home <home>` and outlives the command that started it. A
+//! process is signalled only if both its pid and its start time match the record, so pid reuse
+//! cannot hit an unrelated process. A file lock serializes changes by concurrent commands.
+//!
+//! The folder may be copied or moved. A home is always `<folder>/<node name>`, and a recorded
+//! process belongs to the network only if it has a file open in the folder.
 
 mod conflicts;
 mod description;
@@ -30,12 +36,13 @@ pub use ready::NodeReport;
 use std::path::{Path, PathBuf};
 use witan_types::Genesis;
 
-/// The folder that holds networks, if nobody named one.
+/// The default parent directory of network folders.
 pub const DEFAULT_DIR: &str = ".witan";
-/// The name of a network that nobody named.
+/// The default network name.
 pub const DEFAULT_NAME: &str = "local";
 
-/// A command of `witan` about the network in this folder, for people to type: it must not hit another one.
+/// Formats a `witan` command for a user to run, adding `--dir` and `--name` as needed to select the
+/// network in `folder`.
 pub fn command(folder: &Path, words: &str) -> String {
     let whole = |path: &Path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let folder = whole(folder);
@@ -49,7 +56,7 @@ pub fn command(folder: &Path, words: &str) -> String {
     text
 }
 
-/// A value as one word of a shell.
+/// Quotes a value as a single shell word, if necessary.
 pub fn shell_quoted(value: &str) -> String {
     let plain = |letter: char| letter.is_ascii_alphanumeric() || "/:._-".contains(letter);
     if !value.is_empty() && value.chars().all(plain) {
@@ -63,21 +70,22 @@ pub fn shell_quoted(value: &str) -> String {
 pub struct Network {
     folder: PathBuf,
     binary: PathBuf,
-    /// Set for every node that is started, beside this process's own.
+    /// Extra environment variables for started nodes, added to the inherited ones.
     environment: Vec<(String, String)>,
     description: Description,
 }
 
 impl Network {
-    /// Whether there is a network of this name.
+    /// Whether a network with this name exists.
     pub fn exists(dir: &Path, name: &str) -> bool {
         description::path(&dir.join(name)).exists()
     }
 
-    /// Makes a network's files: keys, genesis, homes. Starts nothing.
+    /// Generates a network's keys, genesis and homes, without starting any node.
     ///
     /// # Errors
-    /// If the specification makes no sense, the network exists, a port is taken, or a file can't be written.
+    /// Fails if the specification is invalid, the network exists, a port is taken, or a file cannot
+    /// be written.
     pub fn create(spec: &Spec) -> Result<Network, LocalError> {
         generate::check(spec)?;
         if Network::exists(&spec.dir, &spec.name) {
@@ -86,8 +94,8 @@ impl Network {
         Network::write(spec, &generate::plan(spec, &[])?)
     }
 
-    /// Makes a network's files in the place of the network of this name, running or not, if there is one. That one is
-    /// touched only once the new one can be made: specification, genesis and ports are judged first.
+    /// Generates a network, replacing any existing one with the same name, even if it is running.
+    /// The specification, genesis and ports are validated before the existing network is touched.
     ///
     /// # Errors
     /// As [`Network::create`] and [`Network::reset`].
@@ -110,10 +118,10 @@ impl Network {
         Ok(Network { folder, binary, environment: Vec::new(), description })
     }
 
-    /// The network of this name, as its files say.
+    /// Opens an existing network.
     ///
     /// # Errors
-    /// If there is none, or its files can't be read.
+    /// Fails if the network does not exist or its files cannot be read.
     pub fn open(dir: &Path, name: &str) -> Result<Network, LocalError> {
         let folder = dir.join(name);
         if !description::path(&folder).exists() {
@@ -124,28 +132,29 @@ impl Network {
         Ok(Network { folder, binary: this_binary()?, environment: Vec::new(), description })
     }
 
-    /// Starts nodes from another `witan` binary than the running one.
+    /// Sets the `witan` binary used to start nodes. The default is the current executable.
     pub fn with_binary(mut self, binary: impl Into<PathBuf>) -> Network {
         self.binary = binary.into();
         self
     }
 
-    /// Starts nodes from now on with this setting in their environment, such as `WITAN_RPC__MAX_BATCH`.
+    /// Sets an environment variable, such as `WITAN_RPC__MAX_BATCH`, for nodes started after this
+    /// call.
     pub fn set_environment(&mut self, name: &str, value: &str) {
         self.environment.push((name.to_owned(), value.to_owned()));
     }
 
-    /// What stands where: addresses, accounts, groups. As of the last call that changed or refreshed it.
+    /// Returns the description as of the last change or refresh.
     pub fn description(&self) -> &Description {
         &self.description
     }
 
-    /// The network's folder.
+    /// Returns the network's folder.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// The file that describes the network to programs.
+    /// Returns the path of `testnet.json`.
     pub fn description_path(&self) -> PathBuf {
         description::path(&self.folder)
     }
@@ -159,28 +168,28 @@ impl Network {
         folder::require_inside(&self.folder, &path).map(|()| path)
     }
 
-    /// The genesis file.
+    /// Returns the path of the genesis file.
     pub fn genesis_path(&self) -> PathBuf {
         self.folder.join("genesis.json")
     }
 
-    /// The genesis.
+    /// Reads the genesis.
     ///
     /// # Errors
-    /// If its file can't be read.
+    /// Fails if the file cannot be read or parsed.
     pub fn genesis(&self) -> Result<Genesis, LocalError> {
         read_json(&self.genesis_path())
     }
 
-    /// Keeps other commands from changing what the network's folder says, until it is dropped.
+    /// Locks the network's files against changes by other commands until the guard is dropped.
     pub(crate) fn lock(&self) -> Result<impl Drop + use<>, LocalError> {
         description::lock(&self.folder)
     }
 
-    /// A node of this name.
+    /// Returns the node with this name.
     ///
     /// # Errors
-    /// If there is none.
+    /// Fails if the node is unknown.
     pub fn node(&self, name: &str) -> Result<&NodeEntry, LocalError> {
         self.description
             .nodes
@@ -189,20 +198,21 @@ impl Network {
             .ok_or_else(|| LocalError::NoNode { name: name.to_owned(), known: self.node_names().join(", ") })
     }
 
-    /// All nodes' names, in order.
+    /// Returns all node names, in order.
     pub fn node_names(&self) -> Vec<String> {
         self.description.nodes.iter().map(|node| node.name.clone()).collect()
     }
 
-    /// The file that a node's output goes to.
+    /// Returns the path of a node's log.
     ///
     /// # Errors
-    /// If there is no such node.
+    /// Fails if the node is unknown.
     pub fn log_path(&self, name: &str) -> Result<PathBuf, LocalError> {
         Ok(self.node(name)?.home.join("node.log"))
     }
 
-    /// Why a node ended that does not run, as far as its log ends with an error; `None` if it was stopped or killed.
+    /// Returns the fatal error at the end of an exited node's log. Returns `None` if the node is
+    /// running, or was stopped or killed.
     pub fn error_of(&self, name: &str) -> Option<String> {
         let log = self.log_path(name).ok().filter(|_| !self.is_running(name))?;
         ready::last_error(&log)

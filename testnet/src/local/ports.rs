@@ -1,20 +1,21 @@
-//! Ports of a network: given ones, or free ones.
+//! Port assignment for a local network.
 
 use super::error::LocalError;
 use std::io;
 use std::net::Ipv4Addr;
 use tokio::net::TcpSocket;
 
-/// Distance between the first ports of neighbouring nodes.
+/// The distance between the first ports of consecutive nodes.
 const STRIDE: u16 = 10;
-/// Ports a node needs: p2p, RPC, metrics.
+/// The ports per node: peer-to-peer, RPC and metrics.
 const PER_NODE: u16 = 3;
-/// Where free ports are looked for: below those that the system hands to outgoing connections.
+/// The range searched for free ports, below the kernel's ephemeral port range.
 const FREE: std::ops::Range<u16> = 20_000..32_000;
-/// How many places are tried before giving up.
+/// The maximum number of base ports tried.
 const ATTEMPTS: usize = 1_000;
 
-/// The ports of `nodes` nodes from `base` on, node i at `base + 10 i`; free ones if `base` is 0.
+/// Assigns ports to `nodes` nodes, starting node `i` at `base + 10 * i`. A `base` of 0 selects free
+/// ports.
 pub(super) fn assign(base: u16, nodes: usize) -> Result<Vec<[u16; 3]>, LocalError> {
     if base == 0 {
         return find(nodes);
@@ -29,7 +30,8 @@ fn at(base: u16, place: u16, stride: u16) -> Option<[u16; 3]> {
     Some([first, first.checked_add(1)?, first.checked_add(2)?])
 }
 
-/// Free ports in a row, from a place drawn at random so that two networks made at once hardly meet.
+/// Finds consecutive free ports from a random base, so that networks created concurrently rarely
+/// collide.
 fn find(nodes: usize) -> Result<Vec<[u16; 3]>, LocalError> {
     let wanted = u16::try_from(nodes).unwrap_or(u16::MAX).saturating_mul(PER_NODE);
     let refuse = || LocalError::NoPorts { wanted };
@@ -44,8 +46,8 @@ fn find(nodes: usize) -> Result<Vec<[u16; 3]>, LocalError> {
     Err(refuse())
 }
 
-/// Whether nothing listens on this port of this machine. Taken without listening: who looks at the same moment, or starts a
-/// process that has a copy of the socket until its program begins, finds the port free as well.
+/// Whether nothing listens on this loopback port. The test socket binds without listening, so
+/// neither a concurrent test nor a copy inherited between fork and exec makes the port look taken.
 pub(super) fn is_free(port: u16) -> bool {
     let bind = || -> io::Result<()> {
         let socket = TcpSocket::new_v4()?;

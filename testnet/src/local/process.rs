@@ -1,4 +1,4 @@
-//! One node's process: start it, know it again, end it.
+//! Spawning, identification and termination of a node's process.
 
 use super::description::NodeEntry;
 use super::error::LocalError;
@@ -12,16 +12,17 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// How long a node may take to stop before it is killed.
+/// The time allowed for a graceful stop before the node is killed.
 pub const STOP_TIMEOUT: Duration = Duration::from_secs(10);
-/// How often a stopping process is looked at.
+/// The polling interval while waiting for a process to exit.
 const STOP_POLL: Duration = Duration::from_millis(20);
-/// How long a killed process may take to be gone.
+/// The time allowed for a killed process to exit.
 const KILL_TIMEOUT: Duration = Duration::from_secs(5);
-/// The most open files of a process that are examined. A node's log and data lock are among its first.
+/// The maximum number of file descriptors examined per process. A node opens its log and data lock
+/// early.
 const MAX_EXAMINED_FILES: usize = 256;
 
-/// A process, for sure: an id alone could be somebody else's by now.
+/// A process identified by pid and start time, since a pid alone may be reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Process {
     pub(super) pid: u32,
@@ -29,17 +30,17 @@ pub(super) struct Process {
 }
 
 impl Process {
-    /// The process that the description says runs this node.
+    /// Returns the process recorded for a node.
     pub(super) fn recorded(node: &NodeEntry) -> Option<Process> {
         Some(Process { pid: node.pid?, start_time: node.start_time? })
     }
 
-    /// Whether it still runs.
     pub(super) fn is_running(self) -> bool {
         start_time(self.pid) == Some(self.start_time)
     }
 
-    /// Whether it runs, and for the network in `folder`. A copy of a running network records the original's processes.
+    /// Whether the process is running for the network in `folder`. A copy of a running network
+    /// records the original's processes.
     pub(super) fn runs_in(self, folder: &Path) -> bool {
         // An exiting process loses its command line, then its files, and only then its ports: callers must still wait for it.
         let is_exiting =
@@ -47,9 +48,10 @@ impl Process {
         self.is_running() && (has_open_file_in(self.pid, folder) || is_exiting())
     }
 
-    /// Sends a signal, if it still runs.
+    /// Sends a signal if the process is still running.
     pub(super) fn signal(self, signal: Signal) {
-        // Between the look and the signal an id can't be given away: ids are handed out in a circle.
+        // Pids are allocated cyclically, so this one will not be reused between the check and the
+        // signal.
         if self.is_running()
             && let Ok(pid) = i32::try_from(self.pid)
         {
@@ -57,7 +59,7 @@ impl Process {
         }
     }
 
-    /// Waits until it is gone; false if it still runs after `timeout`.
+    /// Waits for the process to exit. Returns false on timeout.
     pub(super) async fn ended_within(self, timeout: Duration) -> bool {
         let deadline = Instant::now() + timeout;
         while self.is_running() {
@@ -69,15 +71,16 @@ impl Process {
         true
     }
 
-    /// Asks it to stop; kills it if it has not within [`STOP_TIMEOUT`]. False if nothing ends it.
+    /// Sends SIGTERM, then SIGKILL after [`STOP_TIMEOUT`]. Returns false if the process survives
+    /// both.
     pub(super) async fn stop(self) -> bool {
         self.signal(Signal::SIGTERM);
-        // One that was made to stand still hears of it only when it goes on.
+        // A paused process handles SIGTERM only after it resumes.
         self.signal(Signal::SIGCONT);
         self.ended_within(STOP_TIMEOUT).await || self.end().await
     }
 
-    /// Kills it. False if it is still there.
+    /// Sends SIGKILL and waits. Returns false if the process survives.
     pub(super) async fn end(self) -> bool {
         self.signal(Signal::SIGKILL);
         self.ended_within(KILL_TIMEOUT).await
@@ -93,25 +96,27 @@ pub(super) fn has_open_file_in(pid: u32, folder: &Path) -> bool {
         .any(|file| file.ancestors().any(|parent| is_same_file(parent, folder)))
 }
 
-/// When the process started, in ticks since boot; none if there is none, or only the remains of one (a zombie).
+/// Returns the process start time in ticks since boot, or `None` if the process is gone or a
+/// zombie.
 fn start_time(pid: u32) -> Option<u64> {
     parse_start_time(&std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
 }
 
 fn parse_start_time(stat: &str) -> Option<u64> {
-    // The second field is the program's name in parentheses, which may hold anything, parentheses included.
+    // Field 2 is the parenthesized program name, which may itself contain spaces and parentheses.
     let (_, rest) = stat.rsplit_once(')')?;
     let mut fields = rest.split_ascii_whitespace();
     // Fields count from 1 (proc(5)): the state is field 3, the number of threads field 20, the start time field 22.
     let (state, threads) = (fields.next()?, fields.nth(16)?);
-    // A first thread that has ended while others have not still holds the process's files and ports.
+    // A zombie main thread with other live threads means that the process still holds its files and
+    // ports.
     if matches!(state, "Z" | "X" | "x") && matches!(threads, "0" | "1") {
         return None;
     }
     fields.nth(1)?.parse().ok()
 }
 
-/// Starts a node in a process group of its own, so that neither Ctrl-C nor the end of this command reaches it.
+/// Spawns a node in its own process group, so that it survives Ctrl-C and the exit of this command.
 pub(super) fn spawn(
     binary: &Path,
     environment: &[(String, String)],
@@ -134,7 +139,7 @@ pub(super) fn spawn(
         .map_err(|error| refuse(format!("can't start {}: {error}", binary.display())))?;
     let pid = child.id();
     let start_time = start_time(pid);
-    // Somebody has to take note of its end, or its remains stay until this command ends.
+    // Reap the child, or it would remain a zombie until this command exits.
     std::thread::spawn(move || child.wait());
     start_time
         .map(|start_time| Process { pid, start_time })

@@ -1,4 +1,4 @@
-//! Asking nodes how they are, and waiting for them.
+//! Node status queries and readiness waits.
 
 use super::Network;
 use super::description::NodeEntry;
@@ -12,34 +12,34 @@ use std::time::{Duration, Instant};
 use witan_rpc::{Client, NodeStatus};
 use witan_types::{GroupId, Height};
 
-/// How often a node that is not ready yet is asked.
+/// The polling interval while waiting for a node.
 const POLL: Duration = Duration::from_millis(50);
-/// How long one answer may take.
+/// The timeout of a status request.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
-/// How much of a log's end is shown.
+/// The number of bytes shown from the end of a log.
 const TAIL_BYTES: u64 = 2_000;
 
-/// How one node is.
+/// A node's process state and reported status.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeReport {
-    /// Its name.
+    /// The node's name.
     pub name: String,
-    /// Its JSON-RPC address.
+    /// The JSON-RPC URL.
     pub rpc: String,
-    /// Its process, if it runs.
+    /// The process id, if the node is running.
     pub pid: Option<u32>,
-    /// What it says of itself; none if it does not answer.
+    /// The reported status; `None` if the node did not respond.
     pub status: Option<NodeStatus>,
 }
 
 impl NodeReport {
-    /// The last block it executed in a group; none if it does not answer.
+    /// Returns the node's executed height in a group, or `None` if it reported none.
     pub fn height(&self, group: GroupId) -> Option<Height> {
         self.status.as_ref()?.groups.iter().find(|status| status.group == group).map(|status| status.height)
     }
 
-    /// Whether it has executed a block of every group that it follows.
+    /// Whether the node has executed a block in every group that it hosts.
     fn has_committed(&self) -> bool {
         let groups = self.status.as_ref().map(|status| status.groups.as_slice()).unwrap_or_default();
         !groups.is_empty() && groups.iter().all(|group| group.height >= 1)
@@ -47,10 +47,10 @@ impl NodeReport {
 }
 
 impl Network {
-    /// A client of this node, or of the second process of one.
+    /// Returns an RPC client for a node or twin.
     ///
     /// # Errors
-    /// If there is no such node.
+    /// Fails if the node is unknown.
     pub fn client(&self, name: &str) -> Result<Client, LocalError> {
         let refuse =
             |error: witan_rpc::ClientError| LocalError::Process { node: name.into(), why: error.to_string() };
@@ -64,12 +64,12 @@ impl Network {
         }
     }
 
-    /// How every second process of a twin is, asked all at the same time.
+    /// Queries the status of all twins concurrently.
     pub async fn twins(&self) -> Vec<NodeReport> {
         join_all(self.description.twins.iter().map(|twin| self.report(twin))).await
     }
 
-    /// How every node is, asked all at the same time.
+    /// Queries the status of all nodes concurrently.
     pub async fn status(&self) -> Vec<NodeReport> {
         join_all(self.description.nodes.iter().map(|node| self.report(node))).await
     }
@@ -83,26 +83,26 @@ impl Network {
         NodeReport { name: node.name.clone(), rpc: node.rpc.clone(), pid, status }
     }
 
-    /// Waits until every node has committed a block in every group.
+    /// Waits until every node has committed a block in every group that it hosts.
     ///
     /// # Errors
-    /// If a node ends by itself, or one is not as far after `timeout`.
+    /// Fails if a node exits or is not ready within `timeout`.
     pub async fn wait_ready(&self, timeout: Duration) -> Result<(), LocalError> {
         self.wait_committed(&self.node_names(), timeout).await
     }
 
-    /// Waits until each of these nodes has committed a block in every group, whatever becomes of the others.
+    /// Waits until each named node has committed a block in every group that it hosts.
     ///
     /// # Errors
-    /// If there is no such node, one ends by itself, or one is not as far after `timeout`.
+    /// Fails if a named node is unknown, exits or is not ready within `timeout`.
     pub async fn wait_committed(&self, names: &[String], timeout: Duration) -> Result<(), LocalError> {
         self.wait(names, timeout, NodeReport::has_committed).await
     }
 
-    /// Waits until these nodes answer requests, whether or not they can make blocks.
+    /// Waits until the named nodes respond to RPC, whether or not they can commit blocks.
     ///
     /// # Errors
-    /// If there is no such node, one ends by itself, or one does not answer within `timeout`.
+    /// Fails if a named node is unknown, exits or does not respond within `timeout`.
     pub async fn wait_answering(&self, names: &[String], timeout: Duration) -> Result<(), LocalError> {
         self.wait(names, timeout, |report| report.status.is_some()).await
     }
@@ -144,12 +144,13 @@ fn lacks(report: &NodeReport) -> String {
     }
 }
 
-/// What a log says last, if it is the error that its process ended with.
+/// Returns the fatal error at the end of a log, if there is one.
 pub(super) fn last_error(log: &Path) -> Option<String> {
     error_at_end(&tail(log))
 }
 
-/// An error may take several lines, some of them an excerpt of a file. Nothing that was logged follows it.
+/// Extracts an error that no log record follows. It may span several lines; quoted file excerpts
+/// are dropped.
 fn error_at_end(log: &str) -> Option<String> {
     let is_logged =
         |line: &str| line.starts_with('{') || (line.starts_with("20") && line.get(10..11) == Some("T"));
@@ -160,7 +161,7 @@ fn error_at_end(log: &str) -> Option<String> {
     said.join(" ").strip_prefix("error: ").map(str::to_owned)
 }
 
-/// The last lines of a log.
+/// Returns the last lines of a log.
 fn tail(path: &Path) -> String {
     let read = || -> std::io::Result<String> {
         let mut file = std::fs::File::open(path)?;

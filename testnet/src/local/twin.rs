@@ -1,4 +1,4 @@
-//! The second process of a validator that runs twice: the same keys and name, a home and ports of its own.
+//! Twins: second processes of validators, with the same keys but their own home and ports.
 
 use super::description::NodeEntry;
 use super::error::LocalError;
@@ -8,11 +8,12 @@ use super::{Network, conflicts, generate, ports};
 use std::path::Path;
 
 impl Network {
-    /// Starts a validator a second time, from its keys and nothing else; it dials the audience alone. Returns the second
-    /// process, which the description lists from now on.
+    /// Starts a twin of a validator, with its keys but none of its data. The twin dials only
+    /// `audience`. Returns the entry added to the description.
     ///
     /// # Errors
-    /// If there is no such node, it has a twin already, there are no free ports, or a file can't be written.
+    /// Fails if the node is unknown or already has a twin, there are no free ports, or a file
+    /// cannot be written.
     pub fn start_twin(&mut self, name: &str, audience: &[String]) -> Result<NodeEntry, LocalError> {
         self.refresh()?;
         conflicts::require_own_peers(&self.folder, &self.description)?;
@@ -29,7 +30,8 @@ impl Network {
         let heard: Vec<NodeEntry> =
             self.description.nodes.iter().filter(|node| audience.contains(&node.name)).cloned().collect();
         generate::write_twin(&twin, &first, &heard)?;
-        // Without this file the node would find its key's signatures in the chain, and not vote.
+        // Without this marker, the twin would find its key's signatures in the chain and refuse to
+        // vote.
         let flag = twin.home.join("TWIN");
         std::fs::write(&flag, "").map_err(LocalError::file("write", &flag))?;
         let process = process::spawn(&self.binary, &self.environment, &twin)?;
@@ -41,10 +43,10 @@ impl Network {
         Ok(twin)
     }
 
-    /// Ends a second process, and removes what it left. One that is not listed is gone.
+    /// Kills a twin and removes its home. Does nothing if the twin is not listed.
     ///
     /// # Errors
-    /// If nothing ends it, or its home can't be removed.
+    /// Fails if the process does not exit or its home cannot be removed.
     pub async fn stop_twin(&mut self, twin_name: &str) -> Result<(), LocalError> {
         let Some(twin) = self.description.twins.iter().find(|twin| twin.name == twin_name).cloned() else {
             return Ok(());
