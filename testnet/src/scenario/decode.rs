@@ -1,4 +1,4 @@
-//! Decodes the tables of a scenario file, and collects every problem with its position.
+//! A decoder for the TOML tables of a scenario file that collects every problem with its position.
 
 use super::error::ScenarioError;
 use serde::de::DeserializeOwned;
@@ -6,7 +6,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue, Deserializer};
 use witan_input::{Document, MAX_PROBLEMS, Problem};
 
-/// The context of the problems of a fault.
+/// The prefix of messages about a `[[fault]]` table.
 pub(super) const IN_FAULT: &str = "in this fault: ";
 
 /// A table with the positions of its keys and values.

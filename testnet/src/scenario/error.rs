@@ -1,45 +1,45 @@
-//! What is wrong with a scenario.
+//! Scenario errors.
 
 use std::path::PathBuf;
 
-/// Why a scenario can't be read or run.
+/// An error reading or running a scenario.
 #[derive(Debug, thiserror::Error)]
 pub enum ScenarioError {
-    /// The file can't be read.
+    /// The file cannot be read.
     #[error("can't read {}: {why}", path.display())]
     File {
-        /// Which.
+        /// The file's path.
         path: PathBuf,
-        /// What the system says.
+        /// The cause.
         why: String,
     },
-    /// It is no TOML, or has a key or value that it can't have.
+    /// The file is not valid TOML, has an invalid key or value, or has several problems.
     #[error("{name}: {why}")]
     Text {
         /// The file's name.
         name: String,
-        /// Where and what, with the line.
+        /// The problems, with their positions.
         why: String,
     },
-    /// What it says can't be.
+    /// The file is well-formed but breaks one validation rule.
     #[error("{name}:{line}: {why}")]
     Nonsense {
         /// The file's name.
         name: String,
-        /// The line, from 1.
+        /// The line number, starting at 1.
         line: usize,
-        /// What is wrong, with which value, and what was expected.
+        /// The problem, the value involved and what was expected.
         why: String,
     },
-    /// The simulator can't run such a network.
+    /// The simulator does not support this network.
     #[error("{name}: {why}")]
     CannotRun {
         /// The file's name.
         name: String,
-        /// Why.
+        /// The cause.
         why: String,
     },
-    /// The network did not come up, or something could not be done to it.
+    /// The network failed to start, or an operation on it failed.
     #[error("{0}")]
     Stage(String),
 }

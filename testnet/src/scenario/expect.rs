@@ -1,4 +1,4 @@
-//! What must be seen of a network in a window of time.
+//! Expectations about a group's progress within a time window.
 
 use super::seen::Sample;
 use super::verdict::Seen;
@@ -7,23 +7,23 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use witan_types::{GroupId, Height};
 
-/// Whether a group makes progress in a window.
+/// An assertion that a group does, or does not, make progress within a time window.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Expectation {
-    /// When the window begins, counted from the start.
+    /// The start of the window, relative to the start of the scenario.
     pub from: Span,
-    /// When it ends.
+    /// The end of the window.
     pub to: Span,
-    /// Which group.
+    /// The group to observe.
     #[serde(default = "first_group")]
     pub group: GroupId,
-    /// As seen by these nodes; by all that run, if none is named.
+    /// The nodes to observe; all members of the group if empty.
     #[serde(default)]
     pub nodes: Vec<Who>,
-    /// Whether one of them at least executes a block, or none of them any.
+    /// If true, at least one observed node must execute a block. If false, none may.
     pub progress: bool,
-    /// Why that is to be expected.
+    /// The reason for the expectation, shown in the report.
     pub because: String,
 }
 
@@ -31,7 +31,7 @@ fn first_group() -> GroupId {
     GroupId(1)
 }
 
-/// A node at both ends of a window.
+/// A node's heights at the start and end of a window.
 struct Ends {
     node: u16,
     from: Option<Height>,
@@ -39,12 +39,12 @@ struct Ends {
 }
 
 impl Ends {
-    /// Whether it told both ends.
+    /// Whether the node responded at both times.
     fn answers(&self) -> bool {
         self.from.is_some() && self.to.is_some()
     }
 
-    /// Whether it executed a block in between. One that did not answer at an end shows nothing.
+    /// Whether the node executed a block in the window. False if either height is missing.
     fn rises(&self) -> bool {
         self.from.zip(self.to).is_some_and(|(from, to)| to > from)
     }
@@ -63,8 +63,11 @@ impl fmt::Display for Ends {
 }
 
 impl Expectation {
-    /// Judges what was seen. `members` are the nodes of the group, and `is_down` says whether a fault holds one down all the
-    /// while: that makes no progress for sure, while any other one has to be heard to.
+    /// Evaluates the expectation against the samples.
+    ///
+    /// `members` lists the group's nodes, and `is_down` reports whether a fault keeps a node down
+    /// for the whole window. Silence alone proves nothing, so at least one observed node must
+    /// respond unless all are known to be down.
     pub(super) fn judge(&self, samples: &[Sample], members: &[u16], is_down: &dyn Fn(u16) -> bool) -> Seen {
         let at = |when: Span| samples.iter().find(|sample| sample.at == when);
         let (Some(from), Some(to)) = (at(self.from), at(self.to)) else {

@@ -1,4 +1,4 @@
-//! A scenario as its file says it.
+//! The data model of a scenario file.
 
 use super::expect::Expectation;
 use super::seen::Sample;
@@ -10,159 +10,159 @@ use std::time::Duration;
 use witan_types::genesis::Parameters;
 use witan_types::{EngineKind, GroupId};
 
-/// The most nodes of a scenario.
+/// The maximum number of nodes.
 pub(super) const MAX_NODES: u16 = 40;
-/// The longest that a scenario lasts before everything heals.
+/// The maximum time before the final heal.
 pub(super) const MAX_LASTS: Duration = Duration::from_secs(600);
-/// The most faults, repetitions counted.
+/// The maximum number of faults, including repetitions.
 pub(super) const MAX_FAULTS: usize = 200;
-/// The most expectations.
+/// The maximum number of expectations.
 pub(super) const MAX_EXPECTATIONS: usize = 100;
-/// The most transactions a second.
+/// The maximum load, in transactions per second.
 pub(super) const MAX_TPS: u32 = 1_000;
-/// The most bytes of a file.
+/// The maximum file size in bytes.
 pub(super) const MAX_FILE: usize = 64 * 1024;
 
-/// A network, what goes wrong in it and when, and what is to be seen of it. Read with [`Scenario::read`], which judges
-/// all of it.
+/// A network, a timeline of faults and the expected results. [`Scenario::read`] parses and
+/// validates one.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Scenario {
-    /// The file's name without its folder.
+    /// The file name without directory or extension.
     pub name: String,
-    /// The file as it was named.
+    /// The file path as the user gave it.
     pub file: String,
-    /// What it shows, and what theory expects.
+    /// A description of what the scenario demonstrates and its expected result.
     pub about: String,
-    /// The network.
+    /// The network to create.
     pub network: Network,
-    /// Where chance comes from: all of it in the simulator, the keys of a real network.
+    /// The seed for all randomness in the simulator, and for the keys and load of a real network.
     pub seed: u64,
-    /// When everything heals, counted from the start; then the checks follow.
+    /// The time from the start until all faults are healed and the checks run.
     pub lasts: Duration,
-    /// What clients ask for meanwhile.
+    /// The client load during the run.
     pub load: Option<Load>,
-    /// What goes wrong, each repetition by itself.
+    /// The faults, with one entry per repetition.
     pub faults: Vec<Timed>,
-    /// What must be seen.
+    /// The progress expectations.
     pub expectations: Vec<Expectation>,
-    /// Which verdict is right.
+    /// The expected safety and liveness results.
     pub right: Right,
 }
 
-/// A network to be made.
+/// The network that a scenario runs on.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Network {
-    /// How many validators.
+    /// The number of validators.
     pub nodes: u16,
-    /// The engine of every group that `engines` does not name.
+    /// The consensus engine of every group not listed in `engines`.
     pub engine: EngineKind,
-    /// How many groups share the keys.
+    /// The number of shards.
     pub shards: u32,
-    /// The engines of single groups.
+    /// Per-group engine overrides.
     pub engines: BTreeMap<GroupId, EngineKind>,
-    /// The members of single groups, ascending; all nodes are members of any other.
+    /// Per-group members, as ascending node indices. An unlisted group includes all nodes.
     pub members: BTreeMap<GroupId, Vec<u16>>,
     /// Whether only the validators may connect.
     pub permissioned: bool,
-    /// The least time between blocks.
+    /// The minimum interval between blocks.
     pub block_time: Duration,
 }
 
-/// What clients ask for: so many transactions a second, whether or not the earlier ones are answered.
+/// An open-loop client load: transactions are sent at a fixed rate, regardless of responses.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Load {
-    /// Transactions a second.
+    /// Transactions per second.
     pub tps: u32,
-    /// So many of 100 span groups, where there are several.
+    /// The percentage of cross-shard transactions, if there are several shards.
     #[serde(default)]
     pub cross_shard_percent: u8,
 }
 
-/// A fault with its times, counted from the start.
+/// A fault and its schedule, relative to the start of the scenario.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Timed {
-    /// What goes wrong.
+    /// The fault to inject.
     pub fault: Fault,
-    /// When it begins.
+    /// The start time.
     pub at: Duration,
-    /// When it ends; at the latest when everything heals.
+    /// The end time, no later than the final heal.
     pub until: Duration,
 }
 
-/// What the checkers have to find for a run to pass.
+/// The checker results that a run needs in order to pass.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", default, deny_unknown_fields)]
 pub struct Right {
-    /// Whether every node has the same chain.
+    /// The expected safety result.
     pub safety: Safety,
-    /// Whether every group goes on after the heal.
+    /// The expected liveness result.
     pub liveness: Liveness,
 }
 
-/// Whether every node has the same chain.
+/// Whether nodes are expected to agree on one chain.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Safety {
-    /// It has.
+    /// All nodes must have the same chain.
     #[default]
     Holds,
-    /// The chain forks, and the checkers must find that.
+    /// The chain must fork, and the checkers must detect it.
     Broken,
 }
 
-/// Whether every group goes on after the heal.
+/// Whether every group is expected to make progress after the final heal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Liveness {
-    /// It does.
+    /// Every group must make progress.
     #[default]
     Holds,
-    /// It need not.
+    /// Liveness failures are tolerated.
     Lost,
 }
 
 impl Network {
-    /// The groups that hold keys.
+    /// Returns the shards: all groups except the root.
     pub fn groups(&self) -> impl Iterator<Item = GroupId> + use<> {
         (1..=self.shards).map(GroupId)
     }
 
-    /// The engine of a group.
+    /// Returns a group's consensus engine.
     pub fn engine_of(&self, group: GroupId) -> EngineKind {
         self.engines.get(&group).copied().unwrap_or(self.engine)
     }
 
-    /// The members of a group.
+    /// Returns the node indices of a group's members.
     pub fn members_of(&self, group: GroupId) -> Vec<u16> {
         self.members.get(&group).cloned().unwrap_or_else(|| (0..self.nodes).collect())
     }
 
-    /// The numbers that all validators share: those of a real network, in the simulator too, so that times mean the same
-    /// in both.
+    /// Returns the consensus parameters of a real local network. The simulator uses them too, so
+    /// that timings mean the same in both.
     pub fn parameters(&self) -> Parameters {
         crate::local::parameters(self.block_time)
     }
 }
 
 impl Scenario {
-    /// The same with another seed.
+    /// Returns the scenario with a different seed.
     #[must_use]
     pub fn seeded(self, seed: u64) -> Scenario {
         Scenario { seed, ..self }
     }
 
-    /// When the heights of all nodes have to be noted.
+    /// Returns the times at which node heights must be sampled.
     pub fn looks(&self) -> BTreeSet<Duration> {
         self.expectations.iter().flat_map(|expected| [expected.from.0, expected.to.0]).collect()
     }
 
-    /// Whether theory says that the chain forks.
+    /// Whether the scenario expects a fork.
     pub fn forks(&self) -> bool {
         self.right.safety == Safety::Broken
     }
 
-    /// Whether a fault holds a node down, by name, all the time between two moments.
+    /// Whether a fault that names `node` keeps it down for the whole interval.
     fn is_down(&self, node: u16, from: Duration, to: Duration) -> bool {
         self.faults.iter().filter(|timed| timed.at <= from && timed.until >= to).any(|timed| {
             match &timed.fault {
@@ -176,7 +176,7 @@ impl Scenario {
         })
     }
 
-    /// Judges what was seen against each expectation.
+    /// Evaluates each expectation against the samples.
     pub(super) fn judge(&self, samples: &[Sample]) -> Vec<Seen> {
         let judge = |expected: &Expectation| {
             let is_down = |node| self.is_down(node, expected.from.0, expected.to.0);

@@ -1,4 +1,4 @@
-//! A scenario on a local network of real processes.
+//! The scenario backend for a local network of real processes.
 
 use super::file::{Load, Scenario};
 use super::real::Venue;
@@ -22,23 +22,24 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 use witan_types::{Genesis, GroupId};
 
-/// How often the chains of all nodes are compared.
+/// The interval between probes and chain comparisons.
 const COMPARE: Duration = Duration::from_millis(500);
-/// What is under way when the load ends may take so long to end as well, the heal included.
+/// The time allowed for in-flight transactions to finish after the load ends, including recovery
+/// from faults.
 const LOAD_ENDS_WITHIN: Duration = Duration::from_secs(150);
-/// For how long clients append to lists and read them after the heal.
+/// The duration of the list-append workload after the final heal.
 const LISTS: Duration = Duration::from_secs(3);
-/// Bytes of a transaction of the load, and its connections.
+/// The load's transaction size and connection count.
 const LOAD_BYTES: usize = 256;
 const LOAD_CLIENTS: usize = 8;
 
-/// A local network that a scenario plays on.
+/// A local network that runs a scenario.
 pub struct Processes {
     stage: Stage,
     genesis: Genesis,
     seed: u64,
     lasts: Duration,
-    /// Faults that last: their numbers on the stage, by their places in the scenario.
+    /// The id of each active fault, keyed by its index in the scenario.
     staged: BTreeMap<usize, u64>,
     watch: Arc<Mutex<Watch>>,
     busy: JoinHandle<()>,
@@ -46,7 +47,7 @@ pub struct Processes {
 }
 
 impl Processes {
-    /// What network to make for a scenario, in a folder of its own beside others.
+    /// Returns the specification of the scenario's network, to be created in `dir` under `name`.
     pub fn spec(scenario: &Scenario, dir: &Path, name: String) -> Spec {
         let network = &scenario.network;
         Spec {
@@ -65,10 +66,11 @@ impl Processes {
         }
     }
 
-    /// Takes a network of which every node has committed. Its groups have work from now on, and its chains are compared.
+    /// Takes over a network in which every node has committed, and starts probing its shards and
+    /// comparing its chains.
     ///
     /// # Errors
-    /// If its files can't be read.
+    /// Fails if the network's files cannot be read.
     pub async fn take(network: Network, scenario: &Scenario) -> Result<Processes, StageError> {
         let genesis = network.genesis()?;
         let watch = Arc::new(Mutex::new(Watch::begin(&network).await));
@@ -86,7 +88,7 @@ impl Processes {
         })
     }
 
-    /// Gives the network back.
+    /// Stops probing and returns the network.
     pub fn leave(self) -> Network {
         self.busy.abort();
         self.stage.into_network()
@@ -96,7 +98,8 @@ impl Processes {
         self.stage.network().folder().join(acknowledged::FILE_NAME)
     }
 
-    /// Waits for the load's end, and writes down what it was told. None where a scenario has no load.
+    /// Waits for the load to finish and journals its acknowledged transactions. Returns `None` if
+    /// the scenario has no load.
     async fn settle_load(&mut self) -> Option<Checked> {
         let (kind, promise) = (Kind::OneChain, "load".to_owned());
         let (holds, evidence) = match timeout(LOAD_ENDS_WITHIN, self.load.take()?).await {
@@ -142,14 +145,14 @@ impl Processes {
     }
 }
 
-/// Whether a load had work done, and lost none of it.
+/// Checks that the load committed at least one transaction and lost none.
 fn judged(driven: &Driven) -> (Option<bool>, String) {
     let report = &driven.report;
     let holds = report.lost == 0 && report.outcomes.applied > 0;
     (Some(holds), format!("{} acknowledged transactions lost; {report}", report.lost))
 }
 
-/// What a finding means for a scenario.
+/// Converts a finding of the RPC checks to a scenario check result.
 fn checked(finding: &check::Finding) -> Checked {
     let holds = match finding.verdict {
         check::Verdict::Kept => Some(true),
@@ -160,10 +163,11 @@ fn checked(finding: &check::Finding) -> Checked {
     Checked { promise, kind: Kind::of(finding.promise), holds, evidence }
 }
 
-/// Gives every group work, and compares the chains of all nodes, until it is aborted.
+/// Sends probes and compares all nodes' chains until the task is aborted.
 async fn keep_busy(mut network: Network, mut probe: Option<Probe>, watch: Arc<Mutex<Watch>>) {
     loop {
-        // Another one stops and starts nodes meanwhile; what can't be read now is read at the next look.
+        // Another task stops and starts nodes concurrently. A failed read is retried in the next
+        // round.
         if network.refresh().is_ok() {
             if let Some(probe) = &mut probe {
                 probe.send(&network);
@@ -192,7 +196,7 @@ impl Venue for Processes {
     }
 
     async fn standings(&mut self) -> Vec<Standing> {
-        // Without a wait for whoever compares chains: a look is for its moment.
+        // Bypass the chain monitor's lock, because a sample must be taken on time.
         let heights = heights(self.stage.network()).await;
         let names = self.stage.network().node_names();
         let place = |name: &String| names.iter().position(|known| known == name)?.try_into().ok();
@@ -223,7 +227,7 @@ impl Venue for Processes {
             window: self.lasts,
             seed: self.seed,
         };
-        // A thread of its own, which nobody waits for should the scenario be given up.
+        // A detached thread runs the load, so that an aborted scenario does not wait for it.
         let (sender, ended) = oneshot::channel();
         let runtime = Builder::new_current_thread().enable_all().build();
         thread::spawn(move || {
@@ -231,13 +235,14 @@ impl Venue for Processes {
                 let driven = runtime.block_on(drive(&plan, &genesis, &mut |_| {}));
                 driven.map_err(|error| error.to_string())
             });
-            // Nobody listens any more if the scenario was given up.
+            // The receiver is gone if the scenario was aborted.
             drop(sender.send(driven));
         });
         self.load = Some(ended);
     }
 
-    /// It ends by itself at the scenario's end, and what is under way then once all has healed.
+    /// Does nothing: the load stops on its own schedule, and in-flight transactions finish after
+    /// the heal.
     async fn end_load(&mut self) {}
 
     async fn check(&mut self) -> Vec<Checked> {
@@ -257,7 +262,7 @@ impl Venue for Processes {
         let forked = !conflicts.is_empty();
         drop(watch);
         let mut checks: Vec<Checked> = load.into_iter().chain([seen]).collect();
-        // Nodes that find their chain contradicted stop: there is nobody left to ask.
+        // Nodes that detect a fork exit, so the RPC checks would have no nodes to query.
         if !forked {
             match self.check_by_rpc().await {
                 Ok(more) => checks.extend(more),

@@ -1,7 +1,16 @@
-//! Scenarios: what goes wrong in a network, when, and what is to be seen of it. One file runs in the simulator
-//! ([`simulate`]) and on real processes ([`play`]), and each run ends with a [`Verdict`].
+//! Scenarios: files that describe a network, a timeline of faults and the expected results.
 //!
-//! `docs/scenarios.md` describes the file; `testnet/scenarios` is a gallery.
+//! [`Scenario::open`] parses and validates a TOML file before anything starts. The same scenario
+//! runs in two ways:
+//!
+//! - [`simulate`] runs it deterministically in the simulator, in virtual time.
+//! - [`play`] runs it in real time on a [`Venue`], such as the local network behind [`Processes`].
+//!
+//! Both inject the faults on schedule, sample node heights for each [`Expectation`], heal all
+//! faults and then check the invariants. The result is a [`Verdict`]. A scenario may expect a fork,
+//! in which case it passes only if a checker detects one.
+//!
+//! `docs/scenarios.md` describes the file format, and `testnet/scenarios` has examples.
 
 mod decode;
 mod error;

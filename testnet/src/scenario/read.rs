@@ -1,4 +1,4 @@
-//! Reading a scenario: all of it is judged before anything starts.
+//! Parsing and validation of a scenario file, completed before anything runs.
 
 use super::decode::{Decoded, IN_FAULT, Problems, Table};
 use super::error::ScenarioError;
@@ -57,7 +57,7 @@ fn seed() -> u64 {
     1
 }
 
-/// The keys of a fault that say when, and not what.
+/// The scheduling keys of a `[[fault]]` table.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Times {
@@ -76,7 +76,7 @@ impl Scenario {
     /// Reads and validates a file.
     ///
     /// # Errors
-    /// Every problem, with its line and column.
+    /// Returns every problem found, with its line and column.
     pub fn open(path: &Path) -> Result<Scenario, ScenarioError> {
         let refuse = |why: String| ScenarioError::File { path: path.into(), why };
         let file = std::fs::File::open(path).map_err(|error| refuse(error.to_string()))?;
@@ -84,10 +84,10 @@ impl Scenario {
         Scenario::from_document(&document.map_err(|error| refuse(error.details()))?)
     }
 
-    /// Reads and validates the text of a file.
+    /// Parses and validates the text of a file.
     ///
     /// # Errors
-    /// Every problem, with its line and column.
+    /// Returns every problem found, with its line and column.
     pub fn read(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
         if text.len() > MAX_FILE {
             let why = format!("{} bytes: at most {MAX_FILE} are read", text.len());
@@ -193,7 +193,7 @@ fn network(problems: &mut Problems<'_>, written: &Written, dropped: &[String]) -
     Some(network)
 }
 
-/// All faults with their repetitions, in the order in which they begin.
+/// Returns all faults, with repetitions expanded, sorted by start time.
 fn faults(
     problems: &mut Problems<'_>,
     network: Option<&Network>,
@@ -226,7 +226,7 @@ fn faults(
     faults
 }
 
-/// When a fault begins and ends, each time.
+/// Returns the start and end time of each repetition of a fault.
 fn repeated(times: &Times, lasts: Duration) -> Result<Vec<(Duration, Duration)>, String> {
     let Times { at, r#for: length, every, times } = times;
     let (every, count) = match (every, times) {
@@ -254,7 +254,7 @@ fn repeated(times: &Times, lasts: Duration) -> Result<Vec<(Duration, Duration)>,
     Ok(moments)
 }
 
-/// Whether a fault makes sense on the network.
+/// Validates a fault against the scenario's network.
 fn sense(network: &Network, fault: &Fault) -> Result<(), String> {
     if matches!(fault, Fault::Twin { .. } | Fault::Byzantine { .. }) && !network.members.is_empty() {
         return Err("a node that lies or runs twice needs groups of which all nodes are members".into());

@@ -1,4 +1,4 @@
-//! A scenario in real time, wherever faults can be staged.
+//! The real-time scenario runner, generic over the network that it runs on.
 
 use super::file::{Load, Scenario};
 use super::seen::{Note, Sample, Standing};
@@ -9,45 +9,48 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 use witan_types::GroupId;
 
-/// A look that ends so much later than it is due says nothing of its moment. One waits 2 s for a node that stands still.
+/// The lateness beyond which a sample is invalid. It leaves room for the 2 s status timeout of a
+/// paused node.
 const LATE: Duration = Duration::from_secs(4);
-/// How often a leader is looked for by a fault that needs one.
+/// The polling interval while a fault waits for its group to have a leader.
 const WAITS: Duration = Duration::from_millis(200);
 
-/// Where a scenario plays. Faults are named by their place in [`Scenario::faults`]; every leader in them has been
-/// replaced by the node that leads, but for lines of whoever leads ([`Fault::follows_leaders`]).
+/// A network on which a scenario runs.
+///
+/// Faults are identified by their index in [`Scenario::faults`]. Their leader targets are already
+/// resolved, except in link faults that track the leader ([`Fault::follows_leaders`]).
 pub trait Venue {
-    /// Begins a fault.
+    /// Injects a fault.
     ///
     /// # Errors
-    /// Why it can't, for people.
+    /// Returns a user-facing description of the failure.
     fn begin(&mut self, place: usize, fault: &Fault) -> impl Future<Output = Result<(), String>>;
 
-    /// Ends a fault that has begun.
+    /// Heals an active fault.
     ///
     /// # Errors
-    /// Why it can't, for people.
+    /// Returns a user-facing description of the failure.
     fn end(&mut self, place: usize, fault: &Fault) -> impl Future<Output = Result<(), String>>;
 
-    /// Ends all that is still wrong.
+    /// Heals all remaining faults.
     ///
     /// # Errors
-    /// Why it can't, for people.
+    /// Returns a user-facing description of the failure.
     fn heal(&mut self) -> impl Future<Output = Result<(), String>>;
 
-    /// How far every node that answers is in each of its groups.
+    /// Returns the height of each responsive node in each of its groups.
     fn standings(&mut self) -> impl Future<Output = Vec<Standing>>;
 
-    /// Who leads a group, as far as anyone says.
+    /// Returns the index of a group's leader, if any node reports one.
     fn leader(&mut self, group: GroupId) -> impl Future<Output = Option<u16>>;
 
-    /// Clients come from now on.
+    /// Starts the client load.
     fn begin_load(&mut self, load: Load) -> impl Future<Output = ()>;
 
-    /// No more clients come.
+    /// Stops the client load.
     fn end_load(&mut self) -> impl Future<Output = ()>;
 
-    /// What the checkers say once everything has healed.
+    /// Runs the invariant checks after the final heal.
     fn check(&mut self) -> impl Future<Output = Vec<Checked>>;
 }
 
@@ -58,8 +61,8 @@ enum Moment {
     Begins(usize),
 }
 
-/// Everything that a scenario wants done, in order. At one moment it is looked at first, since what ends or begins takes its
-/// time, and an end comes before a beginning.
+/// Returns the scenario's events in time order. At equal times, samples come first, because
+/// injecting and healing take time; then heals; then injections.
 fn moments(scenario: &Scenario) -> Vec<(Duration, Moment)> {
     let mut moments = Vec::new();
     for (place, timed) in scenario.faults.iter().enumerate() {
@@ -71,7 +74,8 @@ fn moments(scenario: &Scenario) -> Vec<(Duration, Moment)> {
     moments
 }
 
-/// Plays a scenario on a network whose nodes all have committed, and judges it. Each thing that happens is told at once.
+/// Runs a scenario on a network in which every node has committed, and returns the verdict. Events
+/// are passed to `tell` as they happen.
 pub async fn play<V: Venue>(scenario: &Scenario, venue: &mut V, tell: &mut dyn FnMut(&Note)) -> Verdict {
     let start = Instant::now();
     let mut playing = Playing {
@@ -107,9 +111,9 @@ struct Playing<'a, V> {
     start: Instant,
     notes: Vec<Note>,
     samples: Vec<Sample>,
-    /// Faults that wait for a leader.
+    /// The faults waiting for their group to have a leader.
     waiting: BTreeSet<usize>,
-    /// Faults that last, with whom they hit.
+    /// The active faults, with their targets resolved.
     begun: BTreeMap<usize, Fault>,
     undone: Vec<String>,
 }
@@ -121,7 +125,7 @@ impl<V: Venue> Playing<'_, V> {
         self.notes.push(note);
     }
 
-    /// Something could not be done as the scenario has it.
+    /// Records a step that could not be carried out as specified.
     fn fail(&mut self, why: String) {
         self.note(why.clone());
         self.undone.push(why);
@@ -139,7 +143,7 @@ impl<V: Venue> Playing<'_, V> {
         }
     }
 
-    /// The same fault with every leader replaced by the node that leads now; lines of whoever leads stay theirs.
+    /// Returns a fault with its leader targets resolved, unless it tracks leader changes.
     async fn resolved(&mut self, place: usize) -> Option<Result<Fault, GroupId>> {
         let fault = self.scenario.faults.get(place)?.fault.clone();
         if fault.follows_leaders() {
@@ -183,7 +187,7 @@ impl<V: Venue> Playing<'_, V> {
         }
     }
 
-    /// Begins what waited for a leader that is there by now.
+    /// Retries the faults that are waiting for a leader.
     async fn begin_waiting(&mut self) {
         for place in self.waiting.clone() {
             self.begin(place).await;

@@ -1,46 +1,46 @@
-//! What is seen of a network while a scenario runs.
+//! Observations recorded during a scenario.
 
 use crate::faults::Span;
 use serde::Serialize;
 use witan_types::{GroupId, Height};
 
-/// How far a node is in a group.
+/// A node's height in one group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Standing {
-    /// The node's place.
+    /// The node's index.
     pub node: u16,
-    /// The group.
+    /// The group id.
     pub group: GroupId,
-    /// The newest block that it executed.
+    /// The height of the last executed block.
     pub height: Height,
 }
 
-/// How far every node is that answers, at one moment of a scenario.
+/// The heights of all responsive nodes at one point in a scenario.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Sample {
-    /// When, counted from the start of the scenario.
+    /// The time since the start of the scenario.
     pub at: Span,
-    /// Each node in each group; those that don't answer are missing.
+    /// One entry per responsive node and group.
     pub standings: Vec<Standing>,
 }
 
 impl Sample {
-    /// How far a node is in a group, if it answered.
+    /// Returns a node's height in a group, if the node responded.
     pub fn height(&self, node: u16, group: GroupId) -> Option<Height> {
         let found = self.standings.iter().find(|standing| (standing.node, standing.group) == (node, group));
         found.map(|standing| standing.height)
     }
 }
 
-/// Something that happened in a scenario.
+/// An event in a scenario's timeline.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Note {
-    /// When, counted from the start of the scenario.
+    /// The time since the start of the scenario.
     pub at: Span,
-    /// What.
+    /// A description of the event.
     pub text: String,
 }
 

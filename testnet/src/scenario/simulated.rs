@@ -1,4 +1,4 @@
-//! A scenario in the simulator: production replicas in virtual time.
+//! The scenario backend for the simulator, which runs production replicas in virtual time.
 
 use super::error::ScenarioError;
 use super::file::Scenario;
@@ -13,7 +13,7 @@ use witan_types::Scheme;
 /// Runs a scenario in the simulator.
 ///
 /// # Errors
-/// If the simulator can't run such a network.
+/// Fails if the simulator does not support the scenario's network.
 pub fn simulate(scenario: &Scenario) -> Result<Verdict, ScenarioError> {
     let refuse =
         |why: sim::CannotRun| ScenarioError::CannotRun { name: scenario.file.clone(), why: why.to_string() };
@@ -21,7 +21,7 @@ pub fn simulate(scenario: &Scenario) -> Result<Verdict, ScenarioError> {
     Ok(verdict(scenario, report))
 }
 
-/// The run that the simulator makes of it.
+/// Converts a scenario to the simulator's configuration.
 fn simulated(scenario: &Scenario) -> sim::Scenario {
     let network = &scenario.network;
     let timetable = Timetable {
@@ -59,7 +59,7 @@ fn verdict(scenario: &Scenario, report: Report) -> Verdict {
     Verdict::of(scenario, "simulator", notes, found, report.replay)
 }
 
-/// What a run comes to in figures.
+/// Formats a run's totals as one line.
 fn summed(scenario: &Scenario, report: &Report) -> String {
     let Report { blocks, transactions, across, accusations, .. } = report;
     let mut text = format!("in all {blocks} blocks, {transactions} transactions");
@@ -78,18 +78,19 @@ fn summed(scenario: &Scenario, report: &Report) -> String {
     text
 }
 
-/// The promises that something can be said of: the newest parameters need the root group.
+/// Returns the invariants that apply to a scenario. The configuration invariant needs the root
+/// group.
 fn promises(scenario: &Scenario) -> impl Iterator<Item = Promise> {
     let changes = scenario.speaks_of_root();
-    // Scenarios have no floods.
+    // Fairness is checked only under a flood, which scenarios do not have.
     Promise::ALL
         .into_iter()
         .filter(|promise| *promise != Promise::Fairness)
         .filter(move |promise| changes || *promise != Promise::Configuration)
 }
 
-/// What the checker of a promise says. The run shows the first promise that breaks; of the others it says that they held
-/// up to then, unless they are judged at the end.
+/// Returns the result for one invariant. A run reports only its first violation, so other
+/// invariants are known to hold up to that time, and those checked at the end are inconclusive.
 fn checked(report: &Report, promise: Promise) -> Checked {
     let kind = Kind::of(promise);
     let at_end = kind == Kind::Liveness || promise == Promise::Serializability;

@@ -1,4 +1,4 @@
-//! What theory expects of a scenario, fault by fault: told before it runs, so that what happens can prove it wrong.
+//! Predictions for each fault of a scenario, made before the run so that it can refute them.
 
 use super::file::{Network, Scenario, Timed};
 use super::verdict::Staged;
@@ -8,7 +8,8 @@ use std::time::Duration;
 use witan_types::GroupId;
 
 impl Network {
-    /// The network as theory sees it; of the root group only if `root` says so.
+    /// Returns the network parameters for predictions, including the root group only if `root` is
+    /// set.
     pub(super) fn setting(&self, root: bool) -> Setting {
         let parameters = self.parameters();
         let members =
@@ -25,8 +26,7 @@ impl Network {
 }
 
 impl Scenario {
-    /// The faults as they are meant, and what theory expects from the moment at which each begins, under all that last
-    /// then.
+    /// Returns the scheduled faults, each with the prediction for all faults active at its start.
     pub fn staged(&self) -> Vec<Staged> {
         let setting = self.network.setting(self.speaks_of_root());
         let staged = |timed: &Timed| Staged {
@@ -41,7 +41,7 @@ impl Scenario {
     fn theory(&self, setting: &Setting, begins: &Timed) -> Vec<String> {
         let lasts = |timed: &&Timed| timed.at <= begins.at && begins.at < timed.until;
         let active: Vec<Fault> = self.faults.iter().filter(lasts).map(|timed| timed.fault.clone()).collect();
-        // Whoever leads by then is one of the members, and which one is no matter.
+        // The leader is not known in advance, so any member stands in for it.
         let somebody = |group: GroupId| self.network.members_of(group).first().copied();
         let resolve =
             |fault: Fault| if fault.follows_leaders() { Ok(fault) } else { fault.resolve(&somebody) };
@@ -51,7 +51,8 @@ impl Scenario {
         groups.iter().map(ToString::to_string).collect()
     }
 
-    /// Whether it has something to say of the root group. In the simulator that group and its operators run only then.
+    /// Whether the scenario refers to the root group. The simulator runs that group and its
+    /// operators only if so.
     pub(super) fn speaks_of_root(&self) -> bool {
         let leader = Who::Leader(GroupId::ROOT);
         self.network.engines.contains_key(&GroupId::ROOT)

@@ -1,4 +1,4 @@
-//! What a run of a scenario comes to.
+//! The verdict of a scenario run.
 
 use super::file::{Liveness, Right, Safety, Scenario};
 use super::seen::Note;
@@ -7,81 +7,82 @@ use crate::sim::Promise;
 use serde::Serialize;
 use std::fmt;
 
-/// What a run comes to.
+/// The full result of a scenario run.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Verdict {
     /// The scenario's name.
     pub scenario: String,
-    /// What it shows.
+    /// The scenario's description.
     pub about: String,
-    /// Where it ran: `simulator` or `processes`.
+    /// The backend: `simulator` or `processes`.
     pub stage: &'static str,
-    /// The seed.
+    /// The seed of the run.
     pub seed: u64,
-    /// What went wrong, as was meant, and what theory expects of each.
+    /// The scheduled faults and their predictions.
     pub faults: Vec<Staged>,
-    /// What happened when.
+    /// The events of the run, in order.
     pub timeline: Vec<Note>,
-    /// Each expectation, and whether it was seen.
+    /// The result of each expectation.
     pub expectations: Vec<Seen>,
-    /// What each checker says.
+    /// The result of each invariant check.
     pub checks: Vec<Checked>,
-    /// Which verdict would be right.
+    /// The expected safety and liveness results.
     pub right: Right,
-    /// How it ended.
+    /// The overall result.
     pub outcome: Outcome,
-    /// Why it did not pass; empty if it did.
+    /// The reasons for failure; empty if the run passed.
     pub reasons: Vec<String>,
-    /// The command that runs it again.
+    /// The command that repeats the run.
     pub replay: String,
 }
 
-/// A fault as it was meant.
+/// A scheduled fault and its prediction.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Staged {
-    /// What goes wrong.
+    /// A description of the fault.
     pub fault: String,
-    /// When it begins.
+    /// The start time.
     pub at: Span,
-    /// When it ends.
+    /// The end time.
     pub until: Span,
-    /// What theory expects, group by group.
+    /// The prediction for each group.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub theory: Vec<String>,
 }
 
-/// An expectation, and what was seen.
+/// The result of one expectation.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Seen {
-    /// What was expected.
+    /// A description of the expectation.
     pub expectation: String,
-    /// Why.
+    /// The reason that the scenario gives for it.
     pub because: String,
-    /// Whether it was seen.
+    /// Whether it was met.
     pub seen: bool,
-    /// What was seen.
+    /// The observed heights.
     pub evidence: String,
 }
 
-/// What a checker says.
+/// The result of one invariant check.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Checked {
-    /// What it looks after.
+    /// The invariant's name.
     pub promise: String,
-    /// What breaking it means.
+    /// The class of a violation.
     pub kind: Kind,
-    /// Whether it held; none if nothing could be said.
+    /// Whether the invariant held; `None` if the check was inconclusive.
     pub holds: Option<bool>,
-    /// What was seen, if it did not hold or nothing could be said; `up to` a time, if it was looked after until then alone.
+    /// The evidence for a failed or inconclusive check, or `up to <time>` if checking stopped
+    /// early.
     pub evidence: String,
 }
 
 impl Kind {
-    /// What it means that this promise is broken.
+    /// Returns the class of a violation of this invariant.
     pub fn of(promise: Promise) -> Kind {
         match promise {
             Promise::Agreement => Kind::Fork,
@@ -100,36 +101,37 @@ impl Kind {
     }
 }
 
-/// What it means that a promise is broken.
+/// The class of an invariant violation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Kind {
-    /// There are two chains, which is what a scenario may expect.
+    /// The chain forked. A scenario may expect this.
     Fork,
-    /// Something that rests on there being one chain, and goes with it.
+    /// An invariant that assumes a single chain was violated. This is tolerated after an expected
+    /// fork.
     OneChain,
-    /// Something else happened that never may.
+    /// Another safety invariant was violated. This is never tolerated.
     Safety,
-    /// Something does not happen that must.
+    /// A liveness invariant was violated.
     Liveness,
 }
 
-/// How a run ended.
+/// The overall result of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum Outcome {
-    /// All is as theory says.
+    /// The run met all expectations.
     Pass,
-    /// Something expected was not seen.
+    /// An expectation was not met, a check was inconclusive, or a step could not be carried out.
     Fail,
-    /// A group does not go on that should.
+    /// An unexpected liveness violation occurred.
     Liveness,
-    /// Something happened that never may, and that theory does not expect here.
+    /// An unexpected safety violation occurred.
     Safety,
 }
 
 impl Outcome {
-    /// What the command exits with.
+    /// Returns the command's exit status.
     pub fn exit_code(self) -> u8 {
         match self {
             Outcome::Pass => 0,
@@ -151,17 +153,17 @@ impl fmt::Display for Outcome {
     }
 }
 
-/// What was found, before it is judged.
+/// The raw results of a run, from which its outcome is derived.
 #[derive(Debug, Default)]
 pub(super) struct Found {
     pub(super) expectations: Vec<Seen>,
     pub(super) checks: Vec<Checked>,
-    /// What could not be done as the scenario has it.
+    /// The steps that could not be carried out as specified.
     pub(super) undone: Vec<String>,
 }
 
 impl Verdict {
-    /// What a run comes to in which this was found.
+    /// Builds the verdict from a run's results.
     pub(super) fn of(
         scenario: &Scenario,
         stage: &'static str,
@@ -188,7 +190,7 @@ impl Verdict {
     }
 }
 
-/// Judges what was found: the worst that was not to be expected, and all reasons.
+/// Returns the most severe unexpected result, and all reasons for failure.
 fn judge(right: Right, found: &Found) -> (Outcome, Vec<String>) {
     let forked = found.checks.iter().any(|check| check.kind == Kind::Fork && check.holds == Some(false));
     let may_fork = right.safety == Safety::Broken;
@@ -215,7 +217,8 @@ fn judge(right: Right, found: &Found) -> (Outcome, Vec<String>) {
         note(Outcome::Fail, "theory says that the chain forks, and no checker found that".into());
     }
     for unsure in found.checks.iter().filter(|check| check.holds.is_none()) {
-        // Whoever looks for a fork and finds it has nothing more to look at, nor has whoever expects a group to stand still.
+        // Inconclusive checks are acceptable after an expected fork, as are liveness checks if a
+        // halt is expected.
         let expected =
             (forked && may_fork) || (unsure.kind == Kind::Liveness && right.liveness == Liveness::Lost);
         if !expected {
