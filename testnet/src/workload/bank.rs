@@ -1,5 +1,5 @@
-//! The bank: clients move amounts between accounts of all groups, a few of them hot, and what all accounts hold together
-//! never changes, whenever it is looked at.
+//! The bank workload: clients transfer amounts between accounts on all shards, a few of them hot.
+//! Every snapshot of the balances must have the same total.
 
 use super::submit::{Fate, Patience, look_up, see_through};
 use crate::unix_ms;
@@ -12,82 +12,83 @@ use tokio::time::{Instant, sleep, timeout};
 use witan_rpc::{Client, ClientError, TransactionState, ValueView};
 use witan_types::{Account, ChainId, GroupId, Key, Op, SecretKey, SignedTransaction, Transaction};
 
-/// A client asks about a transaction for this much longer than it lives.
+/// The time that a client keeps retrying after its transaction expires.
 const GRACE: Duration = Duration::from_secs(5);
-/// Between two looks at all accounts through one node.
+/// The interval between snapshots through each node.
 const SNAPSHOT_EVERY: Duration = Duration::from_secs(1);
-/// How long one node may take to answer such a look.
+/// The timeout of a snapshot.
 const LOOK_FOR: Duration = Duration::from_secs(6);
-/// The most that a transfer moves.
+/// The maximum amount of a transfer.
 const MAX_AMOUNT: u128 = 100;
 
-/// Who plays, and for how long.
+/// The parameters of a bank run.
 #[derive(Clone, Debug)]
 pub struct BankPlan {
-    /// Clients that transfer at once, one transfer after another each.
+    /// The number of concurrent clients, each with one transfer in flight.
     pub clients: usize,
-    /// How many of the accounts are hot: in every second transfer one of them takes part.
+    /// The number of hot accounts. Half of all transfers draw their sender from these alone.
     pub hot: usize,
-    /// The share of transfers between groups, in percent.
+    /// The percentage of cross-shard transfers.
     pub across: u32,
-    /// For how long.
+    /// The duration of the run.
     pub window: Duration,
-    /// How long a transfer lives.
+    /// The lifetime of each transfer.
     pub lifetime: Duration,
 }
 
-/// A look at all accounts at once.
+/// The result of one strict read of all accounts.
 #[derive(Clone, Copy, Debug)]
 pub struct Snapshot {
-    /// When it was there, since the start.
+    /// The time from the start of the run until the response.
     pub at: Duration,
-    /// What they held together.
+    /// The sum of the balances.
     pub total: u128,
 }
 
-/// What was seen.
+/// The results of a bank run.
 #[derive(Clone, Debug, Default)]
 pub struct BankReport {
-    /// Transfers that had their effect.
+    /// The number of committed transfers.
     pub committed: usize,
-    /// Those of them between groups.
+    /// The number of committed cross-shard transfers.
     pub across: usize,
-    /// Transfers that a check of the balance failed.
+    /// The number of transfers that failed for insufficient balance.
     pub failed: usize,
-    /// Transfers given up: by reason.
+    /// The number of aborted transfers, by reason.
     pub aborted: BTreeMap<String, usize>,
-    /// Transfers that expired.
+    /// The number of expired transfers.
     pub expired: usize,
-    /// Transfers of which nobody could tell what came of them.
+    /// The number of transfers with an unknown outcome.
     pub unknown: usize,
-    /// Transfers refused before any block.
+    /// The number of transfers rejected at submission.
     pub refused: usize,
-    /// Looks at all accounts that succeeded.
+    /// The successful snapshots.
     pub snapshots: Vec<Snapshot>,
-    /// Looks that did not: by reason.
+    /// The number of failed snapshots, by reason.
     pub failed_snapshots: BTreeMap<String, usize>,
-    /// Accounts whose balance is not what the transfers that were acknowledged make of it: account, expected, found.
+    /// The accounts whose final balance does not match the committed transfers, as (account,
+    /// expected, found).
     pub wrong: Vec<(Account, u128, u128)>,
-    /// Acknowledged transfers that a node no longer knows of, or tells otherwise.
+    /// The number of times that a node failed to confirm an acknowledged transfer.
     pub lost: usize,
 }
 
 impl BankReport {
-    /// Transfers of all fates.
+    /// Returns the total number of transfers, whatever their outcome.
     pub fn transfers(&self) -> usize {
         let aborted: usize = self.aborted.values().sum();
         self.committed + self.failed + aborted + self.expired + self.unknown + self.refused
     }
 
-    /// The share of transfers that were executed rather than given up or lost, between 0 and 1.
+    /// Returns the fraction of transfers that were executed (committed or failed), between 0 and 1.
     pub fn executed(&self) -> f64 {
         #[expect(clippy::cast_precision_loss, reason = "a share of counts far below 2^52")]
         let share = (self.committed + self.failed) as f64 / self.transfers().max(1) as f64;
         share
     }
 
-    /// The longest time without a look at all accounts, from the start to the end of the window: when it began, and how long
-    /// it was.
+    /// Returns the start and length of the longest interval within `window` without a successful
+    /// snapshot.
     pub fn longest_blindness(&self, window: Duration) -> (Duration, Duration) {
         let times = self.snapshots.iter().map(|snapshot| snapshot.at.min(window));
         let mut ends: Vec<Duration> = times.chain([window]).collect();
@@ -98,7 +99,7 @@ impl BankReport {
     }
 }
 
-/// An account of the bank.
+/// A bank account, with its signing key and shard.
 #[derive(Clone, Debug)]
 struct Holder {
     key: SecretKey,
@@ -106,24 +107,24 @@ struct Holder {
     home: GroupId,
 }
 
-/// The bank on a network.
+/// A bank workload attached to a network.
 #[derive(Debug)]
 pub struct Bank {
     clients: Vec<Client>,
     chain: ChainId,
     holders: Vec<Holder>,
     opening: u128,
-    /// Each transfer with its fate.
+    /// Each submitted transfer and its outcome.
     ledger: Mutex<Vec<(SignedTransaction, Fate)>>,
     snapshots: Mutex<(Vec<Snapshot>, BTreeMap<String, usize>)>,
 }
 
 impl Bank {
-    /// Opens the bank with these accounts, which nobody else uses meanwhile and which all hold the same; the first are the
-    /// hot ones.
+    /// Creates a bank over these accounts, which must have equal balances and no other users. The
+    /// first ones are the hot accounts.
     ///
     /// # Errors
-    /// If no node answers.
+    /// Fails if `clients` is empty or its first node does not respond.
     pub async fn open(clients: Vec<Client>, keys: Vec<SecretKey>) -> Result<Bank, ClientError> {
         let first = clients.first().ok_or_else(no_nodes)?;
         let chain = first.genesis().await?.chain;
@@ -137,12 +138,12 @@ impl Bank {
         Ok(Bank { clients, chain, holders, opening, ledger: Mutex::default(), snapshots: Mutex::default() })
     }
 
-    /// What all accounts hold together.
+    /// Returns the expected sum of all balances.
     pub fn total(&self) -> u128 {
         self.opening.saturating_mul(self.holders.len() as u128)
     }
 
-    /// Plays for the time of the plan, and until every transfer has ended.
+    /// Runs the workload for the planned duration and waits for outstanding transfers.
     pub async fn play(&self, plan: &BankPlan) {
         let start = Instant::now();
         let end = start + plan.window;
@@ -161,7 +162,7 @@ impl Bank {
         }
     }
 
-    /// A transfer between two accounts, hot or cold, of one group or of two.
+    /// Generates a random transfer, within a shard or across two.
     fn draw(&self, plan: &BankPlan) -> Option<SignedTransaction> {
         let mut rng = rand::rng();
         let hot = plan.hot.clamp(1, self.holders.len());
@@ -201,7 +202,7 @@ impl Bank {
         }
     }
 
-    /// What all accounts hold together at one moment, by one strict read.
+    /// Returns the sum of all balances from one strict read.
     async fn look(&self, client: &Client) -> Result<u128, ClientError> {
         self.balances(client).await.map(|balances| balances.iter().sum())
     }
@@ -217,8 +218,8 @@ impl Bank {
         Ok(read.items.into_iter().map(|item| balance(item.value)).collect())
     }
 
-    /// Closes the books once every node works again: each acknowledged transfer is known everywhere, and each balance is
-    /// what the transfers make of it.
+    /// Audits the run: every node must confirm each acknowledged transfer, and each balance must
+    /// match the committed transfers. Call this after all nodes have recovered.
     pub async fn close(&self) -> BankReport {
         let mut report = BankReport::default();
         let transfers = std::mem::take(&mut *self.ledger.lock().unwrap_or_else(PoisonError::into_inner));
@@ -233,7 +234,8 @@ impl Bank {
         report
     }
 
-    /// What became of a transfer by the word of a node now; one that was acknowledged must be told the same by all.
+    /// Returns a transfer's outcome, looking it up if the client did not learn it. An acknowledged
+    /// commit is verified on every node.
     async fn resolve(&self, signed: &SignedTransaction, fate: &Fate, report: &mut BankReport) -> Fate {
         if let Fate::Ended(told) = fate {
             if told.status == TransactionState::Committed {
@@ -299,7 +301,7 @@ impl Bank {
     }
 }
 
-/// Why a look failed, in few words.
+/// Returns a short label for a failed snapshot.
 fn reason_of(error: &ClientError) -> String {
     match error {
         ClientError::Rpc(error) => error.reason().into(),

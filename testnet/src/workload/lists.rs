@@ -1,5 +1,5 @@
-//! Lists: clients append to lists of all groups and read them, several in one transaction, and what they were told is
-//! judged for strict serializability.
+//! The list-append workload: transactions append to and read several lists across shards, and the
+//! recorded history is checked for strict serializability.
 
 use super::submit::{Fate, Patience, Reach, see_through};
 use crate::history::{History, MicroOperation, Outcome, Summary, Transaction as Recorded, Violation, check};
@@ -13,38 +13,38 @@ use tokio::time::{Instant, sleep, timeout};
 use witan_rpc::{TransactionState, TxStatusView, ValueView};
 use witan_types::{Account, ChainId, Key, Op, SecretKey, SignedTransaction, Transaction};
 
-/// A client asks about a transaction for this much longer than it lives.
+/// The time that a client keeps retrying after its transaction expires.
 const GRACE: Duration = Duration::from_secs(5);
-/// How long a node may take for a strict read.
+/// The timeout of a strict read.
 const READ_WITHIN: Duration = Duration::from_secs(6);
-/// Before a client goes on after a read that was not answered.
+/// The delay after a failed strict read.
 const PAUSE: Duration = Duration::from_millis(50);
-/// A list is left for a new one after about this many transactions of the run.
+/// The number of operations after which the active lists are replaced by new ones.
 const ROTATE_EVERY: u64 = 400;
 
-/// Who plays, and for how long.
+/// The parameters of a list-append run.
 #[derive(Clone, Copy, Debug)]
 pub struct ListsPlan {
-    /// Clients that work at once, one transaction after another each.
+    /// The number of concurrent clients, each with one transaction in flight.
     pub clients: usize,
-    /// How many lists are in use at one time.
+    /// The number of lists active at a time.
     pub lists: u64,
-    /// In how many of a hundred turns a client asks one node for a strict read of several lists instead.
+    /// The percentage of requests that are strict reads of several lists instead of transactions.
     pub strict_reads: u32,
-    /// For how long.
+    /// The duration of the run.
     pub window: Duration,
-    /// How long a transaction lives.
+    /// The lifetime of each transaction.
     pub lifetime: Duration,
 }
 
-/// What came of it.
+/// The results of a run whose history is strictly serializable.
 #[derive(Clone, Debug)]
 pub struct ListsReport {
-    /// How much was judged.
+    /// The size of the checked history.
     pub summary: Summary,
-    /// Transactions across groups that had their effect.
+    /// The number of committed cross-shard transactions.
     pub across: usize,
-    /// Strict reads that were answered.
+    /// The number of successful strict reads.
     pub strict_reads: usize,
 }
 
@@ -54,19 +54,19 @@ struct Run<'a, R> {
     chain: ChainId,
     plan: &'a ListsPlan,
     start: Instant,
-    /// Sets the lists of this run apart from those of any other.
+    /// A random key prefix that separates this run's lists from those of other runs.
     tag: u64,
-    /// The next value; each is appended once.
+    /// The next value to append. Values are unique, as the history checker requires.
     next: AtomicU64,
     history: Mutex<History>,
     across: AtomicU64,
     strict_reads: AtomicU64,
 }
 
-/// Plays, and judges the whole history, or tells why it is not strictly serializable.
+/// Runs the workload and checks its history for strict serializability.
 ///
 /// # Errors
-/// The violation.
+/// Returns the violation found.
 pub async fn run_lists<R: Reach>(
     nodes: &[R],
     chain: ChainId,
@@ -116,7 +116,8 @@ impl<R: Reach> Run<'_, R> {
         Recorded { client, invoked_us, completed_us, outcome, operations }
     }
 
-    /// Reads lists at one moment, by the word of one node. A read that is not answered tells nothing.
+    /// Performs a strict read of several lists on one node. A failed read carries no information
+    /// and returns `None`.
     async fn read(&self, client: u64) -> Option<Recorded> {
         let lists: BTreeSet<u64> = (0..rand::rng().random_range(2..=4))
             .map(|_| self.list(self.next.load(Ordering::Relaxed)))
@@ -141,7 +142,7 @@ impl<R: Reach> Run<'_, R> {
         })
     }
 
-    /// One of the lists that are in use when this value is the next.
+    /// Picks a random list among those active when the counter is at `value`.
     fn list(&self, value: u64) -> u64 {
         value / ROTATE_EVERY * self.plan.lists + rand::rng().random_range(0..self.plan.lists.max(1))
     }
@@ -154,7 +155,8 @@ impl<R: Reach> Run<'_, R> {
         u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// Two to four steps on lists: their names scatter them over all groups.
+    /// Generates a transaction of two to four appends and reads. Key hashing spreads the lists over
+    /// all shards.
     fn draw(&self) -> (SignedTransaction, Vec<MicroOperation>) {
         let mut rng = rand::rng();
         let (mut ops, mut operations) = (Vec::new(), Vec::new());
@@ -190,7 +192,8 @@ impl<R: Reach> Run<'_, R> {
                 (Outcome::Committed, Some(self.micros()))
             }
             TransactionState::Failed | TransactionState::Aborted => (Outcome::Aborted, Some(self.micros())),
-            // A node that says expired may be one that never saw it.
+            // A node that reports expiry may never have seen the transaction, so the outcome is
+            // unknown.
             TransactionState::Expired
             | TransactionState::Unknown
             | TransactionState::Accepted
@@ -199,7 +202,7 @@ impl<R: Reach> Run<'_, R> {
     }
 }
 
-/// What the gets returned, in their order.
+/// Copies the transaction's read results into its read operations, in order.
 fn fill(operations: &mut [MicroOperation], status: &TxStatusView) {
     let reads = status.result.iter().flat_map(|result| &result.reads);
     let gets = operations.iter_mut().filter_map(|operation| match operation {
@@ -211,7 +214,7 @@ fn fill(operations: &mut [MicroOperation], status: &TxStatusView) {
     }
 }
 
-/// What a list holds, oldest first.
+/// Decodes a list's values, oldest first.
 fn items_of(value: Option<&ValueView>) -> Vec<u64> {
     match value {
         Some(ValueView::List(items)) => items.iter().filter_map(|item| value_of(item.as_ref())).collect(),

@@ -1,4 +1,5 @@
-//! A client that sees its transaction through: a node that does not answer is left for another one, with the same bytes.
+//! Transaction submission with failover: if a node does not respond, the same bytes go to the next
+//! node.
 
 use std::future::Future;
 use std::time::Duration;
@@ -10,18 +11,18 @@ use witan_rpc::{
 };
 use witan_types::{SignedTransaction, TxId, Wire as _};
 
-/// How long a client waits for one node.
+/// The time that one node is given to report an outcome.
 const ONE_NODE: Duration = Duration::from_secs(4);
-/// How much later than it was asked to a node may answer before it is left as if it were gone.
+/// Extra time for a response to arrive before the node is treated as unresponsive.
 const ANSWER_GRACE: Duration = Duration::from_secs(1);
-/// Between two nodes that did not answer.
+/// The base delay before trying the next node.
 const PAUSE: Duration = Duration::from_millis(50);
-/// The longest that a client heeds a node that says when to come again.
+/// The maximum retry delay, which also caps a delay that a node suggests.
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// A node, as far as a client with a transaction needs it.
+/// The RPC calls that a workload client makes to a node.
 pub trait Reach {
-    /// `tx_submit` of signed bytes.
+    /// Calls `tx_submit` with a signed, encoded transaction.
     fn submit(
         &self,
         bytes: Vec<u8>,
@@ -29,10 +30,10 @@ pub trait Reach {
         within: Duration,
     ) -> impl Future<Output = Result<TxStatusView, ClientError>> + Send;
 
-    /// `tx_get`.
+    /// Calls `tx_get`.
     fn transaction(&self, id: TxId) -> impl Future<Output = Result<TxStatusView, ClientError>> + Send;
 
-    /// `state_getMany`, strict: the values in the order of the keys.
+    /// Calls `state_getMany` as a strict read and returns the values in the order of `keys`.
     fn strict_read(
         &self,
         keys: &[Vec<u8>],
@@ -58,7 +59,7 @@ impl<R: Reach + Sync> Reach for &R {
     }
 }
 
-/// The call that submits these bytes.
+/// Builds a `tx_submit` request.
 fn submission(bytes: Vec<u8>, wait: Wait, within: Duration) -> SubmitTransaction {
     let timeout_ms = Some(u64::try_from(within.as_millis()).unwrap_or(u64::MAX));
     SubmitTransaction { tx: TxInput::Bytes(bytes), wait: Some(wait), timeout_ms, encoding: None }
@@ -84,7 +85,7 @@ impl Reach for Client {
     }
 }
 
-/// Over one WebSocket, so that many calls may wait at once.
+/// Multiplexes concurrent calls over one WebSocket.
 impl Reach for Subscriber {
     async fn submit(
         &self,
@@ -108,65 +109,65 @@ impl Reach for Subscriber {
     }
 }
 
-/// What became of a transaction.
+/// The outcome of a submission, as known to the client.
 #[derive(Clone, Debug)]
 pub enum Fate {
-    /// A node told how it ended.
+    /// A node reported the transaction's status.
     Ended(Box<TxStatusView>),
-    /// Refused by every node that answered, before it came to any block.
+    /// Every node that responded rejected the transaction before it reached a block.
     Refused {
-        /// The name of the reason: `MEMPOOL_FULL`, `EXPIRED`, ...
+        /// The reason code, such as `MEMPOOL_FULL` or `EXPIRED`.
         reason: String,
-        /// The same with the values concerned.
+        /// The full error message.
         detail: String,
     },
-    /// Nobody could tell in time.
+    /// No node reported an outcome before the deadline.
     Unknown,
 }
 
 impl Fate {
-    /// Whether it had its effect.
+    /// Whether the transaction committed.
     pub fn is_committed(&self) -> bool {
         matches!(self, Fate::Ended(status) if status.status == TransactionState::Committed)
     }
 }
 
-/// For how long, and where, to ask.
+/// The failover settings of a submission.
 #[derive(Clone, Copy, Debug)]
 pub struct Patience {
-    /// Which node to begin with; the others follow in turn.
+    /// The index of the first node to try. The others follow round-robin.
     pub first: usize,
-    /// For how long.
+    /// The deadline for starting another attempt.
     pub until: Instant,
 }
 
-/// How a client saw its transaction through.
+/// The outcome of a submission, and its failover history.
 #[derive(Clone, Debug)]
 pub struct Journey {
-    /// What became of it.
+    /// The outcome.
     pub fate: Fate,
-    /// The place of the node that told.
+    /// The index of the node that reported the outcome.
     pub told_by: usize,
-    /// How often the same bytes went to another node.
+    /// The number of failovers to another node.
     pub moves: u32,
 }
 
-/// Why a node gave no outcome.
+/// The reason why an attempt produced no outcome.
 enum Setback {
-    /// It is certain that the node did not take it.
+    /// The node definitely did not accept the transaction; a retry may succeed.
     NotTaken { reason: String, detail: String, pause: Duration },
-    /// The node may have it.
+    /// The node may have accepted the transaction.
     Unclear,
-    /// No node will take it.
+    /// The transaction is invalid, so every node would reject it.
     Rejected { reason: String, detail: String },
 }
 
-/// Submits to one node after another until one tells how the transaction ended.
+/// Submits a transaction to each node in turn until one reports its outcome or the deadline passes.
 pub async fn see_through<R: Reach>(nodes: &[R], signed: &SignedTransaction, patience: Patience) -> Journey {
     see_bytes_through(nodes, signed.id(), &signed.encode(), patience).await
 }
 
-/// The same with what is signed and encoded already.
+/// Like [`see_through`], for a transaction that is already encoded.
 pub async fn see_bytes_through<R: Reach>(nodes: &[R], id: TxId, bytes: &[u8], patience: Patience) -> Journey {
     let (mut moves, mut may_be_taken, mut refused) = (0_u32, false, None);
     loop {
@@ -185,7 +186,7 @@ pub async fn see_bytes_through<R: Reach>(nodes: &[R], id: TxId, bytes: &[u8], pa
             Ok(status) => return Journey { fate: Fate::Ended(status), told_by: place, moves },
             Err(Setback::Unclear) => {
                 may_be_taken = true;
-                // Longer each time that no node knew more.
+                // Back off linearly with each full round over the nodes.
                 let rounds = moves.checked_div(u32::try_from(nodes.len()).unwrap_or(u32::MAX)).unwrap_or(0);
                 sleep(PAUSE.saturating_mul(rounds.saturating_add(1)).min(LONGEST_PAUSE)).await;
             }
@@ -202,7 +203,7 @@ pub async fn see_bytes_through<R: Reach>(nodes: &[R], id: TxId, bytes: &[u8], pa
     }
 }
 
-/// How it ended, or why that is not known.
+/// Classifies a response as a final status or a failed attempt.
 fn outcome(answer: Result<TxStatusView, ClientError>) -> Result<Box<TxStatusView>, Setback> {
     let error = match answer {
         Ok(status) if status.status.is_final() => return Ok(Box::new(status)),
@@ -222,7 +223,8 @@ fn outcome(answer: Result<TxStatusView, ClientError>) -> Result<Box<TxStatusView
     })
 }
 
-/// A transaction that was taken in before may be refused as expired later: what came of it is still known.
+/// Looks up a rejected transaction, since an earlier attempt may have executed before a retry was
+/// rejected as expired.
 async fn judge_refusal<R: Reach>(nodes: &[R], id: TxId, reason: String, detail: String) -> Fate {
     match look_up(nodes, id).await {
         Some((_, status)) if status.status.is_final() => Fate::Ended(Box::new(status)),
@@ -230,7 +232,7 @@ async fn judge_refusal<R: Reach>(nodes: &[R], id: TxId, reason: String, detail: 
     }
 }
 
-/// How a transaction stands, from the first node that knows of it, with that node's place.
+/// Returns the index of the first node that knows the transaction, and the status that it reports.
 pub async fn look_up<R: Reach>(nodes: &[R], id: TxId) -> Option<(usize, TxStatusView)> {
     for (place, node) in nodes.iter().enumerate() {
         match timeout(ONE_NODE, node.transaction(id)).await {
