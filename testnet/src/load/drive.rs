@@ -1,5 +1,8 @@
-//! The open loop: each transaction goes out when it is due, whatever became of those before, and its latency counts from then. So
-//! a network that stands still for a second shows as every latency that this second cost (no coordinated omission).
+//! The open-loop load driver.
+//!
+//! Each transaction is sent at its scheduled time, regardless of earlier responses, and its latency
+//! is measured from that time. A stall therefore shows in the latency of every transaction that it
+//! delays (no coordinated omission).
 
 use super::outcome::Outcomes;
 use super::report::LoadReport;
@@ -16,98 +19,99 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 use witan_rpc::{ClientOptions, Subscriber, TransactionState, TrustRoots};
 use witan_types::{ChainId, Genesis};
 
-/// The most transactions of one load.
+/// The maximum number of transactions in one run.
 pub const MAX_TRANSACTIONS: u64 = 2_000_000;
-/// The highest rate.
+/// The maximum rate, in transactions per second.
 pub const MAX_RATE: u64 = 100_000;
-/// The most connections.
+/// The maximum number of connections.
 pub const MAX_CLIENTS: usize = 256;
-/// Calls that wait on one connection at once: fewer than a node lets wait on one.
+/// The concurrent calls allowed per connection, below a node's per-connection limit.
 const CALLS_OF_CLIENT: usize = 200;
-/// How long a transaction lives, at most.
+/// The maximum transaction lifetime.
 const LIFETIME: Duration = Duration::from_secs(30);
-/// A client asks about a transaction for this much longer than it lives.
+/// The time that a client keeps retrying after its transaction expires.
 const GRACE: Duration = Duration::from_secs(5);
-/// What is signed at a time.
+/// The span of the schedule that is signed at a time.
 const SLICE: Duration = Duration::from_secs(1);
-/// How many such slices are signed ahead.
+/// The number of slices signed in advance.
 const SLICES_AHEAD: usize = 2;
-/// How often progress is told.
+/// The interval between progress reports.
 const TELL_EVERY: Duration = Duration::from_millis(200);
-/// The time that slices are due after the start, so that the first ones are signed by then.
+/// The delay before the schedule starts, which gives the first slices time to be signed.
 const LEAD: Duration = Duration::from_millis(500);
 
-/// A node that takes load.
+/// A target node of the load.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoadNode {
-    /// Its name.
+    /// The node's name.
     pub name: String,
-    /// Its RPC address.
+    /// The node's RPC URL.
     pub rpc: String,
 }
 
-/// What to do.
+/// The parameters of a load run.
 #[derive(Clone, Debug)]
 pub struct DrivePlan {
-    /// The nodes that take it in turn.
+    /// The target nodes, used round-robin.
     pub nodes: Vec<LoadNode>,
-    /// The bearer token that they ask for, if they do.
+    /// The bearer token, if the nodes require one.
     pub token: Option<String>,
-    /// Transactions a second.
+    /// The offered rate, in transactions per second.
     pub per_second: u64,
-    /// Connections.
+    /// The number of connections.
     pub clients: usize,
-    /// The share of transactions that span two groups, in percent.
+    /// The percentage of transactions that span two shards.
     pub across: u32,
-    /// Bytes of a signed transaction.
+    /// The size of each signed transaction.
     pub bytes: usize,
-    /// For how long.
+    /// The duration of the load.
     pub window: Duration,
-    /// The same seed signs the same load.
+    /// The seed that determines the generated transactions.
     pub seed: u64,
 }
 
-/// How a load goes.
+/// The progress of a load run.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Progress {
-    /// Since the first was due.
+    /// The time since the schedule started.
     pub elapsed: Duration,
-    /// Transactions that were due so far.
+    /// The number of transactions scheduled so far.
     pub due: u64,
-    /// Transactions of which the end is known.
+    /// The number of finished submissions, whatever their outcome.
     pub ended: u64,
-    /// Those that were committed.
+    /// The number of committed transactions.
     pub committed: u64,
-    /// Transactions on their way.
+    /// The number of transactions in flight.
     pub in_flight: u64,
-    /// Committed a second, lately.
+    /// The recent commit rate, in transactions per second.
     pub per_second: f64,
-    /// Acknowledged transactions that were looked for again after the load, of how many.
+    /// The progress of verification after the load, as (verified, acknowledged).
     pub verified: Option<(u64, u64)>,
-    /// Acknowledged transactions that no node knows any more.
+    /// The number of acknowledged transactions that no node confirms.
     pub lost: u64,
 }
 
-/// A load that is over.
+/// The result of a load run.
 #[derive(Clone, Debug)]
 pub struct Driven {
-    /// What came of it.
+    /// The run's report.
     pub report: LoadReport,
-    /// What the network acknowledged.
+    /// The transactions acknowledged as committed.
     pub acknowledged: Vec<Acknowledged>,
 }
 
-/// A transaction that has ended.
+/// A finished submission, with its scheduled and completion times.
 struct Ended {
     due: Duration,
     at: Duration,
     journey: Journey,
 }
 
-/// Loads a network, then looks for everything that it acknowledged.
+/// Runs a load, then verifies that every acknowledged transaction is still committed.
 ///
 /// # Errors
-/// If no node can be reached, or more is asked for than a load may be.
+/// Fails if no node is reachable, or the plan has no transactions or more than
+/// [`MAX_TRANSACTIONS`].
 pub async fn drive(
     plan: &DrivePlan,
     genesis: &Genesis,
@@ -142,7 +146,8 @@ pub async fn drive_with_roots(
         layout: Layout::Spread(Arc::new(GroupKeys::new(genesis)), plan.across),
         schedule,
         count,
-        // The clock of the nodes' blocks may be behind or ahead a little.
+        // The lifetime is at most half the limit, because block time may differ slightly from this
+        // clock.
         starts_at_ms: unix_ms().saturating_add(millis(LEAD + lifetime)),
     };
     let signed = signing.begin();
@@ -167,8 +172,8 @@ pub async fn drive_with_roots(
     Ok(Driven { report, acknowledged })
 }
 
-/// Connections, each to the next node, and to how many nodes. A node that can't be reached is left out; there has to be one
-/// that can.
+/// Opens the connections round-robin over the reachable nodes, and returns them with the number of
+/// nodes used. At least one node must be reachable.
 async fn connect(plan: &DrivePlan, roots: Option<TrustRoots>) -> Result<(Vec<Subscriber>, usize), LoadError> {
     let options = ClientOptions::default().token(plan.token.as_deref()).roots(roots);
     let (mut reached, mut last) = (Vec::new(), None);
@@ -196,7 +201,7 @@ fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Signs a load part by part, a little ahead of when it is due.
+/// A background signer that stays slightly ahead of the schedule.
 struct Signing {
     chain: ChainId,
     seed: u64,
@@ -204,7 +209,7 @@ struct Signing {
     layout: Layout,
     schedule: Schedule,
     count: u64,
-    /// When what is due at the start expires, Unix milliseconds.
+    /// The expiry of the first transaction, in Unix milliseconds.
     starts_at_ms: u64,
 }
 
@@ -236,13 +241,13 @@ impl Signing {
     }
 }
 
-/// What is known so far.
+/// The results collected so far.
 struct Collected {
     outcomes: Outcomes,
     series: Series,
     acknowledged: Vec<(Acknowledged, usize)>,
     progress: Progress,
-    /// Committed at the end of the last two seconds or so.
+    /// The time and commit count at the last update of the recent rate.
     lately: (Duration, u64),
 }
 
@@ -288,13 +293,13 @@ impl Collected {
     }
 }
 
-/// A load under way.
+/// The state of a running load.
 struct Run {
     clients: Arc<[Subscriber]>,
     schedule: Schedule,
     start: Instant,
     patience: Duration,
-    /// One for each call that may wait at once.
+    /// The permits that limit concurrent calls.
     places: Arc<Semaphore>,
     collected: Collected,
 }
@@ -334,7 +339,7 @@ impl Run {
         self.collected
     }
 
-    /// Until a transaction is due, takes in what has ended.
+    /// Collects results and reports progress until the next transaction is due.
     async fn wait_until(
         &mut self,
         due: Duration,
@@ -352,7 +357,7 @@ impl Run {
         }
     }
 
-    /// The next that ends, once all are sent.
+    /// Waits for the next result after all transactions have been sent.
     async fn next_end(
         &mut self,
         ended: &mut UnboundedReceiver<Ended>,
@@ -371,12 +376,12 @@ impl Run {
         let (clients, places) = (Arc::clone(&self.clients), Arc::clone(&self.places));
         let (start, patience) = (self.start, self.patience);
         tokio::spawn(async move {
-            // Never closed; a transaction that waits for its place is late all the same.
+            // The semaphore is never closed. Time spent waiting for a permit counts as latency.
             let _place = places.acquire().await;
             let first = usize::try_from(number % clients.len().max(1) as u64).unwrap_or(0);
             let patience = Patience { first, until: start + due + patience };
             let journey = see_bytes_through(&clients, next.id, &next.bytes, patience).await;
-            // Nobody takes it in only if the load was given up.
+            // The receiver is gone only if the run was aborted.
             ends.send(Ended { due, at: start.elapsed(), journey }).ok();
         });
     }

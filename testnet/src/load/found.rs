@@ -1,4 +1,5 @@
-//! Whether what was acknowledged is still there: asked after the load, of other nodes than those that acknowledged it.
+//! Verification after a load that acknowledged transactions are still committed, preferably on
+//! another node than the one that acknowledged them.
 
 use crate::check::acknowledged::Acknowledged;
 use crate::workload::Reach;
@@ -9,33 +10,33 @@ use tokio::time::{sleep, timeout};
 use witan_rpc::TransactionState;
 use witan_types::TxId;
 
-/// Questions under way at once.
+/// The maximum number of concurrent lookups.
 const AT_ONCE: usize = 64;
-/// How often a node that does not know it yet is asked again.
+/// The number of times that a lagging node is polled.
 const LOOKS: usize = 20;
-/// Between two such looks.
+/// The delay between polls.
 pub(super) const LOOK_AGAIN: Duration = Duration::from_millis(500);
-/// How long one answer may take.
+/// The timeout of one lookup.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 
-/// Acknowledged transactions that were not found again.
+/// Counts of acknowledged transactions that could not be confirmed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct Missing {
-    /// No node knows them.
+    /// Transactions that no responsive node reports as committed.
     pub(super) lost: u64,
-    /// No node answered.
+    /// Transactions for which no node responded.
     pub(super) unchecked: u64,
 }
 
-/// What became of one.
+/// The result of looking up one transaction.
 enum Found {
     Here,
     Nowhere,
     NobodyAnswers,
 }
 
-/// Looks for each at a node that did not acknowledge it, and at all others if that one does not know it in time. Clients are of
-/// `nodes` nodes in turn.
+/// Looks up each transaction on a node that did not acknowledge it, then on all nodes if that one
+/// does not confirm it in time. `clients` must be assigned round-robin to `nodes` nodes.
 pub(super) async fn look_again<R: Reach>(
     clients: &[R],
     nodes: usize,
@@ -68,7 +69,7 @@ async fn find<R: Reach>(
     (entry, told_by): (Acknowledged, usize),
     pause: Duration,
 ) -> Found {
-    // The next client is the next node's.
+    // Clients are assigned round-robin, so the next client belongs to the next node.
     let other = told_by.wrapping_add(1).checked_rem(nodes.max(1)).unwrap_or(0);
     for look in 0..LOOKS {
         if look > 0 {
@@ -78,7 +79,7 @@ async fn find<R: Reach>(
         match is_committed(client, entry.id).await {
             Some(true) => return Found::Here,
             Some(false) => {}
-            // A node that is gone is not waited for.
+            // Do not keep polling an unresponsive node.
             None => break,
         }
     }
@@ -93,7 +94,7 @@ async fn find<R: Reach>(
     found
 }
 
-/// `None` if the node does not answer.
+/// Whether the node reports the transaction as committed; `None` if it does not respond.
 async fn is_committed<R: Reach>(client: &R, id: TxId) -> Option<bool> {
     let status = timeout(ANSWER_WITHIN, Reach::transaction(client, id)).await.ok()?.ok()?;
     Some(status.status == TransactionState::Committed)
@@ -106,7 +107,8 @@ mod tests {
     use witan_rpc::{ClientError, TxStatusView, ValueView, Wait};
     use witan_types::{GroupId, Hash};
 
-    /// A node that knows these transactions, by the first byte of their ids; `None` if it does not answer.
+    /// A fake node that knows transactions by the first byte of their ids; `None` makes it
+    /// unresponsive.
     struct Knows(Option<BTreeSet<u8>>);
 
     impl Reach for Knows {
@@ -130,7 +132,7 @@ mod tests {
     async fn what_no_node_knows_is_lost_and_what_only_another_one_knows_is_not() {
         let nodes = [[1, 2, 3].into(), [1].into(), [1, 2].into()].map(|known| Knows(Some(known)));
         let told = |id: u8, by| (Acknowledged { id: TxId(Hash([id; 32])), group: GroupId(1), height: 1 }, by);
-        // The first is known everywhere, the second not at the next node, the third at its own alone, the fourth nowhere.
+        // Known to: all nodes; all but the next node; only the acknowledging node; no node.
         let acknowledged = [told(1, 0), told(2, 0), told(3, 0), told(4, 2)];
         let mut seen = (0, 0);
         let mut tell = |verified, lost| seen = (verified, lost);

@@ -1,5 +1,18 @@
-//! Load: transactions signed before they are due, and the rules that decide when each goes out: as many under way at once as keep
-//! the time to commit near a target, or so many a second whatever becomes of those before.
+//! Load generation, behind `witan testnet load` and shared with the benchmarks.
+//!
+//! [`presign()`] signs transactions of a fixed size ahead of time, so that signing does not delay
+//! submission. [`GroupKeys`] spreads them evenly over shards, with an exact percentage of
+//! cross-shard transactions.
+//!
+//! Two policies decide when to send:
+//!
+//! - [`Schedule`] is an open loop: a fixed rate, regardless of responses.
+//! - [`Pace`] is a closed loop: an in-flight limit that adapts to keep commit latency near a
+//!   target.
+//!
+//! [`drive()`] runs an open-loop load with failover, then verifies that no acknowledged transaction
+//! was lost. Its [`LoadReport`] can be printed, serialized as JSON, or rendered as HTML by
+//! [`page`].
 
 mod drive;
 mod found;
@@ -25,23 +38,23 @@ pub use spread::GroupKeys;
 
 use witan_rpc::ClientError;
 
-/// Why there is no load.
+/// An error that prevents a load from running.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
-    /// A node that can't be reached.
+    /// A node is unreachable.
     #[error("{0}")]
     Rpc(#[from] ClientError),
-    /// No node was named.
+    /// The plan lists no nodes.
     #[error("there is no running node to load")]
     NoNodes,
-    /// Too much, or nothing.
+    /// The plan has no transactions, or too many.
     #[error(
         "that makes {count} transactions, and a load has 1 to {most}: choose another rate or a shorter time"
     )]
     Count {
-        /// How many.
+        /// The number requested.
         count: u64,
-        /// How many there may be.
+        /// The maximum allowed.
         most: u64,
     },
 }

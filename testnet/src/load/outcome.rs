@@ -1,4 +1,4 @@
-//! How transactions ended, counted.
+//! Transaction counts and latencies by outcome.
 
 use crate::workload::{Fate, Journey};
 use hdrhistogram::Histogram;
@@ -7,39 +7,38 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_rpc::TransactionState;
 
-/// The longest latency that is told apart from longer ones, in microseconds.
+/// The histogram's upper bound, in microseconds. Longer latencies are clamped.
 pub(super) const LONGEST_US: u64 = 600_000_000;
 
-/// Counts by outcome.
+/// Transaction counts by outcome.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Counts {
-    /// Committed: decided and executed, with effect.
+    /// Transactions that committed and took effect.
     pub applied: u64,
-    /// Executed without effect, by reason.
+    /// Transactions that executed without effect, by reason.
     pub failed: BTreeMap<String, u64>,
-    /// Across groups, and given up, by reason.
+    /// Cross-shard transactions that aborted, by reason.
     pub aborted: BTreeMap<String, u64>,
-    /// Not executed in time.
+    /// Transactions that expired before execution.
     pub expired: u64,
-    /// Refused by every node that answered, by reason.
+    /// Transactions rejected by every node that responded, by reason.
     pub refused: BTreeMap<String, u64>,
-    /// Nobody could tell in time.
+    /// Transactions with no known outcome at the deadline.
     pub unknown: u64,
 }
 
-/// Counts and latencies.
 #[derive(Debug)]
 pub(super) struct Outcomes {
     pub(super) counts: Counts,
-    /// From when a transaction was due until its commit was known, of those that were applied, in microseconds.
+    /// The latency of committed transactions from their scheduled time, in microseconds.
     pub(super) latency_us: Histogram<u64>,
-    /// How often the same bytes went to another node.
+    /// The number of failovers to another node.
     pub(super) resubmitted: u64,
-    /// Applied transactions that spanned groups.
+    /// The number of committed cross-shard transactions.
     pub(super) across: u64,
 }
 
-/// A histogram of latencies in microseconds.
+/// Creates an empty latency histogram, in microseconds.
 pub(super) fn latencies() -> Histogram<u64> {
     match Histogram::new_with_bounds(1, LONGEST_US, 3) {
         Ok(histogram) => histogram,
@@ -47,7 +46,7 @@ pub(super) fn latencies() -> Histogram<u64> {
     }
 }
 
-/// A latency as the histogram takes it.
+/// Converts a latency to microseconds, with the histogram's minimum of 1.
 pub(super) fn micros(latency: Duration) -> u64 {
     u64::try_from(latency.as_micros()).unwrap_or(LONGEST_US).max(1)
 }

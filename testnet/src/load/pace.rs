@@ -1,15 +1,17 @@
-//! How many batches are under way at once: as many as keep the time to commit near a target.
+//! Adaptive concurrency control that keeps the median commit latency near a target.
 
 use std::time::Duration;
 
-/// The fewest batches under way.
+/// The lower bound of the adaptive in-flight limit.
 pub const MIN_BATCHES: usize = 2;
-/// The most batches under way.
+/// The upper bound of the adaptive in-flight limit.
 pub const MAX_BATCHES: usize = 512;
-/// Batches after which the limit is looked at again, so that one slow block changes it once.
+/// The minimum number of batches between adjustments, so that one slow block changes the limit only
+/// once.
 const ROUND: usize = 8;
 
-/// A limit that grows while batches commit within the target and shrinks when they do not, or when a mempool is full.
+/// A limit on in-flight batches. It grows while batches commit within the target latency, and
+/// shrinks when they do not or a mempool is full.
 #[derive(Clone, Debug)]
 pub struct Pace {
     target: Duration,
@@ -17,27 +19,27 @@ pub struct Pace {
     fixed: bool,
     finished: usize,
     slow: usize,
-    /// The longest that a batch took so far.
+    /// The highest batch latency so far.
     longest: Duration,
 }
 
 impl Pace {
-    /// Starts small and aims for `target` from submission to commit.
+    /// Creates an adaptive limit that starts low and aims for a commit latency of `target`.
     pub fn aiming_for(target: Duration) -> Pace {
         Pace { target, limit: 4 * MIN_BATCHES, fixed: false, finished: 0, slow: 0, longest: Duration::ZERO }
     }
 
-    /// Always `limit` batches, at least one.
+    /// Creates a fixed limit of `limit` batches, at least one.
     pub fn fixed(limit: usize) -> Pace {
         Pace { limit: limit.max(1), fixed: true, ..Pace::aiming_for(Duration::ZERO) }
     }
 
-    /// How many batches may be under way now.
+    /// Returns the number of batches currently allowed in flight.
     pub fn limit(&self) -> usize {
         self.limit
     }
 
-    /// Half of a batch was committed, this long after its submission.
+    /// Records a batch's latency: the time from submission until half of it had committed.
     pub fn committed(&mut self, after: Duration) {
         if self.fixed {
             return;
@@ -48,18 +50,18 @@ impl Pace {
         if self.finished < ROUND.max(self.limit / 2) {
             return;
         }
-        // More than half of a round above the target means the median is.
+        // If more than half of the round exceeded the target, so did the median.
         self.limit = if 2 * self.slow > self.finished {
             (self.limit - self.limit.div_ceil(8)).max(MIN_BATCHES)
         } else {
-            // Long steps at first, or what is measured after a warm-up would still be the way up.
+            // Grow quickly at first, so that the ramp-up finishes within the warm-up.
             let step = self.limit.div_ceil(if self.longest < self.target * 3 / 4 { 4 } else { 16 });
             (self.limit + step).min(MAX_BATCHES)
         };
         (self.finished, self.slow) = (0, 0);
     }
 
-    /// A node had no room for a batch.
+    /// Shrinks the limit after a node applied backpressure.
     pub fn refused(&mut self) {
         if !self.fixed {
             self.limit = (self.limit - self.limit.div_ceil(4)).max(MIN_BATCHES);
@@ -74,7 +76,8 @@ mod tests {
 
     const TARGET: Duration = Duration::from_millis(250);
 
-    /// A network that takes `capacity` batches in a target's time, and queues the rest.
+    /// Returns the limit reached on a network that commits `capacity` batches per target interval
+    /// and queues the rest.
     fn settle(mut pace: Pace, capacity: usize) -> usize {
         for _ in 0..20_000 {
             let after = TARGET * u32::try_from(pace.limit()).unwrap() / u32::try_from(capacity).unwrap();
@@ -97,7 +100,7 @@ mod tests {
     #[test]
     fn the_limit_is_near_what_the_network_takes_within_a_warm_up() {
         let (mut pace, capacity) = (Pace::aiming_for(TARGET), 150);
-        // As many as it commits in three times the target.
+        // The number of batches committed in three target intervals.
         for _ in 0..3 * capacity {
             pace.committed(TARGET * u32::try_from(pace.limit()).unwrap() / capacity);
         }

@@ -1,4 +1,4 @@
-//! Transactions of equal size, signed ahead of time.
+//! Generation of fixed-size transactions, signed ahead of time.
 
 use super::spread::{GroupKeys, SPREAD_KEY_BYTES};
 use std::num::NonZeroUsize;
@@ -8,76 +8,80 @@ use witan_types::{
     Account, ChainId, Key, Op, Scheme, SecretKey, SignedTransaction, Transaction, TxId, Wire as _, sha256,
 };
 
-/// Keys that the load writes, over and over, if a plan says nothing else.
+/// The default number of distinct keys that a load writes.
 pub const LOAD_KEYS: u64 = 100_000;
-/// The most keys of a load: as many as its names can tell apart.
+/// The maximum number of distinct keys, limited by the five hex digits in a key's name.
 pub const MAX_LOAD_KEYS: u64 = 1 << 20;
-/// Accounts that sign the load. They need no balance to put.
+/// The number of signing accounts. A put needs no balance.
 pub const LOAD_SIGNERS: usize = 100;
-/// Bytes of a signed transaction around its ops: chain, signer, salt, expiry, two list lengths, signature.
+/// The size of a signed transaction without its operations: chain, signer, salt, expiry, two list
+/// lengths, signature.
 const FIXED_BYTES: usize = 32 + 32 + 8 + 8 + 4 + 4 + 64;
-/// Bytes of a put around its key and its value: which op, two lengths.
+/// The size of a put without its key and value: an operation tag and two lengths.
 const OP_BYTES: usize = 1 + 4 + 4;
-/// Bytes of a load key.
+/// The size of a load key.
 const KEY_BYTES: usize = 10;
-/// The smallest signed transaction that a plan can ask for: one with an empty value.
+/// The minimum size of a signed load transaction: one put with an empty value.
 pub const MIN_LOAD_BYTES: usize = FIXED_BYTES + PUT_BYTES;
-/// Bytes of a put to a load key around its value.
+/// The size of a put to a load key, excluding the value.
 pub const PUT_BYTES: usize = OP_BYTES + KEY_BYTES;
-/// The same where transactions span two groups.
+/// The minimum size of a signed load transaction that spans two shards.
 pub const MIN_SPREAD_BYTES: usize = FIXED_BYTES + 2 * (OP_BYTES + SPREAD_KEY_BYTES);
 
-/// What to sign.
+/// The parameters of a set of transactions to sign.
 #[derive(Clone, Debug)]
 pub struct LoadPlan {
-    /// The network.
+    /// The chain id.
     pub chain: ChainId,
-    /// The same seed and plan make the same transactions.
+    /// The seed. The same plan always produces the same transactions.
     pub seed: u64,
-    /// The number of the first; a load that is signed part by part goes on counting.
+    /// The sequence number of the first transaction, for a load that is signed in parts.
     pub first: u64,
-    /// How many.
+    /// The number of transactions.
     pub count: usize,
-    /// Bytes of each signed transaction; at least [`MIN_LOAD_BYTES`], or [`MIN_SPREAD_BYTES`] where some span two groups.
+    /// The size of each signed transaction: at least [`MIN_LOAD_BYTES`], or [`MIN_SPREAD_BYTES`] if
+    /// any span two shards.
     pub bytes: usize,
-    /// When they expire, Unix milliseconds.
+    /// The expiry time in Unix milliseconds.
     pub expires_at_ms: u64,
-    /// Which keys they write.
+    /// The choice of keys.
     pub layout: Layout,
 }
 
-/// Which keys a load writes.
+/// The distribution of keys that a load writes.
 #[derive(Clone, Debug)]
 pub enum Layout {
-    /// One each, of so many that fall into whichever group.
+    /// Each transaction writes one of this many keys, regardless of shard.
     Scattered(u64),
-    /// One each in the groups of its turn, of which this share, in percent, spans two.
+    /// Transactions go to the shards round-robin, and the given percentage also write a key on a
+    /// second shard.
     Spread(Arc<GroupKeys>, u32),
 }
 
-/// A transaction ready to be sent.
+/// A signed transaction, ready to send.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Prepared {
-    /// Its id.
+    /// The transaction id.
     pub id: TxId,
-    /// The signed bytes.
+    /// The encoded transaction.
     pub bytes: Vec<u8>,
 }
 
 impl LoadPlan {
-    /// So many transactions of so many bytes, each to one key of whichever group.
+    /// Creates a plan of `count` single-key transactions of `bytes` bytes each, regardless of
+    /// shard.
     pub fn scattered(chain: ChainId, seed: u64, count: usize, bytes: usize, expires_at_ms: u64) -> LoadPlan {
         LoadPlan { chain, seed, first: 0, count, bytes, expires_at_ms, layout: Layout::Scattered(LOAD_KEYS) }
     }
 
-    /// The keys that sign.
+    /// Derives the signing keys from the seed.
     fn signers(&self) -> Vec<SecretKey> {
         let seed =
             |number: usize| sha256(&[b"witan load", &self.seed.to_le_bytes(), &number.to_le_bytes()]).0;
         (0..LOAD_SIGNERS).map(|number| SecretKey::from_seed(seed(number))).collect()
     }
 
-    /// Puts to keys that look drawn at random, of values unlike the others.
+    /// Builds a transaction that puts a unique filler value to pseudo-random keys.
     fn transaction(&self, number: u64, signer: Account) -> Transaction {
         let keys = self.keys(number);
         let filler = sha256(&[&self.seed.to_le_bytes(), &number.to_le_bytes()]).0;
@@ -113,12 +117,12 @@ impl LoadPlan {
     }
 }
 
-/// The `number`-th key of a load, of [`MAX_LOAD_KEYS`].
+/// Returns the load key with index `number`, which should be below [`MAX_LOAD_KEYS`].
 pub fn load_key(number: u64) -> Key {
     Key(format!("load/{number:05x}").into_bytes())
 }
 
-/// Signs the plan on every core.
+/// Signs the plan's transactions in parallel on all cores.
 pub fn presign(plan: &LoadPlan) -> Vec<Prepared> {
     let signers: Vec<(SecretKey, Account)> =
         plan.signers().into_iter().map(|key| (key.clone(), Account(key.public()))).collect();
@@ -130,7 +134,8 @@ pub fn presign(plan: &LoadPlan) -> Vec<Prepared> {
             .map(|part| {
                 let signers = &signers;
                 let sign = move |number: &u64| {
-                    // By its number, so that the same load has the same signers however it is parted.
+                    // Choose the signer by sequence number, so that it does not depend on how the
+                    // load is split.
                     let place = usize::try_from(number % signers.len().max(1) as u64).ok()?;
                     let (key, account) = signers.get(place)?;
                     Some(prepare(&plan.transaction(*number, *account).sign(key)))

@@ -1,4 +1,4 @@
-//! What came of a load.
+//! The report of a load run.
 
 use super::drive::DrivePlan;
 use super::found::Missing;
@@ -9,65 +9,68 @@ use std::collections::BTreeMap;
 use std::fmt;
 use witan_types::Genesis;
 
-/// The share of latencies below each figure that reports tell, in percent.
+/// The latency percentiles that a report includes.
 pub const PERCENTILES: [f64; 14] =
     [0.0, 10.0, 25.0, 50.0, 75.0, 90.0, 95.0, 98.0, 99.0, 99.5, 99.9, 99.95, 99.99, 100.0];
 
-/// A latency that this share of transactions did not exceed.
+/// A latency percentile.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Percentile {
-    /// Which share, in percent.
+    /// The percentile, from 0 to 100.
     pub percent: f64,
     /// The latency, in milliseconds.
     pub ms: f64,
 }
 
-/// A load's report. The names of its fields are those of `witan testnet load --json`.
+/// The report of a load run. Its field names are those of `witan testnet load --json`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LoadReport {
-    /// The network.
+    /// The chain id.
     pub chain: String,
-    /// The engines of its groups that hold keys.
+    /// The consensus engine of each shard.
     pub engines: Vec<String>,
-    /// The nodes that took the load.
+    /// The names of the target nodes.
     pub nodes: Vec<String>,
-    /// Transactions a second that were due.
+    /// The offered rate, in transactions per second.
     pub offered_per_s: u64,
-    /// For how long, in seconds.
+    /// The planned duration, in seconds.
     pub seconds: f64,
-    /// Connections.
+    /// The number of connections.
     pub clients: usize,
-    /// The share of transactions that span two groups, in percent.
+    /// The percentage of transactions that span two shards.
     pub cross_shard_percent: u32,
-    /// Bytes of a signed transaction.
+    /// The size of each signed transaction.
     pub tx_bytes: usize,
-    /// Where the load came from.
+    /// The seed that generated the transactions.
     pub seed: u64,
-    /// Transactions that were due.
+    /// The number of scheduled transactions.
     pub due: u64,
-    /// How they ended.
+    /// The transaction counts by outcome.
     pub outcomes: Counts,
-    /// Applied ones that spanned groups.
+    /// The number of committed cross-shard transactions.
     pub applied_across: u64,
-    /// Committed a second, from the first that was due to the last that was committed.
+    /// Committed transactions per second, over the planned duration or until the last commit if
+    /// that is later.
     pub tx_per_s: f64,
-    /// Median time from when a transaction was due until its commit was known, in milliseconds.
+    /// The median latency from a transaction's scheduled time until its commit was known, in
+    /// milliseconds.
     pub p50_ms: f64,
-    /// The same, 95 of 100.
+    /// The 95th percentile latency.
     pub p95_ms: f64,
-    /// The same, 99 of 100.
+    /// The 99th percentile latency.
     pub p99_ms: f64,
-    /// The longest.
+    /// The maximum latency.
     pub max_ms: f64,
-    /// The same at more shares.
+    /// The latency at each of [`PERCENTILES`].
     pub percentiles: Vec<Percentile>,
-    /// How often the same bytes went to another node, for one was gone, full or late.
+    /// The number of failovers caused by an unreachable, full or slow node.
     pub resubmitted: u64,
-    /// Transactions acknowledged as committed that no node knew afterwards.
+    /// The number of acknowledged transactions that no node confirmed afterwards.
     pub lost: u64,
-    /// Transactions acknowledged as committed that could not be looked for: no node answered.
+    /// The number of acknowledged transactions that could not be verified because no node
+    /// responded.
     pub unchecked: u64,
-    /// The load over time.
+    /// Throughput and latency over time.
     pub series: Vec<Point>,
 }
 
@@ -88,7 +91,8 @@ impl LoadReport {
         let last = series.iter().rposition(|point| point.committed_per_s > 0.0).map_or(0, |place| place + 1);
         let step = series.get(1).map_or(1.0, |point| point.at_s);
         let seconds = plan.window.as_secs_f64();
-        // The step of the last commit counts whole, so the window itself is the better divisor if that is the longer one.
+        // The last commit's time is known only to the bucket, so take that bucket's start, or the
+        // window if longer.
         let took =
             if outcomes.counts.applied == 0 { seconds } else { seconds.max((last as f64 - 1.0) * step) };
         LoadReport {
@@ -122,7 +126,7 @@ impl LoadReport {
     }
 }
 
-/// Each outcome with its number: `failed CHECK_FAILED`.
+/// Returns a count for each outcome, with labels such as `failed CHECK_FAILED`.
 pub(super) fn rows(counts: &Counts) -> Vec<(String, u64)> {
     let each = |name: &str, by: &BTreeMap<String, u64>| -> Vec<(String, u64)> {
         if by.is_empty() {

@@ -1,28 +1,28 @@
-//! When each transaction of an open loop is due, whatever became of those before.
+//! The send schedule of an open-loop load.
 
 use std::time::Duration;
 
-/// So many a second, evenly.
+/// A schedule of evenly spaced transactions at a fixed rate.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Schedule {
     per_second: u64,
 }
 
 impl Schedule {
-    /// This many a second, at least one.
+    /// Creates a schedule of `rate` transactions per second, at least one.
     pub fn per_second(rate: u64) -> Schedule {
         Schedule { per_second: rate.max(1) }
     }
 
-    /// When the `number`-th is due after the start, counted from 0.
+    /// Returns the send time of transaction `number`, counted from 0, relative to the start.
     pub fn due(&self, number: u64) -> Duration {
         let (seconds, rest) = (number / self.per_second, number % self.per_second);
-        // The rest is below the rate, so this is below a second.
+        // The remainder is less than the rate, so this is less than one second.
         let nanoseconds = u128::from(rest) * 1_000_000_000 / u128::from(self.per_second);
         Duration::new(seconds, u32::try_from(nanoseconds).unwrap_or(0))
     }
 
-    /// How many are due within a time.
+    /// Returns the number of transactions scheduled within `window`.
     pub fn count(&self, window: Duration) -> u64 {
         let count = window.as_nanos() * u128::from(self.per_second) / 1_000_000_000;
         u64::try_from(count).unwrap_or(u64::MAX)

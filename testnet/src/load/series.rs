@@ -1,27 +1,27 @@
-//! A load over time: how much was due and committed, and how long it took, in steps of a second or more.
+//! A time series of offered load, throughput and latency, in buckets of one second or more.
 
 use super::outcome::micros;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 use std::time::Duration;
 
-/// The most steps of a load; longer ones have longer steps.
+/// The maximum number of buckets in the window. Longer runs use wider buckets.
 const MAX_STEPS: u64 = 300;
-/// The shortest step.
+/// The minimum bucket width.
 const STEP: Duration = Duration::from_secs(1);
-/// Steps after the window that are told apart: for what commits late.
+/// The number of extra buckets after the window, for late commits.
 const MAX_LATE_STEPS: u64 = 60;
 
-/// One step.
+/// One time bucket.
 #[derive(Debug)]
 struct Step {
     due: u64,
     committed: u64,
-    /// Of what was due in this step, in microseconds.
+    /// The latencies of transactions scheduled in this bucket, in microseconds.
     latency_us: Histogram<u64>,
 }
 
-/// All steps from the first that was due.
+/// All buckets since the start of the schedule.
 #[derive(Debug)]
 pub(super) struct Series {
     length: Duration,
@@ -29,22 +29,23 @@ pub(super) struct Series {
     most: usize,
 }
 
-/// One step as reports show it.
+/// One bucket of the time series in a report.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Point {
-    /// When the step begins, in seconds since the first was due.
+    /// The bucket's start, in seconds since the start of the schedule.
     pub at_s: f64,
-    /// Transactions a second that were due.
+    /// Scheduled transactions per second.
     pub due_per_s: f64,
-    /// Transactions a second that were committed.
+    /// Committed transactions per second.
     pub committed_per_s: f64,
-    /// Median latency of what was due in this step, in milliseconds; none if nothing of it was committed.
+    /// The median latency of transactions scheduled in this bucket, in milliseconds; `None` if none
+    /// committed.
     pub p50_ms: Option<f64>,
-    /// The same, 95 of 100.
+    /// The 95th percentile latency.
     pub p95_ms: Option<f64>,
-    /// The same, 99 of 100.
+    /// The 99th percentile latency.
     pub p99_ms: Option<f64>,
-    /// The longest.
+    /// The maximum latency.
     pub max_ms: Option<f64>,
 }
 
@@ -60,32 +61,32 @@ impl Series {
         let place = at.as_nanos().checked_div(self.length.as_nanos())?;
         let place = usize::try_from(place).unwrap_or(usize::MAX).min(self.most.saturating_sub(1));
         while self.steps.len() <= place {
-            // Two digits are enough for a plot.
+            // Two significant digits are enough for a plot.
             let latency_us = Histogram::new(2).ok()?;
             self.steps.push(Step { due: 0, committed: 0, latency_us });
         }
         self.steps.get_mut(place)
     }
 
-    /// A transaction was due.
+    /// Records a scheduled transaction.
     pub(super) fn due(&mut self, at: Duration) {
         if let Some(step) = self.step(at) {
             step.due += 1;
         }
     }
 
-    /// A transaction that was due then was committed.
+    /// Records a commit in the bucket of `at`, and its latency in the bucket of `due`.
     pub(super) fn committed(&mut self, due: Duration, at: Duration, latency: Duration) {
         if let Some(step) = self.step(at) {
             step.committed += 1;
         }
         if let Some(step) = self.step(due) {
-            // It grows by itself.
+            // The histogram resizes automatically, so recording does not fail.
             step.latency_us.record(micros(latency)).ok();
         }
     }
 
-    /// The steps of a load of this length; the last one may be shorter.
+    /// Returns one point per bucket. The last bucket may be partial.
     #[expect(clippy::cast_precision_loss, reason = "figures for people")]
     pub(super) fn points(&self) -> Vec<Point> {
         let seconds = self.length.as_secs_f64();

@@ -1,24 +1,25 @@
-//! Which groups a transaction of a load touches, and with which keys: spread evenly, with an exact share of those that span two.
+//! Key selection that spreads a load evenly over shards, with an exact percentage of cross-shard
+//! transactions.
 
 use std::collections::BTreeMap;
 use witan_ledger::SlotMap;
 use witan_types::{Genesis, GroupId, Key};
 
-/// Keys of each group that a load writes, over and over.
+/// The number of distinct keys that a load writes in each shard.
 pub const KEYS_OF_GROUP: usize = 2_000;
-/// Names that are tried to find those keys: far more than the most groups that genesis may list need.
+/// The number of candidate keys tried, far more than the maximum shard count requires.
 const MAX_NAMES: u64 = 4_000_000;
-/// Bytes of each of these keys.
+/// The size of each key.
 pub(super) const SPREAD_KEY_BYTES: usize = 13;
 
-/// The keys of all user groups.
+/// A set of keys for each shard.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GroupKeys {
     keys: BTreeMap<GroupId, Vec<Key>>,
 }
 
 impl GroupKeys {
-    /// Finds keys of every user group of a network.
+    /// Finds keys for every shard of a network.
     pub fn new(genesis: &Genesis) -> GroupKeys {
         let slots = SlotMap::first(genesis);
         let mut keys: BTreeMap<GroupId, Vec<Key>> =
@@ -38,15 +39,16 @@ impl GroupKeys {
         GroupKeys { keys }
     }
 
-    /// How many groups there are.
+    /// Returns the number of shards.
     pub fn groups(&self) -> usize {
         self.keys.len()
     }
 
-    /// The groups of the `number`-th transaction of a load of which this share, in percent, spans two groups, by their places:
-    /// the first of them is its coordinator.
+    /// Returns the indices of the shards that transaction `number` writes, when `share` percent of
+    /// transactions span two. The first shard is the coordinator.
     pub fn groups_of(&self, number: u64, share: u32) -> Vec<usize> {
-        // 37 has no factor in common with 100: each hundred has exactly the share.
+        // 37 is coprime to 100, so every 100 consecutive transactions have exactly the requested
+        // share.
         let spans = number.wrapping_mul(37) % 100 < u64::from(share);
         let groups = (self.keys.len() as u64).max(1);
         let here = number % groups;
@@ -55,7 +57,7 @@ impl GroupKeys {
         places.into_iter().filter_map(|place| usize::try_from(place).ok()).collect()
     }
 
-    /// The key that the `number`-th transaction writes in a group, named by place.
+    /// Returns the key that transaction `number` writes in the shard with index `group`.
     pub fn key(&self, group: usize, number: u64) -> Option<&Key> {
         let keys = self.keys.values().nth(group)?;
         // Multiplying by an odd constant scatters consecutive numbers over the keys.
@@ -70,7 +72,7 @@ pub(crate) mod tests {
     use witan_types::genesis::{GenesisGroup, Parameters};
     use witan_types::{EngineKind, Operators};
 
-    /// A network of so many user groups.
+    /// Returns a genesis with `groups` shards.
     pub(crate) fn genesis(groups: u32) -> Genesis {
         Genesis {
             name: String::new(),

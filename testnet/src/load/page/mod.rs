@@ -1,4 +1,4 @@
-//! A load's report as one HTML page that stands alone: plots are SVG of our own, and nothing is asked of any network.
+//! A load report as a self-contained HTML page, with inline SVG plots and no external resources.
 
 mod plot;
 
@@ -9,18 +9,18 @@ use std::fmt::Write as _;
 
 const STYLE: &str = include_str!("style.css");
 
-/// What the page says beside the report.
+/// The context shown alongside the report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct About {
-    /// The command that made it.
+    /// The command that ran the load.
     pub command: String,
-    /// The machine it ran on.
+    /// A description of the machine.
     pub machine: String,
-    /// When it ended.
+    /// The time at which the run ended.
     pub when: String,
 }
 
-/// The page.
+/// Renders a report as an HTML page.
 pub fn page(report: &LoadReport, about: &About) -> String {
     let mut page = format!(
         "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\"><meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
@@ -68,7 +68,7 @@ fn figures(report: &LoadReport) -> String {
         + "</div>\n"
 }
 
-/// A latency as a figure: with a decimal where that says something.
+/// Formats a latency, with one decimal below 100 ms.
 fn milliseconds(ms: f64) -> String {
     if ms < 100.0 { format!("{ms:.1} ms") } else { format!("{ms:.0} ms") }
 }
@@ -111,7 +111,7 @@ fn latency(series: &[Point]) -> Plot {
     }
 }
 
-/// How far to the right a share stands: as many digits of nines as it has, so that the tail shows.
+/// Maps a percentile to its number of nines (99% is 2), a log scale that makes the tail visible.
 fn nines(percent: f64) -> f64 {
     -(1.0 - percent / 100.0).max(1e-4).log10()
 }

@@ -1,43 +1,41 @@
-//! Plots as SVG: lines over linear axes, with ticks at round numbers.
+//! SVG line plots with linear axes and ticks at round numbers.
 
 use std::fmt::Write as _;
 
-/// The size of a plot, in units of its own; it scales with the page.
+/// The plot size in SVG user units. The plot scales with the page.
 const WIDTH: f64 = 760.0;
 const HEIGHT: f64 = 280.0;
-/// Where the axes begin, and what is left free beyond them.
+/// The margins around the plot area.
 const LEFT: f64 = 64.0;
 const RIGHT: f64 = 16.0;
 const TOP: f64 = 14.0;
 const BOTTOM: f64 = 44.0;
-/// About as many ticks as an axis has.
+/// The approximate number of ticks per axis.
 const TICKS: f64 = 6.0;
 
-/// A line of a plot.
+/// A data series.
 pub(super) struct Line {
-    /// Its name in the legend.
+    /// The legend label.
     pub(super) name: &'static str,
-    /// Its colour, by number.
+    /// The index of a colour in the stylesheet.
     pub(super) colour: usize,
-    /// Its points, ascending; where there is none, the line has a gap.
+    /// The points in ascending x order. A `None` leaves a gap.
     pub(super) points: Vec<(f64, Option<f64>)>,
 }
 
-/// A plot.
+/// A line plot.
 pub(super) struct Plot {
-    /// What it shows.
     pub(super) title: &'static str,
-    /// What the horizontal axis is.
+    /// The x-axis label.
     pub(super) across: &'static str,
-    /// What the vertical axis is.
+    /// The y-axis label.
     pub(super) up: &'static str,
-    /// Ticks of the horizontal axis with their names; none for round numbers.
+    /// The x-axis ticks and their labels; empty for automatic ticks.
     pub(super) ticks: Vec<(f64, String)>,
-    /// What is shown.
     pub(super) lines: Vec<Line>,
 }
 
-/// Text as it may stand in HTML.
+/// Escapes text for HTML.
 pub(super) fn escape(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for letter in text.chars() {
@@ -53,7 +51,7 @@ pub(super) fn escape(text: &str) -> String {
     safe
 }
 
-/// A step between ticks: 1, 2 or 5 times a power of ten, so that there are about as many as wanted.
+/// Returns a tick spacing of 1, 2 or 5 times a power of ten that yields about `TICKS` ticks.
 fn step(span: f64) -> f64 {
     let rough = (span / TICKS).max(f64::MIN_POSITIVE);
     let power = 10_f64.powf(rough.log10().floor());
@@ -61,7 +59,7 @@ fn step(span: f64) -> f64 {
     fits.unwrap_or(10.0) * power
 }
 
-/// A number as an axis shows it.
+/// Formats a tick label.
 fn number(value: f64) -> String {
     if value.abs() >= 1_000_000.0 {
         format!("{:.1}M", value / 1_000_000.0)
@@ -74,7 +72,7 @@ fn number(value: f64) -> String {
     }
 }
 
-/// Round numbers from 0 to the top and beyond it by at most a step.
+/// Returns evenly spaced round numbers from 0 to the first one at or above `top`.
 fn round_ticks(top: f64) -> Vec<f64> {
     let step = step(top.max(f64::MIN_POSITIVE));
     let mut ticks = vec![0.0];
@@ -87,7 +85,7 @@ fn round_ticks(top: f64) -> Vec<f64> {
 }
 
 impl Plot {
-    /// The SVG, with its legend.
+    /// Renders the plot and its legend.
     pub(super) fn svg(&self) -> String {
         let points = || self.lines.iter().flat_map(|line| &line.points);
         let highest = points().filter_map(|(_, y)| *y).fold(0.0, f64::max);
@@ -166,7 +164,7 @@ impl Plot {
     }
 }
 
-/// The line's path: a new piece after each gap.
+/// Returns a line's SVG path data, starting a new subpath after each gap.
 fn path(line: &Line, x: &impl Fn(f64) -> f64, y: &impl Fn(f64) -> f64) -> String {
     let (mut path, mut goes_on) = (String::new(), false);
     for (at, value) in &line.points {
