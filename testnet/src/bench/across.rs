@@ -1,5 +1,5 @@
-//! What several groups cost: the time that a transaction takes in one group and across two, and the processor time of a
-//! transaction for different numbers of groups and shares of transactions that span two.
+//! The sharding benchmark: the latency of single-shard and cross-shard transactions, and CPU time
+//! per transaction for a given shard count and cross-shard percentage.
 
 use super::{BATCH, BenchError, BenchNode, process};
 use crate::load::GroupKeys;
@@ -14,85 +14,85 @@ use witan_types::{
     Wire as _, sha256,
 };
 
-/// Accounts that sign it.
+/// The number of signing accounts.
 const SIGNERS: u64 = 50;
-/// Bytes of each value.
+/// The size of each value.
 const VALUE_BYTES: usize = 64;
-/// With more transactions than this waiting in a node's mempools, the client waits too.
+/// The mempool backlog above which a client pauses.
 const MAX_WAITING: usize = 2_000;
-/// How long the load may take to be over.
+/// The time allowed for the load to drain.
 const DRAIN: Duration = Duration::from_secs(60);
-/// How long one transaction of the latency table may take.
+/// The timeout of one latency sample.
 const ONE: Duration = Duration::from_secs(20);
-/// Blocks further apart than this were not waiting for each other, in milliseconds.
+/// The block interval above which the group is assumed to have been idle, in milliseconds.
 const IDLE_MS: u64 = 150;
 
-/// What to run.
+/// The parameters of the sharding benchmark.
 #[derive(Clone, Debug)]
 pub struct AcrossPlan {
-    /// The validators that run.
+    /// The running validators.
     pub nodes: Vec<BenchNode>,
-    /// The share of transactions that span two groups, in percent.
+    /// The percentage of transactions that span two shards.
     pub share: u32,
-    /// How many transactions to load.
+    /// The number of transactions to submit.
     pub transactions: usize,
-    /// How many clients load them, each with one request outstanding at the next node.
+    /// The number of clients, assigned to nodes round-robin, each with one request in flight.
     pub clients: usize,
-    /// How many of each kind to time one after another; 0 for none.
+    /// The number of sequential latency samples per kind of transaction; 0 skips them.
     pub samples: usize,
-    /// The same seed makes the same load.
+    /// The seed that determines the generated transactions.
     pub seed: u64,
 }
 
-/// Median and 99 of 100, in milliseconds.
+/// Latency percentiles, in milliseconds.
 #[derive(Clone, Copy, PartialEq, Debug, Default, Serialize)]
 pub struct Times {
     /// The median.
     pub p50_ms: f64,
-    /// 99 of 100 take at most this.
+    /// The 99th percentile.
     pub p99_ms: f64,
 }
 
-/// How long transactions take one at a time.
+/// The latencies of transactions submitted one at a time.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize)]
 pub struct Latencies {
-    /// The median time between two blocks of a group at work.
+    /// The median block interval of a busy group.
     pub block_ms: f64,
-    /// In one group, to `committed`.
+    /// Single-shard latency until `committed`.
     pub single: Times,
-    /// Across two groups, to `committed`: decided by the coordinator.
+    /// Cross-shard latency until `committed`, when the coordinator has decided.
     pub acknowledged: Times,
-    /// Across two groups, to `applied`: visible in both.
+    /// Cross-shard latency until `applied`, when the writes are visible on both shards.
     pub applied: Times,
 }
 
-/// What came of it.
+/// The results of the sharding benchmark.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct AcrossReport {
-    /// The engine of every group.
+    /// The consensus engine of every group.
     pub engine: EngineKind,
-    /// User groups.
+    /// The number of shards.
     pub shards: usize,
-    /// Validators, each in every group.
+    /// The number of validators, each a member of every group.
     pub nodes: usize,
-    /// The share of transactions that span two groups, in percent.
+    /// The percentage of transactions that span two shards.
     pub share: u32,
-    /// Transactions that had their effect.
+    /// The number of committed transactions.
     pub committed: usize,
-    /// Transactions that did not.
+    /// The number of transactions with any other outcome.
     pub other: usize,
-    /// Transactions a second, the two cores shared by all nodes and the client.
+    /// Transactions per second, with all nodes and the client sharing one machine.
     pub tx_per_s: f64,
-    /// Processor time of one node a transaction, in microseconds.
+    /// CPU time per transaction per node, in microseconds.
     pub cpu_us_per_tx_per_node: f64,
-    /// How long transactions take one at a time.
+    /// The sequential latencies, if sampled.
     pub latencies: Option<Latencies>,
 }
 
-/// Runs it on a network that is up.
+/// Runs the sharding benchmark on a running network.
 ///
 /// # Errors
-/// If a node is gone or the load does not come to an end.
+/// Fails if a node has exited or an RPC call fails.
 pub async fn run_across(plan: &AcrossPlan) -> Result<AcrossReport, BenchError> {
     let clients: Vec<Client> =
         plan.nodes.iter().map(|node| Client::new(&node.rpc)).collect::<Result<_, _>>()?;
@@ -138,7 +138,7 @@ fn processor(plan: &AcrossPlan) -> Result<Duration, BenchError> {
     Ok(sum)
 }
 
-/// What is written, and by whom.
+/// The transaction generator.
 struct Load {
     chain: ChainId,
     seed: u64,
@@ -154,12 +154,12 @@ impl Load {
         Load { chain, seed, signers: (0..SIGNERS).map(signer).collect(), keys: GroupKeys::new(genesis) }
     }
 
-    /// The `number`-th transaction of a load of which this share, in percent, spans two groups.
+    /// Builds transaction `number` of a load in which `share` percent span two shards.
     fn transaction(&self, number: u64, share: u32) -> SignedTransaction {
         self.puts(number, &self.keys.groups_of(number, share))
     }
 
-    /// A put in each of these groups, named by place.
+    /// Builds a transaction with one put in each of the shards with these indices.
     fn puts(&self, number: u64, groups: &[usize]) -> SignedTransaction {
         let filler = sha256(&[&number.to_le_bytes()]).0;
         let value: Vec<u8> = filler.iter().copied().cycle().take(VALUE_BYTES).collect();
@@ -178,7 +178,7 @@ impl Load {
     }
 }
 
-/// Times transactions one after another, of each kind in turn.
+/// Measures latency one transaction at a time, alternating between the kinds.
 async fn latencies(client: &Client, load: &Load, samples: usize) -> Result<Latencies, BenchError> {
     let mut times: [Vec<f64>; 3] = Default::default();
     let kinds = [(vec![0], Wait::Committed), (vec![0, 1], Wait::Committed), (vec![0, 1], Wait::Applied)];
@@ -198,7 +198,7 @@ async fn latencies(client: &Client, load: &Load, samples: usize) -> Result<Laten
     Ok(Latencies { block_ms: block_time(client, from).await?, single, acknowledged, applied })
 }
 
-/// The median time between two blocks of the first group since this height that were made because work waited.
+/// Returns the median block interval of the first shard from height `from`, ignoring idle gaps.
 async fn block_time(client: &Client, from: u64) -> Result<f64, BenchError> {
     let page = client.blocks(GroupId(1), Some(from), Order::Asc, 100, None).await?;
     let times: Vec<u64> = page.items.iter().map(|block| block.time_ms).collect();
@@ -214,7 +214,8 @@ fn percentiles(mut times: Vec<f64>) -> Times {
     Times { p50_ms: at(50), p99_ms: at(99) }
 }
 
-/// Submits in batches, from so many clients to all nodes in turn, each no faster than its mempools empty.
+/// Submits all transactions in batches from `clients` concurrent clients, each throttled by its
+/// node's mempool backlog.
 async fn submit_all(
     nodes: &[Client],
     clients: usize,
@@ -234,7 +235,8 @@ async fn submit_all(
     futures::future::try_join_all(to_each).await.map(drop)
 }
 
-/// Submits a batch until all of it is taken, and waits for room for the next one.
+/// Submits a batch, retrying transactions that hit a full mempool, and waits for the backlog to
+/// shrink.
 async fn submit(client: &Client, batch: &[SignedTransaction]) -> Result<(), BenchError> {
     let mut rest: Vec<Vec<u8>> = batch.iter().map(SignedTransaction::encode).collect();
     while !rest.is_empty() {
@@ -255,7 +257,7 @@ async fn waiting(client: &Client) -> Result<usize, BenchError> {
     Ok(client.mempools(None).await?.iter().map(|mempool| mempool.transactions).sum())
 }
 
-/// Waits until nothing waits, is pending or locked on any node.
+/// Waits up to `DRAIN` until no node has a queued transaction or a locked key.
 async fn wait_until_over(clients: &[Client], groups: usize) -> Result<(), BenchError> {
     let deadline = Instant::now() + DRAIN;
     for client in clients {

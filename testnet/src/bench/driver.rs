@@ -1,4 +1,4 @@
-//! A load under way: what goes out when, and what became of it.
+//! The benchmark's load driver, which submits batches and tracks their commits.
 
 use super::stalls::Stalls;
 use super::submission::submit;
@@ -15,31 +15,31 @@ use tokio::time::timeout;
 use witan_rpc::Client;
 use witan_types::TxId;
 
-/// How long transactions may take to commit after the window.
+/// The time allowed for in-flight transactions to commit after the window.
 pub(super) const DRAIN: Duration = Duration::from_secs(15);
-/// The longest time to commit that is told apart from longer ones, in microseconds.
+/// The histogram's upper bound, in microseconds. Longer latencies are clamped.
 const LONGEST_US: u64 = 300_000_000;
 
-/// What the tasks tell the driver.
+/// An event from a submission or subscription task.
 pub(super) enum Event {
-    /// These transactions are committed.
+    /// These transactions were seen to commit.
     Committed { ids: Vec<TxId>, seen: Instant },
-    /// A node had no room for some of a batch; they go again.
+    /// A node applied backpressure to part of a batch, which will be retried.
     Full,
-    /// A batch was given up, with this many transactions not taken.
+    /// `refused` transactions of a batch failed and will not be retried.
     GaveUp { batch: usize, refused: usize, why: String },
 }
 
-/// What goes out in one submission.
+/// The state of one submission.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Batch {
-    /// When it was submitted, or in an open loop when it was due.
+    /// The submission time or, in an open loop, the scheduled time.
     pub(super) since: Option<Instant>,
-    /// Transactions neither committed nor given up.
+    /// The number of transactions that have neither committed nor failed.
     pub(super) open: usize,
 }
 
-/// Processor time so far.
+/// The cumulative CPU time of the nodes and the client at one instant.
 #[derive(Clone, Copy)]
 pub(super) struct Usage {
     pub(super) at: Instant,
@@ -49,7 +49,7 @@ pub(super) struct Usage {
 
 /// The state of a run.
 pub(super) struct Driver<'a> {
-    /// The nodes that run.
+    /// The running nodes.
     nodes: &'a [BenchNode],
     clients: Vec<Client>,
     load: Vec<Prepared>,
@@ -60,14 +60,14 @@ pub(super) struct Driver<'a> {
     pub(super) under_way: usize,
     pace: Pace,
     pub(super) latencies_us: Histogram<u64>,
-    /// Batches before this one are warm-up, and their latencies don't count.
+    /// The first batch after the warm-up. Earlier latencies are not recorded.
     pub(super) counted_from: usize,
-    /// Transactions committed so far.
+    /// The number of transactions committed so far.
     pub(super) commits: u64,
     pub(super) stalls: Stalls,
-    /// The most that a batch went out after it was due.
+    /// The longest delay between a batch's scheduled time and its submission.
     pub(super) late: Duration,
-    /// Processor time that nodes had used that were killed.
+    /// The CPU time used by nodes that were killed.
     used_by_killed: Duration,
     pub(super) mempool_full: u64,
     pub(super) failed: u64,
@@ -104,7 +104,8 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// The closed loop: keeps batches under way until `end`, or until the load has run out and the last batch was submitted.
+    /// Runs the closed loop: keeps batches in flight until `end` or until the last batch has been
+    /// submitted.
     pub(super) async fn load_until(
         &mut self,
         end: Instant,
@@ -117,7 +118,8 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// The open loop: submits each batch when it is due after `start`, whatever became of those before, until `end`.
+    /// Runs the open loop until `end`: submits each batch at its scheduled time, regardless of
+    /// earlier responses.
     pub(super) async fn offer_until(
         &mut self,
         end: Instant,
@@ -139,7 +141,7 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Takes in the next event, if there is one in time.
+    /// Handles the next event, if one arrives before `end`.
     async fn learn_until(&mut self, end: Instant, inbox: &mut UnboundedReceiver<Event>) {
         let left = end.saturating_duration_since(Instant::now());
         if let Ok(Some(event)) = timeout(left, inbox.recv()).await {
@@ -158,7 +160,7 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Sends the next batch, each to another node than the one before. None if all were sent.
+    /// Submits the next batch. Returns `None` if none remain.
     fn submit_next(&mut self, since: Instant, events: &UnboundedSender<Event>) -> Option<JoinHandle<()>> {
         let number = self.next;
         self.batches.get_mut(number)?.since = Some(since);
@@ -169,7 +171,7 @@ impl<'a> Driver<'a> {
         Some(task)
     }
 
-    /// Sends a batch to the node whose turn it is, and to the others if that one doesn't answer.
+    /// Sends a batch to a node chosen round-robin, with the others as fallbacks.
     fn send(&self, number: usize, events: &UnboundedSender<Event>) -> Option<JoinHandle<()>> {
         let turn = number.checked_rem(self.clients.len())?;
         let mut nodes = self.clients.clone();
@@ -179,8 +181,9 @@ impl<'a> Driver<'a> {
         Some(tokio::spawn(submit(nodes, number, transactions, events.clone())))
     }
 
-    /// Kills all nodes but the first `live`. What was submitted to them and is not committed goes to the others, as a client does
-    /// that loses its connection: nothing that a node has taken is promised before it is committed.
+    /// Kills all but the first `live` nodes and resubmits their uncommitted batches to the rest. A
+    /// real client would do the same, since an accepted transaction is not durable until it
+    /// commits.
     pub(super) fn kill_all_but(
         &mut self,
         live: usize,
@@ -236,7 +239,8 @@ impl<'a> Driver<'a> {
         let after = seen.saturating_duration_since(since);
         self.took(number, after, 1);
         self.close(number, 1);
-        // The target is one for the median. The last of a batch would be that of the slowest group.
+        // Sample at half the batch, because the target is a median. The last commit would reflect
+        // the slowest shard.
         if self.batches.get(number).is_some_and(|batch| batch.open == self.batch / 2) {
             self.pace.committed(after);
         }
@@ -249,7 +253,7 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Takes transactions off a batch.
+    /// Marks `count` transactions of a batch as finished.
     fn close(&mut self, number: usize, count: usize) {
         let Some(batch) = self.batches.get_mut(number) else { return };
         let was_open = batch.open > 0;
@@ -258,7 +262,7 @@ impl<'a> Driver<'a> {
         self.under_way -= usize::from(closed && self.under_way > 0);
     }
 
-    /// Lets what was submitted and never committed count as having taken until now.
+    /// Records each uncommitted transaction's latency as the time elapsed so far.
     pub(super) fn count_lost(&mut self) {
         let now = Instant::now();
         let after = |batch: &Batch| Some(now.saturating_duration_since(batch.since?));
@@ -268,7 +272,7 @@ impl<'a> Driver<'a> {
         lost.into_iter().for_each(|(number, after, open)| self.took(number, after, open));
     }
 
-    /// Transactions that were submitted, and neither committed nor given up.
+    /// Returns the number of submitted transactions that have neither committed nor failed.
     pub(super) fn open_transactions(&self) -> u64 {
         self.batches.iter().filter(|batch| batch.since.is_some()).map(|batch| batch.open as u64).sum()
     }
@@ -283,7 +287,7 @@ impl<'a> Driver<'a> {
     }
 }
 
-/// Processor time that these nodes and this process have used.
+/// Returns the CPU time used by these nodes and by this process.
 pub(super) fn usage(nodes: &[BenchNode]) -> Result<Usage, BenchError> {
     let mut sum = Duration::ZERO;
     for node in nodes {
@@ -293,7 +297,7 @@ pub(super) fn usage(nodes: &[BenchNode]) -> Result<Usage, BenchError> {
     Ok(Usage { at: Instant::now(), nodes: sum, client })
 }
 
-/// The most memory that each had resident.
+/// Returns each node's peak resident set size.
 pub(super) fn resident_bytes(nodes: &[BenchNode]) -> Result<Vec<u64>, BenchError> {
     let bytes = |node: &BenchNode| process::peak_resident_bytes(node.pid).map_err(|why| gone(node, why));
     nodes.iter().map(bytes).collect()
@@ -303,7 +307,7 @@ fn gone(node: &BenchNode, why: std::io::Error) -> BenchError {
     BenchError::Process { node: node.name.clone(), why }
 }
 
-/// An empty record of times to commit, in microseconds.
+/// Creates an empty latency histogram, in microseconds.
 pub(super) fn latencies() -> Histogram<u64> {
     match Histogram::new_with_bounds(1, LONGEST_US, 3) {
         Ok(histogram) => histogram,

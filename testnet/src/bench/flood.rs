@@ -1,5 +1,6 @@
-//! Whether consensus minds what users do to RPC: the time between blocks under a steady load, with nodes at rest and with every
-//! node flooded at many times its limit, in turn within one run.
+//! The RPC flood benchmark, which tests whether RPC overload slows consensus. It compares block
+//! intervals under a steady load, alternately with and without a flood at many times each node's
+//! rate limit.
 
 use super::BenchError;
 use super::calls::{Connection, Transport};
@@ -16,78 +17,81 @@ use witan_rpc::encoding::write_hex;
 use witan_rpc::{At, Client, Order, TransactionDetail};
 use witan_types::{ChainId, GroupId, Height};
 
-/// Where the steady load comes from: another address than the flood's, so that it has a limit of its own.
+/// The source address of the steady load. It differs from the flood's, so that it is rate-limited
+/// separately.
 const LOADED_FROM: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 2));
-/// The load: transactions a second, one after another, each to the next node.
+/// The rate of the steady load, sent as single transactions to the nodes round-robin.
 const LOAD_PER_S: u64 = 200;
-/// Bytes of a signed transaction of the load.
+/// The size of each signed transaction.
 const LOAD_BYTES: usize = 256;
-/// How long its transactions live, in milliseconds.
+/// The transaction lifetime, in milliseconds.
 const LIFETIME_MS: u64 = 90_000;
-/// Blocks read at a time.
+/// The number of blocks read per request.
 const PAGE: u32 = 1_000;
-/// The longest time between blocks that is told apart, in milliseconds.
+/// The histogram's upper bound for block intervals, in milliseconds.
 const LONGEST_MS: u64 = 600_000;
-/// Connections of the flood to each node.
+/// The number of flood connections per node.
 const FLOOD_CONNECTIONS: usize = 16;
 
-/// What to measure.
+/// The parameters of the flood benchmark.
 #[derive(Clone, Debug)]
 pub struct FloodPlan {
-    /// All nodes.
+    /// The RPC addresses of all nodes.
     pub nodes: Vec<SocketAddr>,
-    /// The group whose blocks are timed.
+    /// The group whose block intervals are measured.
     pub group: GroupId,
-    /// How long a node is at rest, and how long it is flooded, in each round.
+    /// The duration of each phase of a round, without and with the flood.
     pub window: Duration,
-    /// How many rounds.
+    /// The number of rounds.
     pub rounds: usize,
-    /// The calls a second that a node grants an address.
+    /// The nodes' rate limit, in calls per second per client address.
     pub limit_per_s: u32,
-    /// The same seed signs the same load.
+    /// The seed that determines the generated transactions.
     pub seed: u64,
 }
 
-/// What the flood came to, as its process tells.
+/// The call counts reported by the flooding process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Flooded {
-    /// Calls that were answered in whichever way.
+    /// The number of calls that received any response.
     pub calls: u64,
-    /// Those that were refused for the limit.
+    /// The number of calls rejected by the rate limit.
     pub refused: u64,
 }
 
-/// Times between blocks. The names of the fields are those of `witan bench --flood --json`.
+/// Block intervals without and with the flood. Its field names are those of
+/// `witan bench --flood --json`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct FloodReport {
-    /// Blocks made at rest.
+    /// The number of blocks without the flood.
     pub blocks_at_rest: u64,
-    /// Blocks made under the flood.
+    /// The number of blocks during the flood.
     pub blocks_flooded: u64,
-    /// The median time between two blocks at rest, in milliseconds.
+    /// The median block interval without the flood, in milliseconds.
     pub p50_at_rest_ms: u64,
-    /// The same, 99 of 100.
+    /// The 99th percentile block interval without the flood.
     pub p99_at_rest_ms: u64,
-    /// The median under the flood.
+    /// The median block interval during the flood.
     pub p50_flooded_ms: u64,
-    /// The same, 99 of 100.
+    /// The 99th percentile block interval during the flood.
     pub p99_flooded_ms: u64,
-    /// The 99 of 100 under the flood divided by those at rest.
+    /// The ratio of the 99th percentile during the flood to that without it.
     pub p99_ratio: f64,
-    /// Calls of the flood that were answered, a second and node.
+    /// The flood calls answered per second per node.
     pub flood_calls_per_s: f64,
-    /// The same divided by a node's limit.
+    /// The flood rate as a multiple of the rate limit.
     pub times_the_limit: f64,
-    /// The share of them that was refused for the limit.
+    /// The fraction of flood calls rejected by the rate limit.
     pub refused_share: f64,
-    /// Transactions of the load that a node did not take.
+    /// The number of steady-load transactions that a node rejected.
     pub load_failed: u64,
 }
 
-/// Measures at rest and under `flood`, round after round. `flood` floods all nodes for so long.
+/// Measures block intervals without and with a flood in each round. `flood` must flood all nodes
+/// for the given duration.
 ///
 /// # Errors
-/// If a node does not answer.
+/// Fails if a node does not respond.
 pub async fn run_flood(
     plan: &FloodPlan,
     flood: impl AsyncFn(Duration) -> io::Result<Flooded>,
@@ -105,7 +109,7 @@ pub async fn run_flood(
         loaded?;
         let told = told.map_err(failed)?;
         total = Flooded { calls: total.calls + told.calls, refused: total.refused + told.refused };
-        // The flood is over, and what it left of this address's tokens comes back within a second.
+        // The flood drained this address's rate-limit tokens, which refill within a second.
         tokio::time::sleep(Duration::from_secs(1)).await;
         let to = tip(&client, plan.group).await?;
         rest.add(&client, plan.group, from, between).await?;
@@ -123,7 +127,7 @@ async fn tip(client: &Client, group: GroupId) -> Result<Height, BenchError> {
     Ok(client.block(group, At::Latest, TransactionDetail::None).await?.height)
 }
 
-/// Times between blocks, in milliseconds.
+/// A histogram of block intervals, in milliseconds.
 struct Intervals(Histogram<u64>);
 
 impl Intervals {
@@ -131,7 +135,7 @@ impl Intervals {
         Histogram::new_with_max(LONGEST_MS, 3).map(Intervals).map_err(failed)
     }
 
-    /// Those of the blocks after `from` up to `to`.
+    /// Records the intervals between the blocks from `from` to `to`.
     async fn add(
         &mut self,
         client: &Client,
@@ -157,17 +161,17 @@ impl Intervals {
     }
 }
 
-/// The steady load.
+/// The generator of the steady load.
 struct Load {
     chain: ChainId,
     seed: u64,
-    /// Signed so far.
+    /// The number of transactions signed so far.
     signed: u64,
     failed: u64,
 }
 
 impl Load {
-    /// Sends transactions at their rate for a window. Each goes when it is due, whatever became of those before.
+    /// Sends transactions on a fixed schedule for one window.
     async fn run(&mut self, plan: &FloodPlan) -> Result<(), BenchError> {
         let count = LOAD_PER_S.saturating_mul(plan.window.as_secs());
         let prepared = self.sign(usize::try_from(count).unwrap_or(0));
@@ -202,7 +206,7 @@ fn body(one: &Prepared) -> Vec<u8> {
         .into_bytes()
 }
 
-/// Sends each when it is due; how many were not taken.
+/// Sends each request at its scheduled time and returns the number rejected.
 async fn send_when_due(
     mut connection: Connection,
     due: Vec<(Duration, Vec<u8>)>,
@@ -221,10 +225,10 @@ fn contains(answer: &[u8], wanted: &[u8]) -> bool {
     answer.windows(wanted.len()).any(|part| part == wanted)
 }
 
-/// Calls these nodes as fast as they answer, by methods cheap and costly, until the time is over.
+/// Floods the nodes for `window` with a mix of cheap and expensive calls, as fast as they respond.
 ///
 /// # Errors
-/// If a node can't be reached.
+/// Fails if a node is unreachable.
 pub async fn flood(nodes: &[SocketAddr], window: Duration) -> io::Result<Flooded> {
     let until = Instant::now() + window;
     let mut callers = Vec::new();
@@ -242,7 +246,7 @@ pub async fn flood(nodes: &[SocketAddr], window: Duration) -> io::Result<Flooded
     Ok(total)
 }
 
-/// What the flood calls, in turn.
+/// The requests that the flood cycles through.
 const FLOOD: [&str; 8] = [
     r#"{"jsonrpc":"2.0","id":1,"method":"state_get","params":["0x61"]}"#,
     r#"{"jsonrpc":"2.0","id":1,"method":"node_status","params":[]}"#,

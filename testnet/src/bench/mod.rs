@@ -1,6 +1,17 @@
-//! The benchmark: a running network under load that was signed before the clock started. Everything it reports is
-//! measured in the same run: throughput, the time from submission to commit, processor time, memory, and what
-//! verifying a signature costs at the least on this machine.
+//! Benchmarks of a running local network, behind `witan bench`.
+//!
+//! [`run()`] is the main benchmark. It signs its load before timing starts, warms up, and measures
+//! throughput, commit latency, CPU time and memory. [`Offer`] selects a closed or an open loop. The
+//! same run measures the minimum cost of verifying a signature on this machine ([`verify_cost`]),
+//! which gives an upper bound to compare throughput against. [`Suite`] compares several runs.
+//!
+//! The other benchmarks each isolate one cost:
+//!
+//! - [`run_across`] measures the latency and CPU cost of cross-shard transactions.
+//! - [`run_calls`] measures individual RPC methods against a no-op baseline.
+//! - [`run_flood`] measures the effect of an RPC flood on block intervals.
+//!
+//! `docs/performance.md` has the results and the commands that produce them.
 
 mod across;
 mod calls;
@@ -26,63 +37,63 @@ pub use suite::{EngineRun, Suite, WithDead, WithKilled};
 use std::time::Duration;
 use witan_rpc::ClientError;
 
-/// Transactions in one submission: the most that `tx_submitBatch` takes.
+/// The number of transactions per submission, which is the limit of `tx_submitBatch`.
 pub const BATCH: usize = 100;
 
-/// Why there is no result.
+/// An error that prevents a benchmark from producing a result.
 #[derive(Debug, thiserror::Error)]
 pub enum BenchError {
-    /// A node did not answer as it should.
+    /// An RPC call failed.
     #[error("{0}")]
     Rpc(#[from] ClientError),
-    /// A node's process is gone.
+    /// A node's process has exited or cannot be inspected.
     #[error("node {node}: {why}")]
     Process {
-        /// Which node.
+        /// The node's name.
         node: String,
-        /// What the kernel said.
+        /// The underlying OS error.
         why: std::io::Error,
     },
-    /// The load would expire before the end.
+    /// The presigned transactions would expire before the run ends.
     #[error(
         "the load would take {needed:?}, and transactions of this network live {lifetime:?}: choose a shorter time"
     )]
     TooLong {
-        /// Signing, warm-up and window.
+        /// The time needed for signing, warm-up, measurement and draining.
         needed: Duration,
-        /// What genesis allows.
+        /// The maximum transaction lifetime in genesis.
         lifetime: Duration,
     },
-    /// Nothing was committed.
+    /// No transaction committed during the window.
     #[error("nothing was committed in the whole window; {refused} submissions failed, the last with: {last}")]
     NothingCommitted {
-        /// Submissions that failed.
+        /// The number of failed submissions.
         refused: u64,
-        /// The last failure.
+        /// The last error.
         last: String,
     },
-    /// A call that should have had a result.
+    /// A measured call failed.
     #[error("{method}: {why}")]
     Calls {
-        /// Which method.
+        /// The method's name.
         method: &'static str,
-        /// What came instead.
+        /// The error.
         why: String,
     },
-    /// The keys that a load writes could not be written beforehand.
+    /// Preloading the keys failed or timed out.
     #[error("{keys} keys were not written within {within:?}; the last failure: {last}. Choose fewer --keys")]
     Preload {
-        /// How many.
+        /// The number of keys in the failed step.
         keys: u64,
-        /// The time there was.
+        /// The time allowed for the step.
         within: Duration,
-        /// The last failure.
+        /// The last error.
         last: String,
     },
-    /// No group holds keys.
+    /// The genesis has no shards.
     #[error("genesis has no group that holds keys")]
     NoGroups,
-    /// There is no node to load.
+    /// The plan lists no nodes.
     #[error("a benchmark needs at least one running node")]
     NoNodes,
 }

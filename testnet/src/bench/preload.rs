@@ -1,4 +1,4 @@
-//! Keys written before a load, many in a transaction, so that a network is measured with a state of some size.
+//! Bulk preloading of keys, so that a benchmark runs against a state of a given size.
 
 use super::driver::Driver;
 use super::submission::Following;
@@ -14,21 +14,22 @@ use witan_ledger::SlotMap;
 use witan_rpc::{Client, GenesisView};
 use witan_types::{Account, ChainId, GroupId, Op, SecretKey, Transaction, Wire as _, sha256};
 
-/// The most puts in a transaction, and about the most bytes of all of them.
+/// The maximum number of puts per transaction, and their approximate maximum total size.
 const PUTS: usize = 100;
 const BYTES: usize = 32 * 1024;
-/// Transactions in a submission: as hex they fit into a request.
+/// The number of transactions per submission, small enough to fit in a request when hex-encoded.
 const BATCH: usize = 10;
-/// The time to commit that is aimed for.
+/// The target commit latency.
 const TARGET: Duration = Duration::from_millis(500);
-/// Keys that are signed and written at a time: transactions expire, and a slow machine takes minutes for a million.
+/// The number of keys signed and written per step. Signing all at once would let transactions
+/// expire, since a slow machine needs minutes for a million keys.
 const STEP: usize = 100_000;
-/// How long a step may take.
+/// The timeout of one step.
 const WITHIN: Duration = Duration::from_secs(90);
-/// How long its transactions live, in milliseconds.
+/// The transaction lifetime, in milliseconds.
 const LIFETIME_MS: u64 = 110_000;
 
-/// Writes so many keys of the load, with values as large as the load's.
+/// Writes the first `keys` load keys, with values of the same size as the load's.
 pub(super) async fn write(
     plan: &BenchPlan,
     clients: &[Client],
@@ -61,7 +62,7 @@ async fn write_step(
     }
 }
 
-/// Transactions that write these keys, each in one group.
+/// Signs single-shard transactions that write these keys.
 fn sign(plan: &BenchPlan, chain: ChainId, slots: &SlotMap, keys: Range<u64>) -> Vec<Prepared> {
     let seed = plan.seed.to_le_bytes();
     let signer = SecretKey::from_seed(sha256(&[b"witan preload", &seed]).0);

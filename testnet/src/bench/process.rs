@@ -1,16 +1,17 @@
-//! What the kernel knows of a process: processor time and memory.
+//! A process's CPU time and memory use, read from `/proc`.
 
 use std::fs;
 use std::io;
 use std::time::Duration;
 
-/// Clock ticks in a second in `/proc`: the `USER_HZ` of the Linux interface, 100 on every architecture Witan runs on.
+/// The clock tick rate in `/proc`: Linux's `USER_HZ`, which is 100 on every architecture that Witan
+/// supports.
 const TICKS_PER_SECOND: u64 = 100;
 
-/// Processor time that a process has used so far, in user and kernel mode, all threads. Steps of 10 ms.
+/// Returns the user and system CPU time of all of a process's threads, at 10 ms resolution.
 ///
 /// # Errors
-/// If there is no such process.
+/// Fails if the process does not exist.
 pub fn cpu_time(pid: u32) -> io::Result<Duration> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
     let ticks =
@@ -18,17 +19,17 @@ pub fn cpu_time(pid: u32) -> io::Result<Duration> {
     Ok(Duration::from_millis(ticks * (1000 / TICKS_PER_SECOND)))
 }
 
-/// The most memory that a process has had resident, in bytes.
+/// Returns a process's peak resident set size, in bytes.
 ///
 /// # Errors
-/// If there is no such process.
+/// Fails if the process does not exist.
 pub fn peak_resident_bytes(pid: u32) -> io::Result<u64> {
     let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
     parse_status(&status).ok_or_else(|| io::Error::other(format!("/proc/{pid}/status has no VmHWM")))
 }
 
-/// Fields 14 and 15 of `proc_pid_stat(5)`. The second field is a name in brackets that may hold anything, so counting
-/// starts after its last bracket.
+/// Sums fields 14 and 15 (`utime` and `stime`) of `proc_pid_stat(5)`. Field 2 is a parenthesized
+/// name that may contain anything, so counting starts after the last closing parenthesis.
 fn parse_stat(stat: &str) -> Option<u64> {
     let (_, rest) = stat.rsplit_once(')')?;
     let mut fields = rest.split_whitespace().skip(11);

@@ -1,106 +1,110 @@
-//! What a benchmark came to.
+//! The report of the main benchmark.
 
 use serde::Serialize;
 use std::fmt;
 use witan_types::{EngineKind, FaultModel};
 
-/// The figures of one run. The names of the fields are those of `witan bench --json`.
+/// The results of one run. Its field names are those of `witan bench --json`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct BenchReport {
-    /// The engine of the loaded groups.
+    /// The consensus engine of the shards.
     pub engine: EngineKind,
-    /// What its members may do wrong.
+    /// The engine's fault model.
     pub faults: FaultModel,
-    /// The groups that share the keys and the load.
+    /// The number of shards.
     pub shards: usize,
-    /// Validators that ran, each in every group.
+    /// The number of running validators, each a member of every group.
     pub nodes: usize,
-    /// Processor cores of the machine.
+    /// The number of CPU cores.
     pub cores: usize,
-    /// Length of the measured window, after the warm-up.
+    /// The length of the measurement window, which excludes the warm-up.
     pub seconds: f64,
-    /// Transactions committed in the window.
+    /// The number of transactions committed in the window.
     pub transactions: u64,
-    /// Transactions committed a second.
+    /// Committed transactions per second.
     pub tx_per_s: f64,
-    /// The same in submissions a second.
+    /// The throughput in submissions per second.
     pub requests_per_s: f64,
-    /// From just before submission, or in an open loop from when it was due, until the client had read the block with the
-    /// transaction or its answer: the median.
+    /// The median latency from submission (in an open loop, from the scheduled time) until the
+    /// client saw the commit in a block or a response.
     pub p50_ms: f64,
-    /// The same, 95 of 100.
+    /// The 95th percentile latency.
     pub p95_ms: f64,
-    /// The same, 99 of 100.
+    /// The 99th percentile latency.
     pub p99_ms: f64,
-    /// The same, the longest.
+    /// The maximum latency.
     pub max_ms: f64,
-    /// Processor time of all nodes a committed transaction, in microseconds.
+    /// The CPU time of all nodes per committed transaction, in microseconds.
     pub cpu_us_per_tx: f64,
-    /// Processor time of the client a committed transaction.
+    /// The client's CPU time per committed transaction, in microseconds.
     pub client_cpu_us_per_tx: f64,
-    /// Both together.
+    /// The sum of node and client CPU time per committed transaction.
     pub total_cpu_us_per_tx: f64,
-    /// The most resident memory of any node, in megabytes (10^6 bytes).
+    /// The highest peak resident set size of any node, in megabytes (10^6 bytes).
     pub rss_mb: f64,
-    /// The same of each node.
+    /// The peak resident set size of each node.
     pub rss_mb_per_node: Vec<f64>,
-    /// The cheapest verification of a signature in batches of 256, in microseconds on one core, measured before and
-    /// after the load.
+    /// The minimum time to verify one signature in batches of 256, in microseconds on one core,
+    /// measured before and after the load.
     pub verify_us: f64,
-    /// `tx_per_s` divided by what the machine could do if nodes did nothing but verify each signature once, batched:
-    /// cores / (nodes x `verify_us`).
+    /// `tx_per_s` as a fraction of the verification limit, cores / (nodes x `verify_us`): the
+    /// throughput if each node did nothing but batch-verify every signature once.
     pub share_of_limit: f64,
-    /// Bytes of a signed transaction.
+    /// The size of each signed transaction.
     pub tx_bytes: usize,
-    /// Keys that were written before the load, which then writes these; none if the load begins without.
+    /// The number of preloaded keys that the load overwrites; `None` without preloading.
     pub keys: Option<u64>,
-    /// Transactions in a submission.
+    /// The number of transactions per submission.
     pub batch: usize,
-    /// Submissions under way at the end of the window.
+    /// The number of submissions in flight at the end of the window.
     pub in_flight: usize,
-    /// Times that a mempool had no room.
+    /// The number of retries caused by backpressure.
     pub mempool_full: u64,
-    /// Submissions that failed otherwise.
+    /// The number of submissions that failed for other reasons.
     pub failed: u64,
-    /// Accepted transactions that were not committed within the time granted after the window.
+    /// The number of submitted transactions still uncommitted at the end of the drain period.
     pub lost: u64,
-    /// Whether the signed load ran out before the time did, which ended the window early.
+    /// Whether the presigned transactions ran out, which ended the window early.
     pub load_ran_out: bool,
-    /// Of an open loop.
+    /// The additional results of an open-loop run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub offered: Option<Offered>,
 }
 
-/// What an open loop offered, and whether the network kept up with it.
+/// The offered load of an open-loop run, and whether the network sustained it.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Offered {
-    /// Transactions a second.
+    /// The offered rate, in transactions per second.
     pub rate: u64,
-    /// Transactions that were due in the window. Times to commit are those of all that nodes took in; what was lost counts until the end.
+    /// The number of transactions scheduled in the window. Latencies cover all that nodes accepted;
+    /// one that never committed counts until the end of the run.
     pub transactions: u64,
-    /// Whether 99 of 100 of the rate, less one submission, were committed within the window.
+    /// Whether 99% of the scheduled transactions, less one submission, committed within the window.
     pub held: bool,
-    /// The most that the client was late with a submission, in milliseconds. It is part of the times to commit.
+    /// The client's longest delay in sending a submission, in milliseconds. Latencies include it.
     pub sent_late_ms: f64,
-    /// The longest time without a commit while something waited for one, in milliseconds; before the kill, if there was one.
+    /// The longest time without a commit while transactions were pending, in milliseconds. If
+    /// validators were killed, this covers only the time before.
     pub stall_ms: f64,
-    /// The same after validators were killed.
+    /// The stalls after validators were killed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub killed: Option<AfterKill>,
 }
 
-/// What happened after validators were killed (SIGKILL) in the middle of the window.
+/// The stalls after validators were killed with SIGKILL in the middle of the window.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct AfterKill {
-    /// How many were killed.
+    /// The number of validators killed.
     pub nodes: usize,
-    /// The longest time without a commit in the two seconds after the kill, with the first view changes, in milliseconds.
+    /// The longest stall in the two seconds after the kill, which include the first view changes,
+    /// in milliseconds.
     pub stall_ms: f64,
-    /// The longest one from then on, in milliseconds.
+    /// The longest stall after those two seconds, in milliseconds.
     pub stall_later_ms: f64,
 }
 
-/// The most transactions a second that `cores` could verify for `nodes` validators, at `verify_us` microseconds each.
+/// Returns the throughput at which `cores` are fully occupied verifying each signature on `nodes`
+/// validators, at `verify_us` microseconds each.
 #[expect(clippy::cast_precision_loss, reason = "small counts")]
 pub(super) fn limit_tx_per_s(cores: usize, nodes: usize, verify_us: f64) -> f64 {
     cores as f64 / (nodes.max(1) as f64 * verify_us.max(f64::MIN_POSITIVE) * 1e-6)
@@ -182,7 +186,8 @@ mod tests {
 
     #[test]
     fn the_limit_is_what_all_cores_could_verify_for_all_nodes() {
-        // Two cores, four nodes, 20 microseconds: 100,000 verifications a second, each transaction needs four.
+        // Two cores at 20 microseconds verify 100,000 signatures per second, and four nodes verify
+        // each one.
         assert!((limit_tx_per_s(2, 4, 20.0) - 25_000.0).abs() < 1e-6);
     }
 }

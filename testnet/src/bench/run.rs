@@ -1,4 +1,4 @@
-//! One run: sign, load, measure, wait for what is still under way.
+//! The main benchmark run: sign, warm up, measure and drain.
 
 use super::driver::{DRAIN, Driver, Event, Usage, latencies};
 use super::report::{AfterKill, BenchReport, Offered, limit_tx_per_s};
@@ -14,72 +14,75 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use witan_rpc::Client;
 use witan_types::{EngineKind, GroupId};
 
-/// The most transactions that are signed beforehand.
+/// The maximum number of presigned transactions.
 const MAX_PREPARED: usize = 3_000_000;
-/// The share of the physical limit that the signed load suffices for.
+/// The fraction of the verification limit that the presigned load can sustain.
 const SUPPLIED_SHARE: f64 = 0.75;
-/// The most single transactions a second that the signed load suffices for.
+/// The highest rate of unbatched transactions that the presigned load can sustain.
 const SUPPLIED_SINGLES_PER_S: f64 = 20_000.0;
-/// Signatures a core makes in a second, at the least: to foresee how long signing takes.
+/// A conservative signing rate per core per second, used to estimate the signing time.
 const SIGNATURES_PER_CORE: usize = 15_000;
-/// An open loop submits at least this often in a second, unless a batch is one transaction.
+/// The minimum submission rate of an open loop, unless batches are already single transactions.
 const SUBMISSIONS_PER_S: u64 = 20;
-/// After a kill the time of the first view changes: stalls in it are told apart from later ones.
+/// The period after a kill that covers the first view changes. Its stalls are reported separately.
 const FIRST_VIEW_CHANGES: Duration = Duration::from_secs(2);
-/// The share of the offered transactions that is committed within the window where the rate is held.
+/// The fraction of offered transactions that must commit within the window for the rate to count as
+/// sustained.
 const HELD_SHARE: f64 = 0.99;
 
 /// A running validator.
 #[derive(Clone, Debug)]
 pub struct BenchNode {
-    /// Its name.
+    /// The node's name.
     pub name: String,
-    /// Its RPC address.
+    /// The node's RPC URL.
     pub rpc: String,
-    /// Its process.
+    /// The node's process id.
     pub pid: u32,
 }
 
-/// What decides when the next submission goes out.
+/// The policy that paces submissions.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Offer {
-    /// A closed loop: as many batches under way as keep the median time to commit near this.
+    /// A closed loop that adapts the number of in-flight batches to keep the median commit latency
+    /// near this target.
     Target(Duration),
-    /// A closed loop: so many clients, each with one request outstanding.
+    /// A closed loop with this many clients, each with one request in flight.
     Clients(usize),
-    /// An open loop: so many transactions a second, whatever becomes of those before.
+    /// An open loop at a fixed rate, regardless of responses.
     Rate {
-        /// Transactions a second.
+        /// The offered rate, in transactions per second.
         per_second: u64,
-        /// In the middle of the window so many of the nodes are killed, the last ones first.
+        /// The number of nodes, from the end of the list, to kill in the middle of the window.
         kill: usize,
     },
 }
 
-/// What to run.
+/// The parameters of the main benchmark.
 #[derive(Clone, Debug)]
 pub struct BenchPlan {
-    /// The validators that run.
+    /// The running validators.
     pub nodes: Vec<BenchNode>,
-    /// Before the window, so that it measures a network at work.
+    /// The unmeasured time before the window, in which the network reaches a steady state.
     pub warm_up: Duration,
-    /// What is measured.
+    /// The length of the measurement window.
     pub window: Duration,
-    /// When the next submission goes out.
+    /// The pacing policy.
     pub offer: Offer,
-    /// Transactions in a submission; as fits the offer if not given.
+    /// The number of transactions per submission. The default depends on `offer`.
     pub batch: Option<usize>,
-    /// Bytes of a signed transaction.
+    /// The size of each signed transaction.
     pub tx_bytes: usize,
-    /// So many keys are written before the load, which then writes these; otherwise it writes
-    /// [`LOAD_KEYS`](crate::load::presign::LOAD_KEYS) that are not there before.
+    /// The number of keys to preload, which the load then overwrites. With `None`, the load writes
+    /// [`LOAD_KEYS`](crate::load::presign::LOAD_KEYS) keys that do not exist beforehand.
     pub keys: Option<u64>,
-    /// The same seed signs the same load.
+    /// The seed that determines the generated transactions.
     pub seed: u64,
 }
 
 impl BenchPlan {
-    /// Transactions in a submission. A rate that is low goes in smaller ones, so that they don't come in bursts.
+    /// Returns the number of transactions per submission. Low rates use smaller batches to avoid
+    /// bursts.
     pub(super) fn batch(&self) -> usize {
         let fitting = match self.offer {
             Offer::Target(_) => BATCH,
@@ -91,7 +94,7 @@ impl BenchPlan {
         self.batch.unwrap_or(fitting).clamp(1, BATCH)
     }
 
-    /// How many transactions to sign.
+    /// Returns the number of transactions to presign.
     fn supply(&self, cores: usize, verify_us: f64) -> usize {
         let time = self.warm_up + self.window;
         let limit = limit_tx_per_s(cores, self.nodes.len(), verify_us) * SUPPLIED_SHARE;
@@ -113,10 +116,10 @@ impl BenchPlan {
     }
 }
 
-/// Runs the benchmark; `tell` hears what happens.
+/// Runs the benchmark, passing progress messages to `tell`.
 ///
 /// # Errors
-/// If a node is gone, or nothing commits.
+/// Fails if a node exits, the presigned load would expire during the run, or nothing commits.
 pub async fn run(plan: &BenchPlan, tell: &mut dyn FnMut(&str)) -> Result<BenchReport, BenchError> {
     let first = plan.nodes.first().ok_or(BenchError::NoNodes)?;
     let clients: Vec<Client> =
@@ -143,7 +146,7 @@ pub async fn run(plan: &BenchPlan, tell: &mut dyn FnMut(&str)) -> Result<BenchRe
         preload::write(plan, &clients, &genesis, keys).await?;
         load.layout = Layout::Scattered(keys);
     }
-    // A little under the limit, as block time may lag behind this clock.
+    // Stay below the lifetime limit, since block time may lag behind this clock.
     load.expires_at_ms = unix_ms() + u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX) * 9 / 10;
     tell(&format!("signing {} transactions", load.count));
     let prepared = presign(&load);
@@ -160,11 +163,11 @@ pub async fn run(plan: &BenchPlan, tell: &mut dyn FnMut(&str)) -> Result<BenchRe
     measured.report(plan, (engine, groups.len()), cores, before_us.min(after_us))
 }
 
-/// What was measured.
+/// The raw measurements of a run.
 pub(super) struct Measured {
     pub(super) from: Usage,
     pub(super) to: Usage,
-    /// Transactions committed in the window.
+    /// The number of transactions committed in the window.
     pub(super) committed: u64,
     pub(super) latencies_us: Histogram<u64>,
     pub(super) resident_bytes: Vec<u64>,
@@ -174,11 +177,11 @@ pub(super) struct Measured {
     pub(super) last_failure: String,
     pub(super) lost: u64,
     pub(super) load_ran_out: bool,
-    /// Of an open loop.
+    /// The additional results of an open-loop run.
     pub(super) offered: Option<Offered>,
 }
 
-/// Loads in batches and measures.
+/// Runs a batched load and measures it.
 async fn measure(
     plan: &BenchPlan,
     (clients, load): (Vec<Client>, Vec<Prepared>),
@@ -223,7 +226,7 @@ async fn closed_loop(
     Ok(Measured { latencies_us, ..measured })
 }
 
-/// A load of which each batch goes out when it is due.
+/// The state of an open-loop run.
 struct OpenLoop<'a> {
     plan: &'a BenchPlan,
     schedule: Schedule,
@@ -257,7 +260,7 @@ impl OpenLoop<'_> {
         driver.count_lost();
         let (late, stalls) = (driver.late, driver.stalls.over(Instant::now()));
         let measured = Measured { in_flight, ..Measured::of(driver, (from, to), committed)? };
-        // By the clock: what was refused, or never sent because nothing was left, was due all the same.
+        // Count by the schedule, so that rejected and unsent transactions are included.
         let transactions = self.schedule.count(self.plan.window);
         #[expect(clippy::cast_precision_loss, reason = "figures for people")]
         let held = (committed as f64 + self.plan.batch() as f64) >= transactions as f64 * HELD_SHARE;
@@ -283,7 +286,7 @@ impl OpenLoop<'_> {
 }
 
 impl Measured {
-    /// What a driver knows when all is over.
+    /// Collects the measurements from a finished driver.
     fn of(driver: Driver<'_>, (from, to): (Usage, Usage), committed: u64) -> Result<Measured, BenchError> {
         Ok(Measured {
             from,

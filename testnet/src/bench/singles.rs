@@ -1,5 +1,5 @@
-//! Clients that submit one transaction each and wait until it is committed, one request after another on a connection of their
-//! own.
+//! The unbatched closed loop: each client has its own connection and waits for one transaction to
+//! commit before it submits the next.
 
 use super::calls::{Connection, Transport};
 use super::driver::{latencies, resident_bytes, usage};
@@ -13,23 +13,24 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use witan_rpc::encoding::write_hex;
 
-/// What an answer holds that a transaction is committed, that a node has no room for it, or another error.
+/// The substrings that identify a commit, a full mempool and an error in a response.
 const COMMITTED: &str = "\"status\":\"committed\"";
 const FULL: &str = "\"MEMPOOL_FULL\"";
 const ERROR: &str = "\"error\":";
-/// How long a client waits before it tries again where there was no room.
+/// The delay before retrying after a full mempool.
 const RETRY_AFTER: Duration = Duration::from_millis(5);
 
-/// What one client saw in the window.
+/// One client's measurements.
 struct Seen {
-    /// A list: a histogram for each of hundreds of clients would crowd the processor's cache.
+    /// A plain list, because one histogram for each of hundreds of clients would crowd the CPU
+    /// cache.
     latencies_us: Vec<u64>,
     mempool_full: u64,
     failed: u64,
     last_failure: Option<String>,
 }
 
-/// The requests, taken by whichever client is free.
+/// The queue of requests that all clients share.
 struct Requests {
     bodies: Vec<Vec<u8>>,
     taken: AtomicUsize,
@@ -54,7 +55,8 @@ impl Requests {
     }
 }
 
-/// Lets `clients` of them load the nodes in turn, and measures what is answered within the window.
+/// Runs `clients` clients, assigned to nodes round-robin, and measures the responses within the
+/// window.
 pub(super) async fn measure(
     plan: &BenchPlan,
     clients: usize,
@@ -107,7 +109,7 @@ fn failed(error: &dyn std::error::Error) -> BenchError {
     BenchError::Calls { method: "tx_submit", why: error.to_string() }
 }
 
-/// One request after another until `end`; what is answered from `begin` on counts.
+/// Sends sequential requests until `end`, recording the latencies of commits from `begin` on.
 async fn one_after_another(
     mut connection: Connection,
     requests: Arc<Requests>,

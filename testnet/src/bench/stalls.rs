@@ -1,11 +1,11 @@
-//! How long a network stands still: the longest time without a commit while something waited for one.
+//! Stall tracking: the longest time without a commit while transactions were pending.
 
 use std::time::{Duration, Instant};
 
-/// The longest such time of each phase of a run. One that spans two phases counts in the later.
+/// The longest stall in each phase of a run. A stall that spans two phases counts in the later one.
 #[derive(Debug)]
 pub(super) struct Stalls {
-    /// Since when nothing was committed that could have been.
+    /// The start of the current stall, if transactions are pending.
     waiting_since: Option<Instant>,
     longest: Vec<Duration>,
 }
@@ -15,23 +15,23 @@ impl Stalls {
         Stalls { waiting_since: None, longest: vec![Duration::ZERO] }
     }
 
-    /// Something is due at this moment.
+    /// Records that a transaction became pending at `at`.
     pub(super) fn due(&mut self, at: Instant) {
         self.waiting_since.get_or_insert(at);
     }
 
-    /// Something was committed; whether something else still waits.
+    /// Records a commit. `waiting` is whether other transactions are still pending.
     pub(super) fn committed(&mut self, seen: Instant, waiting: bool) {
         self.look(seen);
         self.waiting_since = waiting.then_some(seen);
     }
 
-    /// A new phase begins, and what is waited for goes on.
+    /// Starts a new phase. A stall in progress carries over.
     pub(super) fn next_phase(&mut self) {
         self.longest.push(Duration::ZERO);
     }
 
-    /// The run is over: the longest time of each phase.
+    /// Returns the longest stall of each phase at the end of the run.
     pub(super) fn over(&mut self, now: Instant) -> Vec<Duration> {
         self.look(now);
         self.longest.clone()
@@ -55,7 +55,7 @@ mod tests {
         stalls.due(start);
         stalls.committed(start + ms(20), true);
         stalls.committed(start + ms(50), false);
-        // Nothing waits for a second.
+        // Nothing is pending for one second.
         stalls.due(start + ms(1_050));
         stalls.due(start + ms(1_060));
         stalls.next_phase();

@@ -1,4 +1,4 @@
-//! How the load's transactions reach the nodes, and how their commits are seen.
+//! Batch submission, and the block subscription that observes commits.
 
 use super::driver::Event;
 use std::time::{Duration, Instant};
@@ -14,15 +14,16 @@ use witan_rpc::{
 };
 use witan_types::TxId;
 
-/// How long after a subscription failed it is taken up again.
+/// The delay before resuming a failed subscription.
 const FOLLOW_AGAIN: Duration = Duration::from_millis(50);
-/// How long one that is alone may take until it is committed.
+/// The commit timeout of a transaction submitted on its own.
 const ALONE_WITHIN: Duration = Duration::from_secs(15);
 
 type Items = Vec<Result<(TxId, TransactionState), ClientError>>;
 
-/// Submits a batch to the first of these nodes that answers; what finds no room goes again, with the same bytes, when the node says.
-/// One transaction alone is submitted by `tx_submit`, whose answer tells that it is committed.
+/// Submits a batch to the first node that responds. Transactions that meet backpressure are resent
+/// unchanged after the suggested delay. A single transaction uses `tx_submit`, whose response
+/// reports the commit.
 pub(super) async fn submit(
     mut nodes: Vec<Client>,
     batch: usize,
@@ -81,7 +82,8 @@ async fn submit_alone(
     Ok(vec![Ok((status.tx_id, status.status))])
 }
 
-/// The transactions that found no room, when to try them again, and how many were refused with a last reason.
+/// Returns the transactions to retry, the retry delay, and the number rejected with the last
+/// reason.
 fn sort_out(batch: &[Vec<u8>], items: Items) -> (Vec<Vec<u8>>, Duration, Option<(usize, String)>) {
     let (mut full, mut after, mut failure) = (Vec::new(), Duration::ZERO, None);
     for (bytes, item) in batch.iter().zip(items) {
@@ -102,7 +104,7 @@ fn sort_out(batch: &[Vec<u8>], items: Items) -> (Vec<Vec<u8>>, Duration, Option<
     (full, after, failure)
 }
 
-/// How long to wait, if the error says that there is no room now.
+/// Returns the retry delay if the error signals backpressure.
 fn full_for(error: &ClientError) -> Option<Duration> {
     match error.rpc() {
         Some(RpcError::MempoolFull { retry_after_ms } | RpcError::RateLimited { retry_after_ms }) => {
@@ -112,11 +114,11 @@ fn full_for(error: &ClientError) -> Option<Duration> {
     }
 }
 
-/// Tells which transactions are in blocks, until it is dropped.
+/// A block subscription that reports committed transactions until it is dropped.
 pub(super) struct Following(AbortHandle);
 
 impl Following {
-    /// Subscribes to what all groups of the node at `rpc` decide from now on.
+    /// Subscribes to new blocks of all groups on the node at `rpc`.
     pub(super) async fn start(rpc: &str, events: &UnboundedSender<Event>) -> Result<Following, ClientError> {
         let request =
             SubscribeBlocks { group: None, since: None, txs: Some(TransactionDetail::Ids), encoding: None };
@@ -134,7 +136,7 @@ impl Drop for Following {
 async fn follow(mut blocks: witan_rpc::Following<SubscribeBlocks>, events: UnboundedSender<Event>) {
     while let Some(news) = blocks.next().await.transpose() {
         let Ok(BlockNews::Block(followed)) = news else {
-            // It goes on where it stood.
+            // The subscription resumes from its last position.
             sleep(FOLLOW_AGAIN).await;
             continue;
         };

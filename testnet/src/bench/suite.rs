@@ -1,54 +1,55 @@
-//! Several measurements of one invocation, to be compared: engines side by side, and each with validators that are dead
-//! from the start. Machines differ and change with the hour, so what counts are the ratios.
+//! Comparison of several runs of one invocation: engines side by side, with and without failed
+//! validators. Absolute figures vary between machines and over time, so the ratios matter most.
 
 use super::BenchReport;
 use serde::Serialize;
 use std::fmt;
 
-/// One engine as measured with all validators and, if that was asked for, with some of them never started.
+/// The results for one engine, with all validators and optionally with some failed.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct EngineRun {
-    /// With all validators.
+    /// The run with all validators.
     #[serde(flatten)]
     pub report: BenchReport,
-    /// Throughput relative to the first engine's, where there are several.
+    /// The throughput relative to the first engine's, if there are several.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub relative: Option<f64>,
-    /// Validators that the second measurement did without; 0 if there was none.
+    /// The number of validators never started in the degraded run; 0 if there was no such run.
     pub dead: usize,
-    /// The second measurement.
+    /// The degraded run.
     #[serde(flatten)]
     pub without: Option<WithDead>,
-    /// The full load, of which a share was offered.
+    /// The saturation run, if the offered rate was set as a fraction of its throughput.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub full: Option<BenchReport>,
-    /// The same load offered once more while validators are killed in the middle.
+    /// A repeat of the offered load in which validators are killed midway.
     #[serde(flatten)]
     pub killed: Option<WithKilled>,
 }
 
-/// What is left while validators are dead.
+/// The results of a run in which some validators never started.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct WithDead {
-    /// The share of the throughput that is kept.
+    /// The throughput as a fraction of the fault-free run's.
     pub kept: f64,
-    /// The 99th of 100 times to commit, in milliseconds.
+    /// The 99th percentile commit latency, in milliseconds.
     pub p99_dead_ms: f64,
-    /// All figures; `nodes` counts those that ran.
+    /// The full report. Its `nodes` counts only the running validators.
     pub with_dead: BenchReport,
 }
 
-/// What is left when validators are killed in the middle of an offered load.
+/// The results of an open-loop run in which validators were killed midway.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct WithKilled {
-    /// The share of the throughput that is kept.
+    /// The throughput as a fraction of the fault-free run's.
     pub kept_killed: f64,
-    /// All figures; `offered.killed` has the stalls.
+    /// The full report. Its `offered.killed` has the stalls.
     pub with_killed: BenchReport,
 }
 
 impl EngineRun {
-    /// What was measured with all validators and with `dead` of them never started.
+    /// Combines a fault-free run with an optional degraded run, given as (validators never started,
+    /// report).
     pub fn new(report: BenchReport, with_dead: Option<(usize, BenchReport)>) -> EngineRun {
         let dead = with_dead.as_ref().map_or(0, |(dead, _)| *dead);
         let without = with_dead.map(|(_, other)| WithDead {
@@ -59,7 +60,7 @@ impl EngineRun {
         EngineRun { report, relative: None, dead, without, full: None, killed: None }
     }
 
-    /// Adds what was measured while validators were killed.
+    /// Adds the run in which validators were killed.
     pub fn with_killed(&mut self, with_killed: BenchReport) {
         let kept_killed = with_killed.tx_per_s / self.report.tx_per_s;
         self.killed = Some(WithKilled { kept_killed, with_killed });
@@ -89,15 +90,15 @@ impl fmt::Display for EngineRun {
     }
 }
 
-/// Engines and numbers of groups side by side.
+/// A comparison of engines and shard counts.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Suite {
-    /// In the order in which they ran.
+    /// The runs in execution order.
     pub runs: Vec<EngineRun>,
 }
 
 impl Suite {
-    /// Compares each with the first.
+    /// Creates a suite, computing each run's throughput relative to the first.
     pub fn new(mut runs: Vec<EngineRun>) -> Suite {
         let first = runs.first().map_or(f64::NAN, |run| run.report.tx_per_s);
         for run in &mut runs {
@@ -106,7 +107,7 @@ impl Suite {
         Suite { runs }
     }
 
-    /// The headings of [`Suite::rows`].
+    /// Returns the column headings for [`Suite::rows`].
     pub fn headings(&self) -> Vec<&'static str> {
         let mut headings = vec![
             "ENGINE",
@@ -127,7 +128,8 @@ impl Suite {
         headings
     }
 
-    /// One row a measurement: processor time is that of all nodes, memory the largest node's, the share that of the limit.
+    /// Returns one table row per run. CPU time is summed over nodes, memory is the largest node's,
+    /// and the share is relative to the verification limit.
     pub fn rows(&self) -> Vec<Vec<String>> {
         self.runs.iter().map(EngineRun::row).collect()
     }

@@ -1,18 +1,21 @@
-//! What verifying a signature costs at the least here: the physical limit that throughput is measured against.
+//! The minimum cost of signature verification on this machine, which sets an upper bound on
+//! throughput.
 
 use crate::load::Prepared;
 use ed25519_zebra::{VerificationKeyBytes, batch};
 use std::time::{Duration, Instant};
 use witan_types::{Scheme, Signed, SignedTransaction, Wire as _};
 
-/// Signatures in a batch.
+/// The number of signatures per batch.
 pub const BATCH: usize = 256;
-/// Batches that each way of verifying is given: enough for the fastest to have run undisturbed.
+/// The number of timed batches per verifier, enough for the fastest to run without interference.
 const ROUNDS: usize = 100;
 
-/// The least time a signature, in microseconds, on one core in batches of [`BATCH`], over Witan's own batch check
-/// and ed25519-zebra's; `None` without transactions. The signatures are the load's own, so that the limit is that of
-/// this load.
+/// Returns the minimum verification time per signature, in microseconds on one core in batches of
+/// [`BATCH`].
+///
+/// It takes the faster of Witan's batch verifier and ed25519-zebra's, on the load's own signatures
+/// so that the bound applies to that load. Returns `None` for an empty load.
 pub fn cheapest_verify_us(load: &[Prepared]) -> Option<f64> {
     let decode = |prepared: &Prepared| SignedTransaction::decode(&prepared.bytes).ok();
     let items: Vec<Signed> =
@@ -23,7 +26,7 @@ pub fn cheapest_verify_us(load: &[Prepared]) -> Option<f64> {
     Some(fastest.as_secs_f64() * 1e6 / f64::from(count))
 }
 
-/// How long a check took, if it held.
+/// Returns the duration of `check`, if it succeeded.
 fn timed(check: impl Fn() -> bool) -> Option<Duration> {
     let start = Instant::now();
     check().then(|| start.elapsed())

@@ -1,4 +1,4 @@
-//! A connection that calls a server as cheaply as can be, so that what is measured is the server.
+//! A minimal RPC client, so that measurements reflect the server's cost rather than the client's.
 
 use soketto::handshake::{Client as Handshake, ServerResponse};
 use std::io;
@@ -7,17 +7,16 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio_util::compat::{Compat, TokioAsyncReadCompatExt as _};
 
-/// The most bytes of an answer.
+/// The maximum response size.
 const MAX_ANSWER: usize = 16 * 1024 * 1024;
-/// What an HTTP answer's length stands after.
+/// The header that precedes an HTTP response's length.
 const CONTENT_LENGTH: &[u8] = b"content-length:";
 
-/// How calls travel.
+/// An RPC transport.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(in crate::bench) enum Transport {
-    /// HTTP, one connection for many calls.
+    /// HTTP with keep-alive.
     Http,
-    /// WebSocket.
     WebSocket,
 }
 
@@ -32,14 +31,14 @@ impl Transport {
     }
 }
 
-/// An open connection, one call at a time.
+/// An open connection with one call in flight at a time.
 pub(in crate::bench) enum Connection {
     Http(Http),
     WebSocket(Box<WebSocket>),
 }
 
 impl Connection {
-    /// Connects, from the address `from` if there is one.
+    /// Connects to `address`, binding to the source address `from` if given.
     pub(in crate::bench) async fn open(
         transport: Transport,
         address: SocketAddr,
@@ -57,7 +56,7 @@ impl Connection {
         })
     }
 
-    /// Sends a request's body, and gives the answer's.
+    /// Sends a request body and returns the response body.
     pub(in crate::bench) async fn call(&mut self, body: &[u8]) -> io::Result<&[u8]> {
         match self {
             Connection::Http(http) => http.call(body).await,
@@ -113,12 +112,12 @@ impl Http {
     }
 }
 
-/// In either case.
+/// Finds a byte string, ignoring ASCII case.
 fn find(bytes: &[u8], wanted: &[u8]) -> Option<usize> {
     bytes.windows(wanted.len()).position(|part| part.eq_ignore_ascii_case(wanted))
 }
 
-/// The length that an HTTP answer's head names.
+/// Parses `Content-Length` from HTTP response headers.
 fn content_length(head: &[u8]) -> io::Result<usize> {
     let value = find(head, CONTENT_LENGTH).and_then(|place| head.get(place + CONTENT_LENGTH.len()..));
     let line = value.and_then(|value| value.split(|byte| *byte == b'\r').next());

@@ -1,5 +1,15 @@
-//! What single calls cost: throughput and times of a few methods against one node, over HTTP with kept connections and over
-//! WebSocket, beside a plain server's method that does nothing, in turn within one run.
+//! The RPC benchmark: throughput and latency of individual methods on one node.
+//!
+//! It measures `state_get` with two value sizes, `tx_submit` and `tx_submitBatch`, over HTTP with
+//! keep-alive and over WebSocket. Each connection has one call in flight, and transactions are
+//! signed before timing starts.
+//!
+//! The baseline is [`no_op`], a bare server whose only method does nothing. Every round measures
+//! the baseline and then each method, so that both see the same machine conditions. The node's
+//! mempools drain between measurements.
+//!
+//! [`CallsReport`] gives each method's median rate over the rounds, its ratio to the baseline and
+//! its latency percentiles.
 
 mod connection;
 pub mod no_op;
@@ -22,37 +32,37 @@ use witan_rpc::encoding::write_hex;
 use witan_rpc::{Client, Wait};
 use witan_types::{Account, ChainId, Key, Op, SecretKey, Transaction, sha256};
 
-/// The keys that are read, each with the bytes of its value.
+/// The keys to read, each with its value size.
 const SHORT: (&str, usize) = ("bench/short", 32);
 const LONG: (&str, usize) = ("bench/long", 256);
-/// Bytes of a signed transaction.
+/// The size of each signed transaction.
 const BYTES: usize = 256;
-/// Transactions in a batch.
+/// The number of transactions per batch.
 const BATCH: usize = 100;
-/// The most single submissions signed for a round, and the most batches.
+/// The numbers of single submissions and of batches signed per measurement.
 const SUBMISSIONS: usize = 8_000;
 const BATCHES: usize = 300;
-/// How long transactions of the load live, in milliseconds.
+/// The transaction lifetime, in milliseconds.
 const LIFETIME_MS: u64 = 90_000;
-/// How often a node is asked whether it has work left.
+/// The polling interval while mempools drain.
 const SETTLE_INTERVAL: Duration = Duration::from_millis(20);
-/// The slowest call that is told apart, in microseconds.
+/// The histogram's upper bound, in microseconds.
 const SLOWEST_US: u64 = 60_000_000;
 
-/// What to measure.
+/// The parameters of the RPC benchmark.
 #[derive(Clone, Debug)]
 pub struct CallsPlan {
-    /// The node's address.
+    /// The node's RPC address.
     pub node: SocketAddr,
-    /// The address of the plain server.
+    /// The address of the baseline server.
     pub no_op: SocketAddr,
-    /// Connections that call at the same time, each one call after another.
+    /// The number of concurrent connections, each with one call in flight.
     pub connections: usize,
-    /// How long each method is called in a round.
+    /// The time spent on each method per round.
     pub window: Duration,
-    /// How many rounds.
+    /// The number of rounds.
     pub rounds: usize,
-    /// The same seed signs the same transactions.
+    /// The seed that determines the generated transactions.
     pub seed: u64,
 }
 
@@ -81,10 +91,10 @@ impl Method {
     }
 }
 
-/// Measures every method over every transport, round after round.
+/// Measures every method over every transport in each round.
 ///
 /// # Errors
-/// If a server does not answer, or answers with an error.
+/// Fails if a server does not respond or returns an error.
 pub async fn run_calls(plan: &CallsPlan) -> Result<CallsReport, BenchError> {
     let client = Client::new(&format!("http://{}", plan.node))?;
     let genesis = client.genesis().await?;
@@ -107,7 +117,7 @@ pub async fn run_calls(plan: &CallsPlan) -> Result<CallsReport, BenchError> {
     Ok(report)
 }
 
-/// Waits until the node has nothing left to do of what was measured last, so that what comes next is measured alone.
+/// Waits for the node's mempools to drain, so that one measurement does not affect the next.
 async fn settle(client: &Client) -> Result<(), BenchError> {
     while client.mempools(None).await?.iter().any(|mempool| mempool.transactions > 0) {
         tokio::time::sleep(SETTLE_INTERVAL).await;
@@ -115,7 +125,7 @@ async fn settle(client: &Client) -> Result<(), BenchError> {
     Ok(())
 }
 
-/// Puts the values that are read.
+/// Writes the values that the read methods fetch.
 async fn write_values(client: &Client, chain: ChainId, seed: u64) -> Result<(), BenchError> {
     let key = SecretKey::from_seed(sha256(&[b"witan calls", &seed.to_le_bytes()]).0);
     let transaction = Transaction {
@@ -130,10 +140,10 @@ async fn write_values(client: &Client, chain: ChainId, seed: u64) -> Result<(), 
     Ok(())
 }
 
-/// The bodies of requests.
+/// A generator of request bodies.
 struct Bodies<'a> {
     plan: &'a CallsPlan,
-    /// Transactions signed so far: the next ones differ.
+    /// The number of transactions signed so far, which varies the seed of the next ones.
     signed: u64,
     chain: ChainId,
 }
@@ -175,9 +185,9 @@ impl Bodies<'_> {
 /// The requests of one measurement, shared by its connections.
 struct Calls {
     bodies: Vec<Vec<u8>>,
-    /// How many were taken.
+    /// The number of requests handed out.
     taken: AtomicUsize,
-    /// Whether the first one is sent over and over.
+    /// Whether to repeat the first request indefinitely.
     again: bool,
 }
 
@@ -196,7 +206,7 @@ impl Calls {
     }
 }
 
-/// Calls one method on all connections until the time is over or there is nothing left to send.
+/// Calls one method on all connections until the window ends or the requests run out.
 async fn measure(
     plan: &CallsPlan,
     transport: Transport,
@@ -220,7 +230,7 @@ async fn measure(
     Ok(Round { times, seconds: started.elapsed().as_secs_f64() })
 }
 
-/// One call after another on one connection; how long each took, in microseconds.
+/// Makes sequential calls on one connection and returns their latencies in microseconds.
 async fn call_until(
     mut connection: Connection,
     calls: Arc<Calls>,
@@ -240,5 +250,5 @@ async fn call_until(
     Ok(times)
 }
 
-/// What every answer with a result holds.
+/// The bytes that mark a successful response.
 const RESULT: &[u8] = b"\"result\":";

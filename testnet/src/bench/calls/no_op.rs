@@ -1,13 +1,14 @@
-//! A plain server with one method that does nothing: what the library alone costs.
+//! A baseline server with one empty method, which measures the overhead of the RPC library.
 
 use jsonrpsee::server::{RpcModule, Server};
 use std::io;
 use std::net::SocketAddr;
 
-/// A server of `no_op` that answers null. It runs until the runtime ends.
+/// Starts a server whose `no_op` method returns null, and returns its address. It runs until the
+/// runtime shuts down.
 ///
 /// # Errors
-/// If there is no free port.
+/// Fails if no port is free.
 pub async fn serve() -> io::Result<SocketAddr> {
     let server = Server::builder().build(SocketAddr::from(([127, 0, 0, 1], 0))).await?;
     let address = server.local_addr()?;

@@ -1,14 +1,14 @@
-//! What calls came to.
+//! The report of the RPC benchmark.
 
 use hdrhistogram::Histogram;
 use serde::Serialize;
 use std::fmt;
 
-/// One method over one transport in one round.
+/// The measurement of one method over one transport in one round.
 pub(super) struct Round {
-    /// How long each call took, in microseconds.
+    /// The call latencies, in microseconds.
     pub(super) times: Histogram<u64>,
-    /// How long the round took.
+    /// The duration of the measurement.
     pub(super) seconds: f64,
 }
 
@@ -19,32 +19,33 @@ impl Round {
     }
 }
 
-/// Every method over every transport. The names of the fields are those of `witan bench --calls --json`.
+/// The results for every method and transport. Its field names are those of
+/// `witan bench --calls --json`.
 #[derive(Debug, Serialize)]
 pub struct CallsReport {
-    /// Connections that called at the same time, each one call after another.
+    /// The number of concurrent connections, each with one call in flight.
     pub connections: usize,
-    /// How many rounds: figures are the medians of them.
+    /// The number of rounds.
     pub rounds: usize,
-    /// One a method and transport.
+    /// One entry per method and transport.
     pub methods: Vec<MethodFigures>,
 }
 
-/// One method over one transport.
+/// The results for one method over one transport.
 #[derive(Debug, Serialize)]
 pub struct MethodFigures {
-    /// Its name.
+    /// The method's name.
     pub method: &'static str,
     /// `HTTP` or `WebSocket`.
     pub transport: &'static str,
-    /// Calls a second: the median of the rounds.
+    /// Calls per second, as the median over the rounds.
     pub calls_per_s: f64,
-    /// How long a call took, in microseconds: the median of all calls of all rounds.
+    /// The median latency over all calls of all rounds, in microseconds.
     pub p50_us: u64,
-    /// The same, 99 of 100.
+    /// The 99th percentile latency.
     pub p99_us: u64,
-    /// Calls a second divided by those of the method that does nothing, over the same transport in the same round: the
-    /// median of the rounds.
+    /// The call rate relative to the no-op baseline on the same transport in the same round, as the
+    /// median over the rounds.
     pub of_no_op: f64,
     #[serde(skip)]
     rates: Vec<f64>,
@@ -59,7 +60,7 @@ impl CallsReport {
         CallsReport { connections, rounds, methods: Vec::new() }
     }
 
-    /// Takes in a round. In each the method that does nothing comes first.
+    /// Adds a measurement. In each round, the no-op baseline must be added first.
     pub(super) fn add(&mut self, method: &'static str, transport: &'static str, round: Round) {
         let rate = round.per_s();
         let plain = self.methods.iter().find(|known| known.transport == transport);
@@ -102,7 +103,7 @@ impl MethodFigures {
     fn take(&mut self, rate: f64, ratio: f64, round: &Round) {
         self.rates.push(rate);
         self.ratios.push(ratio);
-        // Both have the same bounds.
+        // Adding cannot fail, since both histograms have the same bounds.
         self.times.add(&round.times).unwrap_or_default();
         self.calls_per_s = median(&self.rates);
         self.of_no_op = median(&self.ratios);
