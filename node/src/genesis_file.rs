@@ -1,13 +1,14 @@
 //! Reading and validation of a genesis file.
 
 use crate::error::NodeError;
-use crate::home::MAX_GENESIS_BYTES;
 use std::fs::File;
 use std::ops::Range;
 use std::path::Path;
 use witan_input::{Document, InputError};
 use witan_types::Genesis;
 
+/// The most bytes of a genesis file.
+pub const MAX_GENESIS_BYTES: u64 = 64 * 1024 * 1024;
 /// Unix times in seconds from 1973 on. As milliseconds they are before March 1973.
 const SECONDS: Range<u64> = 100_000_000..100_000_000_000;
 /// Unix times in microseconds from 1973 on. As milliseconds they are after the year 5000.

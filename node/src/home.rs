@@ -8,7 +8,7 @@
 //! data/                the databases, the lock that keeps a second process out, and the owner's socket
 //! ```
 
-pub use crate::genesis_file::read_genesis;
+pub use crate::genesis_file::{MAX_GENESIS_BYTES, read_genesis};
 
 use crate::config::{Config, Overrides};
 use crate::error::NodeError;
@@ -19,9 +19,6 @@ use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use witan_rpc::server::Token;
 use witan_types::{Genesis, NodeId, SecretKey};
-
-/// The most bytes of a genesis file.
-pub const MAX_GENESIS_BYTES: u64 = 64 * 1024 * 1024;
 
 /// A node's folder.
 #[derive(Debug, Clone, PartialEq, Eq)]

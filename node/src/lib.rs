@@ -1,41 +1,56 @@
-//! The event loop that hosts the replicas, with all that surrounds it: home, configuration, keys, the disk's writers,
-//! the judges of incoming messages, and the answers to users.
+//! A Witan node: it connects the pure replicas of `witan-replica` to RocksDB, libp2p and JSON-RPC.
+//!
+//! One thread, the event loop, owns the replica of every group that the node hosts. Worker threads verify peer messages and
+//! client signatures before the loop sees them. The loop steps a replica and hands its effects to the network and to two disk
+//! writers, whose acknowledgements come back as events. RPC threads read the ledger directly, so a slow client never delays
+//! consensus.
+//!
+//! Each module depends only on those below it:
+//!
+//! | Module | Responsibility |
+//! |---|---|
+//! | `run` | startup, wiring and shutdown |
+//! | `api` | answers to clients, the owner and peers |
+//! | `ingress` | verification of incoming messages and transactions |
+//! | `remote` | proved reads and forwarded transactions for groups hosted elsewhere |
+//! | `runtime` | the event loop, disk writers and outgoing messages |
+//! | `chaos` | fault injection on devnets |
+//! | `health` | disk latency, progress and metrics |
+//! | `os` | clock, signals, thread priorities and logging |
+//! | [`home`], [`genesis_file`], [`keys`], [`config`] | the files of a node |
+//!
+//! A program runs a node from a home that `witan init` has made:
+//!
+//! ```no_run
+//! use std::path::Path;
+//! use witan_node::config::Overrides;
+//! use witan_node::keys::PasswordSource;
+//!
+//! let mut overrides = Overrides::default();
+//! overrides.set("rpc.listen", "127.0.0.1:9001");
+//! // Returns after SIGTERM or Ctrl-C.
+//! witan_node::run(Path::new("witan-home"), &overrides, &PasswordSource::choose(None))?;
+//! # Ok::<(), witan_node::NodeError>(())
+//! ```
 
-mod admin;
-mod backend;
-mod batch_queue;
-mod client_signatures;
-mod clock;
+mod api;
+mod chaos;
 pub mod config;
-mod disk;
-mod epoch_view;
 mod error;
-mod event_loop;
-mod faults;
 pub mod genesis_file;
-mod groups;
+mod health;
 pub mod home;
-mod inbound;
+mod ingress;
 pub mod keys;
-mod limits;
-mod logging;
-mod metrics;
-mod priority;
-mod progress;
-mod readiness_log;
-mod rehearsal;
-mod remote_groups;
+mod os;
+mod remote;
 mod run;
-mod shared;
-mod shortage;
-mod signals;
-mod signatures;
-mod signing_records;
-mod submission;
-mod timers;
+mod runtime;
 mod wire;
-mod writers;
 
-pub use epoch_view::epoch_view;
+pub use api::epoch_view::epoch_view;
 pub use error::NodeError;
 pub use run::run;
+
+/// The epoch that genesis starts.
+const FIRST_EPOCH: witan_types::Epoch = witan_types::Epoch(1);

@@ -1,30 +1,33 @@
 //! A node's life: open what is on disk, start the threads, serve until told to stop, stop in order.
 
-use crate::admin::NodeAdmin;
-use crate::backend::{
+use crate::api::admin::NodeAdmin;
+use crate::api::backend::{
     CostlyReads, LocksSeen, MAX_STRICT_READS, NodeBackend, StrictRead, serve_strict_reads, trials,
 };
-use crate::client_signatures::{self, ClientJudge};
+use crate::api::peer_queries;
+use crate::api::readiness_log;
+use crate::chaos::faults::Faults;
+use crate::chaos::injector::Injector;
 use crate::config::{Config, Overrides};
-use crate::disk::DiskWatch;
 use crate::error::NodeError;
-use crate::event_loop::{Command, EventLoop};
-use crate::faults::Faults;
-use crate::groups::{self, Opening, mempool_limits};
+use crate::health::disk::DiskWatch;
+use crate::health::metrics::{self, accused};
 use crate::home::{DataLock, Home, Keys};
-use crate::inbound::{self, Judge};
+use crate::ingress::client_signatures::{self, ClientJudge};
+use crate::ingress::inbound::{self, Judge};
+use crate::ingress::signatures::Signatures;
 use crate::keys::{Access, PasswordSource};
-use crate::limits::connections_of_users;
-use crate::logging;
-use crate::metrics::{self, accused};
-use crate::priority::{self, give_way};
-use crate::readiness_log;
-use crate::rehearsal::Liar;
-use crate::remote_groups::{Elsewhere, answering};
-use crate::shared::Shared;
-use crate::signals::Signals;
-use crate::signatures::Signatures;
-use crate::writers::Writers;
+use crate::os::limits::connections_of_users;
+use crate::os::logging;
+use crate::os::priority::{self, give_way};
+use crate::os::signals::Signals;
+use crate::remote::Elsewhere;
+use crate::runtime::Command;
+use crate::runtime::event_loop::EventLoop;
+use crate::runtime::groups::{self, Opening, mempool_limits};
+use crate::runtime::outbound::Outbound;
+use crate::runtime::shared::Shared;
+use crate::runtime::writers::Writers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
@@ -136,15 +139,11 @@ impl Starting<'_> {
         let signatures = Arc::new(Signatures::default());
         let disk = Arc::new(DiskWatch::default());
         let writers = self.start_writers(&storage, &disk, &commands)?;
-        let event_loop = EventLoop::new(
-            self.keys.node_id(),
-            self.members(),
-            network.clone(),
-            writers,
-            Arc::clone(&shared),
-            self.validator()?.and_then(|(_, key)| Liar::new(self.genesis, key)),
-        );
-        let (asked, questions) = tokio::sync::mpsc::channel(answering::MAX_WAITING);
+        let key = self.validator()?.map(|(_, key)| key);
+        let injector = Injector::new(Arc::clone(&shared.script), self.genesis, key);
+        let outbound = Outbound::new(self.keys.node_id(), self.members(), network.clone(), injector);
+        let event_loop = EventLoop::new(outbound, writers, Arc::clone(&shared));
+        let (asked, questions) = tokio::sync::mpsc::channel(peer_queries::MAX_WAITING);
         let mut judge = Judge {
             verifiers: Arc::default(),
             signatures: Arc::clone(&signatures),
@@ -171,7 +170,7 @@ impl Starting<'_> {
         rpc_runtime.spawn(serve_strict_reads(Arc::clone(&backend), strict));
         let elsewhere = Arc::clone(&backend.elsewhere);
         rpc_runtime.spawn(async move { elsewhere.see_through().await });
-        rpc_runtime.spawn(answering::serve(Arc::clone(&backend), network.clone(), questions));
+        rpc_runtime.spawn(peer_queries::serve(Arc::clone(&backend), network.clone(), questions));
         rpc_runtime.spawn(readiness_log::tell_changes(Arc::clone(&backend)));
         self.start_admin(&rpc_runtime, &backend);
         let proxies = self.config.rpc.trusted_proxies.clone();
@@ -329,7 +328,12 @@ impl Starting<'_> {
             costly: CostlyReads::new(),
             locks_seen: LocksSeen::default(),
             trials: trials(),
-            faults: Arc::new(Faults::new(Arc::clone(shared), Arc::clone(&disk), judge.network.clone())),
+            faults: Arc::new(Faults::new(
+                shared.clock.clone(),
+                Arc::clone(&shared.script),
+                Arc::clone(&disk),
+                judge.network.clone(),
+            )),
             disk,
         })
     }

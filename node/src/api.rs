@@ -1,0 +1,7 @@
+//! The node's answers to clients, to its owner, and to peers that query a group they do not host.
+
+pub(crate) mod admin;
+pub(crate) mod backend;
+pub(crate) mod epoch_view;
+pub(crate) mod peer_queries;
+pub(crate) mod readiness_log;

@@ -1,0 +1,263 @@
+//! What is wrong with this node itself.
+
+use super::super::situation::{GroupSituation, Situation};
+use super::super::words::{by_count, listed, seconds};
+use super::{Found, grave, noted};
+use std::time::Duration;
+
+/// What clocks may seem to differ beyond the drift that genesis allows, since messages take their time; milliseconds.
+const CLOCK_NOISE_MS: u64 = 1_000;
+/// A disk whose syncs take so long is slow: several time-outs of a view may pass while one block becomes durable.
+const SLOW_SYNC: Duration = Duration::from_millis(500);
+/// Fewer syncs than these tell nothing yet, unless one hangs.
+const MIN_SYNCS: usize = 3;
+/// A sync that is under way for so long hangs.
+const HUNG_SYNC: Duration = Duration::from_secs(2);
+/// A full mempool counts against the node once no block has emptied it for so long.
+const FULL_FOR: Duration = Duration::from_secs(5);
+
+/// It starts, stops or hangs.
+pub(super) fn life(situation: &Situation, found: &mut Vec<Found>) {
+    let me = situation.node.as_str();
+    if !situation.live {
+        let text = format!("{me}'s event loop has not turned for 5 seconds.");
+        found.push(grave(
+            "STALLED",
+            None,
+            &[me],
+            text,
+            format!("Look at {me}'s disk and processor, then restart it."),
+        ));
+    }
+    if situation.stopping {
+        let text = format!("{me} is stopping: it was told to.");
+        found.push(grave("STOPPING", None, &[me], text, "Start it again when it is wanted.".to_owned()));
+    } else if situation.groups.is_empty() {
+        let text = format!("{me} is starting: no group is open yet.");
+        found.push(grave("STARTING", None, &[me], text, "Wait a moment.".to_owned()));
+    }
+}
+
+/// It has another chain than a quorum.
+pub(super) fn forked(situation: &Situation, found: &mut Vec<Found>) {
+    let me = situation.node.as_str();
+    for group in situation.groups.iter().filter(|group| group.contradicted) {
+        let text = format!(
+            "{me} stands at block {} of group {}, and a quorum has sealed a block that does not follow it: two chains were sealed.",
+            group.height, group.group
+        );
+        let fix = "Stop writing, and compare the members with `witan testnet check`: some forgot their votes, as after a restored \
+                   data/consensus, or lie. \"A forked chain\" in docs/operating.md tells what can be saved."
+            .to_owned();
+        found.push(grave("FORKED", Some(group.group), &[me], text, fix));
+    }
+}
+
+/// It is a member of groups in which it does not vote.
+pub(super) fn vote(situation: &Situation, found: &mut Vec<Found>) {
+    let me = situation.node.as_str();
+    if !situation.groups.iter().any(GroupSituation::lacks_own_vote) {
+        return;
+    }
+    let (text, fix) = if situation.voting_paused {
+        (
+            format!("{me} does not vote: its owner paused that."),
+            format!("admin_resumeVoting on {me}'s admin socket lets it vote again."),
+        )
+    } else if situation.groups.iter().any(|group| group.waits_for_disk) {
+        (
+            format!("{me} does not vote: its disk is too slow for what the others decide."),
+            format!(
+                "Look at what else writes to {me}'s disk, and at the disk itself: it votes again once that has caught up."
+            ),
+        )
+    } else {
+        (
+            format!(
+                "{me} does not vote: it lacks what it needs to know of its own votes, or blocks that its ledger had."
+            ),
+            format!(
+                "{me}'s log says at its start which, and when it votes again; docs/operating.md tells what leads there."
+            ),
+        )
+    };
+    // It serves reads and transactions as before.
+    found.push(noted("NOT_VOTING", None, &[me], text, fix));
+}
+
+/// Clocks differ: this node's is off if it differs from the median of all, else whichever differs.
+pub(super) fn clock(situation: &Situation, found: &mut Vec<Found>) {
+    let limit = situation.max_drift_ms.saturating_add(CLOCK_NOISE_MS);
+    let median = median_ahead(&situation.clocks);
+    let me = situation.node.as_str();
+    let fix = |who: &str| {
+        format!(
+            "Synchronize {who}'s clock (NTP): a voter holds its vote back while its clock is over {} ms behind a block's time.",
+            situation.max_drift_ms
+        )
+    };
+    if median.unsigned_abs() > limit {
+        let others: Vec<&str> = situation.clocks.iter().map(|(name, _)| name.as_str()).collect();
+        let way = if median < 0 { "ahead of" } else { "behind" };
+        let text =
+            format!("{me}'s clock is {} {way} those of {}.", seconds(median.unsigned_abs()), listed(&others));
+        found.push(grave("CLOCK_SKEW", None, &[me], text, fix(me)));
+        return;
+    }
+    for (name, ahead) in situation.clocks.iter().filter(|(_, ahead)| ahead.unsigned_abs() > limit) {
+        let way = if *ahead < 0 { "behind" } else { "ahead of" };
+        let text = format!("{name}'s clock is {} {way} {me}'s.", seconds(ahead.unsigned_abs()));
+        found.push(noted("CLOCK_SKEW", None, &[name], text, fix(name)));
+    }
+}
+
+/// How far the median of all clocks is ahead of this node's, its own included. Of two in the middle it is the one nearer to this node's,
+/// so that a single clock that is off never makes another node's look so.
+fn median_ahead(others: &[(String, i64)]) -> i64 {
+    let mut ahead: Vec<i64> = others.iter().map(|(_, ahead)| *ahead).chain([0]).collect();
+    ahead.sort_unstable();
+    let middle = [(ahead.len() - 1) / 2, ahead.len() / 2].map(|place| ahead.get(place).copied().unwrap_or(0));
+    middle.into_iter().min_by_key(|ahead| ahead.unsigned_abs()).unwrap_or(0)
+}
+
+/// Blocks are of a later time than it is here, though this clock is like the others'. Transactions expire by block time, so those of
+/// a later expiry go on as before, if the network lets them live for so long.
+pub(super) fn block_time(situation: &Situation, found: &mut Vec<Found>) {
+    let me = situation.node.as_str();
+    if let Some(group) = expires_everything(situation) {
+        let text = format!(
+            "The newest block of group {} is {} ahead of {me}'s clock, and a transaction lives for at most {}: every new one is \
+             refused as expired.",
+            group.group,
+            seconds(group.ahead_ms),
+            seconds(situation.max_tx_lifetime_ms)
+        );
+        let fix = "Synchronize the clocks (NTP). If they are right now, most of them were ahead before, or the timeMs of genesis is in \
+                   the future: block time never goes back, so wait until the clocks have caught up with it."
+            .to_owned();
+        return found.push(grave("CLOCK_SKEW", Some(group.group), &[me], text, fix));
+    }
+    let limit = situation.max_drift_ms.saturating_add(CLOCK_NOISE_MS);
+    let ahead = situation.groups.iter().max_by_key(|group| group.ahead_ms);
+    let Some(group) = ahead.filter(|group| group.ahead_ms > limit) else { return };
+    if found.iter().any(|found| found.finding.reason == "CLOCK_SKEW") {
+        return;
+    }
+    let text = format!(
+        "The newest block of group {} is {} ahead of {me}'s clock: transactions that expire before it are refused.",
+        group.group,
+        seconds(group.ahead_ms)
+    );
+    let fix = "Synchronize the clocks (NTP). If they are right now, most of them were ahead before, or the timeMs of genesis is in the \
+               future: transactions with a later expiry commit."
+        .to_owned();
+    found.push(noted("CLOCK_SKEW", Some(group.group), &[me], text, fix));
+}
+
+/// A group whose block time leads the validators' median clock by a transaction's whole lifetime, so that no expiry that a
+/// client derives from its clock is accepted. The median keeps one wrong clock, this node's included, from causing this.
+pub(in crate::api::backend::explain) fn expires_everything(situation: &Situation) -> Option<&GroupSituation> {
+    let median = median_ahead(&situation.clocks);
+    let limit = situation.max_tx_lifetime_ms.max(situation.max_drift_ms.saturating_add(CLOCK_NOISE_MS));
+    let group = situation.groups.iter().max_by_key(|group| group.ahead_ms)?;
+    (group.ahead_ms.saturating_sub(median.max(0).unsigned_abs()) >= limit).then_some(group)
+}
+
+/// It is catching up.
+pub(super) fn syncing(situation: &Situation, found: &mut Vec<Found>) {
+    let me = situation.node.as_str();
+    for (group, behind) in situation.groups.iter().filter_map(|group| Some((group, group.behind()?))) {
+        let sources = group.members.iter().filter(|member| member.reached && !member.is_me);
+        let sources: Vec<&str> = sources.map(|member| member.name.as_str()).collect();
+        let text = format!(
+            "{me} is catching up: it has sealed block {} of {} in group {}, and fetches the other {behind} from {}.",
+            group.sealed,
+            group.sealed_elsewhere,
+            group.group,
+            listed(&sources)
+        );
+        let fix = match group.sealed_a_second.filter(|speed| *speed > 0) {
+            Some(speed) => format!(
+                "Wait: at {speed} blocks a second, as lately, that takes {} and what comes meanwhile; reads answer with the height they were made at.",
+                seconds(behind.saturating_mul(1000) / speed)
+            ),
+            None => "Wait; reads answer with the height they were made at.".to_owned(),
+        };
+        found.push(grave("SYNCING", Some(group.group), &[me], text, fix));
+    }
+}
+
+/// A mempool is full. While blocks empty it that is pressure, which clients are told; else it is a stall.
+pub(super) fn mempool(situation: &Situation, found: &mut Vec<Found>) {
+    let me = situation.node.as_str();
+    for group in situation.groups.iter().filter(|group| group.mempool.is_full()) {
+        let fill = group.mempool;
+        let text = format!(
+            "{me}'s mempool of group {} is full: {} of {} transactions wait, {} of {} bytes, and new ones are refused.",
+            group.group, fill.transactions, fill.max_transactions, fill.bytes, fill.max_bytes
+        );
+        let (name, group_id) = ("MEMPOOL_FULL", Some(group.group));
+        found.push(if !group.has_quorum() || group.stalled >= FULL_FOR {
+            let fix = format!("It empties once group {} makes blocks again.", group.group);
+            grave(name, group_id, &[me], text, fix)
+        } else {
+            let fix = format!(
+                "Send less, or raise mempool.max_transactions and mempool.max_bytes in {me}'s config.toml."
+            );
+            noted(name, group_id, &[me], text, fix)
+        });
+    }
+}
+
+/// The consensus log's syncs are slow: nothing is lost, and all wait.
+pub(super) fn disk(situation: &Situation, found: &mut Vec<Found>) {
+    let (me, disk) = (situation.node.as_str(), situation.disk);
+    let ms = |time: Duration| seconds(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
+    let is_slow = disk.syncs >= MIN_SYNCS && disk.median >= SLOW_SYNC;
+    let hangs = disk.under_way.filter(|since| *since >= HUNG_SYNC);
+    let text = match hangs {
+        Some(since) => {
+            format!("{me}'s disk is slow: a sync of its consensus log is under way for {}.", ms(since))
+        }
+        None if is_slow => format!(
+            "{me}'s disk is slow: of the last {} syncs of its consensus log half took {} or more, the longest {}.",
+            disk.syncs,
+            ms(disk.median),
+            ms(disk.longest)
+        ),
+        None => return,
+    };
+    let fix = format!(
+        "Look at what else writes to {me}'s disk, and at the disk itself: no vote leaves before it is synced."
+    );
+    found.push(noted("SLOW_DISK", None, &[me], text, fix));
+}
+
+/// Faults were staged on purpose.
+pub(super) fn faults(situation: &Situation, found: &mut Vec<Found>) {
+    if situation.faults.is_empty() {
+        return;
+    }
+    let me = situation.node.as_str();
+    let count = situation.faults.len();
+    let text = format!(
+        "{me} has {count} {} staged: {}.",
+        by_count(count, "fault", "faults"),
+        situation.faults.join("; ")
+    );
+    found.push(noted(
+        "FAULT",
+        None,
+        &[me],
+        text,
+        format!(
+            "`witan testnet fault heal` ends {}, as does fault_clear on {me}.",
+            by_count(count, "it", "them")
+        ),
+    ));
+}
+
+/// The time for which a group has waited, for people.
+pub(super) fn waited(group: &GroupSituation) -> String {
+    seconds(u64::try_from(group.stalled.as_millis()).unwrap_or(u64::MAX))
+}

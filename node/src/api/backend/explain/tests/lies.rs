@@ -1,0 +1,38 @@
+//! Lies: validators that were caught are named, and so is a chain that they forked.
+
+use super::*;
+use crate::api::backend::explain::collect::accused;
+use crate::api::backend::fixtures::{evidence_of, genesis};
+
+#[test]
+fn a_validator_that_was_caught_is_named_with_its_newest_lie_and_the_node_stays_ready() {
+    let hour = 3_600_000;
+    let evidence = [
+        evidence_of(0, "two votes in a round", hour),
+        evidence_of(1, "two results of one block", 2 * hour),
+        evidence_of(0, "two proposals in a round", 3 * hour),
+    ];
+    let caught = Situation { accused: accused(&genesis(), evidence.to_vec(), 6 * hour), ..well() };
+    check([(
+        caught.clone(),
+        true,
+        &["ACCUSED", "ACCUSED"],
+        "n2 signed what no honest validator signs: two proposals in a round, in group 1, 3 hours ago. `witan chain evidence`, \
+         asked of n0, shows both messages.",
+    )]);
+    let named: Vec<Vec<String>> = explain(&caught).findings.into_iter().map(|found| found.nodes).collect();
+    assert_eq!(named, [["n2"], ["n3"]]);
+}
+
+#[test]
+fn a_node_whose_chain_a_quorum_contradicts_is_not_ready() {
+    let mut forked = well();
+    forked.groups[1].contradicted = true;
+    forked.groups[1].stalled = Duration::from_secs(42);
+    check([(
+        forked,
+        false,
+        &["FORKED"],
+        "n0 stands at block 12 of group 1, and a quorum has sealed a block that does not follow it: two chains were sealed.",
+    )]);
+}

@@ -1,0 +1,335 @@
+//! Transactions: submitting, waiting, looking up.
+
+use super::{NodeBackend, RETRY_AFTER_MS, stopping};
+use crate::runtime::Command;
+use crate::runtime::shared::End;
+use crate::runtime::submission::{Answer, Refused, Routed, Submission, Submitted};
+use futures::future::{join_all, maybe_done, select};
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::sync::mpsc::TrySendError;
+use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+use witan_ledger::execute::groups_of;
+use witan_ledger::{Origin, Store as _};
+use witan_replica::Admission;
+use witan_rpc::parameter::Wait;
+use witan_rpc::view::{TransactionState, TxStatusView};
+use witan_rpc::{Rejection, RpcError};
+use witan_types::{GroupId, Height, IdentifiedTransaction, SignedTransaction, TxId};
+
+/// How long members of groups elsewhere are waited for to take a batch in.
+const SUBMIT_WITHIN: Duration = Duration::from_secs(3);
+
+/// What becomes of a transaction that is submitted, or why it was not taken.
+type Admitted = Result<Admission, RpcError>;
+
+/// Transactions by who takes them in, each with its place among those that came together.
+type ByGroup = BTreeMap<GroupId, Vec<(usize, IdentifiedTransaction)>>;
+
+impl NodeBackend {
+    /// What few wait for is boxed: else each request would carry the memory for it.
+    pub(super) async fn submit_and_wait(
+        &self,
+        origin: Origin,
+        tx: SignedTransaction,
+        wait: Wait,
+        timeout: Duration,
+    ) -> Result<TxStatusView, RpcError> {
+        let deadline = Instant::now() + timeout;
+        let (group, pooled) = self.route(tx.into())?;
+        if self.elsewhere.has(group) {
+            admission_in(self.send_off(origin, [(group, pooled.clone())])?.answers().await.pop())?;
+            return Ok(Box::pin(self.submit_elsewhere(group, pooled, wait, deadline)).await?.status);
+        }
+        if wait == Wait::Accepted {
+            return self.status_after(pooled.id(), self.send_off(origin, [(group, pooled)])?).await;
+        }
+        let status = self.submit_until_final(origin, (group, pooled), deadline).await?;
+        match wait {
+            Wait::Accepted | Wait::Committed => Ok(status),
+            Wait::Sealed => self.wait_sealed(status, deadline).await,
+            Wait::Applied => {
+                let status = Box::pin(self.wait_applied(status, deadline)).await?;
+                let is_over = wait.is_over(status.status, status.sealed, status.applied);
+                if is_over { Ok(status) } else { self.wait_sealed(status, deadline).await }
+            }
+        }
+    }
+
+    pub(super) async fn submit_all(
+        &self,
+        origin: Origin,
+        txs: Vec<SignedTransaction>,
+    ) -> Vec<Result<TxStatusView, RpcError>> {
+        let count = txs.len();
+        let answered = async {
+            let routed = IdentifiedTransaction::each(txs).into_iter().map(|pooled| self.route(pooled));
+            let routed: Vec<Routed> = routed.collect::<Result<_, _>>()?;
+            let admissions = self.admit(origin, &routed).await?;
+            let status = |((_, pooled), admitted): (&Routed, Admitted)| self.admitted(pooled.id(), admitted?);
+            Ok(routed.iter().zip(admissions).map(status).collect())
+        };
+        answered.await.unwrap_or_else(|error| vec![Err(error); count])
+    }
+
+    /// Where too many are on their way there is no room for more.
+    fn send_off(
+        &self,
+        origin: Origin,
+        transactions: impl IntoIterator<Item = Routed>,
+    ) -> Result<Submitted, RpcError> {
+        self.client_judge
+            .submit(origin, transactions)
+            .ok_or(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })
+    }
+
+    /// How a transaction that was sent off alone stands once its group has answered.
+    async fn status_after(&self, id: TxId, submitted: Submitted) -> Result<TxStatusView, RpcError> {
+        self.admitted(id, admission_in(submitted.answers().await.pop())?)
+    }
+
+    /// Hands transactions to their groups, here or elsewhere. One answer each, in order.
+    async fn admit(&self, origin: Origin, transactions: &[Routed]) -> Result<Vec<Admitted>, RpcError> {
+        let mut here = self.send_off(origin, transactions.iter().cloned())?.answers().await.into_iter();
+        let (mut elsewhere, mut answers) = (ByGroup::new(), BTreeMap::new());
+        for (place, (group, pooled)) in transactions.iter().enumerate() {
+            match admission_in(here.next()) {
+                Ok(_) if self.elsewhere.has(*group) => {
+                    elsewhere.entry(*group).or_default().push((place, pooled.clone()))
+                }
+                admitted => answers.extend([(place, admitted)]),
+            }
+        }
+        let submit = |group: GroupId, list: Vec<IdentifiedTransaction>| async move {
+            let count = list.len();
+            // They are kept, and handed over again: whoever waits need not wait for silent members.
+            let submit = self.elsewhere.submit(group, list);
+            let admitted = tokio::time::timeout(SUBMIT_WITHIN, submit).await.unwrap_or_default();
+            Ok(admitted.into_iter().chain(std::iter::repeat(Admission::Pending)).take(count).collect())
+        };
+        answers.extend(hand_over(elsewhere, submit).await);
+        Ok(answers.into_values().collect())
+    }
+
+    fn route(&self, pooled: IdentifiedTransaction) -> Result<Routed, RpcError> {
+        Ok((self.coordinator_of(&pooled)?, pooled))
+    }
+
+    /// The group that takes a transaction in: that of its first key, which coordinates it if it spans groups.
+    pub(super) fn coordinator_of(&self, pooled: &IdentifiedTransaction) -> Result<GroupId, RpcError> {
+        let group = groups_of(&pooled.transaction, |key| self.group_of(key)).next();
+        group.ok_or_else(|| RpcError::internal("a transaction of no group"))
+    }
+
+    /// Hands transactions that are judged already to the loop. A loop that is behind is a mempool that is full.
+    pub(crate) async fn admit_to(
+        &self,
+        origin: Origin,
+        group: GroupId,
+        transactions: Vec<IdentifiedTransaction>,
+    ) -> Result<Vec<Admission>, RpcError> {
+        let count = transactions.len();
+        let (submission, submitted) =
+            Submission::new(transactions.into_iter().map(|pooled| Ok((group, pooled))).collect(), None);
+        match self.commands.try_send(Command::Submit(vec![submission.with_origin(origin)])) {
+            Ok(()) => {
+                let mut answers = submitted.answers().await.into_iter();
+                (0..count).map(|_| admission_in(answers.next())).collect()
+            }
+            Err(TrySendError::Full(_)) => Err(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS }),
+            Err(TrySendError::Disconnected(_)) => Err(stopping()),
+        }
+    }
+
+    pub(super) fn admitted(&self, id: TxId, admission: Admission) -> Result<TxStatusView, RpcError> {
+        match admission {
+            Admission::Pending => Ok(accepted(id)),
+            // In a block, perhaps not flushed yet: then it is as good as accepted.
+            Admission::Started | Admission::Final(_) => Ok(self.traced(&id).unwrap_or_else(|| accepted(id))),
+            Admission::Expired => after_its_time(id, self.shared.has_expired(&id)),
+            Admission::ExpiryTooFar(latest) => Err(RpcError::rejected(
+                Rejection::ExpiryTooFar,
+                format!("expiresAtMs may be at most {latest} now (maxTxLifetimeMs of genesis)"),
+            )),
+            Admission::Elsewhere => {
+                Err(RpcError::internal("it was handed to another group than that of its first key"))
+            }
+            Admission::MempoolFull | Admission::SignerFull => {
+                Err(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })
+            }
+        }
+    }
+
+    /// Submits a transaction and waits for its end. The waiter is there before the transaction is handed over, so it misses nothing. On a
+    /// node that stops the wait is over at once, and the transaction may commit all the same: others may have it.
+    async fn submit_until_final(
+        &self,
+        origin: Origin,
+        (group, pooled): Routed,
+        deadline: Instant,
+    ) -> Result<TxStatusView, RpcError> {
+        let id = pooled.id();
+        let mut waiter =
+            self.shared.wait_for(id).ok_or(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })?;
+        let submitted = self.send_off(origin, [(group, pooled)])?;
+        let mut told = pin!(maybe_done(tokio::time::timeout_at(deadline, waiter.wait())));
+        select(told.as_mut(), pin!(submitted.objection())).await;
+        // Whatever was told: a forgery has the id of the transaction that it copies.
+        let status = self.status_after(id, submitted).await?;
+        if status.status.is_final() {
+            return Ok(status);
+        }
+        told.as_mut().await;
+        self.status_at_end(id, told.take_output().and_then(Result::ok).flatten())
+    }
+
+    /// How a transaction stands when the wait for it is over, whether its end was told or not.
+    fn status_at_end(&self, id: TxId, told: Option<End>) -> Result<TxStatusView, RpcError> {
+        if let Some(End::Executed(commit, place)) = &told
+            && let Some(status) = self.just_executed(commit, *place)
+        {
+            return Ok(status);
+        }
+        let traced = self.traced(&id);
+        if let Some(status) = traced.as_ref().filter(|status| status.status.is_final()) {
+            return Ok(status.clone());
+        }
+        if self.shared.has_expired(&id) {
+            return Ok(TxStatusView::outside_blocks(id, TransactionState::Expired));
+        }
+        let status = traced.map_or(TransactionState::Accepted, |status| status.status);
+        Err(RpcError::WaitTimeout { tx_id: id, status })
+    }
+
+    async fn wait_sealed(&self, status: TxStatusView, deadline: Instant) -> Result<TxStatusView, RpcError> {
+        let Some((group, height)) = status.group.zip(status.height) else { return Ok(status) };
+        if !self.is_sealed_by(group, height, deadline).await? {
+            return Err(RpcError::WaitTimeout { tx_id: status.tx_id, status: status.status });
+        }
+        Ok(TxStatusView { sealed: true, ..status })
+    }
+
+    /// Whether a block is sealed by this moment; answered as soon as it is.
+    pub(super) async fn is_sealed_by(
+        &self,
+        group: GroupId,
+        height: Height,
+        deadline: Instant,
+    ) -> Result<bool, RpcError> {
+        let mut sealed = self.shared.sealed();
+        let reached = sealed.wait_for(|heights| heights.get(&group).is_some_and(|sealed| *sealed >= height));
+        Ok(self.store(group)?.sealed_tip() >= height
+            || matches!(tokio::time::timeout_at(deadline, reached).await, Ok(Ok(_))))
+    }
+
+    /// Waits until every group that takes part has obeyed the decision: as far as this node has executed, and as far as
+    /// enough members say of groups that it does not host.
+    pub(super) async fn wait_applied(
+        &self,
+        status: TxStatusView,
+        deadline: Instant,
+    ) -> Result<TxStatusView, RpcError> {
+        let id = status.tx_id;
+        // Subscribed before looking, so that no block comes unseen in between.
+        let mut blocks = self.shared.committed();
+        let mut newest = self.executed(&id).unwrap_or(status);
+        while !newest.applied && newest.status.is_executed() {
+            let Some(executed) = self.find(&id) else { return Ok(newest) };
+            if self.is_partly_elsewhere(&executed.receipt) {
+                return self.wait_applied_elsewhere(&executed, deadline).await;
+            }
+            if !matches!(tokio::time::timeout_at(deadline, blocks.changed()).await, Ok(Ok(()))) {
+                return Err(RpcError::WaitTimeout { tx_id: id, status: newest.status });
+            }
+            newest = self.executed(&id).unwrap_or(newest);
+        }
+        Ok(newest)
+    }
+
+    pub(super) async fn read_transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
+        if let Some(status) = self.traced_everywhere(&id).await {
+            return Ok(status);
+        }
+        let pending = self.is_pending(id).await;
+        // It may have been executed while we asked.
+        if let Some(status) = self.traced_everywhere(&id).await {
+            return Ok(status);
+        }
+        let state = match (pending, self.shared.has_expired(&id)) {
+            (true, _) => TransactionState::Accepted,
+            (false, true) => TransactionState::Expired,
+            (false, false) => return self.look_elsewhere(id).await,
+        };
+        Ok(TxStatusView::outside_blocks(id, state))
+    }
+
+    /// Whether it waits in a mempool here, or was executed and its block is not flushed.
+    pub(crate) async fn is_pending(&self, id: TxId) -> bool {
+        let (sender, receiver) = oneshot::channel();
+        let asked = self.commands.try_send(Command::IsPending(id, sender)).is_ok();
+        asked && receiver.await.unwrap_or(false)
+    }
+}
+
+/// Hands each group its own, all at once, and finds for each place what its group answers: what one can't take concerns no
+/// other.
+async fn hand_over<F>(
+    by_group: ByGroup,
+    admit: impl Fn(GroupId, Vec<IdentifiedTransaction>) -> F,
+) -> impl Iterator<Item = (usize, Admitted)>
+where
+    F: Future<Output = Result<Vec<Admission>, RpcError>>,
+{
+    let answers = by_group.into_iter().map(|(group, list)| {
+        let (places, list): (Vec<usize>, Vec<IdentifiedTransaction>) = list.into_iter().unzip();
+        let admitted = admit(group, list);
+        async move {
+            let answers: Vec<Admitted> = match admitted.await {
+                Ok(admissions) => admissions.into_iter().map(Ok).collect(),
+                Err(error) => vec![Err(error); places.len()],
+            };
+            // Fewer than there are places: the group stopped over them.
+            let answers = answers.into_iter().chain(std::iter::repeat_with(|| Err(stopping())));
+            places.into_iter().zip(answers).collect::<Vec<_>>()
+        }
+    });
+    join_all(answers).await.into_iter().flatten()
+}
+
+/// Without an answer the node stops.
+fn admission_in(answer: Option<Answer>) -> Admitted {
+    answer.ok_or_else(stopping)?.map_err(refused)
+}
+
+pub(super) fn accepted(id: TxId) -> TxStatusView {
+    TxStatusView::outside_blocks(id, TransactionState::Accepted)
+}
+
+/// The answer to a transaction that no block can take any more. One that waited here until then stands as `tx_get` says.
+fn after_its_time(id: TxId, waited_here: bool) -> Result<TxStatusView, RpcError> {
+    if waited_here {
+        Ok(TxStatusView::outside_blocks(id, TransactionState::Expired))
+    } else {
+        Err(too_late())
+    }
+}
+
+pub(super) fn too_late() -> RpcError {
+    RpcError::rejected(Rejection::Expired, "it expires before the next block")
+}
+
+pub(super) fn refused(refused: Refused) -> RpcError {
+    match refused {
+        Refused::WrongChain => {
+            RpcError::rejected(Rejection::WrongChain, "it names another chain than this network's")
+        }
+        Refused::BadSignature => {
+            RpcError::rejected(Rejection::BadSignature, "the signature is not the signer's on these bytes")
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,233 @@
+//! Rewrites, delays or drops outgoing messages to inject faults.
+
+use crate::FIRST_EPOCH;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use witan_consensus::engine::Instance;
+use witan_replica::attack::{Attack, Attacker, Chance, Letter, Said, is_proposal};
+use witan_types::{EngineKind, Genesis, GroupId, NodeId, SecretKey, ValidatorIndex};
+
+/// A message that a fault has changed or delayed.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Delivery {
+    pub(crate) to: NodeId,
+    pub(crate) bytes: Arc<[u8]>,
+    pub(crate) delay: Duration,
+}
+
+/// Applies the active [`Script`] to outgoing messages. Without a fault, each call costs only atomic loads.
+#[derive(Debug)]
+pub(crate) struct Injector {
+    script: Arc<Script>,
+    /// `None` unless this node is a validator of a devnet.
+    validator: Option<ByzantineValidator>,
+}
+
+impl Injector {
+    pub(crate) fn new(script: Arc<Script>, genesis: &Genesis, key: Option<SecretKey>) -> Injector {
+        Injector { script, validator: key.and_then(|key| ByzantineValidator::new(genesis, key)) }
+    }
+
+    /// Returns the messages to send in place of a one-way message, or `None` if no fault affects it.
+    pub(crate) fn intercept(
+        &mut self,
+        group: GroupId,
+        members: &[NodeId],
+        to: &[NodeId],
+        bytes: &Arc<[u8]>,
+    ) -> Option<Vec<Delivery>> {
+        let validator = self.validator.as_mut()?;
+        if let Some(attack) = self.script.attack() {
+            let forge = |to: &NodeId| {
+                let (to, forged) = (*to, validator.forge(attack, group, index_of(members, *to), bytes));
+                forged.into_iter().map(move |said| Delivery {
+                    to,
+                    bytes: said.bytes,
+                    delay: Duration::from_micros(said.after_us),
+                })
+            };
+            return Some(to.iter().flat_map(forge).collect());
+        }
+        let delay = self.script.proposes_late(group).filter(|_| validator.proposes(group, bytes))?;
+        Some(to.iter().map(|to| Delivery { to: *to, bytes: Arc::clone(bytes), delay }).collect())
+    }
+
+    /// Returns the bytes to send in place of a request or a response.
+    pub(crate) fn rewrite(
+        &mut self,
+        group: GroupId,
+        members: &[NodeId],
+        to: NodeId,
+        bytes: Arc<[u8]>,
+    ) -> Arc<[u8]> {
+        let (Some(attack), Some(validator)) = (self.script.attack(), &mut self.validator) else {
+            return bytes;
+        };
+        let forged = validator.forge(attack, group, index_of(members, to), &bytes);
+        forged.into_iter().find(|said| !said.unasked).map_or(bytes, |said| said.bytes)
+    }
+
+    /// Whether envelopes from one group to another are dropped.
+    pub(crate) fn blocks_channel(&self, from: GroupId, to: GroupId) -> bool {
+        self.script.silences(from, to)
+    }
+}
+
+/// Returns a node's index in the committee, or the committee's size for a node outside it.
+fn index_of(members: &[NodeId], node: NodeId) -> usize {
+    members.iter().position(|member| *member == node).unwrap_or(members.len())
+}
+
+/// What is rehearsed now. Set by those who stage faults, looked at by the loop, which pays no more than a look at a flag
+/// while there is nothing.
+#[derive(Debug, Default)]
+pub(crate) struct Script {
+    any: AtomicBool,
+    part: Mutex<Part>,
+}
+
+/// A node's part.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Part {
+    /// How it lies, if it does.
+    pub(crate) attack: Option<Attack>,
+    /// How much later than it should it proposes, by group.
+    pub(crate) proposals: BTreeMap<GroupId, Duration>,
+    /// What no group says to which other one.
+    pub(crate) channels: BTreeSet<(GroupId, GroupId)>,
+}
+
+impl Script {
+    pub(crate) fn set(&self, part: Part) {
+        let mut now = self.lock();
+        self.any.store(part != Part::default(), Ordering::Release);
+        *now = part;
+    }
+
+    /// How the node lies now.
+    fn attack(&self) -> Option<Attack> {
+        self.any.load(Ordering::Acquire).then(|| self.lock().attack).flatten()
+    }
+
+    /// Whether what one group says to another stays here.
+    fn silences(&self, from: GroupId, to: GroupId) -> bool {
+        self.any.load(Ordering::Acquire) && self.lock().channels.contains(&(from, to))
+    }
+
+    /// How long a proposal in this group is held back, if it is.
+    fn proposes_late(&self, group: GroupId) -> Option<Duration> {
+        self.any.load(Ordering::Acquire).then(|| self.lock().proposals.get(&group).copied()).flatten()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Part> {
+        self.part.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// This node as the validator that it is, should it have to lie.
+#[derive(Debug)]
+struct ByzantineValidator {
+    genesis: Genesis,
+    key: SecretKey,
+    /// Those that lied last, by group.
+    attackers: BTreeMap<GroupId, Attacker>,
+}
+
+impl ByzantineValidator {
+    /// None for a network that is no development network: there nobody rehearses anything.
+    fn new(genesis: &Genesis, key: SecretKey) -> Option<ByzantineValidator> {
+        genesis.devnet.then(|| ByzantineValidator {
+            genesis: genesis.clone(),
+            key,
+            attackers: BTreeMap::new(),
+        })
+    }
+
+    /// What leaves in the stead of a message to the member of a group at this place.
+    fn forge(&mut self, attack: Attack, group: GroupId, to: usize, bytes: &Arc<[u8]>) -> Vec<Said> {
+        let letter = Letter { to, bytes: Arc::clone(bytes) };
+        if self.attackers.get(&group).is_none_or(|attacker| attacker.attack() != attack) {
+            let Some(attacker) = self.attacker(attack, group) else { return vec![letter.truly()] };
+            self.attackers.insert(group, attacker);
+        }
+        let attacker = self.attackers.get_mut(&group);
+        attacker.map_or_else(Vec::new, |attacker| attacker.say(&letter, &mut Machine))
+    }
+
+    fn attacker(&self, attack: Attack, group: GroupId) -> Option<Attacker> {
+        let (engine, place) = self.membership(group)?;
+        let instance = Instance { chain: self.genesis.chain(), group, epoch: FIRST_EPOCH };
+        Some(Attacker::new(attack, instance, engine, place, self.key.clone()))
+    }
+
+    /// Whether a message of a group brings a new block to be voted on.
+    fn proposes(&self, group: GroupId, bytes: &[u8]) -> bool {
+        self.membership(group).is_some_and(|(engine, _)| is_proposal(engine, bytes))
+    }
+
+    fn membership(&self, group: GroupId) -> Option<(EngineKind, ValidatorIndex)> {
+        let engine = self.genesis.groups.iter().find(|entry| entry.id == group)?.engine;
+        let members = self.genesis.members(group);
+        let place = members.iter().position(|member| member.key == self.key.public())?;
+        Some((engine, ValidatorIndex(u16::try_from(place).ok()?)))
+    }
+}
+
+/// Chance as the machine has it: a rehearsal on real processes is no run to be repeated bit for bit.
+struct Machine;
+
+impl Chance for Machine {
+    fn number(&mut self) -> u64 {
+        rand::random()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::runtime::groups::tests::{genesis, key};
+
+    #[test]
+    fn a_script_says_what_is_rehearsed_until_it_is_over() {
+        let script = Script::default();
+        let (one, other) = (GroupId(1), GroupId(2));
+        assert_eq!((script.attack(), script.silences(one, other)), (None, false));
+        script.set(Part {
+            attack: Some(Attack::Mute),
+            proposals: BTreeMap::from([(one, Duration::from_secs(3))]),
+            channels: BTreeSet::from([(one, other)]),
+        });
+        assert_eq!(script.proposes_late(one), Some(Duration::from_secs(3)));
+        assert_eq!(script.proposes_late(other), None);
+        assert_eq!((script.attack(), script.silences(one, other)), (Some(Attack::Mute), true));
+        assert!(!script.silences(other, one), "one way alone");
+        script.set(Part::default());
+        assert_eq!((script.attack(), script.silences(one, other)), (None, false));
+    }
+
+    #[test]
+    fn only_an_active_fault_changes_outgoing_messages() {
+        let (group, bytes): (_, Arc<[u8]>) = (GroupId(1), vec![1, 2, 3].into());
+        let members: Vec<NodeId> = genesis().members(group).iter().map(|member| member.node).collect();
+        let script = Arc::new(Script::default());
+        let mut injector = Injector::new(Arc::clone(&script), &genesis(), Some(key(0)));
+        assert_eq!(injector.intercept(group, &members, &members, &bytes), None);
+        script.set(Part { attack: Some(Attack::Mute), ..Part::default() });
+        assert_eq!(injector.intercept(group, &members, &members, &bytes), Some(Vec::new()));
+        let mut of_follower = Injector::new(script, &genesis(), None);
+        assert_eq!(of_follower.intercept(group, &members, &members, &bytes), None);
+    }
+
+    #[test]
+    fn a_node_lies_in_the_groups_that_it_is_a_member_of() {
+        let bytes: Arc<[u8]> = vec![1, 2, 3].into();
+        let mut liar = ByzantineValidator::new(&genesis(), key(0)).unwrap();
+        assert_eq!(liar.forge(Attack::Mute, GroupId(1), 1, &bytes), []);
+        let says = liar.forge(Attack::Mute, GroupId(2), 0, &bytes);
+        assert_eq!(says.len(), 1, "where it has no vote it has nothing to lie about");
+        let of_no_devnet = Genesis { devnet: false, ..genesis() };
+        assert!(ByzantineValidator::new(&of_no_devnet, key(0)).is_none());
+    }
+}

@@ -1,0 +1,392 @@
+//! What comes at the same time is judged together: a signature costs the less the more are verified at once. While others have use for the
+//! processor a batch is waited for until it is full, though not for long. Once they have none it goes as it is.
+
+use crate::ingress::inbound::fair_order::FairOrder;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant};
+use witan_types::NodeId;
+
+/// As many transactions as are worth waiting for: a signature costs hardly less until there are hundreds, and those gather by
+/// themselves where the processor is the limit.
+const FULL: usize = 32;
+/// Once there are so many, no more join them. So many wait only where the processor is the limit, and there every bit counts.
+const MOST: usize = 4_096;
+/// The longest that a batch is waited for.
+const PATIENCE: Duration = Duration::from_millis(50);
+/// Who waits for more sleeps so long before it looks again.
+const NAP: Duration = Duration::from_micros(500);
+/// A nap that took less ended on time: the processor had nothing else to do.
+const ON_TIME: Duration = Duration::from_micros(750);
+/// After so many of them nothing more is waited for. One alone may be chance.
+const ENOUGH_ON_TIME: u32 = 2;
+
+/// Where something comes from. Each lane has its own room, and each validator its own in theirs; where both lanes wait each gets half:
+/// nobody keeps others out. Validators share their half by weight.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Lane {
+    /// From clients of this node.
+    Clients,
+    /// From other validators.
+    Validators,
+}
+
+/// A queue with two lanes, whose readers take what belongs together.
+#[derive(Debug)]
+pub(crate) struct BatchQueue<T> {
+    waiting: Mutex<Waiting<T>>,
+    came: Condvar,
+    /// Held by the reader that gathers: others wait.
+    gathering: Mutex<()>,
+    /// How many transactions something brings.
+    weigh: fn(&T) -> usize,
+    /// Which validator it comes from.
+    sender: fn(&T) -> Option<NodeId>,
+    room: Room,
+}
+
+/// How many may wait.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Room {
+    /// In the lane of clients.
+    pub(crate) clients: usize,
+    /// From each validator, in theirs.
+    pub(crate) each_validator: usize,
+}
+
+#[derive(Debug)]
+struct Waiting<T> {
+    /// What waits, and since when.
+    clients: VecDeque<(Instant, T)>,
+    /// No queue here is empty.
+    validators: BTreeMap<NodeId, VecDeque<(Instant, T)>>,
+    /// The order in which those queues are served.
+    order: FairOrder,
+    entrances: usize,
+    readers: usize,
+}
+
+/// How long a reader waits for more, and what its naps tell of the processor.
+#[derive(Debug)]
+struct Patience {
+    since: Instant,
+    on_time: u32,
+}
+
+/// Who takes what comes, on a thread that gives way to others: else it could not tell whether they have use for the processor. Once all
+/// are gone nothing is let in, and what waits is dropped.
+#[derive(Debug)]
+pub(crate) struct Reader<T> {
+    queue: Arc<BatchQueue<T>>,
+}
+
+/// One way into the queue. Once all are gone, readers get what is left, and then nothing.
+#[derive(Debug)]
+pub(crate) struct Entrance<T> {
+    queue: Arc<BatchQueue<T>>,
+    lane: Lane,
+}
+
+/// What is taken of both lanes.
+struct Taken<T> {
+    things: Vec<T>,
+    /// When the first of it came.
+    since: Instant,
+    of_clients: usize,
+    of_validators: usize,
+}
+
+impl<T> BatchQueue<T> {
+    /// A queue with so much room.
+    pub(crate) fn new(
+        room: Room,
+        weigh: fn(&T) -> usize,
+        sender: fn(&T) -> Option<NodeId>,
+    ) -> Arc<BatchQueue<T>> {
+        let waiting = Waiting {
+            clients: VecDeque::new(),
+            validators: BTreeMap::new(),
+            order: FairOrder::default(),
+            entrances: 0,
+            readers: 0,
+        };
+        let (waiting, came, gathering) = (Mutex::new(waiting), Condvar::new(), Mutex::new(()));
+        Arc::new(BatchQueue { waiting, came, gathering, weigh, sender, room })
+    }
+
+    /// A way in.
+    pub(crate) fn entrance(self: &Arc<BatchQueue<T>>, lane: Lane) -> Entrance<T> {
+        self.lock().entrances += 1;
+        Entrance { queue: Arc::clone(self), lane }
+    }
+
+    /// A reader, for one thread.
+    pub(crate) fn reader(self: &Arc<BatchQueue<T>>) -> Reader<T> {
+        self.lock().readers += 1;
+        Reader { queue: Arc::clone(self) }
+    }
+
+    fn next(&self) -> Option<(Vec<T>, Duration)> {
+        let _turn = self.gathering.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = self.lock();
+        while waiting.is_empty() {
+            if waiting.entrances == 0 {
+                return None;
+            }
+            waiting = self.came.wait(waiting).unwrap_or_else(PoisonError::into_inner);
+        }
+        let since = Instant::now();
+        let mut patience = Patience { since, on_time: 0 };
+        let mut taken = Taken { things: Vec::new(), since, of_clients: 0, of_validators: 0 };
+        loop {
+            while taken.weight() < MOST && waiting.give(&mut taken, self) {}
+            if waiting.entrances == 0 || patience.is_over(taken.weight(), Instant::now()) {
+                break;
+            }
+            drop(waiting);
+            patience.nap();
+            waiting = self.lock();
+        }
+        Some((taken.things, taken.since.elapsed()))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Waiting<T>> {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl<T> Reader<T> {
+    /// Waits for what comes next, and gives it with what belongs to it, and how long the first of that waited; none once nobody can
+    /// send any more. Other readers wait meanwhile.
+    pub(crate) fn next(&self) -> Option<(Vec<T>, Duration)> {
+        self.queue.next()
+    }
+}
+
+impl<T> Drop for Reader<T> {
+    fn drop(&mut self) {
+        let mut waiting = self.queue.lock();
+        waiting.readers -= 1;
+        if waiting.readers == 0 {
+            waiting.clients.clear();
+            waiting.validators.clear();
+            waiting.order = FairOrder::default();
+        }
+    }
+}
+
+impl<T> Waiting<T> {
+    fn is_empty(&self) -> bool {
+        self.clients.is_empty() && self.validators.is_empty()
+    }
+
+    /// Moves one thing over, of the lane that gave less; false if nothing waits.
+    fn give(&mut self, taken: &mut Taken<T>, queue: &BatchQueue<T>) -> bool {
+        let are_clients_next = taken.of_clients <= taken.of_validators;
+        let of_clients = match (self.clients.is_empty(), self.validators.is_empty()) {
+            (true, true) => return false,
+            (is_none, is_alone) => !is_none && (is_alone || are_clients_next),
+        };
+        let next = if of_clients { self.clients.pop_front() } else { self.next_of_validators(queue.weigh) };
+        let Some((since, thing)) = next else { return false };
+        taken.since = taken.since.min(since);
+        let weight = if of_clients { &mut taken.of_clients } else { &mut taken.of_validators };
+        *weight = weight.saturating_add((queue.weigh)(&thing));
+        taken.things.push(thing);
+        true
+    }
+
+    /// Removes the oldest item of the validator that is next in the fair order.
+    fn next_of_validators(&mut self, weigh: fn(&T) -> usize) -> Option<(Instant, T)> {
+        let sender = self.order.pop()?;
+        let queue = self.validators.get_mut(&sender)?;
+        let (since, thing) = queue.pop_front()?;
+        self.order.charge(sender, weigh(&thing));
+        if queue.is_empty() {
+            self.validators.remove(&sender);
+        } else {
+            self.order.push(sender);
+        }
+        Some((since, thing))
+    }
+
+    fn push_of_validator(&mut self, sender: NodeId, came: (Instant, T)) {
+        if !self.validators.contains_key(&sender) {
+            self.order.push(sender);
+        }
+        self.validators.entry(sender).or_default().push_back(came);
+    }
+
+    /// Whether one more from there fits.
+    fn fits(&self, lane: Lane, sender: Option<NodeId>, room: Room) -> bool {
+        let of_sender = sender.and_then(|sender| self.validators.get(&sender)).map_or(0, VecDeque::len);
+        match lane {
+            Lane::Clients => self.clients.len() < room.clients,
+            Lane::Validators => sender.is_some() && of_sender < room.each_validator,
+        }
+    }
+}
+
+impl<T> Taken<T> {
+    fn weight(&self) -> usize {
+        self.of_clients.saturating_add(self.of_validators)
+    }
+}
+
+impl<T> Entrance<T> {
+    /// Lets something in; false if too much from there waits, or nobody reads any more.
+    pub(crate) fn offer(&self, thing: T) -> bool {
+        let mut waiting = self.queue.lock();
+        let sender = (self.queue.sender)(&thing);
+        let fits = waiting.readers > 0 && waiting.fits(self.lane, sender, self.queue.room);
+        let came = (Instant::now(), thing);
+        if fits {
+            match sender.filter(|_| self.lane == Lane::Validators) {
+                Some(sender) => waiting.push_of_validator(sender, came),
+                None => waiting.clients.push_back(came),
+            }
+            self.queue.came.notify_one();
+        }
+        fits
+    }
+}
+
+impl<T> Drop for Entrance<T> {
+    fn drop(&mut self) {
+        self.queue.lock().entrances -= 1;
+        self.queue.came.notify_all();
+    }
+}
+
+impl Patience {
+    /// Whether a batch of this weight goes now.
+    fn is_over(&self, weight: usize, now: Instant) -> bool {
+        let waited = now.saturating_duration_since(self.since);
+        weight >= FULL || waited >= PATIENCE || self.on_time >= ENOUGH_ON_TIME
+    }
+
+    /// Sleeps a moment, in which more may come.
+    fn nap(&mut self) {
+        let began = Instant::now();
+        thread::sleep(NAP);
+        self.on_time += u32::from(began.elapsed() < ON_TIME);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use witan_types::Hash;
+
+    /// A queue with the same room for all clients and for the one validator that there is.
+    fn queue<T>(room: usize, weigh: fn(&T) -> usize) -> Arc<BatchQueue<T>> {
+        BatchQueue::new(Room { clients: room, each_validator: room }, weigh, |_| Some(validator(0)))
+    }
+
+    fn validator(place: u8) -> NodeId {
+        NodeId(Hash([place; 32]))
+    }
+
+    #[test]
+    fn what_waits_comes_together_until_it_is_much() {
+        let queue = queue(8, |weight: &usize| *weight);
+        let (entrance, queue) = (queue.entrance(Lane::Validators), queue.reader());
+        assert!([MOST / 2; 5].into_iter().all(|weight| entrance.offer(weight)));
+        drop(entrance);
+        let lengths: Vec<usize> = std::iter::from_fn(|| queue.next()).map(|(taken, _)| taken.len()).collect();
+        assert_eq!(lengths, [2, 2, 1]);
+    }
+
+    #[test]
+    fn neither_lane_keeps_the_other_out() {
+        let queue = queue(6, |_: &(Lane, usize)| MOST / 4);
+        let both = [Lane::Clients, Lane::Validators].map(|lane| (lane, queue.entrance(lane)));
+        let queue = queue.reader();
+        let offered = |count| {
+            let offer = |(lane, entrance): &(Lane, Entrance<_>)| {
+                (0..count).filter(|number| entrance.offer((*lane, *number))).count()
+            };
+            both.iter().map(offer).collect::<Vec<usize>>()
+        };
+        assert_eq!(offered(7), [6, 6], "each lane has room of its own");
+        for first in [0, 2, 4] {
+            let (taken, _) = queue.next().unwrap();
+            for lane in [Lane::Clients, Lane::Validators] {
+                let numbers = taken.iter().filter(|(of, _)| *of == lane).map(|(_, number)| *number);
+                assert_eq!(numbers.collect::<Vec<_>>(), [first, first + 1]);
+            }
+        }
+        drop(both);
+        assert_eq!(queue.next(), None);
+    }
+
+    #[test]
+    fn a_validator_that_sends_too_much_loses_its_own_alone() {
+        let room = Room { clients: 1, each_validator: 4 };
+        let queue = BatchQueue::new(room, |_: &(u8, usize)| 1, |(from, _)| Some(validator(*from)));
+        let (entrance, queue) = (queue.entrance(Lane::Validators), queue.reader());
+        let offered = |from: u8, count| (0..count).filter(|number| entrance.offer((from, *number))).count();
+        assert_eq!([offered(1, 1_000), offered(2, 3), offered(3, 4)], [4, 3, 4]);
+        let (taken, _) = queue.next().unwrap();
+        let of = |from: u8| taken.iter().filter(|(sender, _)| *sender == from).count();
+        assert_eq!([of(1), of(2), of(3)], [4, 3, 4]);
+        assert_eq!([offered(1, 1_000), offered(2, 5)], [4, 4], "once it is taken there is room again");
+    }
+
+    #[test]
+    fn the_backlog_of_one_validator_does_not_delay_another() {
+        let room = Room { clients: 1, each_validator: 64 };
+        let queue =
+            BatchQueue::new(room, |(_, weight): &(u8, usize)| *weight, |(from, _)| Some(validator(*from)));
+        let (entrance, queue) = (queue.entrance(Lane::Validators), queue.reader());
+        let (heavy, light) = ((1, MOST / 2), (2, 10));
+        assert!([heavy; 64].into_iter().chain([light; 3]).all(|frame| entrance.offer(frame)));
+        assert_eq!(queue.next().unwrap().0, [heavy, light, light, light, heavy]);
+    }
+
+    #[test]
+    fn a_batch_goes_once_it_is_full_or_the_processor_has_time_or_it_waited_long() {
+        let since = Instant::now();
+        let is_over = |weight, waited, on_time| Patience { since, on_time }.is_over(weight, since + waited);
+        let (moment, long) = (PATIENCE - Duration::from_millis(1), PATIENCE);
+        assert!(!is_over(FULL - 1, moment, ENOUGH_ON_TIME - 1));
+        assert!(is_over(FULL, moment, 0) && is_over(1, moment, ENOUGH_ON_TIME) && is_over(1, long, 0));
+    }
+
+    #[test]
+    fn what_is_taken_has_waited_as_long_as_the_first_of_it() {
+        let queue = queue(8, |_: &u8| 1);
+        let (entrance, reader, long) =
+            (queue.entrance(Lane::Clients), queue.reader(), Duration::from_secs(9));
+        let long_ago = Instant::now().checked_sub(long).unwrap();
+        queue.lock().clients.push_back((long_ago, 1));
+        assert!(entrance.offer(2));
+        drop(entrance);
+        let (taken, waited) = reader.next().unwrap();
+        assert!(taken == [1, 2] && waited >= long, "{taken:?} waited for {waited:?}");
+    }
+
+    #[test]
+    fn nothing_waits_for_readers_that_are_gone() {
+        let queue = queue(8, |_: &Arc<()>| 1);
+        let (entrance, readers, thing) =
+            (queue.entrance(Lane::Clients), [queue.reader(), queue.reader()], Arc::new(()));
+        assert!(entrance.offer(Arc::clone(&thing)));
+        drop(readers);
+        assert_eq!(Arc::strong_count(&thing), 1);
+        assert!(!entrance.offer(thing));
+    }
+
+    #[test]
+    fn one_alone_waits_for_nobody_where_the_processor_has_time() {
+        let queue = queue(8, |_: &u8| 1);
+        let (entrance, queue) = (queue.entrance(Lane::Clients), queue.reader());
+        assert!(entrance.offer(1));
+        assert_eq!(queue.next().unwrap().0, [1]);
+        std::thread::scope(|scope| {
+            scope.spawn(|| assert!(entrance.offer(2)));
+            assert_eq!(queue.next().unwrap().0, [2]);
+        });
+    }
+}

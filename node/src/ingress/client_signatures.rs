@@ -1,0 +1,205 @@
+//! What brings clients' transactions, whether clients send it or other validators, is judged on threads of its own: votes never
+//! wait behind it. All signatures that came meanwhile are verified as one batch, for whatever group and whoever brought them.
+
+use crate::ingress::batch_queue::{BatchQueue, Entrance, Lane, Room};
+use crate::ingress::inbound::Judge;
+use crate::os::priority::{self, give_way};
+use crate::os::shortage::Shortage;
+use crate::runtime::Command;
+use crate::runtime::submission::{Refused, Routed, Submission, Submitted};
+use crate::wire;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{io, thread};
+use tokio::sync::Semaphore;
+use witan_p2p::LinkRoom;
+use witan_replica::{
+    MessageVerifier, Origin, ReadMessage, SignatureCache, Source, learn_together, wrong_signatures,
+};
+use witan_types::{ChainId, IdentifiedTransaction, NodeId, Scheme};
+
+/// Lists of clients that may wait, and frames of all validators together. What comes on top of its share of the frames a validator
+/// loses, and sends again if it took it in.
+const ROOM: usize = 1_024;
+/// Clients' transactions that are not answered yet: in those lists, being verified, or waiting for the loop.
+const MAX_UNANSWERED: u16 = 32_768;
+/// Each validator's share of the frames is no less than this, however many validators there are.
+const LEAST_SHARE: usize = 64;
+/// How often what is verified together is halved because of wrong signatures.
+const HALVINGS: u32 = 3;
+/// About what a transaction takes that does little.
+const SMALL_TRANSACTION_BYTES: usize = 256;
+
+/// What brings transactions.
+#[derive(Debug)]
+pub(crate) enum Load {
+    /// A validator's frame.
+    Frame { from: NodeId, bytes: Vec<u8> },
+    /// A client's list.
+    List(Submission),
+}
+
+/// The same once it is read, its signatures not verified yet.
+enum Read<'a> {
+    Frame { verifier: &'a MessageVerifier, message: Box<ReadMessage> },
+    List(Submission),
+}
+
+/// Where clients' lists go.
+#[derive(Debug)]
+pub(crate) struct ClientJudge {
+    chain: ChainId,
+    lists: Entrance<Load>,
+    room: Arc<Semaphore>,
+}
+
+impl ClientJudge {
+    /// Sends transactions on their way to their groups, where those arrive that are signed for this chain; none if too much waits.
+    pub(crate) fn submit(
+        &self,
+        origin: Origin,
+        transactions: impl IntoIterator<Item = Routed>,
+    ) -> Option<Submitted> {
+        let judge_chain = |(group, known): Routed| match known.transaction.chain == self.chain {
+            true => Ok((group, known)),
+            false => Err(Refused::WrongChain),
+        };
+        let transactions: Vec<_> = transactions.into_iter().map(judge_chain).collect();
+        let count = u16::try_from(transactions.len()).unwrap_or(u16::MAX).clamp(1, MAX_UNANSWERED);
+        let room = Arc::clone(&self.room).try_acquire_many_owned(count.into()).ok()?;
+        let (submission, submitted) = Submission::new(transactions, Some(room));
+        self.lists.offer(Load::List(submission.with_origin(origin))).then_some(submitted)
+    }
+}
+
+/// Starts the threads: where validators' frames go, and clients' lists. A thread ends when nothing can come any more, or the loop
+/// is gone.
+pub(crate) fn start(
+    judge: &Judge,
+    chain: ChainId,
+    threads: usize,
+) -> io::Result<(Entrance<Load>, ClientJudge)> {
+    let share = ROOM.checked_div(judge.validators.len()).unwrap_or(ROOM).max(LEAST_SHARE);
+    let queue = BatchQueue::new(Room { clients: ROOM, each_validator: share }, weigh, Load::sender);
+    let (frames, lists) = (queue.entrance(Lane::Validators), queue.entrance(Lane::Clients));
+    for number in 0..threads.max(1) {
+        let (judge, queue) = (judge.clone(), queue.reader());
+        thread::Builder::new().name(format!("judge-load-{number}")).spawn(move || {
+            give_way(priority::SIGNATURES);
+            let mut shortage = Shortage::default();
+            while let Some(taken) = queue.next() {
+                if judge_together(&judge, &mut shortage, taken).is_none() {
+                    return;
+                }
+            }
+        })?;
+    }
+    Ok((frames, ClientJudge { chain, lists, room: Arc::new(Semaphore::new(MAX_UNANSWERED.into())) }))
+}
+
+impl Load {
+    /// The validator that sends it.
+    fn sender(&self) -> Option<NodeId> {
+        match self {
+            Load::Frame { from, .. } => Some(*from),
+            Load::List(_) => None,
+        }
+    }
+}
+
+/// In small transactions.
+fn weigh(load: &Load) -> usize {
+    match load {
+        Load::Frame { bytes, .. } => bytes.len() / SMALL_TRANSACTION_BYTES + 1,
+        Load::List(list) => list.transactions.len(),
+    }
+}
+
+/// None once the loop is gone.
+fn judge_together(
+    judge: &Judge,
+    shortage: &mut Shortage,
+    (taken, waited): (Vec<Load>, Duration),
+) -> Option<()> {
+    let read: Vec<Read<'_>> = taken.into_iter().filter_map(|load| read(judge, load)).collect();
+    if shortage.watched(|| learn(judge.signatures.as_ref(), &read, HALVINGS)) {
+        // A loop that has too much to do as it is hears it the next time.
+        drop(judge.commands.try_send(Command::ProcessorShort { waited }));
+    }
+    let mut lists = Vec::new();
+    for read in read {
+        match read {
+            Read::List(list) => lists.push(without_forgeries(judge.signatures.as_ref(), list)),
+            Read::Frame { verifier, message } => pass_on(judge, verifier, *message)?,
+        }
+    }
+    if lists.is_empty() { Some(()) } else { judge.commands.send(Command::Submit(lists)).ok() }
+}
+
+/// Verifies all signatures together, and if one is wrong, those of each half by itself: who brings a wrong one makes it dear for few others.
+/// What is not known to be right then is judged with what brought it.
+fn learn(signatures: &dyn SignatureCache, read: &[Read<'_>], halvings: u32) {
+    let all: Vec<&IdentifiedTransaction> = read.iter().flat_map(Read::to_verify).collect();
+    if learn_together(Scheme::Ed25519, signatures, &all) || read.len() <= 2 {
+        return;
+    }
+    if let Some(halvings) = halvings.checked_sub(1) {
+        let (one, other) = read.split_at(read.len() / 2);
+        learn(signatures, one, halvings);
+        learn(signatures, other, halvings);
+    }
+}
+
+fn read(judge: &Judge, load: Load) -> Option<Read<'_>> {
+    match load {
+        Load::List(list) => Some(Read::List(list)),
+        Load::Frame { from, bytes } => {
+            let (group, message) = wire::split(&bytes)?;
+            let Some(verifier) = judge.verifiers.get(&group) else {
+                judge.refuse_group(from, &bytes);
+                return None;
+            };
+            let read = verifier.read(from, message).map_err(|rejection| judge.refuse(from, &rejection));
+            Some(Read::Frame { verifier, message: Box::new(read.ok()?) })
+        }
+    }
+}
+
+/// Refuses those whose signature is wrong. The signatures that are not known to be right are verified as one batch.
+fn without_forgeries(cache: &dyn SignatureCache, mut list: Submission) -> Submission {
+    let wrong = wrong_signatures(Scheme::Ed25519, cache, &unrefused(&list));
+    for (place, routed) in list.transactions.iter_mut().filter(|routed| routed.is_ok()).enumerate() {
+        if wrong.binary_search(&place).is_ok() {
+            *routed = Err(Refused::BadSignature);
+        }
+    }
+    list
+}
+
+fn unrefused(list: &Submission) -> Vec<&IdentifiedTransaction> {
+    list.transactions.iter().flatten().map(|(_, known)| known).collect()
+}
+
+/// Hands a validator's message to the loop, unless it is refused. None once the loop is gone.
+fn pass_on(judge: &Judge, verifier: &MessageVerifier, message: ReadMessage) -> Option<()> {
+    let from = message.from();
+    match verifier.verify_read(judge.signatures.as_ref(), message) {
+        Ok(message) => {
+            judge.commands.send(Command::Message(Source::Node(from), message, LinkRoom::default())).ok()?
+        }
+        Err(rejection) => judge.refuse(from, &rejection),
+    }
+    Some(())
+}
+
+impl Read<'_> {
+    fn to_verify(&self) -> Vec<&IdentifiedTransaction> {
+        match self {
+            Read::Frame { message, .. } => message.to_verify().iter().collect(),
+            Read::List(list) => unrefused(list),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,351 @@
+use super::*;
+use std::net::SocketAddr;
+use std::sync::mpsc::sync_channel;
+use std::time::Duration;
+use witan_consensus::engine::Instance;
+use witan_consensus::hotstuff::HotStuff;
+use witan_p2p::{GossipToken, Limits, NetworkConfig};
+use witan_replica::message::Heartbeat;
+use witan_replica::{Message, Source};
+use witan_types::{
+    Account, BlockId, ChainId, Committee, Epoch, FaultModel, Hash, Header, Key, Op, Outcome,
+    QuorumSignatures, Seal, SealShare, SealedHeader, SecretKey, SignedTransaction, Transaction,
+    ValidatorIndex,
+};
+
+pub(crate) const GROUP: GroupId = GroupId(1);
+pub(crate) const CHAIN: ChainId = ChainId(Hash([7; 32]));
+/// Only a broken system takes this long.
+const DEADLINE: Duration = Duration::from_secs(60);
+const TRANSACTIONS: Topic = Topic::Transactions(GROUP);
+
+fn network_config(seed: u8) -> NetworkConfig {
+    NetworkConfig {
+        identity_seed: [seed; 32],
+        listen: SocketAddr::from(([127, 0, 0, 1], 0)),
+        peers: Vec::new(),
+        chain: CHAIN,
+        validators: vec![witan_p2p::node_id([2; 32]).unwrap()],
+        allowed: None,
+        groups: vec![GROUP],
+        member_of: Vec::new(),
+        limits: Limits::default(),
+    }
+}
+
+/// Request events that claim to come from `from`. Their tokens can only be made by a real exchange.
+pub(crate) fn requests(
+    runtime: &tokio::runtime::Runtime,
+    from: NodeId,
+    bytes: &[u8],
+    count: usize,
+) -> Vec<NetworkEvent> {
+    let limits = Limits { requests_per_peer: count, ..Limits::default() };
+    let config = |seed| NetworkConfig { limits: limits.clone(), ..network_config(seed) };
+    let (asked, mut events) = witan_p2p::start(config(4), runtime.handle()).unwrap();
+    let (asker, mut connected) = witan_p2p::start(config(5), runtime.handle()).unwrap();
+    asker.add_peer(witan_p2p::PeerAddress::new(asked.node(), asked.listen_address())).unwrap();
+    let receive = async {
+        assert!(matches!(connected.recv().await, Some(NetworkEvent::Connected(_))));
+        let mut requests = Vec::new();
+        while requests.len() < count {
+            asker.request(asked.node(), 0, Vec::new());
+            let token = loop {
+                if let NetworkEvent::Request { token, .. } = events.recv().await.unwrap() {
+                    break token;
+                }
+            };
+            requests.push(NetworkEvent::Request { from, token, bytes: bytes.to_vec() });
+        }
+        requests
+    };
+    runtime.block_on(async { tokio::time::timeout(DEADLINE, receive).await }).unwrap()
+}
+
+pub(crate) fn judge(runtime: &tokio::runtime::Runtime) -> Judge {
+    let key = SecretKey::from_seed([1; 32]).public();
+    let node = witan_p2p::node_id([2; 32]).unwrap();
+    let (network, _) = witan_p2p::start(network_config(2), runtime.handle()).unwrap();
+    let committee = Committee::new(vec![key], FaultModel::Byzantine);
+    let instance = Instance { chain: CHAIN, group: GROUP, epoch: Epoch(1) };
+    let verifier = MessageVerifier::new::<HotStuff>(instance, committee, &[node], BTreeMap::new());
+    Judge {
+        verifiers: Arc::new(BTreeMap::from([(GROUP, verifier)])),
+        signatures: Arc::default(),
+        network,
+        validators: Arc::new(BTreeSet::from([node])),
+        groups: BTreeSet::from([GROUP, GroupId(2)]),
+        own_groups: BTreeSet::new(),
+        commands: sync_channel(1).0,
+        questions: Arc::default(),
+        asked: mpsc::channel(1).0,
+    }
+}
+
+pub(crate) fn transaction(chain: ChainId) -> SignedTransaction {
+    transaction_with(chain, 0)
+}
+
+pub(crate) fn transaction_with(chain: ChainId, salt: u64) -> SignedTransaction {
+    let key = SecretKey::from_seed([9; 32]);
+    let ops = vec![Op::Put { key: Key::from("a"), value: vec![1] }];
+    Transaction { chain, signer: Account(key.public()), salt, expires_at_ms: 1, checks: vec![], ops }
+        .sign(&key)
+}
+
+fn gossip_of(topic: Topic, bytes: Vec<u8>) -> NetworkEvent {
+    NetworkEvent::Gossip { topic, from: NodeId(Hash([3; 32])), token: GossipToken::default(), bytes }
+}
+
+fn gossip(topic: Topic, message: &Message) -> NetworkEvent {
+    gossip_of(topic, wire::frame(GROUP, &message.bytes()))
+}
+
+fn judged(judge: &Judge, event: NetworkEvent) -> Option<Command> {
+    judge.judge_all(vec![event]).next()
+}
+
+#[test]
+fn gossip_brings_what_proves_itself_in_its_topic() {
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+    let judge = judge(&runtime);
+    let good = Message::Transactions(vec![transaction(CHAIN).into()]);
+    assert!(matches!(
+        judged(&judge, gossip(TRANSACTIONS, &good)),
+        Some(Command::Message(Source::Gossip(_), ..))
+    ));
+    assert!(judged(&judge, gossip(Topic::SealedHeaders(GROUP), &good)).is_none(), "in the wrong topic");
+    let forged =
+        Heartbeat { wall_ms: u64::MAX, executed: 0, sealed: u64::MAX, votes: false, reaches_quorum: false };
+    let other_chain = Message::Transactions(vec![transaction(ChainId(Hash([8; 32]))).into()]);
+    let refused = [Message::Heartbeat(forged), other_chain, Message::Engine(vec![1]), Message::Accepted];
+    for message in refused {
+        assert!(judged(&judge, gossip(TRANSACTIONS, &message)).is_none(), "{message:?}");
+    }
+    assert!(judged(&judge, gossip_of(TRANSACTIONS, vec![0xff; 99])).is_none());
+    // The network hears of it on another thread: without an end of this loop, never.
+    while judge.network.counters().misbehaviours == 0 {
+        std::thread::yield_now();
+    }
+}
+
+#[test]
+fn members_learn_nothing_from_what_their_group_tells_others() {
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+    let follower = judge(&runtime);
+    let (chain, group, epoch, height) = (CHAIN, GROUP, Epoch(1), 1);
+    let (parent, proposer, payload_root) = (BlockId::default(), ValidatorIndex(0), Hash::ZERO);
+    let header = Header { chain, group, epoch, height, tag: 1, parent, proposer, time_ms: 1, payload_root };
+    let (state_root, receipts_root, outbox_root) = (Hash::ZERO, Hash::ZERO, Hash::ZERO);
+    let block_id = header.id();
+    let outcome = Outcome {
+        chain,
+        group,
+        epoch,
+        height,
+        block_id,
+        state_root,
+        receipts_root,
+        outbox_root,
+        next_epoch: None,
+    };
+    let share = SealShare::sign(outcome.clone(), proposer, &SecretKey::from_seed([1; 32]));
+    let signatures = QuorumSignatures::collect([(proposer, share.signature)]);
+    let sealed = Message::SealedHeader(SealedHeader { header, seal: Seal { outcome, signatures } });
+    let told = || gossip(Topic::SealedHeaders(GROUP), &sealed);
+    assert!(matches!(judged(&follower, told()), Some(Command::Message(Source::Gossip(_), ..))));
+    let member = Judge { own_groups: BTreeSet::from([GROUP]), ..follower };
+    assert!(judged(&member, told()).is_none());
+}
+
+#[test]
+fn a_message_for_a_group_that_is_hosted_elsewhere_is_held_against_nobody() {
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+    let judge = judge(&runtime);
+    let from = NodeId(Hash([3; 32]));
+    let frame = |group: u32| NetworkEvent::Frame {
+        from,
+        bytes: wire::frame(GroupId(group), &Message::Accepted.bytes()),
+        room: LinkRoom::default(),
+    };
+    assert!(judged(&judge, frame(2)).is_none());
+    assert!(matches!(judged(&judge, frame(1)), Some(Command::Message(..))));
+    // Reports are counted in their order, so once this one is, all are.
+    assert!(judged(&judge, frame(3)).is_none(), "there is no such group");
+    let counted = || judge.network.counters().misbehaviours;
+    while counted() == 0 {
+        thread::yield_now();
+    }
+    assert_eq!(counted(), 1);
+}
+
+#[test]
+fn what_brings_transactions_is_known_by_its_first_byte_and_is_no_longer_than_members_send() {
+    let list = || vec![transaction(CHAIN).into()];
+    let long = || vec![transaction(CHAIN).into(); 4_000];
+    let heartbeat = Message::Heartbeat(Heartbeat {
+        wall_ms: 0,
+        executed: 0,
+        sealed: 0,
+        votes: true,
+        reaches_quorum: true,
+    });
+    let brings = |message: &Message| {
+        brings_signatures(
+            &BTreeMap::new(),
+            &NodeId(witan_types::Hash::ZERO),
+            &wire::frame(GROUP, &message.bytes()),
+        )
+    };
+    assert!(brings(&Message::Transactions(list())) && brings(&Message::Batch(list())));
+    assert!(!brings(&Message::Transactions(long())) && !brings(&Message::Batch(long())));
+    assert!(!brings(&heartbeat) && !brings(&Message::Accepted) && !brings(&Message::Engine(vec![10])));
+}
+
+#[test]
+fn only_what_a_trusted_member_passes_on_does_not_wait_for_verification() {
+    let (member, stranger) = (NodeId(Hash([2; 32])), NodeId(Hash([3; 32])));
+    let frame = wire::frame(GROUP, &Message::Transactions(vec![transaction(CHAIN).into()]).bytes());
+    let waits = |faults: FaultModel, from: NodeId| {
+        let committee = Committee::new(vec![SecretKey::from_seed([1; 32]).public()], faults);
+        let instance = Instance { chain: CHAIN, group: GROUP, epoch: Epoch(1) };
+        let verifier = MessageVerifier::new::<HotStuff>(instance, committee, &[member], BTreeMap::new());
+        brings_signatures(&BTreeMap::from([(GROUP, verifier)]), &from, &frame)
+    };
+    assert!(!waits(FaultModel::Crash, member));
+    assert!(waits(FaultModel::Crash, stranger) && waits(FaultModel::Byzantine, member));
+}
+
+#[test]
+fn gossip_that_waits_is_bounded_by_its_bytes_and_however_large_one_is_it_goes() {
+    let (sender, mut jobs) = mpsc::unbounded_channel();
+    let queue = Queue { jobs: sender, room: Arc::new(Semaphore::new(QUEUE_BYTES)) };
+    let gossip = |bytes| gossip_of(TRANSACTIONS, vec![0; bytes]);
+    assert!(queue.put(gossip(2 * QUEUE_BYTES)).is_some());
+    assert!(queue.put(gossip(1)).is_none());
+    assert!(
+        queue.put(NetworkEvent::Connected(NodeId::default())).is_some(),
+        "what has bounds elsewhere goes"
+    );
+    drop(jobs.try_recv().unwrap());
+    for _ in 0..QUEUE_BYTES / LEAST_BYTES {
+        assert!(queue.put(gossip(1)).is_some());
+    }
+    assert!(queue.put(gossip(1)).is_none());
+}
+
+/// A node's inbound workers, whose verification of client signatures the test can stall.
+struct Workers {
+    runtime: tokio::runtime::Runtime,
+    judge: Judge,
+    events: mpsc::Sender<NetworkEvent>,
+    inbox: std::sync::mpsc::Receiver<Command>,
+}
+
+/// A validator of another group.
+const BYZANTINE: NodeId = NodeId(Hash([3; 32]));
+
+impl Workers {
+    fn start(workers: usize) -> Workers {
+        let runtime =
+            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+        let (commands, inbox) = sync_channel(1_024);
+        let judge = judge(&runtime);
+        let validators = Arc::new(BTreeSet::from([judge.network.node(), BYZANTINE]));
+        let judge = Judge { commands, validators, ..judge };
+        let (load, _) = crate::ingress::client_signatures::start(&judge, CHAIN, 1).unwrap();
+        let (events, received) = mpsc::channel(1_024);
+        start(&judge, workers, load, received, runtime.handle()).unwrap();
+        Workers { runtime, judge, events, inbox }
+    }
+
+    fn receive(&self, event: NetworkEvent) {
+        self.events.try_send(event).unwrap();
+    }
+
+    fn receive_frame(&self, from: NodeId, message: &Message) {
+        let (bytes, room) = (wire::frame(GROUP, &message.bytes()), LinkRoom::default());
+        self.receive(NetworkEvent::Frame { from, bytes, room });
+    }
+
+    /// The sender of the next message that reaches the loop, and whether it is transactions.
+    fn delivered(&self) -> (NodeId, bool) {
+        match self.inbox.recv_timeout(DEADLINE).expect("a verified message") {
+            Command::Message(source, message, _) => (source.node(), message.is_transactions()),
+            Command::Request(from, _, message) => (from, message.is_transactions()),
+            Command::Response(_, message) => (BYZANTINE, message.is_transactions()),
+            other => panic!("{other:?}"),
+        }
+    }
+}
+
+/// `count` seal shares of the group's one member: messages with signatures, like votes.
+fn shares(count: usize) -> Message {
+    let outcome = Outcome {
+        chain: CHAIN,
+        group: GROUP,
+        epoch: Epoch(1),
+        height: 1,
+        block_id: BlockId::default(),
+        state_root: Hash::ZERO,
+        receipts_root: Hash::ZERO,
+        outbox_root: Hash::ZERO,
+        next_epoch: None,
+    };
+    let share = SealShare::sign(outcome, ValidatorIndex(0), &SecretKey::from_seed([1; 32]));
+    Message::Shares { again: false, shares: vec![share; count] }
+}
+
+fn transactions(count: usize) -> Message {
+    Message::Transactions(vec![transaction(CHAIN).into(); count])
+}
+
+#[test]
+fn votes_reach_the_loop_while_an_expensive_message_of_another_validator_is_being_verified() {
+    let workers = Workers::start(1);
+    let honest = workers.judge.network.node();
+    // Too long for the queue of client signatures.
+    let bytes = wire::frame(GROUP, &transactions(1_800).bytes());
+    let expensive = [
+        requests(&workers.runtime, BYZANTINE, &bytes, 1).remove(0),
+        NetworkEvent::Frame { from: BYZANTINE, bytes: bytes.clone(), room: LinkRoom::default() },
+        NetworkEvent::Response { from: BYZANTINE, id: 1, result: Ok(bytes) },
+    ];
+    for event in expensive {
+        let stalled = workers.judge.signatures.stall();
+        workers.receive(event);
+        workers.receive_frame(BYZANTINE, &Message::Accepted);
+        (0..100).for_each(|_| workers.receive_frame(honest, &shares(1)));
+        (0..100).for_each(|_| assert_eq!(workers.delivered(), (honest, false)));
+        drop(stalled);
+        assert_eq!([workers.delivered(), workers.delivered()], [(BYZANTINE, true), (BYZANTINE, false)]);
+    }
+}
+
+#[test]
+fn one_validator_occupies_only_one_worker_for_large_messages() {
+    let workers = Workers::start(2);
+    let honest = workers.judge.network.node();
+    let stalled = workers.judge.signatures.stall();
+    let bytes = wire::frame(GROUP, &transactions(100).bytes());
+    requests(&workers.runtime, BYZANTINE, &bytes, 8).into_iter().for_each(|event| workers.receive(event));
+    for count in [64, 1, 64, 1] {
+        workers.receive_frame(honest, &shares(count));
+    }
+    (0..4).for_each(|_| assert_eq!(workers.delivered(), (honest, false)));
+    drop(stalled);
+    (0..8).for_each(|_| assert_eq!(workers.delivered(), (BYZANTINE, true)));
+}
+
+#[test]
+fn gossip_that_finds_its_queue_full_is_counted_as_dropped() {
+    let workers = Workers::start(1);
+    let _stalled = workers.judge.signatures.stall();
+    for _ in 0..QUEUE_BYTES / LEAST_BYTES + 7 {
+        workers.receive(gossip(TRANSACTIONS, &transactions(1)));
+    }
+    // Events are dispatched in order, so all gossip is queued or dropped once this is delivered.
+    workers.receive_frame(BYZANTINE, &Message::Accepted);
+    workers.delivered();
+    assert_eq!(workers.judge.network.counters().gossip_dropped, 7);
+}

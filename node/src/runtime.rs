@@ -1,0 +1,15 @@
+//! The event loop that owns the replicas, with its timers, disk writers and outgoing messages.
+//!
+//! Other threads send it a [`Command`], and read the state that it publishes in [`shared::Shared`]. It never blocks on them.
+
+mod command;
+pub(crate) mod event_loop;
+pub(crate) mod groups;
+pub(crate) mod outbound;
+pub(crate) mod shared;
+mod signing_records;
+pub(crate) mod submission;
+mod timers;
+pub(crate) mod writers;
+
+pub(crate) use command::Command;

@@ -1,0 +1,99 @@
+//! Outgoing messages of the replicas: addressing, framing and priorities.
+
+use crate::chaos::injector::{Delivery, Injector};
+use crate::wire;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use witan_p2p::{Network, Priority, ResponseToken, Topic};
+use witan_replica::{Class, Message, Outgoing, Recipient, Relay};
+use witan_types::{GroupId, NodeId};
+
+/// Sends without blocking. A message that cannot be queued is lost, as any may be; its sender repeats what matters.
+pub(crate) struct Outbound {
+    me: NodeId,
+    /// The nodes of each group's members, in committee order.
+    members: BTreeMap<GroupId, Vec<NodeId>>,
+    network: Network,
+    injector: Injector,
+}
+
+impl Outbound {
+    pub(crate) fn new(
+        me: NodeId,
+        members: BTreeMap<GroupId, Vec<NodeId>>,
+        network: Network,
+        injector: Injector,
+    ) -> Outbound {
+        Outbound { me, members, network, injector }
+    }
+
+    pub(super) fn network(&self) -> &Network {
+        &self.network
+    }
+
+    /// Sends a one-way message to one node, or to the group's other members.
+    pub(super) fn send(&mut self, group: GroupId, outgoing: &Outgoing) {
+        let priority = match outgoing.class {
+            Class::Consensus => Priority::Vote,
+            Class::Transactions => Priority::Batch,
+            Class::Sync => Priority::Sync,
+        };
+        let members = members_of(&self.members, group);
+        let to: Vec<NodeId> = match outgoing.to {
+            Recipient::Node(node) => vec![node],
+            Recipient::Validators => members.iter().copied().filter(|node| *node != self.me).collect(),
+        };
+        let Some(deliveries) = self.injector.intercept(group, members, &to, &outgoing.bytes) else {
+            return self.send_to_all(&to, priority, group, &outgoing.bytes);
+        };
+        for Delivery { to, bytes, delay } in deliveries {
+            if delay.is_zero() {
+                self.send_to_all(&[to], priority, group, &bytes);
+            } else {
+                self.network.send_later(to, priority, wire::frame(group, &bytes).into(), delay);
+            }
+        }
+    }
+
+    pub(super) fn request(&mut self, group: GroupId, to: NodeId, id: u64, message: &Message) {
+        let bytes = self.injector.rewrite(group, members_of(&self.members, group), to, message.bytes());
+        self.network.request(to, id, wire::frame(group, &bytes));
+    }
+
+    pub(super) fn respond(&mut self, group: GroupId, token: ResponseToken, message: &Message) {
+        let bytes =
+            self.injector.rewrite(group, members_of(&self.members, group), token.asker(), message.bytes());
+        self.network.respond(token, wire::frame(group, &bytes));
+    }
+
+    /// Sends an envelope to the nodes that the relay names. Returns false if its channel is blocked, in which case the
+    /// receiving group on this node must not get it either.
+    pub(super) fn relay(&self, from: GroupId, relay: &Relay) -> bool {
+        let is_open = !self.injector.blocks_channel(from, relay.to);
+        if is_open && !relay.nodes.is_empty() {
+            self.send_to_all(&relay.nodes, Priority::Sync, relay.to, &relay.bytes());
+        }
+        is_open
+    }
+
+    pub(super) fn gossip(&self, group: GroupId, message: &Message) {
+        let topic = match message {
+            Message::Transactions(_) => Topic::Transactions(group),
+            _ => Topic::SealedHeaders(group),
+        };
+        self.network.publish(topic, wire::frame(group, &message.bytes()));
+    }
+
+    fn send_to_all(&self, nodes: &[NodeId], priority: Priority, group: GroupId, bytes: &[u8]) {
+        let frame: Arc<[u8]> = wire::frame(group, bytes).into();
+        for node in nodes {
+            if !self.network.send(*node, priority, Arc::clone(&frame)) {
+                tracing::trace!(%node, ?priority, "frame not sent");
+            }
+        }
+    }
+}
+
+fn members_of(members: &BTreeMap<GroupId, Vec<NodeId>>, group: GroupId) -> &[NodeId] {
+    members.get(&group).map(Vec::as_slice).unwrap_or_default()
+}
