@@ -1,6 +1,6 @@
 //! The explorer: a page that shows the network in a browser, over the same RPC as any other client's.
 //!
-//! It is plain files, carried in the binary: nothing is built, and nothing comes from elsewhere. `vendor/` holds the
+//! Its files in `rpc/explorer` are embedded in the binary: nothing is built, and nothing comes from elsewhere. `vendor/` holds the
 //! libraries it uses, made by `rpc/tests/web/vendor.mjs` and `clients/typescript/scripts/bundle.mjs`, with versions,
 //! hashes and licences in its manifest.
 
@@ -58,13 +58,13 @@ pub(crate) fn asset(path: &str) -> Option<&'static Asset> {
 /// trailing slash browsers resolve them against the parent folder.
 static INDEX_WITHOUT_SLASH: LazyLock<Asset> = LazyLock::new(|| {
     static PAGE: LazyLock<String> =
-        LazyLock::new(|| include_str!("explorer/index.html").replace("=\"./", "=\"./ui/"));
+        LazyLock::new(|| include_str!("../explorer/index.html").replace("=\"./", "=\"./ui/"));
     Asset::new("index.html", PAGE.as_bytes())
 });
 
 macro_rules! assets {
     ($($path:literal),* $(,)?) => {
-        vec![$(Asset::new($path, include_bytes!(concat!("explorer/", $path)))),*]
+        vec![$(Asset::new($path, include_bytes!(concat!("../explorer/", $path)))),*]
     };
 }
 

@@ -3,7 +3,7 @@ import { defineConfig } from "eslint/config";
 import globals from "globals";
 import typescript from "typescript-eslint";
 
-const EXPLORER = "rpc/src/explorer/**";
+const EXPLORER = "rpc/explorer/**";
 
 export default defineConfig(
   js.configs.recommended,

@@ -1,6 +1,6 @@
 // Makes the client of the explorer, one module for browsers, from src/ and the libraries below it:
 //
-//   npm run bundle               writes ../../rpc/src/explorer/vendor/witan-client.js
+//   npm run bundle               writes ../../rpc/explorer/vendor/witan-client.js
 //   npm run bundle -- --check    fails if what stands there is not what src/ makes
 
 import { build } from "esbuild";
@@ -9,7 +9,7 @@ import { argv, exit } from "node:process";
 import { fileURLToPath, pathToFileURL } from "node:url";
 
 /** Where the module stands. */
-export const BUNDLE = new URL("../../../rpc/src/explorer/vendor/witan-client.js", import.meta.url);
+export const BUNDLE = new URL("../../../rpc/explorer/vendor/witan-client.js", import.meta.url);
 
 /** What the explorer uses of the client. */
 const NAMES =

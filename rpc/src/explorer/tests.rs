@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 const MAX_BYTES: usize = 300 * 1024;
 
 fn folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("src/explorer")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("explorer")
 }
 
 /// Every file of the page below a folder, by its place.
@@ -19,7 +19,7 @@ fn files(folder: &Path, above: &str) -> BTreeSet<String> {
         let name = format!("{above}{}", entry.file_name().to_str().unwrap());
         if entry.file_type().unwrap().is_dir() {
             found.extend(files(&entry.path(), &format!("{name}/")));
-        } else if !name.ends_with(".rs") {
+        } else {
             found.insert(name);
         }
     }

@@ -1,7 +1,7 @@
 // Makes the explorer's libraries, each one module, from the packages that package-lock.json pins, with their licences and a
 // manifest of versions and hashes:
 //
-//   npm run vendor    writes ../../src/explorer/vendor
+//   npm run vendor    writes ../../explorer/vendor
 //   npm run check     fails if what stands there is not what the packages make
 
 import { build } from "esbuild";
@@ -10,7 +10,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { argv, exit } from "node:process";
 import { fileURLToPath } from "node:url";
 
-const VENDOR = new URL("../../src/explorer/vendor/", import.meta.url);
+const VENDOR = new URL("../../explorer/vendor/", import.meta.url);
 const here = (path) => new URL(path, import.meta.url);
 const CLIENT = "../../../clients/typescript/";
 
