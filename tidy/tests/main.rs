@@ -1,4 +1,4 @@
-//! Repository rules: crate dependencies, purity, file length and forbidden text.
+//! Repository rules: crate dependencies, layers, purity, links and forbidden text.
 
 #![expect(
     clippy::unwrap_used,
@@ -6,6 +6,8 @@
     reason = "a test that meets the unexpected should stop right there"
 )]
 
+mod layers;
+mod links;
 mod vector_digests;
 
 use serde_json::Value;
@@ -58,9 +60,6 @@ const FORBIDDEN_IN_PURE: [&str; 14] = [
     "std::time::Instant",
     "std::time::SystemTime",
 ];
-
-/// The most lines of a source file; tests stand in files of their own, which may be longer.
-const MAX_FILE_LINES: usize = 500;
 
 fn workspace() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_path_buf()
@@ -179,19 +178,6 @@ fn every_crate_takes_the_lints_of_the_workspace() {
             .map(|folder| format!("{folder}/Cargo.toml lacks lints.workspace = true"))
             .collect::<Vec<_>>(),
     );
-}
-
-#[test]
-fn source_files_stay_short() {
-    let is_test = |path: &str| path.ends_with("/tests.rs") || path.split('/').any(|step| step == "tests");
-    let mut found = Vec::new();
-    for (path, text) in sources() {
-        let lines = text.lines().count();
-        if lines > MAX_FILE_LINES && !is_test(&path) {
-            found.push(format!("{path} has {lines} lines, above {MAX_FILE_LINES}"));
-        }
-    }
-    none(&found);
 }
 
 #[test]

@@ -1,0 +1,50 @@
+//! The modules of the node crate depend only on lower layers.
+
+use super::{none, sources};
+
+/// The top-level modules of `node/src`, lowest first.
+const NODE_LAYERS: [&str; 14] = [
+    "config",
+    "error",
+    "keys",
+    "genesis_file",
+    "home",
+    "wire",
+    "os",
+    "health",
+    "chaos",
+    "runtime",
+    "remote",
+    "ingress",
+    "api",
+    "run",
+];
+
+#[test]
+fn node_modules_use_only_lower_layers() {
+    let rank = |module: &str| NODE_LAYERS.iter().position(|layer| *layer == module);
+    let mut found = Vec::new();
+    for (path, text) in sources() {
+        let Some(below) = path.strip_prefix("node/src/").filter(|below| *below != "lib.rs") else { continue };
+        if below.split(['/', '.']).any(|step| step == "tests" || step == "fixtures") {
+            continue;
+        }
+        let module = below.split(['/', '.']).next().unwrap();
+        let Some(own) = rank(module) else {
+            found.push(format!("{path}: {module} is in no layer"));
+            continue;
+        };
+        let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+        for rest in code.split("crate::").skip(1) {
+            let used = rest
+                .split(|character: char| !character.is_alphanumeric() && character != '_')
+                .next()
+                .unwrap();
+            // `crate::{a, b}` would hide its modules from this test.
+            if used.is_empty() || rank(used).is_some_and(|used| used > own) {
+                found.push(format!("{path} may not use crate::{used}"));
+            }
+        }
+    }
+    none(&found);
+}
