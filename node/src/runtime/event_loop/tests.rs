@@ -2,14 +2,15 @@ use super::*;
 use crate::chaos::injector::Injector;
 use crate::run::flush;
 use crate::runtime::groups::tests::genesis;
+use crate::wire;
 use std::net::SocketAddr;
 use std::sync::Mutex;
 use std::sync::mpsc::sync_channel;
 use tokio::runtime::{Builder, Runtime};
 use witan_consensus::engine::Seq;
 use witan_ledger::ProofWindow;
-use witan_p2p::{Limits, Network, NetworkConfig, NetworkEvent, PeerAddress};
-use witan_replica::{Class, GroupStatus, Message, Outgoing, Recipient, Relay};
+use witan_p2p::{Limits, Network, NetworkConfig, NetworkEvent, PeerAddress, Priority};
+use witan_replica::{Class, GroupStatus, Outgoing, Recipient, Relay};
 use witan_storage::{Options, Storage};
 use witan_types::merkle_list::ListProof;
 use witan_types::{
