@@ -1,4 +1,4 @@
-//! The node's answers to clients, to its owner, and to peers that query a group they do not host.
+//! Request handlers for clients, the node's operator, and peers that query a group they do not host.
 
 pub(crate) mod admin;
 pub(crate) mod backend;

@@ -1,4 +1,4 @@
-//! What the node does for who runs it, over its own socket.
+//! The admin methods, served on the node's Unix socket.
 
 use crate::api::backend::NodeBackend;
 use crate::config::{Config, Setting as _};
@@ -15,7 +15,7 @@ use witan_rpc::RpcError;
 use witan_rpc::server::{AdminBackend, Backend as _};
 use witan_types::NodeId;
 
-/// The node behind the methods for its owner.
+/// The node's implementation of [`AdminBackend`].
 pub(crate) struct NodeAdmin {
     pub(crate) backend: Arc<NodeBackend>,
     pub(crate) config: Config,
@@ -74,7 +74,7 @@ impl AdminBackend for NodeAdmin {
             "consensus": consensus,
             "peers": backend.peers().await?,
             "mempools": backend.mempools(None).await?,
-            // It names the files of secrets, and holds none.
+            // The configuration names secret files but contains no secrets.
             "configuration": self.config.render(),
         }))
     }

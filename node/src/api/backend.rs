@@ -1,5 +1,7 @@
-//! What the node answers its users. Reads go to the disk's newest flushed state, on the threads of RPC (those that may find
-//! much beside them: [`costly`]): the loop is asked only for what it alone knows, and never waits for a user.
+//! The RPC backend.
+//!
+//! Reads use the latest flushed state and run on the RPC threads, except expensive ones, which go through [`costly`].
+//! The event loop is queried only for state that it alone holds, and never waits for a client.
 
 mod chain;
 mod configuration;
@@ -61,15 +63,15 @@ use witan_types::{
     TxId, ValidatorIndex,
 };
 
-/// When a client may try again after there was no room for what it sent, in milliseconds.
+/// The retry delay suggested to a client when a queue or the mempool is full.
 const RETRY_AFTER_MS: u64 = 200;
 
-/// The node behind the RPC methods.
+/// The node's implementation of [`Backend`].
 #[derive(Debug)]
 pub(crate) struct NodeBackend {
     pub(crate) name: String,
     pub(crate) node: NodeId,
-    /// The secret of the node's network identity, which signs strict reads.
+    /// The node's network identity key, which signs strict reads.
     pub(crate) reader: SecretKey,
     pub(crate) validator: Option<ValidatorIndex>,
     pub(crate) genesis: Genesis,
@@ -77,22 +79,21 @@ pub(crate) struct NodeBackend {
     pub(crate) mempool: witan_ledger::Limits,
     pub(crate) shared: Arc<Shared>,
     pub(crate) stores: BTreeMap<GroupId, LedgerStore>,
-    /// The groups that have no store here.
+    /// The groups that this node does not host.
     pub(crate) elsewhere: Arc<Elsewhere>,
     pub(crate) network: Network,
     pub(crate) signatures: Arc<Signatures>,
-    /// Who judges what clients submit.
+    /// The queue for verifying client submissions.
     pub(crate) client_judge: ClientJudge,
     pub(crate) commands: SyncSender<Command>,
-    /// To who serves strict reads.
+    /// The channel to the task that serves strict reads.
     pub(crate) strict_reads: mpsc::Sender<StrictRead>,
-    /// What liars were caught signing.
+    /// The source of equivocation evidence.
     pub(crate) log: ConsensusLog,
-    /// Who may read much now.
     pub(crate) costly: CostlyReads,
-    /// The locks that an explanation told of lately.
+    /// The cached lock list for explanations.
     pub(crate) locks_seen: LocksSeen,
-    /// Who may try a transaction now.
+    /// Limits concurrent transaction simulations.
     pub(crate) trials: Arc<Semaphore>,
     pub(crate) disk: Arc<DiskWatch>,
     pub(crate) faults: Arc<Faults>,
@@ -111,7 +112,7 @@ impl NodeBackend {
         view.ok_or_else(|| RpcError::not_found(format!("group {group} on this node")))
     }
 
-    /// The height that `at` means here, and its block.
+    /// Resolves `at` to a height and a block id.
     fn point(&self, group: GroupId, at: At) -> Result<ReadPoint, RpcError> {
         let store = self.store(group)?;
         let tip = store.tip().ok_or_else(not_started)?;
@@ -139,7 +140,7 @@ fn stopping() -> RpcError {
     RpcError::NotReady { reason: NotReady::Syncing, detail: "the node is stopping".into() }
 }
 
-/// Before genesis is on disk nothing can be read.
+/// The error for reads before the genesis block is on disk.
 fn not_started() -> RpcError {
     RpcError::NotReady { reason: NotReady::Syncing, detail: "the node is starting".into() }
 }

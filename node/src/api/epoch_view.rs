@@ -1,10 +1,10 @@
-//! How an epoch is shown: by a node that answers for it, and by an offline check of what it answered.
+//! The RPC representation of an epoch, shared by the node and by offline proof verification.
 
 use witan_ledger::{EpochRecord, Member};
 use witan_rpc::view::{EpochMemberView, EpochView, ProofView, ReadPoint};
 use witan_types::{ChainId, Hash, ValidatorIndex, Wire as _};
 
-/// What is shown of an epoch's record as it stood `at` a block of the root group.
+/// Builds the view of an epoch record as of the root group's block `at`.
 pub fn epoch_view(
     chain: ChainId,
     record: &EpochRecord,

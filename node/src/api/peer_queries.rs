@@ -1,5 +1,6 @@
-//! Answers to nodes that do not host a group, from one that does. What is asked is bounded in size, how often one node may
-//! ask by the second, and how many are answered at once.
+//! The server for queries from peers that do not host a group.
+//!
+//! Request size, per-peer request rate and concurrency are all bounded.
 
 use crate::api::backend::NodeBackend;
 use crate::remote::Asked;
@@ -18,14 +19,14 @@ use witan_types::{
     GroupId, Height, IdentifiedTransaction, Key, NodeId, Scheme, SealedHeader, TxId, Wire as _, merkle_list,
 };
 
-/// Questions that may wait.
+/// The capacity of the request queue.
 pub(crate) const MAX_WAITING: usize = 256;
-/// Questions that are answered at once.
+/// The maximum number of requests served concurrently.
 const MAX_AT_ONCE: usize = 64;
-/// Questions of one node that are answered in a second; to the rest this node says that it is busy.
+/// The per-peer limit of requests per second; excess requests get `Busy`.
 const MAX_A_SECOND: u32 = 2_000;
 
-/// How many questions each node has asked in this second.
+/// A fixed-window rate limiter, with one counter per peer.
 #[derive(Debug)]
 struct Rations {
     since: Instant,
@@ -44,13 +45,13 @@ impl Rations {
     }
 }
 
-/// Answers questions for as long as the node runs.
+/// Serves peer queries until the channel closes.
 pub(crate) async fn serve(backend: Arc<NodeBackend>, network: Network, mut asked: mpsc::Receiver<Asked>) {
     let places = Arc::new(Semaphore::new(MAX_AT_ONCE));
     let mut rations = Rations { since: Instant::now(), asked: BTreeMap::new() };
     while let Some(Asked { from, token, bytes }) = asked.recv().await {
         if !rations.take(from, Instant::now()) {
-            // An honest node's clients may ask for that much: it hears that it is too much, and is not held to be hostile.
+            // An honest node's clients can cause this rate, so signal overload without penalizing the peer.
             network.respond(token, wire::frame(wire::QUESTIONS, &Answer::Busy.encode()));
             continue;
         }
@@ -82,7 +83,8 @@ impl NodeBackend {
         }
     }
 
-    /// Takes transactions in as a client's. A node that hands on what nobody signed did not look.
+    /// Verifies and admits forwarded transactions. The peer should have verified them, so an invalid one counts as its
+    /// misbehavior.
     async fn take_in(&self, from: NodeId, group: GroupId, list: Vec<IdentifiedTransaction>) -> Answer {
         let (signatures, chain, count) = (Arc::clone(&self.signatures), self.chain, list.len());
         let judged = tokio::task::spawn_blocking(move || {
@@ -103,14 +105,15 @@ impl NodeBackend {
         }
     }
 
-    /// How a transaction stands; none while too many are asked for. A proof takes all receipts of a block.
+    /// Returns a transaction's status, or `None` under overload. The read is expensive because a proof needs all
+    /// receipts of the block.
     async fn stands(&self, group: GroupId, id: TxId) -> Option<Standing> {
         let traced = || Ok(self.traced_in(group, &id));
         if let Some(standing) = self.costly.run(traced).await.ok()? {
             return Some(standing);
         }
         let pending = self.is_pending(id).await;
-        // It may have been executed while we asked.
+        // It may have been executed during the query.
         Some(match self.costly.run(traced).await.ok()? {
             Some(standing) => standing,
             None if pending => Standing::Accepted,
@@ -119,7 +122,7 @@ impl NodeBackend {
         })
     }
 
-    /// What is on disk of a transaction that the group coordinates.
+    /// Returns the stored status of a transaction that `group` coordinates.
     fn traced_in(&self, group: GroupId, id: &TxId) -> Option<Standing> {
         let store = self.stores.get(&group)?;
         if let Some((height, receipt)) = store.find_transaction(id) {
@@ -131,7 +134,7 @@ impl NodeBackend {
         Some(Standing::Pending { since: known.since_height, participants })
     }
 
-    /// The receipt with its proof, once its block is sealed.
+    /// Returns the receipt with its proof; `None` until its block is sealed.
     pub(crate) fn prove_receipt(
         &self,
         group: GroupId,
@@ -159,7 +162,7 @@ impl NodeBackend {
         Answer::Part { heard, step: on_wire(reading::step(store, coordinator, id, decision)) }
     }
 
-    /// Proofs of the first keys, as many as an answer holds.
+    /// Proves the longest prefix of `keys` that fits in one response.
     fn prove_state(&self, group: GroupId, keys: &[Key], at: Option<Height>, at_least: Height) -> Answer {
         let Some(store) = self.stores.get(&group) else { return Answer::Busy };
         let wanted = at.unwrap_or(at_least);

@@ -1,16 +1,16 @@
-//! The log tells when the node stops being ready, with the reasons, and when it is ready again.
+//! Logging of readiness changes and their reasons.
 
 use crate::api::backend::NodeBackend;
 use std::sync::Arc;
 use std::time::Duration;
 use witan_rpc::server::Backend as _;
 
-/// How often the node looks at itself.
+/// The interval between health checks.
 const LOOK: Duration = Duration::from_secs(1);
-/// What has lasted for so many looks is told: a start, or one lost turn, is no news.
+/// The number of consecutive checks before a change is logged, which filters out startup and single failed views.
 const LASTS: u32 = 4;
 
-/// Runs as long as the node does.
+/// Logs readiness changes for the node's lifetime.
 pub(crate) async fn tell_changes(backend: Arc<NodeBackend>) {
     let (mut told, mut seen, mut times) = (Vec::new(), Vec::new(), 0);
     loop {

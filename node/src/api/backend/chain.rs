@@ -1,4 +1,4 @@
-//! Blocks and seals.
+//! Block and seal queries.
 
 use super::NodeBackend;
 use witan_ledger::Store as _;
@@ -49,7 +49,7 @@ impl NodeBackend {
             Order::Asc => Box::new(from.unwrap_or(0)..=tip),
             Order::Desc => Box::new((0..=from.unwrap_or(tip).min(tip)).rev()),
         };
-        // One block at a time is in memory, and a page ends when enough has been read.
+        // Load one block at a time to bound memory.
         let (mut items, mut bytes) = (Vec::new(), 0);
         while items.len() < limit && bytes < LIST_BYTES {
             let Some(block) = heights.next().and_then(|height| store.block(height)) else { break };

@@ -1,4 +1,4 @@
-//! The configuration, from the root group's flushed records.
+//! The chain configuration query, served from the root group's flushed records.
 
 use super::{NodeBackend, not_started};
 use witan_ledger::configuration::reading;
@@ -7,7 +7,7 @@ use witan_rpc::parameter::At;
 use witan_rpc::view::{ApprovalView, ConfigurationView};
 use witan_types::GroupId;
 
-/// How often the records are read again because a change happened in between.
+/// The maximum number of attempts at a consistent read.
 const READS: usize = 8;
 
 impl NodeBackend {
@@ -17,7 +17,7 @@ impl NodeBackend {
             let at = self.point(GroupId::ROOT, At::Latest)?;
             let configuration = reading::configuration(store).ok_or_else(not_started)?;
             let approvals = reading::approvals(store);
-            // A block may have come in between: approvals belong to the version that was there before and after.
+            // A block may commit between the reads. The approvals match the configuration only if it is unchanged.
             if reading::configuration(store).as_ref() == Some(&configuration) {
                 let approvals = approvals.into_iter().map(|(change, who)| ApprovalView::new(change, who));
                 return Ok(ConfigurationView {

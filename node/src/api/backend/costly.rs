@@ -1,18 +1,19 @@
-//! Reads that take as long as there is much to read: a few at a time, and never on the threads that answer everybody, of which
-//! there are two. What looks at a single place, such as a key, is read where it is asked for.
+//! The concurrency limit for reads whose cost grows with the data.
+//!
+//! Such reads must not block the two RPC worker threads. Point lookups, such as one key, run inline instead.
 
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use witan_rpc::RpcError;
 
-/// How many of them run at once; others wait.
+/// The maximum number of concurrent expensive reads; further ones wait.
 const MAX_COSTLY: usize = 2;
-/// How long one waits for its turn.
+/// The timeout for acquiring a permit.
 const TURN_WITHIN: Duration = Duration::from_secs(20);
-/// When a client may try again that got none, in milliseconds.
+/// The retry delay suggested to a client after that timeout.
 const RETRY_AFTER_MS: u64 = 1_000;
 
-/// Whose turn it is to read much.
+/// A semaphore that limits expensive reads.
 #[derive(Debug)]
 pub(crate) struct CostlyReads(Semaphore);
 
@@ -21,7 +22,7 @@ impl CostlyReads {
         CostlyReads(Semaphore::new(MAX_COSTLY))
     }
 
-    /// Reads when it is its turn, while another thread takes over what else this one had to do.
+    /// Acquires a permit and runs `read`, while the runtime moves this thread's other tasks to another thread.
     pub(crate) async fn run<T>(
         &self,
         read: impl FnOnce() -> Result<T, RpcError> + Send,

@@ -1,5 +1,7 @@
-//! What this node is doing, or why it isn't: facts are collected ([`collect`]) and judged ([`findings`]), and a paragraph
-//! is made of that. Judging and wording are pure.
+//! The node's self-diagnosis.
+//!
+//! [`collect`] gathers the facts, [`findings`] derives problems from them, and this module writes the summary. Only
+//! collection performs I/O.
 
 mod collect;
 mod findings;
@@ -14,18 +16,18 @@ use std::time::Duration;
 use witan_rpc::view::{ExplainedGroup, Explanation, Health};
 use words::{listed, seconds};
 
-/// Findings that the paragraph tells; the list has them all.
+/// The maximum number of findings in the summary; the list of findings is complete.
 const MAX_TOLD: usize = 4;
-/// Groups that the paragraph tells of.
+/// The maximum number of groups in the summary.
 const MAX_GROUPS_TOLD: usize = 4;
-/// A group whose last block is older is idle.
+/// The time without a block after which a group with no pending work is reported as idle.
 const IDLE_AFTER: Duration = Duration::from_secs(2);
 
-/// The locks that were found lately.
+/// A short-lived cache of the held locks.
 #[derive(Debug, Default)]
 pub(crate) struct LocksSeen(Kept<Vec<Lock>>);
 
-/// What the node does, or what keeps it from doing it.
+/// Builds the explanation: findings, per-group state and a summary.
 fn explain(situation: &Situation) -> Explanation {
     let found = findings::judge(situation);
     let groups: Vec<ExplainedGroup> =
@@ -41,7 +43,7 @@ fn explain(situation: &Situation) -> Explanation {
     }
 }
 
-/// Whether the node lives and works, and why not.
+/// Derives liveness and readiness, with the reasons for not being ready.
 fn health(situation: &Situation) -> Health {
     let (noted, found): (Vec<Found>, Vec<Found>) =
         findings::judge(situation).into_iter().partition(|found| found.ready);
@@ -104,7 +106,7 @@ fn summary(situation: &Situation, found: &[Found]) -> String {
     sentences.join(" ")
 }
 
-/// What one group does: its height, who leads, who is reached, and the next time-out.
+/// Describes a group's height, leader, reachable members and next timeout.
 fn state_of(group: &GroupSituation) -> String {
     let doing = match () {
         () if !group.is_progressing() => "stopped",

@@ -1,4 +1,4 @@
-//! Faults that users stage on a development network.
+//! The fault injection methods of a devnet.
 
 use super::NodeBackend;
 use crate::chaos::faults::{Fault, Staged};
@@ -70,7 +70,7 @@ impl NodeBackend {
         known.then_some(()).ok_or_else(|| RpcError::parameter_got(parameter, "a group", group))
     }
 
-    /// The node of this name or id, if it is another one.
+    /// Resolves a validator name or node id, and rejects this node's own.
     fn other_node(&self, parameter: &'static str, named: &str) -> Result<NodeId, RpcError> {
         let by_name =
             self.genesis.validators.iter().find(|entry| entry.name == named).map(|entry| entry.node);
@@ -153,7 +153,7 @@ fn line_view(line: Line) -> BadLine {
     }
 }
 
-/// Each way to lie in users' words and in the replica's.
+/// The mapping between Byzantine behaviors in the RPC API and in the replica.
 const LIES: [(Lie, Attack); 8] = [
     (Lie::Mute, Attack::Mute),
     (Lie::Equivocate, Attack::Equivocate),

@@ -1,4 +1,4 @@
-//! What subscriptions read: how far chains are, and what each block did.
+//! Data sources for subscriptions: chain heads, and each block's transactions and state changes.
 
 use super::listing::how;
 use super::state::scan_item;
@@ -13,9 +13,9 @@ use witan_rpc::view::{AccountTransaction, Position, ScanItem, TxStatusView};
 use witan_storage::LedgerStore;
 use witan_types::{Account, GroupId, Height, TxId};
 
-/// A slice of a block's news stops growing past this many of them.
+/// The maximum number of items in a slice of a block's notifications.
 const SLICE_ITEMS: usize = 1_000;
-/// A slice of changes stops growing past this many bytes of keys and values.
+/// A slice of changes ends once its keys and values reach this size.
 const SLICE_BYTES: usize = 1024 * 1024;
 
 impl Followed for NodeBackend {

@@ -1,4 +1,4 @@
-//! Lists, newest first: transactions, versions of a key; and what this node caught others signing.
+//! Paginated lists: transactions and key history (both newest first), and equivocation evidence.
 
 use super::state::{size_of_value, value_view, version_of};
 use super::{NodeBackend, not_started};
@@ -17,11 +17,12 @@ use witan_storage::{
 };
 use witan_types::{Account, Genesis, GroupId, Hash, Header, Height, Key};
 
-/// A page of a history stops growing past this many bytes of values.
+/// A history page ends once its values exceed this size.
 const HISTORY_BYTES: usize = 1024 * 1024;
 
 impl NodeBackend {
-    /// The newest of all groups by block time: within a group that is the order of its chain, since block time ascends.
+    /// Merges the groups' transactions by descending block time. Block time increases monotonically, so this preserves
+    /// each group's chain order.
     pub(super) fn list_transactions(
         &self,
         account: Option<Account>,
@@ -58,7 +59,7 @@ impl NodeBackend {
         Ok(TransactionSlice { items: found, next, at })
     }
 
-    /// The newest blocks of a group, or of all that this node hosts.
+    /// Returns cursors at the tip of one group, or of all hosted groups.
     fn newest_of(&self, group: Option<GroupId>) -> Result<Vec<ListFrom>, RpcError> {
         let newest = |group: GroupId, store: &LedgerStore| {
             let newest = store.tip().ok_or_else(not_started)?;
@@ -109,7 +110,7 @@ impl NodeBackend {
     }
 }
 
-/// What the log has, from this piece on.
+/// Reads a page of evidence from the consensus log, starting at `from`.
 fn evidence(
     log: &ConsensusLog,
     genesis: &Genesis,
@@ -152,7 +153,7 @@ fn evidence_view(genesis: &Genesis, evidence: StoredEvidence) -> EvidenceView {
     }
 }
 
-/// Whether a list goes on in the groups that it is of, each once and in order: in one, or in all that are hosted here.
+/// Whether a cursor names exactly the listed groups, in order: `group` if given, otherwise all hosted groups.
 fn covers<'a>(from: &[ListFrom], group: Option<GroupId>, hosted: impl Iterator<Item = &'a GroupId>) -> bool {
     let named = from.iter().map(|place| place.group);
     match group {
@@ -161,7 +162,7 @@ fn covers<'a>(from: &[ListFrom], group: Option<GroupId>, hosted: impl Iterator<I
     }
 }
 
-/// One more than `limit` of a group's, so that it shows whether there are more.
+/// Reads up to `limit + 1` transactions of a group; the extra one shows whether another page follows.
 fn list_of(
     store: &LedgerStore,
     group: GroupId,

@@ -1,4 +1,4 @@
-//! What transactions across groups have locked.
+//! The query for locks held by cross-shard transactions.
 
 use super::NodeBackend;
 use witan_ledger::locks::{Delta, Mode};
@@ -9,7 +9,7 @@ use witan_rpc::server::{LockNext, LockSlice};
 use witan_rpc::view::{LockMode, LockView};
 use witan_types::{GroupId, Key};
 
-/// A page of locks ends after so many transactions, though most of them may be over and hold none.
+/// The maximum number of transaction records scanned per page, including finished ones that hold no locks.
 const MAX_RECORDS: usize = 1_024;
 
 impl NodeBackend {

@@ -1,4 +1,4 @@
-//! The node itself: health, status, peers, consensus.
+//! Queries for node status, mempools, peers, consensus state and validators.
 
 use super::NodeBackend;
 use crate::runtime::shared::View;
@@ -11,7 +11,7 @@ use witan_rpc::view::{
 };
 use witan_types::{GroupId, Hash, ValidatorIndex};
 
-/// A node this far behind its peers is catching up, not just a block late.
+/// The lag in blocks beyond which a node counts as catching up.
 const SYNCING_BLOCKS: u64 = 16;
 
 impl NodeBackend {
@@ -34,7 +34,7 @@ impl NodeBackend {
 
     fn group_status(&self, view: &View) -> Result<GroupStatus, RpcError> {
         let status = &view.status;
-        // The newest flushed block, so that what it says can be read.
+        // Report the latest flushed block, so that the reported height is readable.
         let latest = self.point(status.group, At::Latest)?;
         let store = self.store(status.group)?;
         let root = |height| store.outcome(height).map_or(Hash::ZERO, |outcome| outcome.state_root);

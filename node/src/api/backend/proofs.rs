@@ -1,5 +1,6 @@
-//! Proofs of more than one key: whole slots, how transactions ended, light blocks, epochs. All of them are checked against the
-//! seal before they are handed out.
+//! Proofs of slots, transaction outcomes, light blocks and epochs.
+//!
+//! Slot and record proofs are verified against the seal before they are returned.
 
 use super::NodeBackend;
 use super::state::scan_item;
@@ -25,28 +26,27 @@ use witan_storage::LedgerStore;
 use witan_types::codec::encode;
 use witan_types::{Epoch, GroupId, Height, Key, SealedHeader, SignedTransaction, TxId, Wire as _};
 
-/// The walk over all keys of a group that finds those of a slot: one at a time in this process, since it reads as much as
-/// there is.
+/// Limits the process to one slot scan at a time, because a scan may read all keys of a group.
 static WALKS: Semaphore = Semaphore::const_new(1);
-/// How long one request waits for the walks before its own.
+/// The timeout for waiting behind other slot scans.
 const WALK_AFTER: Duration = Duration::from_secs(20);
-/// How long a walk may take.
+/// The timeout of a slot scan.
 const WALK_WITHIN: Duration = Duration::from_secs(60);
-/// After how many places of the history a walk looks at the clock: also those of keys that are gone or came later.
+/// The number of history entries scanned between deadline checks, including those of deleted or later keys.
 const WALK_STEPS: usize = 4_096;
-/// How long the seal of a block is waited for that changed what is to be proved.
+/// The timeout for sealing the block that last wrote the record to be proved.
 const SEAL_WITHIN: Duration = Duration::from_secs(3);
-/// How far below its receipt the block with a transaction's bytes is looked for.
+/// The number of blocks below a receipt that are searched for the transaction's body.
 const MAX_SEARCHED: u64 = 4_096;
 
-/// What stands under a reserved key in a sealed state.
+/// The entry under a reserved key, with its proof against a sealed state.
 struct ProvedRecord {
     header: SealedHeader,
     entry: Entry,
     proof: StateProof,
 }
 
-/// Why a walk found less than a whole slot.
+/// The reason a slot scan was aborted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Walked {
     TooMuch,
@@ -70,7 +70,7 @@ impl NodeBackend {
         Ok(SealedHeader { header, seal })
     }
 
-    /// Where a proof of what users can read stands: at a block that has a seal.
+    /// Resolves `at` to a sealed block, as proofs require.
     fn sealed_point(&self, group: GroupId, at: At) -> Result<ReadPoint, RpcError> {
         let point = self.point(group, if at == At::Latest { At::Sealed } else { at })?;
         let sealed = self.store(group)?.sealed_tip();
@@ -87,7 +87,7 @@ impl NodeBackend {
         Ok(LightBlockView::new(&sealed, links.iter().map(EpochLink::encode).collect()))
     }
 
-    /// From each epoch of the root group to the next, the newest [`MAX_LINKS`] of them.
+    /// Returns the links between consecutive epochs of the root group, at most the latest [`MAX_LINKS`].
     fn root_links(&self) -> Result<Vec<EpochLink>, RpcError> {
         let store = self.store(GroupId::ROOT)?;
         let epochs = configuration::epochs(store, GroupId::ROOT);
@@ -95,7 +95,7 @@ impl NodeBackend {
         for (over, next) in epochs.iter().zip(epochs.iter().skip(1)).rev().take(MAX_LINKS) {
             let Some((height, _)) = over.closed else { continue };
             let closing = self.sealed_header(GroupId::ROOT, height)?;
-            // As it opened: that is what the seal names.
+            // The seal commits to the record as it was when the epoch opened.
             links.push(EpochLink { closing, record: EpochRecord { closed: None, ..next.clone() } });
         }
         links.reverse();
@@ -136,12 +136,12 @@ impl NodeBackend {
         Ok(epoch_view(self.chain, &record, at, Some(ProofView::of(EPOCH_PROOF_FORMAT, portable.encode()))))
     }
 
-    /// What stands under a reserved key, in the newest sealed state that has it as it stands now. Such keys have no history: if
-    /// the block that wrote it has no seal yet, that seal is waited for. None if nothing stands there.
+    /// Proves the current entry under a reserved key; `None` if there is none. Reserved keys have no history, so this
+    /// waits for the seal of the block that wrote the entry.
     async fn prove_record(&self, group: GroupId, key: &Key) -> Result<Option<ProvedRecord>, RpcError> {
         let store = self.store(group)?;
         let mut seals = self.shared.sealed();
-        // Looked at before the entry: what was written up to there, and is the newest, stood so at that block.
+        // Read the sealed tip first: if the entry read next is no newer, it was also current at that height.
         let sealed = store.sealed_tip();
         let Some(entry) = store.entry(key) else { return Ok(None) };
         let height = entry.version.height().max(sealed);
@@ -154,7 +154,7 @@ impl NodeBackend {
         }
         let header = self.sealed_header(group, height)?;
         let Some(proof) = self.view(group)?.proofs.prove(height, key) else {
-            // After a start only states from there on are at hand.
+            // After a restart, proofs are available only for states from then on.
             return Err(not_yet(format!("no state of group {group} that proofs are kept of has a seal yet")));
         };
         if !proof.verify(&header.seal.outcome.state_root, key, Some(entry.hash())) {
@@ -163,7 +163,7 @@ impl NodeBackend {
         Ok(Some(ProvedRecord { header, entry, proof }))
     }
 
-    /// A transaction's status with the proof of how it ended everywhere.
+    /// Returns a transaction's status with a proof of its outcome in all participating groups.
     pub(super) async fn prove_transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
         let status = self.read_transaction(id).await?;
         match status.status {
@@ -194,7 +194,8 @@ impl NodeBackend {
         }
         let transaction = self.find_bytes(group, id, height).await?;
         let bytes = PortableOutcome { transaction, receipt: proved, parts }.encode();
-        // Every group has obeyed: what was read before it did is old. In which block each did is not proved, so not said.
+        // Refresh the status, since every participant has applied the decision by now. The heights at which they did
+        // are not proved, so omit them.
         let mut status = self.executed(&id).unwrap_or(status);
         for phase in status.phases.iter_mut().skip(1) {
             phase.height = None;
@@ -202,7 +203,7 @@ impl NodeBackend {
         Ok(TxStatusView { proof: Some(ProofView::of(OUTCOME_PROOF_FORMAT, bytes)), ..status })
     }
 
-    /// That a group has consumed a decision.
+    /// Proves that a participant has consumed the coordinator's decision.
     async fn prove_part(
         &self,
         coordinator: GroupId,
@@ -221,8 +222,8 @@ impl NodeBackend {
         }
     }
 
-    /// A transaction's bytes, from the newest block up to its receipt's that carries it: across groups it is decided some blocks
-    /// later than it came in.
+    /// Searches backward from the receipt's block for a transaction's body. A cross-shard transaction is decided some
+    /// blocks after its inclusion.
     async fn find_bytes(
         &self,
         group: GroupId,
@@ -244,12 +245,12 @@ impl NodeBackend {
         self.costly.run(|| Ok(search())).await
     }
 
-    /// All keys of a slot.
+    /// Returns all entries of a slot, optionally with a proof.
     pub(super) async fn read_slot(&self, slot: u16, at: At, prove: bool) -> Result<SlotView, RpcError> {
         let group = first_owner(&self.genesis, slot);
         let store = self.store(group)?.clone();
         let at = if prove { self.sealed_point(group, at)? } else { self.point(group, at)? };
-        // Taken before the walk, which may outlast the window.
+        // Prove before scanning, because the height may leave the proof window during the scan.
         let proofs = self.view(group)?.proofs.clone();
         let count = proofs.keys_in(at.height, slot, MAX_SLOT_ENTRIES);
         if count.is_some_and(|count| count > MAX_SLOT_ENTRIES) {
@@ -312,7 +313,7 @@ fn too_long(slot: u16) -> RpcError {
     )
 }
 
-/// Every key of a slot as of a height, ascending; it ends early once there are `count`.
+/// Collects a slot's entries at a height in key order, stopping early once `count` are found.
 fn walk(
     store: &LedgerStore,
     slot: u16,
@@ -324,7 +325,7 @@ fn walk(
     if count == Some(0) {
         return Ok(found);
     }
-    // Reserved keys are of no slot, and come before all others.
+    // Skip reserved keys, which sort first and belong to no slot.
     let mut next = Some(Key(vec![1]));
     while let Some(from) = next {
         let mut steps = WALK_STEPS;

@@ -1,4 +1,4 @@
-//! What users ask of groups that this node does not host.
+//! Client submissions and queries for groups that this node does not host.
 
 use super::NodeBackend;
 use super::state::state_value;
@@ -20,12 +20,12 @@ use witan_rpc::parameter::{At, Wait};
 use witan_rpc::view::{ProofView, ReadPoint, StateValue, TransactionState, TxStatusView};
 use witan_types::{BlockId, GroupId, Height, IdentifiedTransaction, Key, TxId, Wire as _};
 
-/// The first pause before members are asked again how a transaction stands; each one is twice as long as the last.
+/// The initial delay between polls of a transaction's status; it doubles each time.
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
-/// The longest.
+/// The maximum delay between polls.
 const LONGEST_PAUSE: Duration = Duration::from_millis(250);
 
-/// How a transaction stands, and the block that it ended in.
+/// A transaction's status, and the block that decided it.
 #[derive(Debug)]
 pub(super) struct Found {
     pub(super) status: TxStatusView,
@@ -38,7 +38,7 @@ impl Found {
     }
 }
 
-/// Pauses that grow.
+/// Exponential backoff.
 struct Pauses(Duration);
 
 impl Pauses {
@@ -46,7 +46,7 @@ impl Pauses {
         Pauses(FIRST_PAUSE)
     }
 
-    /// Waits for the next one; false once the deadline has come.
+    /// Sleeps for the next delay; returns false once the deadline has passed.
     async fn next(&mut self, deadline: Instant) -> bool {
         let until = (Instant::now() + self.0).min(deadline);
         tokio::time::sleep_until(until).await;
@@ -56,8 +56,8 @@ impl Pauses {
 }
 
 impl NodeBackend {
-    /// Hands a transaction to the group that coordinates it, and waits as told. Its end is believed once it is proved, so
-    /// committed is sealed here.
+    /// Forwards a transaction to its coordinator and waits as `wait` specifies. An outcome is accepted only with a
+    /// proof, so committed implies sealed.
     pub(super) async fn submit_elsewhere(
         &self,
         group: GroupId,
@@ -67,12 +67,12 @@ impl NodeBackend {
     ) -> Result<Found, RpcError> {
         let id = pooled.id();
         let submitted = tokio::time::timeout_at(deadline, self.elsewhere.submit(group, vec![pooled])).await;
-        // Without an answer it is kept all the same, and handed over as soon as a member answers.
+        // On a timeout the transaction stays in the outbox, which retries until a member responds.
         let admission =
             submitted.ok().and_then(|mut admissions| admissions.pop()).unwrap_or(Admission::Pending);
         let is_final = matches!(admission, Admission::Final(_));
         if matches!(admission, Admission::Expired) {
-            // Members may know it from before, as `tx_get` says then.
+            // Members may have an earlier outcome; return it, as `tx_get` would.
             let known = self.find_elsewhere(group, id).await.ok().flatten();
             return known.filter(|found| found.status.status.is_final()).ok_or_else(too_late);
         }
@@ -93,7 +93,7 @@ impl NodeBackend {
         }
     }
 
-    /// Waits until the transaction has ended, as proved by a member of its coordinator, or has expired.
+    /// Polls until a member of the coordinator proves the transaction's outcome, or the transaction expires.
     async fn wait_elsewhere(
         &self,
         group: GroupId,
@@ -119,7 +119,7 @@ impl NodeBackend {
         Err(RpcError::WaitTimeout { tx_id: id, status: newest })
     }
 
-    /// Waits until every group that takes part has obeyed the decision.
+    /// Polls until every participant has applied the decision.
     pub(super) async fn wait_applied_elsewhere(
         &self,
         executed: &Executed,
@@ -137,12 +137,12 @@ impl NodeBackend {
         }
     }
 
-    /// Whether a group took part that this node does not host.
+    /// Whether any participant is a remote group.
     pub(super) fn is_partly_elsewhere(&self, receipt: &Receipt) -> bool {
         receipt.participants.iter().any(|participant| self.elsewhere.has(participant.group))
     }
 
-    /// How far the groups elsewhere are with their parts.
+    /// Queries the remote participants' progress on a decided transaction.
     async fn parts_of(&self, executed: &Executed) -> Parts {
         let commits = matches!(executed.receipt.outcome, TransactionOutcome::Applied { .. });
         let id = executed.receipt.id;
@@ -156,7 +156,7 @@ impl NodeBackend {
         parts.map(|(group, (heard, step))| (group, (heard, off_wire(step)))).collect()
     }
 
-    /// The same of a transaction that is not decided.
+    /// Queries the remote participants' progress on an undecided transaction.
     async fn undecided_parts(&self, coordinator: GroupId, id: TxId, participants: &[GroupId]) -> Parts {
         let asked = participants.iter().copied().filter(|group| self.elsewhere.has(*group));
         let ask = |group| async move { (group, self.elsewhere.part(group, coordinator, id, None).await) };
@@ -164,7 +164,7 @@ impl NodeBackend {
         parts.map(|(group, (heard, step))| (group, (heard, off_wire(step)))).collect()
     }
 
-    /// The status of a transaction that has left a trace in a block here, with what members say of parts elsewhere.
+    /// Returns the status of a transaction recorded in a local block, including its remote participants' progress.
     pub(super) async fn traced_everywhere(&self, id: &TxId) -> Option<TxStatusView> {
         if let Some(executed) = self.find(id).filter(|executed| self.is_partly_elsewhere(&executed.receipt)) {
             return Some(self.status_of(&executed, &self.parts_of(&executed).await));
@@ -172,10 +172,10 @@ impl NodeBackend {
         self.traced(id)
     }
 
-    /// How a transaction stands that has left no trace here: at the group that it was handed to, or at any.
+    /// Looks up a transaction with no local record: in the group it was forwarded to, or else in all remote groups.
     ///
     /// # Errors
-    /// If nobody knows it, and a group that might does not answer.
+    /// If no group knows it and at least one is unreachable.
     pub(super) async fn look_elsewhere(&self, id: TxId) -> Result<TxStatusView, RpcError> {
         let groups: Vec<GroupId> = match self.elsewhere.keeps(&id) {
             Some(group) => vec![group],
@@ -191,7 +191,7 @@ impl NodeBackend {
         }
     }
 
-    /// How a transaction stands in a group elsewhere, if a member knows it.
+    /// Looks up a transaction in one remote group; `None` if the queried members do not know it.
     async fn find_elsewhere(&self, group: GroupId, id: TxId) -> Result<Option<Found>, RpcError> {
         Ok(match self.elsewhere.standing(group, id).await {
             StandsElsewhere::Unheard => return Err(self.elsewhere.unreachable(group)),
@@ -235,7 +235,7 @@ impl NodeBackend {
         Ok((point, proof))
     }
 
-    /// The value at the newest sealed block there, or at a block that proofs are kept of.
+    /// Reads a key of a remote group at its latest sealed block, or at a height within its proof window.
     pub(super) async fn read_state_elsewhere(
         &self,
         group: GroupId,
@@ -249,7 +249,7 @@ impl NodeBackend {
         Ok(value)
     }
 
-    /// The values of all keys of groups elsewhere, in the order of the keys, at one block of each group.
+    /// Reads those `keys` that belong to remote groups, in their given order and at one block per group.
     pub(super) async fn read_all_elsewhere(
         &self,
         keys: &[Key],
@@ -275,7 +275,7 @@ impl ReadElsewhere {
     }
 }
 
-/// Elsewhere nothing counts that is not sealed.
+/// Maps `at` to a remote read height. `Latest` means `Sealed`, since only sealed state can be verified.
 fn sealed_height(at: At) -> Option<Height> {
     match at {
         At::Latest | At::Sealed => None,

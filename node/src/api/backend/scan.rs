@@ -1,4 +1,4 @@
-//! Scans: keys in order, group after group, page by page.
+//! Paginated key range scans, one shard after another.
 
 use super::NodeBackend;
 use super::state::{scan_item, size_of_value};
@@ -11,19 +11,20 @@ use witan_rpc::view::ReadPoint;
 use witan_storage::LedgerStore;
 use witan_types::{GroupId, Key};
 
-/// A page of a scan stops growing past this many bytes of keys and values.
+/// A page ends once its keys and values exceed this size.
 const SCAN_BYTES: usize = 1024 * 1024;
-/// A page ends after so many places of the history, though it has few keys or none: those of keys that are gone, or came later,
-/// count too. The fullest page takes three a key.
+/// The maximum number of history entries visited per page, even if that leaves it empty. Entries of deleted or later
+/// keys count too. A full page needs three steps per key.
 const SCAN_STEPS: usize = 8_192;
-/// Where a scan starts: the root group has no keys of users.
+/// The first shard; the root group has no user keys.
 const FIRST_WITH_KEYS: GroupId = GroupId(1);
 
 impl NodeBackend {
-    /// From where the scan stands on, or from the first group: the first stretch that has anything, of one group alone, so
-    /// that it stands at one block; or where it stands once it has looked at enough. What follows in a group that this node does
-    /// not host is asked of one that does, by the cursor that leads there: a scan of a part of the keys alone would say what is
-    /// not so.
+    /// Returns the next page of a scan. It skips empty shards until the step budget runs out, and takes its keys from a
+    /// single shard, so that it reflects one block.
+    ///
+    /// A remote shard is never skipped, because the result would be silently incomplete. The client must pass the
+    /// cursor that leads there to a node that hosts it.
     pub(super) fn read_scan(
         &self,
         from: Option<ScanNext>,
@@ -55,7 +56,7 @@ impl NodeBackend {
     }
 }
 
-/// A page of one group: as many keys as it may have, or as are found within the steps.
+/// Scans one shard until the page is full or `steps` is exhausted.
 fn scan(store: &LedgerStore, range: &ScanRange, limit: usize, at: ReadPoint, steps: &mut usize) -> ScanSlice {
     let end = range.end.clone().map_or(Bound::Unbounded, |end| Bound::Excluded(Key(end)));
     let bounds = (Bound::Included(Key(range.start.clone())), end);

@@ -1,4 +1,4 @@
-//! Which group holds what.
+//! Queries for the mapping of keys and slots to shards.
 
 use super::NodeBackend;
 use witan_ledger::configuration::{FIRST_VERSION, reading};
@@ -8,7 +8,7 @@ use witan_types::genesis::GenesisGroup;
 use witan_types::{GroupId, Key};
 
 impl NodeBackend {
-    /// The group that a key belongs to.
+    /// Returns the shard that owns a key.
     pub(super) fn group_of(&self, key: &Key) -> GroupId {
         self.read_shard_of(key).group
     }

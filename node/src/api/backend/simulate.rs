@@ -1,4 +1,4 @@
-//! Transactions that are tried and not submitted: on a snapshot of the newest flushed state of each of their groups.
+//! Transaction simulation on a snapshot of the latest flushed state of each group involved.
 
 use super::state::value_view;
 use super::status::read_view;
@@ -21,15 +21,15 @@ use witan_rpc::{Rejection, RpcError};
 use witan_storage::LedgerStore;
 use witan_types::{Genesis, GroupId, Key, Scheme, Signature, SignedTransaction, TxId};
 
-/// How many transactions are tried at once; others wait.
+/// The maximum number of concurrent simulations; further ones wait.
 const MAX_TRIALS: usize = 2;
 
-/// Lets in so many trials at once.
+/// Creates the semaphore that limits concurrent simulations.
 pub(crate) fn trials() -> Arc<Semaphore> {
     Arc::new(Semaphore::new(MAX_TRIALS))
 }
 
-/// A part that was tried, and on what.
+/// One group's simulation result, with the block it is based on.
 type PartAt = (GroupId, ReadPoint, TriedPart);
 
 impl NodeBackend {
@@ -41,7 +41,7 @@ impl NodeBackend {
         let permit = Arc::clone(&self.trials).acquire_owned().await.map_err(|_| stopping())?;
         let (tried, genesis, clock) = (Arc::clone(&signed), self.genesis.clone(), self.shared.clock.clone());
         let parts = tokio::task::spawn_blocking(move || {
-            // Held until the trial is over, also when who asked has gone.
+            // Hold the permit until the simulation ends, even if the client disconnects.
             let _permit = permit;
             stores.iter().map(|(group, store)| try_in(*group, store, &genesis, &tried, &clock)).collect()
         });
@@ -49,13 +49,13 @@ impl NodeBackend {
         self.simulation(&signed, parts?)
     }
 
-    /// The checks of a submission that are not its group's.
+    /// Applies the stateless checks of a submission: the chain id and, if present, the signature.
     fn judge_trial(&self, trial: Trial) -> Result<SignedTransaction, RpcError> {
         match trial {
             Trial::Unsigned(transaction) if transaction.chain != self.chain => {
                 Err(refused(Refused::WrongChain))
             }
-            // Execution looks at no signature: that is judged before, where there is one.
+            // Execution ignores the signature, so a placeholder suffices.
             Trial::Unsigned(transaction) => {
                 Ok(SignedTransaction { transaction, signature: Signature([0; 64]) })
             }
@@ -90,7 +90,7 @@ impl NodeBackend {
     }
 }
 
-/// Tries a transaction's part in one group, in a block that would be made now.
+/// Simulates one group's part of a transaction as if in a block proposed now.
 fn try_in(
     group: GroupId,
     store: &LedgerStore,

@@ -1,4 +1,4 @@
-//! State: values, proofs, accounts.
+//! Queries for values, state proofs and accounts.
 
 use super::NodeBackend;
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ use witan_rpc::parameter::At;
 use witan_rpc::view::{AccountView, ManyValues, ProofView, ReadPoint, ScanItem, StateValue, ValueView};
 use witan_types::{Account, GroupId, Key, SealedHeader, Wire};
 
-/// So long a proof waits for the seal of the newest block.
+/// The time that a proved read waits for the latest block's seal.
 const SEALED_WITHIN: Duration = Duration::from_secs(1);
 
 impl NodeBackend {
@@ -32,8 +32,8 @@ impl NodeBackend {
         Ok(state_value(key, entry.as_ref(), at))
     }
 
-    /// What most reads ask for, by one look at the disk: the newest entry of a key, if it was written no later than the newest
-    /// block that was told of. Then it is what that block left: whatever is on disk beyond has not touched it.
+    /// The fast path for most reads: a single lookup of the key's latest entry. The entry is valid at the latest
+    /// announced block if it was written at or below that height; otherwise this returns `None`.
     fn read_newest(&self, key: &Key) -> Option<(ReadPoint, Entry)> {
         let group = self.group_of(key);
         let point = self.shared.flushed(group)?;
@@ -41,8 +41,8 @@ impl NodeBackend {
         (entry.version.height() <= point.height).then_some((point, entry))
     }
 
-    /// The value with its proof, which only a sealed block has. The newest block is sealed a moment after it is executed, and waited
-    /// for, so that who wrote a key finds that; where none is sealed, `latest` means the newest that was.
+    /// Reads a value with its proof, which requires a sealed block. `latest` waits briefly for the tip's seal, so that
+    /// clients read their own writes, and falls back to the latest sealed block on a timeout.
     pub(super) async fn read_proved(&self, key: &Key, at: At) -> Result<StateValue, RpcError> {
         let at = if at == At::Latest {
             let newest = self.point(self.group_of(key), at)?;
@@ -71,7 +71,7 @@ impl NodeBackend {
 
     pub(super) async fn read_states(&self, keys: &[Key], at: At) -> Result<ManyValues, RpcError> {
         let found = self.read_all_elsewhere(keys, at).await?;
-        // One height for all keys of a group, so that the values belong together.
+        // Read all keys of a group at one height, so that the values are consistent.
         let mut points: BTreeMap<GroupId, ReadPoint> =
             found.iter().map(|(group, read)| (*group, read.point(*group))).collect();
         let mut entries: BTreeMap<GroupId, _> =
@@ -116,7 +116,7 @@ pub(super) fn value_view(value: &Value) -> ValueView {
         Value::List(items) => ValueView::List(items.iter().cloned().map(Blob::from).collect()),
         Value::Counter(count) => ValueView::Counter(*count),
         Value::Balance(balance) => ValueView::Balance(*balance),
-        // Under reserved keys alone, which nobody can ask for.
+        // Records exist only under reserved keys, which clients cannot query.
         Value::Record(bytes) => ValueView::Bytes(Blob::from(bytes.clone())),
     }
 }

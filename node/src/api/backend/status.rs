@@ -1,4 +1,4 @@
-//! How a transaction stands, from what is flushed here: its receipt, or the record of one that is pending.
+//! Transaction status, derived from flushed receipts and the records of pending cross-shard transactions.
 
 use super::NodeBackend;
 use super::state::{value_view, version_of};
@@ -10,33 +10,32 @@ use witan_rpc::encoding::Blob;
 use witan_rpc::view::{Phase, PhaseView, ReadView, TransactionResult, TransactionState, TxStatusView};
 use witan_types::{GroupId, Height, TxId};
 
-/// A transaction that ended, and where.
+/// A decided transaction, with the location of its receipt.
 #[derive(Debug)]
 pub(super) struct Executed {
-    /// The group that coordinated it.
+    /// The coordinator.
     pub(super) group: GroupId,
     pub(super) height: Height,
     pub(super) sealed: bool,
     pub(super) receipt: Receipt,
 }
 
-/// How far groups that are hosted elsewhere are with their parts of a transaction: whether they have obeyed the decision,
-/// and their newest step.
+/// The progress of remote participants: whether each has applied the decision, and its latest step.
 pub(super) type Parts = BTreeMap<GroupId, (bool, Step)>;
 
 impl NodeBackend {
-    /// The status of a transaction that has left a trace in a block; none if it has not.
+    /// Returns the status of a transaction that is recorded in a local block.
     pub(super) fn traced(&self, id: &TxId) -> Option<TxStatusView> {
-        // It may be decided between the two looks: then the receipt is there at the third.
+        // Check the receipt again: the transaction may be decided between the first two lookups.
         self.executed(id).or_else(|| self.pending(id)).or_else(|| self.executed(id))
     }
 
-    /// The status of an executed transaction, from its receipt.
+    /// Returns the status of an executed transaction from its receipt.
     pub(super) fn executed(&self, id: &TxId) -> Option<TxStatusView> {
         self.find(id).map(|executed| self.status_of(&executed, &Parts::new()))
     }
 
-    /// The status of the transaction whose receipt has this place in a block that was executed just now.
+    /// Returns the status for the receipt at index `place` of a newly executed block.
     pub(super) fn just_executed(&self, commit: &BlockCommit, place: usize) -> Option<TxStatusView> {
         let (group, height) = (commit.outcome.group, commit.outcome.height);
         let sealed = self.shared.sealed().borrow().get(&group).is_some_and(|sealed| *sealed >= height);
@@ -44,7 +43,7 @@ impl NodeBackend {
         Some(self.status_of(&Executed { group, height, sealed, receipt }, &Parts::new()))
     }
 
-    /// The receipt of an executed transaction that a group here coordinates.
+    /// Finds the receipt of a transaction that a hosted group coordinated.
     pub(super) fn find(&self, id: &TxId) -> Option<Executed> {
         let (group, (height, receipt)) = self
             .stores
@@ -54,7 +53,7 @@ impl NodeBackend {
         Some(Executed { group, height, sealed, receipt })
     }
 
-    /// The status that a receipt tells, with what is known of parts elsewhere.
+    /// Builds a status from a receipt and the known progress of remote participants.
     pub(super) fn status_of(&self, executed: &Executed, parts: &Parts) -> TxStatusView {
         let Executed { group, height, sealed, receipt } = executed;
         let applied =
@@ -75,7 +74,7 @@ impl NodeBackend {
         }
     }
 
-    /// The status of a transaction whose coordinator has not decided.
+    /// Returns the status of a transaction that its coordinator has not decided yet.
     fn pending(&self, id: &TxId) -> Option<TxStatusView> {
         let (group, known): (GroupId, CoordinatorRecord) = self
             .stores
@@ -85,7 +84,7 @@ impl NodeBackend {
         Some(self.pending_since(id, group, known.since_height, &participants, &Parts::new()))
     }
 
-    /// The status of a transaction that is pending in a group since this block, with these others.
+    /// Builds the status of a transaction that has been pending in `group` since height `since`.
     pub(super) fn pending_since(
         &self,
         id: &TxId,
@@ -101,7 +100,7 @@ impl NodeBackend {
         TxStatusView { group, phases, ..TxStatusView::outside_blocks(*id, TransactionState::Pending) }
     }
 
-    /// Whether a group that took part has obeyed the decision.
+    /// Whether a participant has applied the coordinator's decision.
     fn has_obeyed(&self, coordinator: GroupId, participant: &Participant, parts: &Parts) -> bool {
         match self.stores.get(&participant.group) {
             Some(store) => reading::has_heard(store, coordinator, participant),
@@ -132,7 +131,7 @@ impl NodeBackend {
         std::iter::once(decided).chain(others).collect()
     }
 
-    /// How a transaction stands in a group that takes part in it.
+    /// Returns a transaction's phase in one participant.
     fn phase_of(
         &self,
         coordinator: GroupId,
@@ -156,7 +155,7 @@ impl NodeBackend {
     }
 }
 
-/// How a transaction ended, and what came out.
+/// Converts an outcome to its RPC state and result.
 pub(super) fn ended(outcome: TransactionOutcome) -> (TransactionState, TransactionResult) {
     let because = |reason: &str| TransactionResult { reason: Some(reason.into()), reads: Vec::new() };
     match outcome {

@@ -1,6 +1,7 @@
-//! Strict reads: a transaction of gets, signed by this node and ordered like any other, so that what it returns is one
-//! moment of all groups, after everything that was committed before it. Those of the same groups that wait at the same time
-//! share one.
+//! Strict (linearizable) reads.
+//!
+//! The node signs a transaction of gets and orders it like any other, so the result is a snapshot across groups that
+//! includes every earlier commit. Concurrent reads of the same groups share one transaction.
 
 mod gathering;
 
@@ -24,14 +25,14 @@ use witan_rpc::view::{ManyValues, ReadPoint, ReadView, ScanItem, TransactionStat
 use witan_rpc::{NoSnapshot, NotReady, RpcError};
 use witan_types::{Account, GroupId, IdentifiedTransaction, Key, Op, SignedTransaction, Transaction};
 
-/// How long a strict read may wait for its keys, by this node's clock.
+/// The lifetime of a strict read's transaction, which bounds its wait for locked keys.
 const LIFETIME: Duration = Duration::from_secs(5);
-/// How much longer its outcome is waited for: by then it has expired by block time too, while blocks are made.
+/// The additional wait for the outcome. By then block time has passed the expiry too, if blocks are being produced.
 const GRACE: Duration = Duration::from_secs(5);
-/// Strict reads that may wait, and as many again that may wait to be taken up.
+/// The maximum number of pending strict reads, and also the capacity of their input channel.
 pub(crate) const MAX_STRICT_READS: usize = 4_096;
 
-/// Makes transactions of the strict reads that come, until nobody can send one any more.
+/// Batches incoming strict reads into transactions until the channel closes.
 pub(crate) async fn serve_strict_reads(backend: Arc<NodeBackend>, mut reads: mpsc::Receiver<StrictRead>) {
     let (mut gathering, mut under_way) = (Gathering::default(), JoinSet::<Groups>::new());
     loop {
@@ -47,7 +48,7 @@ pub(crate) async fn serve_strict_reads(backend: Arc<NodeBackend>, mut reads: mps
             },
             () = reach(gathering.next_due()) => {}
         }
-        // Those that came at the same time go together.
+        // Drain the channel, so that simultaneous reads share a batch.
         while gathering.waiting() < MAX_STRICT_READS
             && let Ok(read) = reads.try_recv()
         {
@@ -60,7 +61,7 @@ pub(crate) async fn serve_strict_reads(backend: Arc<NodeBackend>, mut reads: mps
     }
 }
 
-/// Returns then, or never.
+/// Sleeps until `instant`, or forever if it is `None`.
 async fn reach(instant: Option<Instant>) {
     match instant {
         Some(instant) => sleep_until(instant).await,
@@ -84,8 +85,8 @@ impl NodeBackend {
         keys.iter().map(|key| self.group_of(key)).collect()
     }
 
-    /// Reads for all of them at once. If that fails each is read alone: what is in the way of one need not be in the way
-    /// of the others.
+    /// Serves a batch with one transaction. On failure it retries each read separately, since the cause may affect only
+    /// some of them.
     async fn read_together(&self, together: ReadBatch) -> Groups {
         let keys = together.keys();
         let ReadBatch { groups, reads } = together;
@@ -137,12 +138,12 @@ impl NodeBackend {
         }
     }
 
-    /// Whether a group that is hosted here can make no blocks now.
+    /// Whether a hosted group currently lacks a quorum.
     fn lacks_quorum(&self, group: GroupId) -> bool {
         self.shared.view(group).is_some_and(|view| !view.status.has_quorum)
     }
 
-    /// The transaction that reads these keys.
+    /// Builds the transaction that reads `keys`.
     fn read_of(&self, keys: Vec<Key>) -> Transaction {
         let lifetime_ms = self.genesis.parameters.max_tx_lifetime_ms / 2;
         let lifetime_ms = lifetime_ms.min(u64::try_from(LIFETIME.as_millis()).unwrap_or(u64::MAX));
@@ -156,7 +157,8 @@ impl NodeBackend {
         }
     }
 
-    /// The later of this node's clock and the newest block's: a clock that is behind makes no read that is void at once.
+    /// Returns the later of the local clock and the latest block time, so that a slow clock cannot produce transactions
+    /// that have already expired.
     fn now_ms(&self) -> u64 {
         let blocks = self.shared.views().into_iter().map(|view| view.status.tip.time_ms);
         blocks.fold(self.shared.clock.wall_ms(), u64::max)
@@ -180,18 +182,19 @@ fn by_key(read: &ManyValues) -> BTreeMap<&[u8], &ScanItem> {
     read.items.iter().map(|item| (item.key.bytes(), item)).collect()
 }
 
-/// What one of those who read together asked for, in the order in which it did.
+/// Extracts one request's keys from a batch's result, in request order.
 fn part_of(values: &BTreeMap<&[u8], &ScanItem>, at: Vec<ReadPoint>, keys: &[Key]) -> ManyValues {
     let items = keys.iter().filter_map(|key| values.get(key.0.as_slice())).map(|item| (*item).clone());
     ManyValues { items: items.collect(), at }
 }
 
-/// Whoever hung up need not be told.
+/// Sends a result, ignoring clients that have disconnected.
 fn tell(answer: oneshot::Sender<Result<ManyValues, RpcError>>, read: Result<ManyValues, RpcError>) {
     drop(answer.send(read));
 }
 
-/// Why a read did not commit. One that expired met what was in its way in the first group, or no block was made.
+/// Maps an uncommitted read to an error. Expiry means that it was blocked in its first group, or that no block was
+/// produced.
 fn no_snapshot(reason: Option<&str>) -> RpcError {
     if reason == Some(FailureReason::ReadTooLarge.name()) {
         let expected =

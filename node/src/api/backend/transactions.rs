@@ -1,4 +1,4 @@
-//! Transactions: submitting, waiting, looking up.
+//! Transaction submission, waiting and lookup.
 
 use super::{NodeBackend, RETRY_AFTER_MS, stopping};
 use crate::runtime::Command;
@@ -19,17 +19,18 @@ use witan_rpc::view::{TransactionState, TxStatusView};
 use witan_rpc::{Rejection, RpcError};
 use witan_types::{GroupId, Height, IdentifiedTransaction, SignedTransaction, TxId};
 
-/// How long members of groups elsewhere are waited for to take a batch in.
+/// The timeout for a remote group to admit a batch.
 const SUBMIT_WITHIN: Duration = Duration::from_secs(3);
 
-/// What becomes of a transaction that is submitted, or why it was not taken.
+/// A submitted transaction's admission result, or the error that prevented it.
 type Admitted = Result<Admission, RpcError>;
 
-/// Transactions by who takes them in, each with its place among those that came together.
+/// Transactions by coordinator, each with its index in the request.
 type ByGroup = BTreeMap<GroupId, Vec<(usize, IdentifiedTransaction)>>;
 
 impl NodeBackend {
-    /// What few wait for is boxed: else each request would carry the memory for it.
+    /// Submits a transaction and waits as `wait` specifies. Rarely used futures are boxed to keep every request's
+    /// future small.
     pub(super) async fn submit_and_wait(
         &self,
         origin: Origin,
@@ -74,7 +75,7 @@ impl NodeBackend {
         answered.await.unwrap_or_else(|error| vec![Err(error); count])
     }
 
-    /// Where too many are on their way there is no room for more.
+    /// Queues transactions for verification. A full queue is reported as a full mempool.
     fn send_off(
         &self,
         origin: Origin,
@@ -85,12 +86,12 @@ impl NodeBackend {
             .ok_or(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })
     }
 
-    /// How a transaction that was sent off alone stands once its group has answered.
+    /// Waits for the admission result of a single transaction and returns its status.
     async fn status_after(&self, id: TxId, submitted: Submitted) -> Result<TxStatusView, RpcError> {
         self.admitted(id, admission_in(submitted.answers().await.pop())?)
     }
 
-    /// Hands transactions to their groups, here or elsewhere. One answer each, in order.
+    /// Submits transactions to their hosted or remote groups. Returns one result per transaction, in order.
     async fn admit(&self, origin: Origin, transactions: &[Routed]) -> Result<Vec<Admitted>, RpcError> {
         let mut here = self.send_off(origin, transactions.iter().cloned())?.answers().await.into_iter();
         let (mut elsewhere, mut answers) = (ByGroup::new(), BTreeMap::new());
@@ -104,7 +105,7 @@ impl NodeBackend {
         }
         let submit = |group: GroupId, list: Vec<IdentifiedTransaction>| async move {
             let count = list.len();
-            // They are kept, and handed over again: whoever waits need not wait for silent members.
+            // The outbox retries them, so the client need not wait for unresponsive members.
             let submit = self.elsewhere.submit(group, list);
             let admitted = tokio::time::timeout(SUBMIT_WITHIN, submit).await.unwrap_or_default();
             Ok(admitted.into_iter().chain(std::iter::repeat(Admission::Pending)).take(count).collect())
@@ -117,13 +118,13 @@ impl NodeBackend {
         Ok((self.coordinator_of(&pooled)?, pooled))
     }
 
-    /// The group that takes a transaction in: that of its first key, which coordinates it if it spans groups.
+    /// Returns the group of a transaction's first key, which admits it and coordinates it if it is cross-shard.
     pub(super) fn coordinator_of(&self, pooled: &IdentifiedTransaction) -> Result<GroupId, RpcError> {
         let group = groups_of(&pooled.transaction, |key| self.group_of(key)).next();
         group.ok_or_else(|| RpcError::internal("a transaction of no group"))
     }
 
-    /// Hands transactions that are judged already to the loop. A loop that is behind is a mempool that is full.
+    /// Passes verified transactions to the event loop. A full command queue is reported as a full mempool.
     pub(crate) async fn admit_to(
         &self,
         origin: Origin,
@@ -146,7 +147,7 @@ impl NodeBackend {
     pub(super) fn admitted(&self, id: TxId, admission: Admission) -> Result<TxStatusView, RpcError> {
         match admission {
             Admission::Pending => Ok(accepted(id)),
-            // In a block, perhaps not flushed yet: then it is as good as accepted.
+            // Its block may not be flushed yet; in that case report it as accepted.
             Admission::Started | Admission::Final(_) => Ok(self.traced(&id).unwrap_or_else(|| accepted(id))),
             Admission::Expired => after_its_time(id, self.shared.has_expired(&id)),
             Admission::ExpiryTooFar(latest) => Err(RpcError::rejected(
@@ -162,8 +163,8 @@ impl NodeBackend {
         }
     }
 
-    /// Submits a transaction and waits for its end. The waiter is there before the transaction is handed over, so it misses nothing. On a
-    /// node that stops the wait is over at once, and the transaction may commit all the same: others may have it.
+    /// Submits a transaction and waits for its outcome. The waiter is registered first, so it cannot miss the
+    /// notification. Shutdown ends the wait immediately, but the transaction may still commit through other nodes.
     async fn submit_until_final(
         &self,
         origin: Origin,
@@ -176,7 +177,7 @@ impl NodeBackend {
         let submitted = self.send_off(origin, [(group, pooled)])?;
         let mut told = pin!(maybe_done(tokio::time::timeout_at(deadline, waiter.wait())));
         select(told.as_mut(), pin!(submitted.objection())).await;
-        // Whatever was told: a forgery has the id of the transaction that it copies.
+        // Check the admission even after a notification: a forgery has the same id as the transaction it copies.
         let status = self.status_after(id, submitted).await?;
         if status.status.is_final() {
             return Ok(status);
@@ -185,7 +186,7 @@ impl NodeBackend {
         self.status_at_end(id, told.take_output().and_then(Result::ok).flatten())
     }
 
-    /// How a transaction stands when the wait for it is over, whether its end was told or not.
+    /// Returns a transaction's status after the wait, whether or not a notification arrived.
     fn status_at_end(&self, id: TxId, told: Option<End>) -> Result<TxStatusView, RpcError> {
         if let Some(End::Executed(commit, place)) = &told
             && let Some(status) = self.just_executed(commit, *place)
@@ -211,7 +212,7 @@ impl NodeBackend {
         Ok(TxStatusView { sealed: true, ..status })
     }
 
-    /// Whether a block is sealed by this moment; answered as soon as it is.
+    /// Waits for a block's seal; returns false if the deadline passes first.
     pub(super) async fn is_sealed_by(
         &self,
         group: GroupId,
@@ -224,15 +225,15 @@ impl NodeBackend {
             || matches!(tokio::time::timeout_at(deadline, reached).await, Ok(Ok(_))))
     }
 
-    /// Waits until every group that takes part has obeyed the decision: as far as this node has executed, and as far as
-    /// enough members say of groups that it does not host.
+    /// Waits until every participant has applied the decision, according to local execution for hosted groups and to
+    /// f + 1 members for remote ones.
     pub(super) async fn wait_applied(
         &self,
         status: TxStatusView,
         deadline: Instant,
     ) -> Result<TxStatusView, RpcError> {
         let id = status.tx_id;
-        // Subscribed before looking, so that no block comes unseen in between.
+        // Subscribe before reading, so that no block is missed in between.
         let mut blocks = self.shared.committed();
         let mut newest = self.executed(&id).unwrap_or(status);
         while !newest.applied && newest.status.is_executed() {
@@ -253,7 +254,7 @@ impl NodeBackend {
             return Ok(status);
         }
         let pending = self.is_pending(id).await;
-        // It may have been executed while we asked.
+        // It may have been executed during the query.
         if let Some(status) = self.traced_everywhere(&id).await {
             return Ok(status);
         }
@@ -265,7 +266,7 @@ impl NodeBackend {
         Ok(TxStatusView::outside_blocks(id, state))
     }
 
-    /// Whether it waits in a mempool here, or was executed and its block is not flushed.
+    /// Whether the transaction is in a local mempool, or in an executed block that is not flushed yet.
     pub(crate) async fn is_pending(&self, id: TxId) -> bool {
         let (sender, receiver) = oneshot::channel();
         let asked = self.commands.try_send(Command::IsPending(id, sender)).is_ok();
@@ -273,8 +274,8 @@ impl NodeBackend {
     }
 }
 
-/// Hands each group its own, all at once, and finds for each place what its group answers: what one can't take concerns no
-/// other.
+/// Submits to all groups concurrently and pairs each result with its request index. One group's failure does not affect
+/// the others.
 async fn hand_over<F>(
     by_group: ByGroup,
     admit: impl Fn(GroupId, Vec<IdentifiedTransaction>) -> F,
@@ -290,7 +291,7 @@ where
                 Ok(admissions) => admissions.into_iter().map(Ok).collect(),
                 Err(error) => vec![Err(error); places.len()],
             };
-            // Fewer than there are places: the group stopped over them.
+            // Missing results mean that the group stopped before it answered.
             let answers = answers.into_iter().chain(std::iter::repeat_with(|| Err(stopping())));
             places.into_iter().zip(answers).collect::<Vec<_>>()
         }
@@ -298,7 +299,7 @@ where
     join_all(answers).await.into_iter().flatten()
 }
 
-/// Without an answer the node stops.
+/// Converts an answer to an admission result. A missing answer means that the node is stopping.
 fn admission_in(answer: Option<Answer>) -> Admitted {
     answer.ok_or_else(stopping)?.map_err(refused)
 }
@@ -307,7 +308,8 @@ pub(super) fn accepted(id: TxId) -> TxStatusView {
     TxStatusView::outside_blocks(id, TransactionState::Accepted)
 }
 
-/// The answer to a transaction that no block can take any more. One that waited here until then stands as `tx_get` says.
+/// Returns the response to an expired submission. One that expired in a local mempool gets the same status as from
+/// `tx_get`; any other is rejected.
 fn after_its_time(id: TxId, waited_here: bool) -> Result<TxStatusView, RpcError> {
     if waited_here {
         Ok(TxStatusView::outside_blocks(id, TransactionState::Expired))

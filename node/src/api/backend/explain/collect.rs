@@ -1,4 +1,4 @@
-//! Collecting the facts, from what the loop has published, the disk, the network and the staged faults.
+//! Collection of diagnostic facts from the event loop's published state, the disk, the network and injected faults.
 
 use super::situation::{Accused, Fill, GroupSituation, Lock, Member, RemoteGroup, Situation, Stranger};
 use super::words::fault_in_words;
@@ -15,30 +15,30 @@ use witan_rpc::view::{Explanation, Health};
 use witan_storage::{MAX_EVIDENCE, StoredEvidence};
 use witan_types::{ChainId, Genesis, GroupId, Key, NodeId, ValidatorIndex};
 
-/// Locked keys that are looked at in each group.
+/// The maximum number of locked keys examined per group.
 const MAX_LOCKED: usize = 256;
-/// Transactions that are looked at for them in each group, though most may be over and hold none. Locks of further ones are not
-/// told of.
+/// The maximum number of transaction records scanned for locks per group, including finished ones that hold none. Locks
+/// beyond this limit are not reported.
 const MAX_RECORDS: usize = 4_096;
-/// The most characters of a key that are shown.
+/// The length at which a displayed key is truncated.
 const MAX_KEY_CHARS: usize = 40;
-/// Characters of a chain's or node's id that are shown: enough to tell them apart.
+/// The displayed length of a chain or node id: enough to distinguish them.
 const ID_CHARS: usize = 14;
 
 impl NodeBackend {
-    /// Whether the node lives and works. Looks at no disk.
+    /// Returns liveness and readiness without reading the disk.
     pub(in crate::api::backend) fn read_health(&self) -> Health {
         health(&self.situation())
     }
 
-    /// What the node does, or what keeps it from doing it.
+    /// Returns the full diagnosis, including evidence and locks read from disk.
     pub(in crate::api::backend) fn explain(&self) -> Explanation {
         let mut situation = self.situation();
         match self.log.evidence(None, MAX_EVIDENCE) {
             Ok(evidence) => {
                 situation.accused = accused(&self.genesis, evidence, self.shared.clock.wall_ms());
             }
-            // Where the disk is the trouble, the rest is wanted all the more.
+            // Continue: the rest of the diagnosis matters most when the disk is failing.
             Err(error) => tracing::error!(%error, "can't read the evidence against validators"),
         }
         situation.locks = self.locks_seen.0.get(Instant::now(), || self.locks_held());
@@ -77,7 +77,7 @@ impl NodeBackend {
         self.validator_name(&self.node).unwrap_or_else(|| self.name.clone())
     }
 
-    /// A node's name, or the start of its id.
+    /// Returns a node's validator name, or else its abbreviated id.
     fn name_of(&self, node: &NodeId) -> String {
         self.validator_name(node).unwrap_or_else(|| shortened(&node.to_string()))
     }
@@ -92,7 +92,7 @@ impl NodeBackend {
         let (status, progress) = (&view.status, &view.progress);
         let reached = &status.connected_validators;
         let members = self.genesis.members(status.group).into_iter().zip(0_u16..);
-        // Whoever says anything tells its clock.
+        // Every responsive member reports its clock, so a clock sample shows that it is sending.
         let is_heard = |place| status.clocks_ahead_ms.iter().any(|(told, _)| *told == ValidatorIndex(place));
         let members = members.map(|(entry, place)| Member {
             name: entry.name.clone(),
@@ -132,7 +132,7 @@ impl NodeBackend {
         }
     }
 
-    /// The groups that are hosted elsewhere, by who is connected.
+    /// Describes the remote groups, using only the connection state of their members.
     fn groups_elsewhere(&self, connected: &BTreeSet<NodeId>, astray: &BTreeSet<NodeId>) -> Vec<RemoteGroup> {
         let remote = |group: GroupId| {
             let members = self.genesis.members(group).into_iter().map(|entry| {
@@ -151,7 +151,7 @@ impl NodeBackend {
         self.genesis.user_groups().filter(|group| self.elsewhere.has(*group)).filter_map(remote).collect()
     }
 
-    /// How far the clocks of other validators are ahead of this node's, each once.
+    /// Returns the clock offset of each other validator, once per validator; positive means ahead of this node.
     fn clocks(&self, views: &[std::sync::Arc<View>]) -> Vec<(String, i64)> {
         let mut clocks: Vec<(String, i64)> = Vec::new();
         for view in views {
@@ -166,7 +166,7 @@ impl NodeBackend {
         clocks
     }
 
-    /// Transactions that hold locks here, each once a group, the oldest first.
+    /// Returns the transactions that hold locks here, oldest first, with one entry per transaction and group.
     fn locks_held(&self) -> Vec<Lock> {
         let now_ms = self.shared.clock.wall_ms();
         let mut held: Vec<Lock> = Vec::new();
@@ -206,7 +206,7 @@ impl NodeBackend {
     }
 }
 
-/// Whom the evidence is against, each with the newest.
+/// Returns each equivocating validator with the latest evidence against it.
 pub(super) fn accused(genesis: &Genesis, mut evidence: Vec<StoredEvidence>, now_ms: u64) -> Vec<Accused> {
     evidence.sort_by_key(|piece| Reverse(piece.seen_ms));
     let mut accused: Vec<Accused> = Vec::new();
@@ -229,7 +229,7 @@ fn short_chain(chain: &ChainId) -> String {
     shortened(&chain.to_string())
 }
 
-/// A key for people: as text if it is some, else as hex.
+/// Formats a key as quoted text if it is printable UTF-8, otherwise as hex.
 fn shown(key: &Key) -> String {
     let text = std::str::from_utf8(&key.0).ok().filter(|text| !text.chars().any(char::is_control));
     let whole = text.map_or_else(|| witan_rpc::encoding::write_hex(&key.0), |text| format!("\"{text}\""));

@@ -1,4 +1,4 @@
-//! What is wrong in a situation, the most important first, in words that name the nodes.
+//! Diagnostic rules, which turn a situation into findings that name the affected nodes.
 
 mod network;
 mod node;
@@ -10,14 +10,14 @@ use super::words::MAX_NAMED;
 use witan_rpc::view::Finding;
 use witan_types::GroupId;
 
-/// A finding, and whether the node counts as ready all the same.
+/// A finding, and whether the node remains ready despite it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Found {
     pub(super) finding: Finding,
     pub(super) ready: bool,
 }
 
-/// Everything that is wrong.
+/// Runs all rules and returns their findings, most important first.
 pub(super) fn judge(situation: &Situation) -> Vec<Found> {
     let mut found = Vec::new();
     node::life(situation, &mut found);
@@ -43,13 +43,13 @@ pub(super) fn judge(situation: &Situation) -> Vec<Found> {
     found
 }
 
-/// A finding that leaves the node ready.
+/// Creates a finding that does not affect readiness.
 fn noted(reason: &str, group: Option<GroupId>, nodes: &[&str], text: String, fix: String) -> Found {
     let nodes = nodes.iter().take(MAX_NAMED).map(|name| (*name).to_owned()).collect();
     Found { finding: Finding { reason: reason.to_owned(), group, nodes, text, fix }, ready: true }
 }
 
-/// A finding that makes the node count as not ready.
+/// Creates a finding that makes the node not ready.
 fn grave(reason: &str, group: Option<GroupId>, nodes: &[&str], text: String, fix: String) -> Found {
     Found { ready: false, ..noted(reason, group, nodes, text, fix) }
 }

@@ -1,13 +1,13 @@
-//! What is costly to collect is kept for a moment: whoever asks meanwhile is told the same.
+//! A short-lived cache for facts that are expensive to collect.
 
 use std::fmt;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// How long it is kept: nobody who reads an explanation sees a difference.
+/// The cache lifetime: too short for the reader of an explanation to notice.
 const KEPT_FOR: Duration = Duration::from_secs(1);
 
-/// Something that was collected, and when.
+/// A cached value with its collection time.
 pub(super) struct Kept<T>(Mutex<Option<(Instant, T)>>);
 
 impl<T> Default for Kept<T> {
@@ -23,7 +23,7 @@ impl<T> fmt::Debug for Kept<T> {
 }
 
 impl<T: Clone> Kept<T> {
-    /// What was collected lately; else it is collected now, while others who ask wait for that.
+    /// Returns the cached value, or refreshes it while concurrent callers wait.
     pub(super) fn get(&self, now: Instant, collect: impl FnOnce() -> T) -> T {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((since, known)) = &*kept

@@ -1,16 +1,16 @@
-//! The facts that an explanation rests on.
+//! The input facts of a diagnosis.
 
 use crate::health::disk::DiskFigures;
 use std::time::Duration;
 use witan_types::{EngineKind, GroupId, Height};
 
-/// A group in which work has waited so long without a block, though a quorum is reached, is stuck: longer than the time-outs
-/// of a few views in a row.
+/// The time without a block, despite pending work and a quorum, after which a group is stuck. It exceeds several
+/// consecutive view timeouts.
 pub(super) const STUCK_AFTER: Duration = Duration::from_secs(30);
-/// A node so far behind its peers is catching up, not just a block late.
+/// The lag in blocks beyond which a node counts as catching up.
 const SYNCING_BLOCKS: u64 = 16;
 
-/// How this node stands, as far as it knows.
+/// A snapshot of this node's state and its view of the network.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Situation {
     /// This node's name.
@@ -19,80 +19,78 @@ pub(super) struct Situation {
     pub(super) stopping: bool,
     /// Whether genesis lists this node as a validator.
     pub(super) is_validator: bool,
-    /// The groups it hosts.
+    /// The hosted groups.
     pub(super) groups: Vec<GroupSituation>,
-    /// The groups it does not host: only who is connected is known of them.
+    /// The remote groups, of which only member connectivity is known.
     pub(super) elsewhere: Vec<RemoteGroup>,
-    /// How many milliseconds the clocks of other validators are ahead of this node's.
+    /// The clock offsets of other validators in milliseconds; positive means ahead of this node.
     pub(super) clocks: Vec<(String, i64)>,
-    /// The difference of clocks from which votes are held back; milliseconds.
+    /// The clock drift beyond which votes are delayed.
     pub(super) max_drift_ms: u64,
-    /// How far beyond a block's time a transaction may expire; milliseconds.
+    /// The maximum distance from block time to a transaction's expiry.
     pub(super) max_tx_lifetime_ms: u64,
     pub(super) disk: DiskFigures,
-    /// Locks of transactions across groups, oldest first.
+    /// The locks of cross-shard transactions, oldest first.
     pub(super) locks: Vec<Lock>,
-    /// Validators that this node caught signing what no honest one signs, each once.
+    /// The validators with equivocation evidence on this node, each listed once.
     pub(super) accused: Vec<Accused>,
-    /// This node's chain, shortened.
+    /// The abbreviated chain id.
     pub(super) chain: String,
-    /// Nodes of other chains that were met lately.
+    /// Recently seen nodes of other chains.
     pub(super) strangers: Vec<Stranger>,
-    /// Faults staged here, each in words.
+    /// Descriptions of the active injected faults.
     pub(super) faults: Vec<String>,
-    /// The owner wants the node not to vote.
+    /// Whether the operator has paused voting.
     pub(super) voting_paused: bool,
 }
 
-/// How a group stands that this node hosts.
+/// The state of a hosted group.
 #[derive(Clone, Debug)]
 pub(super) struct GroupSituation {
     pub(super) group: GroupId,
     pub(super) engine: EngineKind,
     pub(super) members: Vec<Member>,
-    /// The number of members that a block needs.
     pub(super) quorum: usize,
-    /// Whether a quorum reaches each other, as a node hears that has no vote and may not reach so many itself.
+    /// Whether members report a quorum that this node, as a follower, does not reach directly.
     pub(super) is_told_of_quorum: bool,
     pub(super) height: Height,
-    /// How far the newest block's time is ahead of this node's clock; milliseconds.
+    /// The lead of the latest block's time over this node's clock.
     pub(super) ahead_ms: u64,
     pub(super) sealed: Height,
     pub(super) sealed_elsewhere: Height,
-    /// Sealed blocks a second lately.
+    /// The recent rate of sealed blocks per second.
     pub(super) sealed_a_second: Option<u64>,
     pub(super) view: u64,
-    /// The place of who leads.
+    /// The leader's index in `members`.
     pub(super) leader: Option<usize>,
     pub(super) timeouts: u32,
     pub(super) next_timeout_ms: Option<u64>,
     pub(super) has_work: bool,
-    /// A quorum sealed another chain than this node's.
+    /// Whether a quorum sealed a chain that conflicts with this node's.
     pub(super) contradicted: bool,
-    /// This node does not vote until its disk has caught up.
+    /// Whether voting is suspended until the disk catches up.
     pub(super) waits_for_disk: bool,
-    /// For how long a quorum has had work and made no block.
+    /// The time without a block despite pending work and a quorum.
     pub(super) stalled: Duration,
-    /// For how long there was no block.
+    /// The time since the last block.
     pub(super) still: Duration,
     pub(super) mempool: Fill,
 }
 
-/// A member of a group.
+/// A group member, as observed from this node.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Member {
     pub(super) name: String,
-    /// Whether it can be reached and votes.
+    /// Whether it is reachable and voting.
     pub(super) reached: bool,
-    /// Whether a connection with it stands, whether it votes or not.
+    /// Whether it is connected, voting or not.
     pub(super) connected: bool,
-    /// Whether it has said anything lately.
+    /// Whether it has sent a message recently.
     pub(super) heard: bool,
-    /// Whether it is this node.
     pub(super) is_me: bool,
 }
 
-/// What waits in a mempool, and how much may.
+/// A mempool's usage and limits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(super) struct Fill {
     pub(super) transactions: usize,
@@ -101,7 +99,7 @@ pub(super) struct Fill {
     pub(super) max_bytes: usize,
 }
 
-/// A group that is hosted elsewhere.
+/// A group that this node does not host.
 #[derive(Clone, Debug)]
 pub(super) struct RemoteGroup {
     pub(super) group: GroupId,
@@ -109,45 +107,45 @@ pub(super) struct RemoteGroup {
     pub(super) quorum: usize,
 }
 
-/// Keys that a transaction has locked here.
+/// The keys that one transaction has locked in one group.
 #[derive(Clone, Debug)]
 pub(super) struct Lock {
     pub(super) group: GroupId,
-    /// The first key, for people.
+    /// The first key, formatted for display.
     pub(super) key: String,
-    /// How many keys more.
+    /// The number of further keys.
     pub(super) more: usize,
     pub(super) transaction: String,
     pub(super) since_height: Height,
     pub(super) age: Duration,
-    /// The groups without whose word it stays.
+    /// The groups whose messages are needed to release the lock.
     pub(super) awaits: Vec<GroupId>,
 }
 
-/// A validator that was caught.
+/// A validator that equivocated.
 #[derive(Clone, Debug)]
 pub(super) struct Accused {
     pub(super) name: String,
-    /// The group of the newest evidence against it.
+    /// The group of the latest evidence.
     pub(super) group: GroupId,
-    /// What it signed there, such as "two votes in a round".
+    /// The kind of equivocation, such as "two votes in a round".
     pub(super) conflict: String,
-    /// For how long that has been known.
+    /// The time since the evidence was recorded.
     pub(super) age: Duration,
 }
 
-/// A node of another chain.
+/// A node on another chain.
 #[derive(Clone, Debug)]
 pub(super) struct Stranger {
     pub(super) name: String,
     pub(super) id: String,
     pub(super) address: String,
-    /// Its chain, shortened; none if it speaks another version of the protocol.
+    /// The abbreviated chain id; `None` if the node uses another protocol version.
     pub(super) chain: Option<String>,
     pub(super) validator: bool,
 }
 
-/// The members that are not reached, without the one that asks.
+/// Returns the members that are not reached, excluding this node.
 fn missing(members: &[Member]) -> Vec<&Member> {
     members.iter().filter(|member| !member.reached && !member.is_me).collect()
 }
@@ -157,7 +155,7 @@ fn reached(members: &[Member]) -> usize {
 }
 
 impl Situation {
-    /// Whether this validator votes in all of its groups; none if the node is no validator.
+    /// Whether this validator votes in all of its groups; `None` for a follower.
     pub(super) fn is_voting(&self) -> Option<bool> {
         let is_up = self.live && !self.stopping && !self.groups.is_empty();
         let abstains = |group: &GroupSituation| {
@@ -176,7 +174,7 @@ impl GroupSituation {
         reached(&self.members)
     }
 
-    /// Whether this node itself reaches a quorum.
+    /// Whether this node reaches a quorum directly.
     pub(super) fn reaches_quorum(&self) -> bool {
         self.reached() >= self.quorum
     }
@@ -193,7 +191,7 @@ impl GroupSituation {
         self.has_quorum() && !self.is_stuck()
     }
 
-    /// How many blocks this node is behind, if that is more than a few.
+    /// Returns the lag in sealed blocks if it exceeds [`SYNCING_BLOCKS`].
     pub(super) fn behind(&self) -> Option<u64> {
         let behind = self.sealed_elsewhere.saturating_sub(self.sealed);
         (behind > SYNCING_BLOCKS).then_some(behind)
@@ -203,7 +201,7 @@ impl GroupSituation {
         Some(&self.members.get(self.leader?)?.name)
     }
 
-    /// Whether this node is a member that does not vote.
+    /// Whether this node is a member but is not voting.
     pub(super) fn lacks_own_vote(&self) -> bool {
         self.members.iter().any(|member| member.is_me && !member.reached)
     }
@@ -220,7 +218,7 @@ impl RemoteGroup {
 }
 
 impl Fill {
-    /// Whether only the reserve is left, or nearly so: busy clients are refused from there on.
+    /// Whether the unreserved capacity is exhausted, or nearly so. From then on, busy clients are rejected.
     pub(super) fn is_full(&self) -> bool {
         let Fill { transactions, max_transactions, bytes, max_bytes } = *self;
         let open = witan_ledger::Limits { max_transactions, max_bytes, ..Default::default() }.unreserved();

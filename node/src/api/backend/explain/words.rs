@@ -1,14 +1,14 @@
-//! Words that several sentences are made of.
+//! Text formatting helpers for explanations.
 
 use crate::chaos::faults::Fault;
 use std::time::Duration;
 use witan_p2p::{Cut, Line};
 use witan_types::NodeId;
 
-/// The most nodes that one sentence names.
+/// The maximum number of nodes named in a sentence.
 pub(super) const MAX_NAMED: usize = 8;
 
-/// `n0`, `n0 and n1`, `n0, n1 and n2`; the first 8, and how many more.
+/// Formats `n0`, `n0 and n1` or `n0, n1 and n2`. Names beyond [`MAX_NAMED`] are only counted.
 pub(super) fn listed<T: AsRef<str>>(names: &[T]) -> String {
     let more = names.len().saturating_sub(MAX_NAMED);
     let mut shown: Vec<String> = names.iter().take(MAX_NAMED).map(|name| name.as_ref().to_owned()).collect();
@@ -22,13 +22,13 @@ pub(super) fn listed<T: AsRef<str>>(names: &[T]) -> String {
     }
 }
 
-/// Milliseconds as seconds for people.
+/// Formats milliseconds as seconds.
 #[expect(clippy::cast_precision_loss, reason = "shown with one digit after the point")]
 pub(super) fn seconds(ms: u64) -> String {
     if ms < 10_000 { format!("{:.1} s", ms as f64 / 1000.0) } else { format!("{} s", ms / 1000) }
 }
 
-/// How long ago something was, for people.
+/// Formats an age, such as `5 min ago`.
 pub(super) fn ago(age: Duration) -> String {
     let seconds = age.as_secs();
     match seconds {
@@ -39,12 +39,12 @@ pub(super) fn ago(age: Duration) -> String {
     }
 }
 
-/// `is` or `are`, and the like, for this many.
+/// Selects the singular or plural form for `count`.
 pub(super) fn by_count<'a>(count: usize, one: &'a str, many: &'a str) -> &'a str {
     if count == 1 { one } else { many }
 }
 
-/// A staged fault, of the node that it is staged on.
+/// Describes an injected fault, with the affected node as the subject.
 pub(super) fn fault_in_words(fault: &Fault, name_of: impl Fn(&NodeId) -> String) -> String {
     let names = |nodes: &[NodeId]| listed(&nodes.iter().map(&name_of).collect::<Vec<String>>());
     match fault {

@@ -1,6 +1,7 @@
-//! Which strict reads are read together: those of the same groups that wait at the same time. One alone does not wait; while
-//! another of its groups is under way it waits for that, or for a short time, so that many clients who read the same groups
-//! cost a few transactions, and one that is held up does not hold up the others.
+//! Batching of concurrent strict reads of the same groups.
+//!
+//! A read starts immediately unless another one for the same groups is in flight. It then waits for that one, but only
+//! briefly. Many clients thus cost few transactions, and a blocked read does not hold up the rest.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -11,22 +12,21 @@ use witan_rpc::view::ManyValues;
 use witan_types::transaction::MAX_OPS;
 use witan_types::{GroupId, Key};
 
-/// The longest that a read waits for others of its groups that are under way.
+/// The maximum time that a read waits for in-flight reads of the same groups.
 const GATHER: Duration = Duration::from_millis(50);
 
-/// The groups whose keys a read is of.
+/// The groups that own a read's keys.
 pub(super) type Groups = BTreeSet<GroupId>;
 
-/// A strict read that somebody waits for.
+/// A client's pending strict read.
 #[derive(Debug)]
 pub(crate) struct StrictRead {
-    /// Its keys, at most [`MAX_OPS`].
+    /// At most [`MAX_OPS`] keys.
     pub(super) keys: Vec<Key>,
-    /// Who waits.
     pub(super) answer: oneshot::Sender<Result<ManyValues, RpcError>>,
 }
 
-/// Reads that become one transaction.
+/// Reads that share one transaction.
 #[derive(Debug)]
 pub(super) struct ReadBatch {
     pub(super) groups: Groups,
@@ -34,24 +34,24 @@ pub(super) struct ReadBatch {
 }
 
 impl ReadBatch {
-    /// Every key once.
+    /// Returns the distinct keys of all reads.
     pub(super) fn keys(&self) -> Vec<Key> {
         let keys: BTreeSet<&Key> = self.reads.iter().flat_map(|read| &read.keys).collect();
         keys.into_iter().cloned().collect()
     }
 }
 
-/// The reads of some groups.
+/// The queue for one set of groups.
 #[derive(Debug, Default)]
 struct Lane {
-    /// The oldest first, each with when it came.
+    /// Reads with their arrival times, oldest first.
     waiting: VecDeque<(Instant, StrictRead)>,
-    /// How many transactions are under way.
+    /// The number of transactions in flight.
     under_way: usize,
 }
 
 impl Lane {
-    /// When the oldest goes, whatever is under way.
+    /// Returns the time at which the oldest read starts even if others are in flight.
     fn due(&self) -> Option<Instant> {
         self.waiting.front().map(|(since, _)| *since + GATHER)
     }
@@ -60,7 +60,7 @@ impl Lane {
         self.due().is_some_and(|due| self.under_way == 0 || due <= now)
     }
 
-    /// The oldest that fit into one transaction.
+    /// Removes the oldest reads that fit in one transaction.
     fn take(&mut self) -> Vec<StrictRead> {
         let (mut taken, mut keys) = (Vec::new(), BTreeSet::new());
         while let Some((_, next)) = self.waiting.front() {
@@ -77,24 +77,23 @@ impl Lane {
     }
 }
 
-/// All strict reads of this node that have no transaction yet.
+/// The strict reads that are not yet part of a transaction.
 #[derive(Debug, Default)]
 pub(super) struct Gathering {
     lanes: BTreeMap<Groups, Lane>,
 }
 
 impl Gathering {
-    /// A read that just came.
     pub(super) fn add(&mut self, now: Instant, groups: Groups, read: StrictRead) {
         self.lanes.entry(groups).or_default().waiting.push_back((now, read));
     }
 
-    /// How many wait.
+    /// Returns the number of queued reads.
     pub(super) fn waiting(&self) -> usize {
         self.lanes.values().map(|lane| lane.waiting.len()).sum()
     }
 
-    /// A transaction of these groups ended.
+    /// Records that a transaction for `groups` has finished.
     pub(super) fn ended(&mut self, groups: &Groups) {
         if let Some(lane) = self.lanes.get_mut(groups) {
             lane.under_way = lane.under_way.saturating_sub(1);
@@ -104,7 +103,7 @@ impl Gathering {
         }
     }
 
-    /// What goes now. Reads that nobody waits for any more are dropped.
+    /// Removes the batches that are due, and drops reads whose clients have disconnected.
     pub(super) fn ready(&mut self, now: Instant) -> Vec<ReadBatch> {
         let mut ready = Vec::new();
         for (groups, lane) in &mut self.lanes {
@@ -117,7 +116,7 @@ impl Gathering {
         ready
     }
 
-    /// When something goes next, if nothing ends before.
+    /// Returns the earliest batching deadline.
     pub(super) fn next_due(&self) -> Option<Instant> {
         self.lanes.values().filter_map(Lane::due).min()
     }

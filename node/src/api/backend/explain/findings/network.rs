@@ -1,4 +1,4 @@
-//! What is wrong with other nodes, as far as this one sees them.
+//! Findings about other nodes, as observed from this one.
 
 use super::super::situation::{Accused, GroupSituation, Lock, Member, Situation, Stranger};
 use super::super::words::{ago, by_count, listed, seconds};
@@ -7,22 +7,22 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_types::GroupId;
 
-/// Locks are held for moments; one that is so old is worth a word.
+/// The age from which a lock is reported; locks are normally held only briefly.
 const OLD_LOCK: Duration = Duration::from_secs(5);
-/// Transactions with old locks that are told of.
+/// The maximum number of transactions reported for old locks.
 const MAX_LOCKS: usize = 4;
 
 fn names<'a>(members: &[&'a Member]) -> Vec<&'a str> {
     members.iter().map(|member| member.name.as_str()).collect()
 }
 
-/// `group 1` or `groups 0 and 1`.
+/// Formats `group 1` or `groups 0 and 1`.
 fn groups_named(groups: &[GroupId]) -> String {
     let numbers: Vec<String> = groups.iter().map(ToString::to_string).collect();
     format!("{} {}", by_count(groups.len(), "group", "groups"), listed(&numbers))
 }
 
-/// A quorum of validators runs another chain: then it is this node that went astray.
+/// Reports this node's genesis as wrong if a quorum of validators runs another chain.
 pub(super) fn wrong_genesis(situation: &Situation, found: &mut Vec<Found>) {
     let others = quorum_elsewhere(situation);
     let Some(first) = others.first() else { return };
@@ -40,7 +40,7 @@ pub(super) fn wrong_genesis(situation: &Situation, found: &mut Vec<Found>) {
     found.push(grave("WRONG_GENESIS", None, &[me], text, fix));
 }
 
-/// The validators that run one other chain, if they are a quorum of all.
+/// Returns the validators that share one other chain, if they form a quorum of all validators.
 fn quorum_elsewhere(situation: &Situation) -> Vec<&Stranger> {
     let Some(root) = situation.groups.first() else { return Vec::new() };
     let mut chains: BTreeMap<Option<&str>, Vec<&Stranger>> = BTreeMap::new();
@@ -50,7 +50,7 @@ fn quorum_elsewhere(situation: &Situation) -> Vec<&Stranger> {
     chains.into_values().find(|nodes| nodes.len() >= root.quorum).unwrap_or_default()
 }
 
-/// Validators of another chain. Which chain is the network's, a quorum tells.
+/// Reports validators on another chain. The chain that a quorum runs is the correct one.
 pub(super) fn strangers(situation: &Situation, found: &mut Vec<Found>) {
     if !quorum_elsewhere(situation).is_empty() {
         return;
@@ -78,7 +78,7 @@ pub(super) fn strangers(situation: &Situation, found: &mut Vec<Found>) {
     }
 }
 
-/// Nodes of other chains that are no validators of this one, however many knock.
+/// Reports all non-validators on other chains in a single finding.
 pub(super) fn passers_by(situation: &Situation, found: &mut Vec<Found>) {
     let others: Vec<&Stranger> = situation.strangers.iter().filter(|stranger| !stranger.validator).collect();
     if others.is_empty() {
@@ -101,7 +101,7 @@ pub(super) fn passers_by(situation: &Situation, found: &mut Vec<Found>) {
     found.push(noted("WRONG_GENESIS", None, &names, text, fix));
 }
 
-/// Whether the node has no vote and finds no validator, so that it knows nothing of how groups stand.
+/// Whether this node is a follower with no validator connection, and so cannot know the state of its groups.
 fn is_lost(situation: &Situation) -> bool {
     let mut members = situation.groups.iter().flat_map(|group| &group.members).peekable();
     members.peek().is_some()
@@ -109,7 +109,7 @@ fn is_lost(situation: &Situation) -> bool {
         && !situation.strangers.iter().any(|stranger| stranger.validator)
 }
 
-/// It finds nobody who could tell how groups stand.
+/// Reports a follower that reaches no validator.
 pub(super) fn lost(situation: &Situation, found: &mut Vec<Found>) {
     if is_lost(situation) {
         let me = situation.node.as_str();
@@ -122,7 +122,7 @@ pub(super) fn lost(situation: &Situation, found: &mut Vec<Found>) {
     }
 }
 
-/// Groups that reach too few members, those with the same missing ones in one sentence.
+/// Reports groups without a quorum. Groups that miss the same members share a finding.
 pub(super) fn no_quorum(situation: &Situation, found: &mut Vec<Found>) {
     if is_lost(situation) {
         return;
@@ -155,26 +155,26 @@ pub(super) fn no_quorum(situation: &Situation, found: &mut Vec<Found>) {
     }
 }
 
-/// What a group lacks to make blocks: groups that lack the same are told of in one sentence.
+/// The votes that a group lacks for a quorum. Groups with equal shortfalls share a finding.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Shortfall<'a> {
     absent: Absent<'a>,
-    /// Whether this node is a member that does not vote itself.
+    /// Whether this node is a member but is not voting.
     lacks_own: bool,
     reached: usize,
     quorum: usize,
 }
 
-/// Members whose votes are missing.
+/// The members whose votes are missing, by cause.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Absent<'a> {
-    /// Those that are not connected.
+    /// Not connected.
     away: Vec<&'a str>,
-    /// Those that are connected and say nothing.
+    /// Connected, but sending nothing.
     silent: Vec<&'a str>,
-    /// Those that run without voting.
+    /// Running, but not voting.
     mute: Vec<&'a str>,
-    /// Those that run another chain.
+    /// Running another chain.
     astray: Vec<&'a str>,
 }
 
@@ -188,7 +188,7 @@ impl<'a> Absent<'a> {
         Absent { away: names(&away), silent: names(&silent), mute: names(&mute), astray: names(&astray) }
     }
 
-    /// Those of them that are down as far as this node can tell, and for which this holds.
+    /// Returns the disconnected or silent members that satisfy `holds`.
     fn down(&self, holds: impl Fn(&str) -> bool) -> Absent<'a> {
         let those = |names: &[&'a str]| names.iter().copied().filter(|name| holds(name)).collect();
         let (away, silent) = (those(&self.away), those(&self.silent));
@@ -255,7 +255,7 @@ fn ask_why(names: &[&str]) -> String {
     format!("See what node_explain says at {}", listed(names))
 }
 
-/// Members that run and don't vote, where a quorum does.
+/// Reports members that run without voting, in groups that still have a quorum.
 pub(super) fn mute(situation: &Situation, found: &mut Vec<Found>) {
     let mut alike: BTreeMap<Vec<&str>, Vec<GroupId>> = BTreeMap::new();
     for group in situation.groups.iter().filter(|group| group.has_quorum()) {
@@ -280,9 +280,9 @@ fn start_command(names: &[&str]) -> String {
     format!("in a local network: `witan testnet start {}`", names.join(" "))
 }
 
-/// A quorum is reached and work waits, and yet there is no block.
+/// Reports groups that commit no block despite a quorum and pending work.
 pub(super) fn stuck(situation: &Situation, found: &mut Vec<Found>) {
-    // A forked group stands for that reason.
+    // A fork already explains the stall.
     let stuck = |group: &&GroupSituation| group.has_quorum() && group.is_stuck() && !group.contradicted;
     for group in situation.groups.iter().filter(stuck) {
         let leader = group.leader_name().unwrap_or("nobody");
@@ -302,16 +302,16 @@ pub(super) fn stuck(situation: &Situation, found: &mut Vec<Found>) {
     }
 }
 
-/// Members are missing, and a quorum is left.
+/// Reports members that are down, in groups that still have a quorum.
 pub(super) fn absent(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     let mut told: Vec<&str> = Vec::new();
-    // Groups with keys say more than the root group, which has all validators.
+    // Check shards first: they are more specific than the root group, which contains all validators.
     let (root, keys): (Vec<&GroupSituation>, Vec<_>) =
         situation.groups.iter().partition(|group| group.group == GroupId::ROOT);
-    // Who has no vote may know of few members, and the others run all the same.
+    // Require a directly reachable quorum: a follower may be connected to only a few of the running members.
     for group in keys.into_iter().chain(root).filter(|group| group.reaches_quorum()) {
-        // Those that run another chain, or without voting, are told of elsewhere.
+        // Other rules report members that run another chain or do not vote.
         let absent = Absent::of(group, situation);
         let leader = absent.down(|name| group.leader_name() == Some(name) && !told.contains(&name));
         if !leader.all().is_empty() {
@@ -352,7 +352,7 @@ fn dead_leader(me: &str, group: &GroupSituation, leader: &Absent<'_>) -> Found {
     noted("DEAD_LEADER", Some(group.group), &leader.all(), text, fix)
 }
 
-/// Groups that are hosted elsewhere and have too few members connected to this node.
+/// Reports remote groups with less than a quorum of members connected to this node.
 pub(super) fn elsewhere(situation: &Situation, found: &mut Vec<Found>) {
     if is_lost(situation) {
         return;
@@ -374,7 +374,7 @@ pub(super) fn elsewhere(situation: &Situation, found: &mut Vec<Found>) {
     }
 }
 
-/// Validators were caught signing two things of which honest ones sign one.
+/// Reports validators that equivocated.
 pub(super) fn accused(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     for Accused { name, group, conflict, age } in &situation.accused {
@@ -386,12 +386,12 @@ pub(super) fn accused(situation: &Situation, found: &mut Vec<Found>) {
             "`witan chain evidence`, asked of {me}, shows both messages. The key of {name} runs in two places, its data/consensus was \
              an old copy, or it lies: end that, or stop {name}."
         );
-        // Of no group, so that what several nodes say of it counts as the same.
+        // Omit the group, so that reports from several nodes deduplicate.
         found.push(noted("ACCUSED", None, &[name], text, fix));
     }
 }
 
-/// Keys stay locked because a group does not say what it has to.
+/// Reports keys that remain locked while waiting for another group.
 pub(super) fn locks(situation: &Situation, found: &mut Vec<Found>) {
     for lock in situation.locks.iter().filter(|lock| lock.age >= OLD_LOCK).take(MAX_LOCKS) {
         let Lock { group, key, more, transaction, since_height, age, awaits } = lock;
@@ -428,7 +428,7 @@ pub(super) fn locks(situation: &Situation, found: &mut Vec<Found>) {
     }
 }
 
-/// The members of groups without a quorum that can't be reached.
+/// Returns the unreachable members of those `groups` that lack a quorum.
 fn missing_of<'a>(situation: &'a Situation, groups: &[GroupId]) -> Vec<&'a str> {
     let here = situation.groups.iter().filter(|group| !group.has_quorum() && groups.contains(&group.group));
     let there =

@@ -1,22 +1,22 @@
-//! What is wrong with this node itself.
+//! Findings about this node.
 
 use super::super::situation::{GroupSituation, Situation};
 use super::super::words::{by_count, listed, seconds};
 use super::{Found, grave, noted};
 use std::time::Duration;
 
-/// What clocks may seem to differ beyond the drift that genesis allows, since messages take their time; milliseconds.
+/// The allowance for message latency, added to the clock drift that genesis permits.
 const CLOCK_NOISE_MS: u64 = 1_000;
-/// A disk whose syncs take so long is slow: several time-outs of a view may pass while one block becomes durable.
+/// The median fsync latency of a slow disk: several views may time out while one block becomes durable.
 const SLOW_SYNC: Duration = Duration::from_millis(500);
-/// Fewer syncs than these tell nothing yet, unless one hangs.
+/// The minimum number of fsyncs for a meaningful median.
 const MIN_SYNCS: usize = 3;
-/// A sync that is under way for so long hangs.
+/// The time after which an unfinished fsync counts as hung.
 const HUNG_SYNC: Duration = Duration::from_secs(2);
-/// A full mempool counts against the node once no block has emptied it for so long.
+/// The time without a block after which a full mempool makes the node not ready.
 const FULL_FOR: Duration = Duration::from_secs(5);
 
-/// It starts, stops or hangs.
+/// Reports that the node is starting or stopping, or that its event loop has stalled.
 pub(super) fn life(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     if !situation.live {
@@ -38,7 +38,7 @@ pub(super) fn life(situation: &Situation, found: &mut Vec<Found>) {
     }
 }
 
-/// It has another chain than a quorum.
+/// Reports that a quorum sealed a chain that conflicts with this node's.
 pub(super) fn forked(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     for group in situation.groups.iter().filter(|group| group.contradicted) {
@@ -53,7 +53,7 @@ pub(super) fn forked(situation: &Situation, found: &mut Vec<Found>) {
     }
 }
 
-/// It is a member of groups in which it does not vote.
+/// Reports that this node is not voting in a group of which it is a member.
 pub(super) fn vote(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     if !situation.groups.iter().any(GroupSituation::lacks_own_vote) {
@@ -81,11 +81,11 @@ pub(super) fn vote(situation: &Situation, found: &mut Vec<Found>) {
             ),
         )
     };
-    // It serves reads and transactions as before.
+    // The node stays ready: it still serves reads and accepts transactions.
     found.push(noted("NOT_VOTING", None, &[me], text, fix));
 }
 
-/// Clocks differ: this node's is off if it differs from the median of all, else whichever differs.
+/// Reports clock skew: this node's if it deviates from the median, otherwise that of each deviating validator.
 pub(super) fn clock(situation: &Situation, found: &mut Vec<Found>) {
     let limit = situation.max_drift_ms.saturating_add(CLOCK_NOISE_MS);
     let median = median_ahead(&situation.clocks);
@@ -111,8 +111,8 @@ pub(super) fn clock(situation: &Situation, found: &mut Vec<Found>) {
     }
 }
 
-/// How far the median of all clocks is ahead of this node's, its own included. Of two in the middle it is the one nearer to this node's,
-/// so that a single clock that is off never makes another node's look so.
+/// Returns the median clock offset, counting this node as zero. Of two middle values it takes the one nearer to zero,
+/// so that one wrong clock never makes another node's look wrong.
 fn median_ahead(others: &[(String, i64)]) -> i64 {
     let mut ahead: Vec<i64> = others.iter().map(|(_, ahead)| *ahead).chain([0]).collect();
     ahead.sort_unstable();
@@ -120,8 +120,8 @@ fn median_ahead(others: &[(String, i64)]) -> i64 {
     middle.into_iter().min_by_key(|ahead| ahead.unsigned_abs()).unwrap_or(0)
 }
 
-/// Blocks are of a later time than it is here, though this clock is like the others'. Transactions expire by block time, so those of
-/// a later expiry go on as before, if the network lets them live for so long.
+/// Reports block time that is ahead of this node's clock for a reason other than clock skew. Expiry follows block time,
+/// so transactions with a later expiry still commit if the maximum lifetime permits one.
 pub(super) fn block_time(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     if let Some(group) = expires_everything(situation) {
@@ -154,8 +154,9 @@ pub(super) fn block_time(situation: &Situation, found: &mut Vec<Found>) {
     found.push(noted("CLOCK_SKEW", Some(group.group), &[me], text, fix));
 }
 
-/// A group whose block time leads the validators' median clock by a transaction's whole lifetime, so that no expiry that a
-/// client derives from its clock is accepted. The median keeps one wrong clock, this node's included, from causing this.
+/// Returns a group whose block time leads the validators' median clock by a transaction's whole lifetime, so that no
+/// expiry derived from a client's clock is accepted. The median keeps one wrong clock, including this node's, from
+/// triggering this.
 pub(in crate::api::backend::explain) fn expires_everything(situation: &Situation) -> Option<&GroupSituation> {
     let median = median_ahead(&situation.clocks);
     let limit = situation.max_tx_lifetime_ms.max(situation.max_drift_ms.saturating_add(CLOCK_NOISE_MS));
@@ -163,7 +164,7 @@ pub(in crate::api::backend::explain) fn expires_everything(situation: &Situation
     (group.ahead_ms.saturating_sub(median.max(0).unsigned_abs()) >= limit).then_some(group)
 }
 
-/// It is catching up.
+/// Reports that the node is catching up.
 pub(super) fn syncing(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     for (group, behind) in situation.groups.iter().filter_map(|group| Some((group, group.behind()?))) {
@@ -187,7 +188,7 @@ pub(super) fn syncing(situation: &Situation, found: &mut Vec<Found>) {
     }
 }
 
-/// A mempool is full. While blocks empty it that is pressure, which clients are told; else it is a stall.
+/// Reports a full mempool: as backpressure while blocks drain it, otherwise as a stall that affects readiness.
 pub(super) fn mempool(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     for group in situation.groups.iter().filter(|group| group.mempool.is_full()) {
@@ -209,7 +210,7 @@ pub(super) fn mempool(situation: &Situation, found: &mut Vec<Found>) {
     }
 }
 
-/// The consensus log's syncs are slow: nothing is lost, and all wait.
+/// Reports slow fsyncs of the consensus log, which delay votes but lose no data.
 pub(super) fn disk(situation: &Situation, found: &mut Vec<Found>) {
     let (me, disk) = (situation.node.as_str(), situation.disk);
     let ms = |time: Duration| seconds(u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
@@ -233,7 +234,7 @@ pub(super) fn disk(situation: &Situation, found: &mut Vec<Found>) {
     found.push(noted("SLOW_DISK", None, &[me], text, fix));
 }
 
-/// Faults were staged on purpose.
+/// Reports active injected faults.
 pub(super) fn faults(situation: &Situation, found: &mut Vec<Found>) {
     if situation.faults.is_empty() {
         return;
@@ -257,7 +258,7 @@ pub(super) fn faults(situation: &Situation, found: &mut Vec<Found>) {
     ));
 }
 
-/// The time for which a group has waited, for people.
+/// Formats the duration of a group's stall.
 pub(super) fn waited(group: &GroupSituation) -> String {
     seconds(u64::try_from(group.stalled.as_millis()).unwrap_or(u64::MAX))
 }
