@@ -1,5 +1,4 @@
-//! Faults that are staged on a running node, to see what the network and its users make of them: on development networks
-//! alone, where genesis says so.
+//! The registry of faults injected into a running devnet node.
 
 use crate::chaos::injector::{Part, Script};
 use crate::health::disk::DiskWatch;
@@ -11,44 +10,44 @@ use witan_p2p::{Cut, Line, Network};
 use witan_replica::attack::Attack;
 use witan_types::{GroupId, NodeId};
 
-/// The most faults at a time.
+/// The maximum number of active faults.
 const MAX_FAULTS: usize = 16;
-/// How often the end of faults is looked for.
+/// The interval between checks for expired faults.
 const LOOK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// What goes wrong.
+/// An injectable fault.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Fault {
-    /// The wall clock is so many milliseconds ahead, or behind if negative.
+    /// Shifts the wall clock forward, or backward if negative.
     Clock { offset_ms: i64 },
-    /// Each sync of the disk takes so many milliseconds longer.
+    /// Delays each fsync.
     Disk { delay_ms: u64 },
-    /// The disk has no room.
+    /// Reports the disk as full.
     DiskFull,
-    /// Syncs of the disk fail.
+    /// Makes fsyncs fail.
     DiskFailSync,
-    /// Nothing passes between this node and these, in one direction or both.
+    /// Blocks traffic with these nodes in one or both directions.
     Network { nodes: Vec<NodeId>, cut: Cut },
-    /// What this node sends to these meets a bad line.
+    /// Degrades the outgoing links to these nodes.
     Line { nodes: Vec<NodeId>, line: Line },
-    /// This node lies.
+    /// Makes this node Byzantine.
     Byzantine(Attack),
-    /// What this node proposes in a group leaves late.
+    /// Delays this node's proposals in a group.
     Proposals { group: GroupId, delay_ms: u64 },
-    /// What one group says to another does not leave this node.
+    /// Drops this node's envelopes from one group to another.
     Channel { from: GroupId, to: GroupId },
 }
 
-/// A fault that is staged.
+/// An active fault.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Staged {
     pub(crate) id: u64,
     pub(crate) fault: Fault,
-    /// When it ends by itself.
+    /// The expiry time, if any.
     pub(crate) until: Option<Instant>,
 }
 
-/// What all staged faults come to.
+/// The combined effect of all active faults.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 struct Effect {
     offset_ms: i64,
@@ -60,7 +59,7 @@ struct Effect {
     part: Part,
 }
 
-/// The faults of this node, and where they take effect.
+/// The active faults, with handles to the components they affect.
 #[derive(Debug)]
 pub(crate) struct Faults {
     clock: Clock,
@@ -81,7 +80,7 @@ impl Faults {
         Faults { clock, script, disk, network, staged: Mutex::default() }
     }
 
-    /// Stages a fault, until it is cleared or its time is up; `None` if there are too many.
+    /// Activates a fault until it is cleared or expires. Returns its id, or `None` if too many are active.
     pub(crate) fn set(&self, fault: Fault, lasts: Option<Duration>) -> Option<u64> {
         let mut list = self.lock();
         if list.items.len() >= MAX_FAULTS {
@@ -96,17 +95,17 @@ impl Faults {
         Some(id)
     }
 
-    /// Ends one fault, or all. Returns those that ended.
+    /// Clears one fault, or all if `id` is `None`. Returns the cleared ids.
     pub(crate) fn clear(&self, id: Option<u64>) -> Vec<u64> {
         self.end(|staged| id.is_none_or(|id| staged.id == id))
     }
 
-    /// What is staged now, oldest first.
+    /// Returns the active faults, oldest first.
     pub(crate) fn list(&self) -> Vec<Staged> {
         self.lock().items.clone()
     }
 
-    /// For as long as the node runs: ends the faults whose time is up.
+    /// Clears expired faults for the node's lifetime.
     pub(crate) async fn end_in_time(&self) {
         loop {
             tokio::time::sleep(LOOK_INTERVAL).await;
@@ -141,8 +140,8 @@ impl Faults {
     }
 }
 
-/// Offsets of the clock add up, the longest delay counts, and two directions are both. Of several lines to one node, and
-/// of several ways to lie, the last counts.
+/// Combines faults: clock offsets add up, the longest disk delay wins, and cuts in opposite directions block both.
+/// Among link faults for one node, and among Byzantine behaviors, the last wins.
 fn effect(staged: &[Staged]) -> Effect {
     let mut effect = Effect::default();
     for Staged { fault, .. } in staged {

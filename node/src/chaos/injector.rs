@@ -1,4 +1,4 @@
-//! Rewrites, delays or drops outgoing messages to inject faults.
+//! Fault injection that rewrites, delays or drops outgoing messages.
 
 use crate::FIRST_EPOCH;
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,22 +80,22 @@ fn index_of(members: &[NodeId], node: NodeId) -> usize {
     members.iter().position(|member| *member == node).unwrap_or(members.len())
 }
 
-/// What is rehearsed now. Set by those who stage faults, looked at by the loop, which pays no more than a look at a flag
-/// while there is nothing.
+/// The active message faults, set by the fault registry and read by the event loop. While there are none, a read costs
+/// one atomic load.
 #[derive(Debug, Default)]
 pub(crate) struct Script {
     any: AtomicBool,
     part: Mutex<Part>,
 }
 
-/// A node's part.
+/// The contents of a [`Script`].
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Part {
-    /// How it lies, if it does.
+    /// The Byzantine behavior, if any.
     pub(crate) attack: Option<Attack>,
-    /// How much later than it should it proposes, by group.
+    /// The proposal delay for each group.
     pub(crate) proposals: BTreeMap<GroupId, Duration>,
-    /// What no group says to which other one.
+    /// The blocked cross-group channels, as (source, destination).
     pub(crate) channels: BTreeSet<(GroupId, GroupId)>,
 }
 
@@ -106,17 +106,16 @@ impl Script {
         *now = part;
     }
 
-    /// How the node lies now.
     fn attack(&self) -> Option<Attack> {
         self.any.load(Ordering::Acquire).then(|| self.lock().attack).flatten()
     }
 
-    /// Whether what one group says to another stays here.
+    /// Whether envelopes from one group to another are dropped.
     fn silences(&self, from: GroupId, to: GroupId) -> bool {
         self.any.load(Ordering::Acquire) && self.lock().channels.contains(&(from, to))
     }
 
-    /// How long a proposal in this group is held back, if it is.
+    /// Returns the proposal delay for a group, if any.
     fn proposes_late(&self, group: GroupId) -> Option<Duration> {
         self.any.load(Ordering::Acquire).then(|| self.lock().proposals.get(&group).copied()).flatten()
     }
@@ -126,17 +125,17 @@ impl Script {
     }
 }
 
-/// This node as the validator that it is, should it have to lie.
+/// The key and state with which this validator forges messages.
 #[derive(Debug)]
 struct ByzantineValidator {
     genesis: Genesis,
     key: SecretKey,
-    /// Those that lied last, by group.
+    /// The most recently used attacker of each group.
     attackers: BTreeMap<GroupId, Attacker>,
 }
 
 impl ByzantineValidator {
-    /// None for a network that is no development network: there nobody rehearses anything.
+    /// Returns `None` outside a devnet, where fault injection is disabled.
     fn new(genesis: &Genesis, key: SecretKey) -> Option<ByzantineValidator> {
         genesis.devnet.then(|| ByzantineValidator {
             genesis: genesis.clone(),
@@ -145,7 +144,7 @@ impl ByzantineValidator {
         })
     }
 
-    /// What leaves in the stead of a message to the member of a group at this place.
+    /// Returns the messages that replace one addressed to the member at index `to`.
     fn forge(&mut self, attack: Attack, group: GroupId, to: usize, bytes: &Arc<[u8]>) -> Vec<Said> {
         let letter = Letter { to, bytes: Arc::clone(bytes) };
         if self.attackers.get(&group).is_none_or(|attacker| attacker.attack() != attack) {
@@ -162,7 +161,7 @@ impl ByzantineValidator {
         Some(Attacker::new(attack, instance, engine, place, self.key.clone()))
     }
 
-    /// Whether a message of a group brings a new block to be voted on.
+    /// Whether a message is a block proposal.
     fn proposes(&self, group: GroupId, bytes: &[u8]) -> bool {
         self.membership(group).is_some_and(|(engine, _)| is_proposal(engine, bytes))
     }
@@ -175,7 +174,7 @@ impl ByzantineValidator {
     }
 }
 
-/// Chance as the machine has it: a rehearsal on real processes is no run to be repeated bit for bit.
+/// Unseeded randomness: runs with real processes are not reproducible anyway.
 struct Machine;
 
 impl Chance for Machine {
