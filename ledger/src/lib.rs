@@ -1,5 +1,43 @@
-//! The ledger: what blocks do to state. Values and versions, the store it reads, the Merkle tree and its proofs,
-//! execution with its receipts, channels between groups, two-phase commit and its locks, and the mempool. Pure: the store is an argument.
+//! The replicated state machine: block execution, the Merkle state tree, cross-shard transactions and the mempool.
+//!
+//! The crate is pure. It reads through a [`Store`] that the caller supplies, and returns each block's writes as one
+//! [`BlockCommit`], which the caller must persist atomically. [`MemoryStore`] serves tests and the simulator, and
+//! `witan-storage` implements the trait on RocksDB.
+//!
+//! # Model
+//!
+//! - A [`Ledger`] holds one group's state: a map from keys to [`Entry`]s, each a [`Value`] and its [`Version`].
+//! - Keys hash into 4,096 slots ([`slot_of`]), and each slot belongs to one shard ([`SlotMap`]). The root group owns no
+//!   slots and holds the network's [`configuration`].
+//! - [`Ledger::validate`] checks a proposed block's form and time before the vote. It never reads state.
+//! - [`Ledger::execute`] applies a decided block. It yields [`Receipt`]s and the root of the state [`Tree`], which
+//!   validators sign in the block's seal. The proofs in [`portable`] lead to that seal; `witan-light` verifies them.
+//! - Cross-shard transactions use two-phase commit ([`two_phase`]) with key [`locks`]. Its messages travel in ordered,
+//!   exactly-once channels between groups, which are themselves part of the state.
+//! - The [`Mempool`] holds transactions that wait for a block. It is bounded, local to a node and not replicated.
+//!
+//! # Guarantees and limits
+//!
+//! - Execution is deterministic: the result depends only on the previous state and the block.
+//! - A transaction applies atomically and at most once. Transactions are strictly serializable across shards.
+//! - A transaction that meets a lock or a full block budget is deferred: it gets no receipt, and a later block may
+//!   carry it again. Execution never waits for a lock, so it cannot deadlock.
+//! - State proofs are available only for the latest [`PROOF_WINDOW`] heights.
+//!
+//! Start reading at `ledger.rs`, then `execute.rs`.
+//!
+//! # Example: find the slot of a key
+//!
+//! Keys with the same text in their first pair of braces share a slot, so a transaction on them stays in one shard.
+//!
+//! ```
+//! use witan_ledger::slot_of;
+//! use witan_types::Key;
+//!
+//! // The slot is the first 12 bits of the SHA-256 hash.
+//! assert_eq!(slot_of(&Key::from("abc")), 0xba7);
+//! assert_eq!(slot_of(&Key::from("user:{42}:name")), slot_of(&Key::from("cart:{42}")));
+//! ```
 
 mod channels;
 pub mod clock;

@@ -1,21 +1,44 @@
-//! Verifies blocks, seals, epochs, state and the outcome of transactions, and trusts no node. Pure.
+//! A light client: verifies blocks, seals, epochs, state and transaction outcomes without trusting any node.
 //!
-//! What it rests on is what the user brings, one of two:
+//! The crate is pure: the caller fetches proofs and passes them to a [`Verifier`]. Every proof leads to a *seal*, a
+//! quorum's signatures on the result of executing a block. Start at [`Verifier::verify_state`] for one key,
+//! [`Verifier::verify_slot`] for all keys of a slot, or [`Verifier::verify_outcome`] for a transaction.
 //!
-//! - **genesis** ([`Verifier::new`]), and the keys it names. From genesis alone nobody can tell when a signature was made, so
-//!   everything here holds as long as **no quorum of the keys of any epoch so far ever leaked**, long after their validators
-//!   have left too: old keys could end an old epoch in another way.
-//! - a **checkpoint** ([`Verifier::from_checkpoint`]): an epoch of the root group, named by somebody whom the user believes. Keys
-//!   of the root group's earlier epochs, those of genesis included, count for nothing then. Whoever names a false one can have anything believed.
+//! # Trust anchors
 //!
-//! From there, the last block of each epoch of the root group names the record of the next in its seal
-//! ([`Verifier::learn_root_epoch`]), and a sealed state of the root group holds the records of all groups
-//! ([`Verifier::learn_epoch`]): who seals in which epoch is never taken from a node.
+//! - **Genesis** ([`Verifier::new`]) and the validator keys in it. Genesis cannot show when a signature was made, so
+//!   results hold only if **no quorum of the keys of any epoch so far has ever leaked**, even long after those
+//!   validators have left. Old keys could sign a different end to an old epoch (a long-range attack).
+//! - **A checkpoint** ([`Verifier::from_checkpoint`]): an epoch of the root group, obtained from a source that the user
+//!   trusts. Keys of the root group's earlier epochs, including those of genesis, then have no authority. A false
+//!   checkpoint can make the verifier accept anything.
 //!
-//! In a group whose engine withstands crashes only (Raft), members are trusted not to lie, and one quorum of liars can seal
-//! anything. A statement about several groups is as strong as the weakest of them.
+//! Committees are never taken on a node's word. The seal of each root epoch's last block commits to the next epoch's
+//! record ([`Verifier::learn_root_epoch`]), and the root group's sealed state holds the epoch records of all groups
+//! ([`Verifier::learn_epoch`]).
 //!
-//! What it does not say: that a result is the newest. Each verified result names its height and block time.
+//! # Limits
+//!
+//! - A proof does not show that its result is the latest. Each verified result carries its height and block time.
+//! - Members of a crash-fault (Raft) group are trusted to be honest: a Byzantine quorum there can seal anything.
+//! - A statement about several groups is only as strong as the weakest of them.
+//!
+//! # Example: verify a state proof
+//!
+//! ```no_run
+//! use witan_light::{Entry, PortableStateProof, Verifier};
+//! use witan_types::{Genesis, Key, Wire};
+//!
+//! /// `genesis` comes from a trusted source, and `bytes` from any node.
+//! fn read(genesis: &Genesis, key: &Key, bytes: &[u8]) -> Result<Option<Entry>, Box<dyn std::error::Error>> {
+//!     let proof = PortableStateProof::decode(bytes)?;
+//!     let verified = Verifier::new(genesis)?.verify_state(&proof)?;
+//!     if verified.key != *key {
+//!         return Err("the proof is for a different key".into());
+//!     }
+//!     Ok(verified.entry) // `None` proves that the key was absent at `verified.height`.
+//! }
+//! ```
 
 mod epochs;
 mod error;

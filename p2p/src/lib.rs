@@ -1,15 +1,34 @@
-//! Witan's network, on libp2p over TCP with Noise and yamux. It carries opaque bytes and knows nothing of blocks,
-//! transactions or votes.
+//! The peer-to-peer network: libp2p over TCP, with Noise and yamux.
 //!
-//! Three ways to say something, each with its own promise:
-//! - **Frames** ([`Network::send`]) between validators, on one long-lived stream in each direction: votes ahead of
-//!   batches ahead of sync, in order within a priority, writes coalesced. Lost only when a queue is full or a
-//!   connection breaks.
-//! - **Gossip** ([`Network::publish`]) to everyone, by topic and group: unsigned, lossy, only ever a way to be faster.
-//! - **Requests** ([`Network::request`]) to one connected peer: exactly one answer or failure for each.
+//! The crate carries opaque bytes and knows nothing of blocks, transactions or votes. [`start`] takes a
+//! [`NetworkConfig`] and returns a [`Network`] handle and a receiver of [`NetworkEvent`]s. Peers are authenticated by
+//! their ed25519 node ids. Protocol names include the chain id, so nodes of different chains exchange no messages.
 //!
-//! Whatever a peer does costs at most its connection, bounded memory and a ban. Every bound is a constant here or a
-//! field of [`Limits`].
+//! # Delivery guarantees
+//!
+//! - **Frames** ([`Network::send`]) travel between validators, on one long-lived stream in each direction. Votes go
+//!   before batches, and batches before sync traffic ([`Priority`]). Order is preserved within a priority, and writes
+//!   are coalesced. A frame is lost only when a queue is full or a connection breaks.
+//! - **Gossip** ([`Network::publish`]) goes to all subscribers of a group's [`Topic`]. It is unsigned and lossy, and
+//!   serves only to reduce latency. A message is forwarded only after the node has validated it and called
+//!   [`Network::pass_on`].
+//! - **Requests** ([`Network::request`]) go to one connected peer. Each ends in exactly one response or failure.
+//!
+//! # Limits and misbehaving peers
+//!
+//! A Byzantine peer can cost at most its own connection, a bounded amount of memory and a ban. Every bound is a
+//! constant of this crate or a field of [`Limits`]. The node reports invalid messages with [`Network::report`], and a
+//! peer with a bad score is disconnected and banned for a time. A permissioned network admits only validators and the
+//! nodes in [`NetworkConfig::allowed`].
+//!
+//! When the node reads events too slowly, validator streams apply backpressure, while incoming gossip and requests are
+//! dropped.
+//!
+//! # Where to start
+//!
+//! Read `network.rs` for the handle, then `swarm.rs` for the task that drives libp2p and `stream.rs` for the validator
+//! queues. `admission.rs` and `score.rs` decide which peers may connect. [`Cut`] and [`Line`] inject partitions and
+//! unreliable links for fault testing.
 
 mod address;
 mod admission;

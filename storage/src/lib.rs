@@ -1,11 +1,33 @@
-//! Storage: two RocksDB instances in a node's data directory.
+//! Persistent storage: two RocksDB instances in a node's data directory, each shared by all of the node's groups.
 //!
-//! `consensus/` is small and synced on every write: what an engine must not forget. `ledger/` holds blocks, state
-//! with its history, receipts and indexes: one atomic write a block, synced a few times a second.
-//! Losing the tail of the ledger costs a replay: the consensus log keeps what a replay needs until the ledger is synced. Losing the
-//! tail of the consensus log could cost safety, so there nothing is said before it is durable. Beside the validator's key, [`marker`] remembers that it has signed.
+//! [`Storage::open`] opens both, recovers from a crash and migrates older formats. It provides two kinds of handle:
 //!
-//! Our disk earns a clean exit: every [`StorageError`] names the path, what happened and the next step.
+//! | Handle | Directory | Contents | fsync |
+//! |---|---|---|---|
+//! | [`ConsensusLog`] | `consensus/` | engine records, transaction batches, equivocation evidence | on every write |
+//! | [`LedgerStore`] | `ledger/` | blocks, seals, state and its history, receipts, indexes | a few times a second |
+//!
+//! # Durability
+//!
+//! The consensus log is the engines' write-ahead log (WAL), and stays small. Losing its tail could make a validator
+//! contradict its own votes, so no message that depends on a record is sent before the record is durable.
+//! [`ConsensusLog::commit`] writes a [`LogBatch`] atomically, with one fsync for all groups.
+//!
+//! [`LedgerStore::write_blocks`] writes each block atomically, and the node calls [`LedgerStore::sync`] periodically.
+//! Losing the ledger's tail costs only a replay, because the consensus log keeps the necessary records until the ledger
+//! is synced. The Merkle state tree is not persisted: it is rebuilt from the state at startup.
+//!
+//! # Failure handling
+//!
+//! - A torn last write in the consensus log is dropped. Damage before it is an error (`torn.rs`).
+//! - A [`marker`] file beside the validator's key records that the key has signed in an epoch, which exposes a lost or
+//!   shortened consensus log. [`Storage::require_original`] rejects a log that was copied or restored from a backup.
+//! - A disk failure causes a clean exit. Every [`StorageError`] names the path, the failure and the next step. Reads
+//!   through [`witan_ledger::Store`] cannot return an error, so they call [`Options::on_failure`], which by default
+//!   exits with [`EXIT_DISK_FAILED`].
+//! - Only one process can open a directory at a time. A directory in a newer format is rejected.
+//!
+//! Start reading at `log.rs` and `ledger.rs`. `keys.rs` defines the key layout, and `formats.rs` the format versions.
 
 mod error;
 mod evidence;

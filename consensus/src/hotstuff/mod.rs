@@ -1,14 +1,84 @@
-//! HotStuff: Jolteon's two-chain protocol with time-out certificates, broadcast votes and order votes.
+//! HotStuff: Jolteon's two-chain BFT protocol with timeout certificates, broadcast votes and order votes.
 //!
-//! A round's leader proposes a block on the highest certified one. A quorum of votes certifies it and opens the next
-//! round; a quorum of order votes on the certificate makes it and its ancestors final, without waiting for the next
-//! block. A round without a certificate ends with a quorum of time-outs, which carries the highest certificate among
-//! them to the next leader. Two certified blocks of contiguous rounds make the first final too, so order votes are
-//! a shorter way and never the only one.
+//! A committee of n members tolerates f = floor((n - 1) / 3) Byzantine ones.
 //!
-//! Sources: Gelashvili et al., "Jolteon and Ditto: Network-Adaptive Efficient Consensus with Asynchronous Fallback"
-//! (FC 2022), figure 2; Yin et al., "HotStuff" (PODC 2019); AIP-89 of the Aptos project (order votes).
-//! [`rules`] holds what may be signed and what is final; [`state`] what survives a crash.
+//! # Sources and differences
+//!
+//! The engine follows Gelashvili et al., "Jolteon and Ditto: Network-Adaptive Efficient Consensus with Asynchronous
+//! Fallback" (FC 2022), figure 2, which builds on Yin et al., "HotStuff" (PODC 2019). It differs from Jolteon as
+//! follows:
+//!
+//! - Votes are broadcast, so every member forms certificates itself, at the cost of a quadratic number of messages.
+//! - Order votes, from AIP-89 of the Aptos project, finalize a block without waiting for the next one.
+//! - Leader rotation skips members that keep failing, an idea from DiemBFT v4 ("State Machine Replication in the Diem
+//!   Blockchain", 2021, section 4.4).
+//! - Round timers run only while there is work, so an idle group is quiet.
+//!
+//! # Normal case
+//!
+//! ```text
+//! leader of round r   proposal    a block that extends the highest certified block
+//! every member        vote        a quorum forms a quorum certificate (QC), which starts round r + 1
+//! every member        order vote  a quorum forms an order certificate: the block and its ancestors are final
+//! ```
+//!
+//! A member votes once it holds the parent and the host has validated the block. The next leader can propose as soon as
+//! it has the QC, so its round overlaps the order votes. Order votes are only a fast path: the two-chain rule also
+//! finalizes a block when its child is certified in the very next round.
+//!
+//! # Leader change
+//!
+//! Leaders rotate every round. When its round timer fires, a member stops voting in the round and broadcasts a
+//! [`Timeout`] with its highest QC. It also does so on seeing f + 1 timeouts for the round. A quorum of timeouts forms
+//! a [`TimeoutCertificate`] (TC), which starts the next round and carries the highest of those QCs to the next leader.
+//! Only a QC or a TC advances the round. The timer backs off over consecutive failed rounds.
+//!
+//! [`leader_of`] skips members that proposed none of the last 2n blocks, unless there are more than f of them. It reads
+//! only the chain that a proposal extends, so all members that hold the parent agree on the leader. A skipped member
+//! keeps one in [`TRIAL_TURNS`] of its turns, which lets it return. Leaders that failed their last turn or are much
+//! slower than their peers get a shorter timeout. Safety depends on none of these policies.
+//!
+//! # Safety rules
+//!
+//! The predicates in [`rules`] decide what may be signed and what is final:
+//!
+//! - [`rules::may_vote`]: vote at most once per round, and only if the parent's QC is from the previous round, or is at
+//!   least as high as the highest QC in the previous round's TC.
+//! - [`rules::may_order_vote`]: cast no order vote for a round after timing out in that round or a later one.
+//! - [`rules::may_time_out`]: time out only in a round entered by certificate, and never report a QC below the lock.
+//! - [`rules::is_final`]: a certified block finalizes its parent if their rounds are consecutive.
+//!
+//! [`rules::after_vote`], [`rules::after_order_vote`] and [`rules::after_timeout`] update [`rules::Promises`]: the last
+//! voted round, the lock and the highest timeout round. Conflicting signatures are reported as equivocation evidence.
+//!
+//! # Persistence
+//!
+//! A step that signs a proposal, vote, order vote or timeout writes the whole [`SafetyState`] as one
+//! [`Record::Safety`]. A block is written as a [`Record::Block`] before the member proposes it or votes for it. The
+//! host sends the message only when these records are durable, and only then does the member count its own vote. After
+//! a restart, the member resends its messages of the current round. Records are truncated as blocks become stable
+//! (sealed, and durable in the local ledger).
+//!
+//! # Catching up
+//!
+//! A member broadcasts [`Hello`] at startup, and peers that are ahead reply with [`Certificates`]. Stale votes and
+//! timeouts get the same reply, and a round's messages are retransmitted while it lasts. Missing blocks are fetched by
+//! id from the members that certified them ([`crate::fetch`]). If peers have already truncated those blocks, the engine
+//! sets [`Outputs::behind`], and the host fetches sealed blocks instead.
+//!
+//! # Files
+//!
+//! | File | Contents |
+//! |---|---|
+//! | [`rules`] | safety predicates; read this first |
+//! | `mod.rs` | [`HotStuff`], its step function, recovery and finalization |
+//! | [`message`], [`certificate`] | messages, certificates and their stateless verification |
+//! | [`state`] | the records that survive a crash |
+//! | `voting.rs`, `tally.rs` | proposing, voting and timing out; counting votes and detecting equivocation |
+//! | `pacemaker.rs` | round and retransmission timers |
+//! | `reputation.rs`, `slow_leaders.rs` | leader selection; shorter timeouts for slow leaders |
+//! | `sync.rs` | catching up and retransmission |
+//! | `faults.rs` | mutants of the rules, which the tests must catch |
 
 pub mod certificate;
 mod faults;

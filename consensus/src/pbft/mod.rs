@@ -1,14 +1,91 @@
-//! PBFT: three signed phases a height, several heights under way at once over a chain of blocks.
+//! PBFT over a chain of blocks: three signed phases per height, with several heights in flight at once.
 //!
-//! The leader of a height proposes a block on the one below (pre-prepare). Members that accept it say so (prepare), and
-//! once a quorum did, promise to report it in every view change (commit); a quorum of commits makes it final, with all
-//! its ancestors. If work waits and nothing becomes final, members give the view up, and report what they know; the new
-//! view proposes again what may have become final, and goes on from there. Leaders rotate by height within a view, so a
-//! slow one holds the group up for a while and not for good.
+//! A committee of n members tolerates f = floor((n - 1) / 3) Byzantine ones.
 //!
-//! Source: Castro and Liskov, "Practical Byzantine Fault Tolerance" (OSDI 1999), and Castro's thesis (MIT 2001), with
-//! blocks in a chain in place of numbered requests. Checkpoints (section 4.3) are the seals that the host gives.
-//! [`rules`] holds what may be signed and what a new view chooses; [`state`] what survives a crash.
+//! # Sources and differences
+//!
+//! The engine follows Castro and Liskov, "Practical Byzantine Fault Tolerance" (OSDI 1999), and Castro's thesis
+//! (MIT 2001). It differs as follows:
+//!
+//! - Chained blocks replace numbered requests, so a member prepares and commits heights in order. A block's id does not
+//!   depend on the view, so a later view can propose the same block again.
+//! - Checkpoints (section 4.3) are the seals that the host supplies. The low water mark is the *stable* block: the
+//!   latest one that is sealed and durable in the local ledger.
+//! - The leader rotates every [`TURN_HEIGHTS`] heights within a view ([`leader_of`]), so a slow leader delays the group
+//!   only for its turn.
+//! - View timers run only while there is work, so an idle group is quiet.
+//!
+//! # Normal case
+//!
+//! ```text
+//! leader of height h   pre-prepare  a block that extends the one at h - 1; also the leader's own prepare
+//! every other member   prepare      accepts the block; a quorum forms a prepared certificate
+//! every member         commit       promises to report that certificate in view changes;
+//!                                   a quorum makes the block and its ancestors final
+//! ```
+//!
+//! A member prepares a proposal once the host has validated it. The leader keeps up to [`IN_FLIGHT`] heights open above
+//! the last decided block, and no member votes more than [`WINDOW`] heights above its stable block.
+//!
+//! # View change
+//!
+//! If work is pending and no block becomes final in time, a member leaves the view and broadcasts a [`ViewChange`].
+//! This reports its last decided block, with proof, and the prepared certificate of each commit that it has sent above
+//! that block. A member also joins when f + 1 others ask for a higher view (section 4.5.2). The timeout backs off over
+//! consecutive failed views. Members also leave a view if the leader's turn takes too long, or is much slower than
+//! those of other leaders, in the spirit of Aardvark (Clement et al., NSDI 2009).
+//!
+//! The leader of the height above the highest reported decision combines a quorum of reports into a [`NewView`]. From
+//! it, every member derives the blocks that may have become final. These are prepared and committed again before new
+//! blocks.
+//!
+//! # Safety rules
+//!
+//! The predicates in [`rules`] decide what may be signed and what a new view must propose again:
+//!
+//! - [`rules::may_prepare`]: prepare one block per height and view, and only on top of the block accepted below it.
+//! - [`rules::may_commit`]: commit a block prepared in this view, once its parent is committed in this view or decided.
+//! - [`rules::may_give_up`]: views only increase, and a member never votes in a view that it has left.
+//! - [`rules::may_take_part`]: vote in a view only after deciding the block that the view starts from.
+//! - [`rules::window_end`] and [`rules::may_report`]: every commit must fit in a report, which is never truncated.
+//! - [`rules::choose`]: from [`rules::start`] upwards, take at each height the block prepared in the highest view among
+//!   those that extend the previous choice. Stop at the first height that has none.
+//!
+//! Conflicting votes are reported as equivocation evidence, as is a view change that omits a commit ([`rules::hides`]).
+//!
+//! # Persistence
+//!
+//! The host sends a message only when its records are durable, and only then does the member count its own vote.
+//!
+//! | Before | The member writes |
+//! |---|---|
+//! | a pre-prepare or prepare | [`Record::Block`] and [`Record::Prepare`] |
+//! | a commit | [`Record::Commit`], with the prepared certificate |
+//! | a view change | [`Record::ViewChange`] |
+//! | announcing a new view or voting in it | [`Record::NewView`] |
+//!
+//! Records are truncated as blocks become stable. A restart resumes from the stable block and resends open votes.
+//!
+//! # Catching up
+//!
+//! A member broadcasts [`Hello`] at startup. Peers that are ahead reply with their [`NewView`] or their latest
+//! [`FinalCertificate`], and answer stale votes in the same way. Votes are retransmitted until their height is decided.
+//! Missing blocks are fetched by id from the members that signed for them ([`crate::fetch`]). If peers have already
+//! truncated those blocks, the engine sets [`Outputs::behind`], and the host fetches sealed blocks instead.
+//!
+//! # Files
+//!
+//! | File | Contents |
+//! |---|---|
+//! | [`rules`] | safety predicates; read this first |
+//! | `mod.rs` | [`Pbft`], its step function, recovery and finalization |
+//! | [`message`], [`certificate`], [`reports`] | messages, certificates, view-change reports and their verification |
+//! | [`state`] | the records that survive a crash |
+//! | `voting.rs`, `tally.rs` | the three phases; counting votes and detecting equivocation |
+//! | `view_change.rs`, `window.rs` | leaving and entering views; the voting window and the report that covers it |
+//! | `pacemaker.rs`, `turns.rs` | leader rotation and timers; time limits on a leader's turn |
+//! | `sync.rs` | catching up and retransmission |
+//! | `faults.rs` | mutants of the rules, which the tests must catch |
 
 pub mod certificate;
 mod faults;

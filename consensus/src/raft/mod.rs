@@ -1,14 +1,86 @@
-//! Raft, for members that trust each other not to lie: a leader, elected for a term, appends blocks to everybody's log;
-//! what a majority holds is committed.
+//! Raft: a leader, elected for a term, replicates a log of blocks, and an entry commits once a majority holds it.
 //!
-//! An entry is a block, its place is its height, and its header's tag is the term it was first proposed in. Since block
-//! ids chain, equal ids mean equal logs up to there. Candidates ask before they campaign (pre-vote), a leader that hears
-//! no quorum steps down (check-quorum), and a new leader's first block commits what earlier terms left. Time-outs and
-//! heartbeats run only while there is work, so an idle group is quiet.
+//! Raft tolerates crashes of fewer than half of the members, and **no Byzantine faults**. Members trust each other and
+//! links are authenticated, so messages are not signed.
 //!
-//! Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (USENIX ATC 2014, extended
-//! version), figure 2; Ongaro's thesis (Stanford 2014). [`rules`] holds what may be voted for, replaced and committed;
-//! [`state`] what survives a crash.
+//! # Sources and differences
+//!
+//! The engine follows Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (USENIX ATC 2014,
+//! extended version), figure 2. From Ongaro's thesis (Stanford 2014) it takes pre-vote (section 9.6), check-quorum
+//! (6.2), leadership transfer (3.10) and the leader's parallel disk write (10.2.1). It differs as follows:
+//!
+//! - An entry is a block. Its index is the height, and its header's tag is the term in which it was first proposed.
+//!   Block ids form a hash chain, so equal ids imply equal logs up to that height.
+//! - A follower has the host validate an entry before appending it, unless the entry is already committed.
+//! - Election timers and heartbeats run only while there is work, so an idle group is quiet.
+//! - There are no snapshots or membership changes. Sealed blocks replace snapshots, and an epoch's committee is fixed.
+//!
+//! # Normal case
+//!
+//! ```text
+//! leader     Append     new entries and the commit height; the leader writes its own copy in parallel
+//! follower   Appended   sent once the entries are durable
+//! leader     Append     announces the new commit height, once a majority has an entry of this term on disk
+//! ```
+//!
+//! Replication is pipelined. The leader keeps up to [`IN_FLIGHT`] uncommitted blocks, and up to [`MAX_APPENDS`]
+//! unacknowledged appends per follower.
+//!
+//! # Leader election
+//!
+//! If work is pending and a follower hears no leader for one to two base timeouts, it starts a pre-vote, which changes
+//! no persistent state. With a majority of pre-votes it increments its term, votes for itself and requests votes. The
+//! timeout backs off after each failed election. A member that has recently heard from a leader grants neither
+//! pre-votes nor votes for a later term, so a partitioned member cannot depose a working leader.
+//!
+//! A new leader proposes a block at once, empty if necessary, which commits the entries left by earlier terms. A leader
+//! steps down if no majority responds for two base timeouts (check-quorum). Before a planned shutdown it sends
+//! [`Message::HandOver`] to the most up-to-date follower, which campaigns immediately and is exempt from the rule
+//! above.
+//!
+//! # Safety rules
+//!
+//! The predicates in [`rules`] decide which candidate may get a vote, and which entries may be replaced or committed:
+//!
+//! - [`rules::may_vote`]: vote once per term, and only for a candidate whose log is at least as up to date as the
+//!   voter's ([`rules::is_up_to_date`]).
+//! - [`rules::would_vote`]: grant a pre-vote only for a later term and an up-to-date log, and only if no leader is
+//!   heard.
+//! - [`rules::held_by_quorum`] and [`rules::may_commit`]: commit by counting replicas only for an entry of the leader's
+//!   own term. That commits all earlier entries too (section 5.4.2).
+//! - [`rules::may_replace`]: never overwrite a committed entry.
+//!
+//! # Persistence
+//!
+//! - [`Record::Ballot`] holds the term and the vote in one record, so a crash cannot separate them. It is durable
+//!   before a vote is requested or granted, and before a candidate counts its own vote.
+//! - [`Record::Entry`] holds a block, and replaces any entries at or above its height. It is durable before a follower
+//!   acknowledges it, and before the leader counts its own copy.
+//!
+//! Appends normally leave without waiting for the leader's fsync ([`Outputs::at_once`]). They do wait once
+//! [`IN_FLIGHT`] entries are unsynced, so a leader with a stalled disk falls silent and is replaced.
+//!
+//! The commit height is not persisted. A restart resets it to the *stable* block: the latest one that is sealed and
+//! durable in the local ledger. Records are truncated as blocks become stable.
+//!
+//! # Catching up
+//!
+//! A follower rejects an append that does not match its log, and its hint moves the leader back a term at a time. The
+//! leader keeps a bounded number of entries below the stable block in memory for slow followers. A follower that needs
+//! older ones receives [`Message::Gone`] and sets [`Outputs::behind`], and its host fetches sealed blocks instead.
+//!
+//! # Files
+//!
+//! | File | Contents |
+//! |---|---|
+//! | [`rules`] | safety predicates; read this first |
+//! | `mod.rs` | [`Raft`], its step function, roles and recovery |
+//! | [`message`] | messages and their stateless verification |
+//! | [`state`], `log.rs` | the records that survive a crash; the in-memory log |
+//! | `election.rs` | pre-vote, voting and leadership transfer |
+//! | `leading.rs`, `following.rs` | the leader's and the follower's side of replication |
+//! | `pacemaker.rs` | election and heartbeat timers |
+//! | `faults.rs` | mutants of the rules, which the tests must catch |
 
 mod election;
 mod faults;
