@@ -1,8 +1,8 @@
-//! The configuration of a node: what may differ between the nodes of one network. Anything on which validators must
-//! agree stands in genesis.
+//! Node configuration: the settings that may differ between the nodes of a network. Anything on which validators must
+//! agree belongs in genesis.
 //!
-//! A value comes from the first that has it: a flag, the environment (`WITAN_RPC__LISTEN` for `rpc.listen`), the file
-//! `config.toml`, the default. A key that does not exist is an error, wherever it stands.
+//! In descending precedence, a value comes from a flag, the environment (`WITAN_RPC__LISTEN` for `rpc.listen`),
+//! `config.toml`, or the default. An unknown key in any source is an error.
 
 mod environment;
 mod file;
@@ -19,19 +19,19 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use witan_input::Position;
 
-/// What environment variables that set configuration start with; two underscores stand for the dot.
+/// The prefix of configuration variables. In the rest of the name, two underscores replace the dot.
 pub const ENVIRONMENT_PREFIX: &str = "WITAN_";
-/// The most bytes a configuration file may have.
+/// The maximum size of a configuration file.
 pub const MAX_CONFIG_BYTES: u64 = 1024 * 1024;
 
-/// Values given on the command line, by key (`rpc.listen`). They win over everything else.
+/// Command-line values by key (`rpc.listen`). They take precedence over all other sources.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Overrides {
     values: BTreeMap<String, String>,
 }
 
 impl Overrides {
-    /// Sets `key` (`section.name`); the last one wins. Judged when the configuration is loaded.
+    /// Sets `key` (`section.name`), replacing any earlier value. It is validated when the configuration is loaded.
     pub fn set(&mut self, key: impl Into<String>, value: impl Into<String>) {
         self.values.insert(key.into(), value.into());
     }
@@ -44,7 +44,7 @@ impl Overrides {
     }
 }
 
-/// Where a value came from, for error messages.
+/// The origin of a value, for error messages.
 #[derive(Debug, Clone, Copy)]
 enum Source<'a> {
     File(&'a Path, Position),
@@ -52,21 +52,21 @@ enum Source<'a> {
     Flag,
 }
 
-/// The state of loading, apart from the values.
+/// The problems and value origins collected during loading.
 #[derive(Default)]
 struct Findings {
     problems: Vec<Problem>,
     /// The source of each key that was set, as messages show it.
     sources: BTreeMap<String, String>,
-    /// Whether whole lines or sections were lost. Range checks would then blame the defaults that replaced them.
+    /// Whether whole lines or sections failed to parse. Range checks would then blame the defaults that replaced them.
     is_incomplete: bool,
 }
 
 impl Config {
-    /// The configuration of `file` (none is like an empty one) under the environment and the flags of this process.
+    /// Loads `file`, if given, then applies the process's environment and `overrides`.
     ///
     /// # Errors
-    /// Every problem found, not only the first.
+    /// Returns every problem found, not only the first.
     pub fn load(file: Option<&Path>, overrides: &Overrides) -> Result<Config, ConfigError> {
         // The command line warns about the variables that are dropped here.
         let environment = std::env::vars_os()
@@ -74,10 +74,10 @@ impl Config {
         Config::load_from(file, environment, overrides)
     }
 
-    /// As [`Config::load`], under a given environment.
+    /// Like [`Config::load`], with an explicit environment.
     ///
     /// # Errors
-    /// Every problem found, not only the first.
+    /// Returns every problem found, not only the first.
     pub fn load_from(
         file: Option<&Path>,
         environment: impl IntoIterator<Item = (String, String)>,
@@ -103,7 +103,7 @@ impl Config {
         if problems.is_empty() { Ok(config) } else { Err(ConfigError { problems }) }
     }
 
-    /// Every problem of values that are well-formed one by one.
+    /// Checks value ranges and the constraints between settings, and returns every violation.
     pub fn check(&self) -> Vec<Problem> {
         problems::check(self, &BTreeMap::new())
     }

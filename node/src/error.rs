@@ -1,4 +1,4 @@
-//! Why a node can't start or can't go on.
+//! The errors that prevent a node from starting or force it to stop.
 
 use crate::config::ConfigError;
 use std::path::{Path, PathBuf};
@@ -9,45 +9,45 @@ use witan_rpc::server::TokenError;
 use witan_storage::StorageError;
 use witan_types::{GenesisError, NodeId};
 
-/// A node's failure. Its text says what went wrong, with which file or value, and the next step.
+/// A node failure. Its message names the problem, the file or value involved, and the remedy.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
-    /// The configuration; every problem of it.
+    /// The configuration is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// A file or folder that can't be read or written.
+    /// A file or directory operation failed.
     #[error("can't {what} {}: {source}", path.display())]
     File {
-        /// What was tried: "read", "write", "make".
+        /// The operation, such as "read", "write" or "make".
         what: &'static str,
-        /// On which file or folder.
+        /// The file or directory.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
-    /// No home where one was expected.
+    /// The directory is not a node home.
     #[error("{} is no home of a node ({missing} is missing): make one with `witan init --home {}`", home.display(), home.display())]
     NoHome {
-        /// Where.
+        /// The directory.
         home: PathBuf,
-        /// The first file that is missing.
+        /// The first missing file.
         missing: &'static str,
     },
-    /// A home where a new one should be made.
+    /// A file to be created already exists.
     #[error("{} already exists: nothing was changed; choose another --home, or move it away", path.display())]
     Exists {
-        /// The file that is in the way.
+        /// The existing file.
         path: PathBuf,
     },
-    /// Another process uses the data directory.
+    /// Another process holds the lock on the data directory.
     #[error("{} is in use by process {holder}: two nodes on one home would sign twice; stop that one first", path.display())]
     Locked {
         /// The lock file.
         path: PathBuf,
-        /// The process that holds it, as it wrote itself down.
+        /// The process id recorded in the lock file.
         holder: String,
     },
-    /// A validator on a system where a synced write may not survive a power loss.
+    /// The node is a validator on a system where fsynced writes may not survive a power loss.
     #[error(
         "a validator can't run on {system}: RocksDB's syncs do not flush the disk's cache there, so a power loss could erase \
          votes; run it on Linux (followers and devnets run here)"
@@ -56,108 +56,108 @@ pub enum NodeError {
         /// The operating system.
         system: &'static str,
     },
-    /// A genesis file that is not a genesis.
+    /// The genesis file cannot be parsed.
     #[error("{} is no genesis: {why}", path.display())]
     GenesisFile {
-        /// Which file.
+        /// The genesis file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The parse error.
         why: String,
     },
-    /// A genesis that breaks a rule.
+    /// The genesis fails validation.
     #[error("{}: {source}", path.display())]
     Genesis {
-        /// Which file.
+        /// The genesis file.
         path: PathBuf,
-        /// The rule.
+        /// The violated rule.
         source: GenesisError,
     },
-    /// A key file that can't be used.
+    /// A key file is unusable.
     #[error("the key {}: {why}", path.display())]
     Key {
-        /// Which file.
+        /// The key file.
         path: PathBuf,
-        /// What is wrong, and what to do.
+        /// The problem and its remedy.
         why: String,
     },
-    /// A token file that holds no token.
+    /// A token file contains no valid token.
     #[error("the token {}: {source}; make one with `openssl rand -hex 32`", path.display())]
     Token {
-        /// Which file.
+        /// The token file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The parse error.
         source: TokenError,
     },
-    /// The disk.
+    /// A storage operation failed.
     #[error(transparent)]
     Storage(#[from] StorageError),
-    /// A ledger on disk that contradicts itself.
+    /// The ledger on disk is inconsistent.
     #[error("{0}: move the data folder away and start again, and the node fetches everything from its peers")]
     Ledger(#[from] LedgerError),
-    /// A genesis whose groups can't be judged.
+    /// The light client verifier cannot be built from the genesis.
     #[error(transparent)]
     Light(#[from] witan_light::LightError),
-    /// The network between nodes.
+    /// The peer-to-peer network failed to start.
     #[error("{0}; choose another p2p.listen, or stop what holds the port")]
     Network(#[from] NetworkError),
-    /// JSON-RPC.
+    /// The JSON-RPC server failed to start.
     #[error(transparent)]
     Rpc(#[from] RpcStartError),
-    /// The metrics listener.
+    /// The metrics server failed to start.
     #[error("metrics can't be served: {0}; choose another metrics.listen, or \"off\"")]
     Metrics(String),
-    /// A thread or runtime that the system refuses.
+    /// The operating system could not create a thread or runtime.
     #[error("the system refuses a thread: {0}")]
     Thread(#[source] std::io::Error),
-    /// The event loop panicked: a bug of Witan, or the end of a node whose chain forked.
+    /// The event loop panicked, because of a bug or a forked chain.
     #[error(
         "the event loop panicked; its message is above. If two blocks differ there, the chain has forked: see \"A forked chain\" in \
          docs/operating.md. Else this is a bug of Witan: please report it with the log"
     )]
     Panicked,
-    /// A validator key whose node id in genesis is another one.
+    /// Genesis lists the validator key with a different node id.
     #[error(
         "genesis lists this validator key with node id {listed}, but keys/node.key is {own}: restore that node key"
     )]
     OtherNode {
-        /// What genesis says.
+        /// The node id in genesis.
         listed: NodeId,
-        /// What this home has.
+        /// The node id of this home.
         own: NodeId,
     },
-    /// A validator's home without the validator key, or with another one.
+    /// Genesis lists the node as a validator, but its validator key is missing or does not match.
     #[error(
         "genesis lists this node as validator {name}, but keys/validator.key is missing, or not the key that it lists: restore that \
          one, with signed/ beside it. A node without a vote has a home of its own (`witan init --follower`)"
     )]
     NoValidatorKey {
-        /// What genesis calls it.
+        /// The validator's name in genesis.
         name: String,
     },
-    /// A node that the members of a permissioned network do not talk to.
+    /// The genesis of a permissioned network does not list this node.
     #[error(
         "the network is permissioned, and its genesis lists node {node} neither in validators nor in followers: no member would talk \
          to it. Use the home of a node that it lists"
     )]
     NotAdmitted {
-        /// This node.
+        /// This node's id.
         node: NodeId,
     },
-    /// A home that lacks a file which only a backup has.
+    /// An existing home lacks a file that must be restored from a backup.
     #[error("{} is missing: restore that file, and start again", path.display())]
     Missing {
-        /// The file.
+        /// The missing file.
         path: PathBuf,
     },
-    /// A group to follow that genesis does not name.
+    /// `node.follow` names a shard that is not in genesis.
     #[error("node.follow names group {unknown}, and genesis names groups {} of users' keys", list(groups))]
     NoGroup {
-        /// What the configuration says.
+        /// The configured group id.
         unknown: u32,
-        /// What there is.
+        /// The group ids of all shards.
         groups: Vec<u32>,
     },
-    /// A password that can't be had.
+    /// No usable password could be obtained.
     #[error("no password: {0}")]
     Password(String),
 }
@@ -167,7 +167,7 @@ fn list(groups: &[u32]) -> String {
 }
 
 impl NodeError {
-    /// For `map_err`: a failure to do `what` with `path`.
+    /// Returns a `map_err` adapter for a failed operation `what` on `path`.
     pub(crate) fn file(what: &'static str, path: &Path) -> impl FnOnce(std::io::Error) -> NodeError {
         let path = path.to_owned();
         move |source| NodeError::File { what, path, source }

@@ -7,7 +7,7 @@ use std::path::Path;
 use witan_input::{Document, InputError};
 use witan_types::Genesis;
 
-/// The most bytes of a genesis file.
+/// The maximum size of a genesis file.
 pub const MAX_GENESIS_BYTES: u64 = 64 * 1024 * 1024;
 /// Unix times in seconds from 1973 on. As milliseconds they are before March 1973.
 const SECONDS: Range<u64> = 100_000_000..100_000_000_000;
@@ -26,7 +26,7 @@ impl GenesisFile {
     /// Reads and validates a file or pipe.
     ///
     /// # Errors
-    /// All fields that are invalid, or else all rules that it breaks, with their positions.
+    /// Returns all invalid fields, or else all violated rules, with their positions.
     pub fn read(path: &Path) -> Result<GenesisFile, InputError> {
         let document = Document::read(path, MAX_GENESIS_BYTES)?;
         let genesis: Genesis = document.json()?;
@@ -43,7 +43,8 @@ impl GenesisFile {
         self.document.text()
     }
 
-    /// Returns a warning if the time is in another unit than milliseconds. It cannot be an error, since such chains may exist.
+    /// Returns a warning if the genesis time does not appear to be in milliseconds. This cannot be an error, since such
+    /// chains may exist.
     pub fn warning(&self) -> Option<String> {
         let time = self.genesis.time_ms;
         let problem = match time {
@@ -63,10 +64,10 @@ impl GenesisFile {
     }
 }
 
-/// Reads and validates a genesis. [`GenesisFile::read`] reports more about an invalid one.
+/// Reads and validates a genesis. [`GenesisFile::read`] gives more detailed errors.
 ///
 /// # Errors
-/// If the file can't be read or breaks a rule.
+/// If the file cannot be read or is invalid.
 pub fn read_genesis(path: &Path) -> Result<Genesis, NodeError> {
     let file = File::open(path).map_err(NodeError::file("read", path))?;
     let document = Document::from_reader(path.display().to_string(), file, MAX_GENESIS_BYTES);

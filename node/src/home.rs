@@ -1,11 +1,11 @@
-//! The home of a node: one folder with all that it owns.
+//! The node's home directory, which contains all of its files.
 //!
 //! ```text
-//! config.toml          what this node decides for itself
-//! genesis.json         what all validators agree on
-//! keys/node.key        its identity on the network
-//! keys/validator.key   what it signs votes with; a node without one follows and has no vote
-//! data/                the databases, the lock that keeps a second process out, and the owner's socket
+//! config.toml          node-local settings
+//! genesis.json         the parameters on which all validators agree
+//! keys/node.key        the network identity key
+//! keys/validator.key   the consensus signing key; a node without one is a follower
+//! data/                the databases, the process lock and the admin socket
 //! ```
 
 pub use crate::genesis_file::{MAX_GENESIS_BYTES, read_genesis};
@@ -20,32 +20,33 @@ use std::path::{Path, PathBuf};
 use witan_rpc::server::Token;
 use witan_types::{Genesis, NodeId, SecretKey};
 
-/// A node's folder.
+/// A node's home directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Home {
     root: PathBuf,
     access: Access,
 }
 
-/// The secrets of a node.
+/// A node's secret keys.
 #[derive(Debug, Clone)]
 pub struct Keys {
-    /// Its identity on the network.
+    /// The network identity key.
     pub node: SecretKey,
-    /// What it votes with; none for a node without a vote.
+    /// The consensus signing key; `None` for a follower.
     pub validator: Option<SecretKey>,
 }
 
 impl Keys {
-    /// The node's name on the network.
+    /// Returns the node id, which is the public network identity key.
     pub fn node_id(&self) -> NodeId {
         NodeId(witan_types::Hash(self.node.public().0))
     }
 
-    /// Whether they are those of a validator of this chain.
+    /// Returns whether these keys belong to a validator of the chain.
     ///
     /// # Errors
-    /// [`NodeError::NotAdmitted`] if no other node would talk to this one, [`NodeError::NoValidatorKey`] if it should vote and can't.
+    /// [`NodeError::NotAdmitted`] if a permissioned network does not list the node, or [`NodeError::NoValidatorKey`] if
+    /// it is listed as a validator but lacks the matching key.
     pub fn are_of_validator(&self, genesis: &Genesis) -> Result<bool, NodeError> {
         let node = self.node_id();
         if genesis.admitted().is_some_and(|admitted| !admitted.contains(&node)) {
@@ -61,15 +62,14 @@ impl Keys {
     }
 }
 
-/// Keeps other processes out of a data directory for as long as it lives, and no longer: the system releases it when
-/// the process ends, however it ends.
+/// An exclusive lock on a data directory, released on drop or when the process ends, even by a crash.
 #[derive(Debug)]
 pub struct DataLock {
     _file: File,
 }
 
 impl Home {
-    /// The home in this folder, which need not exist yet.
+    /// Creates a handle for the home at `root`, which need not exist yet.
     pub fn new(root: impl Into<PathBuf>) -> Home {
         Home { root: root.into(), access: Access::Owner }
     }
@@ -80,50 +80,50 @@ impl Home {
         Home { root: self.root.clone(), access }
     }
 
-    /// The folder.
+    /// Returns the home's path.
     pub fn root(&self) -> &Path {
         &self.root
     }
 
-    /// The configuration file.
+    /// Returns the path of the configuration file.
     pub fn config_path(&self) -> PathBuf {
         self.root.join("config.toml")
     }
 
-    /// The genesis file.
+    /// Returns the path of the genesis file.
     pub fn genesis_path(&self) -> PathBuf {
         self.root.join("genesis.json")
     }
 
-    /// The folder of the key files.
+    /// Returns the path of the key directory.
     pub fn keys_path(&self) -> PathBuf {
         self.root.join("keys")
     }
 
-    /// The key of the node's network identity.
+    /// Returns the path of the network identity key.
     pub fn node_key_path(&self) -> PathBuf {
         self.keys_path().join("node.key")
     }
 
-    /// The key the node votes with.
+    /// Returns the path of the consensus signing key.
     pub fn validator_key_path(&self) -> PathBuf {
         self.keys_path().join("validator.key")
     }
 
-    /// The folder of the databases.
+    /// Returns the path of the data directory.
     pub fn data_path(&self) -> PathBuf {
         self.root.join("data")
     }
 
-    /// The socket for who runs the node, in a folder that lets nobody else in.
+    /// Returns the path of the admin socket, inside the owner-only data directory.
     pub fn admin_socket(&self) -> PathBuf {
         self.data_path().join("admin.sock")
     }
 
-    /// Makes the folders, for their owner alone (0700). Existing ones stay as they are.
+    /// Creates the directories with mode 0700. Existing ones are left unchanged.
     ///
     /// # Errors
-    /// If one can't be made.
+    /// If a directory cannot be created.
     pub fn create(&self) -> Result<(), NodeError> {
         for path in [self.root.clone(), self.keys_path(), self.data_path()] {
             DirBuilder::new()
@@ -135,10 +135,11 @@ impl Home {
         Ok(())
     }
 
-    /// Refuses a folder that lacks what a node can't start without.
+    /// Checks that the files required for startup exist.
     ///
     /// # Errors
-    /// [`NodeError::NoHome`] with the first missing file, or [`NodeError::Missing`] if the folder was a home; or if the system can't tell.
+    /// [`NodeError::NoHome`] with the first missing file, [`NodeError::Missing`] if a validator's home lacks its node
+    /// key, or [`NodeError::File`] if the check itself fails.
     pub fn require(&self) -> Result<(), NodeError> {
         if !exists(&self.genesis_path())? {
             return Err(NodeError::NoHome { home: self.root.clone(), missing: "genesis.json" });
@@ -151,29 +152,29 @@ impl Home {
         }
     }
 
-    /// The configuration: the home's file, if there is one, under the environment and `overrides`.
+    /// Loads the home's configuration file, if present, then applies the environment and `overrides`.
     ///
     /// # Errors
-    /// Every problem of the configuration.
+    /// Returns every problem in the configuration.
     pub fn config(&self, overrides: &Overrides) -> Result<Config, NodeError> {
         let path = self.config_path();
-        // A broken link must be an error, not a node that runs on defaults.
+        // A dangling symlink must be an error, not a silent fallback to the defaults.
         let file = (path.exists() || path.is_symlink()).then_some(path.as_path());
         Ok(Config::load(file, overrides)?)
     }
 
-    /// The genesis, checked.
+    /// Reads and validates the genesis.
     ///
     /// # Errors
-    /// If the file can't be read or breaks a rule.
+    /// If the file cannot be read or is invalid.
     pub fn genesis(&self) -> Result<Genesis, NodeError> {
         read_genesis(&self.genesis_path())
     }
 
-    /// The node's keys. `password` is asked only if a key is encrypted.
+    /// Loads the node's keys. `password` is used only for encrypted keys.
     ///
     /// # Errors
-    /// If a key file can't be used.
+    /// If a key file is unusable.
     pub fn keys(&self, password: &PasswordSource) -> Result<Keys, NodeError> {
         let validator = self.validator_key_path();
         Ok(Keys {
@@ -184,20 +185,20 @@ impl Home {
         })
     }
 
-    /// The bearer token in a file of the home, or elsewhere if the path is absolute.
+    /// Reads the bearer token from `path`, which is relative to the home unless absolute.
     ///
     /// # Errors
-    /// If the file can't be read, others may read it, or it holds no token.
+    /// If the file cannot be read, its mode is too permissive, or it contains no valid token.
     pub fn token(&self, path: &Path) -> Result<Token, NodeError> {
         let path = self.root.join(path);
         let document = keys::read_secret(&path, self.access)?;
         Token::parse(document.text()).map_err(|source| NodeError::Token { path, source })
     }
 
-    /// Takes the data directory for this process.
+    /// Locks the data directory for this process.
     ///
     /// # Errors
-    /// [`NodeError::Locked`] with the process that has it.
+    /// [`NodeError::Locked`] if another process holds the lock, or [`NodeError::File`] on an I/O error.
     pub fn lock(&self) -> Result<DataLock, NodeError> {
         let data = self.data_path();
         DirBuilder::new()
@@ -228,7 +229,7 @@ fn exists(path: &Path) -> Result<bool, NodeError> {
     path.try_exists().map_err(NodeError::file("read", path))
 }
 
-/// What the holder of a lock wrote: its process id.
+/// Reads the holder's process id from the lock file.
 fn holder(file: &mut File) -> String {
     let mut text = String::new();
     match file.take(20).read_to_string(&mut text) {

@@ -1,7 +1,7 @@
-//! Key files: one ed25519 key each, as JSON, readable by their owner alone unless [`Access`] allows more.
+//! Key files: one Ed25519 key each, as JSON, readable only by the owner unless [`Access`] allows more.
 //!
-//! A devnet's keys stand in plain. All others are encrypted: the password is stretched by Argon2id (RFC 9106) into the
-//! key of XChaCha20-Poly1305, which also binds the public key that stands beside it.
+//! Devnet keys are stored in plaintext. All others are encrypted with XChaCha20-Poly1305 under a key derived from the
+//! password by Argon2id (RFC 9106), with the file's public key as associated data.
 
 mod access;
 mod password;
@@ -21,12 +21,12 @@ use std::path::Path;
 use witan_types::{Hash, PublicKey, SecretKey};
 use zeroize::{Zeroize, ZeroizeOnDrop, Zeroizing};
 
-/// Bounds on what a key file may ask of this machine to open it: memory in KiB, passes, lanes.
+/// The maximum Argon2id cost that a key file may demand.
 const MAX_STRETCH: Stretch = Stretch { memory_kib: 1024 * 1024, passes: 16, lanes: 16 };
-/// How new files stretch a password: RFC 9106's second recommendation (64 MiB, 3 passes, 4 lanes).
+/// The Argon2id cost for new files: RFC 9106's second recommendation (64 MiB, 3 passes, 4 lanes).
 const STRETCH: Stretch = Stretch { memory_kib: 64 * 1024, passes: 3, lanes: 4 };
 
-/// The only scheme there is, yet.
+/// The only supported signature scheme.
 const ED25519: &str = "ed25519";
 const ARGON2ID: &str = "argon2id";
 const XCHACHA20POLY1305: &str = "xchacha20poly1305";
@@ -59,7 +59,7 @@ struct Encrypted {
     ciphertext: String,
 }
 
-/// What Argon2id spends on a password.
+/// Argon2id cost parameters.
 #[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
 #[serde(deny_unknown_fields)]
 struct Stretch {
@@ -68,25 +68,25 @@ struct Stretch {
     lanes: u32,
 }
 
-/// A new key, from the operating system's randomness.
+/// Generates a random key.
 pub fn generate() -> SecretKey {
     SecretKey::from_seed(rand::random())
 }
 
-/// Writes a key in plain: for devnets. Never over an existing file.
+/// Writes an unencrypted key, for devnets. Never overwrites a file.
 ///
 /// # Errors
-/// If the file exists or can't be written.
+/// If the file exists or cannot be written.
 pub fn write_plain(path: &Path, secret: &SecretKey) -> Result<(), NodeError> {
     let seed = Some(SeedText(prefixed(Zeroizing::new(secret.seed()).as_slice())));
     let file = KeyFile { scheme: ED25519.into(), public: shown(secret), seed, encrypted: None };
     write(path, &file)
 }
 
-/// Writes a key encrypted under a password. Never over an existing file.
+/// Writes a key encrypted with a password. Never overwrites a file.
 ///
 /// # Errors
-/// If the file exists or can't be written.
+/// If the file exists or cannot be written.
 pub fn write_encrypted(path: &Path, secret: &SecretKey, password: &Password) -> Result<(), NodeError> {
     let salt: [u8; 16] = rand::random();
     let nonce: [u8; 24] = rand::random();
@@ -107,18 +107,18 @@ pub fn write_encrypted(path: &Path, secret: &SecretKey, password: &Password) -> 
     write(path, &KeyFile { scheme: ED25519.into(), public, seed: None, encrypted: Some(encrypted) })
 }
 
-/// The public key of a key file, without its password.
+/// Reads the public key of a key file, which needs no password.
 ///
 /// # Errors
-/// If the file can't be read, or others may read it.
+/// If the file cannot be read, or other users have access to it.
 pub fn read_public(path: &Path) -> Result<PublicKey, NodeError> {
     Ok(inspect(path, Access::Owner)?.0)
 }
 
-/// Whether a key file needs a password.
+/// Returns whether a key file needs a password.
 ///
 /// # Errors
-/// If the file can't be read, or others may read it.
+/// If the file cannot be read, or other users have access to it.
 pub fn is_encrypted(path: &Path) -> Result<bool, NodeError> {
     Ok(read(path, Access::Owner)?.encrypted.is_some())
 }
@@ -132,10 +132,11 @@ pub fn inspect(path: &Path, access: Access) -> Result<(PublicKey, bool), NodeErr
     Ok((public_of(path, &file)?, file.encrypted.is_some()))
 }
 
-/// The key of a key file. `password` is asked for one only if the file needs it.
+/// Loads a secret key. `password` is used only if the file is encrypted.
 ///
 /// # Errors
-/// If the file can't be read, others may read it, its password is wrong, or its two halves don't belong together.
+/// If the file cannot be read, other users have access to it, the password is wrong, or the seed does not match the
+/// public key.
 pub fn load(path: &Path, password: &PasswordSource) -> Result<SecretKey, NodeError> {
     load_with(path, password, Access::Owner)
 }
@@ -196,7 +197,7 @@ fn decrypt(
     Ok(seed)
 }
 
-/// The cipher under a password's key.
+/// Derives the cipher from a password.
 fn cipher(
     path: &Path,
     password: &Password,
@@ -245,7 +246,7 @@ fn public_of(path: &Path, file: &KeyFile) -> Result<PublicKey, NodeError> {
 
 fn bytes<const N: usize>(path: &Path, field: &str, text: &str) -> Result<Zeroizing<[u8; N]>, NodeError> {
     let mut bytes = Zeroizing::new([0; N]);
-    // Decoding takes the 0x itself.
+    // The decoder strips the `0x` prefix itself.
     let is_read = text.starts_with("0x") && hex::decode_to_slice(text, bytes.as_mut_slice()).is_ok();
     is_read
         .then_some(bytes)
@@ -253,7 +254,7 @@ fn bytes<const N: usize>(path: &Path, field: &str, text: &str) -> Result<Zeroizi
 }
 
 fn prefixed(bytes: &[u8]) -> String {
-    // Made at once at its full length: a text that grows would leave copies of a secret behind.
+    // Allocate the full length once: reallocation would leave copies of the secret in memory.
     let mut text = String::with_capacity(2 + bytes.len() * 2);
     text.push_str("0x");
     for byte in bytes {

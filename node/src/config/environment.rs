@@ -7,7 +7,7 @@ pub(super) fn variable_of(section: &str, name: &str) -> String {
     format!("{ENVIRONMENT_PREFIX}{}__{}", section.to_uppercase(), name.to_uppercase())
 }
 
-/// Returns the key that a variable names, which may not exist. Variables without two underscores name none.
+/// Returns the key that a variable names, which may not exist; `None` without the prefix or two underscores.
 pub(super) fn key_of_variable(name: &str) -> Option<String> {
     let rest = name.strip_prefix(ENVIRONMENT_PREFIX)?;
     let (section, name) = rest.split_once("__")?;
@@ -21,8 +21,8 @@ pub fn is_setting_variable(variable: &str) -> bool {
     settings::keys().any(|known| Some(known) == key)
 }
 
-/// Returns the variable that a misspelt one most likely means, among the settings and `others`.
-/// Case and separators do not count, and neither does a missing section.
+/// Suggests a replacement for a misspelled variable, among the settings and `others`. Case, separators and a missing
+/// section are ignored.
 pub fn similar_variable(variable: &str, others: &[String]) -> Option<String> {
     let letters = |name: &str| {
         let name = name.to_ascii_uppercase().replace(|letter: char| !letter.is_alphanumeric(), "");

@@ -1,4 +1,4 @@
-//! Applies `config.toml`, and reports each problem with its line and column.
+//! The loader for `config.toml`, which reports each problem with its line and column.
 
 use super::problems::{self, Problem};
 use super::{Config, Findings, MAX_CONFIG_BYTES, Source, settings};
@@ -11,7 +11,7 @@ use witan_input::{Document, MAX_PROBLEMS, Position};
 
 /// A key of the file with its value.
 struct Entry<'a> {
-    /// The known section that it is in; `None` for anything else at the top level.
+    /// The known section that contains it; `None` for any other top-level entry.
     section: Option<&'a str>,
     name: &'a Spanned<DeString<'a>>,
     value: &'a Spanned<DeValue<'a>>,
@@ -34,7 +34,7 @@ pub(super) fn apply(path: &Path, config: &mut Config, findings: &mut Findings) {
     let mut found: Vec<(Option<Position>, Problem)> = (syntax_errors.iter())
         .map(|error| (error.position, of_file(format!("{} is not TOML: {error}", path.display()))))
         .collect();
-    // Every entry beyond the known keys is a problem, so the rest could not be listed.
+    // Bound the work: this many entries include at least `MAX_PROBLEMS` unknown keys.
     for entry in entries(table.get_ref()).into_iter().take(settings::keys().count() + MAX_PROBLEMS) {
         let position = Position::of(document.text(), entry.name.span().start);
         if !broken_lines.contains(&position.line)

@@ -1,4 +1,4 @@
-//! What is wrong with a configuration, in words that lead to the right line.
+//! Configuration validation and its error messages.
 
 use super::environment::variable_of;
 use super::settings::KEYS;
@@ -8,28 +8,28 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// The most peers a configuration may name.
+/// The maximum number of configured peers.
 const MAX_PEERS: usize = 256;
-/// The most characters of a node's name.
+/// The maximum length of a node name, in characters.
 const MAX_NAME: usize = 64;
-/// How unlike a known key may be to be suggested: edits (Damerau-Levenshtein).
+/// The maximum Damerau-Levenshtein distance of a suggested key.
 const MAX_EDITS: usize = 3;
-/// The most characters of a key or value that a message quotes.
+/// The length at which a message truncates a quoted key or value.
 const MAX_QUOTED_CHARS: usize = 200;
 
-/// One thing that is wrong.
+/// A single configuration error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
-    /// The key (`rpc.listen`), or empty if the file as a whole is meant.
+    /// The key (`rpc.listen`), or empty if the problem concerns the whole file.
     pub key: String,
-    /// What is wrong, with the value and where it stands.
+    /// The description, including the value and its source.
     pub message: String,
 }
 
-/// A configuration that can't be used.
+/// An invalid configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigError {
-    /// Everything that is wrong; at least one.
+    /// All problems; never empty.
     pub problems: Vec<Problem>,
 }
 
@@ -57,7 +57,7 @@ impl fmt::Display for Source<'_> {
     }
 }
 
-/// A key that does not exist. `shown` is how the user wrote it.
+/// Reports an unknown key, with a suggestion. `shown` is the user's spelling.
 pub(super) fn unknown(key: &str, shown: &str, source: Source<'_>) -> Problem {
     let shown = excerpt(shown);
     let hint = match suggestion(&excerpt(key).to_ascii_lowercase()) {
@@ -71,13 +71,13 @@ pub(super) fn unknown(key: &str, shown: &str, source: Source<'_>) -> Problem {
     Problem { key: key.to_owned(), message: format!("unknown key `{shown}` in {source}: {hint}") }
 }
 
-/// A value that its setting can't have.
+/// Reports an invalid value.
 pub(super) fn wrong(key: &str, value: impl fmt::Display, expected: &str, source: Source<'_>) -> Problem {
     let value = excerpt(&value.to_string());
     Problem { key: key.to_owned(), message: format!("`{key}` in {source} is {value}: expected {expected}") }
 }
 
-/// Shortens a user's text, and escapes the characters that are invisible or would control a terminal.
+/// Truncates user input and escapes invisible and terminal control characters.
 fn excerpt(text: &str) -> String {
     let shown = |character: char| match character {
         '"' | '\'' | '\\' => character.to_string(),
@@ -86,7 +86,7 @@ fn excerpt(text: &str) -> String {
     text.chars().take(MAX_QUOTED_CHARS).map(shown).collect()
 }
 
-/// A known key, as the user would write it there.
+/// Formats a known key in the syntax of `source`.
 fn written(section: &str, name: &str, given: &str, source: Source<'_>) -> String {
     match source {
         Source::Environment => variable_of(section, name),
@@ -95,7 +95,7 @@ fn written(section: &str, name: &str, given: &str, source: Source<'_>) -> String
     }
 }
 
-/// The known key most like `key`: in its own section, else the same name elsewhere, else a section.
+/// Suggests a known key: a similar one in the same section, else the same name in another, else a similar section.
 fn suggestion(key: &str) -> Option<(&'static str, &'static str)> {
     let (section, name) = key.split_once('.').unwrap_or((key, ""));
     let named = |section: &'static str, names: &'static [&'static str]| {
@@ -125,7 +125,7 @@ pub(super) fn closest<'a, T: Copy>(
     (best.0 <= MAX_EDITS.min(given.len().div_ceil(2))).then_some(best.1)
 }
 
-/// Checks ranges and the relations between values. `sources` says where each key was set.
+/// Checks ranges and the constraints between settings. `sources` maps each key to its origin.
 pub(super) fn check(config: &Config, sources: &BTreeMap<String, String>) -> Vec<Problem> {
     let mut problems = Vec::new();
     let mut require = |holds: bool, key: &str, message: String| {
@@ -168,7 +168,7 @@ pub(super) fn check(config: &Config, sources: &BTreeMap<String, String>) -> Vec<
     require((1..=10_000).contains(&rpc.max_batch), "rpc.max_batch", "must be 1 to 10000".into());
     require(rpc.max_connections >= 1, "rpc.max_connections", "must be at least 1".into());
     require(rpc.max_calls >= 1, "rpc.max_calls", "must be at least 1".into());
-    // A caller may have a quarter.
+    // One client may use at most a quarter of the budget, which must still fit one call.
     let call = rpc.max_body_bytes.saturating_add(rpc.max_response_bytes).saturating_mul(4);
     require(
         rpc.max_pending_bytes >= call,

@@ -1,4 +1,4 @@
-//! How one value is read from the file, read from text, and shown.
+//! Parsing and formatting of setting values.
 
 use ipnet::IpNet;
 use std::fmt;
@@ -7,26 +7,26 @@ use std::path::PathBuf;
 use std::time::Duration;
 use witan_p2p::PeerAddress;
 
-/// The most bytes of a host name (RFC 1035).
+/// The maximum length of a host name (RFC 1035).
 const MAX_HOST_NAME_BYTES: usize = 253;
 
-/// A type that a setting may have. Errors say what was expected.
+/// A type usable as a setting. Its errors describe the expected input.
 pub trait Setting: Sized {
-    /// The value that the file gives.
+    /// Parses a value from the configuration file.
     ///
     /// # Errors
-    /// What was expected instead.
+    /// Returns a description of the expected input.
     fn read(value: &toml::Value) -> Result<Self, String>;
 
-    /// The value that the environment or a flag gives.
+    /// Parses a value from the environment or a flag.
     ///
     /// # Errors
-    /// What was expected instead.
+    /// Returns a description of the expected input.
     fn read_text(text: &str) -> Result<Self, String> {
         Self::read(&toml::Value::String(text.to_owned()))
     }
 
-    /// The value as TOML: what [`Setting::read`] reads back.
+    /// Formats the value as TOML that [`Setting::read`] accepts.
     fn show(&self) -> String;
 }
 
@@ -91,7 +91,7 @@ macro_rules! number {
 
         impl Expected for $number {
             fn expected() -> String {
-                // A file's integers are 64-bit and signed, so no setting can be larger than that.
+                // TOML integers are signed 64-bit, which caps every setting.
                 let most = u64::from(<$number>::MAX).min(i64::MAX as u64);
                 format!("a whole number from 0 to {most}")
             }
@@ -105,7 +105,7 @@ trait Expected {
 
 number!(u32, u64);
 
-/// Lengths of time: a whole number and a unit, "500ms", "10s", "2m", "1h".
+/// Durations: an integer and a unit, such as "500ms", "10s", "2m" or "1h".
 impl Setting for Duration {
     fn read(value: &toml::Value) -> Result<Duration, String> {
         let expected = "a length of time such as \"500ms\", \"10s\", \"2m\" or \"1h\"";
@@ -153,7 +153,7 @@ impl Setting for SocketAddr {
     }
 }
 
-/// Whether a text is a host name. The resolver would also take mistyped addresses: it reads `127.1` as 127.0.0.1, and
+/// Whether `host` is a host name. The resolver would also accept mistyped addresses: it reads `127.1` as 127.0.0.1, and
 /// `010.0.0.1` as 8.0.0.1.
 fn is_host_name(host: &str) -> bool {
     let is_number = |label: &str| {
@@ -197,7 +197,7 @@ impl<T: Setting> Setting for Optional<T> {
     }
 }
 
-/// Lists; as text, with commas.
+/// Lists: arrays in TOML, comma-separated in text.
 impl<T: Setting> Setting for Vec<T> {
     fn read(value: &toml::Value) -> Result<Vec<T>, String> {
         let items = value.as_array().ok_or("a list in brackets")?;
@@ -238,15 +238,15 @@ impl Setting for PeerAddress {
     }
 }
 
-/// Which groups of users' keys a node follows beside those that its validator key is a member of.
+/// The shards that a node follows in addition to those in which it is a validator.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Follow {
-    /// All, if the node has no vote in any group; else none.
+    /// All shards if the node is a validator of none, otherwise no further ones.
     #[default]
     Auto,
-    /// All.
+    /// All shards.
     All,
-    /// These.
+    /// The shards with these group ids.
     Listed(Vec<u32>),
 }
 
@@ -280,7 +280,7 @@ fn expected_groups() -> String {
     "auto, all, or a list of groups by their numbers".into()
 }
 
-/// A setting with a few named values.
+/// Defines an enum setting with named values.
 macro_rules! choice {
     ($(#[doc = $about:literal])* $Choice:ident { $($(#[doc = $doc:literal])* $Variant:ident = $text:literal,)* }) => {
         $(#[doc = $about])*

@@ -1,4 +1,4 @@
-//! The one list of settings: from it come the structures, the defaults, the keys, and the commented file.
+//! The list of all settings, from which the structs, defaults, keys and commented configuration file are generated.
 
 use super::setting::{Follow, LogFormat, LogLevel, Optional, Setting};
 use ipnet::IpNet;
@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use witan_p2p::PeerAddress;
 
-/// Writes the structures and the tables from the list below.
+/// Generates the configuration structs, the key table, the parsers and the renderer.
 macro_rules! settings {
     ($($(#[doc = $about:literal])* $section:ident: $Section:ident {
         $($(#[doc = $doc:literal])* $name:ident: $type:ty = $default:expr;)*
@@ -36,7 +36,7 @@ macro_rules! settings {
         pub(super) const KEYS: &[(&str, &[&str])] = &[$((stringify!($section), &[$(stringify!($name)),*])),*];
 
         impl Config {
-            /// Sets a value as the file gives it; none if there is no such key, an error says what was expected.
+            /// Sets a key from a TOML value. Returns `None` for an unknown key; an error describes the expected input.
             pub(super) fn read(&mut self, section: &str, name: &str, value: &toml::Value) -> Option<Result<(), String>> {
                 match (section, name) {
                     $($((stringify!($section), stringify!($name)) => {
@@ -46,7 +46,7 @@ macro_rules! settings {
                 }
             }
 
-            /// Sets a value as the environment or a flag gives it.
+            /// Sets a key from the text of a variable or flag.
             pub(super) fn read_text(&mut self, section: &str, name: &str, text: &str) -> Option<Result<(), String>> {
                 match (section, name) {
                     $($((stringify!($section), stringify!($name)) => {
@@ -56,7 +56,7 @@ macro_rules! settings {
                 }
             }
 
-            /// The file that says exactly this configuration, each setting under its explanation.
+            /// Renders this configuration as a TOML file, with a comment above each setting.
             pub fn render(&self) -> String {
                 let mut text = String::from(HEADING);
                 $(
@@ -90,7 +90,6 @@ pub(super) fn keys() -> impl Iterator<Item = (&'static str, &'static str)> {
     KEYS.iter().flat_map(|(section, names)| names.iter().map(move |name| (*section, *name)))
 }
 
-/// Whether there is such a section.
 pub(super) fn has_section(section: &str) -> bool {
     KEYS.iter().any(|(known, _)| *known == section)
 }

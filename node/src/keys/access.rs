@@ -10,7 +10,7 @@ use witan_input::Document;
 
 /// The variable of the setting `node.allow_group_readable_keys`.
 const VARIABLE: &str = "WITAN_NODE__ALLOW_GROUP_READABLE_KEYS";
-/// The most bytes of a key or token file.
+/// The maximum size of a key or token file.
 const MAX_SECRET_FILE_BYTES: u64 = 16 * 1024;
 /// The permission bits of the group and of all others.
 const NOT_OWNER: u32 = 0o077;

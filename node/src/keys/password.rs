@@ -1,4 +1,4 @@
-//! Where the password of an encrypted key comes from.
+//! Password input for encrypted keys.
 
 use crate::error::NodeError;
 use nix::sys::termios::{LocalFlags, SetArg, tcgetattr, tcsetattr};
@@ -9,20 +9,20 @@ use witan_input::Document;
 use witan_input::sniff::{self, Unicode};
 use zeroize::Zeroizing;
 
-/// The environment variable that names the file with the password.
+/// The environment variable that names the password file.
 const PASSWORD_FILE_VARIABLE: &str = "WITAN_KEY_PASSWORD_FILE";
-/// The fewest bytes of a new password.
+/// The minimum length of a new password.
 const MIN_PASSWORD_BYTES: usize = 8;
-/// The most bytes of a password.
+/// The exclusive upper bound on a password's length.
 const MAX_PASSWORD_BYTES: usize = 1024;
-/// The most bytes that are read from a password file.
+/// The maximum number of bytes read from a password file.
 const MAX_PASSWORD_FILE_BYTES: u64 = 16 * 1024;
 
-/// A password. Wiped when dropped, never shown.
+/// A password, zeroized on drop and never displayed.
 pub struct Password(Zeroizing<String>);
 
 impl Password {
-    /// A password from text.
+    /// Wraps `text` as a password.
     pub fn new(text: impl Into<String>) -> Password {
         Password(Zeroizing::new(text.into()))
     }
@@ -32,27 +32,27 @@ impl Password {
     }
 }
 
-/// Where to get a password.
+/// The source of a password.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PasswordSource {
-    /// Ask on the terminal.
+    /// An interactive terminal prompt.
     Prompt,
     /// The first line of a file.
     File(PathBuf),
 }
 
 impl PasswordSource {
-    /// The file given on the command line, else the one the environment names, else the terminal.
+    /// Selects the file given by `flag`, else the one in `WITAN_KEY_PASSWORD_FILE`, else the terminal.
     pub fn choose(flag: Option<&Path>) -> PasswordSource {
         let variable = || std::env::var_os(PASSWORD_FILE_VARIABLE).filter(|path| !path.is_empty());
         let file = flag.map(Path::to_owned).or_else(|| variable().map(PathBuf::from));
         file.map_or(PasswordSource::Prompt, PasswordSource::File)
     }
 
-    /// The password of an existing key.
+    /// Obtains the password of an existing key.
     ///
     /// # Errors
-    /// If the file can't be read, or there is no terminal to ask on.
+    /// If the file cannot be read, or there is no terminal to prompt on.
     pub fn ask(&self, key: &Path) -> Result<Password, NodeError> {
         match self {
             PasswordSource::File(path) => read_file(path)?.decoded,
@@ -71,10 +71,10 @@ impl PasswordSource {
         }
     }
 
-    /// A password for a new key, asked twice on a terminal.
+    /// Obtains the password for a new key. A terminal prompt asks twice.
     ///
     /// # Errors
-    /// If it is too short, the two differ, or there is none to be had.
+    /// If the password is unavailable or too short, or the two entries differ.
     pub fn ask_new(&self) -> Result<Password, NodeError> {
         let password = match self {
             PasswordSource::File(path) => read_file(path)?.decoded?,
@@ -120,7 +120,7 @@ fn read_file(path: &Path) -> Result<PasswordFile, NodeError> {
     Ok(PasswordFile { decoded, undecoded: undecoded_password(&head).ok() })
 }
 
-/// Reads until a line end has arrived, into one buffer that is wiped, so no copy stays behind.
+/// Reads through the first line end into a single zeroized buffer, so that no copy remains in memory.
 fn read_head(mut source: impl Read) -> std::io::Result<Zeroizing<Vec<u8>>> {
     // Twice the limit, so that a line that is too long remains so without its byte order mark.
     let mut buffer = Zeroizing::new(vec![0; 2 * MAX_PASSWORD_BYTES]);
@@ -150,7 +150,7 @@ fn undecoded_password(bytes: &[u8]) -> std::io::Result<Password> {
     std::str::from_utf8(line).map(Password::new).map_err(std::io::Error::other)
 }
 
-/// Asks on the terminal, which shows nothing of what is typed.
+/// Prompts on the terminal with echo disabled.
 fn prompt(question: &str) -> Result<Password, NodeError> {
     let no_terminal = |_| {
         NodeError::Password(format!(
