@@ -1,4 +1,4 @@
-//! How the disk does: how long the consensus log's last syncs took.
+//! Fsync latency tracking for the consensus log, and injected disk faults.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -6,47 +6,45 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// The most syncs that count: few, so that a disk that is well again shows so soon.
+/// The number of fsyncs sampled: small, so that recovery shows quickly.
 const MAX_SYNCS: usize = 16;
-/// Syncs longer ago say nothing of the disk now.
+/// The age after which a sample is ignored.
 const LATELY: Duration = Duration::from_secs(60);
 
-/// Watches the syncs of the disk's writers.
+/// The fsync latency monitor and fault switches, shared by the disk writers.
 #[derive(Debug, Default)]
 pub(crate) struct DiskWatch {
-    /// How long each sync is held up, in milliseconds: a staged fault.
+    /// Injected fault: a delay added to each fsync.
     delay_ms: AtomicU64,
-    /// Whether the disk has no room left: a staged fault.
+    /// Injected fault: the disk is full.
     full: AtomicBool,
-    /// Whether syncs fail: a staged fault.
+    /// Injected fault: fsyncs fail.
     fails: AtomicBool,
     syncs: Mutex<Syncs>,
 }
 
 #[derive(Debug, Default)]
 struct Syncs {
-    /// When each ended and how long it took, oldest first.
+    /// The end time and duration of each fsync, oldest first.
     ended: VecDeque<(Instant, Duration)>,
     under_way: Option<Instant>,
 }
 
-/// How long syncs of the consensus log took lately.
+/// Statistics of the consensus log's recent fsyncs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct DiskFigures {
-    /// How many there were.
+    /// The number of samples.
     pub(crate) syncs: usize,
-    /// Half of them took at least so long.
     pub(crate) median: Duration,
-    /// The longest: of so few it stands for the 99th percentile.
+    /// The maximum, which approximates p99 with so few samples.
     pub(crate) longest: Duration,
-    /// The last.
     pub(crate) last: Duration,
-    /// For how long one is under way.
+    /// The elapsed time of the fsync in progress, if any.
     pub(crate) under_way: Option<Duration>,
 }
 
 impl DiskWatch {
-    /// Makes a sync of the consensus log, and notes how long it took.
+    /// Runs an fsync of the consensus log and records its latency.
     pub(crate) fn sync<T>(&self, sync: impl FnOnce() -> T) -> T {
         let start = Instant::now();
         self.lock().under_way = Some(start);
@@ -61,7 +59,7 @@ impl DiskWatch {
         done
     }
 
-    /// Waits as long as a staged fault wants before a sync.
+    /// Sleeps for the injected fsync delay, if any.
     pub(crate) fn hold_up(&self) {
         let delay = Duration::from_millis(self.delay_ms.load(Ordering::Relaxed));
         if !delay.is_zero() {
@@ -69,28 +67,27 @@ impl DiskWatch {
         }
     }
 
-    /// Holds each sync up from now on.
+    /// Sets the injected fsync delay.
     pub(crate) fn set_delay_ms(&self, delay_ms: u64) {
         self.delay_ms.store(delay_ms, Ordering::Relaxed);
     }
 
-    /// Lets the disk have no room, or its syncs fail, from now on.
+    /// Sets the injected disk-full and fsync-failure faults.
     pub(crate) fn break_down(&self, full: bool, fails: bool) {
         self.full.store(full, Ordering::Relaxed);
         self.fails.store(fails, Ordering::Relaxed);
     }
 
-    /// Whether a staged fault says that the disk is full.
+    /// Whether the disk-full fault is active.
     pub(crate) fn is_full(&self) -> bool {
         self.full.load(Ordering::Relaxed)
     }
 
-    /// Whether a staged fault says that syncs fail.
+    /// Whether the fsync-failure fault is active.
     pub(crate) fn fails(&self) -> bool {
         self.fails.load(Ordering::Relaxed)
     }
 
-    /// The figures now.
     pub(crate) fn figures(&self, now: Instant) -> DiskFigures {
         let syncs = self.lock();
         let lately = |at: &Instant| now.saturating_duration_since(*at) < LATELY;

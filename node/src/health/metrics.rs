@@ -1,5 +1,6 @@
-//! Figures for Prometheus, derived from what replicas tell the loop. Pure rooms measure nothing. The names are listed
-//! in docs/operating.md.
+//! Prometheus metrics, derived from the replicas' notices and status because the I/O-free crates record none.
+//!
+//! The metric names are listed in docs/operating.md.
 
 use crate::error::NodeError;
 use metrics::{counter, gauge, histogram};
@@ -14,13 +15,13 @@ use witan_replica::{GroupStatus, Notice};
 use witan_rpc::server::start_metrics;
 use witan_types::GroupId;
 
-/// How often what was measured is summed up: until then each measurement of a histogram takes memory.
+/// The interval at which histogram samples are aggregated; until then each sample uses memory.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Collects figures from now on, and serves them at `address`.
+/// Installs the metrics recorder and serves it at `address`.
 ///
 /// # Errors
-/// [`NodeError::Metrics`] if the address can't be listened on.
+/// [`NodeError::Metrics`] if a recorder is already installed or the address cannot be bound.
 pub(crate) async fn serve(address: SocketAddr) -> Result<(), NodeError> {
     let refused = |error: &dyn Display| NodeError::Metrics(format!("{address}: {error}"));
     let figures = PrometheusBuilder::new().install_recorder().map_err(|error| refused(&error))?;
@@ -35,7 +36,7 @@ pub(crate) async fn serve(address: SocketAddr) -> Result<(), NodeError> {
     Ok(())
 }
 
-/// Turns news into figures.
+/// Converts replica notices and status to metrics.
 #[derive(Debug, Default)]
 pub(crate) struct Meter {
     last_block: BTreeMap<GroupId, Instant>,
@@ -73,7 +74,7 @@ impl Meter {
                     "block"
                 );
             }
-            // The height is part of the status.
+            // The sealed height is recorded from the status.
             Notice::Sealed(_) => {}
             Notice::Expired(ids) => {
                 counter!("witan_transactions_expired_total").increment(ids.len() as u64);
@@ -97,7 +98,7 @@ impl Meter {
         }
     }
 
-    /// The network's totals.
+    /// Records the network's cumulative counters.
     pub(crate) fn network(&self, totals: &Counters) {
         counter!("witan_frames_sent_total").absolute(totals.frames_out);
         counter!("witan_frames_received_total").absolute(totals.frames_in);
@@ -109,7 +110,7 @@ impl Meter {
     }
 }
 
-/// So many more validators were caught lying. What is on disk counts from the start, so that an alarm outlasts it.
+/// Adds to the equivocation counter. Stored evidence is counted at startup, so that an alert survives a restart.
 pub(crate) fn accused(count: usize) {
     counter!("witan_accusations_total").increment(count as u64);
 }

@@ -1,20 +1,20 @@
-//! How a group moves: since when its height stands, since when a quorum has work, and how fast it catches up.
+//! Per-group progress tracking: time since the last block, stall duration and catch-up rate.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 use witan_types::Height;
 
-/// How often the sealed height is remembered, and how many times, for the speed at which a node catches up.
+/// The sampling interval of the sealed height. The catch-up rate is measured over [`SAMPLES`] samples.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 const SAMPLES: usize = 10;
 
-/// How a group moved so far. Fed now and then by the loop.
+/// A group's progress, updated periodically by the event loop.
 #[derive(Clone, Debug)]
 pub(crate) struct Progress {
     height: Height,
-    /// When the height last changed.
+    /// The time of the last height change.
     moved: Instant,
-    /// Since when work waits and a quorum is there to do it, if so.
+    /// The start of the current period with both pending work and a quorum, if any.
     waiting: Option<Instant>,
     samples: VecDeque<(Instant, Height)>,
 }
@@ -24,7 +24,7 @@ impl Progress {
         Progress { height, moved: now, waiting: None, samples: VecDeque::new() }
     }
 
-    /// The group stands so now; `could_move` if work waits and a quorum is there to do it.
+    /// Records the group's state. `could_move` means that it has pending work and a quorum.
     pub(crate) fn note(&mut self, height: Height, sealed: Height, could_move: bool, now: Instant) {
         if height != self.height {
             (self.height, self.moved) = (height, now);
@@ -39,18 +39,18 @@ impl Progress {
         }
     }
 
-    /// For how long a quorum has had work and made no block.
+    /// Returns the time without a block despite pending work and a quorum.
     pub(crate) fn stalled(&self, now: Instant) -> Duration {
         let since = self.waiting.map(|waiting| waiting.max(self.moved));
         since.map_or(Duration::ZERO, |since| now.saturating_duration_since(since))
     }
 
-    /// For how long there was no block.
+    /// Returns the time since the last block.
     pub(crate) fn still(&self, now: Instant) -> Duration {
         now.saturating_duration_since(self.moved)
     }
 
-    /// Sealed blocks a second over the last samples; none before there are two.
+    /// Returns the recent rate of sealed blocks per second; `None` with fewer than two samples.
     pub(crate) fn sealed_a_second(&self) -> Option<u64> {
         let ((first, from), (last, to)) = (self.samples.front()?, self.samples.back()?);
         let seconds = last.duration_since(*first).as_secs();

@@ -1,14 +1,14 @@
-//! The system's limit on this process's open files and connections.
+//! The process's file descriptor budget.
 
 use crate::config::Config;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use witan_storage::MAX_OPEN_TABLES;
 
-/// Files that are neither tables of the storage nor connections: write-ahead logs, what is being merged, and the like.
+/// Descriptors reserved for files other than tables and connections, such as WALs and compaction outputs.
 const OTHER_FILES: u64 = 128;
 
-/// Takes as many open files as the system gives, and says how many connections of users fit then: so that these never keep the ledger
-/// from opening a file.
+/// Raises the open file limit to its maximum and returns the number of RPC connections that fit, so that clients can
+/// never exhaust the descriptors that storage needs.
 pub(crate) fn connections_of_users(config: &Config) -> u32 {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let raised = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
@@ -25,7 +25,7 @@ pub(crate) fn connections_of_users(config: &Config) -> u32 {
     fitting
 }
 
-/// With so many files, validators at both ends of a connection, and none fewer than one.
+/// Returns the RPC connections that fit in `files`, at least one. Each validator may be connected in both directions.
 fn fitting(files: Option<u64>, validators: u32, wanted: u32) -> u32 {
     let taken = MAX_OPEN_TABLES + OTHER_FILES + 2 * u64::from(validators);
     let left = files.map_or(u64::MAX, |files| files.saturating_sub(taken));

@@ -25,7 +25,7 @@ const EXIT_PANICKED: i32 = 101;
 
 static QUEUE: LazyLock<LineQueue> = LazyLock::new(|| LineQueue::new(MAX_QUEUED_BYTES));
 
-/// Changes which lines the log of this process gets; set when the log starts.
+/// The handle for changing the log filter at run time; set when logging starts.
 pub(crate) static LOG_FILTER: OnceLock<reload::Handle<EnvFilter, Registry>> = OnceLock::new();
 
 /// Starts the log and routes panic messages to it. A second node in the same process keeps the first one's log.
@@ -49,7 +49,7 @@ pub(crate) fn start(config: &Config) -> io::Result<()> {
 }
 
 fn subscribe(config: &Config) {
-    // Witan's lines only: libraries log each malformed packet, which would let strangers fill the disk.
+    // Log only Witan's lines: libraries log each malformed packet, which would let any peer fill the disk.
     let filter = EnvFilter::new(format!("witan={}", config.log.level));
     let is_terminal = io::stderr().is_terminal();
     let human = match config.log.format {
@@ -101,15 +101,15 @@ pub(crate) fn flush() {
     QUEUE.flush(FLUSH_TIMEOUT);
 }
 
-/// Flushes the log and ends the process from any thread. Exit handlers are skipped: RocksDB's waits for its background
-/// threads, which may be stuck on the disk.
+/// Flushes the log and ends the process from any thread. Exit handlers are skipped, because RocksDB's handler waits for
+/// its background threads, which may be stuck on the disk.
 pub(crate) fn exit(code: i32) -> ! {
     flush();
     signal_hook::low_level::exit(code)
 }
 
-/// A node without one of its workers would look alive and do nothing, so it exits. A panic of the event loop stops the node
-/// in order, and a panic while serving a client costs that client its response.
+/// The panic hook. A node that lost a worker thread would look alive but do nothing, so it exits. An event loop panic
+/// triggers a graceful shutdown, and a panic in an RPC handler fails only that request.
 fn on_panic(panic: &PanicHookInfo<'_>) {
     let current = thread::current();
     let name = current.name().unwrap_or("<unnamed>");

@@ -1,17 +1,20 @@
-//! Threads that let others go first, so that votes wait neither for users nor for what they sign. 0 is the priority of all others, 19
-//! the least there is.
+//! Thread priorities (nice values), which keep client traffic and signature verification from delaying votes.
+//!
+//! All other threads run at 0; 19 is the lowest priority.
 
-/// Of threads that serve users. They go before those that verify, so that all that has arrived is verified together, and nobody waits for
-/// an answer that is ready.
+/// The nice value of RPC threads. They outrank the verifiers, so that all received transactions join one batch and
+/// finished responses are not delayed.
 pub(crate) const USERS: i32 = 5;
-/// Of threads that verify what users signed. With the least, a program beside the node that uses the whole processor would leave them next to
-/// nothing, and the node stood still.
+/// The nice value of threads that verify client signatures. At 19, another CPU-bound process would starve them and
+/// stall the node.
 pub(crate) const SIGNATURES: i32 = 10;
-/// Of threads that flush and merge files. Nobody waits for them while they keep up; ahead of the others a merge kept users waiting for as
-/// long as it took. This leaves each half of what a thread that verifies gets, so they keep a share under full load.
+/// The nice value of flush and compaction threads. Nothing waits for them while they keep up, whereas at a higher
+/// priority a compaction would delay clients for its whole duration. Each gets half the CPU share of a verifier, so
+/// they still progress under full load.
 const FILES: i32 = 13;
 
-/// Starts the storage's threads from one that gives way, so that they do. Call it before the storage opens.
+/// Starts the storage's background threads from a low-priority thread, whose nice value they inherit. Call this before
+/// opening the storage.
 pub(crate) fn start_storage_threads() -> std::io::Result<()> {
     let starter = std::thread::Builder::new().spawn(|| {
         give_way(FILES);
@@ -20,7 +23,7 @@ pub(crate) fn start_storage_threads() -> std::io::Result<()> {
     starter.join().map_err(|_| std::io::Error::other("the storage's threads did not start"))
 }
 
-/// Where the processor is short, this thread gets less than others from now on. On Linux a priority is a thread's own.
+/// Sets the calling thread's nice value, which on Linux is per thread.
 pub(crate) fn give_way(priority: i32) {
     if let Err(error) = rustix::process::setpriority_process(None, priority) {
         tracing::warn!(%error, priority, "a thread that lets consensus go first could not be given its priority");

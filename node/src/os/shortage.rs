@@ -1,13 +1,12 @@
-//! Whether the processor is short. It shows in work that needs nothing else: where others have the processor, that takes longer than its
-//! processor time.
+//! Detection of CPU contention, by comparing the elapsed time of CPU-bound work with its CPU time.
 
 use rustix::time::{ClockId, clock_gettime};
 use std::time::{Duration, Instant};
 
-/// Over how much processor time it is seen.
+/// The CPU time accumulated for each measurement.
 const WATCHED_FOR: Duration = Duration::from_millis(5);
 
-/// What the work of one thread took since it was last said.
+/// One thread's elapsed and CPU time since the last measurement.
 #[derive(Debug, Default)]
 pub(crate) struct Shortage {
     worked: Duration,
@@ -15,7 +14,7 @@ pub(crate) struct Shortage {
 }
 
 impl Shortage {
-    /// Does such work, and says whether it showed now.
+    /// Runs CPU-bound `work`, and returns whether it completed a measurement that shows contention.
     pub(crate) fn watched(&mut self, work: impl FnOnce()) -> bool {
         let (began, processor) = (Instant::now(), processor_time());
         work();
@@ -29,12 +28,12 @@ impl Shortage {
             return false;
         }
         let Shortage { worked, processor } = std::mem::take(self);
-        // Two thirds of the time or more were others'.
+        // The thread was descheduled for at least two thirds of the time.
         worked >= processor.saturating_mul(3)
     }
 }
 
-/// What this thread has used of the processor.
+/// Returns the calling thread's CPU time.
 fn processor_time() -> Duration {
     Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default()
 }

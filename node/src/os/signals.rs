@@ -39,8 +39,8 @@ struct Lifecycle {
 }
 
 enum Phase {
-    /// Nothing has been signed or served, and storage tolerates a kill, so there is nothing to wait for. Holds the terminal's
-    /// settings while a password prompt may have changed them.
+    /// Nothing has been signed or served, and storage tolerates a kill, so the process can exit at once. Holds the
+    /// terminal's settings while a password prompt may have changed them.
     Starting(Option<SavedTerminal>),
     Serving,
     Stopping,
@@ -48,10 +48,10 @@ enum Phase {
 }
 
 impl Signals {
-    /// Takes over the signals.
+    /// Installs the signal handlers.
     ///
     /// # Errors
-    /// If the system refuses a handler or a thread.
+    /// If a handler cannot be registered or the thread cannot be started.
     pub(crate) fn install() -> io::Result<Signals> {
         // Checked now: a terminal that has hung up is not recognized as one. Log rotation sends SIGHUP too.
         let stops_on_hangup = io::stderr().is_terminal();
@@ -86,10 +86,10 @@ impl Signals {
         answer
     }
 
-    /// From now on a signal requests an orderly stop, and the process exits if a stop takes longer than `timeout`.
+    /// Makes signals request a graceful shutdown, and exits the process if that takes longer than `timeout`.
     ///
     /// # Errors
-    /// If the system refuses the watchdog's thread.
+    /// If the watchdog thread cannot be started.
     pub(crate) fn stop_in_order(&self, timeout: Duration) -> io::Result<()> {
         self.lifecycle.enter(Phase::Serving);
         let lifecycle = Arc::clone(&self.lifecycle);
@@ -157,7 +157,8 @@ impl Lifecycle {
         }
     }
 
-    /// Ends a stop that takes too long. That is safe: every promise is on disk before it is sent.
+    /// Exits if shutdown exceeds `timeout`. This is safe because consensus state is durable before messages that depend
+    /// on it are sent.
     fn watch(&self, timeout: Duration) {
         drop(self.changed.wait_while(self.phase(), |phase| matches!(phase, Phase::Serving)));
         if !self.leaves(|phase| matches!(phase, Phase::Stopping), timeout) {

@@ -20,7 +20,7 @@ pub(super) struct SavedTerminal {
 }
 
 impl SavedTerminal {
-    /// None without a controlling terminal.
+    /// Saves the current settings; `None` without a controlling terminal.
     pub(super) fn save() -> Option<SavedTerminal> {
         let terminal = File::open("/dev/tty").ok()?;
         let settings = tcgetattr(&terminal).ok()?;
