@@ -1,5 +1,7 @@
-//! What comes at the same time is judged together: a signature costs the less the more are verified at once. While others have use for the
-//! processor a batch is waited for until it is full, though not for long. Once they have none it goes as it is.
+//! The batching queue for signature verification, whose cost per signature falls with batch size.
+//!
+//! While the CPU is busy, a reader waits a bounded time for its batch to fill. Once the CPU is idle, it takes the batch
+//! immediately.
 
 use crate::ingress::inbound::fair_order::FairOrder;
 use std::collections::{BTreeMap, VecDeque};
@@ -8,97 +10,99 @@ use std::thread;
 use std::time::{Duration, Instant};
 use witan_types::NodeId;
 
-/// As many transactions as are worth waiting for: a signature costs hardly less until there are hundreds, and those gather by
-/// themselves where the processor is the limit.
+/// The batch size worth waiting for. The cost per signature barely falls again until there are hundreds, and such
+/// batches form on their own when the node is CPU-bound.
 const FULL: usize = 32;
-/// Once there are so many, no more join them. So many wait only where the processor is the limit, and there every bit counts.
+/// The size at which a batch stops growing. It is large because only a CPU-bound node has such a backlog, and there
+/// every saving counts.
 const MOST: usize = 4_096;
-/// The longest that a batch is waited for.
+/// The maximum time to wait for a batch to fill.
 const PATIENCE: Duration = Duration::from_millis(50);
-/// Who waits for more sleeps so long before it looks again.
+/// The sleep between polls for more items.
 const NAP: Duration = Duration::from_micros(500);
-/// A nap that took less ended on time: the processor had nothing else to do.
+/// A sleep that returns within this time is punctual, which indicates an idle CPU.
 const ON_TIME: Duration = Duration::from_micros(750);
-/// After so many of them nothing more is waited for. One alone may be chance.
+/// The number of punctual wake-ups that ends the wait; a single one may be chance.
 const ENOUGH_ON_TIME: u32 = 2;
 
-/// Where something comes from. Each lane has its own room, and each validator its own in theirs; where both lanes wait each gets half:
-/// nobody keeps others out. Validators share their half by weight.
+/// The source of an item.
+///
+/// Each lane, and each validator within its lane, has its own capacity, so no source can starve another. If both lanes
+/// have items, each gets half of a batch. Validators share their half fairly by weight.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Lane {
-    /// From clients of this node.
+    /// This node's clients.
     Clients,
-    /// From other validators.
+    /// Other validators.
     Validators,
 }
 
-/// A queue with two lanes, whose readers take what belongs together.
+/// A two-lane queue that is read in batches.
 #[derive(Debug)]
 pub(crate) struct BatchQueue<T> {
     waiting: Mutex<Waiting<T>>,
     came: Condvar,
-    /// Held by the reader that gathers: others wait.
+    /// Held while a reader assembles a batch, so that other readers wait.
     gathering: Mutex<()>,
-    /// How many transactions something brings.
+    /// Returns an item's weight in transactions.
     weigh: fn(&T) -> usize,
-    /// Which validator it comes from.
+    /// Returns the validator that sent an item, if any.
     sender: fn(&T) -> Option<NodeId>,
     room: Room,
 }
 
-/// How many may wait.
+/// The queue's capacities, in items.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Room {
-    /// In the lane of clients.
+    /// The capacity of the client lane.
     pub(crate) clients: usize,
-    /// From each validator, in theirs.
+    /// The capacity for each validator.
     pub(crate) each_validator: usize,
 }
 
 #[derive(Debug)]
 struct Waiting<T> {
-    /// What waits, and since when.
+    /// Items with their arrival times.
     clients: VecDeque<(Instant, T)>,
-    /// No queue here is empty.
+    /// Contains no empty queues.
     validators: BTreeMap<NodeId, VecDeque<(Instant, T)>>,
-    /// The order in which those queues are served.
+    /// The service order of the validators' queues.
     order: FairOrder,
     entrances: usize,
     readers: usize,
 }
 
-/// How long a reader waits for more, and what its naps tell of the processor.
+/// The state of a reader's wait for a full batch.
 #[derive(Debug)]
 struct Patience {
     since: Instant,
     on_time: u32,
 }
 
-/// Who takes what comes, on a thread that gives way to others: else it could not tell whether they have use for the processor. Once all
-/// are gone nothing is let in, and what waits is dropped.
+/// A consumer handle. Its thread must have low priority, or its wake-ups would not reveal CPU contention. Dropping the
+/// last one closes the queue and discards its items.
 #[derive(Debug)]
 pub(crate) struct Reader<T> {
     queue: Arc<BatchQueue<T>>,
 }
 
-/// One way into the queue. Once all are gone, readers get what is left, and then nothing.
+/// A producer handle. After the last one is dropped, readers drain the queue and then get `None`.
 #[derive(Debug)]
 pub(crate) struct Entrance<T> {
     queue: Arc<BatchQueue<T>>,
     lane: Lane,
 }
 
-/// What is taken of both lanes.
+/// A batch being assembled from both lanes.
 struct Taken<T> {
     things: Vec<T>,
-    /// When the first of it came.
+    /// The arrival time of its oldest item.
     since: Instant,
     of_clients: usize,
     of_validators: usize,
 }
 
 impl<T> BatchQueue<T> {
-    /// A queue with so much room.
     pub(crate) fn new(
         room: Room,
         weigh: fn(&T) -> usize,
@@ -115,13 +119,13 @@ impl<T> BatchQueue<T> {
         Arc::new(BatchQueue { waiting, came, gathering, weigh, sender, room })
     }
 
-    /// A way in.
+    /// Creates a producer for `lane`.
     pub(crate) fn entrance(self: &Arc<BatchQueue<T>>, lane: Lane) -> Entrance<T> {
         self.lock().entrances += 1;
         Entrance { queue: Arc::clone(self), lane }
     }
 
-    /// A reader, for one thread.
+    /// Creates a consumer for one thread.
     pub(crate) fn reader(self: &Arc<BatchQueue<T>>) -> Reader<T> {
         self.lock().readers += 1;
         Reader { queue: Arc::clone(self) }
@@ -157,8 +161,8 @@ impl<T> BatchQueue<T> {
 }
 
 impl<T> Reader<T> {
-    /// Waits for what comes next, and gives it with what belongs to it, and how long the first of that waited; none once nobody can
-    /// send any more. Other readers wait meanwhile.
+    /// Blocks for the next batch, and returns it with the queueing delay of its oldest item. Returns `None` once the
+    /// queue is empty and has no producers. Only one reader assembles a batch at a time.
     pub(crate) fn next(&self) -> Option<(Vec<T>, Duration)> {
         self.queue.next()
     }
@@ -181,7 +185,7 @@ impl<T> Waiting<T> {
         self.clients.is_empty() && self.validators.is_empty()
     }
 
-    /// Moves one thing over, of the lane that gave less; false if nothing waits.
+    /// Moves one item into the batch, from the lane that has contributed less weight; false if both are empty.
     fn give(&mut self, taken: &mut Taken<T>, queue: &BatchQueue<T>) -> bool {
         let are_clients_next = taken.of_clients <= taken.of_validators;
         let of_clients = match (self.clients.is_empty(), self.validators.is_empty()) {
@@ -218,7 +222,7 @@ impl<T> Waiting<T> {
         self.validators.entry(sender).or_default().push_back(came);
     }
 
-    /// Whether one more from there fits.
+    /// Whether the source has capacity for another item.
     fn fits(&self, lane: Lane, sender: Option<NodeId>, room: Room) -> bool {
         let of_sender = sender.and_then(|sender| self.validators.get(&sender)).map_or(0, VecDeque::len);
         match lane {
@@ -235,7 +239,7 @@ impl<T> Taken<T> {
 }
 
 impl<T> Entrance<T> {
-    /// Lets something in; false if too much from there waits, or nobody reads any more.
+    /// Enqueues an item; false if its source is at capacity or no readers remain.
     pub(crate) fn offer(&self, thing: T) -> bool {
         let mut waiting = self.queue.lock();
         let sender = (self.queue.sender)(&thing);
@@ -260,13 +264,13 @@ impl<T> Drop for Entrance<T> {
 }
 
 impl Patience {
-    /// Whether a batch of this weight goes now.
+    /// Whether a batch of this weight should be released now.
     fn is_over(&self, weight: usize, now: Instant) -> bool {
         let waited = now.saturating_duration_since(self.since);
         weight >= FULL || waited >= PATIENCE || self.on_time >= ENOUGH_ON_TIME
     }
 
-    /// Sleeps a moment, in which more may come.
+    /// Sleeps briefly and records whether the wake-up was punctual.
     fn nap(&mut self) {
         let began = Instant::now();
         thread::sleep(NAP);
@@ -279,7 +283,7 @@ mod tests {
     use super::*;
     use witan_types::Hash;
 
-    /// A queue with the same room for all clients and for the one validator that there is.
+    /// Creates a queue with equal capacity for the clients and for a single validator.
     fn queue<T>(room: usize, weigh: fn(&T) -> usize) -> Arc<BatchQueue<T>> {
         BatchQueue::new(Room { clients: room, each_validator: room }, weigh, |_| Some(validator(0)))
     }

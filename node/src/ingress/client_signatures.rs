@@ -1,5 +1,7 @@
-//! What brings clients' transactions, whether clients send it or other validators, is judged on threads of its own: votes never
-//! wait behind it. All signatures that came meanwhile are verified as one batch, for whatever group and whoever brought them.
+//! Batch verification of transaction signatures, from clients and from other validators.
+//!
+//! It runs on dedicated threads, so votes never queue behind it. Pending signatures are verified as one batch,
+//! regardless of group and source.
 
 use crate::ingress::batch_queue::{BatchQueue, Entrance, Lane, Room};
 use crate::ingress::inbound::Judge;
@@ -18,34 +20,34 @@ use witan_replica::{
 };
 use witan_types::{ChainId, IdentifiedTransaction, NodeId, Scheme};
 
-/// Lists of clients that may wait, and frames of all validators together. What comes on top of its share of the frames a validator
-/// loses, and sends again if it took it in.
+/// The queue capacity for client submissions, and the total for validator frames. Frames beyond a validator's share are
+/// dropped; the validator retransmits transactions that it admitted.
 const ROOM: usize = 1_024;
-/// Clients' transactions that are not answered yet: in those lists, being verified, or waiting for the loop.
+/// The maximum number of unanswered client transactions: queued, being verified, or waiting for the event loop.
 const MAX_UNANSWERED: u16 = 32_768;
-/// Each validator's share of the frames is no less than this, however many validators there are.
+/// The minimum frame capacity per validator, however many validators there are.
 const LEAST_SHARE: usize = 64;
-/// How often what is verified together is halved because of wrong signatures.
+/// The maximum depth to which a batch with invalid signatures is bisected.
 const HALVINGS: u32 = 3;
-/// About what a transaction takes that does little.
+/// The approximate size of a simple transaction.
 const SMALL_TRANSACTION_BYTES: usize = 256;
 
-/// What brings transactions.
+/// A queued item that carries transactions.
 #[derive(Debug)]
 pub(crate) enum Load {
     /// A validator's frame.
     Frame { from: NodeId, bytes: Vec<u8> },
-    /// A client's list.
+    /// A client's submission.
     List(Submission),
 }
 
-/// The same once it is read, its signatures not verified yet.
+/// A decoded [`Load`] whose signatures are not yet verified.
 enum Read<'a> {
     Frame { verifier: &'a MessageVerifier, message: Box<ReadMessage> },
     List(Submission),
 }
 
-/// Where clients' lists go.
+/// The entry point for client submissions.
 #[derive(Debug)]
 pub(crate) struct ClientJudge {
     chain: ChainId,
@@ -54,7 +56,8 @@ pub(crate) struct ClientJudge {
 }
 
 impl ClientJudge {
-    /// Sends transactions on their way to their groups, where those arrive that are signed for this chain; none if too much waits.
+    /// Queues transactions for verification; those validly signed for this chain proceed to their groups. Returns
+    /// `None` under overload.
     pub(crate) fn submit(
         &self,
         origin: Origin,
@@ -72,8 +75,8 @@ impl ClientJudge {
     }
 }
 
-/// Starts the threads: where validators' frames go, and clients' lists. A thread ends when nothing can come any more, or the loop
-/// is gone.
+/// Starts the verification threads, and returns the entry points for validator frames and client submissions. A thread
+/// exits when no producers remain or the event loop has stopped.
 pub(crate) fn start(
     judge: &Judge,
     chain: ChainId,
@@ -98,7 +101,6 @@ pub(crate) fn start(
 }
 
 impl Load {
-    /// The validator that sends it.
     fn sender(&self) -> Option<NodeId> {
         match self {
             Load::Frame { from, .. } => Some(*from),
@@ -107,7 +109,7 @@ impl Load {
     }
 }
 
-/// In small transactions.
+/// Estimates an item's weight in small transactions.
 fn weigh(load: &Load) -> usize {
     match load {
         Load::Frame { bytes, .. } => bytes.len() / SMALL_TRANSACTION_BYTES + 1,
@@ -115,7 +117,7 @@ fn weigh(load: &Load) -> usize {
     }
 }
 
-/// None once the loop is gone.
+/// Verifies a batch and passes it to the event loop; `None` once the loop has stopped.
 fn judge_together(
     judge: &Judge,
     shortage: &mut Shortage,
@@ -123,7 +125,7 @@ fn judge_together(
 ) -> Option<()> {
     let read: Vec<Read<'_>> = taken.into_iter().filter_map(|load| read(judge, load)).collect();
     if shortage.watched(|| learn(judge.signatures.as_ref(), &read, HALVINGS)) {
-        // A loop that has too much to do as it is hears it the next time.
+        // If the loop's queue is full, a later batch will report the contention.
         drop(judge.commands.try_send(Command::ProcessorShort { waited }));
     }
     let mut lists = Vec::new();
@@ -136,8 +138,8 @@ fn judge_together(
     if lists.is_empty() { Some(()) } else { judge.commands.send(Command::Submit(lists)).ok() }
 }
 
-/// Verifies all signatures together, and if one is wrong, those of each half by itself: who brings a wrong one makes it dear for few others.
-/// What is not known to be right then is judged with what brought it.
+/// Batch-verifies signatures into the cache and bisects on failure, so that an invalid signature adds cost for few
+/// other senders. Signatures left uncached are verified later with their own frame or submission.
 fn learn(signatures: &dyn SignatureCache, read: &[Read<'_>], halvings: u32) {
     let all: Vec<&IdentifiedTransaction> = read.iter().flat_map(Read::to_verify).collect();
     if learn_together(Scheme::Ed25519, signatures, &all) || read.len() <= 2 {
@@ -165,7 +167,7 @@ fn read(judge: &Judge, load: Load) -> Option<Read<'_>> {
     }
 }
 
-/// Refuses those whose signature is wrong. The signatures that are not known to be right are verified as one batch.
+/// Marks the transactions with invalid signatures as refused. Uncached signatures are verified as one batch.
 fn without_forgeries(cache: &dyn SignatureCache, mut list: Submission) -> Submission {
     let wrong = wrong_signatures(Scheme::Ed25519, cache, &unrefused(&list));
     for (place, routed) in list.transactions.iter_mut().filter(|routed| routed.is_ok()).enumerate() {
@@ -180,7 +182,7 @@ fn unrefused(list: &Submission) -> Vec<&IdentifiedTransaction> {
     list.transactions.iter().flatten().map(|(_, known)| known).collect()
 }
 
-/// Hands a validator's message to the loop, unless it is refused. None once the loop is gone.
+/// Verifies a validator's message and, if valid, passes it to the event loop; `None` once the loop has stopped.
 fn pass_on(judge: &Judge, verifier: &MessageVerifier, message: ReadMessage) -> Option<()> {
     let from = message.from();
     match verifier.verify_read(judge.signatures.as_ref(), message) {

@@ -1,7 +1,8 @@
-//! From the network to the loop: messages are verified on worker threads. Each validator has its own queue and a fair share of
-//! the workers ([`schedule`]), and a link is not read further than its [`LinkRoom`] reaches, so no validator delays another's votes.
-//! Gossip, strangers' requests and clients' signatures have workers of their own, at a lower priority. Gossip and requests are
-//! dropped when too many wait.
+//! Verification of network messages on worker threads, before they reach the event loop.
+//!
+//! Each validator has its own queue and a fair share of the workers ([`schedule`]), and [`LinkRoom`] applies per-link
+//! backpressure, so no validator delays another's votes. Gossip, requests from non-validators and client signatures
+//! have separate low-priority workers. Gossip and requests are dropped under overload.
 
 pub(crate) mod fair_order;
 mod schedule;
@@ -25,55 +26,55 @@ use witan_p2p::{LinkRoom, Misbehaviour, Network, NetworkEvent, Topic};
 use witan_replica::{Message, MessageVerifier, Rejection, Sent, Source, VerifiedMessage, verify_together};
 use witan_types::{GroupId, NodeId};
 
-/// Bytes that may wait in one queue: all gossip, all requests of strangers, or one validator's frames or requests.
+/// The byte budget of one queue: all gossip, all non-validator requests, or one validator's frames or requests.
 const QUEUE_BYTES: usize = 16 << 20;
 /// The minimum charge for a gossip message or a request, however short it is.
 const LEAST_BYTES: usize = QUEUE_BYTES / 64;
-/// The most events that are judged together: the first waits for the last.
+/// The maximum number of events in a batch, which bounds the delay of the first one.
 const TOGETHER: usize = 32;
-/// With so many bytes nothing more is added to them: a vote does not wait for the transactions of a large block.
+/// The size at which a batch stops growing, so that a vote does not wait for a large block's transactions.
 const TOGETHER_BYTES: usize = 32 << 10;
 
-/// What judging needs.
+/// The context shared by the verification workers.
 #[derive(Clone)]
 pub(crate) struct Judge {
     pub(crate) verifiers: Arc<BTreeMap<GroupId, MessageVerifier>>,
     pub(crate) signatures: Arc<Signatures>,
     pub(crate) network: Network,
     pub(crate) validators: Arc<BTreeSet<NodeId>>,
-    /// Every group there is, hosted here or not.
+    /// All groups, hosted or not.
     pub(crate) groups: BTreeSet<GroupId>,
-    /// Those that this node is a member of.
+    /// The groups of which this node is a member.
     pub(crate) own_groups: BTreeSet<GroupId>,
     pub(crate) commands: SyncSender<Command>,
-    /// This node's own questions about groups that it does not host.
+    /// This node's outstanding queries to remote groups.
     pub(crate) questions: Arc<Questions>,
-    /// What others ask about the groups that it hosts.
+    /// The channel for peers' queries about hosted groups.
     pub(crate) asked: mpsc::Sender<Asked>,
 }
 
-/// What waits for one worker, and room for what is dropped without it.
+/// One worker's input queue, with a byte budget for droppable events.
 struct Queue {
     jobs: mpsc::UnboundedSender<Job>,
     room: Arc<Semaphore>,
 }
 
-/// An event, and the room that it takes until it is judged.
+/// An event, with the budget that it holds until it is verified.
 type Job = (NetworkEvent, Option<OwnedSemaphorePermit>);
-/// What was sent, judged by the rules of the group that it is for.
+/// The result of verifying a message under its group's rules.
 type Verdict = Result<VerifiedMessage, Rejection>;
 
 impl Queue {
-    /// `None`, and the event is dropped, if there is no room for it, or if nobody judges any more.
+    /// Enqueues an event. Drops it and returns `None` if the budget is exhausted or the worker has exited.
     fn put(&self, event: NetworkEvent) -> Option<()> {
         let room = match event {
-            // Their links have bounds of their own, and this node asks for no more answers than it can take.
+            // Links have their own bounds, and responses are bounded by this node's own requests.
             NetworkEvent::Connected(_)
             | NetworkEvent::Disconnected(_)
             | NetworkEvent::Frame { .. }
             | NetworkEvent::Response { .. } => None,
             NetworkEvent::Gossip { .. } | NetworkEvent::Request { .. } => {
-                // One takes no more than there is, however large it is.
+                // Cap the charge, so that an oversized event still fits an empty queue.
                 let bytes = event.size().clamp(LEAST_BYTES, QUEUE_BYTES);
                 let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
                 Some(Arc::clone(&self.room).try_acquire_many_owned(bytes).ok()?)
@@ -98,7 +99,8 @@ impl Drop for Dispatch {
     }
 }
 
-/// Starts `workers` threads for small messages, as many for large ones, and the task that hands them the network's events.
+/// Starts `workers` threads for small messages, as many for large ones, and the task that dispatches network events to
+/// them.
 pub(crate) fn start(
     judge: &Judge,
     workers: usize,
@@ -115,7 +117,7 @@ pub(crate) fn start(
             thread::Builder::new().name(name).spawn(move || judge.serve(&schedule, size))?;
         }
     }
-    // Whoever asks much keeps no gossip from being passed on.
+    // Separate workers keep a request flood from delaying gossip.
     let (gossip, requests) = (judge.start("judge-gossip")?, judge.start("judge-strangers")?);
     let (validators, verifiers) = (Arc::clone(&judge.validators), Arc::clone(&judge.verifiers));
     let network = judge.network.clone();
@@ -145,7 +147,8 @@ pub(crate) fn start(
     Ok(())
 }
 
-/// Whether a frame brings transactions whose signatures are to be verified: those of a trusted member need not wait among them.
+/// Whether a frame carries transactions whose signatures need verification. Frames from trusted members bypass the
+/// signature queue.
 fn brings_signatures(verifiers: &BTreeMap<GroupId, MessageVerifier>, from: &NodeId, bytes: &[u8]) -> bool {
     let Some((group, message)) = wire::split(bytes) else { return false };
     Message::brings_transactions(message)
@@ -153,19 +156,19 @@ fn brings_signatures(verifiers: &BTreeMap<GroupId, MessageVerifier>, from: &Node
 }
 
 impl Judge {
-    /// Verifies the schedule's messages of one size until it closes or the loop is gone.
+    /// Verifies the schedule's messages of one size until it closes or the event loop stops.
     fn serve(self, schedule: &Schedule, size: Size) {
         let mut turn = Turn::default();
         while let Some(next) = schedule.next(size, &turn) {
             turn = next;
-            // The turn ends only after the loop has its commands, which keeps each peer's order.
+            // The turn ends only after its commands are sent, which preserves each peer's message order.
             if !self.deliver(std::mem::take(&mut turn.events)) {
                 return;
             }
         }
     }
 
-    /// Verifies events and hands them to the loop; false once the loop is gone.
+    /// Verifies events and passes them to the event loop; false once the loop has stopped.
     fn deliver(&self, events: Vec<NetworkEvent>) -> bool {
         self.judge_all(events).all(|command| self.commands.send(command).is_ok())
     }
@@ -198,13 +201,14 @@ impl Judge {
         }
     }
 
-    /// Judges events that came together, in their order.
+    /// Verifies a batch of events and converts them to commands, in order.
     fn judge_all(&self, events: Vec<NetworkEvent>) -> impl Iterator<Item = Command> {
         let verdicts = self.verify_all(&events);
         events.into_iter().zip(verdicts).filter_map(|(event, verdict)| self.judge(event, verdict))
     }
 
-    /// The verdict on what each event brings; none on gossip, nor for a group that is not here.
+    /// Batch-verifies the events' messages. The result is `None` for gossip, for groups that are not hosted, and for
+    /// events without a message.
     fn verify_all(&self, events: &[NetworkEvent]) -> Vec<Option<Verdict>> {
         let sent: Vec<Option<Sent<'_>>> = events.iter().map(|event| self.sent(event)).collect();
         let to_judge: Vec<Sent<'_>> = sent.iter().flatten().copied().collect();
@@ -233,7 +237,7 @@ impl Judge {
             NetworkEvent::Gossip { topic, from, token, bytes } => {
                 let message = self.accept_gossip(topic, from, &bytes)?;
                 self.network.pass_on(token);
-                // Members pass on what their group tells others, and know it themselves.
+                // Members forward their own group's sealed headers but need not process them.
                 let is_known =
                     matches!(topic, Topic::SealedHeaders(_)) && self.own_groups.contains(&message.group());
                 (!is_known).then(|| Command::Message(Source::Gossip(from), message, LinkRoom::default()))
@@ -259,8 +263,8 @@ impl Judge {
         }
     }
 
-    /// Gossip says nothing of its author: only what proves itself counts, in the topic where it belongs. Everybody judges it before
-    /// passing it on, so who brings what is wrong answers for it.
+    /// Verifies gossip. Its author is not authenticated, so it must be self-certifying and in the right topic. Every
+    /// node verifies before forwarding, so the forwarding peer is penalized for invalid gossip.
     fn accept_gossip(&self, topic: Topic, from: NodeId, bytes: &[u8]) -> Option<VerifiedMessage> {
         let (group, message) = wire::split(bytes)?;
         let verifier = self.verifiers.get(&group)?;
@@ -276,7 +280,7 @@ impl Judge {
         fits.then_some(message)
     }
 
-    /// What is wrong is held against the sender.
+    /// Returns the verified message, or reports the sender's misbehavior.
     fn accept(&self, from: NodeId, bytes: &[u8], verdict: Option<Verdict>) -> Option<VerifiedMessage> {
         let Some(verdict) = verdict else {
             self.refuse_group(from, bytes);
@@ -290,7 +294,8 @@ impl Judge {
         self.network.report(from, misbehaviour(rejection));
     }
 
-    /// A message for a group that this node does not host: who asks everyone can't know which it does.
+    /// Handles a message for a group that is not hosted here. Only an unknown group counts as misbehavior, since a peer
+    /// that queries everyone cannot know which groups this node hosts.
     pub(crate) fn refuse_group(&self, from: NodeId, bytes: &[u8]) {
         let is_hosted_elsewhere = wire::split(bytes).is_some_and(|(id, _)| self.groups.contains(&id));
         if !is_hosted_elsewhere {

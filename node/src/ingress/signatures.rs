@@ -1,19 +1,20 @@
-//! Client signatures: verified once, many at a time, and remembered.
+//! The cache of verified client signatures.
 
 use std::sync::{Mutex, PoisonError};
 use witan_replica::SignatureCache;
 use witan_types::{IdentifiedTransaction, Lookup, Signature, TxId};
 
-/// Signatures remembered, in each of two generations, which together outnumber what waits in a mempool.
+/// The capacity of each of the cache's two generations. Together they should cover the transactions that wait in a
+/// mempool; an evicted signature is verified again.
 const GENERATION: usize = 28_000;
 
-/// Remembers the newest valid signatures: when a generation is full, the one before it is forgotten.
+/// A two-generation cache of valid signatures. When the newer generation fills, the older one is discarded.
 #[derive(Debug, Default)]
 pub(crate) struct Signatures {
     generations: Mutex<(Generation, Generation)>,
 }
 
-/// An id says what was signed, by whom; together with the signature it is the whole claim.
+/// A transaction id commits to the content and the signer, so id and signature together identify a verification.
 type Generation = Lookup<TxId, Signature>;
 
 impl SignatureCache for Signatures {

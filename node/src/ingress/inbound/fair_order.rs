@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use witan_types::NodeId;
 
-/// The most peers whose last charge is remembered, well above the number of validators. Beyond it all are forgotten.
+/// The maximum number of remembered finish times, well above the number of validators. Reaching it clears them all.
 const MAX_REMEMBERED: usize = 1_024;
 
 /// The order in which waiting peers are served.

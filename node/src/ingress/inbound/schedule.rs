@@ -16,7 +16,7 @@ const SMALL_BYTES: usize = 4 << 10;
 /// The least that an event is charged, however short it is.
 const MIN_COST: usize = 128;
 
-/// Which threads verify a message.
+/// The size class of a message, which selects its thread pool.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Size {
     /// At most [`SMALL_BYTES`]; verified in batches.
@@ -79,7 +79,7 @@ impl Schedule {
         true
     }
 
-    /// Ends the calling thread's last turn and waits for its next; `None` once the schedule is closed.
+    /// Ends the calling thread's previous turn and waits for its next; `None` once the schedule is closed.
     pub(super) fn next(&self, size: Size, last: &Turn) -> Option<Turn> {
         let mut state = self.lock();
         last.peers.iter().for_each(|peer| state.release(*peer));
@@ -98,7 +98,7 @@ impl Schedule {
         None
     }
 
-    /// Lets the threads end. Waiting events are not verified.
+    /// Stops the workers without verifying the queued events.
     pub(super) fn close(&self) {
         self.lock().is_closed = true;
         self.small_ready.notify_all();
@@ -125,7 +125,7 @@ impl State {
         }
     }
 
-    /// One large event, or the small events of several peers; empty if none is ready.
+    /// Takes one large event, or the small events of several peers; empty if none is ready.
     fn take(&mut self, size: Size) -> Turn {
         let (mut turn, mut total) = (Turn::default(), 0);
         while turn.events.len() < TOGETHER
@@ -152,7 +152,7 @@ impl State {
 }
 
 impl Backlog {
-    /// False, and the event is dropped, if it exceeds its budget. The first event always fits.
+    /// Enqueues an event; drops it and returns false if it exceeds its budget. The first event always fits.
     fn push(&mut self, event: NetworkEvent) -> bool {
         if let Some((used, bytes)) = self.budget(&event) {
             if *used > 0 && *used + bytes > QUEUE_BYTES {
@@ -180,7 +180,7 @@ impl Backlog {
         spent
     }
 
-    /// The budget that an event counts against, and with how many bytes.
+    /// Returns the budget that an event counts against, and its charge in bytes.
     fn budget(&mut self, event: &NetworkEvent) -> Option<(&mut usize, usize)> {
         match event {
             // Backpressure keeps a link far below this budget, unless its peer keeps opening new streams.
