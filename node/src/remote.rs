@@ -1,6 +1,8 @@
-//! Groups that this node does not host. Their members are asked, one after another: they take transactions in, say how
-//! those stand, and read state. A value counts for its proof against a sealed block, and so does the end of a transaction;
-//! what can't be proved counts once more members say it than may lie, and anything else is a hint.
+//! The client for remote groups, which this node does not host.
+//!
+//! It queries their members in turn to submit transactions, look up their status and read state. Values and transaction
+//! outcomes are accepted only with a proof against a sealed block. Claims that cannot be proved need matching answers
+//! from f + 1 members; anything else is only a hint.
 
 mod heard;
 pub(crate) mod message;
@@ -26,27 +28,27 @@ use witan_replica::Admission;
 use witan_rpc::{NotReady, RpcError};
 use witan_types::{BlockId, Genesis, GroupId, Height, IdentifiedTransaction, Key, NodeId, TxId, Wire as _};
 
-/// How long one member may take to answer before the next one is asked.
+/// The timeout before trying the next member.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
-/// How often what is kept is looked at.
+/// The interval between outbox retry scans.
 const LOOK_INTERVAL: Duration = Duration::from_millis(250);
-/// How long a read is tried again while no member has what this node knows to be sealed.
+/// The time for which a read is retried while members are behind the latest sealed height known here.
 const READ_WITHIN: Duration = Duration::from_secs(3);
-/// The pause before it is.
+/// The delay between those retries.
 const READ_AGAIN: Duration = Duration::from_millis(50);
-/// Questions that one member has before it at once: fewer than the network lets through, which replicas need too.
+/// The maximum number of concurrent requests per member. It is below the network's limit, which replicas share.
 const MAX_ASKED: usize = 24;
 
-/// The members of a group that is hosted elsewhere.
+/// The members of a remote group.
 #[derive(Debug)]
 struct Members {
     names: Vec<String>,
     nodes: Vec<NodeId>,
-    /// As many that say the same are believed: one of them is honest.
+    /// The number of matching answers that includes an honest one: f + 1.
     enough: usize,
 }
 
-/// All groups that are hosted elsewhere, and what this node has going on with them.
+/// The remote groups, with this node's outstanding requests and transactions for them.
 #[derive(Debug)]
 pub(crate) struct Elsewhere {
     groups: BTreeMap<GroupId, Members>,
@@ -56,16 +58,16 @@ pub(crate) struct Elsewhere {
     started: Instant,
     next_member: AtomicUsize,
     questions: Arc<Questions>,
-    /// Room for questions to each member.
+    /// Limits concurrent requests to each member.
     places: BTreeMap<NodeId, Semaphore>,
-    /// How far ahead of this node's clock a transaction may expire; milliseconds.
+    /// The maximum distance from the local clock to a transaction's expiry.
     longest_ms: u64,
     kept: Mutex<Outbox>,
-    /// The newest block of each group that something was proved of.
+    /// The highest proved height of each group.
     newest: Mutex<BTreeMap<GroupId, Height>>,
 }
 
-/// What keys hold after one sealed block, each with its proof, in the order asked for.
+/// Proved values at one sealed block, in request order.
 #[derive(Debug)]
 pub(crate) struct ReadElsewhere {
     pub(crate) height: Height,
@@ -73,34 +75,34 @@ pub(crate) struct ReadElsewhere {
     pub(crate) proofs: Vec<PortableStateProof>,
 }
 
-/// How a transaction stands that another group coordinates.
+/// The status of a transaction that a remote group coordinates.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "made and consumed one by one")]
 pub(crate) enum StandsElsewhere {
-    /// No member answers.
+    /// No member responded.
     Unheard,
-    /// Members answer, and none says that it knows it.
+    /// Members responded, but none knows the transaction.
     Unknown,
-    /// A member has taken it in, or this node keeps it.
+    /// A member has admitted it, or it is in the outbox.
     Accepted,
-    /// A member says that it is pending since this block with these other groups.
+    /// A member reports it pending since this height, with these participants.
     Pending(Height, Vec<GroupId>),
-    /// More members than may lie say that it is void and in no block.
+    /// At least f + 1 members report that it expired unexecuted.
     Expired,
-    /// It ended: proved.
+    /// It is decided, with a verified receipt.
     Ended(PortableReceipt),
 }
 
-/// A lock whose holder panicked still guards sound data: each critical section here leaves it whole.
+/// Locks despite poisoning: every critical section here leaves the data consistent.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Elsewhere {
-    /// Everything that `hosted` leaves out.
+    /// Creates the client for all shards that are not in `hosted`.
     ///
     /// # Errors
-    /// If the genesis breaks a rule.
+    /// If the genesis is invalid.
     pub(crate) fn new(
         genesis: &Genesis,
         hosted: &[GroupId],
@@ -137,17 +139,17 @@ impl Elsewhere {
         })
     }
 
-    /// Whether a group is hosted elsewhere.
+    /// Whether `group` is remote.
     pub(crate) fn has(&self, group: GroupId) -> bool {
         self.groups.contains_key(&group)
     }
 
-    /// All groups that are hosted elsewhere.
+    /// Returns the remote groups.
     pub(crate) fn groups(&self) -> impl Iterator<Item = GroupId> {
         self.groups.keys().copied()
     }
 
-    /// The answer for what only a host of the group has: who hosts it.
+    /// Returns the error for a query that only a host of `group` can serve, naming its members.
     pub(crate) fn not_hosted(&self, group: GroupId) -> RpcError {
         match self.groups.get(&group) {
             Some(members) => RpcError::NotHosted { group, nodes: members.names.clone() },
@@ -155,7 +157,7 @@ impl Elsewhere {
         }
     }
 
-    /// The members, another one first each time, those that are connected before the others.
+    /// Returns the connected members, rotated on each call to spread the load.
     fn in_turn(&self, group: GroupId) -> Vec<NodeId> {
         let Some(members) = self.groups.get(&group) else { return Vec::new() };
         let connected: BTreeSet<NodeId> = self.network.peers().into_iter().map(|peer| peer.node).collect();
@@ -178,7 +180,7 @@ impl Elsewhere {
         RpcError::NotReady { reason: NotReady::NoQuorum, detail }
     }
 
-    /// Asks one member; nothing if it does not answer in time, or with nonsense.
+    /// Queries one member; `None` on a timeout, a failure or a malformed response.
     async fn ask(&self, node: NodeId, group: GroupId, what: What) -> Option<Answer> {
         let place = tokio::time::timeout(ANSWER_WITHIN, self.places.get(&node)?.acquire()).await;
         let _place = place.ok()?.ok()?;
@@ -197,8 +199,8 @@ impl Elsewhere {
         }
     }
 
-    /// Keeps transactions and hands them to members, one after another until one has answered for all. What nobody took
-    /// is kept all the same, unless more members refuse it than may lie; what nobody could ever take in is not.
+    /// Stores transactions in the outbox and forwards them to members in turn. They stay there for retries unless f + 1
+    /// members reject them. Those that expire too far in the future are rejected without being stored.
     pub(crate) async fn submit(&self, group: GroupId, list: Vec<IdentifiedTransaction>) -> Vec<Admission> {
         let (now, latest) = (self.started.elapsed(), self.clock.wall_ms().saturating_add(self.longest_ms));
         let keep = |pooled: &IdentifiedTransaction| {
@@ -221,7 +223,7 @@ impl Elsewhere {
             let heard = self.hand_over(group, &part).await;
             for (((pooled, is_new), admission), heard) in kept.into_iter().zip(heard) {
                 *admission = heard;
-                // What somebody took in before may still be on its way there.
+                // Keep a resubmitted transaction, because its earlier submission may still be in progress.
                 if is_refusal(admission) && is_new {
                     lock(&self.kept).end(&pooled.id());
                 }
@@ -231,8 +233,8 @@ impl Elsewhere {
         admissions
     }
 
-    /// Asks members to take transactions in until each one is taken or refused by enough of them; pending is what nobody
-    /// answered for.
+    /// Offers transactions to members until each is admitted by one or rejected by f + 1. Unresolved ones are reported
+    /// as pending.
     async fn hand_over(&self, group: GroupId, part: &[IdentifiedTransaction]) -> Vec<Admission> {
         let enough = self.enough(group);
         let mut heard: Vec<Heard> = part.iter().map(|_| Heard::default()).collect();
@@ -250,7 +252,7 @@ impl Elsewhere {
         heard.into_iter().map(|heard| heard.settled(enough).unwrap_or(Admission::Pending)).collect()
     }
 
-    /// Hands transactions to one member; what it says of each.
+    /// Submits transactions to one member and returns its admission results.
     async fn offer(
         &self,
         node: NodeId,
@@ -273,7 +275,7 @@ impl Elsewhere {
             .collect()
     }
 
-    /// For as long as the node runs: hands over again what is not final.
+    /// Resubmits unfinished outbox transactions for the node's lifetime.
     pub(crate) async fn see_through(&self) {
         loop {
             tokio::time::sleep(LOOK_INTERVAL).await;
@@ -290,12 +292,12 @@ impl Elsewhere {
         }
     }
 
-    /// The group of a transaction that is kept here.
+    /// Returns the destination group of a transaction in the outbox.
     pub(crate) fn keeps(&self, id: &TxId) -> Option<GroupId> {
         lock(&self.kept).group_of(id)
     }
 
-    /// How a transaction stands that a group coordinates, as far as its members say and prove.
+    /// Queries the coordinator's members for a transaction's status.
     pub(crate) async fn standing(&self, group: GroupId, id: TxId) -> StandsElsewhere {
         let is_kept = self.keeps(&id).is_some();
         let known = if is_kept { StandsElsewhere::Accepted } else { StandsElsewhere::Unheard };
@@ -337,7 +339,8 @@ impl Elsewhere {
         best
     }
 
-    /// Whether a receipt is the transaction's, in a sealed block of the group. A member that proves anything else lies.
+    /// Verifies that a receipt belongs to the transaction and to a sealed block of the group. If not, reports the
+    /// member for forgery.
     fn proves(&self, node: NodeId, group: GroupId, id: &TxId, proved: &PortableReceipt) -> bool {
         let header = &proved.header.header;
         let proves =
@@ -350,15 +353,15 @@ impl Elsewhere {
         proves
     }
 
-    /// Something was proved of this block.
+    /// Records a proved sealed height.
     fn is_sealed(&self, group: GroupId, height: Height) {
         let mut newest = lock(&self.newest);
         let known = newest.entry(group).or_default();
         *known = height.max(*known);
     }
 
-    /// How far a group is with its part of a transaction: whether it has obeyed the decision counts once more members
-    /// say so than may lie, the step is a hint.
+    /// Queries a participant's progress. The flag is true once f + 1 members report that the decision is applied; the
+    /// step is only a hint.
     pub(crate) async fn part(
         &self,
         group: GroupId,
@@ -382,10 +385,10 @@ impl Elsewhere {
         (heard >= enough, newest)
     }
 
-    /// What keys of one group hold after its newest sealed block, or after a block that it keeps proofs of.
+    /// Reads proved values from one group, at its latest sealed block or at a height within its proof window.
     ///
     /// # Errors
-    /// If no member answers, or none that answers has the block.
+    /// If no member responds, or none that responds has the block.
     pub(crate) async fn state(
         &self,
         group: GroupId,
@@ -398,11 +401,11 @@ impl Elsewhere {
             for node in self.in_turn(group) {
                 match self.read_from(node, group, keys, at).await {
                     Ok(read) => return Ok(read),
-                    // What one member says that it lacks another one may have.
+                    // Another member may have the block.
                     Err(why) => found = why.or(found),
                 }
             }
-            // The newest one that this node knows of may not have reached the members that it asked.
+            // The queried members may not have reached the latest height known here yet.
             let may_come = at.is_none() && matches!(found, Some(RpcError::FutureHeight { .. }));
             if !may_come || Instant::now() >= deadline {
                 return Err(found.unwrap_or_else(|| self.unreachable(group)));
@@ -411,7 +414,7 @@ impl Elsewhere {
         }
     }
 
-    /// Reads from one member, in as many questions as its answers take; the first fixes the block.
+    /// Reads from one member, in several requests if necessary. The first response fixes the block.
     async fn read_from(
         &self,
         node: NodeId,
@@ -449,7 +452,7 @@ impl Elsewhere {
         read.ok_or(None)
     }
 
-    /// The one block after which all proofs prove what the first keys hold; none if they don't.
+    /// Verifies that `proofs` cover a prefix of `keys` at a single block, and returns that block.
     fn proven(
         &self,
         group: GroupId,
@@ -473,7 +476,7 @@ impl Elsewhere {
     }
 }
 
-/// How many of the first fit one question.
+/// Returns how many leading transactions fit in one request.
 fn fitting(sizes: impl Iterator<Item = usize>) -> usize {
     let mut bytes = 0_usize;
     let fits = |(place, size): &(usize, usize)| {

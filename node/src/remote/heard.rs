@@ -1,18 +1,18 @@
-//! What members say of transactions that are handed to them, and what comes of it: fewer than enough of them may lie.
+//! Aggregation of admission results from members, of which up to f may be Byzantine.
 
 use witan_replica::Admission;
 
-/// What members said of one transaction that was handed to them.
+/// The members' admission results for one transaction.
 #[derive(Debug, Default)]
 pub(super) struct Heard(Vec<Admission>);
 
 impl Heard {
-    /// A member said this.
     pub(super) fn add(&mut self, said: Option<Admission>) {
         self.0.extend(said);
     }
 
-    /// What comes of that: somebody took it in, or more than may lie say that nobody will, or that there is no room.
+    /// Returns the combined result, if there is one yet. One admission suffices, and a permanent rejection needs
+    /// `enough` members. Any other `enough` rejections count as a full mempool, which the client may retry.
     pub(super) fn settled(&self, enough: usize) -> Option<Admission> {
         let taken = self.0.iter().find(|said| !is_refusal(said));
         let void = self.0.iter().filter(|said| is_void(said));
@@ -22,7 +22,7 @@ impl Heard {
     }
 }
 
-/// Whether a member did not take a transaction in.
+/// Whether a member rejected the transaction.
 pub(super) fn is_refusal(admission: &Admission) -> bool {
     match admission {
         Admission::Pending | Admission::Started | Admission::Final(_) => false,
@@ -34,7 +34,7 @@ pub(super) fn is_refusal(admission: &Admission) -> bool {
     }
 }
 
-/// Whether a member says that it will never take a transaction in.
+/// Whether a rejection is permanent.
 fn is_void(admission: &Admission) -> bool {
     matches!(admission, Admission::Expired | Admission::ExpiryTooFar(_) | Admission::Elsewhere)
 }

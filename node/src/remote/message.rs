@@ -1,5 +1,7 @@
-//! What a node asks the members of a group that it does not host, and what they answer. Nothing final is believed because
-//! one member said it: values and receipts come with proofs, all else is a hint or counts once enough members say it.
+//! The request and response messages for querying a remote group.
+//!
+//! No final result is trusted on one member's word: values and receipts carry proofs, and everything else is either a
+//! hint or needs f + 1 matching answers.
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_ledger::{PortableReceipt, PortableStateProof, SentDecision};
@@ -7,113 +9,111 @@ use witan_replica::Admission;
 use witan_types::codec::bounded;
 use witan_types::{GroupId, Height, IdentifiedTransaction, Key, TxId, Wire};
 
-/// The most transactions that one question may hand over.
+/// The maximum number of transactions in a request.
 pub(crate) const MAX_HANDED: usize = 256;
-/// The most bytes of transactions that one question hands over, unless a single one is larger.
+/// The maximum transaction bytes in a request, unless a single transaction is larger.
 pub(crate) const HANDED_BYTES: usize = 128 * 1024;
-/// The most keys that one question may read.
+/// The maximum number of keys in a request.
 pub(crate) const MAX_KEYS: usize = 128;
-/// The most groups that a transaction may wait for.
+/// The maximum number of participants in a transaction.
 const MAX_PARTICIPANTS: usize = witan_types::genesis::MAX_GROUPS;
-/// An answer with values stops growing past this many bytes.
+/// The maximum size of a state response, unless a single proof is larger.
 pub(crate) const ANSWER_BYTES: usize = 2 * 1024 * 1024;
 
-/// A question about a group, to one of its members.
+/// A request to a member of a group.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub(crate) struct Question {
-    /// Which group.
     pub(crate) group: GroupId,
-    /// What is asked.
     pub(crate) what: What,
 }
 
-/// What is asked.
+/// The body of a request.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub(crate) enum What {
-    /// To take these transactions in, as from a client.
+    /// Admits these transactions as if from a client.
     Submit(#[borsh(deserialize_with = "bounded::<MAX_HANDED, _, _>")] Vec<IdentifiedTransaction>),
-    /// How a transaction stands that the group coordinates.
+    /// Queries the status of a transaction that the group coordinates.
     Transaction(TxId),
-    /// How far the group is with its part of a transaction that another one coordinates.
+    /// Queries the group's progress as a participant in a transaction.
     Part {
         /// The coordinator.
         coordinator: GroupId,
-        /// Which transaction.
+        /// The transaction.
         id: TxId,
         /// The coordinator's decision, if there is one.
         decision: Option<SentDecision>,
     },
-    /// What keys hold, with proofs.
+    /// Reads keys with proofs.
     State {
-        /// Which keys, all of the group.
+        /// The keys, all owned by the group.
         #[borsh(deserialize_with = "bounded::<MAX_KEYS, _, _>")]
         keys: Vec<Key>,
-        /// After which sealed block; none for the newest.
+        /// The sealed height to read at; `None` for the latest.
         at: Option<Height>,
-        /// The newest one must not be below this: the asker knows of it.
+        /// The minimum acceptable latest height: the highest that the requester has seen proved.
         at_least: Height,
     },
 }
 
-/// What a member answers.
+/// A member's response.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 #[expect(clippy::large_enum_variant, reason = "answers are made and consumed one by one")]
 pub(crate) enum Answer {
-    /// What became of each transaction, in their order.
+    /// The admission result of each transaction, in request order.
     Admitted(#[borsh(deserialize_with = "bounded::<MAX_HANDED, _, _>")] Vec<Admission>),
-    /// How the transaction stands.
+    /// The transaction's status.
     Stands(Standing),
-    /// How far the group is.
+    /// The participant's progress.
     Part {
-        /// Whether it has obeyed the decision.
+        /// Whether it has applied the decision.
         heard: bool,
-        /// Its newest step.
+        /// Its latest step.
         step: PartStep,
     },
-    /// The values of the first keys, all at one height.
+    /// Proofs for a prefix of the keys, all at one height.
     State(#[borsh(deserialize_with = "bounded::<MAX_KEYS, _, _>")] Vec<PortableStateProof>),
-    /// It keeps proofs from this height on.
+    /// The member has proofs only from this height on.
     Pruned(Height),
-    /// It has sealed blocks up to this height only.
+    /// The member has sealed blocks only up to this height.
     Future(Height),
-    /// It can't answer now.
+    /// The member cannot serve the request now.
     Busy,
 }
 
-/// How a transaction stands at a member of its coordinator.
+/// A transaction's status at a member of its coordinator.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 #[expect(clippy::large_enum_variant, reason = "answers are made and consumed one by one")]
 pub(crate) enum Standing {
-    /// Not known.
+    /// Unknown to the member.
     Unknown,
     /// In the mempool, or in a block that is not sealed yet.
     Accepted,
-    /// Pending since this block, with the other groups that take part.
+    /// Awaiting a cross-shard decision.
     Pending {
-        /// The block of its first execution.
+        /// The height of its first execution.
         since: Height,
-        /// The others.
+        /// The other groups involved.
         #[borsh(deserialize_with = "bounded::<MAX_PARTICIPANTS, _, _>")]
         participants: Vec<GroupId>,
     },
-    /// Void, and in no block of the member.
+    /// Expired, and in none of the member's blocks.
     Expired,
-    /// Ended, in a sealed block.
+    /// Decided in a sealed block.
     Ended(PortableReceipt),
 }
 
-/// The newest step of a transaction in a group that takes part: [`witan_ledger::records::reading::Step`] on the wire.
+/// A participant's latest step: the wire form of [`witan_ledger::records::reading::Step`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub(crate) enum PartStep {
-    /// Asked, and not answered.
+    /// Asked to prepare; no vote yet.
     Asked,
-    /// Voted yes in this block.
+    /// Voted yes at this height.
     Prepared(Height),
-    /// Voted no in this block.
+    /// Voted no at this height.
     Refused(Height),
-    /// Visible since this block, if that is remembered.
+    /// Applied, at this height if it is still known.
     Applied(Option<Height>),
-    /// Given up, likewise.
+    /// Released without applying, at this height if it is still known.
     Released(Option<Height>),
 }
 

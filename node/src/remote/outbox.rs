@@ -1,5 +1,7 @@
-//! Transactions for groups that this node does not host, kept until they are final or expired: they are handed over to one
-//! member after another until one has taken them in, and again now and then, since that one may be lost.
+//! The outbox of transactions for remote groups.
+//!
+//! A transaction stays until it is final or expired. It is offered to members in turn until one admits it, and then
+//! resubmitted periodically in case that member fails.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,12 +12,12 @@ use witan_types::{GroupId, IdentifiedTransaction, NodeId, TxId};
 
 use super::message::{HANDED_BYTES, MAX_HANDED};
 
-/// A transaction that no member has taken in is offered to the next one after this long.
+/// The retry delay for a transaction that no member has admitted.
 pub(crate) const OFFER_AGAIN: Duration = Duration::from_secs(1);
-/// One that a member has taken in is handed over again after this long.
+/// The resubmission delay for a transaction that a member has admitted.
 pub(crate) const HAND_AGAIN: Duration = Duration::from_secs(3);
 
-/// What is kept, within the bounds of a mempool.
+/// The stored transactions, bounded by mempool limits.
 #[derive(Debug)]
 pub(crate) struct Outbox {
     pool: Mempool,
@@ -25,9 +27,9 @@ pub(crate) struct Outbox {
 #[derive(Debug)]
 struct Waiting {
     group: GroupId,
-    /// When it is due to be handed over, by the node's monotonic clock.
+    /// The next submission time, on the node's monotonic clock.
     due: Duration,
-    /// The members that say that it is final, or that they will never take it in.
+    /// The members that reported it final or rejected it permanently.
     ended: BTreeSet<NodeId>,
 }
 
@@ -36,18 +38,18 @@ impl Outbox {
         Outbox { pool: Mempool::new(limits), waiting: BTreeMap::new() }
     }
 
-    /// Keeps a transaction whose signature was verified, to be handed over at once by the caller. Says whether it is new: one
-    /// that is kept already stays so.
+    /// Stores a verified transaction, which the caller must forward immediately. Returns false if it was already
+    /// stored.
     ///
     /// # Errors
-    /// If a bound would not hold.
+    /// If a limit would be exceeded.
     pub(crate) fn keep(
         &mut self,
         now: Duration,
         group: GroupId,
         pooled: IdentifiedTransaction,
     ) -> Result<bool, Refusal> {
-        // The state is elsewhere, so only its size is known.
+        // The state is remote, so only the size contributes to the cost.
         let (id, cost) = (pooled.id(), Cost::minimum(&pooled));
         match self.pool.admit(pooled, Origin::Local, cost) {
             Ok(()) => {
@@ -60,7 +62,8 @@ impl Outbox {
         }
     }
 
-    /// A member said this of a transaction that was handed to it. It is over once `enough` members say so: fewer may all lie.
+    /// Records a member's admission result. The transaction is removed once `enough` members report it final or
+    /// permanently rejected; fewer could all be Byzantine.
     pub(crate) fn heard(
         &mut self,
         now: Duration,
@@ -83,20 +86,20 @@ impl Outbox {
         }
     }
 
-    /// It is final, as a proof says, or refused.
+    /// Removes a transaction that is proved final or was rejected.
     pub(crate) fn end(&mut self, id: &TxId) {
         self.pool.remove(id);
         self.waiting.remove(id);
     }
 
-    /// Forgets what has expired by this time; Unix milliseconds.
+    /// Removes the transactions that have expired by Unix time `time_ms`.
     pub(crate) fn expire(&mut self, time_ms: u64) {
         for id in self.pool.expire(time_ms) {
             self.waiting.remove(&id);
         }
     }
 
-    /// What is due, as much as one question holds for each group; due again soon if nobody is heard to take it.
+    /// Returns the due transactions, at most one request's worth per group, and schedules their next retry.
     pub(crate) fn due(&mut self, now: Duration) -> BTreeMap<GroupId, Vec<IdentifiedTransaction>> {
         let mut due: BTreeMap<GroupId, (usize, Vec<IdentifiedTransaction>)> = BTreeMap::new();
         for (id, waiting) in self.waiting.iter_mut().filter(|(_, waiting)| waiting.due <= now) {
@@ -111,7 +114,7 @@ impl Outbox {
         due.into_iter().map(|(group, (_, list))| (group, list)).collect()
     }
 
-    /// The group of a transaction that is kept.
+    /// Returns the destination group of a stored transaction.
     pub(crate) fn group_of(&self, id: &TxId) -> Option<GroupId> {
         self.waiting.get(id).map(|waiting| waiting.group)
     }

@@ -1,4 +1,4 @@
-//! This node's open questions: who waits for which answer.
+//! Correlation of this node's remote queries with their responses.
 
 use super::lock;
 use crate::wire;
@@ -17,7 +17,7 @@ pub(crate) struct Asked {
     pub(crate) bytes: Vec<u8>,
 }
 
-/// Questions of this node that are open.
+/// This node's outstanding requests.
 #[derive(Debug, Default)]
 pub(crate) struct Questions {
     next: AtomicU64,
@@ -25,7 +25,7 @@ pub(crate) struct Questions {
 }
 
 impl Questions {
-    /// A new one: its number, and where its answer comes.
+    /// Registers a request, and returns its id and the receiver for its response.
     pub(super) fn open(&self) -> (u64, oneshot::Receiver<Option<Vec<u8>>>) {
         let id = wire::OWN_QUESTIONS | self.next.fetch_add(1, Ordering::Relaxed);
         let (sender, receiver) = oneshot::channel();
@@ -37,10 +37,10 @@ impl Questions {
         lock(&self.open).remove(&id);
     }
 
-    /// One was answered, or failed.
+    /// Delivers a request's response or failure.
     pub(crate) fn answered(&self, id: u64, result: Result<Vec<u8>, RequestError>) {
         if let Some(asker) = lock(&self.open).remove(&id) {
-            // Nobody waits any more if it took too long.
+            // The requester may have timed out.
             drop(asker.send(result.ok()));
         }
     }
