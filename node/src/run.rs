@@ -1,4 +1,4 @@
-//! A node's life: open what is on disk, start the threads, serve until told to stop, stop in order.
+//! The node's lifecycle: opening storage, starting threads, serving, and graceful shutdown.
 
 use crate::api::admin::NodeAdmin;
 use crate::api::backend::{
@@ -40,24 +40,26 @@ use witan_rpc::{FollowingConfig, RpcConfig, RpcServer};
 use witan_storage::{EXIT_DISK_FAILED, MAX_EVIDENCE, Options, Storage, StorageError};
 use witan_types::{Genesis, GroupId, NodeId, SecretKey, ValidatorIndex};
 
-/// Commands that may wait for the loop.
+/// The capacity of the event loop's command queue.
 const COMMANDS: usize = 8192;
-/// How long messages to validators may take to leave when the node stops.
+/// The timeout for sending queued validator messages at shutdown.
 const FLUSH_WITHIN: Duration = Duration::from_millis(500);
-/// How long one write of them takes at the most, as a rule.
+/// The usual upper bound on one network write.
 const LAST_WRITE: Duration = Duration::from_millis(20);
-/// How long tasks that hold stores may take to end when the node stops.
+/// The shutdown timeout for tasks that hold stores.
 const CLOSE_WITHIN: Duration = Duration::from_secs(1);
-/// Threads that verify small messages; as many again verify large ones.
+/// The number of threads that verify small messages; as many again verify large ones.
 const JUDGES: usize = 2;
-/// Threads that serve users, and the most that serve the network.
+/// The number of RPC threads, and the maximum number of network threads.
 const RUNTIME_THREADS: usize = 2;
 
-/// Runs the node of this home until SIGTERM or SIGINT. It takes over the process's signals and panic hook for good: a signal
-/// during startup ends the process with exit code 0, and one after this function has returned is ignored.
+/// Runs the node in `home` until SIGTERM or SIGINT.
+///
+/// This permanently takes over the process's signal handlers and panic hook: a signal during startup ends the process
+/// with exit code 0, and a signal after this function returns is ignored.
 ///
 /// # Errors
-/// If the home, its configuration, its keys or its data are unusable, an address is taken, or the disk fails later.
+/// If the home, configuration, keys or data are unusable, an address is in use, or the disk fails later.
 pub fn run(home: &Path, overrides: &Overrides, password: &PasswordSource) -> Result<(), NodeError> {
     let signals = Signals::install().map_err(NodeError::Thread)?;
     let end = start_and_serve(&Home::new(home), overrides, password, &signals);
@@ -84,7 +86,7 @@ fn start_and_serve(
     node.serve(signals)
 }
 
-/// A read of the ledger failed: what the node would do from here on would rest on a guess.
+/// Exits after a failed ledger read, since the node cannot continue safely with unknown state.
 pub(crate) fn end_for_disk(error: StorageError) {
     tracing::error!(%error, "the node stops: its disk failed");
     // The same last line as the command line prints for any other error.
@@ -92,7 +94,7 @@ pub(crate) fn end_for_disk(error: StorageError) {
     logging::exit(EXIT_DISK_FAILED);
 }
 
-/// What a start rests on.
+/// The inputs of startup.
 struct Starting<'a> {
     home: &'a Home,
     config: &'a Config,
@@ -101,13 +103,13 @@ struct Starting<'a> {
     signals: &'a Signals,
 }
 
-/// Where what users ask for waits until it is its turn.
+/// The entry points of the queues for client requests.
 struct Doors {
     client_judge: ClientJudge,
     strict_reads: tokio::sync::mpsc::Sender<StrictRead>,
 }
 
-/// A node that runs.
+/// The handles of a running node.
 struct Running {
     event_loop: JoinHandle<Result<(), StorageError>>,
     commands: SyncSender<Command>,
@@ -207,12 +209,12 @@ impl Starting<'_> {
         Writers::start(storage, home, hosted, min_free, disk, done).map_err(NodeError::Thread)
     }
 
-    /// The groups that this node hosts.
+    /// Returns the groups that this node hosts.
     fn hosted(&self) -> Result<Vec<GroupId>, NodeError> {
         groups::hosted(self.genesis, self.keys.validator.as_ref(), &self.config.node.follow)
     }
 
-    /// The nodes of each group's members.
+    /// Returns the node ids of each group's members.
     fn members(&self) -> BTreeMap<GroupId, Vec<NodeId>> {
         let nodes = |group| self.genesis.members(group).into_iter().map(|member| member.node).collect();
         self.groups().into_iter().map(|group| (group, nodes(group))).collect()
@@ -252,7 +254,7 @@ impl Starting<'_> {
         Ok(witan_p2p::start(config, &tokio::runtime::Handle::current())?)
     }
 
-    /// This node's place among all validators, if its key is one of theirs.
+    /// Returns this node's index among all validators and its key, if genesis lists the key.
     fn validator(&self) -> Result<Option<(ValidatorIndex, SecretKey)>, NodeError> {
         let Some(key) = &self.keys.validator else { return Ok(None) };
         let listed = self.genesis.validators.iter().zip(0_u16..).find(|(entry, _)| entry.key == key.public());
@@ -267,7 +269,7 @@ impl Starting<'_> {
         Ok(Some((ValidatorIndex(place), key.clone())))
     }
 
-    /// Opens the groups and starts the loop's thread with them.
+    /// Opens the hosted groups and starts the event loop thread.
     fn start_loop(
         &self,
         mut event_loop: EventLoop,
@@ -338,8 +340,8 @@ impl Starting<'_> {
         })
     }
 
-    /// The owner's socket. A node without it works all the same, so that it can't be made is said and no more: a path above
-    /// some 100 bytes, say.
+    /// Starts the admin socket. The node works without it, so a failure, such as a path longer than about 100 bytes, is
+    /// only logged.
     fn start_admin(&self, runtime: &Runtime, backend: &Arc<NodeBackend>) {
         let admin = NodeAdmin { backend: Arc::clone(backend), config: self.config.clone() };
         let path = self.home.admin_socket();
@@ -369,13 +371,13 @@ impl Starting<'_> {
     }
 }
 
-/// More threads than these would each judge fewer transactions together, or wake each other for the network's messages, which costs
-/// more for each.
+/// Returns the thread count for signature verification and networking. More threads would shrink verification batches
+/// and add wake-ups, raising the cost per message.
 fn half_of_the_cores() -> usize {
     thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2))
 }
 
-/// A runtime whose threads all start with `begin`.
+/// Builds a Tokio runtime whose threads each call `begin` first.
 fn runtime(name: &str, threads: usize, begin: fn()) -> Result<Runtime, NodeError> {
     Builder::new_multi_thread()
         .worker_threads(threads)
@@ -387,18 +389,18 @@ fn runtime(name: &str, threads: usize, begin: fn()) -> Result<Runtime, NodeError
 }
 
 impl Running {
-    /// Serves until a signal or until the loop ends by itself, then stops in order: not ready any more, no more
-    /// requests, the loop with its last words said and all writes done, the network once they are on their way.
+    /// Serves until a signal arrives or the event loop exits, then shuts down in order: clears readiness, stops RPC,
+    /// stops the loop after its final messages and writes, and closes the network after flushing it.
     fn serve(self, signals: &Signals) -> Result<(), NodeError> {
         signals.wait_for_stop(|| self.event_loop.is_finished());
         self.shared.stop();
         self.rpc_runtime.block_on(self.rpc.stop());
-        // A loop that ended by itself takes no more commands.
+        // The send fails if the loop has already exited.
         drop(self.commands.send(Command::Stop));
         let end = self.event_loop.join().map_err(|_| NodeError::Panicked)?;
         self.network_runtime.block_on(flush(&self.network));
         self.network_runtime.block_on(self.network.shutdown());
-        // What still answers others holds the stores: they close before the process ends.
+        // Remaining tasks hold the stores; wait for them, so that the stores close before the process exits.
         self.rpc_runtime.shutdown_timeout(CLOSE_WITHIN);
         self.network_runtime.shutdown_background();
         match &end {
@@ -409,13 +411,13 @@ impl Running {
     }
 }
 
-/// Waits until what was sent to validators has left, or has had time enough.
+/// Waits until the queued validator messages are sent, or for at most [`FLUSH_WITHIN`].
 pub(crate) async fn flush(network: &Network) {
     let empty = async {
         while network.peers().iter().any(|peer| peer.queued_frames > 0) {
             tokio::time::sleep(LAST_WRITE).await;
         }
-        // What is no longer queued is being written.
+        // The last dequeued frames may still be being written.
         tokio::time::sleep(LAST_WRITE).await;
     };
     if tokio::time::timeout(FLUSH_WITHIN, empty).await.is_err() {

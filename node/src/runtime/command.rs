@@ -10,37 +10,37 @@ use witan_replica::{Source, VerifiedMessage, WriteSeq};
 use witan_storage::StorageError;
 use witan_types::{GroupId, NodeId, TxId};
 
-/// What reaches the loop.
+/// An input to the event loop.
 #[derive(Debug)]
 pub(crate) enum Command {
-    /// A peer's message, judged, and the room that it takes until it is handled.
+    /// A verified peer message, with the link capacity that it holds until it is handled.
     Message(Source, VerifiedMessage, LinkRoom),
-    /// A peer's request, judged; the token is for the answer.
+    /// A verified peer request, with the token for responding.
     Request(NodeId, ResponseToken, VerifiedMessage),
-    /// A request of ours failed.
+    /// An outgoing request failed.
     RequestFailed(u64),
-    /// A request of ours was answered, with a judged message.
+    /// A verified response to an outgoing request.
     Response(u64, VerifiedMessage),
-    /// A peer came.
+    /// A peer connected.
     PeerUp(NodeId),
-    /// A peer went.
+    /// A peer disconnected.
     PeerDown(NodeId),
-    /// Clients' transactions, judged.
+    /// Verified client submissions.
     Submit(Vec<Submission>),
-    /// The owner wants the node to say nothing in consensus, or to go on.
+    /// The operator pauses (`true`) or resumes voting.
     PauseVoting(bool),
-    /// Whether a transaction waits, in whichever group.
+    /// Asks whether a transaction is pending in any hosted group.
     IsPending(TxId, oneshot::Sender<bool>),
     /// Consensus records and batches are durable.
     Durable(Durable),
-    /// Ledger writes can be read.
+    /// A group's ledger writes are readable up to this sequence number.
     Written(GroupId, WriteSeq),
-    /// Ledger writes are durable, up to these of each group.
+    /// Each group's ledger writes are durable up to its sequence number.
     LedgerDurable(BTreeMap<GroupId, WriteSeq>),
-    /// The processor is short, and what clients signed waited so long to be verified.
+    /// CPU contention was detected; `waited` is the queueing delay of client signatures.
     ProcessorShort { waited: Duration },
     /// The disk failed.
     DiskFailed(StorageError),
-    /// Stop in order: every group hears of it first, and what it says then still leaves.
+    /// Starts a graceful shutdown. Every group is notified first, and its final messages are still sent.
     Stop,
 }

@@ -1,5 +1,7 @@
-//! The one loop that touches the world. It owns the replicas: events come in through one channel, and what replicas
-//! ask for goes out to the network, to the disk's two writers and to whoever waits. It never blocks on any of them.
+//! The event loop, which owns the replicas and performs their I/O.
+//!
+//! Events arrive through one channel. The replicas' effects go to the network, the two disk writers and waiting
+//! clients, and the loop never blocks on any of them.
 
 use super::Command;
 use super::outbound::Outbound;
@@ -21,20 +23,20 @@ use witan_replica::{
 use witan_storage::StorageError;
 use witan_types::{Envelope, GroupId, IdentifiedTransaction, NodeId};
 
-/// Events taken before timers are looked at again.
+/// The maximum number of queued events handled before timers are checked again.
 const EVENTS_AT_ONCE: usize = 256;
-/// Requests of peers that may wait for an answer.
+/// The maximum number of unanswered peer requests.
 const MAX_QUESTIONS: usize = 1024;
-/// What users may see is at most this old while no block comes.
+/// The interval at which group status is republished while the ledger is unchanged.
 const PUBLISH_INTERVAL: Duration = Duration::from_millis(50);
-/// How often figures are taken that are no events.
+/// The sampling interval of gauges and network counters.
 const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
-/// How long what groups say when they leave may wait for the disk.
+/// The time that final messages may wait for the disk at shutdown.
 const LEAVE_WITHIN: Duration = Duration::from_millis(500);
-/// The longest the loop sleeps: it shows that it is alive at least this often.
+/// The maximum sleep, which bounds the interval between liveness heartbeats.
 const LONGEST_SLEEP: Duration = Duration::from_millis(500);
 
-/// The loop and everything it reaches.
+/// The event loop's state and output handles.
 pub(crate) struct EventLoop {
     groups: BTreeMap<GroupId, Box<dyn Group>>,
     outbound: Outbound,
@@ -43,17 +45,17 @@ pub(crate) struct EventLoop {
     meter: Meter,
     timers: Timers,
     started: Instant,
-    /// What users may see has changed since it was published.
+    /// Whether client-visible state has changed since it was last published.
     changed: bool,
     published: Duration,
     measured: Duration,
     next_number: u64,
     questions: BTreeMap<Ticket, ResponseToken>,
     requests: BTreeMap<u64, (GroupId, NodeId)>,
-    /// What groups say to others of this node, until the turn hands it over.
+    /// Envelopes between hosted groups, awaiting local delivery.
     envelopes: VecDeque<(GroupId, Arc<Envelope>)>,
     stretch: Stretch,
-    /// When it ends, once it was told to.
+    /// The shutdown deadline, once a stop is requested.
     ends: Option<Instant>,
 }
 
@@ -79,35 +81,35 @@ impl EventLoop {
         }
     }
 
-    /// The clocks now.
+    /// Reads the monotonic and wall clocks.
     pub(crate) fn now(&self) -> Now {
         Now { tick: Tick(self.started.elapsed()), wall_ms: self.shared.clock.wall_ms() }
     }
 
-    /// Takes in a group with what it asked for when it was opened.
+    /// Adds a group and applies the effects of opening it.
     pub(crate) fn add_group(&mut self, id: GroupId, group: Box<dyn Group>, effects: Effects) {
         self.groups.insert(id, group);
         self.obey(id, effects);
         self.publish();
     }
 
-    /// Runs until told to stop or until the disk fails.
+    /// Runs until [`Command::Stop`] or a disk failure.
     ///
     /// # Errors
-    /// If the disk failed: nothing more may be promised.
+    /// If the disk fails, since votes can then no longer be made durable.
     pub(crate) fn run(mut self, commands: Receiver<Command>) -> Result<(), StorageError> {
         let end = loop {
             if let ControlFlow::Break(end) = self.turn(&commands) {
                 break end;
             }
         };
-        // The writers finish what waits; their reports find no reader any more.
+        // Drop the receiver first, so that the writers cannot block on it while they drain.
         drop(commands);
         self.writers.finish();
         end
     }
 
-    /// One turn: all events that wait, then the timers, then what groups say to each other, then what users may see.
+    /// Runs one iteration: queued events, timers, local envelopes, then status publication.
     fn turn(&mut self, commands: &Receiver<Command>) -> ControlFlow<Result<(), StorageError>> {
         let left = self.ends.map_or(LONGEST_SLEEP, |end| end.saturating_duration_since(Instant::now()));
         let longest = if self.envelopes.is_empty() { LONGEST_SLEEP } else { Duration::ZERO };
@@ -132,14 +134,14 @@ impl EventLoop {
         if self.has_left() {
             return ControlFlow::Break(Ok(()));
         }
-        // Users were sent away before a node leaves.
+        // RPC has already stopped during shutdown.
         if self.ends.is_none() {
             self.publish();
         }
         ControlFlow::Continue(())
     }
 
-    /// Lets every group say its last words, such as who is to lead after it.
+    /// Starts shutdown and lets every group send its final messages, such as a leadership handover.
     fn leave(&mut self) {
         if self.ends.is_none() {
             self.ends = Some(Instant::now() + LEAVE_WITHIN);
@@ -147,7 +149,7 @@ impl EventLoop {
         }
     }
 
-    /// Whether it was told to stop, and nothing waits for the disk any more, or has waited long enough.
+    /// Whether shutdown is complete: no message waits for the disk, or the deadline has passed.
     fn has_left(&self) -> bool {
         let is_done =
             |end: Instant| Instant::now() >= end || !self.groups.values().any(|group| group.holds_back());
@@ -180,7 +182,7 @@ impl EventLoop {
             Command::PeerDown(node) => self.step_all(|| Event::PeerDown(node)),
             Command::Submit(all) => submission::admit(all, |group, list| self.take_in(group, list)),
             Command::IsPending(id, answer) => {
-                // The asker may have given up.
+                // The requester may have timed out.
                 answer.send(self.groups.values().any(|group| group.is_pending(&id))).ok();
             }
             Command::Durable(Durable { records, batches }) => {
@@ -208,7 +210,7 @@ impl EventLoop {
         }
     }
 
-    /// A group answers for transactions in the step that takes them.
+    /// Submits transactions to a group, which returns their admission results in the same step.
     fn take_in(&mut self, id: GroupId, list: Vec<(Origin, IdentifiedTransaction)>) -> Vec<Admission> {
         let (now, ticket) = (self.now(), self.ticket());
         let Some(group) = self.groups.get_mut(&id) else { return Vec::new() };
@@ -243,15 +245,15 @@ impl EventLoop {
         }
     }
 
-    /// Hands what groups said to the groups it is for. What these say in turn waits for the next turn, so that two groups
-    /// that answer each other can't keep the loop from all else.
+    /// Delivers envelopes between hosted groups. Replies wait for the next iteration, so that two groups answering each
+    /// other cannot monopolize the loop.
     fn hand_over(&mut self) {
         for (group, envelope) in std::mem::take(&mut self.envelopes) {
             self.step(group, Event::Envelope(envelope));
         }
     }
 
-    /// Does what a replica asks, in the order of the fields. Admissions are for who submitted.
+    /// Applies a replica's effects in field order. Admissions are left to the submitter.
     fn obey(&mut self, id: GroupId, effects: Effects) {
         let Effects { persist: records, truncate, batches, forget_batches, signed_before, .. } = effects;
         let job = LogJob { records, truncate, batches, forget_batches, signed_before, ..LogJob::of(id) };
@@ -294,7 +296,7 @@ impl EventLoop {
         }
     }
 
-    /// Members were caught lying: told at once, and kept by the log's writer, for which nothing waits.
+    /// Logs equivocation evidence and queues it for storage, without waiting for durability.
     fn accuse(&mut self, id: GroupId, accused: Vec<Evidence>) {
         let mut kept = Vec::with_capacity(accused.len());
         for evidence in accused {
@@ -317,7 +319,7 @@ impl EventLoop {
         }
     }
 
-    /// What users may read of the replicas: at once when a block came, else now and then.
+    /// Publishes the replicas' status: immediately after a change, otherwise periodically.
     fn publish(&mut self) {
         self.shared.beat();
         let now = self.now();

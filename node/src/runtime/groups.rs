@@ -1,4 +1,4 @@
-//! Opening the groups that this node hosts, each from its part of the disk.
+//! Selection of the hosted groups, and their recovery from disk.
 
 use crate::FIRST_EPOCH;
 use crate::config::{Config, Follow};
@@ -12,14 +12,14 @@ use witan_replica::{
 use witan_storage::Storage;
 use witan_types::{Genesis, GroupId, NodeId, Scheme, SecretKey, ValidatorIndex};
 
-/// A group, ready for the loop.
+/// An opened group, ready to be added to the event loop.
 pub(crate) struct OpenGroup {
     pub(crate) group: Box<dyn Group>,
     pub(crate) verifier: MessageVerifier,
     pub(crate) effects: Effects,
 }
 
-/// What opening needs.
+/// The inputs for opening groups.
 pub(crate) struct Opening<'a> {
     pub(crate) genesis: &'a Genesis,
     pub(crate) home: &'a Path,
@@ -32,7 +32,7 @@ pub(crate) struct Opening<'a> {
 }
 
 impl Opening<'_> {
-    /// Opens one group.
+    /// Restores a group from disk. A validator whose consensus records are lost opens it without voting.
     pub(crate) fn open(&self, id: GroupId) -> Result<OpenGroup, NodeError> {
         let log = self.storage.consensus_log();
         let (records, stable) = (log.load(id, FIRST_EPOCH)?, log.stable(id, FIRST_EPOCH)?);
@@ -79,7 +79,7 @@ impl Opening<'_> {
         Ok(OpenGroup { group, verifier, effects })
     }
 
-    /// This node's place among the members of a group, if its key is one of theirs.
+    /// Returns this node's index in a group and its key, if it is a member.
     fn place(&self, id: GroupId) -> Option<(ValidatorIndex, SecretKey)> {
         let key = self.validator.as_ref()?;
         let place = self.genesis.members(id).into_iter().position(|member| member.key == key.public())?;
@@ -91,11 +91,11 @@ fn first_bytes(node: &NodeId) -> [u8; 8] {
     node.0.0.first_chunk().copied().unwrap_or_default()
 }
 
-/// The groups that a node hosts: the root group, those that its validator key is a member of, and those that it follows
-/// beside them.
+/// Returns the groups that a node hosts: the root group, the shards in which it is a validator, and those that it
+/// follows.
 ///
 /// # Errors
-/// If the configuration names a group that genesis does not.
+/// If the configuration names a shard that is not in genesis.
 pub(crate) fn hosted(
     genesis: &Genesis,
     validator: Option<&SecretKey>,
@@ -121,7 +121,7 @@ pub(crate) fn hosted(
     Ok(std::iter::once(GroupId::ROOT).chain(users).collect())
 }
 
-/// The mempool's bounds as configured.
+/// Returns the configured mempool limits.
 pub(crate) fn mempool_limits(config: &Config) -> Limits {
     let size = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
     Limits {

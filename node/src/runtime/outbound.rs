@@ -8,7 +8,7 @@ use witan_p2p::{Network, Priority, ResponseToken, Topic};
 use witan_replica::{Class, Message, Outgoing, Recipient, Relay};
 use witan_types::{GroupId, NodeId};
 
-/// Sends without blocking. A message that cannot be queued is lost, as any may be; its sender repeats what matters.
+/// A non-blocking sender. A message that cannot be queued is dropped; replicas tolerate loss and retransmit as needed.
 pub(crate) struct Outbound {
     me: NodeId,
     /// The nodes of each group's members, in committee order.

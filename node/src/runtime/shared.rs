@@ -1,5 +1,6 @@
-//! What the loop shares with those who ask: how groups stand, proofs, and who waits for which transaction. Written by
-//! the loop alone; readers never make it wait.
+//! State that the event loop publishes to other threads: group status, proofs and transaction notifications.
+//!
+//! Readers hold its locks only briefly, so they do not stall the loop.
 
 use crate::chaos::injector::Script;
 use crate::health::progress::Progress;
@@ -14,14 +15,14 @@ use witan_replica::{GroupStatus, Notice};
 use witan_rpc::view::ReadPoint;
 use witan_types::{GroupId, Height, TxId};
 
-/// A loop that did not turn for this long counts as dead.
+/// The time without a heartbeat after which the event loop counts as dead.
 const DEAD_AFTER: Duration = Duration::from_secs(5);
-/// Ids of expired transactions that are remembered.
+/// The number of expired transaction ids remembered.
 const MAX_EXPIRED: usize = 100_000;
-/// Transactions that clients may wait for at once.
+/// The maximum number of transactions with waiting clients.
 pub(crate) const MAX_WAITED_FOR: usize = 100_000;
 
-/// A group as its readers see it.
+/// A published snapshot of a group.
 #[derive(Debug)]
 pub(crate) struct View {
     pub(crate) status: GroupStatus,
@@ -29,10 +30,9 @@ pub(crate) struct View {
     pub(crate) proofs: ProofWindow,
 }
 
-/// Shared by the loop with the threads that serve users.
+/// The state shared between the event loop and the RPC threads.
 #[derive(Debug)]
 pub(crate) struct Shared {
-    /// The node's wall clock.
     pub(crate) clock: Clock,
     /// The active faults that change outgoing messages.
     pub(crate) script: Arc<Script>,
@@ -43,18 +43,18 @@ pub(crate) struct Shared {
     views: RwLock<BTreeMap<GroupId, Arc<View>>>,
     waiting: Mutex<HashMap<TxId, Vec<oneshot::Sender<End>>>>,
     expired: Mutex<Expired>,
-    /// The newest flushed block of each group, since the start.
+    /// Each group's latest block flushed since startup.
     flushed: RwLock<BTreeMap<GroupId, ReadPoint>>,
     committed: watch::Sender<BTreeMap<GroupId, Height>>,
     sealed: watch::Sender<BTreeMap<GroupId, Height>>,
 }
 
-/// What whoever waits for a transaction is told.
+/// The notification for a client that waits for a transaction.
 #[derive(Clone, Debug)]
 pub(crate) enum End {
-    /// It was executed in this block, whose receipts have it at this place.
+    /// The transaction was executed in this block, with its receipt at this index.
     Executed(Arc<BlockCommit>, usize),
-    /// It expired.
+    /// The transaction expired.
     Expired,
 }
 
@@ -64,7 +64,7 @@ struct Expired {
     order: VecDeque<TxId>,
 }
 
-/// A lock whose holder panicked still guards sound data: each critical section here is one insertion or removal.
+/// Locks despite poisoning: every critical section here is a single insertion or removal.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -87,19 +87,19 @@ impl Shared {
         }
     }
 
-    /// The loop turned.
+    /// Records a heartbeat of the event loop.
     pub(crate) fn beat(&self) {
         let now = u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX);
         self.beat_ms.store(now, Ordering::Relaxed);
     }
 
-    /// Whether the loop turned lately.
+    /// Whether the event loop has a recent heartbeat.
     pub(crate) fn is_live(&self) -> bool {
         let last = Duration::from_millis(self.beat_ms.load(Ordering::Relaxed));
         self.started.elapsed().saturating_sub(last) < DEAD_AFTER
     }
 
-    /// The node stops: whoever waits hears that nobody will tell, while there is still somebody to answer.
+    /// Marks the node as stopping and cancels all waiters, while the RPC server can still respond to them.
     pub(crate) fn stop(&self) {
         let mut waiting = lock(&self.waiting);
         self.stopping.store(true, Ordering::Relaxed);
@@ -110,7 +110,7 @@ impl Shared {
         self.stopping.load(Ordering::Relaxed)
     }
 
-    /// Whether the owner wants the node to say nothing in consensus.
+    /// Whether the operator has paused voting.
     pub(crate) fn is_voting_paused(&self) -> bool {
         self.voting_paused.load(Ordering::Relaxed)
     }
@@ -136,7 +136,7 @@ impl Shared {
         self.views.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
     }
 
-    /// Wakes whoever waits for what happened.
+    /// Publishes a replica's notice and wakes the affected waiters.
     pub(crate) fn tell(&self, group: GroupId, notice: &Notice) {
         match notice {
             Notice::Committed(commit) => {
@@ -160,7 +160,7 @@ impl Shared {
         }
     }
 
-    /// Tells whoever waits for one of these how it ended, by its place among them.
+    /// Notifies the waiters of each id with `end(index)`, where `index` is its position in `ids`.
     fn wake(&self, ids: impl Iterator<Item = TxId>, end: impl Fn(usize) -> End) {
         let mut waiting = lock(&self.waiting);
         if waiting.is_empty() {
@@ -175,8 +175,8 @@ impl Shared {
         }
     }
 
-    /// A place among those who wait for a transaction; `None` if too many wait already. While the node stops there is nobody to
-    /// tell.
+    /// Registers a waiter for a transaction; `None` if there are too many. During shutdown the waiter is cancelled
+    /// immediately.
     pub(crate) fn wait_for(self: &Arc<Self>, id: TxId) -> Option<Waiter> {
         let mut waiting = lock(&self.waiting);
         if waiting.len() >= MAX_WAITED_FOR {
@@ -191,7 +191,7 @@ impl Shared {
         Some(Waiter { id, told: receiver, shared: Arc::clone(self) })
     }
 
-    /// Forgets those who no longer wait for the transaction.
+    /// Removes a transaction's closed waiters.
     fn give_up(&self, id: &TxId) {
         let mut waiting = lock(&self.waiting);
         if let Some(waiters) = waiting.get_mut(id) {
@@ -202,28 +202,28 @@ impl Shared {
         }
     }
 
-    /// Whether the transaction was seen to expire here.
+    /// Whether the transaction recently expired on this node.
     pub(crate) fn has_expired(&self, id: &TxId) -> bool {
         lock(&self.expired).ids.contains(id)
     }
 
-    /// The newest block of a group that was flushed since the start; what is on disk may be newer by a moment.
+    /// Returns a group's latest block flushed since startup. The disk may briefly be ahead of it.
     pub(crate) fn flushed(&self, group: GroupId) -> Option<ReadPoint> {
         self.flushed.read().unwrap_or_else(PoisonError::into_inner).get(&group).copied()
     }
 
-    /// The newest flushed heights, and their changes.
+    /// Subscribes to the latest flushed heights.
     pub(crate) fn committed(&self) -> watch::Receiver<BTreeMap<GroupId, Height>> {
         self.committed.subscribe()
     }
 
-    /// The newest sealed heights, and their changes.
+    /// Subscribes to the latest sealed heights.
     pub(crate) fn sealed(&self) -> watch::Receiver<BTreeMap<GroupId, Height>> {
         self.sealed.subscribe()
     }
 }
 
-/// Somebody who waits for a transaction. Dropped, however that comes, it leaves no trace.
+/// A registration for a transaction's outcome, removed on drop.
 #[derive(Debug)]
 pub(crate) struct Waiter {
     id: TxId,
@@ -232,7 +232,7 @@ pub(crate) struct Waiter {
 }
 
 impl Waiter {
-    /// Returns when the transaction was executed or expired; none if nobody is left to tell.
+    /// Waits until the transaction is executed or expires; `None` if the node stops first.
     pub(crate) async fn wait(&mut self) -> Option<End> {
         (&mut self.told).await.ok()
     }

@@ -1,7 +1,7 @@
-//! Decides at a start whether a validator can rely on its consensus records of a group.
+//! Startup checks of whether a validator can rely on its consensus records for a group.
 //!
-//! Two witnesses tell how far the consensus log must reach: the ledger, and the marker beside the key. Either one may have been moved
-//! away or restored from a backup.
+//! The ledger and the signing marker beside the key each record how far the consensus log must reach. Both are checked,
+//! because either may have been moved away or restored from a backup.
 
 use crate::FIRST_EPOCH;
 use crate::error::NodeError;
@@ -13,7 +13,8 @@ use witan_types::Genesis;
 /// The file that marks the home of a devnet validator's second process, which the `twin` fault starts in order to equivocate.
 const TWIN_FILE: &str = "TWIN";
 
-/// Whether the log, whose last record is `newest`, lacks records. If so, that verdict is durable beside the key.
+/// Whether the log, whose last record is `newest`, has lost records. If so, the signing marker preserves that result
+/// across restarts.
 pub(crate) fn are_lost(home: &Path, store: &LedgerStore, newest: Option<Seq>) -> Result<bool, StorageError> {
     let (group, in_ledger) = (store.group(), store.recorded(FIRST_EPOCH)?);
     let in_marker = marker::recorded(home, group, FIRST_EPOCH)?;

@@ -1,5 +1,7 @@
-//! The way of what a client submits: to the threads that verify signatures, from there straight to the loop, and back with what became
-//! of it. All that was verified together reaches each group in one step, and nobody is woken in between.
+//! The path of a client submission: through signature verification, directly to the event loop, and back as admission
+//! results.
+//!
+//! A verified batch reaches each group in one step, and the client's task is not woken in between.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,24 +16,25 @@ pub(crate) enum Refused {
     BadSignature,
 }
 
-/// A transaction with the group that takes it in.
+/// A transaction with its coordinator group.
 pub(crate) type Routed = (GroupId, IdentifiedTransaction);
-/// What a transaction's group said, or why it got to none. [`Admission::Elsewhere`] if that group is not hosted here.
+/// A transaction's admission result, or the reason it reached no group. The result is [`Admission::Elsewhere`] if its
+/// group is not hosted here.
 pub(crate) type Answer = Result<Admission, Refused>;
 
 /// The transactions of one request.
 #[derive(Debug)]
 pub(crate) struct Submission {
-    /// In the request's order; in the place of one that is refused, why.
+    /// The transactions in request order, with each refused one replaced by the reason.
     pub(crate) transactions: Vec<Result<Routed, Refused>>,
     origin: Origin,
     answers: oneshot::Sender<Vec<Answer>>,
     objection: Arc<Notify>,
-    /// Held until it is answered, whether its client still waits or not.
+    /// Held until the submission is answered, even if the client disconnects.
     _room: Option<OwnedSemaphorePermit>,
 }
 
-/// The submitter's end.
+/// The submitter's handle for receiving the results.
 #[derive(Debug)]
 pub(crate) struct Submitted {
     answers: oneshot::Receiver<Vec<Answer>>,
@@ -51,7 +54,7 @@ impl Submission {
         )
     }
 
-    /// The same, brought by this client or peer.
+    /// Sets the client or peer that sent the submission.
     pub(crate) fn with_origin(self, origin: Origin) -> Submission {
         Submission { origin, ..self }
     }
@@ -61,7 +64,7 @@ impl Submission {
             self.transactions.into_iter().map(|routed| routed.map(|(group, _)| admission_by(group)));
         let answers: Vec<Answer> = answers.collect();
         let are_pending = answers.iter().all(|answer| *answer == Ok(Admission::Pending));
-        // Nobody waits any more if the client hung up.
+        // The client may have disconnected.
         drop(self.answers.send(answers));
         if !are_pending {
             self.objection.notify_one();
@@ -70,20 +73,20 @@ impl Submission {
 }
 
 impl Submitted {
-    /// One for each transaction, in order; none if the node stops.
+    /// Returns one answer per transaction, in order; empty if the node stops.
     pub(crate) async fn answers(self) -> Vec<Answer> {
         self.answers.await.unwrap_or_default()
     }
 
-    /// Returns once an answer is anything but that the transaction waits for a block: whoever waits for that block need not wake
-    /// up to hear so.
+    /// Resolves only if some answer is not [`Admission::Pending`], which spares a client that waits for the block a
+    /// wake-up in the common case.
     pub(crate) async fn objection(&self) {
         self.objection.notified().await;
     }
 }
 
-/// Has each group take in its transactions of all these at once, and answers each submission. `take_in` gives an admission for each,
-/// in order, or none for a group that is not here.
+/// Admits the submissions with one call per group, and answers each. `take_in` returns one admission per transaction,
+/// in order, or none for a group that is not hosted.
 pub(crate) fn admit(
     submissions: Vec<Submission>,
     mut take_in: impl FnMut(GroupId, Vec<(Origin, IdentifiedTransaction)>) -> Vec<Admission>,

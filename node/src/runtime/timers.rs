@@ -1,14 +1,14 @@
-//! The loop's timers: setting one again replaces its earlier setting, and none is ever cancelled.
+//! The event loop's timers. Setting a timer again replaces its deadline; there is no cancellation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use witan_replica::Timer;
 use witan_types::GroupId;
 
-/// A timer of one group.
+/// A timer's key.
 type Name = (GroupId, Timer);
 
-/// Timers by their moment, counted from the loop's start.
+/// Timers ordered by deadline, measured from the start of the event loop.
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
     moments: BTreeMap<Name, Duration>,
@@ -23,12 +23,12 @@ impl Timers {
         self.order.insert((moment, name));
     }
 
-    /// How long until the next one is due; zero if one is.
+    /// Returns the time until the next deadline; zero if a timer is due.
     pub(crate) fn until_next(&self, now: Duration) -> Duration {
         self.order.first().map_or(Duration::MAX, |(moment, _)| moment.saturating_sub(now))
     }
 
-    /// Takes out those that are due, earliest first.
+    /// Removes and returns the due timers, earliest first.
     pub(crate) fn due(&mut self, now: Duration) -> Vec<Name> {
         let mut due = Vec::new();
         while self.order.first().is_some_and(|(moment, _)| *moment <= now) {

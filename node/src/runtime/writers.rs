@@ -1,6 +1,8 @@
-//! The disk's two writers, each a thread, each for all groups. One makes consensus records durable, with one sync for all that waits:
-//! what is said rests on them. The other writes the ledger, and makes it durable a few times a second: whatever a loss of power takes
-//! from there is executed again from the records.
+//! The two disk writer threads, each shared by all groups.
+//!
+//! The log writer group-commits consensus records, with one fsync for all queued jobs, because outgoing messages wait
+//! for them. The ledger writer fsyncs only a few times a second: blocks lost in a power failure are re-executed from
+//! the consensus records.
 
 use crate::FIRST_EPOCH;
 use crate::health::disk::DiskWatch;
@@ -17,13 +19,14 @@ use witan_replica::{LedgerWrite, Truncation, WriteSeq};
 use witan_storage::{LedgerStore, LogBatch, SignedMessage, Storage, StorageError, StoredEvidence, marker};
 use witan_types::{GroupId, Height, Signed};
 
-/// How often the disk is asked for its room.
+/// The interval between free space checks.
 const ROOM_INTERVAL: Duration = Duration::from_secs(2);
-/// The most ledger jobs that are taken at once.
+/// The maximum number of queued ledger jobs drained at once.
 const MAX_JOBS: usize = 64;
-/// The ledger is durable so soon after it was written,
+/// The maximum delay between a ledger write and its fsync.
 const SYNC_WITHIN: Duration = Duration::from_millis(250);
-/// or after so many writes: engines hold what is above, and PBFT's window ends some heights above it.
+/// The number of writes that forces an earlier fsync. Engines retain everything above the durable height, and PBFT's
+/// window extends only a few heights beyond it.
 const SYNC_AFTER_WRITES: usize = 16;
 
 /// Consensus records of one group.
@@ -32,18 +35,18 @@ pub(crate) struct LogJob {
     pub(crate) group: GroupId,
     pub(crate) records: Vec<(Seq, Vec<u8>)>,
     pub(crate) truncate: Option<Truncation>,
-    /// Batches of transactions, each with its number.
+    /// Transaction batches with their numbers.
     pub(crate) batches: Vec<(u64, Vec<u8>)>,
-    /// The numbers of batches that may go.
+    /// The numbers of the batches to delete.
     pub(crate) forget_batches: Vec<u64>,
-    /// What members were caught signing.
+    /// Equivocation evidence to store.
     pub(crate) evidence: Vec<StoredEvidence>,
-    /// The sealed block that shows that this validator, which has no records, has signed before.
+    /// The height of a sealed block that proves that this validator, which has no records, has signed before.
     pub(crate) signed_before: Option<Height>,
 }
 
 impl LogJob {
-    /// One that does nothing.
+    /// Creates an empty job.
     pub(crate) fn of(group: GroupId) -> LogJob {
         LogJob {
             group,
@@ -56,7 +59,6 @@ impl LogJob {
         }
     }
 
-    /// Whether it does nothing.
     pub(crate) fn is_empty(&self) -> bool {
         self.records.is_empty()
             && self.truncate.is_none()
@@ -67,7 +69,7 @@ impl LogJob {
     }
 }
 
-/// Evidence as the log keeps it.
+/// Converts evidence to its stored form.
 pub(crate) fn stored(group: GroupId, evidence: Evidence, seen_ms: u64) -> StoredEvidence {
     let Evidence { validator, key, conflict, first, second } = evidence;
     let signed = |signed: Signed| SignedMessage { message: signed.message, signature: signed.signature };
@@ -83,7 +85,7 @@ pub(crate) fn stored(group: GroupId, evidence: Evidence, seen_ms: u64) -> Stored
     }
 }
 
-/// What is durable since now: up to which record and which batch of each group.
+/// The newly durable record sequence number and batch number of each group.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Durable {
     pub(crate) records: BTreeMap<GroupId, Seq>,
@@ -97,11 +99,11 @@ pub(crate) struct LedgerJob {
     pub(crate) writes: Vec<(WriteSeq, LedgerWrite)>,
 }
 
-/// Up to which record each group's log has become durable since the ledger was last synced. The ledger and the marker beside the key
-/// both note it, so a node can tell when its log has lost records.
+/// The log positions that have become durable since the last ledger fsync, by group. They are copied to the ledger and
+/// the signing marker, so that a node can detect lost log records.
 type Recorded = Arc<Mutex<BTreeMap<GroupId, Seq>>>;
 
-/// Both threads.
+/// The handles of both writer threads.
 #[derive(Debug)]
 pub(crate) struct Writers {
     log: Option<Sender<LogJob>>,
@@ -110,7 +112,7 @@ pub(crate) struct Writers {
 }
 
 impl Writers {
-    /// Starts both. `home` is where the marker of the first signature goes.
+    /// Starts both threads. Signing markers are written under `home`.
     pub(crate) fn start(
         storage: &Storage,
         home: PathBuf,
@@ -153,7 +155,7 @@ impl Writers {
     }
 
     pub(crate) fn log(&self, job: LogJob) {
-        // A writer that is gone has said why through the loop's channel.
+        // A writer that has exited has already reported its error to the event loop.
         if let Some(log) = &self.log {
             drop(log.send(job));
         }
@@ -163,8 +165,8 @@ impl Writers {
         drop(self.ledger.as_ref().map(|ledger| ledger.send(job)));
     }
 
-    /// Lets both write what waits, and waits for them. The caller drops the loop's receiver first, so that no report
-    /// blocks them.
+    /// Drains both writers and joins them. The caller must drop the loop's receiver first, so that their reports cannot
+    /// block.
     pub(crate) fn finish(&mut self) {
         self.log = None;
         self.ledger = None;
@@ -182,7 +184,7 @@ struct LogWriter {
     marked: BTreeSet<GroupId>,
     disk: Arc<DiskWatch>,
     done: SyncSender<Command>,
-    /// What only forgets, until something is added.
+    /// Deletions deferred until the next write that adds data.
     put_off: LogBatch,
     recorded: Recorded,
 }
@@ -204,7 +206,7 @@ impl LogWriter {
         }
     }
 
-    /// One synced write for all jobs; then, before the first signature of a group leaves, the marker that it signs.
+    /// Commits all jobs with one fsync, then writes a group's signing marker before its first signature is sent.
     fn write(&mut self, jobs: Vec<LogJob>) -> Result<Durable, StorageError> {
         let mut batch = mem::take(&mut self.put_off);
         let Durable { records: mut marks, batches: mut held } = Durable::default();
@@ -253,7 +255,7 @@ impl LogWriter {
     }
 }
 
-/// Looks now and then whether the disk still has room: a node stops before it loses a write.
+/// A periodic free space check, which stops the node before a write can fail.
 struct RoomCheck {
     storage: Storage,
     min_free_bytes: u64,
@@ -286,15 +288,15 @@ struct LedgerWriter {
     unsynced: Option<Unsynced>,
     recorded: Recorded,
     home: PathBuf,
-    /// Whether a marker that can't be updated was reported.
+    /// Whether a failed marker update has been logged.
     has_warned: bool,
 }
 
-/// What was written to the ledger since the last sync.
+/// The ledger writes since the last fsync.
 struct Unsynced {
     since: Instant,
     count: usize,
-    /// The newest of each group.
+    /// Each group's latest write.
     newest: BTreeMap<GroupId, WriteSeq>,
 }
 
@@ -364,14 +366,14 @@ impl LedgerWriter {
         let recorded = mem::take(&mut *self.recorded.lock().unwrap_or_else(PoisonError::into_inner));
         for (group, seq) in recorded {
             self.stores.get(&group).map_or(Ok(()), |store| store.note_recorded(FIRST_EPOCH, seq))?;
-            // Not fatal: the folder may be mounted read-only with the key, and the ledger has the number too.
+            // Not fatal: the directory may be mounted read-only with the key, and the ledger stores the number too.
             if let Err(error) = marker::note_recorded(&self.home, group, FIRST_EPOCH, seq)
                 && !mem::replace(&mut self.has_warned, true)
             {
                 tracing::warn!(%error, "a signing marker can't be updated");
             }
         }
-        // All groups are in one instance.
+        // All groups share one database, so one fsync covers them.
         self.stores.values().next().map_or(Ok(()), LedgerStore::sync)?;
         report_to(&self.done, Command::LedgerDurable(unsynced.newest));
         Ok(())
@@ -384,7 +386,7 @@ impl Unsynced {
     }
 }
 
-/// Reports to the loop. At the end of an orderly stop the loop is gone, and writing goes on all the same.
+/// Reports to the event loop. Errors are ignored, because writing continues after the loop exits at shutdown.
 fn report_to(done: &SyncSender<Command>, report: Command) {
     drop(done.send(report));
 }
