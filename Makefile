@@ -31,7 +31,7 @@ lint: install
 unit: install
 	@$(RUN_TIER) test-full unit doctests models sim acceptance
 
-## The clients in other languages, and the examples of README.md, against a local network.
+## The clients in other languages, and the examples of docs/clients.md, against a local network.
 clients: install
 	@$(RUN_TIER) test clients
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Tests the clients: the TypeScript package with all its tests, the examples of README.md exactly as printed, and the Rust one if its
+# Tests the clients: the TypeScript package with all its tests, the examples of docs/clients.md exactly as printed, and the Rust one if its
 # binary is named. Starts a network for that, of four nodes and two groups, one of which trusts its members not to lie, and takes it
 # down again.
 #
@@ -48,8 +48,8 @@ requirements=$root/clients/python/requirements.txt
 
 (cd "$package" && WITAN_TESTNET=$place/.witan/local/testnet.json npm test --silent)
 
-# The examples, as somebody would follow README.md: the package that npm packs, in a folder beside the network's.
-python3 - "$root/README.md" "$place" <<'EOF'
+# The examples, as somebody would follow docs/clients.md: the package that npm packs, in a folder beside the network's.
+python3 - "$root/docs/clients.md" "$place" <<'EOF'
 import re, sys
 section = re.search(r"\n## Use it from your language\n(.*?)\n## ", open(sys.argv[1]).read(), re.S)[1]
 for language, name in [("js", "example.mjs"), ("python", "example.py")]:
@@ -73,7 +73,7 @@ says() {
 says "hello at height [0-9]* (trust: quorum)" node example.mjs
 says "hello [0-9]*" "$venv/bin/python" example.py
 
-# The Rust program that README.md names writes, reads, and follows its transaction to the end.
+# The Rust program that docs/clients.md names writes, reads, and follows its transaction to the end.
 if [ -n "$hello" ]; then
     node=$(python3 -c 'import json; print(json.load(open(".witan/local/testnet.json"))["nodes"][0]["rpc"])')
     says "0x[0-9a-f]* is committed in block [0-9]*" "$hello" "$node"
