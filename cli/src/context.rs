@@ -10,37 +10,44 @@ use std::sync::OnceLock;
 use witan_testnet::local::{DEFAULT_DIR, DEFAULT_NAME, Network, command};
 use witan_testnet::rpc::{ClientOptions, TrustRoots, redact_url};
 
+/// The help heading of the flags that select a network or a node.
+const CONNECTION: &str = "Connection options";
+
 /// Options that every command takes.
 #[derive(clap::Args, Debug, Clone)]
 pub(crate) struct Global {
-    /// Print one JSON document on stdout instead of text
+    /// Print the result as JSON instead of text
     #[arg(long, global = true)]
     pub(crate) json: bool,
-    /// A node's RPC address, for example http://127.0.0.1:27001 or https://node.example/witan/; by default a running node of the network --name, which
-    /// goes before WITAN_RPC. Commands that speak to several nodes take it several times
+    /// Node URL; repeatable for commands that query several nodes [default: a local node]
     #[arg(
         long,
         global = true,
         value_name = "URL",
         env = "WITAN_RPC",
         hide_env_values = true,
-        value_delimiter = ','
+        value_delimiter = ',',
+        help_heading = CONNECTION
     )]
     pub(crate) rpc: Vec<String>,
     /// Whether `rpc` stands on the command line: `witan testnet env` leaves a node in WITAN_RPC that nobody chose
     #[arg(skip)]
     pub(crate) rpc_is_typed: bool,
-    /// A file with the bearer token that the node asks for, if it does (rpc.auth)
+    /// File with the bearer token, for nodes that set rpc.auth
     #[arg(long, global = true, value_name = "FILE", env = "WITAN_RPC_TOKEN_FILE", hide_env_values = true)]
+    #[arg(help_heading = CONNECTION)]
     pub(crate) rpc_token: Option<PathBuf>,
-    /// A PEM file with the CA certificates that https trusts, instead of the system's
+    /// PEM file with CA certificates for HTTPS, replacing the system's
     #[arg(long, global = true, value_name = "FILE", env = "WITAN_RPC_CA_FILE", hide_env_values = true)]
+    #[arg(help_heading = CONNECTION)]
     pub(crate) rpc_ca: Option<PathBuf>,
-    /// The folder that holds local networks
+    /// Directory that holds local networks
     #[arg(long, global = true, default_value = DEFAULT_DIR, env = "WITAN_DIR", hide_env_values = true)]
+    #[arg(help_heading = CONNECTION)]
     pub(crate) dir: PathBuf,
-    /// The local network's name
+    /// Name of the local network
     #[arg(long, global = true, default_value = DEFAULT_NAME, env = "WITAN_NAME", hide_env_values = true)]
+    #[arg(help_heading = CONNECTION)]
     pub(crate) name: String,
 }
 

@@ -30,7 +30,20 @@ Example:
   witan bench -s 1,2,4,8 --across 0,10,50,100
   witan bench -n 1 --calls
   witan bench --flood --for 60s
-  witan bench -n 7 --json > bench.json";
+  witan bench -n 7 --json > bench.json
+
+By default, the load keeps as many requests in flight as --target allows. --batch defaults to 100, to 1 with
+--clients, and to less than 100 at a low --rate. A request with a single transaction waits for its commit.
+
+--rate sends on schedule and measures latency from the scheduled time. For a percentage, peak throughput is measured
+first. With --dead, the rate is also offered with those validators down from the start, and with them killed midway.
+
+--across uses one client per node unless --clients is given. With one shard, only 0% is measured.
+
+--calls compares state_get, tx_submit and tx_submitBatch with a no-op method, over HTTP and WebSocket, in five rounds
+of --for each.
+
+--flood applies a steady load, with and without RPC traffic far above the rate limit, in three rounds within --for.";
 
 /// How long the network may take to its first block.
 const READY_WITHIN: Duration = Duration::from_secs(60);
@@ -60,82 +73,74 @@ impl fmt::Display for Loaded {
     }
 }
 
-/// Measure a local network under load.
+/// Benchmark throughput and latency on a temporary local network.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
-    /// How many validators
+    /// Number of validators
     #[arg(short = 'n', long = "nodes", default_value_t = 4)]
     nodes: usize,
-    /// The consensus engine: hotstuff, pbft or raft. Several (hotstuff,pbft,raft, or -e again) run one after the other
-    /// under the same load, and are shown side by side
+    /// Consensus engine: hotstuff, pbft or raft; give several to compare them
     #[arg(short = 'e', long = "engine", default_value = "hotstuff", value_name = "ENGINE")]
     engines: Vec<Engines>,
-    /// Measure each engine once more with this many validators that are never started: how much of it is kept
+    /// Repeat each run with this many validators down, and compare the results
     #[arg(long, default_value_t = 0, value_name = "COUNT")]
     dead: usize,
-    /// How many groups share the keys and the load; several run one after the other
+    /// Number of shards; give several, such as 1,8, to compare them
     #[arg(short = 's', long, value_delimiter = ',', default_values_t = [1], value_name = "COUNT", conflicts_with_all = ["calls", "flood"])]
     shards: Vec<u32>,
-    /// Measure what several groups cost instead: with this share of transactions, in percent, spanning two groups.
-    /// Several run one after the other; with none across, only once a number of groups
+    /// Measure cross-shard cost, with these percentages of transactions spanning two shards
     #[arg(long, value_delimiter = ',', value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(0..=100))]
     across: Vec<u32>,
-    /// How many transactions to load for each figure of --across
+    /// Transactions per throughput measurement of --across
     #[arg(long, default_value_t = 8_000, value_name = "COUNT")]
     transactions: usize,
-    /// How many transactions of each kind to time one after another, for --across
+    /// Sequential transactions of each kind per latency measurement of --across
     #[arg(long, default_value_t = 200, value_name = "COUNT")]
     samples: usize,
-    /// Measure what single calls cost one node instead: state_get, tx_submit and tx_submitBatch over HTTP and WebSocket,
-    /// beside a method that does nothing, in five rounds of --for each
+    /// Measure the cost of individual RPC calls on one node
     #[arg(long, conflicts_with = "across")]
     calls: bool,
-    /// Measure whether consensus minds a flood of RPC instead: the time between blocks under a steady load, with every node
-    /// at rest and flooded at many times its limit, in three rounds within --for
+    /// Measure the effect of an RPC flood on block intervals
     #[arg(long, conflicts_with_all = ["across", "calls"])]
     flood: bool,
-    /// Be the flood of these nodes
+    /// Internal: flood these nodes with RPC calls
     #[arg(long, hide = true, value_delimiter = ',')]
     flood_nodes: Vec<SocketAddr>,
-    /// Be the server with the method that does nothing
+    /// Internal: serve the no-op baseline of --calls
     #[arg(long, hide = true)]
     serve_no_op: bool,
-    /// How long to measure
+    /// Duration of the measurement
     #[arg(long = "for", default_value = "20s", value_parser = text::duration, value_name = "TIME")]
     window: Duration,
-    /// How long to load before that
+    /// Duration of the load before the measurement starts
     #[arg(long, default_value = "5s", value_parser = text::duration, value_name = "TIME")]
     warm_up: Duration,
-    /// Bytes of a signed transaction
+    /// Size of each signed transaction, in bytes
     #[arg(long, default_value_t = 256, value_parser = parse_size)]
     size: usize,
-    /// Bytes of the value that each transaction puts, instead of the --size of the whole
+    /// Size of the value that each transaction writes, instead of --size
     #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(u32).range(0..=MAX_VALUE), conflicts_with = "size")]
     value_size: Option<u32>,
-    /// Write this many keys before the load, which then writes these; otherwise it writes 100,000 that are not there before
+    /// Preload this many keys and overwrite them [default: 100,000 keys, not preloaded]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=MAX_LOAD_KEYS))]
     keys: Option<u64>,
-    /// Offer this many transactions a second, whatever becomes of those before (an open loop; latency counts from when each was
-    /// due), or this share of the full load, such as 50%, which is measured first. With --dead the same is offered to a
-    /// network whose validators are dead from the start, and to one in which they are killed in the middle
+    /// Open loop: transactions per second, or a percentage of peak throughput
     #[arg(long, value_name = "TX_PER_S|PERCENT", conflicts_with_all = ["across", "calls", "flood", "clients"])]
     rate: Option<Rate>,
-    /// This many clients with one request outstanding each, instead of as many requests as the target allows, or with --across of
-    /// one for each node
+    /// Closed loop: number of clients, each with one request in flight
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=MAX_CLIENTS))]
     clients: Option<u16>,
-    /// Transactions in a request, at most 100. If not given 100, with --clients 1, and at a low --rate fewer. A request of one
-    /// waits until it is committed
+    /// Transactions per request, at most 100
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=100))]
     batch: Option<u8>,
-    /// The median time to commit that the client aims for: the longer it may be, the more is done together
+    /// Median commit latency to aim for; a higher target keeps more requests in flight
     #[arg(long, default_value = "1s", value_parser = text::duration, value_name = "TIME")]
     target: Duration,
-    /// Where keys and load come from: the same seed makes the same
+    /// Seed for keys and load
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Leave the network's folder behind, with the logs
+    /// Keep the network's directory and logs afterwards
     #[arg(long)]
     keep: bool,
 }

@@ -21,95 +21,96 @@ use witan_types::{Epoch, GroupId, Height};
 const EXAMPLE: &str = "\
 Example:
   witan chain blocks --limit 5
-  witan chain blocks --follow             each new block as it comes, until Ctrl-C
+  witan chain blocks --follow
   witan chain block --at 12 --prove --json | witan verify - --genesis genesis.json
   witan chain seal --at sealed
-  witan chain evidence                    who was caught signing what no honest validator signs
   witan chain light --group 2 --json | witan verify -
   witan chain epoch --group 2 --prove --json | witan verify -
-  witan chain config                      the parameters, who may change them, and what is approved";
+  witan chain config
+
+Each consensus group has its own chain. The root group (0) holds the configuration; the others are shards.";
 
 /// Blocks in a page of a list.
 const PAGE: u32 = 200;
 
-/// Look at blocks, seals and the configuration.
+/// Show blocks, seals, epochs and the chain configuration.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
     #[command(subcommand)]
     what: What,
-    /// Which group's chain
+    /// Group to query; 0 is the root group
     #[arg(long, global = true, default_value_t = 1)]
     group: u32,
 }
 
 #[derive(clap::Subcommand, Debug)]
 enum What {
-    /// One block
+    /// Show one block
     #[command(after_help = "Example:\n  witan chain block --at 12 --prove --json | witan verify -")]
     Block {
-        /// latest, sealed, or a height
+        /// Block to show: latest, sealed (the newest sealed block) or a height
         #[arg(long, default_value = "latest", value_parser = parse_at)]
         at: At,
-        /// Its transactions: none, ids, or full
+        /// Level of detail for the block's transactions
         #[arg(long, default_value = "ids")]
         txs: Detail,
-        /// Add all transactions and the seal, so that `witan verify` can check the block offline
+        /// Include all transactions and the seal, for `witan verify`; latest then means sealed
         #[arg(long)]
         prove: bool,
-        /// Write the answer as JSON to a file
+        /// Also write the result to this file, as JSON
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
-    /// A block without its payload, with its seal: what `witan verify` judges by genesis or a checkpoint
+    /// Show a light block: a block with its seal and without its payload, for `witan verify`
     #[command(after_help = "Example:\n  witan chain light --group 2 --json | witan verify -")]
     Light {
-        /// sealed, or a height
+        /// Block to show: sealed (the newest sealed block) or a height
         #[arg(long, default_value = "sealed", value_parser = parse_at)]
         at: At,
-        /// Write the answer as JSON to a file
+        /// Also write the result to this file, as JSON
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
-    /// Who runs the group in an epoch, and how
+    /// Show a group's members, engine and quorum in an epoch
     #[command(after_help = "Example:\n  witan chain epoch --group 2 --prove --json | witan verify -")]
     Epoch {
-        /// Which epoch, from 1; the newest if not named
+        /// Epoch number, starting at 1 [default: the latest]
         #[arg(long, value_name = "NUMBER")]
         epoch: Option<u64>,
-        /// Ask for a proof that `witan verify` checks offline
+        /// Include a proof for `witan verify`
         #[arg(long)]
         prove: bool,
-        /// Write the answer as JSON to a file
+        /// Also write the result to this file, as JSON
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
-    /// The newest blocks
+    /// List blocks, newest first, or follow new ones
     #[command(after_help = "Example:\n  witan chain blocks --follow")]
     Blocks {
-        /// From this height downwards; with --follow from it upwards
+        /// Height to start at; the list descends from it, and --follow ascends
         #[arg(long, visible_alias = "at", value_name = "HEIGHT")]
         from: Option<Height>,
-        /// Print each block as it comes, until Ctrl-C; with --json one document a line
+        /// Print new blocks until Ctrl-C; with --json, one document per line
         #[arg(long, conflicts_with = "limit")]
         follow: bool,
-        /// At most this many
+        /// Maximum number of blocks to list
         #[arg(long, default_value_t = 20)]
         limit: usize,
     },
-    /// The configuration, who may change it, and which changes they approve
+    /// Show the chain's parameters, its operators and their pending approvals
     #[command(after_help = "Example:\n  witan chain config")]
     Config,
-    /// What this node itself caught validators signing, in all groups
+    /// List the evidence of validator misbehaviour that this node has recorded, in all groups
     #[command(after_help = "Example:\n  witan chain evidence")]
     Evidence,
-    /// The quorum's signatures on what came out of a block
+    /// Show a block's seal: a quorum's signatures on its execution result
     #[command(after_help = "Example:\n  witan chain seal --at sealed")]
     Seal {
-        /// sealed, or a height
+        /// Block to show: sealed (the newest sealed block) or a height
         #[arg(long, default_value = "sealed", value_parser = parse_at)]
         at: At,
-        /// Write the answer as JSON to a file
+        /// Also write the result to this file, as JSON
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },

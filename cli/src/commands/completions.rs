@@ -5,11 +5,11 @@ use crate::context::Context;
 use crate::error::CliError;
 use clap::CommandFactory as _;
 
-/// Print a completion script for a shell.
+/// Print a shell completion script.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Example:\n  witan completions bash > /etc/bash_completion.d/witan")]
 pub(crate) struct Args {
-    /// Which shell
+    /// Shell to generate the script for
     shell: clap_complete::Shell,
 }
 

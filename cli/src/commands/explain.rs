@@ -15,15 +15,15 @@ use witan_testnet::rpc::{Client, ClientError, ClientOptions, Explanation, NodeSt
 
 const EXAMPLE: &str = "\
 Example:
-  witan explain                                 the local network: asks every node of it
-  witan explain --rpc http://127.0.0.1:27001    what this one node knows
-  witan explain --rpc URL --rpc URL             what these nodes know together
-  witan explain --json                          with every finding of every node";
+  witan explain                                 Query every node of the local network
+  witan explain --rpc http://127.0.0.1:27001    Query one node
+  witan explain --rpc URL --rpc URL             Combine the findings of several nodes
+  witan explain --json                          Include every finding of every node";
 
 /// How long a node may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Say what the network does, or why it makes no progress and what would fix it.
+/// Diagnose a network: report its health, or why it has stalled.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {}

@@ -23,8 +23,11 @@ const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
     (&["tx status"], &["from", "check", "expires", "dry-run"]),
     (&["tx watch"], &["from"]),
     (&["tx list", "state account"], &["hex"]),
+    (&["state watch"], &["at"]),
     (&["chain config", "chain evidence"], &["group"]),
 ];
+/// Commands, subcommands included, with the inherited flags that they reject with an error.
+const REFUSED_FLAGS: &[(&[&str], &[&str])] = &[(&["testnet"], &["rpc"]), (&["state history"], &["at"])];
 /// The subcommands that use every flag, unlike their parent.
 const USE_ALL_FLAGS: [&str; 2] = ["testnet load", "testnet check"];
 /// Pairs of flags of a command: the first makes the second unnecessary.
@@ -68,23 +71,36 @@ fn is_listed(patterns: &[&str], name: &str) -> bool {
         .any(|pattern| pattern.strip_suffix('*').map_or(*pattern == name, |start| name.starts_with(start)))
 }
 
+/// Whether `path`, such as `testnet up`, is `command` or one of its subcommands.
+fn is_below(path: &str, command: &str) -> bool {
+    path.strip_prefix(command).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
+}
+
+fn is_in_table(table: &[(&[&str], &[&str])], path: &str, flag: &str) -> bool {
+    let covers = |commands: &[&str]| commands.iter().any(|command| is_below(path, command));
+    !covers(&USE_ALL_FLAGS)
+        && table.iter().any(|(commands, flags)| covers(commands) && is_listed(flags, flag))
+}
+
+/// Whether the command at `path` uses an inherited flag, rather than ignoring or rejecting it.
+pub(super) fn is_used(path: &str, flag: &str) -> bool {
+    !is_in_table(UNUSED_FLAGS, path, flag) && !is_in_table(REFUSED_FLAGS, path, flag)
+}
+
 /// Returns a warning for each flag on the command line that the chosen command does not use.
 pub(super) fn flags(root: &Command, matches: &ArgMatches) -> Vec<String> {
     let (path, typed) = typed_flags(root, matches);
-    let is_below = |command: &&str| format!("{path} ").starts_with(&format!("{command} "));
     let is_typed = |flag: &str| typed.iter().any(|arg| arg.get_long() == Some(flag));
     let warning = |flag: &str| {
-        let is_unused =
-            |(commands, flags): &(&[&str], &[&str])| commands.iter().any(is_below) && is_listed(flags, flag);
-        if UNUSED_FLAGS.iter().any(is_unused) && !USE_ALL_FLAGS.iter().any(is_below) {
+        if is_in_table(UNUSED_FLAGS, &path, flag) {
             let alternative =
                 ALTERNATIVES.iter().find(|(command, unused, _)| *command == path && *unused == flag);
             let hint = alternative.map(|(.., meant)| format!(": did you mean {meant}?")).unwrap_or_default();
             return Some(format!("--{flag} has no effect on `witan {path}`{hint}"));
         }
-        let (_, other, _) = OVERRIDDEN_FLAGS
-            .iter()
-            .find(|(command, other, flags)| is_below(command) && is_typed(other) && flags.contains(&flag))?;
+        let (_, other, _) = OVERRIDDEN_FLAGS.iter().find(|(command, other, flags)| {
+            is_below(&path, command) && is_typed(other) && flags.contains(&flag)
+        })?;
         Some(format!("--{flag} has no effect together with --{other}"))
     };
     // A command's own flags, such as `--rpc-listen`, are always used.

@@ -61,12 +61,12 @@ const DEFAULT_SIGNER: &str = "0";
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
-    /// The file: CSV, JSON Lines or a JSON array, optionally gzipped; - for stdin
+    /// File to import: CSV, JSON Lines or a JSON array, optionally gzipped; - for stdin
     file: PathBuf,
-    /// Who signs: the index of a development account, or a key file
+    /// Signer: a development account index or a key file
     #[arg(long, default_value = DEFAULT_SIGNER, value_name = "KEY")]
     from: String,
-    /// Forget what earlier runs did, and write everything again
+    /// Ignore the progress of earlier runs and import every record again
     #[arg(long)]
     again: bool,
     /// Show the detected format, the first records and all rejections; needs no network and writes nothing

@@ -17,21 +17,24 @@ use witan_types::Genesis;
 
 const EXAMPLE: &str = "\
 Example:
-  witan init --home /var/lib/witan                          keys to send to the operator who writes genesis
-  witan init --home /var/lib/witan --chain genesis.json     the same, for a chain that exists
-  witan init --home /srv/follower --chain genesis.json --follower";
+  witan init --home /var/lib/witan                         Create keys before the genesis file exists
+  witan init --home /var/lib/witan --chain genesis.json    Join an existing chain
+  witan init --home /srv/follower --chain genesis.json --follower
 
-/// Make the home of a node: keys, configuration, genesis.
+Keys are encrypted with a password by default. If --chain names a development network, they are stored
+unencrypted unless a password file is given.";
+
+/// Create a node's home directory with its keys and configuration.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
-    /// The folder to make
+    /// Home directory to create
     #[arg(long, default_value = "witan-home", env = "WITAN_HOME", hide_env_values = true)]
     home: PathBuf,
-    /// The chain's genesis, which is copied into the home
+    /// Genesis file of the chain to join; it is copied into the home directory
     #[arg(long, value_name = "GENESIS")]
     chain: Option<PathBuf>,
-    /// Make no validator key: the node follows and has no vote
+    /// Create no validator key: the node follows the chain without voting
     #[arg(long)]
     follower: bool,
     #[command(flatten)]

@@ -16,7 +16,7 @@ Example:
   witan keys new --out operator.key --password-file secret.txt
   witan keys list --home /var/lib/witan";
 
-/// Make and list the keys of a node.
+/// Create key files and list a node's public keys.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
@@ -26,19 +26,19 @@ pub(crate) struct Args {
 
 #[derive(clap::Subcommand, Debug)]
 enum What {
-    /// Make a key file, encrypted unless --plain
+    /// Create a key file, encrypted unless --plain is given
     #[command(after_help = "Example:\n  witan keys new --out operator.key")]
     New {
-        /// The file to write; never over an existing one
+        /// Key file to create; an existing file is never overwritten
         #[arg(long)]
         out: PathBuf,
         #[command(flatten)]
         protection: Protection,
     },
-    /// Show the public keys of a node's home
+    /// List the public keys in a node's home directory
     #[command(after_help = "Example:\n  witan keys list --home /var/lib/witan")]
     List {
-        /// The node's folder
+        /// Home directory of the node
         #[arg(long, default_value = "witan-home", env = "WITAN_HOME", hide_env_values = true)]
         home: PathBuf,
     },
@@ -47,10 +47,10 @@ enum What {
 /// How new keys are protected.
 #[derive(clap::Args, Debug)]
 pub(crate) struct Protection {
-    /// Write the keys in plain, for a devnet
+    /// Store keys unencrypted; for development networks only
     #[arg(long)]
     plain: bool,
-    /// Read the password from the first line of this file; otherwise it is asked on the terminal
+    /// Read the password from the first line of this file instead of prompting
     #[arg(
         long,
         value_name = "FILE",

@@ -7,6 +7,7 @@ mod contact;
 pub(crate) mod explain;
 pub(crate) mod follow;
 mod genesis;
+mod help;
 mod ignored;
 pub(crate) mod import;
 pub(crate) mod init;
@@ -29,9 +30,10 @@ use clap::{Arg, CommandFactory as _, FromArgMatches as _};
 use std::ffi::OsString;
 use std::future::Future;
 
-/// A consensus node with pluggable engines, atomic shards and a local testnet.
+/// The parsed command line.
 #[derive(clap::Parser, Debug)]
-#[command(name = "witan", version, about, propagate_version = true, after_help = EXAMPLE)]
+#[command(name = "witan", version, propagate_version = true)]
+#[command(about = ABOUT, long_about = LONG_ABOUT, after_help = EXAMPLE)]
 pub(crate) struct Cli {
     #[command(flatten)]
     pub(crate) global: Global,
@@ -42,21 +44,39 @@ pub(crate) struct Cli {
     pub(crate) warnings: Vec<String>,
 }
 
+const ABOUT: &str = "Witan is a Byzantine fault-tolerant (BFT) consensus node with a sharded key-value store";
+
+const LONG_ABOUT: &str = "\
+Witan is a Byzantine fault-tolerant (BFT) consensus node with a sharded key-value store.
+
+Validators order transactions with HotStuff, PBFT or Raft (crash faults only), execute them atomically across shards,
+and sign the results, so that clients can verify them offline.";
+
 const EXAMPLE: &str = "\
 Example:
-  witan testnet up -d            four validators on this machine
-  witan tx put greeting hello    a transaction
-  witan state get greeting       what it wrote
-  witan testnet down             stop them";
+  witan testnet up -d            Start four validators on this machine
+  witan tx put greeting hello    Write a key
+  witan state get greeting       Read it back
+  witan testnet down             Stop the network
+
+Commands use the local network unless --rpc or WITAN_RPC names a node, such as http://127.0.0.1:27001 or
+https://node.example/witan/. A --name or --dir on the command line overrides WITAN_RPC.
+
+Run `witan help COMMAND` for a command's options and examples.";
 
 impl Cli {
+    /// Returns the parser with its help laid out as users see it.
+    pub(crate) fn parser() -> clap::Command {
+        help::arrange(Cli::command())
+    }
+
     /// Reads a command line, the program's name first.
     ///
     /// # Errors
     /// If it is wrong, or asks for help.
     pub(crate) fn read(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
         let command = Cli::command();
-        let matches = without_empty_variables(command.clone()).try_get_matches_from(words)?;
+        let matches = without_empty_variables(help::arrange(command.clone())).try_get_matches_from(words)?;
         let mut cli = Cli::from_arg_matches(&matches)?;
         let typed = |option: &str| matches.value_source(option) == Some(ValueSource::CommandLine);
         cli.global.rpc_is_typed = typed("rpc");
@@ -98,35 +118,35 @@ fn without_empty_variables(command: clap::Command) -> clap::Command {
 /// What to do.
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum Command {
-    /// Run a network of nodes on this machine
+    /// Run a test network on this machine, apply load and inject faults
     Testnet(testnet::Args),
-    /// Make the home of a node: keys, configuration, genesis
+    /// Create a node's home directory with its keys and configuration
     Init(init::Args),
-    /// Run a node until it is told to stop
+    /// Run a node in the foreground
     Start(start::Args),
-    /// Make and list the keys of a node
+    /// Create key files and list a node's public keys
     Keys(keys::Args),
-    /// Sign and submit a transaction
+    /// Submit transactions and look up their status
     Tx(tx::Args),
-    /// Read the state: keys and accounts
+    /// Read keys and account balances
     State(state::Args),
-    /// See which group holds which keys
+    /// Show shards, key placement and locks
     Shard(shard::Args),
-    /// Look at blocks and seals
+    /// Show blocks, seals, epochs and the chain configuration
     Chain(chain::Args),
-    /// Say what a network does, or why it makes no progress
+    /// Diagnose a network: report its health, or why it has stalled
     Explain(explain::Args),
-    /// Check a proof, a block, a seal or an epoch offline; trusts no node
+    /// Verify a proof, block, seal or epoch offline
     Verify(verify::Args),
     /// Load keys and values from a file
     Import(import::Args),
-    /// Measure a local network under load
+    /// Benchmark throughput and latency on a temporary local network
     Bench(bench::Args),
-    /// Run networks in virtual time and check every promise
+    /// Simulate networks deterministically to check invariants or predict performance
     Sim(sim::Args),
-    /// Print a completion script for a shell
+    /// Print a shell completion script
     Completions(completions::Args),
-    /// Write manual pages
+    /// Generate man pages
     Man(man::Args),
 }
 

@@ -13,13 +13,15 @@ const EXAMPLE: &str = "\
 Example:
   witan shard list
   witan shard for-key greeting
-  witan shard for-key '{order-7}/state'     the same group as '{order-7}/items'
-  witan shard locks --group 1               keys that undecided transactions hold";
+  witan shard for-key '{order-7}/state'    Keys with the same {tag} share a slot
+  witan shard locks --group 1
+
+Each key hashes to one of 4096 slots. A shard is a consensus group that owns slots.";
 
 /// Locks on a page.
 const PAGE: usize = 1_000;
 
-/// See which group holds which keys.
+/// Show shards, key placement and locks.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
@@ -29,27 +31,28 @@ pub(crate) struct Args {
 
 #[derive(clap::Subcommand, Debug)]
 enum What {
-    /// The groups that hold keys, with the slots they own
+    /// List the shards and the slots that each owns
     #[command(after_help = "Example:\n  witan shard list")]
     List,
-    /// The slot of a key, and the group that owns it
+    /// Show a key's slot and the shard that owns it
     #[command(after_help = "Example:\n  witan shard for-key '{order-7}/state'")]
     ForKey {
+        /// Key to locate
         key: String,
-        /// The key is hex
+        /// Read the key as hex
         #[arg(long)]
         hex: bool,
     },
-    /// The keys of a group that transactions across groups have locked until they are decided
+    /// List a shard's keys that are locked by undecided cross-shard transactions
     #[command(after_help = "Example:\n  witan shard locks --group 1")]
     Locks {
-        /// Which group
+        /// Group number of the shard
         #[arg(long)]
         group: u32,
-        /// At most this many
+        /// Maximum number of locks to list
         #[arg(long, default_value_t = 100)]
         limit: usize,
-        /// Show keys as hex
+        /// Print keys as hex
         #[arg(long)]
         hex: bool,
     },

@@ -19,18 +19,33 @@ use witan_types::{EngineKind, GroupId};
 const EXAMPLE: &str = "\
 Example:
   witan sim run -n 4 --seed 17
+  witan sim run testnet/scenarios/twin-raft.toml
+  witan sim predict -n 16 --regions 5
+
+The simulator runs a whole network in one process, in virtual time. The same seed always produces the same run.";
+
+const RUN_EXAMPLE: &str = "\
+Example:
+  witan sim run -n 4 --seed 17
   witan sim run -n 7 --seeds 1..1000 --byzantine --json
   witan sim run -n 4 --shards 3 --group-engines 2=pbft,3=raft
   witan sim run -n 4 --shards 2 --root
   witan sim run testnet/scenarios/twin-raft.toml
-  witan sim run -n 4 --for 10m --signatures real";
+  witan sim run -n 4 --for 10m --signatures real
+
+The same seed always produces the same run. The seed also selects the attacks of --byzantine, unless one is named:
+mute, equivocate, delay, withhold, twin, forget, replay, corrupt, mislead-sync, false-shares, withhold-batches or
+slow-leader.
+
+Exits 0 if all runs pass, and 1 otherwise. With a scenario file, it exits 0 if the verdict is PASS, 1 if it is FAIL,
+3 on a liveness violation, and 4 on a safety violation that the fault model rules out.";
 
 /// The seed of a run that names none.
 const FIRST_SEED: u64 = 1;
 /// The most validators that a run may have.
 const MAX_NODES: usize = 40;
 
-/// Run networks in virtual time, in this process.
+/// Simulate networks deterministically to check invariants or predict performance.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
@@ -40,17 +55,16 @@ pub(crate) struct Args {
 
 #[derive(clap::Subcommand, Debug)]
 enum Command {
-    /// Run seeds, or a scenario, and check every promise: the same seed gives the same run, bit for bit
+    /// Simulate random faults or a scenario file, and check all invariants
     Run(RunArgs),
-    /// Predict how fast a network would be on other machines, from what work costs on one
+    /// Predict throughput and latency on other hardware from a cost model
     Predict(predict::PredictArgs),
 }
 
 #[derive(clap::Args, Debug)]
-#[command(after_help = EXAMPLE)]
+#[command(after_help = RUN_EXAMPLE)]
 struct RunArgs {
-    /// A scenario: what goes wrong when, and what is to be seen of it. Exits with 0 if its verdict is PASS, 1 if it is FAIL,
-    /// 3 if a group does not go on that should, 4 if what never may happen did
+    /// Scenario file (TOML) to run instead of random faults
     #[arg(
         value_name = "FILE",
         conflicts_with_all = [
@@ -58,34 +72,34 @@ struct RunArgs {
         ]
     )]
     file: Option<PathBuf>,
-    /// How many validators
+    /// Number of validators
     #[arg(short = 'n', long = "nodes", default_value_t = 4, value_parser = parse_nodes, value_name = "COUNT")]
     nodes: usize,
-    /// The consensus engine: hotstuff, pbft or raft
+    /// Consensus engine: hotstuff, pbft or raft
     #[arg(short = 'e', long, default_value = "hotstuff")]
     engine: EngineKind,
-    /// How many groups share the keys, each with a chain of its own
+    /// Number of shards, each a consensus group with its own chain
     #[arg(long, short, default_value_t = 1, value_name = "COUNT")]
     shards: u32,
-    /// The engines of single groups, by number or `root`, such as 1=hotstuff,2=raft
+    /// Engines of individual groups, such as root=pbft,2=raft
     #[arg(long, value_name = "GROUP=ENGINE,..", value_delimiter = ',', value_parser = group_engine)]
     group_engines: Vec<(GroupId, EngineKind)>,
-    /// Run the root group too, whose operators change parameters while things go wrong
+    /// Also run the root group, with operators changing parameters during the faults
     #[arg(long)]
     root: bool,
-    /// The members of single groups, such as 1=n0+n1+n2+n3,2=n2+n3+n4+n5; all validators are members of any other
+    /// Members of individual groups, such as 1=n0+n1+n2+n3 [default: all validators]
     #[arg(long, value_name = "GROUP=NODE+..,..", value_delimiter = ',', value_parser = group_nodes)]
     group_nodes: Vec<(GroupId, Vec<u16>)>,
-    /// The seed of the one run [default: 1, or what the scenario says]
+    /// Seed of a single run [default: 1, or the scenario's seed]
     #[arg(long, conflicts_with = "seeds", value_name = "NUMBER")]
     seed: Option<u64>,
-    /// A range of seeds, both ends included
+    /// Run every seed in this inclusive range
     #[arg(long, value_parser = parse_seeds, value_name = "A..B")]
     seeds: Option<Seeds>,
-    /// Fresh seeds for this long, until one breaks a promise: for example 60s, 10m, 2h
+    /// Run random seeds for this long, such as 10m, or until one fails
     #[arg(long = "for", conflicts_with_all = ["seed", "seeds"], value_parser = parse_time, value_name = "TIME")]
     time: Option<Duration>,
-    /// As many attackers as the group withstands; each attacks as the seed says, or all as named here
+    /// Add as many Byzantine validators as the group tolerates; attacks are listed below
     #[arg(
         long,
         num_args = 0..=1,
@@ -95,10 +109,10 @@ struct RunArgs {
         value_name = "ATTACK"
     )]
     byzantine: Option<Attacks>,
-    /// How signatures are made: real, stand-in (free, good while nobody forges), or mixed (real for 1 seed in 20)
+    /// Signatures: real, stand-in (fast, but forgeable) or mixed (real for 1 seed in 20)
     #[arg(long, default_value = "mixed", value_parser = parse_signatures, value_name = "KIND")]
     signatures: Signatures,
-    /// How many runs at once
+    /// Number of parallel runs, capped at the number of CPUs
     #[arg(long, default_value_t = 2, value_name = "COUNT")]
     threads: usize,
 }

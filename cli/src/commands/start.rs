@@ -12,32 +12,34 @@ const EXAMPLE: &str = "\
 Example:
   witan start --home /var/lib/witan
   witan start --rpc-listen 127.0.0.1:9001 --set mempool.max_transactions=5000
+  WITAN_RPC__LISTEN=127.0.0.1:9001 witan start
 
-Every setting can also come from the environment: WITAN_RPC__LISTEN=127.0.0.1:9001 witan start";
+Every setting has an environment variable: rpc.listen is WITAN_RPC__LISTEN. Flags override variables, and
+variables override config.toml. The node stops on SIGTERM or Ctrl-C.";
 
-/// Run a node until it is told to stop.
+/// Run a node in the foreground.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
-    /// The node's folder, as `witan init` makes it
+    /// Home directory of the node, created by `witan init`
     #[arg(long, default_value = "witan-home", env = "WITAN_HOME", hide_env_values = true)]
     home: PathBuf,
-    /// The address or host name on which other nodes connect
+    /// Address or host name to listen on for other nodes
     #[arg(long, value_name = "ADDRESS:PORT")]
     p2p_listen: Option<String>,
-    /// Where clients connect to
+    /// Address to listen on for RPC clients
     #[arg(long, value_name = "ADDRESS:PORT")]
     rpc_listen: Option<String>,
-    /// Where metrics are served, or "off"
+    /// Address to serve Prometheus metrics on, or "off"
     #[arg(long, value_name = "ADDRESS:PORT")]
     metrics_listen: Option<String>,
-    /// The least important log lines to write: error, warn, info, debug or trace
+    /// Log level: error, warn, info, debug or trace
     #[arg(long, value_name = "LEVEL")]
     log_level: Option<String>,
-    /// File whose first line is the password of encrypted keys; asked on the terminal otherwise
+    /// Read the key password from the first line of this file instead of prompting
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
-    /// Any other setting, as KEY=VALUE
+    /// Override a setting of config.toml; repeatable
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = setting)]
     settings: Vec<(String, String)>,
 }

@@ -18,95 +18,96 @@ use witan_types::{Account, Height};
 const EXAMPLE: &str = "\
 Example:
   witan state get greeting
-  witan state get greeting --strict         after all that was committed before, whichever node answers
+  witan state get greeting --strict    See every earlier commit, even on a lagging node
   witan state get greeting --prove --out proof.json && witan verify proof.json --genesis genesis.json
-  witan state slot '{user1}' --prove --json | witan verify -      all keys that share a slot, none left out
+  witan state slot '{user1}' --prove --json | witan verify -
   witan state scan --prefix user/ --limit 20
-  witan state watch user/                   each change of those keys as it happens, until Ctrl-C
-  witan state history greeting              what it has held, newest first
+  witan state watch user/
+  witan state history greeting
   witan state account witan1...";
 
 /// Keys in a page of a scan.
 const PAGE: u32 = 500;
 
-/// Read the state.
+/// Read keys and account balances.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
     #[command(subcommand)]
     what: What,
-    /// At which block: latest, sealed, or a height
+    /// Block to read at: latest, sealed or a height [default: latest, or sealed with --prove]
     #[arg(long, global = true, value_name = "HEIGHT", value_parser = parse_at)]
     at: Option<At>,
-    /// Keys and values are hex, here and in the answer
+    /// Read and print keys and values as hex
     #[arg(long, global = true)]
     hex: bool,
 }
 
 #[derive(clap::Subcommand, Debug)]
 enum What {
-    /// The value at a key
+    /// Print the value of a key
     #[command(after_help = "Example:\n  witan state get greeting --prove --json | witan verify -")]
     Get {
+        /// Key to read
         key: String,
-        /// Ask for a proof that `witan verify` checks offline; reads at the newest sealed block unless --at says else
+        /// Include a proof for `witan verify`
         #[arg(long)]
         prove: bool,
-        /// Read what no earlier transaction can change any more: ordered like a transaction, so it takes a block
+        /// Linearizable read: reflects every earlier commit, but waits for a block
         #[arg(long, conflicts_with_all = ["prove", "at"])]
         strict: bool,
-        /// Write the answer as JSON to a file
+        /// Also write the result to this file, as JSON
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
-    /// All keys of one slot
+    /// List all keys in one slot
     #[command(after_help = "Example:\n  witan state slot '{user1}' --prove --json | witan verify -")]
     Slot {
-        /// A key of the slot: `witan shard for-key KEY` says which that is
+        /// Any key in the slot; `witan shard for-key KEY` shows its slot number
         #[arg(required_unless_present = "slot")]
         key: Option<String>,
-        /// The slot's number, 0 to 4095, instead of a key
+        /// Slot number, 0 to 4095, instead of a key
         #[arg(long, conflicts_with = "key")]
         slot: Option<u16>,
-        /// Ask for a proof that leaves no key out, which `witan verify` checks offline; reads at the newest sealed block unless
-        /// --at says else
+        /// Include a proof for `witan verify`, which also shows that no key is omitted
         #[arg(long)]
         prove: bool,
-        /// Write the answer as JSON to a file
+        /// Also write the result to this file, as JSON
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
-    /// Keys in order, group after group
+    /// List keys and values, shard by shard and sorted within each shard
     #[command(after_help = "Example:\n  witan state scan --prefix user/ --limit 20")]
     Scan {
-        /// Keys that begin so
+        /// List only keys with this prefix
         #[arg(long, default_value = "")]
         prefix: String,
-        /// At most this many
+        /// Maximum number of keys to list
         #[arg(long, default_value_t = 100)]
         limit: usize,
     },
-    /// Print each change of the keys that begin so, until Ctrl-C; with --json one document a line
+    /// Print changes to keys until Ctrl-C; with --json, one document per line
     #[command(after_help = "Example:\n  witan state watch user/")]
     Watch {
-        /// What the keys begin with; every key if left out
+        /// Watch only keys with this prefix
         #[arg(default_value = "", conflicts_with = "at")]
         prefix: String,
     },
-    /// What a key has held, newest first
+    /// List the versions of a key, newest first
     #[command(after_help = "Example:\n  witan state history greeting --limit 5")]
     History {
+        /// Key to look up
         key: String,
-        /// At most this many versions
+        /// Maximum number of versions to list
         #[arg(long, default_value_t = 20)]
         limit: usize,
     },
-    /// An account's balance
+    /// Show an account's balance
     #[command(after_help = "Example:\n  witan state account 0 --strict")]
     Account {
-        /// An address, or the index of a development account
+        /// Address, development account index or key file
         account: String,
-        /// Read what no earlier transaction can change any more: ordered like a transaction, so it takes a block
+        /// Linearizable read: reflects every earlier commit, but waits for a block
         #[arg(long, conflicts_with = "at")]
         strict: bool,
     },

@@ -21,15 +21,15 @@ use witan_testnet::local::{Network, command, shell_quoted};
 
 const EXAMPLE: &str = "\
 Example:
-  witan testnet up -d           start four validators, and return
-  witan testnet status          what each of them does
-  eval \"$(witan testnet env)\"   WITAN_RPC and others for this shell
-  witan testnet down            stop them; their data stays";
+  witan testnet up -d            Start four validators in the background
+  witan testnet status           Show their status
+  eval \"$(witan testnet env)\"    Set WITAN_RPC and other variables in this shell
+  witan testnet down             Stop the nodes and keep their data";
 
 /// How long a started node may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Run a network of nodes on this machine.
+/// Run a test network on this machine, apply load and inject faults.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
@@ -39,62 +39,62 @@ pub(crate) struct Args {
 
 #[derive(clap::Subcommand, Debug)]
 enum What {
-    /// Make a network, or resume it, and start every node
+    /// Create or resume a network and start all its nodes
     Up(up::Args),
-    /// Stop every node; keys and data stay
+    /// Stop all nodes, keeping their keys and data
     #[command(after_help = "Example:\n  witan testnet down")]
     Down,
-    /// Show what every node does
+    /// Show the status of each node
     #[command(after_help = "Example:\n  witan testnet status --watch")]
     Status {
-        /// Show it on a screen of its own, looked at every second, until q or Ctrl-C; with --json a line each
+        /// Refresh a full-screen view every second until q or Ctrl-C; with --json, one line per refresh
         #[arg(long, short)]
         watch: bool,
     },
-    /// Load the running network with so many transactions a second
+    /// Send transactions at a fixed rate and verify that no acknowledged one is lost
     Load(load::Args),
-    /// Check every promise against the running network
+    /// Check the safety and liveness invariants of a running network
     Check(check::Args),
     /// Show the nodes' logs
     Logs(logs::Args),
-    /// Print shell variables for this network
+    /// Print shell commands that export this network's environment variables
     #[command(after_help = "Example:\n  eval \"$(witan testnet env)\"")]
     Env,
-    /// Show the development accounts with their secrets
+    /// List the development accounts and their secret keys
     #[command(after_help = "Example:\n  witan testnet keys --json")]
     Keys,
-    /// Add a node without a vote, and start it: it follows, serves and relays; returns when it answers
+    /// Add and start a follower (a non-voting node), and wait until it responds
     #[command(after_help = "Example:\n  witan testnet add n4")]
     Add {
-        /// Its name, if you want to be sure of it: the next number
+        /// Expected name of the new node; the command fails if the next name differs
         #[arg(value_name = "NODE")]
         node: Option<String>,
     },
-    /// Stop the node that was added last, and remove its data
+    /// Stop the most recently added follower and delete its data
     #[command(after_help = "Example:\n  witan testnet remove n4")]
     Remove {
-        /// Its name
+        /// Name of the follower
         #[arg(value_name = "NODE")]
         node: String,
     },
-    /// Break the network on purpose, and see what becomes of it
+    /// Inject a fault and compare the outcome with the expected one
     Fault(fault::Args),
-    /// Play a scenario on a network of its own: nodes, load, faults and checks, with a verdict
+    /// Run a scenario file on a temporary network and report a verdict
     Run(run::Args),
-    /// Start nodes that were stopped; returns when they answer
+    /// Start stopped nodes and wait until they respond
     #[command(after_help = "Example:\n  witan testnet start n2")]
     Start(Nodes),
-    /// Stop nodes
+    /// Stop individual nodes
     #[command(after_help = "Example:\n  witan testnet stop n2")]
     Stop(Nodes),
-    /// Stop nodes and start them again
+    /// Restart nodes and wait until they respond
     #[command(after_help = "Example:\n  witan testnet restart n0 n1")]
     Restart(Nodes),
 }
 
 #[derive(clap::Args, Debug)]
 struct Nodes {
-    /// Their names: n0, n1, ...
+    /// Node names, such as n0 n1
     #[arg(required = true, value_name = "NODE")]
     names: Vec<String>,
 }

@@ -11,7 +11,7 @@ fn all(command: &clap::Command, path: &str, found: &mut Vec<(String, clap::Comma
 }
 
 fn commands() -> Vec<(String, clap::Command)> {
-    let mut root = Cli::command();
+    let mut root = Cli::parser();
     root.build();
     let mut found = Vec::new();
     all(&root, "witan", &mut found);
@@ -20,7 +20,7 @@ fn commands() -> Vec<(String, clap::Command)> {
 
 #[test]
 fn the_command_line_is_consistent() {
-    Cli::command().debug_assert();
+    Cli::parser().debug_assert();
 }
 
 #[test]
@@ -50,7 +50,7 @@ fn every_command_of_the_interface_is_there() {
 #[test]
 fn every_command_has_a_manual_page() {
     let folder = tempfile::tempdir().unwrap();
-    clap_mangen::generate_to(Cli::command(), folder.path()).unwrap();
+    clap_mangen::generate_to(Cli::parser(), folder.path()).unwrap();
     let pages = std::fs::read_dir(folder.path()).unwrap().count();
     assert!(pages > commands().len(), "{pages} pages");
     let page = std::fs::read_to_string(folder.path().join("witan-tx-put.1")).unwrap();

@@ -25,19 +25,20 @@ use witan_types::{Account, Key, Op, Transaction, TxId};
 const EXAMPLE: &str = "\
 Example:
   witan tx put greeting hello
-  witan tx put greeting hi --check greeting=value:hello
+  witan tx put greeting hi --check greeting=value:hello    Compare and set
+  witan tx add hits 1 --wait applied                       Wait until the change is visible in every group
   witan tx transfer --to witan1... --amount 5 --from 1
-  witan tx send --file ops.json      [{\"op\":\"put\",\"key\":\"a\",\"value\":\"1\"},{\"op\":\"get\",\"key\":\"a\"}]
-  witan tx add hits 1 --wait applied            until every group it touches shows it
-  witan tx approve --set idleIntervalMs=2000    as an operator: agree to a change of the configuration
-  witan tx transfer --to witan1... --amount 5 --dry-run    what would happen, with nothing submitted
-  witan tx status 0x...                         how one that was submitted before stands
-  witan tx watch 0x...                          each step of its life, until it is over
-  witan tx watch --account 0                    each transaction that the account signs or receives from
-  witan tx list --account 1 --limit 50          what it signed and what pays it, newest first
+  witan tx transfer --to witan1... --amount 5 --dry-run    Preview the result without submitting
+  witan tx send --file ops.json
+  witan tx approve --set idleIntervalMs=2000
+  witan tx watch 0x...
+  witan tx list --account 1 --limit 50
   witan tx status 0x... --prove --json | witan verify -
 
-Exits 0 if the transaction was committed (with --wait accepted, if a node took it in), 1 if it failed, was aborted,
+A transaction takes effect only if every --check holds. The forms are KEY=absent, KEY=exists, KEY=value:TEXT,
+KEY=version:NUMBER and @ACCOUNT=balance:NUMBER (a minimum balance).
+
+Exits 0 if the transaction committed (with --wait accepted: if a node accepted it), and 1 if it failed, was aborted,
 was rejected or expired.";
 
 /// How long the node is waited for beyond the transaction's own time.
@@ -47,7 +48,7 @@ const FIRST_ACCOUNT: &str = "0";
 /// The longest wait that a node grants.
 const LONGEST_WAIT: Duration = Duration::from_secs(120);
 
-/// Sign and submit a transaction.
+/// Submit transactions and look up their status.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
@@ -59,81 +60,94 @@ pub(crate) struct Args {
 
 #[derive(clap::Subcommand, Debug)]
 enum What {
-    /// Set a key
+    /// Set a key to a value
     #[command(after_help = "Example:\n  witan tx put greeting hello")]
     Put {
+        /// Key to set
         key: String,
+        /// Value to store
         #[arg(allow_negative_numbers = true)]
         value: String,
     },
-    /// Read keys in one transaction
+    /// Read several keys atomically, in one transaction
     #[command(after_help = "Example:\n  witan tx get greeting user/1")]
     Get {
+        /// Keys to read
         #[arg(required = true)]
         keys: Vec<String>,
     },
-    /// Remove a key
+    /// Delete a key
     #[command(after_help = "Example:\n  witan tx delete greeting")]
-    Delete { key: String },
+    Delete {
+        /// Key to delete
+        key: String,
+    },
     /// Add to a counter
     #[command(after_help = "Example:\n  witan tx add hits -1 --wait applied")]
     Add {
+        /// Key of the counter
         key: String,
-        /// What to add; may be negative
+        /// Amount to add; may be negative
         #[arg(allow_negative_numbers = true)]
         delta: i128,
     },
-    /// Append to a list
+    /// Append an item to a list
     #[command(after_help = "Example:\n  witan tx append events started")]
     Append {
+        /// Key of the list
         key: String,
+        /// Item to append
         #[arg(allow_negative_numbers = true)]
         value: String,
     },
-    /// Move balance to another account
+    /// Transfer funds to another account
     #[command(after_help = "Example:\n  witan tx transfer --to witan1... --amount 5 --from 1")]
     Transfer {
-        /// The receiver's address
+        /// Address of the recipient
         #[arg(long, value_name = "ACCOUNT")]
         to: Account,
-        /// How much
+        /// Amount to transfer
         #[arg(long)]
         amount: u128,
     },
-    /// Submit the ops of a file, all of them or nothing
+    /// Submit the operations in a JSON file as one atomic transaction
     #[command(
         after_help = "Example:\n  witan tx send --file ops.json\n  echo '[{\"op\":\"delete\",\"key\":\"a\"}]' | witan tx send --file -"
     )]
     Send {
-        /// JSON: an array of ops, or {"ops": [...], "checks": [...]}; - for stdin
+        /// JSON file: an array of operations, or {"ops": [...], "checks": [...]}; - for stdin
         #[arg(long)]
         file: PathBuf,
     },
-    /// Approve a change of the configuration, as one of its operators; it happens once enough of them have
-    #[command(after_help = "Example:\n  witan tx approve --set idleIntervalMs=2000")]
+    /// Approve a configuration change as an operator
+    #[command(after_help = "Example:\n  witan tx approve --set idleIntervalMs=2000\n\n\
+        The change takes effect once the threshold number of operators have approved it.")]
     Approve(approve::Wanted),
-    /// Print each step of a transaction until it is over, or each transaction of an account until Ctrl-C; submits nothing
+    /// Follow one transaction until it finishes, or an account's transactions until Ctrl-C
     #[command(after_help = "Example:\n  witan tx watch --account 0")]
     Watch {
-        /// Its id
+        /// Transaction ID
         #[arg(required_unless_present = "account")]
         id: Option<TxId>,
-        /// An address, or the index of a development account
+        /// Account to follow: an address, development account index or key file
         #[arg(long, conflicts_with = "id")]
         account: Option<String>,
     },
-    /// What has ended, newest first; submits nothing
-    #[command(after_help = "Example:\n  witan tx list --account 1 --limit 50")]
+    /// List finished transactions, newest first
+    #[command(after_help = "Example:\n  witan tx list --account 1 --limit 50\n\n\
+        Here --from is an alternative to --account; nothing is signed.")]
     List(listing::Listing),
-    /// How a submitted transaction stands; submits nothing
-    #[command(after_help = "Example:\n  witan tx status 0x... --prove --json | witan verify -")]
+    /// Show the status of a submitted transaction
+    #[command(after_help = "Example:\n  witan tx status 0x... --prove --json | witan verify -\n\n\
+        Exits 0 if the transaction has committed. The command never waits; with --wait accepted it also exits 0\n\
+        for a transaction that is still in progress.")]
     Status {
-        /// Its id
+        /// Transaction ID
         id: TxId,
-        /// Ask for a proof of how it ended in every group it touches, which `witan verify` checks offline
+        /// Include a proof of the outcome in every group involved, for `witan verify`
         #[arg(long)]
         prove: bool,
-        /// Write the answer as JSON to a file
+        /// Also write the result to this file, as JSON
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
@@ -141,23 +155,22 @@ enum What {
 
 #[derive(clap::Args, Debug)]
 struct Options {
-    /// Who signs: the index of a development account, or a key file; the account with index 0 if absent
+    /// Signer: a development account index or a key file [default: 0]
     #[arg(long, global = true, value_name = "KEY")]
     from: Option<String>,
-    /// A condition on the state before, such as key=version:3, key=absent, key=exists, key=value:text,
-    /// @account=balance:10; may come more than once
+    /// Precondition, such as key=absent; repeatable. `witan tx --help` lists the forms
     #[arg(long, global = true, value_name = "CHECK")]
     check: Vec<String>,
-    /// How long the transaction is good for
+    /// Time until the transaction expires
     #[arg(long, global = true, default_value = "60s", value_parser = text::duration, value_name = "TIME")]
     expires: Duration,
-    /// What to wait for
+    /// Stage to wait for
     #[arg(long, global = true, default_value = "committed")]
     wait: WaitFor,
-    /// Print what would happen on the newest state, and submit nothing; exits 1 if it would not be applied
+    /// Simulate on the latest state without submitting; exits 1 if it would not commit
     #[arg(long, global = true)]
     dry_run: bool,
-    /// Keys and values are hex, here and in the answer
+    /// Read and print keys and values as hex
     #[arg(long, global = true)]
     hex: bool,
 }
@@ -165,13 +178,13 @@ struct Options {
 /// The steps of the wait ladder.
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
 enum WaitFor {
-    /// In a mempool: not durable
+    /// In a node's mempool; not yet durable
     Accepted,
-    /// Decided and executed
+    /// Ordered by consensus and executed
     Committed,
-    /// Provable by a seal
+    /// Covered by a seal, so the result can be proved
     Sealed,
-    /// Visible in every group it touches
+    /// Visible in every group involved
     Applied,
 }
 

@@ -17,31 +17,32 @@ Example:
   witan state get greeting --prove --json > proof.json
   witan verify proof.json --genesis .witan/local/genesis.json
   witan tx status 0x... --prove --json | witan verify -
-  witan chain epoch --group 0 --json > checkpoint.json           once, from a node that you believe
+  witan chain epoch --group 0 --json > checkpoint.json    Fetch a checkpoint once, from a trusted node
   witan chain epoch --group 1 --prove --json > epoch.json
   witan verify proof.json --checkpoint checkpoint.json --epoch epoch.json
 
-Everything the document shows is compared with what is proved. From genesis it holds as long as no quorum of the keys of
-any epoch so far ever leaked; from a checkpoint, as long as whoever named it told the truth, and no quorum of the keys of
-its epoch or a later one ever leaked.";
+FILE is the output of `state get`, `state slot`, `tx status`, `chain block` or `chain epoch` with --prove --json,
+or of `chain light` or `chain seal` with --json. Every field in it is compared with the proof; no node is contacted.
+
+Verification from genesis assumes that no epoch has ever had a quorum of its keys compromised. Verification from a
+checkpoint assumes that the checkpoint is authentic, and the same about the keys of its epoch and all later ones.";
 
 /// The most bytes a document may have: a block of the largest payload in hex, with what stands around it.
 const MAX_DOCUMENT_BYTES: u64 = 32 * 1024 * 1024;
 
-/// Check a proof, a block, a seal or an epoch offline; trusts no node.
+/// Verify a proof, block, seal or epoch offline.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
-    /// What state get, state slot, tx status, chain epoch or chain block printed with --prove --json, or chain light or chain
-    /// seal with --json; - for stdin
+    /// JSON document to verify; - for stdin
     file: PathBuf,
-    /// The genesis file of the network: all that is trusted; by default that of the local network
+    /// Genesis file to trust [default: the local network's]
     #[arg(long, value_name = "FILE")]
     genesis: Option<PathBuf>,
-    /// Trust this epoch of the root group instead of genesis: what `chain epoch --group 0 --json` printed
+    /// Trust a root group epoch instead of genesis: output of `chain epoch --group 0 --json`
     #[arg(long, value_name = "FILE", conflicts_with = "genesis")]
     checkpoint: Option<PathBuf>,
-    /// An epoch to learn first, proved by what `chain epoch --prove --json` printed; may come more than once
+    /// Epoch proof to load first: output of `chain epoch --prove --json`; repeatable
     #[arg(long = "epoch", value_name = "FILE")]
     epochs: Vec<PathBuf>,
 }

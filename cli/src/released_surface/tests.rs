@@ -1,13 +1,13 @@
 use super::facts::{self, Facts};
 use super::{openrpc, parser};
 use crate::commands::Cli;
-use clap::{Arg, ArgAction, ArgGroup, Command, CommandFactory as _};
+use clap::{Arg, ArgAction, ArgGroup, Command};
 use serde_json::{Value, json};
 use witan_testnet::rpc::openrpc::{admin_document, document};
 
 #[test]
 fn the_parser_accepts_every_released_command_line() {
-    parser::facts_of(Cli::command(), facts::is_recording()).check_or_record("cli.json");
+    parser::facts_of(Cli::parser(), facts::is_recording()).check_or_record("cli.json");
 }
 
 /// The acceptance module records these files, from a running node.

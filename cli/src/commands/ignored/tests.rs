@@ -5,7 +5,7 @@ use std::os::unix::ffi::OsStringExt as _;
 
 fn of_line(line: &str) -> Vec<String> {
     let words = std::iter::once("witan").chain(line.split(' '));
-    flags(&Cli::command(), &Cli::command().try_get_matches_from(words).unwrap())
+    flags(&Cli::command(), &Cli::parser().try_get_matches_from(words).unwrap())
 }
 
 fn of_variable(name: &str, value: impl Into<OsString>) -> Vec<String> {
@@ -22,6 +22,7 @@ fn an_unused_flag_gets_a_warning_with_the_flag_that_was_meant() {
         ("testnet up --rpc-token file", "--rpc-token has no effect on `witan testnet up`"),
         ("testnet run file --name two", "--name has no effect on `witan testnet run`"),
         ("testnet fault heal --dry-run", "--dry-run has no effect on `witan testnet fault heal`"),
+        ("state watch --at 5", "--at has no effect on `witan state watch`"),
         ("chain --group 2 config", "--group has no effect on `witan chain config`"),
         ("verify proof --genesis file --name two", "--name has no effect together with --genesis"),
     ] {
@@ -46,7 +47,7 @@ fn a_flag_that_is_used_gets_no_warning() {
 fn the_table_of_unused_flags_names_existing_commands_and_flags() {
     let mut root = Cli::command();
     root.build();
-    for (paths, flags) in UNUSED_FLAGS {
+    for (paths, flags) in UNUSED_FLAGS.iter().chain(REFUSED_FLAGS) {
         for path in *paths {
             let command =
                 path.split(' ').fold(&root, |parent, word| parent.find_subcommand(word).expect(path));

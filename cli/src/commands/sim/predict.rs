@@ -12,49 +12,51 @@ const EXAMPLE: &str = "\
 Example:
   witan sim predict -n 16 --regions 5
   witan sim predict -n 8 --shards 16 --members 4
-  witan sim predict -n 4 --machines 1 --rate 5000 --json";
+  witan sim predict -n 4 --machines 1 --rate 5000 --json
+
+Machines are assigned to regions round-robin. The default CPU costs are those of a slow virtual machine;
+docs/performance.md explains how to measure your own.";
 
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(super) struct PredictArgs {
-    /// How many validators
+    /// Number of validators
     #[arg(short = 'n', long = "nodes", default_value_t = 4, value_parser = super::parse_nodes, value_name = "COUNT")]
     nodes: usize,
-    /// The consensus engine: hotstuff or pbft
+    /// Consensus engine: hotstuff or pbft
     #[arg(short = 'e', long, default_value = "hotstuff", value_parser = parse_engine)]
     engine: EngineKind,
-    /// How many groups share the keys, each with a chain of its own
+    /// Number of shards, each a consensus group with its own chain
     #[arg(long, short, default_value_t = 1, value_name = "COUNT")]
     shards: u32,
-    /// How many validators each group has, which are taken in turn [default: all]
+    /// Validators per group, assigned round-robin [default: all]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
     members: Option<u16>,
-    /// How many machines the validators share [default: one each]
+    /// Number of machines that the validators share [default: one per validator]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
     machines: Option<u16>,
-    /// Processor cores of a machine
+    /// CPU cores per machine
     #[arg(long, default_value_t = 2, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=1024))]
     cores: u64,
-    /// Over how many regions of the world the machines are spread in turn: Virginia, Oregon, Frankfurt, Tokyo, Sydney
+    /// Number of regions, in this order: Virginia, Oregon, Frankfurt, Tokyo, Sydney
     #[arg(long, default_value_t = 1, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=REGIONS as i64))]
     regions: u8,
-    /// Submissions of 100 transactions that each group has under way at any time
+    /// Closed loop: requests of 100 transactions kept in flight per group
     #[arg(long, default_value_t = 40, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=1_000))]
     under_way: u16,
-    /// Transactions that come a second instead, whatever became of those before
+    /// Open loop: offer this many transactions per second instead
     #[arg(long, value_name = "TX/S", conflicts_with = "under_way", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     rate: Option<u64>,
-    /// Processor time that a transaction of 256 bytes takes on each node of its group, in microseconds of one core. The defaults are those of
-    /// a slow virtual machine; docs/performance.md says how to find yours
+    /// CPU time per 256-byte transaction on each node of its group
     #[arg(long, default_value_t = 95, value_name = "MICROSECONDS", value_parser = clap::value_parser!(u64).range(1..=100_000))]
     transaction_us: u64,
-    /// The same of a message between nodes, on each of its two ends
+    /// CPU time per message between nodes, at the sender and again at the receiver
     #[arg(long, default_value_t = 330, value_name = "MICROSECONDS", value_parser = clap::value_parser!(u64).range(1..=100_000))]
     message_us: u64,
-    /// How long is measured, in the network's own time, up to a minute: for example 10s
+    /// Virtual time to measure, at most 60s
     #[arg(long = "for", default_value = "5s", value_parser = parse_time, value_name = "TIME")]
     time: Duration,
-    /// Where all chance comes from
+    /// Random seed
     #[arg(long, default_value_t = super::FIRST_SEED, value_name = "NUMBER")]
     seed: u64,
 }

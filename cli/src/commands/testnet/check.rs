@@ -16,27 +16,29 @@ Example:
   witan testnet check --no-write --json
   witan testnet check --rpc http://10.0.0.1:27001 --rpc http://10.0.0.2:27001 --genesis genesis.json
 
-It believes no node: seals are judged from genesis alone, and what nodes say is compared. Where it may write, it writes keys
-under check/ and list/ that it never reads again. What it did not look at, it says.
-Exit codes: 0 every promise holds that was looked at, 1 nothing could be looked at, 3 a LIVENESS failure, 4 a SAFETY failure.";
+The checks cover agreement, seals, durability, conservation of funds, strict serializability, locks and liveness.
+No node is trusted: seals are verified against genesis, and the nodes' responses are compared. Skipped checks are
+reported. Without --no-write, the command leaves test keys under check/ and list/.
 
-/// Check a running network: agreement, seals, durability, conservation, serializability, locks, liveness
+Exits 0 if every check that ran passed, 1 if none could run, 3 on a liveness violation, and 4 on a safety violation.";
+
+/// Check the safety and liveness invariants of a running network.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(super) struct Args {
-    /// How long clients append to lists and read them, to be judged for strict serializability
+    /// Duration of the list-append workload that tests strict serializability
     #[arg(long = "for", default_value = "5s", value_parser = text::duration, value_name = "TIME")]
     window: Duration,
-    /// Submit nothing: leaves out liveness and strict serializability
+    /// Submit no transactions; skips the liveness and strict serializability checks
     #[arg(long)]
     no_write: bool,
-    /// Compare blocks and seals from this height on; by default all, or as many of the newest as a check looks at
+    /// First height to compare [default: all blocks, or the most recent of a long chain]
     #[arg(long, value_name = "HEIGHT")]
     from: Option<Height>,
-    /// The genesis file that everything is judged by; by default that of the local network
+    /// Genesis file to verify against [default: the local network's]
     #[arg(long, value_name = "FILE")]
     genesis: Option<PathBuf>,
-    /// What the network acknowledged, as `witan testnet load` writes it down; by default in the local network's folder
+    /// Acknowledged transactions recorded by `testnet load` [default: the local network's]
     #[arg(long, value_name = "FILE")]
     acknowledged: Option<PathBuf>,
 }

@@ -25,19 +25,22 @@ Example:
   witan testnet fault list
   witan testnet fault heal
 
-With --for the command waits, heals, and ends with a verdict: exit code 0 if what happened is what theory expects, 3 if a
-group halted or went on against it, 4 if a chain forked that can't. Nodes that don't run count as killed.";
+Each fault first prints its expected outcome, derived from the engines and quorum sizes. Stopped nodes count as killed.
 
-/// Break the network on purpose, and see what becomes of it
+With --for, the command waits, heals the fault and reports a verdict. It exits 0 if the outcome is as expected,
+1 if the fault was too short for a verdict, 3 if a group unexpectedly halted or kept committing, and 4 on a fork that
+the fault model rules out.";
+
+/// Inject a fault and compare the outcome with the expected one.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(super) struct Args {
     #[command(subcommand)]
     what: What,
-    /// For how long, such as 20s: then it heals, and the verdict follows. Without it the fault stays until `heal`
+    /// Heal after this time, such as 20s, and report a verdict [default: last until `heal`]
     #[arg(long = "for", global = true, value_name = "TIME")]
     lasts: Option<Span>,
-    /// Tell what theory expects, and do nothing
+    /// Print the expected outcome without injecting the fault
     #[arg(long, global = true)]
     dry_run: bool,
 }
@@ -46,20 +49,20 @@ pub(super) struct Args {
 enum What {
     #[command(flatten)]
     Ask(Ask),
-    /// Let paused nodes go on
+    /// Resume paused nodes
     #[command(after_help = "Example:\n  witan testnet fault resume n3")]
     Resume {
-        /// Their names
+        /// Nodes to resume, exactly as given to `pause`
         #[arg(required = true, value_name = "NODE")]
         nodes: Vec<Who>,
     },
-    /// End a fault, or all of them, and watch until all is well
+    /// End one fault, or end all faults and wait for the network to recover
     #[command(after_help = "Example:\n  witan testnet fault heal\n  witan testnet fault heal 2")]
     Heal {
-        /// Its number, as `list` shows it; all if absent
+        /// Fault ID, as shown by `list` [default: all faults]
         id: Option<u64>,
     },
-    /// Show the faults that are staged
+    /// List the active faults
     #[command(after_help = "Example:\n  witan testnet fault list")]
     List,
 }

@@ -25,44 +25,47 @@ Example:
   witan testnet load --tps 500 --cross-shard 20% --for 60s
   witan testnet load --for 5m --report load.html
   witan testnet load --tps 2000 --clients 32 --size 1024 --json > load.json
-  witan testnet check                     what was acknowledged is still there, at every node
 
-Transactions go out when they are due, whatever became of those before, and latency counts from then. One whose node goes away goes
-to another, as the same bytes. What is acknowledged is written to acknowledged.jsonl in the network's folder, for
-`witan testnet check`, and asked for at another node after the load: exit code 1 if anything of it is lost.";
+The load is open-loop: transactions are sent on schedule without waiting for earlier ones, and latency is measured
+from the scheduled time. If a node becomes unreachable, the same signed transaction is retried on another node.
+
+Acknowledged transactions are looked up on a different node afterwards. They are also appended to
+acknowledged.jsonl in the network's directory, where `witan testnet check` reads them.
+
+Exits 1 if an acknowledged transaction is lost or could not be checked.";
 
 /// The largest transactions of a load, in bytes.
 const LARGEST: usize = 60 * 1024;
 
-/// Load a running network with so many transactions a second, and look for everything that it acknowledged
+/// Send transactions at a fixed rate and verify that no acknowledged one is lost.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(super) struct Args {
-    /// Transactions a second
+    /// Transactions per second
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u64).range(1..=MAX_RATE))]
     tps: u64,
-    /// Connections, to one node after the other
+    /// Number of client connections, assigned to nodes round-robin
     #[arg(long, default_value_t = 16, value_parser = parse_clients)]
     clients: usize,
-    /// The share of transactions that span two groups
+    /// Percentage of transactions that span two shards
     #[arg(long, default_value = "20%", value_parser = percent, value_name = "PERCENT")]
     cross_shard: u8,
-    /// Bytes of a signed transaction
+    /// Size of each signed transaction, in bytes
     #[arg(long, default_value_t = 256, value_parser = parse_size)]
     size: usize,
-    /// For how long
+    /// Duration of the load
     #[arg(long = "for", default_value = "60s", value_parser = text::duration, value_name = "TIME")]
     window: Duration,
-    /// Where the load comes from; drawn if absent. The same seed makes the same transactions, and a network takes each once
+    /// Seed for the transactions; a network executes each only once [default: random]
     #[arg(long)]
     seed: Option<u64>,
-    /// Write an HTML page with plots to this file; it asks nothing of any network
+    /// Write a self-contained HTML report with plots to this file
     #[arg(long, value_name = "FILE")]
     report: Option<PathBuf>,
-    /// Where to write down what the network acknowledged; by default in the local network's folder
+    /// File to append acknowledged transactions to [default: in the local network's directory]
     #[arg(long, value_name = "FILE")]
     acknowledged: Option<PathBuf>,
-    /// The genesis file of nodes that are named with --rpc
+    /// Genesis file; required when --rpc names nodes outside the local network
     #[arg(long, value_name = "FILE")]
     genesis: Option<PathBuf>,
 }

@@ -17,13 +17,13 @@ const CHUNK: u64 = 1024 * 1024;
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Example:\n  witan testnet logs n0 -f")]
 pub(super) struct Args {
-    /// Which nodes; all by default
+    /// Nodes whose logs to show [default: all]
     #[arg(value_name = "NODE")]
     names: Vec<String>,
-    /// Go on as they write more; with --json one document a line
+    /// Keep printing new lines; with --json, one document per line
     #[arg(long, short)]
     follow: bool,
-    /// How many lines of each to start with
+    /// Number of recent lines to show per node
     #[arg(long, short = 'n', default_value_t = 50)]
     lines: usize,
 }

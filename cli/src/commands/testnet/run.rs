@@ -19,21 +19,22 @@ const EXAMPLE: &str = "\
 Example:
   witan testnet run testnet/scenarios/partition-pbft.toml
   witan testnet run testnet/scenarios/twin-raft.toml --keep
-  witan sim run testnet/scenarios/twin-raft.toml         the same in virtual time
+  witan sim run testnet/scenarios/twin-raft.toml    Run the same scenario in the simulator
 
-Exit codes: 0 the verdict is PASS, 1 it is FAIL, 3 a LIVENESS failure, 4 a SAFETY failure that theory rules out.";
+Exits 0 if the verdict is PASS, 1 if it is FAIL, 3 on a liveness violation, and 4 on a safety violation that the
+fault model rules out.";
 
-/// Play a scenario on a network of its own: nodes, load, faults and checks, with a verdict
+/// Run a scenario file on a temporary network and report a verdict.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(super) struct Args {
-    /// The scenario's file
+    /// Scenario file (TOML) that describes the nodes, load, faults and expectations
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// Where keys and load come from [default: what the scenario says]
+    /// Seed for keys and load [default: the scenario's seed]
     #[arg(long, value_name = "NUMBER")]
     seed: Option<u64>,
-    /// Leave the network running, to look at it
+    /// Leave the network running afterwards, for inspection
     #[arg(long)]
     keep: bool,
 }

@@ -19,57 +19,62 @@ const READY_TIMEOUT: Duration = Duration::from_secs(60);
 
 const EXAMPLE: &str = "\
 Example:
-  witan testnet up                       four validators, until Ctrl-C
+  witan testnet up                     Run four validators until Ctrl-C
+  witan testnet up --reset --seed 1    Start over, with the same keys every time
   witan testnet up -n 7 --name seven --port-base 0 -d
   witan testnet up -e raft --permissioned
   witan testnet up -s 4 --group-engines 2=pbft
   witan testnet up -n 8 -s 2 --group-nodes 1=n0+n1+n2+n3,2=n4+n5+n6+n7
   witan testnet up --link delay=40ms,jitter=5ms,loss=1%
-  witan testnet up --reset --seed 1      the same keys and chain every time";
 
-/// Make a network, or resume it, and start every node.
+Node i uses three ports (P2P, RPC, metrics), starting at --port-base + 10 * i. An existing network keeps its ports;
+--port-base moves it only if they are taken, for example by the network that it was copied from.
+
+A permissioned genesis lists the validators and a few spare followers for `witan testnet add`.
+
+--link accepts delay, jitter, loss, duplicate, reorder and bandwidth: see `witan testnet fault link --help`.";
+
+/// Create or resume a network and start all its nodes.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(super) struct Args {
-    /// How many validators [default: 4]
+    /// Number of validators [default: 4]
     #[arg(long, short = 'n', value_name = "COUNT")]
     nodes: Option<usize>,
-    /// The consensus engine: hotstuff, pbft or raft [default: hotstuff]
+    /// Consensus engine: hotstuff, pbft or raft [default: hotstuff]
     #[arg(long, short)]
     engine: Option<EngineKind>,
-    /// How many groups share the keys, each with a chain of its own [default: 1]
+    /// Number of shards, each a consensus group with its own chain [default: 1]
     #[arg(long, short, value_name = "COUNT")]
     shards: Option<u32>,
-    /// The engines of single groups, by number or `root`, such as root=pbft,2=hotstuff
+    /// Engines of individual groups, such as root=pbft,2=hotstuff
     #[arg(long, value_name = "GROUP=ENGINE,..", value_delimiter = ',', value_parser = group_engine)]
     group_engines: Vec<(GroupId, EngineKind)>,
-    /// The members of single groups, such as 1=n0+n1+n2+n3,2=n4+n5+n6+n7; all validators are members of any other
+    /// Members of individual groups, such as 1=n0+n1+n2+n3 [default: all validators]
     #[arg(long, value_name = "GROUP=NODE+..,..", value_delimiter = ',', value_parser = group_nodes)]
     group_nodes: Vec<(GroupId, Vec<u16>)>,
-    /// Let only nodes that genesis lists connect: the validators, and a few that `witan testnet add` makes. raft, whose
-    /// members trust each other not to lie, needs it
+    /// Admit only nodes listed in genesis; required for raft, which is not BFT
     #[arg(long)]
     permissioned: bool,
-    /// The least time between blocks, such as 200ms [default: 0]
+    /// Minimum time between blocks, such as 200ms [default: 0]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     block_time: Option<Duration>,
-    /// How many development accounts [default: 10]
+    /// Number of funded development accounts [default: 10]
     #[arg(long, value_name = "COUNT")]
     accounts: Option<usize>,
-    /// Make all keys from this number: the same chain every time. Anyone can make them too
+    /// Derive all keys from this seed: reproducible, but not secret
     #[arg(long, value_name = "NUMBER")]
     seed: Option<u64>,
-    /// The first port; node i has three from here plus 10 i. 0 takes free ones, and keeps them. An existing network moves
-    /// only if its ports are taken, as those of a copy are by the original [default: 27000]
+    /// First port, or 0 to pick free ports [default: 27000]
     #[arg(long, value_name = "PORT")]
     port_base: Option<u16>,
-    /// Make the lines between all nodes bad once they run, such as delay=40ms,jitter=5ms,loss=1%
-    #[arg(long, value_name = "WHAT=..,..")]
+    /// Degrade all links between nodes, such as delay=40ms,jitter=5ms,loss=1%
+    #[arg(long, value_name = "NAME=VALUE,..")]
     link: Option<Line>,
-    /// Return once every node has committed a block, and leave them running
+    /// Return once every node has committed a block, and leave the nodes running
     #[arg(long, short)]
     detach: bool,
-    /// Remove an existing network of this name first: keys, data, everything
+    /// First delete any existing network of this name, including its keys and data
     #[arg(long)]
     reset: bool,
 }

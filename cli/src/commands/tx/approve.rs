@@ -12,13 +12,13 @@ use witan_types::{Account, Change, ChangeKind, Operators};
 #[derive(clap::Args, Debug)]
 #[group(required = true, multiple = true)]
 pub(super) struct Wanted {
-    /// A parameter's new value, such as idleIntervalMs=2000; may come more than once. All others stay as they are
+    /// New value of a parameter, such as idleIntervalMs=2000; repeatable
     #[arg(long, value_name = "NAME=VALUE", num_args = 1.., conflicts_with = "operators")]
     set: Vec<String>,
-    /// The operators from then on
+    /// New set of operators, replacing the current one
     #[arg(long, value_name = "ACCOUNT,...", value_delimiter = ',', requires = "threshold")]
     operators: Vec<Account>,
-    /// How many of them have to agree
+    /// Number of the new operators that must approve later changes
     #[arg(long, value_name = "N", requires = "operators")]
     threshold: Option<u16>,
 }

@@ -16,13 +16,13 @@ const PAGE: usize = 500;
 /// Which transactions to list.
 #[derive(clap::Args, Debug)]
 pub(super) struct Listing {
-    /// Those that this account signed or that pay it; an address, or the index of a development account
+    /// List only transactions signed by or paying this account: an address, index or key file
     #[arg(long, value_name = "ACCOUNT")]
     account: Option<String>,
-    /// Those that this group decided; all groups if absent
+    /// List only transactions decided by this group [default: all groups]
     #[arg(long)]
     group: Option<u32>,
-    /// At most this many
+    /// Maximum number of transactions to list
     #[arg(long, default_value_t = 20)]
     limit: usize,
 }

@@ -4,96 +4,110 @@ use witan_testnet::faults::{DiskTrouble, Fault, Line, Span, Who, percent};
 use witan_testnet::sim::Attack;
 use witan_types::GroupId;
 
+const BYZANTINE_EXAMPLE: &str = "\
+Example:
+  witan testnet fault byzantine n1 equivocate --for 20s
+
+Behaviours:
+  mute          Send no messages
+  equivocate    Send conflicting proposals and votes to different nodes
+  delay         Hold messages back, often beyond a timeout
+  withhold      Send proposals to only some nodes
+  replay        Resend old messages
+  corrupt       Alter the bytes of outgoing messages
+  mislead-sync  Give false status and data to nodes that are catching up
+  false-shares  Sign wrong execution results";
+
 /// What to break.
 #[derive(clap::Subcommand, Debug, Clone)]
 pub(super) enum Ask {
-    /// Kill nodes: no chance to tidy up; they start again when it ends
+    /// Kill nodes with SIGKILL; they restart when the fault ends
     #[command(
         after_help = "Example:\n  witan testnet fault kill n3 --for 20s\n  witan testnet fault kill leader --for 20s"
     )]
     Kill {
-        /// Their names; `leader` is whoever leads group 1 now, `leader:2` group 2
+        /// Nodes to kill; `leader` is the current leader of group 1, `leader:2` that of group 2
         #[arg(required = true, value_name = "NODE")]
         nodes: Vec<Who>,
     },
-    /// Make nodes stand still
+    /// Freeze nodes without killing them
     #[command(after_help = "Example:\n  witan testnet fault pause n1 --for 10s")]
     Pause {
-        /// Their names
+        /// Nodes to pause
         #[arg(required = true, value_name = "NODE")]
         nodes: Vec<Who>,
     },
-    /// Let nothing pass between sides
+    /// Partition the network into sides that cannot reach each other
     #[command(
         after_help = "Example:\n  witan testnet fault partition n0,n1 n2,n3 --for 20s\n  witan testnet fault partition n0 n1,n2,n3 --one-way"
     )]
     Partition {
-        /// The sides, each a list of nodes; whoever is on none still reaches all
+        /// Two or more comma-separated lists of nodes; unlisted nodes still reach every side
         #[arg(required = true, num_args = 2.., value_name = "NODE,..")]
         sides: Vec<Side>,
-        /// Lose only what the first side says; it still hears the others
+        /// Drop only messages sent by the first side; it still receives from the others
         #[arg(long)]
         one_way: bool,
     },
-    /// Let nothing pass between nodes and anybody
+    /// Cut nodes off from all other nodes
     #[command(after_help = "Example:\n  witan testnet fault isolate n3 --for 20s")]
     Isolate {
-        /// Their names
+        /// Nodes to isolate
         #[arg(required = true, value_name = "NODE")]
         nodes: Vec<Who>,
     },
-    /// Make lines between nodes bad
+    /// Degrade links between nodes: delay, loss, duplication, reordering, bandwidth
     #[command(
         after_help = "Example:\n  witan testnet fault link --from n0 --to n1,n2 --delay 40ms --jitter 5ms --loss 1%\n  witan testnet fault link --from leader --delay 3s --for 30s"
     )]
     Link(LinkArgs),
-    /// Run a validator twice, with one key and one name
+    /// Run a second copy of a validator with the same key and identity
     #[command(after_help = "Example:\n  witan testnet fault twin n3 --audience n0 --for 20s")]
     Twin {
-        /// Which
+        /// Validator to duplicate
         #[arg(value_name = "NODE")]
         node: Who,
-        /// Who hears the second process alone; all others hear the first [default: the first half of the others]
+        /// Nodes that see only the copy; the rest see the original [default: first half of the others]
         #[arg(long, value_name = "NODE,..", value_delimiter = ',')]
         audience: Vec<Who>,
     },
-    /// Make a validator lie
-    #[command(after_help = "Example:\n  witan testnet fault byzantine n1 equivocate --for 20s")]
+    /// Make a validator behave in a Byzantine way
+    #[command(after_help = BYZANTINE_EXAMPLE)]
     Byzantine {
-        /// Which
+        /// Validator that misbehaves
         #[arg(value_name = "NODE")]
         node: Who,
-        /// How: mute, equivocate, delay, withhold, replay, corrupt, mislead-sync or false-shares
-        #[arg(value_name = "HOW", value_parser = lie)]
+        /// One of the behaviours listed below
+        #[arg(value_name = "BEHAVIOUR", value_parser = lie)]
         behaviour: Attack,
     },
-    /// Set wall clocks wrong
+    /// Skew the wall clocks of nodes
     #[command(
         after_help = "Example:\n  witan testnet fault clock n1 --ahead 400ms --for 20s\n  witan testnet fault clock n1 n2 --behind 2s"
     )]
     Clock {
-        /// Whose
+        /// Nodes whose clocks to skew
         #[arg(required = true, value_name = "NODE")]
         nodes: Vec<Who>,
-        /// So much ahead
+        /// Set the clocks ahead by this much
         #[arg(long, value_name = "TIME", required_unless_present = "behind", conflicts_with = "behind")]
         ahead: Option<Span>,
-        /// So much behind
+        /// Set the clocks back by this much
         #[arg(long, value_name = "TIME")]
         behind: Option<Span>,
     },
-    /// Break disks: slow, full, or failing to sync
+    /// Simulate a slow disk, a full disk or failing fsync calls
     #[command(
         after_help = "Example:\n  witan testnet fault disk n2 --slow 50ms --for 20s\n  witan testnet fault disk n2 --full --for 20s"
     )]
     Disk(DiskArgs),
-    /// Keep from one group what another one says to it: asks, votes and decisions of transactions across groups
+    /// Block two-phase commit messages (prepares, votes, decisions) from one group to another
     #[command(after_help = "Example:\n  witan testnet fault two-phase --from 1 --to 2 --for 20s")]
     TwoPhase {
-        /// The group that speaks
+        /// Sending group
         #[arg(long, value_name = "GROUP")]
         from: u32,
-        /// The group that does not hear it
+        /// Receiving group
         #[arg(long, value_name = "GROUP")]
         to: u32,
     },
@@ -114,28 +128,28 @@ impl std::str::FromStr for Side {
 /// What lines do.
 #[derive(clap::Args, Debug, Clone)]
 pub(super) struct LinkArgs {
-    /// Who sends; `leader` is followed as it changes
+    /// Sending nodes; `leader` tracks the leader as it changes
     #[arg(long, required = true, value_name = "NODE,..", value_delimiter = ',')]
     from: Vec<Who>,
-    /// Who receives [default: everyone]
+    /// Receiving nodes [default: all]
     #[arg(long, value_name = "NODE,..", value_delimiter = ',')]
     to: Vec<Who>,
-    /// Everything takes this much longer
+    /// Delay added to every message
     #[arg(long, value_name = "TIME", default_value = "0s")]
     delay: Span,
-    /// And up to this much more
+    /// Maximum random delay added on top of --delay
     #[arg(long, value_name = "TIME", default_value = "0s")]
     jitter: Span,
-    /// So many are lost, such as 1%
+    /// Percentage of messages to drop, such as 1%
     #[arg(long, value_name = "PERCENT", default_value = "0", value_parser = percent)]
     loss: u8,
-    /// So many arrive twice
+    /// Percentage of messages to deliver twice
     #[arg(long, value_name = "PERCENT", default_value = "0", value_parser = percent)]
     duplicate: u8,
-    /// So many are overtaken by what is sent after them
+    /// Percentage of messages to deliver out of order
     #[arg(long, value_name = "PERCENT", default_value = "0", value_parser = percent)]
     reorder: u8,
-    /// At most so many kilobytes a second pass from one node to another; 0 is no limit
+    /// Bandwidth limit per link, in kilobytes per second; 0 is unlimited
     #[arg(long, value_name = "KB", default_value_t = 0)]
     bandwidth: u32,
 }
@@ -143,7 +157,7 @@ pub(super) struct LinkArgs {
 /// What is wrong with disks.
 #[derive(clap::Args, Debug, Clone)]
 pub(super) struct DiskArgs {
-    /// Whose
+    /// Nodes whose disks are affected
     #[arg(required = true, value_name = "NODE")]
     nodes: Vec<Who>,
     #[command(flatten)]
@@ -153,13 +167,13 @@ pub(super) struct DiskArgs {
 #[derive(clap::Args, Debug, Clone)]
 #[group(required = true, multiple = false)]
 struct Trouble {
-    /// Each sync takes this much longer
+    /// Add this delay to every fsync
     #[arg(long, value_name = "TIME")]
     slow: Option<Span>,
-    /// There is no room: the node ends before it loses a write
+    /// Simulate a full disk; the node exits rather than lose a write
     #[arg(long)]
     full: bool,
-    /// Syncs fail: the node ends rather than say what is not durable
+    /// Make fsync fail; the node exits rather than act on data that is not durable
     #[arg(long)]
     fail_sync: bool,
 }
