@@ -97,8 +97,7 @@ impl Context {
     /// If `--rpc` stands on the command line.
     pub(crate) fn refuse_rpc(&self) -> Result<(), CliError> {
         if self.rpc_is_typed {
-            let text =
-                "this command is about a local network and its nodes: --name says which, and --rpc nothing";
+            let text = "this command works only on a local network: remove --rpc, and select the network with --name";
             return Err(CliError::Usage(text.into()));
         }
         Ok(())
@@ -162,7 +161,10 @@ impl Context {
     /// If there is neither, no node of the network runs, or several addresses are named.
     pub(crate) fn rpc_url(&self) -> Result<String, CliError> {
         if self.rpc.len() > 1 {
-            return Err(CliError::Usage("this command speaks to one node: name one with --rpc".into()));
+            return Err(CliError::Usage(
+                "this command takes one node, but --rpc or WITAN_RPC names several: pass a single --rpc URL"
+                    .into(),
+            ));
         }
         let named = self.rpcs().next();
         let network = match (self.whole_network(), named) {
@@ -180,7 +182,10 @@ impl Context {
         if let Some(named) = named.filter(|named| *named != node.rpc)
             && self.is_told.set(()).is_ok()
         {
-            self.output.note(&format!("{named}, from WITAN_RPC, does not run: asking {} instead", node.name));
+            self.output.note(&format!(
+                "the node at {named} (from WITAN_RPC) is not running: using {} instead",
+                node.name
+            ));
         }
         Ok(node.rpc.clone())
     }
@@ -188,7 +193,7 @@ impl Context {
     /// The failure of a command that needs a running node of the local network.
     pub(crate) fn none_runs(&self) -> CliError {
         CliError::failed(format!(
-            "no node of the network {:?} in {} runs: start it with `{}`, or name a node with --rpc URL",
+            "no node of the network {:?} in {} is running: start it with `{}`, or name a node with --rpc URL",
             self.name,
             self.dir.display(),
             command(&self.dir.join(&self.name), "testnet up")

@@ -59,7 +59,7 @@ fn report(output: Output, result: Result<(), CliError>) -> u8 {
     match output.unwritten() {
         None => code,
         Some(why) => {
-            output.note(&format!("error: not all of the result could be written to stdout: {why}"));
+            output.note(&format!("error: can't write the whole result to stdout: {why}"));
             code.max(1)
         }
     }

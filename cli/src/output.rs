@@ -63,7 +63,7 @@ impl Output {
         if self.json {
             match serde_json::to_string_pretty(value) {
                 Ok(document) => self.text(&document),
-                Err(error) => self.note(&format!("the result has no JSON form: {error}")),
+                Err(error) => self.note(&format!("can't encode the result as JSON: {error}")),
             }
         } else {
             self.text(&text());

@@ -245,7 +245,7 @@ async fn across(args: &Args, context: &Context) -> Result<(), CliError> {
                     };
                     bench::run_across(&plan).await.map_err(CliError::failed)
                 };
-                context.output.note(&format!("{}: {shards} groups, {share} % across", engine.label()));
+                context.output.note(&format!("{}: {shards} shards, {share}% cross-shard", engine.label()));
                 reports.push(on_a_network(args, spec, context, measured).await?);
             }
         }
@@ -264,7 +264,7 @@ fn check_dead(args: &Args, engine: EngineKind) -> Result<(), CliError> {
         return Ok(());
     }
     Err(CliError::Usage(format!(
-        "--dead {}: {} decides with {quorum} of {} validators, so at most {} may be dead",
+        "--dead {}: {} needs a quorum of {quorum} of {} validators, so at most {} may be dead",
         args.dead,
         engine.label(),
         args.nodes,
@@ -367,7 +367,7 @@ async fn start(network: &mut Network, live: usize) -> Result<Vec<BenchNode>, Cli
     let mut nodes = Vec::new();
     for name in names {
         let pid = network.pid(&name);
-        let pid = pid.ok_or_else(|| CliError::failed(format!("node {name} does not run")))?;
+        let pid = pid.ok_or_else(|| CliError::failed(format!("node {name} is not running")))?;
         nodes.push(BenchNode { rpc: network.node(&name)?.rpc.clone(), name, pid });
     }
     Ok(nodes)

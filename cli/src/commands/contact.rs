@@ -88,8 +88,8 @@ impl Contact {
         };
         let add = command(network.folder(), "testnet add");
         CliError::failed(format!(
-            "no node that runs hosts all that this is about: group {group} is at {} alone; start one of them, or with `{add}` one \
-             that follows every group",
+            "no running node hosts every group that this request needs: group {group} is hosted only by {}; \
+             start one of them, or add a follower of all groups with `{add}`",
             nodes.join(", ")
         ))
     }

@@ -164,8 +164,8 @@ async fn follow<S: Follow>(
 ) -> Result<(), CliError> {
     // Before the first line is printed, so that whoever has read one may interrupt.
     let interrupted = signal(SignalKind::interrupt());
-    let mut interrupted =
-        interrupted.map_err(|error| CliError::failed(format!("can't wait for Ctrl-C: {error}")))?;
+    let mut interrupted = interrupted
+        .map_err(|error| CliError::failed(format!("can't install the Ctrl-C handler: {error}")))?;
     let mut all =
         select_all(followings.into_iter().map(|following| Box::pin(news(following, context.output))));
     loop {
@@ -195,8 +195,9 @@ fn news<S: Follow>(following: Following<S>, output: Output) -> impl Stream<Item 
                 Ok(news) => return Ok(news.map(|news| (news, following))),
                 Err(error) if is_away(&error) => {
                     if !std::mem::replace(&mut is_lost, true) {
-                        output
-                            .note(&format!("{error}; trying until it is back, and going on where it stood"));
+                        output.note(&format!(
+                            "{error}; retrying until the node is back, then resuming from the last event"
+                        ));
                     }
                     tokio::time::sleep(PAUSE).await;
                 }

@@ -184,7 +184,8 @@ fn open_journal(
     let opened = file.and_then(|file| Journal::take(file, path.clone(), binding, args.again));
     let opened = opened.map_err(|error| CliError::failed(format!("{}: {error}", path.display())))?;
     if opened.replaced {
-        screen.say("the journal is for another network, signer, content or way of reading it: starting anew");
+        screen
+            .say("the journal belongs to a different network, signer, file content or format: starting over");
     }
     Ok(opened)
 }

@@ -97,7 +97,7 @@ fn describe(report: &Report, genesis: Option<&Genesis>, output: Output) -> Strin
         }
     }
     if report.keys.iter().any(|key| !key.encrypted) {
-        output.note("the keys stand in plain: right for a devnet only");
+        output.note("warning: the keys are stored unencrypted; use them only on a development network");
     }
     text
 }

@@ -109,7 +109,7 @@ fn show_locks(mut page: LockPage, hex: bool, context: &Context) -> Result<(), Cl
         table.row([text::show(&lock.key, hex), mode, since, lock.tx_id.to_string()]);
     }
     if !context.output.is_json() {
-        let more = if page.next_cursor.is_some() { "; there are more, see --limit" } else { "" };
+        let more = if page.next_cursor.is_some() { "; raise --limit to see more" } else { "" };
         context.output.note(&format!("{} locks{more}", page.items.len()));
     }
     let shown = if page.items.is_empty() { String::new() } else { table.to_string() };

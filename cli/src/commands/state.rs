@@ -157,7 +157,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
         What::History { key, limit } => {
             if args.at.is_some() {
-                return Err(CliError::Usage("--at: a history has all versions; state get takes it".into()));
+                return Err(CliError::Usage("`state history` lists all versions and does not take --at: to read one version, use `state get --at`".into()));
             }
             let key = text::bytes(&key, args.hex).map_err(CliError::Usage)?;
             history::show(&contact, &key, limit, args.hex, context).await
@@ -289,7 +289,7 @@ fn show_found(found: Found, hex: bool, context: &Context) -> Result<(), CliError
     let (count, more) = (page.items.len(), page.next_cursor.is_some());
     let encoding = write_readable(&mut page, hex);
     if !context.output.is_json() {
-        let more = if more { "; there are more, see --limit" } else { "" };
+        let more = if more { "; raise --limit to see more" } else { "" };
         let places: Vec<String> = at.iter().map(place).collect();
         context.output.note(&format!("{count} keys {}{more}", places.join(", ")));
     }

@@ -169,7 +169,9 @@ async fn add(wanted: Option<&str>, context: &Context) -> Result<(), CliError> {
     let mut network = context.network()?;
     let next = format!("n{}", network.node_names().len());
     if let Some(wanted) = wanted.filter(|wanted| *wanted != next) {
-        return Err(CliError::Usage(format!("{wanted:?} can't be added: the next node is {next}")));
+        return Err(CliError::Usage(format!(
+            "can't add {wanted:?}: nodes are numbered in order, and the next node is {next}"
+        )));
     }
     let name = network.add_follower()?;
     network.start(&name)?;

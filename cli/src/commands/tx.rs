@@ -231,7 +231,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let expires = args.options.expires;
     if expires > lifetime {
         return Err(CliError::Usage(format!(
-            "--expires {expires:?}: this network allows {lifetime:?} at most"
+            "--expires {expires:?} is too long: this network allows {lifetime:?} at most"
         )));
     }
     let expires_ms = u64::try_from(expires.as_millis()).unwrap_or(u64::MAX);
@@ -254,7 +254,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if signed.size() > MAX_TRANSACTION_BYTES {
         let size = signed.size();
         return Err(CliError::failed(format!(
-            "the transaction has {size} bytes, above {MAX_TRANSACTION_BYTES}"
+            "the transaction is too large: {size} bytes, and the limit is {MAX_TRANSACTION_BYTES}"
         )));
     }
     if args.options.dry_run {
@@ -281,7 +281,7 @@ async fn watch(
         (None, Some(account)) => {
             follow::account(find_account(account, "--account ", context)?, hex, context).await
         }
-        (None, None) => Err(CliError::Usage("name a transaction, or an account by --account".into())),
+        (None, None) => Err(CliError::Usage("nothing to watch: pass a transaction ID or --account".into())),
     }
 }
 

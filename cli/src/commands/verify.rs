@@ -100,8 +100,8 @@ fn start(args: &Args, context: &Context) -> Result<Verifier, CliError> {
 fn local_genesis(context: &Context) -> Result<PathBuf, CliError> {
     match context.network() {
         Err(CliError::Local(LocalError::Missing { name, dir })) => Err(CliError::Usage(format!(
-            "a proof is judged by its network's genesis: name that file with --genesis FILE. There is no local network {name:?} in {} to \
-             take it from",
+            "no genesis to verify against: there is no local network {name:?} in {}; \
+             pass the network's genesis with --genesis FILE",
             dir.display()
         ))),
         network => Ok(network?.genesis_path()),

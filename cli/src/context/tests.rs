@@ -74,7 +74,7 @@ fn without_a_running_node_the_next_step_is_told() {
     let rpc = network.node("n0").unwrap().rpc.as_str();
     for named in [None, Some(rpc)] {
         let error = context(folder.path(), named, false).rpc_url().unwrap_err().to_string();
-        let up = format!("runs: start it with `witan testnet up --dir {}`", folder.path().display());
+        let up = format!("is running: start it with `witan testnet up --dir {}`", folder.path().display());
         assert!(error.contains(&up), "{error}");
     }
 }

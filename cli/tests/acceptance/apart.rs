@@ -75,7 +75,10 @@ async fn a_watch_and_a_list_cover_the_groups_of_all_nodes(testnet: &mut Testnet)
     assert_eq!(groups, [1, 2].into(), "{listed}");
     let rpc = &testnet.network.node("n0").unwrap().rpc;
     let of_one = testnet.run(&[&list[..], &["--rpc", rpc]].concat()).await;
-    assert!(of_one.stderr.contains("without what group 2 decided, which n2, n3 host"), "{of_one:?}");
+    assert!(
+        of_one.stderr.contains("omits group 2, which this node does not host; it is hosted by n2, n3"),
+        "{of_one:?}"
+    );
 }
 
 async fn a_scan_goes_on_at_nodes_that_host_the_next_group(testnet: &mut Testnet) {

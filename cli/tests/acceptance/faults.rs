@@ -121,7 +121,7 @@ async fn a_node_that_is_started_again_stays_as_isolated_as_it_was(testnet: &mut 
     for command in ["restart", "start"] {
         let said = testnet.run(&["testnet", command, "n3"]).await;
         // It runs when it is to be started, and has its part.
-        let is_told = said.stderr.contains("goes on: ");
+        let is_told = said.stderr.contains("is still active: ");
         assert_eq!((said.code, is_told), (Some(0), command == "restart"), "{said:?}");
         assert_eq!(effects(testnet).await, before, "after {command}");
     }

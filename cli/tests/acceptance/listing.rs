@@ -125,7 +125,7 @@ async fn both_sides_list_a_transfer_between_groups(testnet: &mut Testnet) {
     let said = testnet.run(&["tx", "list", "--from", &payer.to_string(), "--limit", "1"]).await;
     assert_eq!(said.code, Some(0), "{said:?}");
     assert!(said.stdout.contains(&poor.id().to_string()) && said.stdout.contains("signer"), "{said:?}");
-    assert!(said.stderr.contains("there are more, see --limit"), "{said:?}");
+    assert!(said.stderr.contains("raise --limit to see more"), "{said:?}");
     let both = testnet.run(&["tx", "list", "--from", "1", "--account", "1"]).await;
     assert_eq!(both.code, Some(2), "{both:?}");
     let nobody = testnet.run(&["chain", "evidence"]).await;

@@ -25,7 +25,7 @@ async fn a_shell_whose_node_has_stopped_is_served_by_another(testnet: &mut Testn
     {
         let said = in_shell(arguments).await;
         assert_eq!(said.code, Some(0), "{said:?}");
-        assert!(said.stderr.contains("does not run: asking n1 instead"), "{said:?}");
+        assert!(said.stderr.contains("is not running: using n1 instead"), "{said:?}");
     }
     let explained = in_shell(&["explain"]).await;
     assert!(explained.code == Some(0) && explained.stdout.contains("n0"), "{explained:?}");

@@ -23,7 +23,10 @@ const SERVE: &str = "--serve-no-op";
 /// # Errors
 /// If a server does not start, or does not answer as it should.
 pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> {
-    let engine = *args.engines().first().ok_or_else(|| CliError::Usage("--engine: none".into()))?;
+    let engine = *args
+        .engines()
+        .first()
+        .ok_or_else(|| CliError::Usage("--engine needs at least one engine".into()))?;
     let measured = async |network: &mut Network| {
         let nodes = start(network, args.nodes).await?;
         let plain = PlainServer::start()?;
@@ -44,7 +47,7 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
 
 pub(super) fn address_of(node: Option<&BenchNode>) -> Result<SocketAddr, CliError> {
     let rpc = node.map(|node| node.rpc.trim_start_matches("http://")).unwrap_or_default();
-    rpc.parse().map_err(|error| CliError::failed(format!("no address of a node: {rpc:?}: {error}")))
+    rpc.parse().map_err(|error| CliError::failed(format!("invalid node address {rpc:?}: {error}")))
 }
 
 /// Is the plain server, until killed.
@@ -83,7 +86,7 @@ impl PlainServer {
             (Some(Ok(_)), Ok(address)) => Ok(PlainServer { child, address }),
             _ => {
                 drop(child.kill());
-                Err(CliError::failed("the plain server did not start"))
+                Err(CliError::failed("the no-op baseline server did not start"))
             }
         }
     }

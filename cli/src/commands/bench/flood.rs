@@ -23,7 +23,10 @@ const LIMIT_PER_S: u32 = 200;
 /// # Errors
 /// If it does not start, or a node does not answer.
 pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> {
-    let engine = *args.engines().first().ok_or_else(|| CliError::Usage("--engine: none".into()))?;
+    let engine = *args
+        .engines()
+        .first()
+        .ok_or_else(|| CliError::Usage("--engine needs at least one engine".into()))?;
     let measured = async |network: &mut Network| {
         network.set_environment("WITAN_RPC__LIMIT_LOOPBACK", "true");
         network.set_environment("WITAN_RPC__REQUESTS_PER_SECOND", &LIMIT_PER_S.to_string());

@@ -27,7 +27,7 @@ impl FromStr for Rate {
         match number.parse() {
             Ok(value) if (1..=most).contains(&value) => Ok(rate(value)),
             _ => Err(format!(
-                "{text:?}: expected 1 to {MAX_RATE} transactions a second, or 1% to 100% of the full load"
+                "{text:?}: expected 1 to {MAX_RATE} transactions per second, or 1% to 100% of peak throughput"
             )),
         }
     }

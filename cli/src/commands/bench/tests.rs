@@ -37,7 +37,7 @@ fn no_engine_is_measured_with_more_dead_than_it_can_do_without() {
         assert_eq!(check(&["-n", "4", "--dead", "1"], engine), Ok(()));
         assert_eq!(check(&["-n", "1"], engine), Ok(()), "none dead");
         let why = check(&["-n", "4", "--dead", "2"], engine).unwrap_err();
-        assert!(why.contains("decides with 3 of 4 validators, so at most 1 may be dead"), "{why}");
+        assert!(why.contains("needs a quorum of 3 of 4 validators, so at most 1 may be dead"), "{why}");
     }
     assert_eq!(
         check(&["-n", "5", "--dead", "2"], EngineKind::Raft),
@@ -60,7 +60,7 @@ fn rates_are_numbers_or_shares_of_the_full_load() {
     assert_eq!("50%".parse(), Ok(Rate::Share(50)));
     for wrong in ["0", "0%", "101%", "100001", "x", "", "%", "-1"] {
         let why = wrong.parse::<Rate>().unwrap_err();
-        assert!(why.contains("1 to 100000 transactions a second, or 1% to 100%"), "{why}");
+        assert!(why.contains("1 to 100000 transactions per second, or 1% to 100%"), "{why}");
     }
 }
 

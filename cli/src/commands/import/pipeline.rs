@@ -351,7 +351,7 @@ impl<'a, F: FnMut() -> io::Result<Option<Line>>> Import<'a, F> {
         let since = *self.silent_since_ms.get_or_insert(now_ms);
         if now_ms.saturating_sub(since) >= PATIENCE_MS {
             return Err(format!(
-                "no node answered for {} s ({why}); run the same command again to go on from here",
+                "no node answered for {} s ({why}); run the same command again to resume",
                 PATIENCE_MS / 1000
             ));
         }

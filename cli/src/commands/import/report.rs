@@ -128,7 +128,7 @@ impl Listener for Screen {
 
     fn trouble(&mut self, what: &str) {
         if self.trouble.as_deref() != Some(what) {
-            self.say(&format!("no answer, trying again: {what}"));
+            self.say(&format!("no response, retrying: {what}"));
             self.trouble = Some(what.to_owned());
         }
     }

@@ -30,7 +30,7 @@ pub(super) async fn show(
         table.row([item.height.to_string(), item.time_ms.to_string(), shorten(&value)]);
     }
     if !context.output.is_json() {
-        let more = if page.next_cursor.is_some() { "; there are more, see --limit" } else { "" };
+        let more = if page.next_cursor.is_some() { "; raise --limit to see more" } else { "" };
         context.output.note(&format!("{} versions {}{more}", page.items.len(), place(&page.at)));
     }
     let shown = if page.items.is_empty() { String::new() } else { table.to_string() };

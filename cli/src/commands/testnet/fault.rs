@@ -84,7 +84,7 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             match stage.staged().iter().find(paused).map(|staged| staged.id) {
                 Some(id) => end(&mut stage, id, context).await,
                 None => Err(CliError::failed(format!(
-                    "no pause of exactly these nodes is staged: see `{}`",
+                    "no active pause matches exactly these nodes: see `{}`",
                     command(stage.network().folder(), "testnet fault list")
                 ))),
             }
@@ -102,7 +102,7 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
                 let heal = command(stage.network().folder(), "testnet fault heal");
                 let nodes = others.join(", ");
                 context.output.note(&format!(
-                    "{nodes}: faults staged over JSON-RPC, as by the explorer; `{heal}` ends them"
+                    "{nodes}: faults were injected over JSON-RPC, for example from the explorer; `{heal}` ends them"
                 ));
             }
             Ok(())
@@ -142,7 +142,7 @@ async fn break_it(
         if let Some(id) = stage.staged().iter().find(is_own).map(|staged| staged.id) {
             stage.end(id).await.map_err(failed)?;
         }
-        return Err(CliError::failed("interrupted: the fault is healed, and there is no verdict"));
+        return Err(CliError::failed("interrupted: the fault was healed without a verdict"));
     }
     let id = stage.begin(fault, None).await.map_err(failed)?;
     let staged = stage.staged().iter().find(|staged| staged.id == id);
@@ -165,7 +165,7 @@ pub(super) async fn rejoin(network: &Network, names: &[String], context: &Contex
     stage.forget_returned().map_err(failed)?;
     for Staged { id, now, .. } in stage.stage_again(names).await.map_err(failed)? {
         let heal = command(network.folder(), &format!("testnet fault heal {id}"));
-        context.output.note(&format!("fault {id} goes on: {now}; `{heal}` ends it"));
+        context.output.note(&format!("fault {id} is still active: {now}; `{heal}` ends it"));
     }
     Ok(())
 }

@@ -104,7 +104,7 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     }
     let output = context.output;
     output.note(&format!(
-        "{} tx/s for {:.0} s to {}, {} % of them across groups, seed {}",
+        "{} tx/s for {:.0} s to {}, {}% cross-shard, seed {}",
         plan.per_second,
         plan.window.as_secs_f64(),
         whole.nodes.iter().map(|node| node.name.as_str()).collect::<Vec<_>>().join(" "),
@@ -172,7 +172,7 @@ async fn load(
     let mut show = |progress: &Progress| screen.show(progress);
     tokio::select! {
         driven = drive_with_roots(plan, roots, genesis, &mut show) => driven.map_err(CliError::failed),
-        _ = tokio::signal::ctrl_c() => Err(CliError::failed("interrupted: nothing of this load was written down")),
+        _ = tokio::signal::ctrl_c() => Err(CliError::failed("interrupted: no results or acknowledged transactions were recorded")),
     }
 }
 
@@ -267,7 +267,7 @@ impl Screen {
         if let Some((verified, of)) = progress.verified {
             self.bar.set_length(of.max(1));
             self.bar.set_position(verified);
-            self.bar.set_message(format!("looking for {of} acknowledged transactions again  lost {lost}"));
+            self.bar.set_message(format!("verifying {of} acknowledged transactions  lost {lost}"));
             return;
         }
         self.bar.set_position(progress.elapsed.as_secs());

@@ -64,9 +64,7 @@ pub(super) fn find(context: &Context, genesis: Option<&Path>) -> Result<Whole, C
         context.network()?;
     }
     let genesis = genesis.ok_or_else(|| {
-        CliError::Usage(
-            "nodes that are named with --rpc are judged by their genesis: name it with --genesis FILE".into(),
-        )
+        CliError::Usage("the nodes given with --rpc need a genesis file: pass it with --genesis FILE".into())
     })?;
     let name =
         |url: &str| redact_url(url).trim_start_matches("http://").trim_start_matches("https://").to_owned();

@@ -57,7 +57,7 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     network.refresh()?;
     if args.keep {
         let status = command(network.folder(), "testnet status");
-        context.output.note(&format!("the network {name:?} keeps running: `{status}`"));
+        context.output.note(&format!("the network {name:?} is still running: inspect it with `{status}`"));
     } else {
         network.remove().await?;
     }

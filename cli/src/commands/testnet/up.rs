@@ -92,7 +92,7 @@ pub(in crate::commands) fn group_engine(text: &str) -> Result<(GroupId, EngineKi
     let (group, engine) = text.split_once('=').ok_or("expected a group and its engine, such as 1=pbft")?;
     let group = match group {
         "root" => Ok(0),
-        number => number.parse().map_err(|_| format!("{number:?} is no group: expected root or a number")),
+        number => number.parse().map_err(|_| format!("invalid group {number:?}: expected root or a number")),
     };
     Ok((GroupId(group?), engine.parse().map_err(|error: UnknownEngine| error.to_string())?))
 }
@@ -101,15 +101,15 @@ pub(in crate::commands) fn group_engine(text: &str) -> Result<(GroupId, EngineKi
 pub(in crate::commands) fn group_nodes(text: &str) -> Result<(GroupId, Vec<u16>), String> {
     let expected = "expected a group and its nodes, such as 1=n0+n1+n2+n3";
     let (group, nodes) = text.split_once('=').ok_or(expected)?;
-    let group = group.parse().map_err(|_| format!("{group:?} is no group: expected its number"))?;
+    let group = group.parse().map_err(|_| format!("invalid group {group:?}: expected a number"))?;
     let place = |name: &str| {
         let place = name.strip_prefix('n').and_then(|number| number.parse().ok());
-        place.ok_or_else(|| format!("{name:?} is no node: {expected}"))
+        place.ok_or_else(|| format!("invalid node {name:?}: {expected}"))
     };
     let mut places = nodes.split('+').map(place).collect::<Result<Vec<u16>, String>>()?;
     places.sort_unstable();
     match places.iter().zip(places.iter().skip(1)).find(|(one, next)| one == next) {
-        Some((twice, _)) => Err(format!("n{twice} is named twice in group {group}")),
+        Some((twice, _)) => Err(format!("n{twice} is listed twice in group {group}")),
         None => Ok((GroupId(group), places)),
     }
 }
@@ -175,15 +175,15 @@ impl Args {
         let groups = if shards == 1 { String::new() } else { format!(" in {shards} groups") };
         let members = if wrong_members { self.members(description) } else { String::new() };
         (wrong_size || wrong_engine || wrong_shards || wrong_members)
-            .then(|| format!("{validators} validators under {engine}{groups}{members}"))
+            .then(|| format!("{validators} validators running {engine}{groups}{members}"))
     }
 
     /// Who is in the groups whose members are given, as the existing network has them.
     fn members(&self, description: &Description) -> String {
         let told = |(group, _): &(GroupId, Vec<u16>)| {
             let entry = description.groups.iter().find(|entry| entry.id == group.0);
-            let Some(entry) = entry else { return format!(", without a group {group}") };
-            format!(", group {group} being {}", entry.validators.join("+"))
+            let Some(entry) = entry else { return format!(", and has no group {group}") };
+            format!(", and group {group} consists of {}", entry.validators.join("+"))
         };
         self.group_nodes.iter().map(told).collect()
     }
@@ -195,7 +195,10 @@ impl Args {
         let is_unknown = |place: &&u16| usize::from(**place) >= count;
         let mut unknown = self.group_nodes.iter().filter_map(|(group, places)| {
             let place = places.iter().find(is_unknown)?;
-            Some(format!("group {group} has n{place}: the validators are n0 to n{}", count.saturating_sub(1)))
+            Some(format!(
+                "group {group} lists n{place}, but the validators are n0 to n{}",
+                count.saturating_sub(1)
+            ))
         });
         unknown.next()
     }
@@ -235,7 +238,7 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         () = live::line(&network, context) => {}
         () = &mut interrupted => {}
     }
-    context.output.note("\nstopping every node");
+    context.output.note("\nstopping all nodes");
     stage::forget(&network)?;
     Ok(network.down().await?)
 }
@@ -264,20 +267,21 @@ async fn prepare(args: &Args, context: &Context) -> Result<Network, CliError> {
     if let Some(existing) = args.contradictions(&network) {
         let name = &spec.name;
         return Err(CliError::failed(format!(
-            "network {name:?} exists with {existing}: make it anew with --reset, or another one with --name"
+            "network {name:?} already exists with {existing}: replace it with --reset, or create another with --name"
         )));
     }
     let mut ignored = args.for_new_networks();
     if let Some(base) = args.port_base
         && network.move_off_taken_ports(base)?
     {
-        context.output.note("another program holds ports of this network, so it moves to new ones");
+        context.output.note("this network's ports are in use by another program: moving it to new ports");
         ignored.retain(|option| *option != "--port-base");
     }
     if !ignored.is_empty() {
-        context
-            .output
-            .note(&format!("resuming an existing network, so {} changes nothing", ignored.join(", ")));
+        context.output.note(&format!(
+            "resuming the existing network and ignoring {}; use --reset to recreate it",
+            ignored.join(", ")
+        ));
     }
     Ok(network)
 }
@@ -336,9 +340,9 @@ mod tests {
             (args.contradictions(&network).unwrap_or_default(), args.unknown_member(network.description()))
         };
         let (exists, unknown) = told("up --group-nodes 1=n0+n1");
-        assert!(exists.ends_with("group 1 being n0+n1+n2+n3") && unknown.is_none(), "{exists}");
+        assert!(exists.ends_with("group 1 consists of n0+n1+n2+n3") && unknown.is_none(), "{exists}");
         let unknown = told("up --group-nodes 1=n0+n9").1.unwrap();
-        assert!(unknown.contains("group 1 has n9: the validators are n0 to n3"), "{unknown}");
+        assert!(unknown.contains("group 1 lists n9, but the validators are n0 to n3"), "{unknown}");
         for other in ["up -n 5", "up -s 3", "up -e hotstuff", "up -e pbft", "up --group-engines root=pbft"] {
             assert!(contradicts(&network, other), "{other}");
         }
@@ -347,9 +351,12 @@ mod tests {
     #[test]
     fn members_are_named_by_their_nodes_in_any_order_and_once() {
         assert_eq!(group_nodes("2=n4+n10+n5"), Ok((GroupId(2), vec![4, 5, 10])));
-        for (wrong, why) in
-            [("1", "such as"), ("root=n0", "no group"), ("1=n0+x", "no node"), ("1=", "no node")]
-        {
+        for (wrong, why) in [
+            ("1", "such as"),
+            ("root=n0", "invalid group"),
+            ("1=n0+x", "invalid node"),
+            ("1=", "invalid node"),
+        ] {
             assert!(group_nodes(wrong).unwrap_err().contains(why), "{wrong}");
         }
         assert!(group_nodes("1=n2+n2").unwrap_err().contains("twice"));

@@ -62,17 +62,17 @@ impl Wanted {
 /// Parameters with some values set, such as `idleIntervalMs=2000`.
 fn with(now: &Parameters, set: &[String]) -> Result<Parameters, String> {
     let Ok(Value::Object(mut values)) = serde_json::to_value(now) else {
-        return Err("the node's parameters can't be written as JSON".into());
+        return Err("can't encode the node's parameters as JSON".into());
     };
     for assignment in set {
         let (name, value) = assignment
             .split_once('=')
             .ok_or_else(|| format!("--set {assignment}: expected NAME=VALUE, such as idleIntervalMs=2000"))?;
         let value: u64 =
-            value.parse().map_err(|_| format!("--set {assignment}: {value:?} is no whole number"))?;
+            value.parse().map_err(|_| format!("--set {assignment}: {value:?} is not a whole number"))?;
         let names = names(&values);
         let held = values.get_mut(name).ok_or_else(|| {
-            format!("--set {assignment}: there is no parameter {name:?}; there are {names}")
+            format!("--set {assignment}: unknown parameter {name:?}; expected one of {names}")
         })?;
         *held = value.into();
     }

@@ -46,15 +46,16 @@ fn condition_on(subject: &str, condition: &str, hex: bool) -> Option<Result<Chec
 }
 
 fn balance(subject: &str, amount: &str) -> Result<Check, String> {
-    let address =
-        subject.strip_prefix('@').ok_or("a balance is an account's: write @witan1...=balance:NUMBER")?;
+    let address = subject
+        .strip_prefix('@')
+        .ok_or("a balance check needs an account: write @witan1...=balance:NUMBER")?;
     let account: Account = address.parse().map_err(|error| format!("{error}"))?;
     Ok(Check::Balance { account, at_least: number(amount)? })
 }
 
 fn number(text: &str) -> Result<u128, String> {
     let digits = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    text.parse().ok().filter(|_| digits).ok_or_else(|| format!("{text:?} is no whole number below 2^128"))
+    text.parse().ok().filter(|_| digits).ok_or_else(|| format!("{text:?} is not a whole number below 2^128"))
 }
 
 #[cfg(test)]

@@ -31,7 +31,9 @@ impl Listing {
     /// Lists and prints. `from` is whose key `--from` names, which says the same as an account.
     pub(super) async fn show(&self, from: Option<&str>, context: &Context) -> Result<(), CliError> {
         if self.account.is_some() && from.is_some() {
-            return Err(CliError::Usage("--account or --from, which both name the account".into()));
+            return Err(CliError::Usage(
+                "--account and --from both select the account: pass only one".into(),
+            ));
         }
         let named =
             self.account.as_deref().map(|name| (name, "--account ")).or(from.map(|name| (name, "--from ")));
@@ -40,13 +42,13 @@ impl Listing {
         for (group, nodes) in missing {
             let nodes = nodes.join(", ");
             context.output.note(&format!(
-                "without what group {group} decided, which {nodes} host and this node does not"
+                "the list omits group {group}, which this node does not host; it is hosted by {nodes}"
             ));
         }
         if !context.output.is_json() {
             let places: Vec<String> =
                 page.at.iter().map(|at| format!("{} of group {}", at.height, at.group)).collect();
-            let more = if more { "; there are more, see --limit" } else { "" };
+            let more = if more { "; raise --limit to see more" } else { "" };
             let count = page.items.len();
             context.output.note(&format!("{count} transactions up to block {}{more}", places.join(", ")));
         }

@@ -32,18 +32,20 @@ pub(crate) fn find_named(from: &str, option: &str, context: &Context) -> Result<
 fn development_account(index: usize, option: &str, context: &Context) -> Result<SecretKey, CliError> {
     let network = context.network().map_err(|error| {
         CliError::failed(format!(
-            "{error}; {option}{index} is an account of the local network: or name a key file"
+            "{error}; {option}{index} refers to a development account of a local network: without one, pass a key file"
         ))
     })?;
     let accounts = &network.description().accounts;
     let account = accounts.get(index).ok_or_else(|| {
         let count = accounts.len();
         CliError::Usage(format!(
-            "{option}{index}: the network has {count} development accounts, counted from 0"
+            "{option}{index}: the network has {count} development accounts, numbered from 0"
         ))
     })?;
     let seed: Hash = account.secret.parse().map_err(|_| {
-        CliError::failed(format!("the secret of account {index} in testnet.json is no 32 bytes of 0x hex"))
+        CliError::failed(format!(
+            "the secret of account {index} in testnet.json is not 32 bytes of 0x-prefixed hex"
+        ))
     })?;
     Ok(SecretKey::from_seed(seed.0))
 }

@@ -102,14 +102,14 @@ impl<'a> Unfinished<'a> {
         let obstacle = self.obstacle.as_ref().map_or(String::new(), |text| format!(" {text}"));
         let prospect = match status {
             TransactionState::Accepted if self.signed.transaction.expires_at_ms < unix_ms() => {
-                " It has expired, so only a block that was made before may still bring it."
+                " It has expired, so it can commit only in a block created before its expiry."
             }
             _ if self.is_open() => " It may still commit.",
             _ => "",
         };
         format!(
-            "transaction {id} is {} and did not get further in time.{obstacle}{prospect} `{}` tells how it stands, `{}` what \
-             the network does",
+            "timed out waiting for transaction {id}, which is {}.{obstacle}{prospect} Check its status with `{}`, \
+             and diagnose the network with `{}`",
             status.name(),
             context.command(&format!("tx status {id}")),
             context.command("explain")

@@ -16,7 +16,7 @@ pub(crate) fn bytes(text: &str, hex: bool) -> Result<Vec<u8>, String> {
     if !hex {
         return Ok(text.as_bytes().to_vec());
     }
-    hex::decode(text).map_err(|error| format!("{text:?} is no hex ({error}); leave out --hex for text"))
+    hex::decode(text).map_err(|error| format!("{text:?} is not valid hex ({error}); omit --hex to pass text"))
 }
 
 /// Bytes for people: as text if they are printable, else as hex.
@@ -56,7 +56,7 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     number
         .checked_mul(milliseconds)
         .map(Duration::from_millis)
-        .ok_or_else(|| format!("{text:?} is too long a time"))
+        .ok_or_else(|| format!("the duration {text:?} is too long"))
 }
 
 #[cfg(test)]

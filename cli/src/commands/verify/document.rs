@@ -78,7 +78,7 @@ pub(super) fn verify(text: &str, verifier: &mut Verifier) -> Result<Proved, Stri
     } else if document.contains_key("encoded") {
         block::verify_seal(document, verifier)
     } else {
-        Err("it holds no proof: print it with --json and --prove, by `witan state get`, `witan state slot`, `witan tx status`, \
+        Err("the document contains no proof: create one with --prove --json on `witan state get`, `witan state slot`, `witan tx status`, \
              `witan chain epoch` or `witan chain block`, or by `witan chain light` or `witan chain seal`"
             .into())
     }

@@ -29,14 +29,16 @@ pub(super) async fn settle(stage: &mut Stage, fault: Option<&Fault>, output: Out
     let folder = stage.network().folder().to_owned();
     if stopped.len() == stage.network().description().nodes.len() {
         let (name, up) = (&stage.network().description().name, command(&folder, "testnet up"));
-        return Err(CliError::failed(format!("no node of the network {name:?} runs: start it with `{up}`")));
+        return Err(CliError::failed(format!(
+            "no node of the network {name:?} is running: start it with `{up}`"
+        )));
     }
     let names: Vec<String> = stopped.iter().map(Who::to_string).collect();
     if let Some(killed) = kill(stopped) {
         stage.begin(&killed, None).await.map_err(failed)?;
         let start = command(&folder, &format!("testnet start {}", names.join(" ")));
         output.note(&format!(
-            "not running, so counted as killed: {}. `{start}` starts them again, and so does `{}`",
+            "these nodes are not running and count as killed: {}. Restart them with `{start}` or `{}`",
             names.join(", "),
             command(&folder, "testnet fault heal")
         ));

@@ -180,10 +180,16 @@ struct Trouble {
 
 fn lie(text: &str) -> Result<Attack, String> {
     match text.parse()? {
-        Attack::Twin => Err("a twin is a fault of its own: witan testnet fault twin".into()),
-        Attack::Forget => Err("only the simulator has validators that forget".into()),
-        Attack::WithholdBatches => Err("only the simulator has validators that keep batches back".into()),
-        Attack::SlowLeader => Err("only the simulator has slow leaders".into()),
+        Attack::Twin => Err("twin is a separate fault: use `witan testnet fault twin`".into()),
+        Attack::Forget => {
+            Err("available only in the simulator: use `witan sim run --byzantine=forget`".into())
+        }
+        Attack::WithholdBatches => {
+            Err("available only in the simulator: use `witan sim run --byzantine=withhold-batches`".into())
+        }
+        Attack::SlowLeader => {
+            Err("available only in the simulator: use `witan sim run --byzantine=slow-leader`".into())
+        }
         attack => Ok(attack),
     }
 }
@@ -239,7 +245,7 @@ fn offset(ahead: Option<Span>, behind: Option<Span>) -> Result<i64, String> {
     match (ahead, behind) {
         (Some(ahead), _) => millis(ahead),
         (None, Some(behind)) => Ok(-millis(behind)?),
-        (None, None) => Err("say how wrong: --ahead or --behind".into()),
+        (None, None) => Err("the clock offset is missing: pass --ahead or --behind".into()),
     }
 }
 

@@ -46,7 +46,7 @@ fn what_makes_no_sense_is_told() {
         ("partition n0", "2 values"),
         ("link --from n0 --loss 101%", "0% to 100%"),
         ("byzantine n1 sing", "equivocate"),
-        ("byzantine n1 twin", "a fault of its own"),
+        ("byzantine n1 twin", "twin is a separate fault"),
         ("disk n2", "required"),
         ("disk n2 --full --fail-sync", "cannot be used with"),
         ("clock n1", "required"),

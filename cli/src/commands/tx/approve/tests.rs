@@ -34,10 +34,10 @@ fn what_is_not_set_stays_as_it_is() {
 #[test]
 fn a_name_that_no_parameter_has_is_answered_with_those_there_are() {
     let refused = set(&["idleInterval=2000"]).unwrap_err();
-    assert!(refused.contains("there is no parameter \"idleInterval\""), "{refused}");
+    assert!(refused.contains("unknown parameter \"idleInterval\""), "{refused}");
     assert!(refused.contains("idleIntervalMs"), "{refused}");
     assert!(set(&["idleIntervalMs"]).unwrap_err().contains("expected NAME=VALUE"));
-    assert!(set(&["idleIntervalMs=2s"]).unwrap_err().contains("\"2s\" is no whole number"));
+    assert!(set(&["idleIntervalMs=2s"]).unwrap_err().contains("\"2s\" is not a whole number"));
 }
 
 #[test]

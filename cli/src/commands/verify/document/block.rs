@@ -94,7 +94,7 @@ fn verify_transactions(block: &BlockView) -> Result<(), String> {
         Some(BlockTransactions::Ids(ids)) if ids.is_empty() => Vec::new(),
         Some(BlockTransactions::Ids(_)) | None => {
             return Err(
-                "its transactions are not shown in full: print it with `witan chain block --prove --json`"
+                "the block lacks its full transactions: fetch it with `witan chain block --prove --json`"
                     .into(),
             );
         }
@@ -119,5 +119,5 @@ fn verify_transactions(block: &BlockView) -> Result<(), String> {
     if Payload::root_of(&batches, &block.envelopes_root) == block.payload_root {
         return Ok(());
     }
-    Err("the transactions shown do not make up the block's payload".into())
+    Err("the listed transactions do not match the block's payload".into())
 }
