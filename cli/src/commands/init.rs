@@ -18,7 +18,7 @@ use witan_types::Genesis;
 const EXAMPLE: &str = "\
 Example:
   witan init --home /var/lib/witan                         Create keys before the genesis file exists
-  witan init --home /var/lib/witan --chain genesis.json    Join an existing chain
+  witan init --home /var/lib/witan --chain genesis.json    Create a node for an existing chain
   witan init --home /srv/follower --chain genesis.json --follower
 
 Keys are encrypted with a password by default. If --chain names a development network, they are stored

@@ -111,9 +111,8 @@ enum What {
         amount: u128,
     },
     /// Submit the operations in a JSON file as one atomic transaction
-    #[command(
-        after_help = "Example:\n  witan tx send --file ops.json\n  echo '[{\"op\":\"delete\",\"key\":\"a\"}]' | witan tx send --file -"
-    )]
+    #[command(after_help = "Example:\n  witan tx send --file ops.json\n  \
+        echo '[{\"op\":\"put\",\"key\":\"a\",\"value\":\"1\"},{\"op\":\"get\",\"key\":\"a\"}]' | witan tx send --file -")]
     Send {
         /// JSON file: an array of operations, or {"ops": [...], "checks": [...]}; - for stdin
         #[arg(long)]
@@ -135,7 +134,7 @@ enum What {
     },
     /// List finished transactions, newest first
     #[command(after_help = "Example:\n  witan tx list --account 1 --limit 50\n\n\
-        Here --from is an alternative to --account; nothing is signed.")]
+        Here --from is an alternative to --account: it has no default, and nothing is signed.")]
     List(listing::Listing),
     /// Show the status of a submitted transaction
     #[command(after_help = "Example:\n  witan tx status 0x... --prove --json | witan verify -\n\n\

@@ -28,8 +28,8 @@ Example:
 Each fault first prints its expected outcome, derived from the engines and quorum sizes. Stopped nodes count as killed.
 
 With --for, the command waits, heals the fault and reports a verdict. It exits 0 if the outcome is as expected,
-1 if the fault was too short for a verdict, 3 if a group unexpectedly halted or kept committing, and 4 on a fork that
-the fault model rules out.";
+1 if the fault was too short for a verdict, 3 if a group unexpectedly halted, kept committing or failed to recover,
+and 4 on a fork that the fault model rules out.";
 
 /// Inject a fault and compare the outcome with the expected one.
 #[derive(clap::Args, Debug)]

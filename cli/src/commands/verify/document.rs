@@ -90,7 +90,7 @@ fn proof_of(document: &Map<String, Value>) -> Result<ProofView, String> {
     let encoding = proof.encoding.name();
     match document.get("encoding") {
         Some(shown) if shown != encoding => {
-            Err(format!("encoding is {shown}, and {encoding:?} by proof.encoding"))
+            Err(format!("encoding is {shown}, but proof.encoding is {encoding:?}"))
         }
         _ => Ok(proof),
     }

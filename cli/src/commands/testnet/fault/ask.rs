@@ -58,7 +58,8 @@ pub(super) enum Ask {
     },
     /// Degrade links between nodes: delay, loss, duplication, reordering, bandwidth
     #[command(
-        after_help = "Example:\n  witan testnet fault link --from n0 --to n1,n2 --delay 40ms --jitter 5ms --loss 1%\n  witan testnet fault link --from leader --delay 3s --for 30s"
+        after_help = "Example:\n  witan testnet fault link --from n0 --to n1,n2 --delay 40ms --jitter 5ms --loss 1%\n  witan testnet fault link --from leader --delay 3s --for 30s\n\n\
+        The fault affects direct messages, requests and responses, but not gossip."
     )]
     Link(LinkArgs),
     /// Run a second copy of a validator with the same key and identity

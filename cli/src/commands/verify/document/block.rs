@@ -101,7 +101,7 @@ fn verify_transactions(block: &BlockView) -> Result<(), String> {
     };
     if transactions.len() != block.tx_count {
         return Err(format!(
-            "{} transactions are shown, and txCount is {}",
+            "{} transactions are shown, but txCount is {}",
             transactions.len(),
             block.tx_count
         ));
@@ -109,7 +109,7 @@ fn verify_transactions(block: &BlockView) -> Result<(), String> {
     let in_batches = block.batches.iter().try_fold(0_usize, |sum, count| sum.checked_add(*count));
     if in_batches != Some(block.tx_count) {
         return Err(format!(
-            "the batches hold {:?} transactions, and txCount is {}",
+            "the batches hold {:?} transactions, but txCount is {}",
             block.batches, block.tx_count
         ));
     }
