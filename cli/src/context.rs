@@ -7,8 +7,8 @@ use crate::output::Output;
 use credentials::ReadOnce;
 use std::path::PathBuf;
 use std::sync::OnceLock;
+use witan_rpc::{ClientOptions, TrustRoots, redact_url};
 use witan_testnet::local::{DEFAULT_DIR, DEFAULT_NAME, Network, command};
-use witan_testnet::rpc::{ClientOptions, TrustRoots, redact_url};
 
 /// The help heading of the flags that select a network or a node.
 const CONNECTION: &str = "Connection options";

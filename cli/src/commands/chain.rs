@@ -13,9 +13,7 @@ use crate::error::CliError;
 use crate::output::Table;
 use serde_json::Value;
 use std::path::PathBuf;
-use witan_testnet::rpc::{
-    At, BlockTransactions, BlockView, Client, Encoding, Order, SealView, TransactionDetail,
-};
+use witan_rpc::{At, BlockTransactions, BlockView, Client, Encoding, Order, SealView, TransactionDetail};
 use witan_types::{Epoch, GroupId, Height};
 
 const EXAMPLE: &str = "\

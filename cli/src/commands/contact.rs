@@ -3,8 +3,8 @@
 use crate::commands::remote::{connect, failed};
 use crate::context::Context;
 use crate::error::CliError;
+use witan_rpc::{Client, ClientError, ClientOptions, RpcError};
 use witan_testnet::local::{Network, command};
-use witan_testnet::rpc::{Client, ClientError, ClientOptions, RpcError};
 use witan_types::GroupId;
 
 /// A node, and those that may answer in its place.

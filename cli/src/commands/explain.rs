@@ -10,8 +10,8 @@ use merge::{Answer, GroupFacts};
 use std::time::Duration;
 use tokio::task::JoinSet;
 use witan_node::home::read_genesis;
+use witan_rpc::{Client, ClientError, ClientOptions, Explanation, NodeStatus, redact_url};
 use witan_testnet::local::Network;
-use witan_testnet::rpc::{Client, ClientError, ClientOptions, Explanation, NodeStatus, redact_url};
 
 const EXAMPLE: &str = "\
 Example:

@@ -11,11 +11,11 @@ use serde::Serialize;
 use serde_json::Value;
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
-use witan_testnet::rpc::client::{Follow, Following};
-use witan_testnet::rpc::parameter::IdText;
-use witan_testnet::rpc::subscriptions::{SubscribeBlocks, SubscribeState, SubscribeTransactions};
-use witan_testnet::rpc::view::FollowedBlock;
-use witan_testnet::rpc::{
+use witan_rpc::client::{Follow, Following};
+use witan_rpc::parameter::IdText;
+use witan_rpc::subscriptions::{SubscribeBlocks, SubscribeState, SubscribeTransactions};
+use witan_rpc::view::FollowedBlock;
+use witan_rpc::{
     AccountTransaction, BlockNews, Client, ClientError, Encoded, RpcError, Since, StateChange, StateNews,
     TransactionNews, TransactionState, TxStatusView,
 };

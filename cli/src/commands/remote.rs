@@ -3,7 +3,7 @@
 use crate::commands::tx::text::encoding;
 use crate::context::Context;
 use crate::error::CliError;
-use witan_testnet::rpc::{Client, ClientError, Encoded, Encoding};
+use witan_rpc::{Client, ClientError, Encoded, Encoding};
 
 /// A client of the node that the command line means.
 ///

@@ -6,7 +6,7 @@ use crate::commands::tx::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
-use witan_testnet::rpc::{LockPage, ShardView};
+use witan_rpc::{LockPage, ShardView};
 use witan_types::GroupId;
 
 const EXAMPLE: &str = "\

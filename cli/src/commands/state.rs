@@ -11,8 +11,8 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
 use std::path::{Path, PathBuf};
-use witan_testnet::rpc::server::ScanRange;
-use witan_testnet::rpc::{At, ReadPoint, ScanItem, ScanPage, SlotView, StateValue};
+use witan_rpc::server::ScanRange;
+use witan_rpc::{At, ReadPoint, ScanItem, ScanPage, SlotView, StateValue};
 use witan_types::{Account, Height};
 
 const EXAMPLE: &str = "\

@@ -18,7 +18,7 @@ use crate::error::CliError;
 use approve::Standing;
 use std::path::PathBuf;
 use std::time::Duration;
-use witan_testnet::rpc::{Phase, PhaseView, TransactionState, TxStatusView, Wait};
+use witan_rpc::{Phase, PhaseView, TransactionState, TxStatusView, Wait};
 use witan_types::transaction::MAX_TRANSACTION_BYTES;
 use witan_types::{Account, Key, Op, Transaction, TxId};
 

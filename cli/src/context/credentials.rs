@@ -4,7 +4,7 @@ use crate::error::CliError;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use witan_input::Document;
-use witan_testnet::rpc::TrustRoots;
+use witan_rpc::TrustRoots;
 
 /// The largest token file, in bytes.
 const MAX_TOKEN_FILE_BYTES: u64 = 16 * 1024;

@@ -3,7 +3,7 @@ use super::{openrpc, parser};
 use crate::commands::Cli;
 use clap::{Arg, ArgAction, ArgGroup, Command};
 use serde_json::{Value, json};
-use witan_testnet::rpc::openrpc::{admin_document, document};
+use witan_rpc::openrpc::{admin_document, document};
 
 #[test]
 fn the_parser_accepts_every_released_command_line() {

@@ -4,7 +4,7 @@ use crate::http::{Answer, call, post};
 use crate::network::{Testnet, put};
 use serde_json::{Value, json};
 use std::time::Duration;
-use witan_testnet::rpc::{TransactionState, Wait};
+use witan_rpc::{TransactionState, Wait};
 use witan_testnet::unix_ms;
 use witan_types::{Account, ChainId, Hash, Key, Op, SignedTransaction, Transaction, Wire as _};
 
@@ -121,7 +121,7 @@ async fn an_overdraft_fails_as_a_result_and_a_duplicate_is_the_same_transaction(
         assert_eq!((again.tx_id, again.status), (tx.id(), TransactionState::Committed), "through {node}");
         assert_eq!(again.height, first["height"].as_u64(), "through {node}");
     }
-    let received = testnet.client("n3").account(to, witan_testnet::rpc::At::Latest).await.unwrap();
+    let received = testnet.client("n3").account(to, witan_rpc::At::Latest).await.unwrap();
     assert_eq!(received.balance, witan_testnet::local::BALANCE + 5, "paid once");
     testnet.goes_on("an overdraft and duplicates").await;
     testnet.same_chain(&testnet.names()).await;

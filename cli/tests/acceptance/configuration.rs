@@ -5,7 +5,7 @@ use crate::command::Said;
 use crate::network::{DEADLINE, Testnet, signal, until};
 use nix::sys::signal::Signal;
 use serde_json::Value;
-use witan_testnet::rpc::Order;
+use witan_rpc::Order;
 use witan_types::GroupId;
 
 stories! {

@@ -5,7 +5,7 @@ use crate::import::{contents, slice};
 use crate::load::Load;
 use crate::network::{DEADLINE, GROUP, Testnet, until};
 use std::time::Duration;
-use witan_testnet::rpc::{TransactionState, Wait};
+use witan_rpc::{TransactionState, Wait};
 use witan_types::ValidatorIndex;
 
 stories! {

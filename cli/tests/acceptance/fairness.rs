@@ -4,7 +4,7 @@
 use crate::network::{Testnet, put};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use witan_testnet::rpc::Wait;
+use witan_rpc::Wait;
 use witan_types::{Account, Key, Op, SecretKey, SignedTransaction, Transaction, TxId, Wire as _};
 
 stories! { on_four_validators: [expensive_reads_neither_delay_others_nor_fill_blocks] }

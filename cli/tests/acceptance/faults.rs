@@ -4,8 +4,8 @@ use crate::command::Said;
 use crate::network::{DEADLINE, Testnet, needs_permission, tell_story, until};
 use crate::slots::Slot;
 use serde_json::Value;
+use witan_rpc::{FaultEffect, RpcError, TransactionState, Wait};
 use witan_testnet::local::Spec;
-use witan_testnet::rpc::{FaultEffect, RpcError, TransactionState, Wait};
 use witan_types::{EngineKind, GroupId, Key, Op};
 
 /// Long enough for a group to change leaders, whose first time-out is a second.

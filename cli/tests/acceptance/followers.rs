@@ -4,7 +4,7 @@ use crate::command::{run, text, witan};
 use crate::network::{DEADLINE, GROUP, Testnet, put, signal, text_of, until};
 use nix::sys::signal::Signal;
 use std::time::Duration;
-use witan_testnet::rpc::{At, Client, TransactionState, Wait};
+use witan_rpc::{At, Client, TransactionState, Wait};
 use witan_types::EngineKind;
 
 stories! {

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use witan_testnet::rpc::At;
-use witan_testnet::rpc::server::ScanRange;
+use witan_rpc::At;
+use witan_rpc::server::ScanRange;
 use witan_types::EngineKind;
 
 stories! {

@@ -5,7 +5,7 @@ use crate::load::Load;
 use crate::network::{DEADLINE, GROUP, Testnet, is_free, needs_permission, signal, tell, until};
 use nix::sys::signal::Signal;
 use std::time::{Duration, Instant};
-use witan_testnet::rpc::{At, TransactionDetail, TransactionState};
+use witan_rpc::{At, TransactionDetail, TransactionState};
 use witan_types::EngineKind;
 
 stories! {

@@ -5,11 +5,11 @@ use crate::slots::Slot;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use witan_testnet::local::Spec;
-use witan_testnet::rpc::{
+use witan_rpc::{
     AccountRole, Client, ClientError, ListedTransaction, RpcError, SimulatedState, TransactionDetail,
     TransactionState, Wait,
 };
+use witan_testnet::local::Spec;
 use witan_types::{Account, EngineKind, GroupId, Key, Op, SignedTransaction, TxId};
 
 /// How long a client waits for one transaction.
@@ -200,9 +200,8 @@ async fn histories_are_told(testnet: &mut Testnet) {
     assert_eq!(told.clone().map(|item| item.height).collect::<Vec<_>>(), heights);
     assert_eq!((page.at, rest.next_cursor), (rest.at, None), "what comes later shifts nothing");
     for item in told {
-        let block = client
-            .block(GroupId(2), witan_testnet::rpc::At::Height(item.height), TransactionDetail::None)
-            .await;
+        let block =
+            client.block(GroupId(2), witan_rpc::At::Height(item.height), TransactionDetail::None).await;
         let block = block.unwrap();
         assert_eq!((item.block_id, item.time_ms), (block.block_id, block.time_ms));
     }
@@ -242,12 +241,12 @@ async fn dry_runs_are_true(testnet: &mut Testnet) {
     assert_eq!(client.simulate_unsigned(&spanning.transaction).await.unwrap().writes, tried.writes);
     assert_eq!((tried.status, tried.at.len()), (SimulatedState::Committed, 2), "{tried:?}");
     let status = client.submit(&spanning, Wait::Applied, PATIENCE).await.unwrap();
-    let values = |reads: Vec<witan_testnet::rpc::ReadView>| {
+    let values = |reads: Vec<witan_rpc::ReadView>| {
         reads.into_iter().map(|read| (read.key, read.value)).collect::<Vec<_>>()
     };
     assert_eq!(values(tried.result.reads), values(status.result.unwrap().reads));
     for write in &tried.writes {
-        let held = client.state(write.key.bytes(), witan_testnet::rpc::At::Latest, false).await.unwrap();
+        let held = client.state(write.key.bytes(), witan_rpc::At::Latest, false).await.unwrap();
         assert_eq!((held.value, held.at.group), (write.value.clone(), write.group));
     }
     assert_eq!(tried.writes.len(), 2);

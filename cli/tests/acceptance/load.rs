@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::task::JoinHandle;
-use witan_testnet::rpc::{At, Client, TransactionState, Wait};
+use witan_rpc::{At, Client, TransactionState, Wait};
 use witan_types::{SecretKey, SignedTransaction, Transaction, TxId};
 
 /// Questions to a node at once.

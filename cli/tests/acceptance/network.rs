@@ -7,11 +7,11 @@ use std::net::TcpListener;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
-use witan_testnet::local::{Network, Spec};
-use witan_testnet::rpc::{
+use witan_rpc::{
     At, BlockTransactions, Client, GroupStatus, NodeStatus, TransactionDetail, TransactionState,
     TxStatusView, Wait,
 };
+use witan_testnet::local::{Network, Spec};
 use witan_testnet::unix_ms;
 use witan_types::{
     Account, BlockId, EngineKind, FaultModel, Genesis, GroupId, Hash, Height, Key, Op, SecretKey,
@@ -362,9 +362,9 @@ pub(crate) fn put(key: &str, value: &str) -> Op {
 }
 
 /// A value that put wrote, as text.
-pub(crate) fn text_of(value: Option<witan_testnet::rpc::ValueView>) -> Option<String> {
+pub(crate) fn text_of(value: Option<witan_rpc::ValueView>) -> Option<String> {
     match value? {
-        witan_testnet::rpc::ValueView::Bytes(bytes) => Some(String::from_utf8(bytes.into_bytes()).unwrap()),
+        witan_rpc::ValueView::Bytes(bytes) => Some(String::from_utf8(bytes.into_bytes()).unwrap()),
         other => panic!("{other:?} is no text"),
     }
 }

@@ -7,7 +7,7 @@ use serde_json::json;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
-use witan_testnet::rpc::{At, TransactionState, TxStatusView, ValueView, Wait};
+use witan_rpc::{At, TransactionState, TxStatusView, ValueView, Wait};
 use witan_types::{Check, EngineKind, Key, Op, SignedTransaction, Wire as _};
 
 #[test]

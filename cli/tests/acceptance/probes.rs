@@ -4,8 +4,8 @@ use crate::http::{call, get};
 use crate::network::{DEADLINE, Testnet, on_four_validators, tell_story, until};
 use crate::slots::Slot;
 use serde_json::{Value, json};
+use witan_rpc::FaultEffect;
 use witan_testnet::local::Spec;
-use witan_testnet::rpc::FaultEffect;
 use witan_types::EngineKind;
 
 /// Waits until a probe of the node has this status and this value in a field of its body; returns the body.

@@ -5,7 +5,7 @@ use crate::network::{Testnet, in_three_groups, put, until};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use witan_testnet::rpc::{TransactionState, Wait};
+use witan_rpc::{TransactionState, Wait};
 use witan_types::{Check, EngineKind, GroupId, Key, SignedTransaction};
 
 /// How long a client waits for one transaction.

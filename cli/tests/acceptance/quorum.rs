@@ -3,7 +3,7 @@
 use crate::http::get;
 use crate::network::{DEADLINE, GROUP, Testnet, put, tell, until};
 use std::time::{Duration, Instant};
-use witan_testnet::rpc::{At, RpcError, TransactionDetail, TransactionState, Wait};
+use witan_rpc::{At, RpcError, TransactionDetail, TransactionState, Wait};
 use witan_types::SignedTransaction;
 
 stories! {

@@ -7,8 +7,8 @@ use nix::sys::signal::Signal;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use witan_testnet::rpc::server::ScanRange;
-use witan_testnet::rpc::{At, GroupStatus, Order, Phase, TransactionState, ValueView, Wait};
+use witan_rpc::server::ScanRange;
+use witan_rpc::{At, GroupStatus, Order, Phase, TransactionState, ValueView, Wait};
 use witan_types::{Account, GroupId, Hash, Height, Key, Op, SignedTransaction};
 
 stories! {

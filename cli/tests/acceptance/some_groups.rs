@@ -4,7 +4,7 @@ use crate::command::text;
 use crate::network::{DEADLINE, Testnet, put, signal, text_of, until};
 use nix::sys::signal::Signal;
 use std::time::Duration;
-use witan_testnet::rpc::{At, ManyValues, Phase, TransactionDetail, TransactionState, ValueView, Wait};
+use witan_rpc::{At, ManyValues, Phase, TransactionDetail, TransactionState, ValueView, Wait};
 use witan_types::{Account, GroupId, Key, Op};
 
 stories! {

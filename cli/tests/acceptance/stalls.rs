@@ -4,7 +4,7 @@
 use crate::http::get;
 use crate::network::{DEADLINE, GROUP, Testnet, put, until};
 use std::time::Duration;
-use witan_testnet::rpc::{
+use witan_rpc::{
     CutDirection, ExplainedGroup, Explanation, FaultEffect, Finding, RpcError, TransactionState, Wait,
 };
 use witan_types::GroupId;

@@ -11,9 +11,9 @@ use std::fs::read_to_string;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpStream;
-use witan_testnet::rpc::client::{Follow, Following};
-use witan_testnet::rpc::subscriptions::{SubscribeBlocks, SubscribeTransactions};
-use witan_testnet::rpc::{
+use witan_rpc::client::{Follow, Following};
+use witan_rpc::subscriptions::{SubscribeBlocks, SubscribeTransactions};
+use witan_rpc::{
     AccountTransaction, BlockNews, ClientError, Position, RpcError, Since, StateChange, StateNews,
     Subscriber, TransactionNews, TransactionState, ValueView, Wait,
 };

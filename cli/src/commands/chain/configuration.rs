@@ -2,7 +2,7 @@
 
 use crate::output::Table;
 use serde_json::Value;
-use witan_testnet::rpc::{ApprovalView, ConfigurationView};
+use witan_rpc::{ApprovalView, ConfigurationView};
 use witan_types::genesis::Parameters;
 
 /// The configuration, and what operators approve.

@@ -3,7 +3,7 @@
 use crate::commands::remote::failed;
 use crate::error::CliError;
 use crate::output::Table;
-use witan_testnet::rpc::{Client, EvidencePage};
+use witan_rpc::{Client, EvidencePage};
 
 /// Pieces on a page.
 const PAGE: u32 = 100;

@@ -1,6 +1,6 @@
 //! What people read of light blocks and epochs.
 
-use witan_testnet::rpc::{EpochView, LightBlockView};
+use witan_rpc::{EpochView, LightBlockView};
 
 pub(super) fn describe_block(block: &LightBlockView) -> String {
     let signers: Vec<String> = block.signers.iter().map(ToString::to_string).collect();

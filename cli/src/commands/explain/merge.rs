@@ -4,8 +4,8 @@
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use witan_rpc::{Explanation, Finding};
 use witan_testnet::local::command;
-use witan_testnet::rpc::{Explanation, Finding};
 use witan_types::{ChainId, GroupId};
 
 /// Findings of nodes that the paragraph tells.

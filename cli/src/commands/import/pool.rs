@@ -6,7 +6,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use futures::future::join_all;
 use std::time::{Duration, Instant};
-use witan_testnet::rpc::{
+use witan_rpc::{
     At, Client, ClientError, GenesisView, Rejection, RpcError, TransactionDetail, TransactionState,
     TxStatusView,
 };

@@ -7,7 +7,7 @@ use crate::commands::tx::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
-use witan_testnet::rpc::HistoryPage;
+use witan_rpc::HistoryPage;
 
 /// Versions on a page.
 const PAGE: usize = 500;

@@ -10,6 +10,7 @@ use std::fs::File;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use witan_rpc::{TrustRoots, redact_url};
 use witan_testnet::check::acknowledged::{self, Acknowledged};
 use witan_testnet::faults::percent;
 use witan_testnet::load::page::{About, page};
@@ -17,7 +18,6 @@ use witan_testnet::load::presign::MIN_SPREAD_BYTES;
 use witan_testnet::load::{
     DrivePlan, Driven, LoadNode, LoadReport, MAX_CLIENTS, MAX_RATE, Progress, drive_with_roots,
 };
-use witan_testnet::rpc::{TrustRoots, redact_url};
 use witan_types::Genesis;
 
 const EXAMPLE: &str = "\

@@ -4,8 +4,8 @@ use crate::commands::genesis;
 use crate::context::Context;
 use crate::error::CliError;
 use std::path::{Path, PathBuf};
+use witan_rpc::redact_url;
 use witan_testnet::check::acknowledged::FILE_NAME;
-use witan_testnet::rpc::redact_url;
 use witan_types::Genesis;
 
 /// One node.

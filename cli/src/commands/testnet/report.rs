@@ -4,8 +4,8 @@ use crate::output::{Output, Shade, Table};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::Path;
+use witan_rpc::GroupStatus;
 use witan_testnet::local::{AccountEntry, BALANCE, Description, Network, NodeEntry, NodeReport};
-use witan_testnet::rpc::GroupStatus;
 use witan_types::EngineKind;
 
 /// The nodes' addresses.

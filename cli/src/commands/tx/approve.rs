@@ -4,7 +4,7 @@ use crate::commands::remote::failed;
 use crate::error::CliError;
 use serde::Serialize;
 use serde_json::{Map, Value};
-use witan_testnet::rpc::{Client, ConfigurationView};
+use witan_rpc::{Client, ConfigurationView};
 use witan_types::genesis::Parameters;
 use witan_types::{Account, Change, ChangeKind, Operators};
 

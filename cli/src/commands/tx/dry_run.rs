@@ -6,8 +6,8 @@ use crate::commands::remote::write_readable;
 use crate::context::Context;
 use crate::error::CliError;
 use serde_json::json;
-use witan_testnet::rpc::transaction_json::unsigned_to_json;
-use witan_testnet::rpc::{SimulatedState, SimulationView};
+use witan_rpc::transaction_json::unsigned_to_json;
+use witan_rpc::{SimulatedState, SimulationView};
 use witan_types::{SignedTransaction, Wire as _};
 
 /// Has the node try a transaction, and prints it with what would become of it.

@@ -4,8 +4,8 @@ use super::text;
 use serde_json::{Map, Value};
 use std::path::Path;
 use witan_input::{Document, InputError};
-use witan_testnet::rpc::AnyJson;
-use witan_testnet::rpc::transaction_json::{unsigned_from_json, unsigned_to_json};
+use witan_rpc::AnyJson;
+use witan_rpc::transaction_json::{unsigned_from_json, unsigned_to_json};
 use witan_types::Transaction;
 use witan_types::transaction::MAX_TRANSACTION_BYTES;
 

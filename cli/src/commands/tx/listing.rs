@@ -7,7 +7,7 @@ use crate::error::CliError;
 use crate::output::Table;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use witan_testnet::rpc::{AccountRole, ClientError, RpcError, TransactionPage};
+use witan_rpc::{AccountRole, ClientError, RpcError, TransactionPage};
 use witan_types::{Account, GroupId};
 
 /// Transactions on a page.
@@ -153,7 +153,7 @@ fn table(page: &TransactionPage) -> Table {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use witan_testnet::rpc::{ListedTransaction, TransactionState};
+    use witan_rpc::{ListedTransaction, TransactionState};
     use witan_types::{Hash, SecretKey, TxId};
 
     /// A group's list: the times of its blocks.

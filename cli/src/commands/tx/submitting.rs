@@ -4,7 +4,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use serde_json::json;
 use std::time::Duration;
-use witan_testnet::rpc::{Client, ClientError, RpcError, TransactionState, TxStatusView, Wait};
+use witan_rpc::{Client, ClientError, RpcError, TransactionState, TxStatusView, Wait};
 use witan_testnet::unix_ms;
 use witan_types::SignedTransaction;
 

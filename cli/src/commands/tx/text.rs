@@ -1,7 +1,7 @@
 //! Keys, values and durations as users write and read them.
 
 use std::time::Duration;
-use witan_testnet::rpc::{Encoding, ValueView};
+use witan_rpc::{Encoding, ValueView};
 
 /// How the command line writes keys and values.
 pub(crate) fn encoding(hex: bool) -> Encoding {

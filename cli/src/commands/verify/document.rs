@@ -12,7 +12,7 @@ pub(super) use epoch::{checkpoint, learn};
 use serde_json::{Map, Value};
 use witan_input::Document;
 use witan_light::{Value as StoredValue, VerifiedBlock, Verifier};
-use witan_testnet::rpc::{
+use witan_rpc::{
     AnyJson, EPOCH_PROOF_FORMAT, OUTCOME_PROOF_FORMAT, PROOF_FORMAT, ProofView, SLOT_PROOF_FORMAT, ValueView,
 };
 use witan_types::{Epoch, GroupId, Height, Wire};

@@ -197,11 +197,10 @@ pub(crate) async fn without_quorum(testnet: &mut Testnet, world: &World) -> BTre
 
     testnet.network.start_all().unwrap();
     testnet.network.wait_answering(&testnet.names(), DEADLINE).await.unwrap();
-    let again =
-        testnet.client("n1").submit(&tx, witan_testnet::rpc::Wait::Committed, DEADLINE).await.unwrap();
+    let again = testnet.client("n1").submit(&tx, witan_rpc::Wait::Committed, DEADLINE).await.unwrap();
     assert_eq!(
         again.status,
-        witan_testnet::rpc::TransactionState::Committed,
+        witan_rpc::TransactionState::Committed,
         "what timed out, once there is a quorum"
     );
     until("every node is ready", async || {

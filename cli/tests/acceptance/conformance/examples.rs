@@ -5,8 +5,8 @@ use super::shape::violates;
 use super::wire::Socket;
 use crate::network::Testnet;
 use serde_json::{Map, Value, json};
-use witan_testnet::rpc::Encoding;
-use witan_testnet::rpc::transaction_json::{signed_to_json, unsigned_from_json, unsigned_to_json};
+use witan_rpc::Encoding;
+use witan_rpc::transaction_json::{signed_to_json, unsigned_from_json, unsigned_to_json};
 use witan_testnet::unix_ms;
 use witan_types::Account;
 

@@ -14,8 +14,8 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Instant;
-use witan_testnet::rpc::Encoding;
-use witan_testnet::rpc::transaction_json::signed_to_json;
+use witan_rpc::Encoding;
+use witan_rpc::transaction_json::signed_to_json;
 
 /// Requests in `make test`.
 const REQUESTS: usize = 5_000;

@@ -5,7 +5,7 @@ use super::wire::{Heard, Http, Socket};
 use super::world::{PATIENCE, hex};
 use crate::network::{Testnet, until};
 use serde_json::{Value, json};
-use witan_testnet::rpc::{TransactionState, Wait};
+use witan_rpc::{TransactionState, Wait};
 use witan_types::{Key, Op, SignedTransaction};
 
 /// The most bytes of a request, by default.

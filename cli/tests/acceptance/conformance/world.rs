@@ -3,7 +3,7 @@
 use crate::network::{Testnet, put};
 use serde_json::{Value, json};
 use std::time::Duration;
-use witan_testnet::rpc::{TransactionState, Wait};
+use witan_rpc::{TransactionState, Wait};
 use witan_types::{Account, GroupId, Key, Op, SignedTransaction, Wire as _};
 
 /// How long a client waits for one transaction.
@@ -70,8 +70,7 @@ impl World {
         for node in testnet.names() {
             let client = testnet.client(&node);
             crate::network::until(&format!("{node} has the last write"), async || {
-                let list =
-                    client.state(b"conformance/list", witan_testnet::rpc::At::Latest, false).await.ok()?;
+                let list = client.state(b"conformance/list", witan_rpc::At::Latest, false).await.ok()?;
                 list.value.map(|_| ())
             })
             .await;

@@ -6,7 +6,7 @@ use crate::network::put;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use witan_testnet::rpc::{TransactionState, Wait};
+use witan_rpc::{TransactionState, Wait};
 
 async fn status(fixture: &Fixture, node: &str, pending: &Pending) -> Value {
     fixture.call(node, "tx_get", json!({"txId": pending.tx_id})).await

@@ -1,5 +1,5 @@
 use super::*;
-use witan_testnet::rpc::ExplainedGroup;
+use witan_rpc::ExplainedGroup;
 use witan_types::EngineKind;
 
 const ALL: [&str; 4] = ["n0", "n1", "n2", "n3"];

@@ -3,9 +3,9 @@
 use serde::Serialize;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
+use witan_rpc::{Client, ConsensusStatusView, GroupStatus, Order};
 use witan_testnet::check::first_sentence;
 use witan_testnet::local::{Network, NodeReport};
-use witan_testnet::rpc::{Client, ConsensusStatusView, GroupStatus, Order};
 use witan_types::{GroupId, Height};
 
 /// The most blocks whose transactions are counted at a time.

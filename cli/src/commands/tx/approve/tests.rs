@@ -1,7 +1,7 @@
 //! What is asked for becomes a whole change, and what became of it is told.
 
 use super::*;
-use witan_testnet::rpc::{ApprovalView, ReadPoint};
+use witan_rpc::{ApprovalView, ReadPoint};
 use witan_types::{BlockId, GroupId, PublicKey};
 
 fn account(number: u8) -> Account {

@@ -3,7 +3,7 @@
 use super::{Proved, compare, object};
 use serde_json::{Map, Value};
 use witan_light::{VerifiedBlock, Verifier};
-use witan_testnet::rpc::{BlockTransactions, BlockView, Encoding, SealView};
+use witan_rpc::{BlockTransactions, BlockView, Encoding, SealView};
 use witan_types::{Batch, Epoch, Header, Payload, Seal, SealedHeader, Wire as _};
 
 pub(super) fn verify_seal(document: &Map<String, Value>, verifier: &Verifier) -> Result<Proved, String> {

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use witan_ledger::{EpochLink, EpochRecord, PortableEpoch};
 use witan_light::{Checkpoint, VerifiedBlock, VerifiedEpoch, Verifier};
 use witan_node::epoch_view;
-use witan_testnet::rpc::{EPOCH_PROOF_FORMAT, Encoding, EpochView, LightBlockView, ProofView, ReadPoint};
+use witan_rpc::{EPOCH_PROOF_FORMAT, Encoding, EpochView, LightBlockView, ProofView, ReadPoint};
 use witan_types::{ChainId, GroupId, Hash, SealedHeader, Wire as _};
 
 /// A verifier that starts at the epoch of the root group that a document shows. The document is the trust itself: nothing in it

@@ -4,7 +4,7 @@ use super::{Proved, compare, decode, describe_block, object, value_view};
 use serde_json::{Map, Value};
 use witan_ledger::{PortableOutcome, Read, Receipt, TransactionOutcome};
 use witan_light::{VerifiedBlock, VerifiedOutcome, Verifier};
-use witan_testnet::rpc::{
+use witan_rpc::{
     BlockTransactions, Encoded as _, Phase, PhaseView, ProofView, ReadView, TransactionResult,
     TransactionState, TxStatusView,
 };

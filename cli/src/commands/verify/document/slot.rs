@@ -4,7 +4,7 @@ use super::{Proved, compare, decode, describe_block, object, value_view};
 use serde_json::{Map, Value};
 use witan_ledger::{PortableSlotProof, SlotEntry};
 use witan_light::{VerifiedSlot, Verifier};
-use witan_testnet::rpc::{Encoded as _, ProofView, ReadPoint, ScanItem, SlotView};
+use witan_rpc::{Encoded as _, ProofView, ReadPoint, ScanItem, SlotView};
 
 pub(super) fn verify(
     document: &Map<String, Value>,

@@ -3,7 +3,7 @@
 use super::{Proved, compare, decode, describe_block, object, value_view};
 use serde_json::{Map, Value};
 use witan_light::{Entry, PortableStateProof, Value as StoredValue, VerifiedBlock, VerifiedEntry, Verifier};
-use witan_testnet::rpc::{Encoded as _, ProofView, ReadPoint, StateValue};
+use witan_rpc::{Encoded as _, ProofView, ReadPoint, StateValue};
 
 pub(super) fn verify(
     document: &Map<String, Value>,

@@ -8,7 +8,7 @@ mod vectors;
 use super::*;
 use proptest::prelude::*;
 use serde_json::json;
-use witan_testnet::rpc::{BlockTransactions, BlockView, Encoding, SealView};
+use witan_rpc::{BlockTransactions, BlockView, Encoding, SealView};
 use witan_types::{
     Account, Batch, BlockId, Contents, Envelope, Genesis, Header, Key, Op, Outcome, Payload,
     QuorumSignatures, Seal, SealShare, SecretKey, SignedTransaction, Transaction, ValidatorIndex,

@@ -9,7 +9,7 @@ use witan_ledger::{
     Entry, EpochLink, EpochRecord, Member, PortableEpoch, PortableStateProof, Tree, ValidatorRecord,
     Value as Held, Version,
 };
-use witan_testnet::rpc::{EpochMemberView, EpochView, LightBlockView, ReadPoint};
+use witan_rpc::{EpochMemberView, EpochView, LightBlockView, ReadPoint};
 use witan_types::{EngineKind, Hash, Height, NodeId, SealedHeader};
 
 /// The record of an epoch: the first ones are genesis's, those of epoch e are run by validators 4(e-1) to 4e-1.

@@ -9,7 +9,7 @@ use witan_ledger::{
     PortableSlotProof, PortableStateProof, Read, Receipt, SLOTS, SlotEntry, TransactionOutcome, Tree,
     Value as Held, Version, slot_of,
 };
-use witan_testnet::rpc::{
+use witan_rpc::{
     Phase, PhaseView, ReadPoint, ReadView, ScanItem, SlotView, StateValue, TransactionResult,
     TransactionState, TxStatusView,
 };
@@ -116,7 +116,7 @@ fn slot_document_with(first: &[u8]) -> Value {
     };
     let at = ReadPoint { group: GroupId(1), height: 4, block_id: header.header.id() };
     let mut view = SlotView { slot, items: entries.iter().map(item).collect(), at, proof: None };
-    witan_testnet::rpc::Encoded::write_as(&mut view, Encoding::Utf8);
+    witan_rpc::Encoded::write_as(&mut view, Encoding::Utf8);
     let proof = tree.prove_slot(slot).unwrap();
     let portable = PortableSlotProof { header, slot, entries, proof };
     document(&view, SLOT_PROOF_FORMAT, portable.encode(), Some(Encoding::Utf8))
@@ -194,7 +194,7 @@ fn outcome_document(outcome: TransactionOutcome, consumed: u64) -> Value {
         phases,
         ..TxStatusView::outside_blocks(id, status)
     };
-    witan_testnet::rpc::Encoded::write_as(&mut view, Encoding::Utf8);
+    witan_rpc::Encoded::write_as(&mut view, Encoding::Utf8);
     document(&view, OUTCOME_PROOF_FORMAT, portable.encode(), Some(Encoding::Utf8))
 }
 
@@ -223,7 +223,7 @@ fn foreign_value() -> Value {
     let portable = PortableStateProof { header, key: key.clone(), entry: Some(held), proof };
     let proof = Some(ProofView::new(portable.encode()));
     let mut view = StateValue { key: key.0.into(), value, version, encoding: None, at, proof };
-    witan_testnet::rpc::Encoded::write_as(&mut view, Encoding::Utf8);
+    witan_rpc::Encoded::write_as(&mut view, Encoding::Utf8);
     Value::Object(object(&view).unwrap())
 }
 
