@@ -109,7 +109,7 @@ settings! {
     }
     /// The network between nodes.
     p2p: P2p {
-        /// Where other nodes connect to: address:port or host:port.
+        /// The address for other nodes: address:port or host:port.
         listen: SocketAddr = SocketAddr::from(([0, 0, 0, 0], 27000));
         /// Nodes to stay connected to, each `"0x<node id>@host:port"`. At most 256.
         peers: Vec<PeerAddress> = Vec::new();
@@ -120,7 +120,7 @@ settings! {
     }
     /// JSON-RPC over HTTP and WebSocket.
     rpc: Rpc {
-        /// Where clients connect to: address:port or host:port. Only this machine by default.
+        /// The address for clients: address:port or host:port. Only this machine by default.
         listen: SocketAddr = SocketAddr::from(([127, 0, 0, 1], 27001));
         /// Host names by which clients may call this node, beside localhost and addresses. Web pages of these hosts may call it and read its answers; "*" for any.
         hosts: Vec<String> = Vec::new();
@@ -151,7 +151,7 @@ settings! {
     }
     /// Figures for Prometheus.
     metrics: Metrics {
-        /// Where `/metrics` is served: address:port, host:port, or "off".
+        /// The address of `/metrics`: address:port, host:port, or "off".
         listen: Optional<SocketAddr> = Optional(Some(SocketAddr::from(([127, 0, 0, 1], 27002))));
     }
     /// What the node writes on stderr.

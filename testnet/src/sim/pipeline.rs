@@ -13,7 +13,7 @@ use witan_replica::Message;
 use witan_replica::attack::is_proposal;
 use witan_types::{GroupId, IdentifiedTransaction, Wire as _};
 
-/// How long after submission crash points are counted, in microseconds. By then the transactions are durable everywhere
+/// The time after submission for which crash points count, in µs. By then the transactions are durable everywhere
 /// and deleted from the logs.
 const WATCHED_FOR: u64 = 800_000;
 /// Downtime of the first crashed node, and (`APART`) the increment for each further one, in microseconds.

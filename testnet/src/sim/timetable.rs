@@ -74,7 +74,7 @@ pub struct Course {
     pub notes: Vec<Note>,
     /// Faults that never started, because they target the leader of a group that had none.
     pub unbegun: Vec<String>,
-    /// How long each node led the first shard before the heal, by node index.
+    /// The time for which each node led the first shard before the heal, by node index.
     pub led: BTreeMap<usize, Duration>,
     /// Faults that are waiting for a leader to be elected.
     waiting: BTreeSet<usize>,
