@@ -35,7 +35,9 @@ fn exits(test: &str, end: fn(), code: i32, last_words: &str) {
 
 fn child(test: &str, mode: &str) -> Child {
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["--exact", "--nocapture", &format!("logging::tests::{test}")]).env(CHILD, mode);
+    // Test names omit the crate.
+    let (_, module) = module_path!().split_once("::").unwrap();
+    command.args(["--exact", "--nocapture", &format!("{module}::{test}")]).env(CHILD, mode);
     command.env("RUST_BACKTRACE", "0").stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap()
 }
 
