@@ -188,7 +188,8 @@ async fn the_life_of_a_transaction_across_groups_is_told_to_its_end(testnet: &mu
     let ids: BTreeSet<_> = told.iter().map(|news| news.tx_id).collect();
     assert_eq!(ids, BTreeSet::from([spanning.id(), alone.tx_id, wrong.id(), second.id()]), "each once");
     for news in &told {
-        let status = testnet.client("n0").transaction(news.tx_id).await.unwrap();
+        // Only the node that sent the notification is sure to have executed the block.
+        let status = testnet.client("n2").transaction(news.tx_id).await.unwrap();
         let place = (Some(news.group), Some(news.height), news.status);
         assert_eq!(place, (status.group, status.height, status.status), "where it was decided");
         assert_eq!((news.signer, &news.reason), (signer, &status.result.unwrap().reason));
