@@ -21,24 +21,27 @@
 //! - [`workload`] has the self-checking bank and list-append workloads, and a client with failover.
 //! - [`load`] sends transactions to a running network and reports throughput and latency.
 //! - [`mod@bench`] runs the benchmarks.
+//!
+//! This crate only re-exports `witan-checks`, `witan-sim`, `witan-localnet` and `witan-loadgen`.
 
-pub mod bench;
-pub mod check;
-pub mod faults;
-pub mod history;
-pub mod load;
-pub mod local;
-pub mod scenario;
-pub mod sim;
-pub mod workload;
-
+pub use witan_checks::{check, history, unix_ms, workload};
+pub use witan_loadgen::{bench, load};
+pub use witan_localnet::{local, scenario};
 /// The JSON-RPC types and client that this crate uses to call nodes.
 pub use witan_rpc as rpc;
 
-use std::time::{SystemTime, UNIX_EPOCH};
+/// Fault types, their expected effects, and fault injection on local networks.
+pub mod faults {
+    pub use witan_checks::faults::*;
+    pub use witan_localnet::faults::*;
+}
 
-/// Returns the wall-clock time in Unix milliseconds.
-pub fn unix_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+/// The deterministic simulator. [`witan_sim`] has the overview.
+pub mod sim {
+    pub use witan_sim::*;
+
+    /// The invariants that the simulator checks.
+    pub mod check {
+        pub use witan_checks::Promise;
+    }
 }

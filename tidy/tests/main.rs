@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Each crate with the crates of this workspace that it may depend on, for its tests too.
-const ARROWS: [(&str, &[&str]); 14] = [
+const ARROWS: [(&str, &[&str]); 18] = [
     ("types", &[]),
     ("consensus", &["types"]),
     ("ledger", &["types"]),
@@ -28,7 +28,14 @@ const ARROWS: [(&str, &[&str]); 14] = [
     ("p2p", &["types"]),
     ("rpc", &["types"]),
     ("node", &["types", "consensus", "ledger", "replica", "light", "input", "storage", "p2p", "rpc"]),
-    ("testnet", &["types", "consensus", "ledger", "replica", "light", "input", "rpc"]),
+    ("testnet/checks", &["types", "ledger", "replica", "light", "rpc"]),
+    ("testnet/sim", &["types", "consensus", "ledger", "replica", "light", "checks"]),
+    ("testnet/loadgen", &["types", "ledger", "rpc", "checks"]),
+    ("testnet/localnet", &["types", "ledger", "replica", "input", "rpc", "checks", "sim", "loadgen"]),
+    (
+        "testnet",
+        &["types", "consensus", "ledger", "replica", "light", "rpc", "checks", "sim", "loadgen", "localnet"],
+    ),
     ("cli", &["types", "ledger", "light", "input", "rpc", "node", "testnet"]),
     ("tidy", &[]),
     (

@@ -1,0 +1,361 @@
+//! The main benchmark run: sign, warm up, measure and drain.
+
+use super::driver::{DRAIN, Driver, Event, Usage, latencies};
+use super::report::{AfterKill, BenchReport, Offered, limit_tx_per_s};
+use super::submission::Following;
+use super::verify_cost::{self, cheapest_verify_us};
+use super::{BATCH, BenchError, preload, singles};
+use crate::load::{Layout, LoadPlan, Pace, Prepared, Schedule, presign};
+use hdrhistogram::Histogram;
+use std::num::NonZeroUsize;
+use std::time::{Duration, Instant};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use witan_checks::unix_ms;
+use witan_rpc::Client;
+use witan_types::{EngineKind, GroupId};
+
+/// The maximum number of presigned transactions.
+const MAX_PREPARED: usize = 3_000_000;
+/// The fraction of the verification limit that the presigned load can sustain.
+const SUPPLIED_SHARE: f64 = 0.75;
+/// The highest rate of unbatched transactions that the presigned load can sustain.
+const SUPPLIED_SINGLES_PER_S: f64 = 20_000.0;
+/// A conservative signing rate per core per second, used to estimate the signing time.
+const SIGNATURES_PER_CORE: usize = 15_000;
+/// The minimum submission rate of an open loop, unless batches are already single transactions.
+const SUBMISSIONS_PER_S: u64 = 20;
+/// The period after a kill that covers the first view changes. Its stalls are reported separately.
+const FIRST_VIEW_CHANGES: Duration = Duration::from_secs(2);
+/// The fraction of offered transactions that must commit within the window for the rate to count as
+/// sustained.
+const HELD_SHARE: f64 = 0.99;
+
+/// A running validator.
+#[derive(Clone, Debug)]
+pub struct BenchNode {
+    /// The node's name.
+    pub name: String,
+    /// The node's RPC URL.
+    pub rpc: String,
+    /// The node's process id.
+    pub pid: u32,
+}
+
+/// The policy that paces submissions.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Offer {
+    /// A closed loop that adapts the number of in-flight batches to keep the median commit latency
+    /// near this target.
+    Target(Duration),
+    /// A closed loop with this many clients, each with one request in flight.
+    Clients(usize),
+    /// An open loop at a fixed rate, regardless of responses.
+    Rate {
+        /// The offered rate, in transactions per second.
+        per_second: u64,
+        /// The number of nodes, from the end of the list, to kill in the middle of the window.
+        kill: usize,
+    },
+}
+
+/// The parameters of the main benchmark.
+#[derive(Clone, Debug)]
+pub struct BenchPlan {
+    /// The running validators.
+    pub nodes: Vec<BenchNode>,
+    /// The unmeasured time before the window, in which the network reaches a steady state.
+    pub warm_up: Duration,
+    /// The length of the measurement window.
+    pub window: Duration,
+    /// The pacing policy.
+    pub offer: Offer,
+    /// The number of transactions per submission. The default depends on `offer`.
+    pub batch: Option<usize>,
+    /// The size of each signed transaction.
+    pub tx_bytes: usize,
+    /// The number of keys to preload, which the load then overwrites. With `None`, the load writes
+    /// [`LOAD_KEYS`](crate::load::presign::LOAD_KEYS) keys that do not exist beforehand.
+    pub keys: Option<u64>,
+    /// The seed that determines the generated transactions.
+    pub seed: u64,
+}
+
+impl BenchPlan {
+    /// Returns the number of transactions per submission. Low rates use smaller batches to avoid
+    /// bursts.
+    pub(super) fn batch(&self) -> usize {
+        let fitting = match self.offer {
+            Offer::Target(_) => BATCH,
+            Offer::Clients(_) => 1,
+            Offer::Rate { per_second, .. } => {
+                usize::try_from(per_second / SUBMISSIONS_PER_S).unwrap_or(BATCH)
+            }
+        };
+        self.batch.unwrap_or(fitting).clamp(1, BATCH)
+    }
+
+    /// Returns the number of transactions to presign.
+    fn supply(&self, cores: usize, verify_us: f64) -> usize {
+        let time = self.warm_up + self.window;
+        let limit = limit_tx_per_s(cores, self.nodes.len(), verify_us) * SUPPLIED_SHARE;
+        let per_second = match self.offer {
+            Offer::Rate { per_second, .. } => {
+                let count = Schedule::per_second(per_second).count(time);
+                return usize::try_from(count).unwrap_or(MAX_PREPARED).clamp(1, MAX_PREPARED);
+            }
+            Offer::Clients(_) if self.batch() == 1 => limit.min(SUPPLIED_SINGLES_PER_S),
+            Offer::Clients(_) | Offer::Target(_) => limit,
+        };
+        #[expect(
+            clippy::cast_possible_truncation,
+            clippy::cast_sign_loss,
+            reason = "`as` saturates, and a bound follows"
+        )]
+        let count = (per_second * time.as_secs_f64()) as usize;
+        count.clamp(10 * BATCH, MAX_PREPARED)
+    }
+}
+
+/// Runs the benchmark, passing progress messages to `tell`.
+///
+/// # Errors
+/// Fails if a node exits, the presigned load would expire during the run, or nothing commits.
+pub async fn run(plan: &BenchPlan, tell: &mut dyn FnMut(&str)) -> Result<BenchReport, BenchError> {
+    let first = plan.nodes.first().ok_or(BenchError::NoNodes)?;
+    let clients: Vec<Client> =
+        plan.nodes.iter().map(|node| Client::new(&node.rpc)).collect::<Result<_, _>>()?;
+    let genesis = Client::new(&first.rpc)?.genesis().await?;
+    let groups: Vec<GroupId> = genesis.genesis.user_groups().collect();
+    let engine =
+        groups.first().and_then(|group| genesis.genesis.engine(*group)).ok_or(BenchError::NoGroups)?;
+    let lifetime = Duration::from_millis(genesis.genesis.parameters.max_tx_lifetime_ms);
+    let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
+
+    let count = verify_cost::BATCH;
+    let mut load = LoadPlan::scattered(genesis.chain, plan.seed, count, plan.tx_bytes, 0);
+    let sample = presign(&load);
+    let before_us = cheapest_verify_us(&sample).unwrap_or(f64::INFINITY);
+    load.count = plan.supply(cores, before_us);
+    let signing = Duration::from_secs((load.count / (SIGNATURES_PER_CORE * cores)) as u64 + 1);
+    let needed = signing + plan.warm_up + plan.window + DRAIN;
+    if needed > lifetime {
+        return Err(BenchError::TooLong { needed, lifetime });
+    }
+    if let Some(keys) = plan.keys {
+        tell(&format!("writing {keys} keys"));
+        preload::write(plan, &clients, &genesis, keys).await?;
+        load.layout = Layout::Scattered(keys);
+    }
+    // Stay below the lifetime limit, since block time may lag behind this clock.
+    load.expires_at_ms = unix_ms() + u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX) * 9 / 10;
+    tell(&format!("signing {} transactions", load.count));
+    let prepared = presign(&load);
+
+    tell(&format!("loading for {:?} after {:?} of warm-up", plan.window, plan.warm_up));
+    let measured = match plan.offer {
+        Offer::Clients(clients) if plan.batch() == 1 => singles::measure(plan, clients, prepared).await?,
+        Offer::Target(_) | Offer::Clients(_) | Offer::Rate { .. } => {
+            measure(plan, (clients, prepared), first).await?
+        }
+    };
+    let after_us = cheapest_verify_us(&sample).unwrap_or(before_us);
+
+    measured.report(plan, (engine, groups.len()), cores, before_us.min(after_us))
+}
+
+/// The raw measurements of a run.
+pub(super) struct Measured {
+    pub(super) from: Usage,
+    pub(super) to: Usage,
+    /// The number of transactions committed in the window.
+    pub(super) committed: u64,
+    pub(super) latencies_us: Histogram<u64>,
+    pub(super) resident_bytes: Vec<u64>,
+    pub(super) in_flight: usize,
+    pub(super) mempool_full: u64,
+    pub(super) failed: u64,
+    pub(super) last_failure: String,
+    pub(super) lost: u64,
+    pub(super) load_ran_out: bool,
+    /// The additional results of an open-loop run.
+    pub(super) offered: Option<Offered>,
+}
+
+/// Runs a batched load and measures it.
+async fn measure(
+    plan: &BenchPlan,
+    (clients, load): (Vec<Client>, Vec<Prepared>),
+    followed: &BenchNode,
+) -> Result<Measured, BenchError> {
+    let pace = match plan.offer {
+        Offer::Target(target) => Pace::aiming_for(target),
+        Offer::Clients(clients) => Pace::fixed(clients),
+        Offer::Rate { .. } => Pace::fixed(usize::MAX),
+    };
+    let driver = Driver::new(&plan.nodes, clients, (load, plan.batch()), pace);
+    let (events, inbox) = unbounded_channel();
+    let _following = Following::start(&followed.rpc, &events).await?;
+    match plan.offer {
+        Offer::Rate { per_second, kill } => {
+            let schedule = Schedule::per_second(per_second);
+            OpenLoop { plan, schedule, kill, start: Instant::now(), events, inbox }.measure(driver).await
+        }
+        Offer::Target(_) | Offer::Clients(_) => closed_loop(plan, driver, (events, inbox)).await,
+    }
+}
+
+type Events = UnboundedSender<Event>;
+type Inbox = UnboundedReceiver<Event>;
+
+async fn closed_loop(
+    plan: &BenchPlan,
+    mut driver: Driver<'_>,
+    (events, mut inbox): (Events, Inbox),
+) -> Result<Measured, BenchError> {
+    driver.load_until(Instant::now() + plan.warm_up, &events, &mut inbox).await;
+    driver.latencies_us.reset();
+    let from = driver.usage()?;
+    driver.load_until(from.at + plan.window, &events, &mut inbox).await;
+    let to = driver.usage()?;
+    let (latencies_us, in_flight) =
+        (std::mem::replace(&mut driver.latencies_us, latencies()), driver.under_way);
+    let load_ran_out = driver.next >= driver.batches.len();
+    driver.drain(&events, &mut inbox).await;
+    let committed = latencies_us.len();
+    let measured = Measured { load_ran_out, in_flight, ..Measured::of(driver, (from, to), committed)? };
+    Ok(Measured { latencies_us, ..measured })
+}
+
+/// The state of an open-loop run.
+struct OpenLoop<'a> {
+    plan: &'a BenchPlan,
+    schedule: Schedule,
+    kill: usize,
+    start: Instant,
+    events: Events,
+    inbox: Inbox,
+}
+
+impl OpenLoop<'_> {
+    async fn measure(mut self, mut driver: Driver<'_>) -> Result<Measured, BenchError> {
+        let begin = self.start + self.plan.warm_up;
+        driver.counted_from = usize::MAX;
+        self.offer_until(begin, &mut driver).await;
+        driver.counted_from = driver.next;
+        driver.stalls.next_phase();
+        let (from, before) = (driver.usage()?, driver.commits);
+        let end = begin + self.plan.window;
+        if self.kill > 0 {
+            let middle = begin + self.plan.window / 2;
+            self.offer_until(middle, &mut driver).await;
+            driver.kill_all_but(self.plan.nodes.len().saturating_sub(self.kill), &self.events)?;
+            driver.stalls.next_phase();
+            self.offer_until((middle + FIRST_VIEW_CHANGES).min(end), &mut driver).await;
+            driver.stalls.next_phase();
+        }
+        self.offer_until(end, &mut driver).await;
+        let (to, committed) = (driver.usage()?, driver.commits.saturating_sub(before));
+        let in_flight = driver.under_way;
+        driver.drain(&self.events, &mut self.inbox).await;
+        driver.count_lost();
+        let (late, stalls) = (driver.late, driver.stalls.over(Instant::now()));
+        let measured = Measured { in_flight, ..Measured::of(driver, (from, to), committed)? };
+        // Count by the schedule, so that rejected and unsent transactions are included.
+        let transactions = self.schedule.count(self.plan.window);
+        #[expect(clippy::cast_precision_loss, reason = "figures for people")]
+        let held = (committed as f64 + self.plan.batch() as f64) >= transactions as f64 * HELD_SHARE;
+        let stall_ms = |phase: usize| stalls.get(phase).map_or(0.0, |stall| stall.as_secs_f64() * 1e3);
+        let offered = Offered {
+            rate: self.schedule.count(Duration::from_secs(1)),
+            transactions,
+            held,
+            sent_late_ms: late.as_secs_f64() * 1e3,
+            stall_ms: stall_ms(1),
+            killed: (self.kill > 0).then(|| AfterKill {
+                nodes: self.kill,
+                stall_ms: stall_ms(2),
+                stall_later_ms: stall_ms(3),
+            }),
+        };
+        Ok(Measured { offered: Some(offered), ..measured })
+    }
+
+    async fn offer_until(&mut self, end: Instant, driver: &mut Driver<'_>) {
+        driver.offer_until(end, (self.start, self.schedule), &self.events, &mut self.inbox).await;
+    }
+}
+
+impl Measured {
+    /// Collects the measurements from a finished driver.
+    fn of(driver: Driver<'_>, (from, to): (Usage, Usage), committed: u64) -> Result<Measured, BenchError> {
+        Ok(Measured {
+            from,
+            to,
+            committed,
+            resident_bytes: driver.resident_bytes()?,
+            in_flight: driver.under_way,
+            mempool_full: driver.mempool_full,
+            failed: driver.failed,
+            lost: driver.open_transactions(),
+            latencies_us: driver.latencies_us,
+            last_failure: driver.last_failure,
+            load_ran_out: false,
+            offered: None,
+        })
+    }
+
+    #[expect(clippy::cast_precision_loss, reason = "figures for people")]
+    fn report(
+        self,
+        plan: &BenchPlan,
+        (engine, shards): (EngineKind, usize),
+        cores: usize,
+        verify_us: f64,
+    ) -> Result<BenchReport, BenchError> {
+        let (transactions, batch) = (self.committed, plan.batch());
+        if transactions == 0 {
+            return Err(BenchError::NothingCommitted { refused: self.failed, last: self.last_failure });
+        }
+        let seconds = self.to.at.duration_since(self.from.at).as_secs_f64();
+        let tx_per_s = transactions as f64 / seconds;
+        let quantile_ms = |quantile| self.latencies_us.value_at_quantile(quantile) as f64 / 1e3;
+        let per_tx = |time: Duration| time.as_secs_f64() * 1e6 / transactions as f64;
+        let nodes_us = per_tx(self.to.nodes.saturating_sub(self.from.nodes));
+        let client_us = per_tx(self.to.client.saturating_sub(self.from.client));
+        let megabytes: Vec<f64> = self.resident_bytes.iter().map(|bytes| *bytes as f64 / 1e6).collect();
+        Ok(BenchReport {
+            engine,
+            faults: engine.faults(),
+            shards,
+            nodes: plan.nodes.len(),
+            cores,
+            seconds,
+            transactions,
+            tx_per_s,
+            requests_per_s: tx_per_s / batch as f64,
+            p50_ms: quantile_ms(0.5),
+            p95_ms: quantile_ms(0.95),
+            p99_ms: quantile_ms(0.99),
+            max_ms: self.latencies_us.max() as f64 / 1e3,
+            cpu_us_per_tx: nodes_us,
+            client_cpu_us_per_tx: client_us,
+            total_cpu_us_per_tx: nodes_us + client_us,
+            rss_mb: megabytes.iter().copied().fold(0.0, f64::max),
+            rss_mb_per_node: megabytes,
+            verify_us,
+            share_of_limit: tx_per_s / limit_tx_per_s(cores, plan.nodes.len(), verify_us),
+            tx_bytes: plan.tx_bytes,
+            keys: plan.keys,
+            batch,
+            in_flight: self.in_flight,
+            mempool_full: self.mempool_full,
+            failed: self.failed,
+            lost: self.lost,
+            load_ran_out: self.load_ran_out,
+            offered: self.offered,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;

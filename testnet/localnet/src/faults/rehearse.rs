@@ -1,0 +1,379 @@
+//! A fault rehearsal: predict a fault's effect, inject it, heal it and compare the result with the
+//! prediction.
+
+use super::probe::Probe;
+use super::stage::{Stage, StageError};
+use super::watch::{Conflict, Heights, Watch, highest};
+use crate::local::command;
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+use witan_checks::faults::theory::{Forks, GroupTheory, Progress, Theory};
+use witan_checks::faults::{Fault, Span};
+use witan_checks::millis;
+use witan_types::{GroupId, Height};
+
+/// The delay before progress is measured, since blocks in flight at the start of a fault may still
+/// commit.
+const SETTLES: Duration = Duration::from_secs(2);
+/// The minimum fault duration that can demonstrate a halt. A leader change may delay the next block
+/// this long.
+const ENOUGH: Duration = Duration::from_secs(8);
+/// The polling interval.
+const LOOK: Duration = Duration::from_millis(500);
+/// The time allowed after healing for every node to catch up and commit. Timeouts that backed off
+/// must expire first.
+const RECOVERY: Duration = Duration::from_secs(90);
+
+/// The maximum number of conflicts printed.
+const SHOWN: usize = 2;
+
+/// A group's observed progress during a fault.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct GroupSeen {
+    /// The group id.
+    pub group: GroupId,
+    /// The predicted progress.
+    pub expected: Progress,
+    /// The group's highest block shortly after the fault began.
+    pub from: Height,
+    /// The group's highest block when the fault ended.
+    pub to: Height,
+    /// Whether progress matched the prediction; `None` if the observation was inconclusive.
+    pub as_expected: Option<bool>,
+}
+
+/// The result of waiting for recovery after healing.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Recovery {
+    /// Every node expected to recover did so within this time.
+    After(Span),
+    /// Some nodes did not recover in time.
+    Never {
+        /// The names of those nodes.
+        late: Vec<String>,
+    },
+    /// Recovery was not checked: a chain forked, or the remaining faults prevent progress in every
+    /// shard.
+    NotJudged,
+}
+
+/// The overall result of a rehearsal.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Outcome {
+    /// The network behaved as predicted.
+    AsExpected,
+    /// The fault was too brief for a conclusion.
+    TooShort,
+    /// A group halted, progressed or failed to recover, contrary to the prediction.
+    Liveness,
+    /// A chain forked although the prediction ruled that out.
+    Safety,
+}
+
+/// The report of a rehearsal or a heal.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Verdict {
+    /// The faults that were injected or healed.
+    pub faults: Vec<Fault>,
+    /// The prediction.
+    pub theory: Option<Theory>,
+    /// The fault's duration; `None` for a heal.
+    pub lasted: Option<Span>,
+    /// The progress of each shard. The root group is omitted because it is usually idle.
+    pub groups: Vec<GroupSeen>,
+    /// The forks detected.
+    pub conflicts: Vec<Conflict>,
+    /// The number of heights compared.
+    pub compared: usize,
+    /// The recovery after healing.
+    pub recovery: Recovery,
+    /// The overall result.
+    pub outcome: Outcome,
+    /// The command that lists all conflicts.
+    #[serde(skip)]
+    pub check: String,
+}
+
+/// Injects a fault, observes the network for `lasts`, heals the fault and waits for recovery.
+///
+/// # Errors
+/// Fails if the fault cannot be injected or healed.
+pub async fn rehearse(
+    stage: &mut Stage,
+    fault: &Fault,
+    lasts: Duration,
+    tell: &mut (dyn FnMut(&str) + Send),
+) -> Result<Verdict, StageError> {
+    let theory = expects(stage, fault).await?;
+    let mut probe = Probe::of(stage.network(), &stage.network().genesis()?);
+    let mut watch = Watch::begin(stage.network()).await;
+    let id = stage.begin(fault, Some(lasts)).await?;
+    let begun = Instant::now();
+    let during = watch_while(stage, &mut watch, &mut probe, begun, lasts, tell).await;
+    stage.end(id).await?;
+    tell("healed");
+    let (from, to) = during?;
+    let recovery = recover(stage, &mut watch, &mut probe, tell).await;
+    let groups = seen(&theory, &from, &to, lasts, probe.is_some());
+    let outcome = judge(&theory, &groups, watch.conflicts(), &recovery);
+    Ok(Verdict {
+        faults: vec![fault.clone()],
+        theory: Some(theory),
+        lasted: Some(Span(lasts)),
+        groups,
+        conflicts: watch.conflicts().to_vec(),
+        compared: watch.compared(),
+        recovery,
+        outcome,
+        check: command(stage.network().folder(), "testnet check --no-write"),
+    })
+}
+
+/// Predicts the combined effect of `fault` and the active faults.
+///
+/// # Errors
+/// Fails if the fault is invalid for this network.
+pub async fn expects(stage: &Stage, fault: &Fault) -> Result<Theory, StageError> {
+    let mut all: Vec<Fault> = stage.staged().iter().map(|staged| staged.now.clone()).collect();
+    all.push(stage.resolve(fault).await?);
+    Ok(Theory::of(&stage.setting(), &all))
+}
+
+/// Heals all faults and waits for recovery.
+///
+/// # Errors
+/// Fails if a fault cannot be healed.
+pub async fn heal(stage: &mut Stage, tell: &mut (dyn FnMut(&str) + Send)) -> Result<Verdict, StageError> {
+    let mut probe = Probe::of(stage.network(), &stage.network().genesis()?);
+    let faults: Vec<Fault> = stage.staged().iter().map(|staged| staged.now.clone()).collect();
+    let theory = Theory::of(&stage.setting(), &faults);
+    let mut watch = Watch::begin(stage.network()).await;
+    watch.look(stage.network()).await;
+    stage.heal().await?;
+    tell("healed");
+    let recovery = recover(stage, &mut watch, &mut probe, tell).await;
+    let outcome = judge(&theory, &[], watch.conflicts(), &recovery);
+    Ok(Verdict {
+        faults,
+        theory: Some(theory),
+        lasted: None,
+        groups: Vec::new(),
+        conflicts: watch.conflicts().to_vec(),
+        compared: watch.compared(),
+        recovery,
+        outcome,
+        check: command(stage.network().folder(), "testnet check --no-write"),
+    })
+}
+
+/// Polls until the fault's time is up. Returns the heights after the settling delay and at the end.
+async fn watch_while(
+    stage: &mut Stage,
+    watch: &mut Watch,
+    probe: &mut Option<Probe>,
+    begun: Instant,
+    lasts: Duration,
+    tell: &mut (dyn FnMut(&str) + Send),
+) -> Result<(Heights, Heights), StageError> {
+    let settled_at = SETTLES.min(lasts / 2);
+    let (mut from, mut told) = (None, Vec::new());
+    loop {
+        if let Some(probe) = probe {
+            probe.send(stage.network());
+        }
+        let heights = watch.look(stage.network()).await;
+        if from.is_none() && begun.elapsed() >= settled_at {
+            from = Some(heights.clone());
+        }
+        if let Some(conflict) = watch.conflicts().get(told.len()) {
+            tell(&format!("FORK: {conflict}"));
+            told.push(conflict.clone());
+        }
+        tell(&line(&heights, begun.elapsed(), lasts));
+        let left = lasts.saturating_sub(begun.elapsed());
+        if left.is_zero() {
+            return Ok((from.unwrap_or_else(|| heights.clone()), heights));
+        }
+        sleep(left.min(LOOK)).await;
+    }
+}
+
+/// Waits until nodes commit beyond the highest block seen so far in each of their shards. Nodes
+/// that the remaining faults block are exempt.
+async fn recover(
+    stage: &Stage,
+    watch: &mut Watch,
+    probe: &mut Option<Probe>,
+    tell: &mut (dyn FnMut(&str) + Send),
+) -> Recovery {
+    let left: Vec<Fault> = stage.staged().iter().map(|staged| staged.now.clone()).collect();
+    let goals = goals(&Theory::of(&stage.setting(), &left), &watch.highest());
+    if goals.is_empty() {
+        return Recovery::NotJudged;
+    }
+    let healed = Instant::now();
+    let mut late = Vec::new();
+    while healed.elapsed() < RECOVERY {
+        if let Some(probe) = probe {
+            probe.send(stage.network());
+        }
+        let heights = watch.look(stage.network()).await;
+        // A fork is permanent, so waiting is pointless.
+        if !watch.conflicts().is_empty() {
+            return Recovery::NotJudged;
+        }
+        late = goals.iter().filter(|goal| !goal.is_reached(&heights)).map(|goal| goal.node.clone()).collect();
+        if late.is_empty() {
+            return Recovery::After(Span(Duration::from_millis(millis(healed.elapsed()))));
+        }
+        tell(&line(&heights, healed.elapsed(), RECOVERY));
+        sleep(LOOK).await;
+    }
+    late.dedup();
+    Recovery::Never { late }
+}
+
+/// A height that a node must exceed in a group to count as recovered.
+struct Goal {
+    group: GroupId,
+    node: String,
+    above: Height,
+}
+
+impl Goal {
+    /// An unresponsive node has not reached its goal.
+    fn is_reached(&self, heights: &Heights) -> bool {
+        heights
+            .get(&self.group)
+            .and_then(|nodes| nodes.get(&self.node))
+            .is_some_and(|height| *height > self.above)
+    }
+}
+
+/// Returns a goal for each connected honest member of each shard that is predicted to progress.
+fn goals(theory: &Theory, highest: &BTreeMap<GroupId, Height>) -> Vec<Goal> {
+    let goes_on = |group: &&GroupTheory| {
+        group.group != GroupId::ROOT && matches!(group.progress, Progress::GoesOn | Progress::GoesOnSlowly)
+    };
+    let of_group = |group: &GroupTheory| {
+        let (group, above) = (group.group, highest.get(&group.group).copied().unwrap_or_default());
+        move |node: String| Goal { group, node, above }
+    };
+    let groups = theory.groups.iter().filter(goes_on);
+    groups.flat_map(|group| group.together.iter().cloned().map(of_group(group))).collect()
+}
+
+fn seen(theory: &Theory, from: &Heights, to: &Heights, lasts: Duration, works: bool) -> Vec<GroupSeen> {
+    let with_keys = theory.groups.iter().filter(|group| group.group != GroupId::ROOT);
+    // A lack of blocks demonstrates a halt only if the fault lasted long enough and probes were
+    // sent.
+    let proves = lasts >= ENOUGH && works;
+    let look = |group: &GroupTheory| {
+        let (from, to) = (highest(from, group.group), highest(to, group.group));
+        let as_expected = match (group.progress, to > from) {
+            (Progress::MayHalt, _) | (Progress::GoesOn | Progress::GoesOnSlowly, true) => Some(true),
+            (Progress::Halts, true) => Some(false),
+            (Progress::Halts, false) => proves.then_some(true),
+            (Progress::GoesOn | Progress::GoesOnSlowly, false) => proves.then_some(false),
+        };
+        GroupSeen { group: group.group, expected: group.progress, from, to, as_expected }
+    };
+    with_keys.map(look).collect()
+}
+
+fn judge(theory: &Theory, groups: &[GroupSeen], conflicts: &[Conflict], recovery: &Recovery) -> Outcome {
+    let may_fork = |group: GroupId| {
+        theory.groups.iter().any(|expected| expected.group == group && expected.forks == Forks::Possible)
+    };
+    if conflicts.iter().any(|conflict| !may_fork(conflict.group)) {
+        return Outcome::Safety;
+    }
+    let halted = groups.iter().any(|group| group.as_expected == Some(false));
+    if halted || matches!(recovery, Recovery::Never { .. }) {
+        return Outcome::Liveness;
+    }
+    if groups.iter().any(|group| group.as_expected.is_none()) {
+        Outcome::TooShort
+    } else {
+        Outcome::AsExpected
+    }
+}
+
+fn line(heights: &Heights, passed: Duration, of: Duration) -> String {
+    let groups = heights.iter().map(|(group, nodes)| {
+        let heights: Vec<String> = nodes.iter().map(|(node, height)| format!("{node} {height}")).collect();
+        format!("group {group}: {}", heights.join(" "))
+    });
+    let groups: Vec<String> = groups.collect();
+    format!("{:>3} of {} s  {}", passed.as_secs(), of.as_secs(), groups.join("   "))
+}
+
+impl fmt::Display for GroupSeen {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let GroupSeen { group, expected, from, to, as_expected } = self;
+        let mark = match as_expected {
+            Some(true) => "✓",
+            Some(false) => "✗",
+            None => "?",
+        };
+        let did = if to > from { format!("went on from {from} to {to}") } else { format!("stood at {to}") };
+        write!(f, "{mark} group {group} {did}; theory: {expected}")
+    }
+}
+
+impl fmt::Display for Verdict {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for group in &self.groups {
+            writeln!(f, "  {group}")?;
+        }
+        for conflict in self.conflicts.iter().take(SHOWN) {
+            writeln!(f, "  ✗ fork: {conflict}")?;
+        }
+        if self.conflicts.len() > SHOWN {
+            writeln!(f, "  ✗ and at more heights: `{}` lists them with their seals", self.check)?;
+        }
+        if self.conflicts.is_empty() {
+            writeln!(f, "  ✓ no two nodes differ at any of {} heights", self.compared)?;
+            match &self.recovery {
+                Recovery::After(after) => {
+                    writeln!(
+                        f,
+                        "  ✓ {} s after the heal every node that could had gone on",
+                        after.0.as_secs()
+                    )?;
+                }
+                Recovery::Never { late } => {
+                    writeln!(
+                        f,
+                        "  ✗ {} did not go on within {} s of the heal",
+                        late.join(", "),
+                        RECOVERY.as_secs()
+                    )?;
+                }
+                Recovery::NotJudged => {
+                    writeln!(
+                        f,
+                        "  - what is still staged keeps every group from going on, so no recovery is judged"
+                    )?;
+                }
+            }
+        }
+        f.write_str(match (self.outcome, self.conflicts.is_empty()) {
+            (Outcome::AsExpected, true) => "verdict: PASS, as theory expects",
+            (Outcome::AsExpected, false) => "verdict: the chain FORKED, as theory says it may",
+            (Outcome::TooShort, _) => "verdict: none, it lasted for too short to tell; take a longer --for",
+            (Outcome::Liveness, _) => "verdict: FAIL (liveness), not what theory expects",
+            (Outcome::Safety, _) => "verdict: FAIL (SAFETY), theory says that this can't fork",
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;

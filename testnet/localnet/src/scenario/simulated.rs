@@ -1,0 +1,107 @@
+//! The scenario backend for the simulator, which runs production replicas in virtual time.
+
+use super::error::ScenarioError;
+use super::file::Scenario;
+use super::verdict::{Checked, Found, Kind, Verdict};
+use std::sync::Arc;
+use std::time::Duration;
+use witan_checks::Promise;
+use witan_checks::faults::Span;
+use witan_checks::timeline::Note;
+use witan_sim::{self as sim, Plan, Report, Timetable};
+use witan_types::Scheme;
+
+/// Runs a scenario in the simulator.
+///
+/// # Errors
+/// Fails if the simulator does not support the scenario's network.
+pub fn simulate(scenario: &Scenario) -> Result<Verdict, ScenarioError> {
+    let refuse =
+        |why: sim::CannotRun| ScenarioError::CannotRun { name: scenario.file.clone(), why: why.to_string() };
+    let report = sim::run(&simulated(scenario)).map_err(refuse)?;
+    Ok(verdict(scenario, report))
+}
+
+/// Converts a scenario to the simulator's configuration.
+fn simulated(scenario: &Scenario) -> sim::Scenario {
+    let network = &scenario.network;
+    let timetable = Timetable {
+        file: scenario.file.clone(),
+        faults: scenario.faults.clone(),
+        lasts: scenario.lasts,
+        looks: scenario.looks(),
+        load: scenario.load,
+        parameters: network.parameters(),
+        forks: scenario.forks(),
+    };
+    sim::Scenario {
+        followers: 0,
+        shards: network.shards,
+        root: scenario.speaks_of_root(),
+        members: network.members.clone(),
+        engine: network.engine,
+        engines: network.engines.clone(),
+        scheme: Scheme::StandIn,
+        plan: Plan::Timetable(Arc::new(timetable)),
+        ..sim::Scenario::of(scenario.seed, usize::from(network.nodes))
+    }
+}
+
+fn verdict(scenario: &Scenario, report: Report) -> Verdict {
+    let unbegun = report.course.unbegun.iter();
+    let found = Found {
+        expectations: scenario.judge(&report.course.samples),
+        checks: promises(scenario).map(|promise| checked(&report, promise)).collect(),
+        undone: unbegun.map(|fault| format!("no leader was there for: {fault}")).collect(),
+    };
+    let sum = Note { at: Span(Duration::from_millis(report.virtual_ms)), text: summed(scenario, &report) };
+    let mut notes = report.course.notes;
+    notes.push(sum);
+    Verdict::of(scenario, "simulator", notes, found, report.replay)
+}
+
+/// Formats a run's totals as one line.
+fn summed(scenario: &Scenario, report: &Report) -> String {
+    let Report { blocks, transactions, across, accusations, .. } = report;
+    let mut text = format!("in all {blocks} blocks, {transactions} transactions");
+    if scenario.network.shards > 1 {
+        let sim::Across { applied, conflicts, late, failed } = across;
+        text.push_str(&format!(
+            "; across groups {applied} applied, {conflicts} in conflict, {late} late, {failed} failed"
+        ));
+    }
+    if !report.attackers.is_empty() {
+        text.push_str(&match accusations {
+            0 => "; nobody was accused".to_owned(),
+            _ => format!("; {accusations} accusations, each proven by two signatures"),
+        });
+    }
+    text
+}
+
+/// Returns the invariants that apply to a scenario. The configuration invariant needs the root
+/// group.
+fn promises(scenario: &Scenario) -> impl Iterator<Item = Promise> {
+    let changes = scenario.speaks_of_root();
+    // Fairness is checked only under a flood, which scenarios do not have.
+    Promise::ALL
+        .into_iter()
+        .filter(|promise| *promise != Promise::Fairness)
+        .filter(move |promise| changes || *promise != Promise::Configuration)
+}
+
+/// Returns the result for one invariant. A run reports only its first violation, so other
+/// invariants are known to hold up to that time, and those checked at the end are inconclusive.
+fn checked(report: &Report, promise: Promise) -> Checked {
+    let kind = Kind::of(promise);
+    let at_end = kind == Kind::Liveness || promise == Promise::Serializability;
+    let (holds, evidence) = match &report.violation {
+        None => (Some(true), String::new()),
+        Some(violation) if violation.promise == promise => {
+            (Some(false), format!("at {} ms: {}", violation.at_ms, violation.what))
+        }
+        Some(_) if at_end => (None, "it is judged at the end, and another promise broke before".into()),
+        Some(violation) => (Some(true), format!("up to {} ms", violation.at_ms)),
+    };
+    Checked { promise: promise.to_string(), kind, holds, evidence }
+}

@@ -1,0 +1,34 @@
+//! The conservation checker: balances summed over all groups equal the genesis supply.
+
+use super::{Promise, Verdict, holds};
+use witan_ledger::{Store, Value};
+use witan_types::Genesis;
+
+/// The total supply issued at genesis.
+#[derive(Debug)]
+pub(crate) struct Conservation {
+    pub(crate) issued: u128,
+}
+
+impl Conservation {
+    pub(crate) fn new(genesis: &Genesis) -> Conservation {
+        Conservation { issued: genesis.balances.iter().map(|entry| entry.balance).sum() }
+    }
+
+    /// Checks the sum of the balances in `stores`. Passes if any store does not contain genesis yet.
+    pub(crate) fn on_disks(&self, node: usize, stores: &[&dyn Store]) -> Verdict {
+        let mut sum = 0_u128;
+        for store in stores {
+            store.visit_entries(&mut |_, entry| {
+                if let Value::Balance(balance) = entry.value {
+                    sum = sum.saturating_add(balance);
+                }
+            });
+        }
+        let complete = stores.iter().all(|store| store.tip().is_some());
+        holds(Promise::Conservation, !complete || sum == self.issued, || {
+            let heights: Vec<_> = stores.iter().filter_map(|store| store.tip()).collect();
+            format!("node {node} holds {sum} at height {heights:?}, genesis issued {}", self.issued)
+        })
+    }
+}

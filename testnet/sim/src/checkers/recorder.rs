@@ -1,0 +1,150 @@
+//! The recorder of client observations: list transactions for the strict serializability check, and snapshots of all
+//! balances for the conservation check.
+
+use super::{Promise, Verdict, holds};
+use crate::report::Across;
+use std::collections::{BTreeMap, BTreeSet};
+use witan_checks::history::{History, MicroOperation, Outcome, Transaction, check};
+use witan_ledger::{AbortReason, Read, Receipt, TransactionOutcome, Value};
+use witan_types::{Key, Op, SignedTransaction, TxId};
+
+/// The client observations of a run.
+#[derive(Debug, Default)]
+pub(crate) struct Recorder {
+    history: History,
+    /// Each transaction's index in the history.
+    places: BTreeMap<TxId, usize>,
+    /// The history key assigned to each list.
+    lists: BTreeMap<Key, u64>,
+    /// Pending transactions that read every balance.
+    snapshots: BTreeSet<TxId>,
+    /// Number of balance snapshots that returned a result.
+    pub(crate) snapshots_read: usize,
+    /// The outcome of each cross-shard transaction that was reported to a client.
+    ended: BTreeMap<TxId, TransactionOutcome>,
+}
+
+impl Recorder {
+    /// Records an invocation, if the transaction consists only of list appends and list reads.
+    pub(crate) fn invoke(&mut self, now_us: u64, signed: &SignedTransaction) {
+        let transaction = &signed.transaction;
+        let operations: Option<Vec<MicroOperation>> =
+            transaction.ops.iter().map(|op| self.operation(op)).collect();
+        let Some(operations) = operations.filter(|_| transaction.checks.is_empty()) else { return };
+        self.places.insert(signed.id(), self.history.transactions.len());
+        self.history.transactions.push(Transaction {
+            client: transaction.salt,
+            invoked_us: now_us,
+            completed_us: None,
+            outcome: Outcome::Unknown,
+            operations,
+        });
+    }
+
+    fn operation(&mut self, op: &Op) -> Option<MicroOperation> {
+        match op {
+            Op::Append { key, item } => {
+                Some(MicroOperation::Append { key: self.list(key)?, value: value_of(item)? })
+            }
+            Op::Get { key } => Some(MicroOperation::Read { key: self.list(key)?, values: None }),
+            Op::Put { .. }
+            | Op::Delete { .. }
+            | Op::Add { .. }
+            | Op::Transfer { .. }
+            | Op::Approve { .. } => None,
+        }
+    }
+
+    fn list(&mut self, key: &Key) -> Option<u64> {
+        let next = self.lists.len() as u64;
+        key.0.starts_with(b"list").then(|| *self.lists.entry(key.clone()).or_insert(next))
+    }
+
+    /// Marks a transaction as a snapshot of all balances.
+    pub(crate) fn reads_all_balances(&mut self, id: TxId) {
+        self.snapshots.insert(id);
+    }
+
+    /// Records a transaction's outcome, and checks conservation if it is a balance snapshot. The first node to report
+    /// an outcome sets the completion time, since a reported outcome is durable.
+    pub(crate) fn complete(&mut self, now_us: u64, issued: u128, receipt: &Receipt) -> Verdict {
+        if !receipt.participants.is_empty() {
+            self.ended.entry(receipt.id).or_insert_with(|| receipt.outcome.clone());
+        }
+        let place = self.places.get(&receipt.id);
+        let recorded = place.and_then(|place| self.history.transactions.get_mut(*place));
+        if let Some(transaction) = recorded.filter(|transaction| transaction.completed_us.is_none()) {
+            transaction.completed_us = Some(now_us);
+            match &receipt.outcome {
+                TransactionOutcome::Applied { reads } => {
+                    transaction.outcome = Outcome::Committed;
+                    fill(&mut transaction.operations, reads);
+                }
+                TransactionOutcome::Failed { .. } | TransactionOutcome::Aborted { .. } => {
+                    transaction.outcome = Outcome::Aborted;
+                }
+            }
+        }
+        match &receipt.outcome {
+            TransactionOutcome::Applied { reads } if self.snapshots.remove(&receipt.id) => {
+                self.snapshots_read += 1;
+                let sum = reads.iter().map(balance).fold(0_u128, u128::saturating_add);
+                holds(Promise::Conservation, sum == issued, || {
+                    format!(
+                        "transaction {} read balances of {sum} at once, genesis issued {issued}",
+                        receipt.id
+                    )
+                })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Counts cross-shard transactions by outcome.
+    pub(crate) fn across(&self) -> Across {
+        let mut across = Across::default();
+        for outcome in self.ended.values() {
+            *match outcome {
+                TransactionOutcome::Applied { .. } => &mut across.applied,
+                TransactionOutcome::Aborted { reason: AbortReason::Conflict } => &mut across.conflicts,
+                TransactionOutcome::Aborted { reason: AbortReason::Deadline } => &mut across.late,
+                TransactionOutcome::Aborted { .. } | TransactionOutcome::Failed { .. } => &mut across.failed,
+            } += 1;
+        }
+        across
+    }
+
+    /// Checks the recorded history for strict serializability.
+    pub(crate) fn judge(&self) -> Verdict {
+        let judged = check(&self.history);
+        holds(Promise::Serializability, judged.is_ok(), || {
+            judged.err().map(|why| why.to_string()).unwrap_or_default()
+        })
+    }
+}
+
+/// Copies the results of a transaction's gets into its read operations, in order.
+fn fill(operations: &mut [MicroOperation], reads: &[Read]) {
+    let gets = operations.iter_mut().filter_map(|operation| match operation {
+        MicroOperation::Read { values, .. } => Some(values),
+        MicroOperation::Append { .. } => None,
+    });
+    for (values, read) in gets.zip(reads) {
+        let items = match read.entry.as_ref().map(|entry| &entry.value) {
+            Some(Value::List(items)) => items.iter().filter_map(|item| value_of(item)).collect(),
+            _ => Vec::new(),
+        };
+        *values = Some(items);
+    }
+}
+
+fn value_of(item: &[u8]) -> Option<u64> {
+    item.try_into().ok().map(u64::from_le_bytes)
+}
+
+fn balance(read: &Read) -> u128 {
+    match read.entry.as_ref().map(|entry| &entry.value) {
+        Some(Value::Balance(balance)) => *balance,
+        _ => 0,
+    }
+}

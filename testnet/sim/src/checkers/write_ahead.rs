@@ -1,0 +1,73 @@
+//! The write-ahead checker, which enforces persist-before-send.
+//!
+//! A consensus message requires its safety records on disk, a batch acknowledgement requires the batch on disk, and a
+//! block or seal notification requires that block or seal in the ledger store.
+
+use super::{Promise, Verdict, holds};
+use crate::engines::{Promised, Speech};
+use crate::host::disk::Synced;
+use std::collections::BTreeMap;
+use witan_ledger::Store;
+use witan_replica::{Message, Notice};
+use witan_types::{Hash, ValidatorIndex, Wire, sha256};
+
+/// The checker's view of one replica's durable records and batches.
+#[derive(Debug)]
+pub(crate) struct WriteAhead {
+    promised: Box<dyn Promised>,
+    /// Digests of the batches on disk, by batch number.
+    batches: BTreeMap<u64, Hash>,
+}
+
+impl WriteAhead {
+    /// Creates the view of an empty disk.
+    pub(crate) fn new(speech: &dyn Speech) -> WriteAhead {
+        WriteAhead { promised: speech.disk(), batches: BTreeMap::new() }
+    }
+
+    /// Applies the writes and deletions that became durable.
+    pub(crate) fn synced(&mut self, synced: &Synced) {
+        synced.records.iter().for_each(|(_, record)| self.promised.remember(record));
+        for (number, bytes) in &synced.batches {
+            // Skip the two-byte author index that precedes the transactions.
+            let encoding = bytes.get(2..).unwrap_or_default();
+            self.batches.insert(*number, sha256(&[b"witan batch", encoding]));
+        }
+        self.batches.retain(|number, _| !synced.forgotten.contains(number));
+    }
+
+    /// Checks an outgoing message. `place` is the sender's validator index in the group, if it is a member.
+    pub(crate) fn sends(&self, node: usize, place: Option<u16>, bytes: &[u8]) -> Verdict {
+        let held = match Message::decode(bytes) {
+            Ok(Message::Engine(bytes)) => {
+                let allowed = self.promised.allows(&bytes);
+                return holds(Promise::WriteAhead, allowed.is_ok(), || {
+                    let said = allowed.err().unwrap_or_default();
+                    format!("node {node} says what its disk does not hold yet: {said}")
+                });
+            }
+            Ok(Message::BatchHeld { name, .. }) => name.digest,
+            Ok(Message::BatchReady(held)) if signed(place, held.held_by.signers.iter()) => held.name.digest,
+            _ => return Ok(()),
+        };
+        holds(Promise::WriteAhead, self.batches.values().any(|digest| *digest == held), || {
+            format!("node {node} says that it holds batch {held}, which its disk does not")
+        })
+    }
+
+    /// Checks that a notified block or seal is in the ledger store.
+    pub(crate) fn tells(node: usize, notice: &Notice, store: &dyn Store) -> Verdict {
+        let (what, height, on_disk) = match notice {
+            Notice::Committed(commit) => ("block", commit.outcome.height, store.tip()),
+            Notice::Sealed(sealed) => ("seal", sealed.header.height, Some(store.sealed_tip())),
+            Notice::Expired(_) => return Ok(()),
+        };
+        holds(Promise::WriteAhead, on_disk >= Some(height), || {
+            format!("node {node} tells of {what} {height}, its disk stands at {on_disk:?}")
+        })
+    }
+}
+
+fn signed(place: Option<u16>, mut signers: impl Iterator<Item = ValidatorIndex>) -> bool {
+    signers.any(|signer| Some(signer.0) == place)
+}

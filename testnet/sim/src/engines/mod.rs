@@ -1,0 +1,100 @@
+//! Engine-specific support: formatting of messages and timers, and the durable records that each message requires.
+//!
+//! A new engine needs a file here and one arm in [`speech`].
+
+mod hotstuff;
+mod pbft;
+#[cfg(feature = "planted-faults")]
+mod planted;
+mod raft;
+#[cfg(test)]
+mod tests;
+
+#[cfg(feature = "planted-faults")]
+pub use planted::RuleFault;
+#[cfg(feature = "planted-faults")]
+pub(crate) use planted::{open_with_fault, open_with_ledger_fault, open_with_replica_fault};
+
+use std::fmt::Debug;
+use std::marker::PhantomData;
+use witan_consensus::engine::Engine;
+use witan_consensus::hotstuff::HotStuff;
+use witan_consensus::pbft::Pbft;
+use witan_consensus::raft::Raft;
+use witan_types::{EngineKind, Wire};
+
+/// Returns the type-erased [`Dialect`] of an engine.
+pub(crate) fn speech(engine: EngineKind) -> &'static dyn Speech {
+    match engine {
+        EngineKind::HotStuff => &Erased::<HotStuff>(PhantomData),
+        EngineKind::Pbft => &Erased::<Pbft>(PhantomData),
+        EngineKind::Raft => &Erased::<Raft>(PhantomData),
+    }
+}
+
+/// An engine's write-ahead rules.
+pub(crate) trait Dialect: Engine {
+    /// The safety state reconstructed from a disk's records, which determines the messages that the node may send.
+    type Promises: Default + Debug + Send + 'static;
+
+    /// Applies a record that became durable.
+    fn remember(promises: &mut Self::Promises, record: Self::Record);
+
+    /// Whether the records that `message` depends on are durable.
+    fn rests_on(promises: &Self::Promises, message: &Self::Message) -> bool;
+}
+
+/// A type-erased [`Dialect`] over wire bytes, for engines chosen at run time.
+pub(crate) trait Speech: Debug + Sync {
+    /// Formats an encoded message for the trace.
+    fn message(&self, bytes: &[u8]) -> String;
+    /// Formats an encoded timer for the trace.
+    fn timer(&self, bytes: &[u8]) -> String;
+    /// Returns the safety state of an empty disk.
+    fn disk(&self) -> Box<dyn Promised>;
+}
+
+/// A replica's durable safety state, type-erased.
+pub(crate) trait Promised: Debug + Send {
+    /// Applies an encoded record that became durable.
+    fn remember(&mut self, record: &[u8]);
+    /// Checks that an encoded message may be sent. The error is the formatted message.
+    fn allows(&self, message: &[u8]) -> Result<(), String>;
+}
+
+#[derive(Debug)]
+struct Erased<E>(PhantomData<fn() -> E>);
+
+#[derive(Debug)]
+struct Disk<E: Dialect>(E::Promises);
+
+impl<E: Dialect + 'static> Speech for Erased<E> {
+    fn message(&self, bytes: &[u8]) -> String {
+        in_words(E::Message::decode(bytes))
+    }
+
+    fn timer(&self, bytes: &[u8]) -> String {
+        in_words(E::Timer::decode(bytes))
+    }
+
+    fn disk(&self) -> Box<dyn Promised> {
+        Box::new(Disk::<E>(E::Promises::default()))
+    }
+}
+
+impl<E: Dialect> Promised for Disk<E> {
+    fn remember(&mut self, record: &[u8]) {
+        if let Ok(record) = E::Record::decode(record) {
+            E::remember(&mut self.0, record);
+        }
+    }
+
+    fn allows(&self, message: &[u8]) -> Result<(), String> {
+        let Ok(message) = E::Message::decode(message) else { return Ok(()) };
+        if E::rests_on(&self.0, &message) { Ok(()) } else { Err(format!("{message:?}")) }
+    }
+}
+
+fn in_words<T: Debug, E: ToString>(decoded: Result<T, E>) -> String {
+    decoded.map_or_else(|error| error.to_string(), |value| format!("{value:?}"))
+}

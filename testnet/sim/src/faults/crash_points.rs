@@ -1,0 +1,309 @@
+//! Crash point enumeration along the transaction pipeline, from submission to ledger sync and log truncation.
+//!
+//! One run lists the crash points that nodes pass; further runs then crash at each of them.
+
+use super::Fault;
+use crate::host::disk::Covers;
+use crate::report::trace::Line;
+use crate::scenario::GROUP;
+use crate::scenario::plan::Plan;
+use crate::world::{Happening, Matter, World};
+use serde::Serialize;
+use witan_replica::Message;
+use witan_replica::attack::is_proposal;
+use witan_types::{GroupId, IdentifiedTransaction, Wire as _};
+
+/// The time after submission for which crash points count, in µs. By then the transactions are durable everywhere
+/// and deleted from the logs.
+const WATCHED_FOR: u64 = 800_000;
+/// Downtime of the first crashed node, and (`APART`) the increment for each further one, in microseconds.
+const DOWN: u64 = 1_000_000;
+const APART: usize = 30_000;
+/// The main batch author, and (`TO_AUTHOR`) the number of transactions submitted to it.
+const AUTHOR: usize = 1;
+const TO_AUTHOR: usize = 3;
+/// The node that authors one more batch.
+const SECOND_AUTHOR: usize = 2;
+/// The node that receives no batches, so it must fetch those that a block references.
+const DEAF: usize = 3;
+
+/// A stage of the pipeline at which a node can crash.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Step {
+    /// A client's transactions reach the node.
+    Asked,
+    /// The node has created or received a batch, but not queued it for writing.
+    BatchToWrite,
+    /// The batch is being written.
+    BatchWriting,
+    /// The batch is on disk, but the replica has not been notified.
+    BatchWritten,
+    /// The node is about to send a batch to one member.
+    BatchSent,
+    /// A batch reaches the node.
+    BatchHeard,
+    /// The node is about to acknowledge that it stores a batch.
+    HeldSent,
+    /// A batch acknowledgement reaches the node.
+    HeldHeard,
+    /// The node is about to send one member the certificate that a quorum stores a batch.
+    ReadySent,
+    /// A batch certificate reaches the node.
+    ReadyHeard,
+    /// The node is about to send a proposal to one member.
+    ProposalSent,
+    /// A proposal reaches the node.
+    ProposalHeard,
+    /// The node is about to request a batch that a decided block references.
+    FetchSent,
+    /// A batch request reaches the node.
+    FetchHeard,
+    /// The node is about to answer a batch request.
+    FetchedSent,
+    /// The response to a batch request reaches the node.
+    FetchedHeard,
+    /// The node has consensus records, but has not queued them for writing.
+    RecordsToWrite,
+    /// A log sync that contains only consensus records is in progress.
+    RecordsWriting,
+    /// The records are on disk, but the replica has not been notified.
+    RecordsWritten,
+    /// The node has a block or seal for the ledger, but has not queued it for writing.
+    BlockToWrite,
+    /// Blocks and seals are being written, without a sync.
+    BlockWriting,
+    /// Blocks and seals are readable, but the replica has not been notified.
+    BlockWritten,
+    /// Clients have been notified of the blocks and seals.
+    BlockTold,
+    /// The ledger is being synced.
+    LedgerSyncing,
+    /// The ledger is durable, but the engine has not been notified.
+    LedgerSynced,
+    /// The engine knows that the ledger is durable, and the resulting deletions are queued.
+    LedgerTold,
+    /// The node has batches to delete, but has not queued the deletion.
+    ForgetToWrite,
+    /// Batches are being deleted.
+    Forgetting,
+    /// The batches have been deleted.
+    Forgotten,
+    /// The log is being truncated, in a sync that deletes no batches.
+    Truncating,
+    /// The log has been truncated.
+    Truncated,
+}
+
+impl Step {
+    /// All steps.
+    pub const ALL: [Step; 31] = [
+        Step::Asked,
+        Step::BatchToWrite,
+        Step::BatchWriting,
+        Step::BatchWritten,
+        Step::BatchSent,
+        Step::BatchHeard,
+        Step::HeldSent,
+        Step::HeldHeard,
+        Step::ReadySent,
+        Step::ReadyHeard,
+        Step::ProposalSent,
+        Step::ProposalHeard,
+        Step::FetchSent,
+        Step::FetchHeard,
+        Step::FetchedSent,
+        Step::FetchedHeard,
+        Step::RecordsToWrite,
+        Step::RecordsWriting,
+        Step::RecordsWritten,
+        Step::BlockToWrite,
+        Step::BlockWriting,
+        Step::BlockWritten,
+        Step::BlockTold,
+        Step::LedgerSyncing,
+        Step::LedgerSynced,
+        Step::LedgerTold,
+        Step::ForgetToWrite,
+        Step::Forgetting,
+        Step::Forgotten,
+        Step::Truncating,
+        Step::Truncated,
+    ];
+
+    /// Whether this step occurs only in groups that disseminate transactions in batches.
+    pub fn is_of_batches(self) -> bool {
+        !matches!(
+            self,
+            Step::Asked
+                | Step::ProposalSent
+                | Step::ProposalHeard
+                | Step::RecordsToWrite
+                | Step::RecordsWriting
+                | Step::RecordsWritten
+                | Step::BlockToWrite
+                | Step::BlockWriting
+                | Step::BlockWritten
+                | Step::BlockTold
+                | Step::LedgerSyncing
+                | Step::LedgerSynced
+                | Step::LedgerTold
+                | Step::Truncating
+                | Step::Truncated
+        )
+    }
+}
+
+/// The nodes to crash when the crash point is reached.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Whom {
+    /// The author of most of the batches.
+    Author,
+    /// The current leader.
+    Leader,
+    /// A validator that is neither author nor leader: the one at the crash point if it qualifies, otherwise the first
+    /// that does.
+    Other,
+    /// All nodes at once, including followers, whose data could otherwise mask what the validators lost.
+    All,
+}
+
+impl Whom {
+    /// All targets.
+    pub const ALL: [Whom; 4] = [Whom::Author, Whom::Leader, Whom::Other, Whom::All];
+}
+
+/// The kind of crash, which determines the writes that survive.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Crash {
+    /// Power loss: only synced writes survive.
+    Power,
+    /// Process crash: completed ledger writes survive too, even if unsynced.
+    Process,
+}
+
+/// A planned crash at one crash point of the pipeline.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct PipelineCrash {
+    /// The crash point, numbered from 1 in the order in which nodes reach them; 0 means no crash.
+    pub place: usize,
+    /// The nodes to crash.
+    pub whom: Whom,
+    /// The kind of crash.
+    pub crash: Crash,
+}
+
+/// The record of a planned crash that occurred.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Crashed {
+    /// The node that reached the crash point.
+    pub node: usize,
+    /// That node's pipeline step.
+    pub step: Step,
+    /// The nodes that crashed.
+    pub hit: Vec<usize>,
+}
+
+/// The crash points seen in a run.
+#[derive(Debug, Default)]
+pub(crate) struct Pipeline {
+    /// End of the counting window; `None` before the transactions are submitted and after counting stops.
+    open_until_us: Option<u64>,
+    /// The crash points in order, each with the node that reached it.
+    pub(crate) places: Vec<(usize, Step)>,
+    pub(crate) crashed: Option<Crashed>,
+}
+
+impl Pipeline {
+    /// Whether to drop this message because it is a batch for the `DEAF` node.
+    pub(crate) fn loses(&self, to: usize, bytes: &[u8]) -> bool {
+        self.open_until_us.is_some() && to == DEAF && matches!(Message::decode(bytes), Ok(Message::Batch(_)))
+    }
+}
+
+impl World {
+    /// Returns the kind of crash, if this run enumerates pipeline crash points.
+    pub(crate) fn planned_crash(&self) -> Option<Crash> {
+        if let Plan::CrashInPipeline(planned) = self.scenario.plan { Some(planned.crash) } else { None }
+    }
+
+    /// Submits all transactions at once and starts counting crash points.
+    pub(crate) fn fill_pipeline(&mut self) {
+        self.pipeline.open_until_us = Some(self.now_us.saturating_add(WATCHED_FOR));
+        let wall_ms = self.wall_ms();
+        for at in std::iter::repeat_n(AUTHOR, TO_AUTHOR).chain([SECOND_AUTHOR]) {
+            let Some(transaction) = self.clients.spanning(wall_ms) else { return };
+            self.record(&transaction);
+            let transaction = IdentifiedTransaction::from(transaction);
+            self.after_within(500, at, GROUP, Matter::Submit(transaction));
+        }
+    }
+
+    /// Registers a crash point and triggers the planned crash if it is due. Returns whether this node crashed.
+    pub(crate) fn passes(&mut self, at: usize, step: Step) -> bool {
+        let Plan::CrashInPipeline(planned) = self.scenario.plan else { return false };
+        let is_open = self.pipeline.open_until_us.is_some_and(|until| self.now_us < until);
+        if !is_open || at >= self.scenario.nodes {
+            self.pipeline.open_until_us = self.pipeline.open_until_us.filter(|_| is_open);
+            return false;
+        }
+        self.pipeline.places.push((at, step));
+        if self.pipeline.places.len() != planned.place {
+            return false;
+        }
+        self.pipeline.open_until_us = None;
+        let (life, hit) = (self.node(at).life, self.hit(planned.whom, at));
+        self.trace.event(self.now_us, at, Line::Fault(format!("at {step:?}, the planned crash of {hit:?}")));
+        for (down, node) in (DOWN..).step_by(APART).zip(&hit) {
+            let number = self.faults.begin(Fault::Crash { node: *node });
+            self.after(down, Happening::FaultEnds(number));
+        }
+        self.pipeline.crashed = Some(Crashed { node: at, step, hit });
+        self.follow_faults();
+        self.node(at).life != life
+    }
+
+    /// Like `passes`, for a message that is about to be sent or, with `is_heard`, received.
+    pub(crate) fn passes_message(&mut self, at: usize, group: GroupId, bytes: &[u8], is_heard: bool) -> bool {
+        if self.pipeline.open_until_us.is_none() {
+            return false;
+        }
+        let (sent, heard) = match Message::decode(bytes) {
+            Ok(Message::Batch(_)) => (Step::BatchSent, Step::BatchHeard),
+            Ok(Message::BatchHeld { .. }) => (Step::HeldSent, Step::HeldHeard),
+            Ok(Message::BatchReady(_)) => (Step::ReadySent, Step::ReadyHeard),
+            Ok(Message::BatchesRequest(_)) => (Step::FetchSent, Step::FetchHeard),
+            Ok(Message::Batches(_)) => (Step::FetchedSent, Step::FetchedHeard),
+            Ok(Message::Engine(_)) if is_proposal(self.scenario.engine_of(group), bytes) => {
+                (Step::ProposalSent, Step::ProposalHeard)
+            }
+            _ => return false,
+        };
+        self.passes(at, if is_heard { heard } else { sent })
+    }
+
+    /// Like `passes`, for a log sync that is in progress or, with `is_done`, just completed.
+    pub(crate) fn passes_sync(&mut self, at: usize, covers: Covers, is_done: bool) -> bool {
+        let (during, after) = match covers {
+            Covers::Batches => (Step::BatchWriting, Step::BatchWritten),
+            Covers::Forgetting => (Step::Forgetting, Step::Forgotten),
+            Covers::Truncation => (Step::Truncating, Step::Truncated),
+            Covers::Records => (Step::RecordsWriting, Step::RecordsWritten),
+        };
+        self.passes(at, if is_done { after } else { during })
+    }
+
+    fn hit(&self, whom: Whom, at: usize) -> Vec<usize> {
+        let leader = (0..self.scenario.nodes).find(|node| self.leads(*node, GROUP)).unwrap_or(at);
+        let is_other = |node: &usize| *node != AUTHOR && *node != leader;
+        match whom {
+            Whom::Author => vec![AUTHOR],
+            Whom::Leader => vec![leader],
+            Whom::Other => {
+                std::iter::once(at).chain(0..self.scenario.nodes).find(is_other).into_iter().collect()
+            }
+            Whom::All => (0..self.scenario.all_nodes()).collect(),
+        }
+    }
+}

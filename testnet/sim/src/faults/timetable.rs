@@ -1,0 +1,285 @@
+//! Timetables: the fault schedule of a scenario file, and the observations collected for its verdict.
+
+use super::byzantine::Lies;
+use super::scripted::micros;
+use crate::report::trace::Line;
+use crate::scenario::plan::Plan;
+use crate::scenario::{GROUP, Scenario};
+use crate::world::{FORGETS_AFTER, Happening, LOOK_EVERY, What, World};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use witan_checks::faults::{Fault, Span};
+use witan_checks::timeline::{Load, Note, Sample, Standing, Timed};
+use witan_consensus::engine::Tick;
+use witan_replica::attack::Attack;
+use witan_replica::{GroupStatus, Now};
+use witan_types::GroupId;
+use witan_types::genesis::Parameters;
+
+/// Time for the nodes to connect before the timetable's clock starts, in microseconds.
+const MEETING: u64 = 1_000_000;
+
+/// The fault schedule and other run settings from a scenario file.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Timetable {
+    /// Path of the scenario file, for the replay command.
+    pub file: String,
+    /// The faults, with their start and end times.
+    pub faults: Vec<Timed>,
+    /// The time at which all faults heal.
+    pub lasts: Duration,
+    /// The times at which all validators' heights are sampled.
+    pub looks: BTreeSet<Duration>,
+    /// The client load; with `None`, nothing is submitted before the heal.
+    pub load: Option<Load>,
+    /// The chain parameters.
+    pub parameters: Parameters,
+    /// Whether the faults are expected to fork the chain. If so, the run continues past the violation until the heal.
+    pub forks: bool,
+}
+
+impl Timetable {
+    /// Returns every node that is Byzantine at some time, with its first listed attack.
+    pub(crate) fn attackers(&self) -> BTreeMap<usize, Attack> {
+        let mut attackers = BTreeMap::new();
+        for timed in &self.faults {
+            let (who, attack) = match &timed.fault {
+                Fault::Twin { node, .. } => (node, Attack::Twin),
+                Fault::Byzantine { node, behaviour } => (node, *behaviour),
+                _ => continue,
+            };
+            if let Some(place) = who.place() {
+                attackers.entry(usize::from(place)).or_insert(attack);
+            }
+        }
+        attackers
+    }
+}
+
+/// A timetable event. Faults are identified by their index in the timetable.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Moment {
+    Begins(usize),
+    Ends(usize),
+    Looks,
+}
+
+/// The observations from a timetable run.
+#[derive(Clone, Debug, Default)]
+pub struct Course {
+    /// The validators' heights at each sampling time.
+    pub samples: Vec<Sample>,
+    /// The event log, in order.
+    pub notes: Vec<Note>,
+    /// Faults that never started, because they target the leader of a group that had none.
+    pub unbegun: Vec<String>,
+    /// The time for which each node led the first shard before the heal, by node index.
+    pub led: BTreeMap<usize, Duration>,
+    /// Faults that are waiting for a leader to be elected.
+    waiting: BTreeSet<usize>,
+}
+
+impl Scenario {
+    fn timetable(&self) -> Option<&Arc<Timetable>> {
+        if let Plan::Timetable(timetable) = &self.plan { Some(timetable) } else { None }
+    }
+
+    /// Returns the timetable's chain parameters.
+    pub(crate) fn timetabled_parameters(&self) -> Option<Parameters> {
+        self.timetable().map(|timetable| timetable.parameters.clone())
+    }
+
+    /// Returns the timetable's mean interval between transactions, in microseconds.
+    pub(crate) fn client_pause_us(&self) -> Option<u64> {
+        let tps = self.timetable()?.load?.tps;
+        Some(1_000_000_u64.checked_div(u64::from(tps)).unwrap_or(1_000_000))
+    }
+
+    /// Returns the timetable's percentage of cross-shard transactions.
+    pub(crate) fn across_percent(&self) -> Option<u64> {
+        Some(u64::from(self.timetable()?.load?.cross_shard_percent))
+    }
+
+    /// Returns the path of the scenario file, for the replay command.
+    pub(crate) fn file(&self) -> Option<&str> {
+        self.timetable().map(|timetable| timetable.file.as_str())
+    }
+}
+
+impl World {
+    /// Whether the run continues after a violation, because the timetable expects a fork.
+    pub(crate) fn goes_on_broken(&self) -> bool {
+        self.scenario.timetable().is_some_and(|timetable| timetable.forks)
+    }
+
+    pub(crate) fn begin_timetable(&mut self, timetable: &Timetable) {
+        let at = |time: Duration| MEETING.saturating_add(micros(time));
+        if timetable.load.is_some() {
+            self.after(MEETING / 2, Happening::ClientWakes);
+        }
+        // Insertion order breaks ties: samples first, then fault ends, then fault starts.
+        for look in &timetable.looks {
+            self.after(at(*look), Happening::Timetabled(Moment::Looks));
+        }
+        for (place, timed) in timetable.faults.iter().enumerate() {
+            self.after(at(timed.until), Happening::Timetabled(Moment::Ends(place)));
+        }
+        for (place, timed) in timetable.faults.iter().enumerate() {
+            self.after(at(timed.at), Happening::Timetabled(Moment::Begins(place)));
+        }
+        self.after(at(timetable.lasts), Happening::Heals);
+    }
+
+    pub(crate) fn timetabled(&mut self, moment: Moment) {
+        match moment {
+            Moment::Begins(place) => self.timed_begins(place),
+            Moment::Ends(place) => self.timed_ends(place),
+            Moment::Looks => {
+                let sample = self.sample();
+                self.course.samples.push(sample);
+            }
+        }
+    }
+
+    /// Retries the faults that are waiting for a leader.
+    pub(crate) fn look_for_leaders(&mut self) {
+        for place in self.course.waiting.clone() {
+            self.timed_begins(place);
+        }
+    }
+
+    /// Attributes the last sampling interval to the first shard's leader.
+    pub(crate) fn count_leading_time(&mut self) {
+        let is_measured = self.scenario.timetable().is_some() && self.healed_us.is_none();
+        if let Some(leader) = is_measured.then(|| self.leader(GROUP)).flatten() {
+            *self.course.led.entry(leader).or_default() += Duration::from_micros(LOOK_EVERY);
+        }
+    }
+
+    fn timed(&self, place: usize) -> Option<Timed> {
+        self.scenario.timetable()?.faults.get(place).cloned()
+    }
+
+    fn timed_begins(&mut self, place: usize) {
+        let Some(Timed { fault, .. }) = self.timed(place) else { return };
+        // A link fault resolves its leader per message, so it stays unresolved here.
+        let is_link = matches!(fault, Fault::Link { .. });
+        let leader = |group| self.leader(group).and_then(|at| u16::try_from(at).ok());
+        let resolved = if is_link { Ok(fault) } else { fault.resolve(&leader) };
+        match resolved {
+            Ok(fault) => {
+                self.course.waiting.remove(&place);
+                self.tell_course(fault.to_string());
+                self.stage(place, fault);
+            }
+            Err(group) if self.course.waiting.insert(place) => {
+                self.tell_course(format!("group {group} has no leader to hit yet"));
+            }
+            Err(_) => {}
+        }
+    }
+
+    fn stage(&mut self, place: usize, fault: Fault) {
+        match &fault {
+            Fault::Twin { node, audience } => {
+                let Some(first) = node.place().map(usize::from) else { return };
+                let audience = audience.iter().filter_map(|who| who.place()).map(usize::from);
+                self.attackers.double(first, audience.collect());
+                self.follow_faults();
+                self.tell_second(first);
+            }
+            Fault::Byzantine { node, behaviour } => {
+                let Some(at) = node.place().map(usize::from) else { return };
+                let lies = self.scenario.lies(at, *behaviour, &self.genesis);
+                self.attackers.turn(at, lies);
+                if *behaviour == Attack::Forget {
+                    self.after(*FORGETS_AFTER.start(), Happening::Forgets(at));
+                }
+            }
+            _ => {
+                self.faults.staged.begin(place, fault);
+                self.follow_faults();
+            }
+        }
+    }
+
+    /// Notifies a newly started twin of the original's existing connections.
+    fn tell_second(&mut self, first: usize) {
+        let Some(second) = self.attackers.twins().second(first) else { return };
+        for peer in (0..self.scenario.all_nodes()).filter(|peer| *peer != first) {
+            self.after_at(1_000, second, What::PeerChanged(peer));
+        }
+    }
+
+    fn timed_ends(&mut self, place: usize) {
+        let Some(Timed { fault, .. }) = self.timed(place) else { return };
+        if self.course.waiting.remove(&place) {
+            self.course.unbegun.push(fault.to_string());
+            return;
+        }
+        match &fault {
+            Fault::Twin { node, .. } => {
+                let first = node.place().map(usize::from);
+                first.into_iter().for_each(|first| self.attackers.double(first, BTreeSet::new()));
+            }
+            Fault::Byzantine { node, .. } => {
+                node.place().into_iter().for_each(|at| self.attackers.turn(usize::from(at), Lies::new()));
+            }
+            _ => self.faults.staged.end(place),
+        }
+        self.tell_course(format!("over: {fault}"));
+        self.follow_faults();
+    }
+
+    fn tell_course(&mut self, text: String) {
+        self.trace.event(self.now_us, 0, Line::Fault(text.clone()));
+        let at = Span(Duration::from_millis(self.now_us.saturating_sub(MEETING) / 1_000));
+        self.course.notes.push(Note { at, text });
+    }
+
+    /// Stops the node if its disk rejects writes, since it must not send anything that is not durable. Returns whether
+    /// it did.
+    pub(crate) fn disk_ends(&mut self, at: usize) -> bool {
+        let home = self.home(at);
+        let Some(trouble) = self.faults.staged.fails(home) else { return false };
+        self.tell_course(format!("n{home} ends, its disk {trouble}"));
+        self.faults.staged.ends(home);
+        self.follow_faults();
+        true
+    }
+
+    /// Returns a replica's status, if its node is running.
+    fn status(&self, at: usize, group: GroupId) -> Option<GroupStatus> {
+        let replica = self.nodes.get(at)?.groups.get(&group)?.replica.as_ref()?;
+        Some(replica.group.status(Now { tick: Tick(Duration::ZERO), wall_ms: 0 }))
+    }
+
+    /// Whether a node considers itself the leader of a group.
+    pub(crate) fn leads(&self, at: usize, group: GroupId) -> bool {
+        let leader = self.status(at, group).and_then(|status| status.consensus?.leader);
+        leader.is_some() && leader.map(|leader| leader.0) == self.scenario.place_in(group, at)
+    }
+
+    /// Returns a group's leader according to the validator with the highest view among those that know one.
+    fn leader(&self, group: GroupId) -> Option<usize> {
+        let engines = (0..self.scenario.nodes).filter_map(|at| self.status(at, group)?.consensus);
+        let led = engines.filter_map(|engine| Some((engine.view, engine.leader?)));
+        let (_, leader) = led.max_by_key(|(view, _)| *view)?;
+        (0..self.scenario.nodes).find(|at| self.scenario.place_in(group, *at) == Some(leader.0))
+    }
+
+    /// Samples the height of every running validator in each of its groups.
+    fn sample(&self) -> Sample {
+        let mut standings = Vec::new();
+        for at in 0..self.scenario.nodes {
+            for group in self.groups_of(at) {
+                let Some(status) = self.status(at, group) else { continue };
+                let node = u16::try_from(at).unwrap_or(u16::MAX);
+                standings.push(Standing { node, group, height: status.tip.height });
+            }
+        }
+        let at = Span(Duration::from_millis(self.now_us.saturating_sub(MEETING) / 1_000));
+        Sample { at, standings }
+    }
+}

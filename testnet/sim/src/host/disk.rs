@@ -1,0 +1,316 @@
+//! A simulated disk, with a separate consensus log (WAL) and ledger.
+//!
+//! Writes become durable when a sync completes. A crash keeps all synced writes and a random prefix of the rest. Ledger
+//! writes are readable before they are synced.
+
+use crate::faults::crash_points::Crash;
+use crate::random::Random;
+use crate::scenario::Disks;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use witan_consensus::engine::Seq;
+use witan_ledger::{Entry, MemoryStore, Receipt, Store};
+use witan_replica::{LedgerWrite, Truncation, WriteSeq};
+use witan_types::{Block, Height, Key, Outcome, Seal, TxId};
+
+/// Percentage of deletions (log truncations and batch removals) that a sync applies. Replicas must tolerate a deletion
+/// that is late or does not happen before a crash.
+const TRUNCATES: u64 = 70;
+/// Maximum number of durable records that a `ForgetRecords` disk loses in a crash.
+const FORGETS: usize = 4;
+
+/// The readable ledger, shared between the replica that reads it and the disk that writes it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct SharedStore(Arc<Mutex<MemoryStore>>);
+
+impl SharedStore {
+    fn lock(&self) -> MutexGuard<'_, MemoryStore> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self, write: LedgerWrite) {
+        write_to(&mut self.lock(), write);
+    }
+}
+
+fn write_to(store: &mut MemoryStore, write: LedgerWrite) {
+    match write {
+        LedgerWrite::Block(commit) => store.apply(&commit),
+        LedgerWrite::Seal(seal) => store.put_seal(*seal),
+    }
+}
+
+impl Store for SharedStore {
+    fn tip(&self) -> Option<Height> {
+        self.lock().tip()
+    }
+    fn entry(&self, key: &Key) -> Option<Entry> {
+        self.lock().entry(key)
+    }
+    fn visit_entries(&self, visit: &mut dyn FnMut(Key, Entry)) {
+        self.lock().visit_entries(visit);
+    }
+    fn block(&self, height: Height) -> Option<Arc<Block>> {
+        self.lock().block(height)
+    }
+    fn outcome(&self, height: Height) -> Option<Outcome> {
+        self.lock().outcome(height)
+    }
+    fn seal(&self, height: Height) -> Option<Seal> {
+        self.lock().seal(height)
+    }
+    fn sealed_tip(&self) -> Height {
+        self.lock().sealed_tip()
+    }
+    fn receipts(&self, height: Height) -> Vec<Receipt> {
+        self.lock().receipts(height)
+    }
+    fn find_transaction(&self, id: &TxId) -> Option<(Height, Receipt)> {
+        self.lock().find_transaction(id)
+    }
+}
+
+/// An ordered write queue: the writes covered by the sync in progress, and those waiting behind it.
+#[derive(Debug)]
+struct Queue<T> {
+    syncing: Vec<T>,
+    waiting: Vec<T>,
+}
+
+impl<T> Default for Queue<T> {
+    fn default() -> Self {
+        Queue { syncing: Vec::new(), waiting: Vec::new() }
+    }
+}
+
+impl<T> Queue<T> {
+    /// Starts a sync of all waiting writes. Returns false if none is waiting or a sync is in progress.
+    fn start(&mut self) -> bool {
+        let starts = self.syncing.is_empty() && !self.waiting.is_empty();
+        if starts {
+            self.syncing = std::mem::take(&mut self.waiting);
+        }
+        starts
+    }
+
+    /// Drains the queue and returns the random prefix that survives a crash.
+    fn surviving(&mut self, random: &mut Random) -> Vec<T> {
+        let mut writes = std::mem::take(&mut self.syncing);
+        writes.append(&mut self.waiting);
+        writes.truncate(random.place(writes.len() + 1));
+        writes
+    }
+}
+
+#[derive(Debug)]
+enum LogWrite {
+    Record(Seq, Vec<u8>),
+    Truncate(Truncation),
+    Batch(u64, Vec<u8>),
+    Forget(u64),
+}
+
+/// The main content of a log sync, which selects its crash point. Earlier variants take precedence.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Covers {
+    Batches,
+    Forgetting,
+    Truncation,
+    Records,
+}
+
+/// The log writes and batch deletions that became durable through a sync, or that survived a crash.
+#[derive(Debug, Default)]
+pub(crate) struct Synced {
+    pub(crate) records: Vec<(Seq, Vec<u8>)>,
+    pub(crate) batches: Vec<(u64, Vec<u8>)>,
+    pub(crate) forgotten: Vec<u64>,
+}
+
+/// The disk of one replica.
+#[derive(Debug, Default)]
+pub(crate) struct Disk {
+    /// The readable ledger, including unsynced writes.
+    pub(crate) store: SharedStore,
+    /// The part of the ledger that is guaranteed to survive a crash.
+    durable_ledger: MemoryStore,
+    log: BTreeMap<Seq, Vec<u8>>,
+    /// The stable height at the last log truncation.
+    pub(crate) stable: Height,
+    batches: BTreeMap<u64, Vec<u8>>,
+    log_queue: Queue<LogWrite>,
+    /// Ledger writes that are not readable yet; they then move to `ledger_syncs` to await a sync.
+    ledger_writes: Queue<(WriteSeq, LedgerWrite)>,
+    ledger_syncs: Queue<(WriteSeq, LedgerWrite)>,
+    honesty: Disks,
+    /// Percentage of deletions that are applied.
+    obeys: u64,
+}
+
+impl Disk {
+    /// Creates an empty disk. With `forgets_at_once`, every deletion is applied.
+    pub(crate) fn new(honesty: Disks, forgets_at_once: bool) -> Disk {
+        Disk { honesty, obeys: if forgets_at_once { 100 } else { TRUNCATES }, ..Disk::default() }
+    }
+
+    /// Queues consensus records and an optional truncation.
+    pub(crate) fn write_log(&mut self, records: Vec<(Seq, Vec<u8>)>, truncate: Option<Truncation>) {
+        let records = records.into_iter().map(|(seq, bytes)| LogWrite::Record(seq, bytes));
+        self.log_queue.waiting.extend(records);
+        self.log_queue.waiting.extend(truncate.map(LogWrite::Truncate));
+    }
+
+    /// Queues batch writes and deletions.
+    pub(crate) fn write_batches(&mut self, batches: Vec<(u64, Vec<u8>)>, forgotten: Vec<u64>) {
+        let batches = batches.into_iter().map(|(number, bytes)| LogWrite::Batch(number, bytes));
+        self.log_queue.waiting.extend(batches);
+        self.log_queue.waiting.extend(forgotten.into_iter().map(LogWrite::Forget));
+    }
+
+    /// Queues ledger writes.
+    pub(crate) fn take_ledger(&mut self, writes: Vec<(WriteSeq, LedgerWrite)>) {
+        self.ledger_writes.waiting.extend(writes);
+    }
+
+    /// Starts the queued ledger writes and returns their count.
+    pub(crate) fn start_ledger_write(&mut self) -> usize {
+        self.ledger_writes.start();
+        self.ledger_writes.syncing.len()
+    }
+
+    /// Starts a log sync if writes are waiting and none is in progress. Returns whether it did.
+    pub(crate) fn start_log_sync(&mut self) -> bool {
+        self.log_queue.start()
+    }
+
+    /// Starts a sync of the ledger writes completed since the last one.
+    pub(crate) fn start_ledger_sync(&mut self) {
+        self.ledger_syncs.start();
+    }
+
+    /// Classifies the log sync in progress.
+    pub(crate) fn syncs(&self) -> Covers {
+        let any = |is: fn(&LogWrite) -> bool| self.log_queue.syncing.iter().any(is);
+        if any(|write| matches!(write, LogWrite::Batch(..))) {
+            Covers::Batches
+        } else if any(|write| matches!(write, LogWrite::Forget(_))) {
+            Covers::Forgetting
+        } else if any(|write| matches!(write, LogWrite::Truncate(_))) {
+            Covers::Truncation
+        } else {
+            Covers::Records
+        }
+    }
+
+    /// Completes the log sync and returns the changes that became durable.
+    pub(crate) fn finish_log_sync(&mut self, random: &mut Random) -> Synced {
+        let mut synced = Synced::default();
+        for write in std::mem::take(&mut self.log_queue.syncing) {
+            match write {
+                LogWrite::Record(seq, bytes) => {
+                    self.log.insert(seq, bytes.clone());
+                    synced.records.push((seq, bytes));
+                }
+                LogWrite::Truncate(Truncation { before, stable }) if random.chance(self.obeys) => {
+                    (self.log, self.stable) = (self.log.split_off(&before), stable);
+                }
+                LogWrite::Batch(number, bytes) => {
+                    self.batches.insert(number, bytes.clone());
+                    synced.batches.push((number, bytes));
+                }
+                LogWrite::Forget(number) if random.chance(self.obeys) => {
+                    self.batches.remove(&number);
+                    synced.forgotten.push(number);
+                }
+                LogWrite::Truncate(_) | LogWrite::Forget(_) => {}
+            }
+        }
+        synced
+    }
+
+    /// Completes the ledger writes and returns the sequence number of the latest readable one.
+    pub(crate) fn finish_ledger_write(&mut self) -> Option<WriteSeq> {
+        let mut newest = None;
+        for (seq, write) in std::mem::take(&mut self.ledger_writes.syncing) {
+            self.store.write(write.clone());
+            self.ledger_syncs.waiting.push((seq, write));
+            newest = Some(seq);
+        }
+        newest
+    }
+
+    /// Completes the ledger sync and returns the sequence number of the latest durable write.
+    pub(crate) fn finish_ledger_sync(&mut self) -> Option<WriteSeq> {
+        let mut newest = None;
+        for (seq, write) in std::mem::take(&mut self.ledger_syncs.syncing) {
+            write_to(&mut self.durable_ledger, write);
+            newest = Some(seq);
+        }
+        newest
+    }
+
+    /// Simulates a crash. Synced writes survive; `planned` decides the fate of the rest, or chance if it is `None`.
+    /// Returns the log writes that survived without having been reported durable.
+    pub(crate) fn crash(&mut self, planned: Option<Crash>, random: &mut Random) -> Synced {
+        match planned {
+            Some(Crash::Power) => {
+                (self.log_queue, self.ledger_writes, self.ledger_syncs) = Default::default();
+            }
+            Some(Crash::Process) => {
+                (self.log_queue, self.ledger_writes) = Default::default();
+                self.durable_ledger = self.store.lock().clone();
+                self.ledger_syncs = Queue::default();
+            }
+            None => {}
+        }
+        let mut survived = Synced::default();
+        for write in self.log_queue.surviving(random) {
+            match write {
+                LogWrite::Record(seq, bytes) => survived.records.push((seq, bytes)),
+                LogWrite::Batch(number, bytes) => survived.batches.push((number, bytes)),
+                LogWrite::Truncate(_) | LogWrite::Forget(_) => {}
+            }
+        }
+        self.log.extend(survived.records.iter().cloned());
+        self.batches.extend(survived.batches.iter().cloned());
+        if self.honesty == Disks::ForgetRecords {
+            for _ in 0..random.place(FORGETS + 1) {
+                self.log.pop_last();
+            }
+        }
+        self.ledger_syncs.waiting.append(&mut self.ledger_writes.syncing);
+        self.ledger_syncs.waiting.append(&mut self.ledger_writes.waiting);
+        for (_, write) in self.ledger_syncs.surviving(random) {
+            write_to(&mut self.durable_ledger, write);
+        }
+        if self.honesty == Disks::LoseLedger {
+            self.durable_ledger = MemoryStore::default();
+        }
+        // The old store can be replaced, because its only reader died with the process.
+        self.store = SharedStore(Arc::new(Mutex::new(self.durable_ledger.clone())));
+        survived
+    }
+
+    /// Erases the consensus log and the batches.
+    pub(crate) fn lose_log(&mut self) {
+        self.log.clear();
+        self.batches.clear();
+        self.stable = 0;
+        self.log_queue = Queue::default();
+    }
+
+    /// Returns the consensus records for recovery at startup.
+    pub(crate) fn records(&self) -> Vec<(Seq, Vec<u8>)> {
+        self.log.iter().map(|(seq, bytes)| (*seq, bytes.clone())).collect()
+    }
+
+    /// Returns the stored batches for recovery at startup.
+    pub(crate) fn batches(&self) -> Vec<(u64, Vec<u8>)> {
+        self.batches.iter().map(|(number, bytes)| (*number, bytes.clone())).collect()
+    }
+
+    /// Returns the number of records in the log.
+    pub(crate) fn log_length(&self) -> usize {
+        self.log.len()
+    }
+}

@@ -1,0 +1,84 @@
+//! The state of a simulated node: one process on one machine, and the groups that it hosts.
+
+use super::disk::Disk;
+use super::ledger_writer::LedgerWriter;
+use crate::checkers::{Order, WriteAhead};
+use crate::faults::crash_points::Crash;
+use crate::random::Random;
+use crate::world::What;
+use std::collections::BTreeMap;
+use witan_replica::{Group, MessageVerifier, Stretch, Ticket, Timer};
+use witan_types::GroupId;
+
+/// A node's groups, and its process while it is running.
+#[derive(Debug)]
+pub(crate) struct Node {
+    /// Incarnation number, incremented by each crash.
+    pub(crate) life: u64,
+    /// Baseline wall-clock error, in milliseconds.
+    pub(crate) skew_ms: i64,
+    pub(crate) process: Option<Process>,
+    /// Events queued while the process is paused.
+    pub(crate) stash: Vec<What>,
+    pub(crate) ledger_writer: LedgerWriter,
+    pub(crate) stretch: Stretch,
+    pub(crate) groups: BTreeMap<GroupId, Hosted>,
+}
+
+/// The state of a running process that all its groups share.
+#[derive(Debug)]
+pub(crate) struct Process {
+    pub(crate) started_us: u64,
+    /// The connection ID last reported to the groups, by peer.
+    pub(crate) told: BTreeMap<usize, u64>,
+}
+
+/// One group on one node: its state that survives crashes, and its replica while the node is running.
+#[derive(Debug)]
+pub(crate) struct Hosted {
+    pub(crate) disk: Disk,
+    pub(crate) write_ahead: WriteAhead,
+    pub(crate) order: Order,
+    pub(crate) replica: Option<Replica>,
+}
+
+/// A running replica and the host's bookkeeping for it.
+#[derive(Debug)]
+pub(crate) struct Replica {
+    pub(crate) group: Box<dyn Group>,
+    pub(crate) verifier: MessageVerifier,
+    /// The latest generation of each timer; expirations of older ones are ignored.
+    pub(crate) timers: BTreeMap<Timer, u64>,
+    /// Outstanding requests: the peer's index, by request ID.
+    pub(crate) requests: BTreeMap<u64, usize>,
+    /// Incoming requests that await a reply: the requester's index and its request ID.
+    pub(crate) questions: BTreeMap<Ticket, (usize, u64)>,
+}
+
+impl Replica {
+    pub(crate) fn new(group: Box<dyn Group>, verifier: MessageVerifier) -> Replica {
+        Replica {
+            group,
+            verifier,
+            timers: BTreeMap::new(),
+            requests: BTreeMap::new(),
+            questions: BTreeMap::new(),
+        }
+    }
+}
+
+impl Node {
+    /// Kills the process and discards all state that does not survive on disk.
+    pub(crate) fn crash(&mut self, planned: Option<Crash>, random: &mut Random) {
+        self.process = None;
+        self.life += 1;
+        self.stash.clear();
+        self.ledger_writer = LedgerWriter::default();
+        self.stretch = Stretch::default();
+        for hosted in self.groups.values_mut() {
+            hosted.replica = None;
+            let survived = hosted.disk.crash(planned, random);
+            hosted.write_ahead.synced(&survived);
+        }
+    }
+}

@@ -1,0 +1,167 @@
+//! The report of a run.
+
+pub(crate) mod total;
+pub(crate) mod trace;
+
+use crate::checkers::Promise;
+use crate::faults::FaultKind;
+use crate::faults::crash_points::{Crashed, Step};
+use crate::faults::timetable::Course;
+use crate::workload::prediction::Prediction;
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::fmt;
+use witan_replica::attack::Attack;
+use witan_types::{EngineKind, GroupId};
+
+/// A violated invariant.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Violation {
+    /// The invariant.
+    pub promise: Promise,
+    /// A description of the violation.
+    pub what: String,
+    /// Time of detection, in virtual milliseconds.
+    pub at_ms: u64,
+    /// The last events before the violation, oldest first.
+    pub events: Vec<String>,
+}
+
+/// The summary of a run.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Report {
+    /// The seed.
+    pub seed: u64,
+    /// Number of validators.
+    pub nodes: usize,
+    /// The engine of every group that `group_engines` does not name.
+    pub engine: EngineKind,
+    /// Number of shards.
+    pub shards: u32,
+    /// The groups whose engine differs from `engine`.
+    pub group_engines: BTreeMap<GroupId, EngineKind>,
+    /// The command that replays the run.
+    pub replay: String,
+    /// The attack of each Byzantine validator, by node index.
+    pub attackers: BTreeMap<usize, Attack>,
+    /// Number of valid equivocation reports against attackers.
+    pub accusations: u64,
+    /// Sum of the heights of all groups.
+    pub blocks: u64,
+    /// The highest round, view or term of an honest validator, summed over groups. Each epoch starts at 0.
+    pub views: u64,
+    /// Number of transactions acknowledged as committed.
+    pub transactions: usize,
+    /// Number of transaction batches written by honest nodes.
+    pub batches: u64,
+    /// Number of messages delivered.
+    pub messages: u64,
+    /// Number of cross-group messages delivered before the heal.
+    pub crossings: u64,
+    /// Outcomes of cross-shard transactions.
+    pub across: Across,
+    /// Transactions that each other group committed while one group was stalled.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub beside_stall: BTreeMap<GroupId, Beside>,
+    /// Number of configuration changes; 0 unless the root group runs.
+    pub changes: u64,
+    /// Number of completed snapshots of all balances.
+    pub snapshots: usize,
+    /// Longest time that a cross-shard transaction held locks, in milliseconds of block time.
+    pub longest_lock_ms: u64,
+    /// Number of node crashes.
+    pub crashes: u64,
+    /// Number of injections of each kind of fault.
+    pub faults: BTreeMap<FaultKind, u64>,
+    /// Duration of the run, in virtual milliseconds.
+    pub virtual_ms: u64,
+    /// Time from the heal to full recovery, in virtual milliseconds; `None` if the run did not recover.
+    pub well_after_ms: Option<u64>,
+    /// Whether the run is meaningful. With random faults, every shard must have decided enough blocks under enough
+    /// kinds of fault.
+    pub counts: bool,
+    /// Hash of all events; identical for the same scenario and seed.
+    pub trace: String,
+    /// The first violated invariant.
+    pub violation: Option<Violation>,
+    /// The crash points that nodes passed, in order, if the run enumerates pipeline crash points.
+    #[serde(skip)]
+    pub places: Vec<(usize, Step)>,
+    /// The planned pipeline crash, if it occurred.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub crashed: Option<Crashed>,
+    /// The observations that a scenario file asked for, which appear in its verdict.
+    #[serde(skip)]
+    pub course: Course,
+    /// The predicted performance, if this was a prediction run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub prediction: Option<Prediction>,
+}
+
+/// Counts of cross-shard transactions by outcome.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Across {
+    /// Applied in all participating shards.
+    pub applied: usize,
+    /// Aborted because of a lock conflict.
+    pub conflicts: usize,
+    /// Aborted because a shard did not respond before the deadline.
+    pub late: usize,
+    /// Failed or aborted for any other reason.
+    pub failed: usize,
+}
+
+/// Counts of the transactions that a group reported committed while another group was stalled.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Beside {
+    /// Single-shard transactions.
+    pub alone: usize,
+    /// Cross-shard transactions that this group coordinated and that did not involve the stalled group.
+    pub across: usize,
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Report { seed, nodes, blocks, views, transactions, crashes, trace, .. } = self;
+        let (kinds, seconds) = (self.faults.len(), self.virtual_ms / 1_000);
+        write!(f, "seed {seed}: {nodes} nodes, ")?;
+        if self.shards > 1 {
+            write!(f, "{} groups, ", self.shards)?;
+        }
+        write!(f, "{blocks} blocks in {views} views, {transactions} transactions, ")?;
+        if self.shards > 1 {
+            let Across { applied, conflicts, late, failed } = self.across;
+            write!(
+                f,
+                "across groups {applied} applied, {conflicts} in conflict, {late} late, {failed} failed, "
+            )?;
+        }
+        if self.changes > 0 {
+            write!(f, "{} changes of parameters, ", self.changes)?;
+        }
+        for (at, attack) in &self.attackers {
+            write!(f, "node {at} attacks ({attack}), ")?;
+        }
+        if !self.attackers.is_empty() {
+            write!(f, "{} accusations, ", self.accusations)?;
+        }
+        write!(f, "{kinds} kinds of fault, {crashes} crashes, {seconds} s, trace {trace}")?;
+        if let Some(Crashed { node, step, hit }) = &self.crashed {
+            write!(f, ", node {node} was at {step:?} when {hit:?} crashed")?;
+        }
+        if let Some(after) = self.well_after_ms {
+            write!(f, ", well {after} ms after the heal")?;
+        }
+        if !self.counts {
+            f.write_str(", too little happened to count")?;
+        }
+        let Some(Violation { promise, what, at_ms, events }) = &self.violation else { return Ok(()) };
+        write!(f, "\nBROKEN at {at_ms} ms: {promise}\n  {what}\n\nthe last events:\n")?;
+        events.iter().try_for_each(|event| writeln!(f, "{event}"))?;
+        write!(f, "\nreplay: {}", self.replay)
+    }
+}

@@ -1,0 +1,446 @@
+//! The scenario: a description that fully determines a run.
+
+pub(crate) mod delays;
+pub(crate) mod genesis;
+pub(crate) mod plan;
+
+use crate::checkers::Promise;
+#[cfg(feature = "planted-faults")]
+use crate::engines::RuleFault;
+use crate::engines::{Speech, speech};
+use crate::random::Random;
+use plan::Plan;
+use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::str::FromStr;
+use witan_replica::MIN_BATCH_BYTES;
+use witan_replica::attack::Attack;
+use witan_types::genesis::MAX_GROUPS;
+use witan_types::{EngineKind, FaultModel, GroupId, Scheme};
+
+/// The first shard, and the only one unless the scenario has several.
+pub(crate) const GROUP: GroupId = GroupId(1);
+/// The genesis block's time, in Unix milliseconds.
+pub(crate) const GENESIS_MS: u64 = 1_700_000_000_000;
+/// Maximum transaction lifetime during the fault phase, in milliseconds. It is below the genesis limit by more than the
+/// clock skew.
+pub(crate) const LIFETIME_MS: u64 = 14_000;
+/// Lifetime of a transaction that must commit after the heal, in milliseconds. Earlier transactions on the same keys
+/// finish or expire first. It can be closer to the genesis limit because injected clock skew has ended.
+pub(crate) const LASTING_MS: u64 = LIFETIME_MS + 4_500;
+/// One seed in this many uses real signatures.
+const REAL_SIGNATURES: u64 = 20;
+/// Seed mask that gives attacker selection its own random stream.
+const ATTACKERS: u64 = 0x6174_7461_636b;
+
+/// The durability behaviour of the simulated disks.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Disks {
+    /// Writes that were reported durable survive crashes.
+    #[default]
+    Honest,
+    /// Like `Honest`, but the first validator's ledger is removed after each crash, as an operator would remove a
+    /// damaged one.
+    LoseLedger,
+    /// A mutant: a crash loses consensus records that were reported durable.
+    ForgetRecords,
+    /// A mutant: the host reports records as durable before they are synced.
+    ReportEarly,
+}
+
+impl Disks {
+    /// Whether durable writes survive a crash, apart from deliberate removal.
+    pub(crate) fn keep_their_word(self) -> bool {
+        matches!(self, Disks::Honest | Disks::LoseLedger)
+    }
+
+    /// Returns the behaviour of one node's disk.
+    pub(crate) fn of(self, node: usize) -> Disks {
+        if self == Disks::LoseLedger && node != 0 { Disks::Honest } else { self }
+    }
+}
+
+/// The retransmission behaviour for cross-group messages.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Relays {
+    /// A message is retransmitted until the target group has received it.
+    #[default]
+    Patient,
+    /// A mutant: a message is sent once, so a loss is permanent.
+    OfferOnce,
+}
+
+/// The choice of signature scheme for a run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Signatures {
+    /// Ed25519 signatures.
+    Real,
+    /// Cheap, forgeable hashes, which suffice as long as no attacker forges them.
+    StandIn,
+    /// Real signatures for one seed in twenty, stand-ins for the others.
+    #[default]
+    Mixed,
+}
+
+impl Signatures {
+    fn of(self, seed: u64) -> Scheme {
+        match self {
+            Signatures::Real => Scheme::Ed25519,
+            Signatures::Mixed if seed.is_multiple_of(REAL_SIGNATURES) => Scheme::Ed25519,
+            Signatures::StandIn | Signatures::Mixed => Scheme::StandIn,
+        }
+    }
+}
+
+impl FromStr for Signatures {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Signatures, String> {
+        match text {
+            "real" => Ok(Signatures::Real),
+            "stand-in" => Ok(Signatures::StandIn),
+            "mixed" => Ok(Signatures::Mixed),
+            _ => Err(format!("{text:?}: expected real, stand-in or mixed")),
+        }
+    }
+}
+
+/// The Byzantine behaviour in a run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Attacks {
+    /// All validators are honest.
+    #[default]
+    None,
+    /// As many validators as the group tolerates are Byzantine, with attacks drawn from the seed.
+    Drawn,
+    /// As many validators as the group tolerates are Byzantine, all with this attack.
+    All(Attack),
+}
+
+impl FromStr for Attacks {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Attacks, String> {
+        if text == "drawn" { Ok(Attacks::Drawn) } else { text.parse().map(Attacks::All) }
+    }
+}
+
+/// The complete configuration of a simulated run.
+#[derive(Clone, Debug)]
+pub struct Scenario {
+    /// The seed of all randomness.
+    pub seed: u64,
+    /// Number of validators; at least one.
+    pub nodes: usize,
+    /// Number of non-voting followers.
+    pub followers: usize,
+    /// Number of shards.
+    pub shards: u32,
+    /// Whether the root group runs too, with operators that change the parameters of all groups.
+    pub root: bool,
+    /// Per-group membership, as ascending validator indexes; an unlisted group includes all validators. A validator
+    /// hosts the groups that it is a member of, and a follower hosts all groups.
+    pub members: BTreeMap<GroupId, Vec<u16>>,
+    /// The consensus engine of every group that `engines` does not name.
+    pub engine: EngineKind,
+    /// Per-group engine overrides.
+    pub engines: BTreeMap<GroupId, EngineKind>,
+    /// The signature scheme.
+    pub scheme: Scheme,
+    /// The Byzantine behaviour.
+    pub attacks: Attacks,
+    /// The durability behaviour of the disks.
+    pub disks: Disks,
+    /// The retransmission behaviour for cross-group messages.
+    pub relays: Relays,
+    /// The faults and workload.
+    pub plan: Plan,
+    /// A mutant of an engine's rules, applied on every validator in every group that runs that engine.
+    #[cfg(feature = "planted-faults")]
+    pub rule_fault: Option<RuleFault>,
+    /// A mutant of two-phase commit, applied in every group on every node.
+    #[cfg(feature = "planted-faults")]
+    pub ledger_fault: Option<witan_ledger::two_phase::PlantedFault>,
+    /// A mutant of the replica's logic, applied to every replica.
+    #[cfg(feature = "planted-faults")]
+    pub replica_fault: Option<witan_replica::PlantedFault>,
+    /// Invariants whose violations are ignored, to find out which others a mutant violates.
+    pub unchecked: BTreeSet<Promise>,
+}
+
+/// The reason that a scenario is invalid.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum CannotRun {
+    /// Attacks were requested for an engine that tolerates only crash faults.
+    #[error("{0} trusts its members not to lie: it has no defence against attackers to try")]
+    Trusting(EngineKind),
+    /// There are too few validators to tolerate a Byzantine one.
+    #[error("{0} validators withstand no attacker: at least 4 do")]
+    TooFew(usize),
+    /// The shard count is zero or above the maximum.
+    #[error("{0} groups: 1 to {most} are possible", most = MAX_GROUPS - 1)]
+    Shards(u32),
+    /// An engine or membership is configured for a group that does not exist.
+    #[error("there is no group {0}: they are 0 (root) to {1}")]
+    NoGroup(GroupId, u32),
+    /// A group's member list is empty, is not ascending or names an unknown validator, or the group is the root group.
+    #[error("the members of group {0} must be some of n0 to n{1}")]
+    Members(GroupId, usize),
+    /// Attacks were requested with more than one group.
+    #[error("attackers know how to attack one group alone: {0} groups run without attackers only")]
+    AttackedShards(u32),
+}
+
+impl fmt::Display for Scenario {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Scenario { seed, nodes, engine, scheme, attacks, .. } = self;
+        if let Some(file) = self.file() {
+            return write!(f, "witan sim run {file} --seed {seed}");
+        }
+        let prospect = if let Plan::Prospect(prospect) = &self.plan { Some(prospect) } else { None };
+        let verb = if prospect.is_some() { "predict" } else { "run" };
+        write!(f, "witan sim {verb} -n {nodes} --engine {engine}")?;
+        if self.shards != 1 {
+            write!(f, " --shards {}", self.shards)?;
+        }
+        let others = self.other_engines();
+        if !others.is_empty() {
+            let others = others.iter().map(|(group, engine)| format!("{group}={engine}"));
+            write!(f, " --group-engines {}", others.collect::<Vec<_>>().join(","))?;
+        }
+        if self.root {
+            f.write_str(" --root")?;
+        }
+        if !self.members.is_empty() && prospect.is_none() {
+            let name = |place: &u16| format!("n{place}");
+            let names = |places: &Vec<u16>| places.iter().map(name).collect::<Vec<_>>().join("+");
+            let groups = self.members.iter().map(|(group, places)| format!("{group}={}", names(places)));
+            write!(f, " --group-nodes {}", groups.collect::<Vec<_>>().join(","))?;
+        }
+        write!(f, " --seed {seed}")?;
+        if let Some(prospect) = prospect {
+            return write!(f, " {prospect}");
+        }
+        match attacks {
+            Attacks::None => {}
+            Attacks::Drawn => f.write_str(" --byzantine")?,
+            Attacks::All(attack) => write!(f, " --byzantine={attack}")?,
+        }
+        match scheme {
+            scheme if *scheme == Signatures::Mixed.of(*seed) => Ok(()),
+            Scheme::Ed25519 => f.write_str(" --signatures real"),
+            Scheme::StandIn => f.write_str(" --signatures stand-in"),
+        }
+    }
+}
+
+impl Scenario {
+    /// Creates the default scenario for a seed, with `nodes` validators and one follower. Most seeds use stand-in
+    /// signatures; a fixed fraction uses real ones.
+    pub fn of(seed: u64, nodes: usize) -> Scenario {
+        Scenario {
+            seed,
+            nodes,
+            followers: 1,
+            shards: 1,
+            root: false,
+            members: BTreeMap::new(),
+            engine: EngineKind::HotStuff,
+            engines: BTreeMap::new(),
+            scheme: Signatures::Mixed.of(seed),
+            attacks: Attacks::None,
+            disks: Disks::Honest,
+            relays: Relays::Patient,
+            plan: Plan::Drawn,
+            #[cfg(feature = "planted-faults")]
+            rule_fault: None,
+            #[cfg(feature = "planted-faults")]
+            ledger_fault: None,
+            #[cfg(feature = "planted-faults")]
+            replica_fault: None,
+            unchecked: BTreeSet::new(),
+        }
+    }
+
+    /// Sets the default engine.
+    #[must_use]
+    pub fn with(self, engine: EngineKind) -> Scenario {
+        Scenario { engine, ..self }
+    }
+
+    /// Sets the number of shards.
+    #[must_use]
+    pub fn sharded(self, shards: u32) -> Scenario {
+        Scenario { shards, ..self }
+    }
+
+    /// Enables the root group, whose operators change the parameters.
+    #[must_use]
+    pub fn rooted(self) -> Scenario {
+        Scenario { root: true, ..self }
+    }
+
+    /// Creates one shard per member list. Each list contains ascending validator indexes.
+    #[must_use]
+    pub fn among(self, members: &[&[u16]]) -> Scenario {
+        let members: BTreeMap<GroupId, Vec<u16>> =
+            (1..).map(GroupId).zip(members.iter().map(|places| places.to_vec())).collect();
+        Scenario { shards: u32::try_from(members.len()).unwrap_or(u32::MAX), members, ..self }
+    }
+
+    /// Assigns these engines to the current shards, round-robin.
+    #[must_use]
+    pub fn mixed(self, engines: &[EngineKind]) -> Scenario {
+        let engines = self.groups().zip(engines.iter().copied().cycle()).collect();
+        Scenario { engines, ..self }
+    }
+
+    /// Sets the fault plan.
+    #[must_use]
+    pub fn planned(self, plan: Plan) -> Scenario {
+        Scenario { plan, ..self }
+    }
+
+    /// Sets the Byzantine behaviour.
+    #[must_use]
+    pub fn under(self, attacks: Attacks) -> Scenario {
+        Scenario { attacks, ..self }
+    }
+
+    /// Sets the signature scheme.
+    #[must_use]
+    pub fn signed(self, signatures: Signatures) -> Scenario {
+        Scenario { scheme: signatures.of(self.seed), ..self }
+    }
+
+    /// Validates the scenario.
+    ///
+    /// # Errors
+    /// The first reason that it cannot run.
+    pub fn check(&self) -> Result<(), CannotRun> {
+        if !usize::try_from(self.shards).is_ok_and(|shards| (1..MAX_GROUPS).contains(&shards)) {
+            return Err(CannotRun::Shards(self.shards));
+        }
+        let beyond = GroupId(self.shards.saturating_add(1));
+        let engine = self.engines.range(beyond..).next().map(|(group, _)| group);
+        if let Some(group) = engine.or(self.members.range(beyond..).next().map(|(group, _)| group)) {
+            return Err(CannotRun::NoGroup(*group, self.shards));
+        }
+        if let Some(group) = self.members.keys().find(|group| !self.has_members(**group)) {
+            return Err(CannotRun::Members(*group, self.nodes.saturating_sub(1)));
+        }
+        if self.attacks == Attacks::None {
+            return Ok(());
+        }
+        if self.shards > 1 || self.root {
+            return Err(CannotRun::AttackedShards(self.shards.saturating_add(u32::from(self.root))));
+        }
+        match self.engine_of(GROUP) {
+            engine if engine.faults() == FaultModel::Crash => Err(CannotRun::Trusting(engine)),
+            _ if self.most_attackers() == 0 => Err(CannotRun::TooFew(self.nodes)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the IDs of the shards.
+    pub fn groups(&self) -> impl Iterator<Item = GroupId> + use<> {
+        (1..=self.shards).map(GroupId)
+    }
+
+    /// Returns all running groups, including the root group if it is enabled.
+    pub(crate) fn running(&self) -> impl Iterator<Item = GroupId> + use<> {
+        self.root.then_some(GroupId::ROOT).into_iter().chain(self.groups())
+    }
+
+    fn has_members(&self, group: GroupId) -> bool {
+        let places = self.members.get(&group).map(Vec::as_slice).unwrap_or_default();
+        let ascending = places.iter().zip(places.iter().skip(1)).all(|(one, next)| one < next);
+        group != GroupId(0) && ascending && places.last().is_some_and(|last| usize::from(*last) < self.nodes)
+    }
+
+    /// Returns a node's validator index within a group, if it is a member.
+    pub(crate) fn place_in(&self, group: GroupId, at: usize) -> Option<u16> {
+        let at = u16::try_from(at).ok().filter(|_| at < self.nodes)?;
+        match self.members.get(&group) {
+            None => Some(at),
+            Some(places) => places.iter().position(|place| *place == at)?.try_into().ok(),
+        }
+    }
+
+    /// Whether a node hosts a group, as a member or as a follower.
+    pub(crate) fn is_hosted(&self, group: GroupId, at: usize) -> bool {
+        at >= self.nodes || self.place_in(group, at).is_some()
+    }
+
+    pub(crate) fn engine_of(&self, group: GroupId) -> EngineKind {
+        self.engines.get(&group).copied().unwrap_or(self.engine)
+    }
+
+    /// Returns the groups whose engine differs from the default.
+    pub(crate) fn other_engines(&self) -> BTreeMap<GroupId, EngineKind> {
+        let named = self.engines.iter().filter(|(_, engine)| **engine != self.engine);
+        named.map(|(group, engine)| (*group, *engine)).collect()
+    }
+
+    /// Returns the type-erased support for a group's engine.
+    pub(crate) fn speech(&self, group: GroupId) -> &'static dyn Speech {
+        speech(self.engine_of(group))
+    }
+
+    /// Returns the mutant that applies to a group's engine, if any.
+    #[cfg(feature = "planted-faults")]
+    pub(crate) fn rule_fault_of(&self, group: GroupId) -> Option<RuleFault> {
+        self.rule_fault.filter(|fault| fault.engine() == self.engine_of(group))
+    }
+
+    fn most_attackers(&self) -> usize {
+        self.genesis().committee(GROUP).map_or(0, |committee| committee.max_faulty())
+    }
+
+    /// Returns the size threshold for disseminating transactions in a batch.
+    ///
+    /// Pipeline crash enumeration batches every transaction, and so do half of the seeds without mutants. Runs with
+    /// mutants keep the default, because their seeds were chosen for their behaviour at a low transaction rate.
+    pub(crate) fn min_batch_bytes(&self) -> usize {
+        #[cfg(feature = "planted-faults")]
+        let is_planted =
+            self.rule_fault.is_some() || self.ledger_fault.is_some() || self.replica_fault.is_some();
+        #[cfg(not(feature = "planted-faults"))]
+        let is_planted = false;
+        let is_plain = !is_planted && self.disks == Disks::Honest && self.relays == Relays::Patient;
+        match self.plan {
+            Plan::CrashInPipeline(_) => 1,
+            Plan::Prospect(_) => MIN_BATCH_BYTES,
+            _ if is_plain && self.seed.is_multiple_of(2) => 1,
+            _ => MIN_BATCH_BYTES,
+        }
+    }
+
+    /// The attackers and their attacks. Any twelve consecutive seeds cover every attack.
+    pub fn attackers(&self) -> BTreeMap<usize, Attack> {
+        if let Plan::Timetable(timetable) = &self.plan {
+            return timetable.attackers();
+        }
+        let mut random = Random::of(self.seed ^ ATTACKERS);
+        let mut attackers = BTreeMap::new();
+        let most = if self.attacks == Attacks::None { 0 } else { self.most_attackers() };
+        let place = usize::try_from(self.seed % Attack::ALL.len() as u64).unwrap_or(0);
+        let mut first = Attack::ALL.get(place).copied();
+        while attackers.len() < most {
+            let drawn = first.take().or_else(|| Attack::ALL.get(random.place(Attack::ALL.len())).copied());
+            let played = match self.attacks {
+                Attacks::All(attack) => attack,
+                Attacks::None | Attacks::Drawn => drawn.unwrap_or(Attack::Mute),
+            };
+            attackers.entry(random.place(self.nodes)).or_insert(played);
+        }
+        attackers
+    }
+
+    /// Returns the number of nodes, validators and followers together.
+    pub fn all_nodes(&self) -> usize {
+        self.nodes.saturating_add(self.followers)
+    }
+}

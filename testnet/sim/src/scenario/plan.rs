@@ -1,0 +1,163 @@
+//! Fault plans, their schedules, and the measurement of progress while a group is stalled.
+
+use crate::faults::Fault;
+use crate::faults::crash_points::PipelineCrash;
+use crate::faults::timetable::Timetable;
+use crate::report::Beside;
+use crate::report::trace::Line;
+use crate::workload::flood::{self, Flood};
+use crate::workload::operators;
+use crate::workload::prediction::Prospect;
+use crate::world::{Happening, Matter, World};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use witan_ledger::{BlockCommit, TransactionOutcome};
+use witan_types::{GroupId, Height, IdentifiedTransaction};
+
+/// Submission time of the transactions in a crash enumeration, in microseconds.
+const SUBMITTED_AT: u64 = 1_500_000;
+/// Downtime of the crashed node, in microseconds.
+const DOWN: u64 = 1_000_000;
+/// Start time and (`STALLS_FOR`) duration of a group's stall, in microseconds.
+const STALLS_AT: u64 = 2_000_000;
+const STALLS_FOR: u64 = 8_000_000;
+/// Heal time for `CrashAt`, in microseconds: the node has restarted and the prepare deadline has passed.
+const HEALS_AFTER_CRASH: u64 = 5_000_000;
+/// Heal time for `CrashInPipeline`, in microseconds. It also allows for resending a batch that missed its quorum.
+const HEALS_AFTER_PIPELINE: u64 = 6_500_000;
+/// Heal time for `Stall`, in microseconds.
+const HEALS_AFTER_STALL: u64 = 11_000_000;
+
+/// The faults and workload of a run.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub enum Plan {
+    /// Random faults and transactions, drawn from the seed.
+    #[default]
+    Drawn,
+    /// The workload is one transaction that spans all shards, and a node crashes just before a given cross-group
+    /// message reaches any node.
+    CrashAt {
+        /// The node to crash.
+        node: usize,
+        /// The message, numbered from 1 in order of arrival; 0 means no crash.
+        message: u64,
+    },
+    /// The workload is a few batched transactions, and nodes crash at a given crash point of the pipeline.
+    CrashInPipeline(PipelineCrash),
+    /// The usual workload runs while all messages of this group are dropped for several seconds.
+    Stall(GroupId),
+    /// Faults at fixed times, from a scenario file.
+    Timetable(Arc<Timetable>),
+    /// A fault-free run that predicts performance.
+    Prospect(Prospect),
+    /// One client floods the first shard, and another client's transactions must still commit promptly.
+    Flood(Flood),
+}
+
+/// Counts of the transactions that other groups commit while one is stalled.
+#[derive(Debug, Default)]
+pub(crate) struct StallWatch {
+    /// Counts for each group that applied a transaction during the stall.
+    pub(crate) beside: BTreeMap<GroupId, Beside>,
+    /// The highest height reported for each group.
+    newest: BTreeMap<GroupId, Height>,
+}
+
+impl StallWatch {
+    /// Counts a committed block's transactions. Only the first report of a height counts.
+    pub(crate) fn committed(&mut self, commit: &BlockCommit, stalled: Option<GroupId>) {
+        let (group, height) = (commit.block.header.group, commit.block.header.height);
+        let newest = self.newest.entry(group).or_default();
+        if *newest >= height {
+            return;
+        }
+        *newest = height;
+        let Some(stalled) = stalled.filter(|stalled| *stalled != group) else { return };
+        for receipt in &commit.receipts {
+            let needs_it = receipt.participants.iter().any(|participant| participant.group == stalled);
+            if matches!(receipt.outcome, TransactionOutcome::Applied { .. }) && !needs_it {
+                let beside = self.beside.entry(group).or_default();
+                *(if receipt.participants.is_empty() { &mut beside.alone } else { &mut beside.across }) += 1;
+            }
+        }
+    }
+}
+
+impl World {
+    /// Schedules the plan's initial events.
+    pub(crate) fn begin_plan(&mut self) {
+        if self.scenario.root {
+            self.after(operators::FIRST, Happening::OperatorWakes);
+        }
+        match &self.scenario.plan {
+            Plan::Drawn => {
+                self.after(1_000_000, Happening::ClientWakes);
+                self.after(1_000_000, Happening::FaultBegins);
+            }
+            Plan::CrashAt { .. } => {
+                self.after(SUBMITTED_AT, Happening::Planned);
+                self.after(HEALS_AFTER_CRASH, Happening::Heals);
+            }
+            Plan::CrashInPipeline(_) => {
+                self.after(SUBMITTED_AT, Happening::Planned);
+                self.after(HEALS_AFTER_PIPELINE, Happening::Heals);
+            }
+            Plan::Stall(_) => {
+                self.after(1_000_000, Happening::ClientWakes);
+                self.after(STALLS_AT, Happening::Planned);
+                self.after(HEALS_AFTER_STALL, Happening::Heals);
+            }
+            Plan::Timetable(timetable) => {
+                let timetable = Arc::clone(timetable);
+                self.begin_timetable(&timetable);
+            }
+            Plan::Prospect(prospect) => self.begin_prospect(prospect.lasts),
+            Plan::Flood(_) => {
+                self.after(flood::PREPARES_AT, Happening::Planned);
+                self.after(flood::HEALS_AT, Happening::Heals);
+            }
+        }
+    }
+
+    /// Runs the plan's action that is due.
+    pub(crate) fn planned(&mut self) {
+        match self.scenario.plan {
+            Plan::Drawn | Plan::Timetable(_) => {}
+            Plan::Prospect(_) => self.begin_to_measure(),
+            Plan::Flood(flood) => self.flood_step(flood),
+            Plan::CrashAt { .. } => self.submit_everywhere(),
+            Plan::CrashInPipeline(_) => self.fill_pipeline(),
+            Plan::Stall(group) => {
+                self.trace.event(self.now_us, 0, Line::Fault(format!("group {group} stalls")));
+                let number = self.faults.begin(Fault::Stall(group));
+                self.after(STALLS_FOR, Happening::FaultEnds(number));
+            }
+        }
+    }
+
+    /// Submits one transaction that spans all shards to every node of its coordinating group.
+    fn submit_everywhere(&mut self) {
+        let wall_ms = self.wall_ms();
+        let Some(transaction) = self.clients.spanning(wall_ms) else { return };
+        self.record(&transaction);
+        let (group, transaction) = (self.group_of(&transaction), IdentifiedTransaction::from(transaction));
+        for at in self.hosts_of(group) {
+            self.after_within(500, at, group, Matter::Submit(transaction.clone()));
+        }
+    }
+
+    /// Counts a cross-group message that is about to reach a node, and triggers the planned crash if it is due.
+    pub(crate) fn crosses(&mut self) {
+        self.crossings += u64::from(self.healed_us.is_none());
+        if let Plan::CrashAt { node, message } = self.scenario.plan
+            && self.crossings == message
+            && self.healed_us.is_none()
+            && self.crashes == 0
+        {
+            self.trace.event(self.now_us, node, Line::Fault("the planned crash".into()));
+            let number = self.faults.begin(Fault::Crash { node });
+            self.after(DOWN, Happening::FaultEnds(number));
+            self.follow_faults();
+        }
+    }
+}

@@ -1,0 +1,6 @@
+//! Simulated clients and operators.
+
+pub(crate) mod clients;
+pub(crate) mod flood;
+pub(crate) mod operators;
+pub(crate) mod prediction;

@@ -1,0 +1,136 @@
+//! Simulated operators, for runs with the root group.
+//!
+//! They approve parameter changes during the fault phase. After the heal, every group must adopt the latest parameters.
+
+use crate::checkers::{Broken, Promise};
+use crate::scenario::{LIFETIME_MS, Scenario};
+use crate::world::{Happening, Matter, World};
+use witan_ledger::Store;
+use witan_ledger::configuration::{Configuration, reading};
+use witan_types::genesis::Parameters;
+use witan_types::{
+    Account, Change, ChangeKind, Genesis, GroupId, Op, SecretKey, SignedTransaction, Transaction,
+};
+
+/// Time of the first approval, and (`PAUSE`) the interval between approvals, in microseconds.
+pub(crate) const FIRST: u64 = 1_200_000;
+const PAUSE: std::ops::RangeInclusive<u64> = 50_000..=600_000;
+
+/// The operators that may change the configuration.
+#[derive(Debug)]
+pub(crate) struct Approving {
+    keys: Vec<SecretKey>,
+    genesis: Genesis,
+    salt: u64,
+    /// The version that the run must reach: one above the version at the heal.
+    target: Option<u64>,
+}
+
+impl Approving {
+    pub(crate) fn new(scenario: &Scenario, genesis: &Genesis) -> Approving {
+        Approving { keys: scenario.operator_keys(), genesis: genesis.clone(), salt: 0, target: None }
+    }
+
+    /// Returns one of two competing changes for a version.
+    fn change(&self, version: u64, choice: u64) -> Change {
+        let parameters = Parameters {
+            idle_interval_ms: 400 + 50 * (version % 3) + 25 * choice,
+            prepare_timeout_ms: 1_100 + 100 * ((version + choice) % 4),
+            max_block_bytes: 256 * 1024 + 1_024 * (version % 64),
+            ..self.genesis.parameters.clone()
+        };
+        Change { version, kind: ChangeKind::Parameters(parameters) }
+    }
+
+    fn approval(&mut self, place: usize, change: Change, wall_ms: u64) -> Option<SignedTransaction> {
+        let key = self.keys.get(place)?.clone();
+        self.salt += 1;
+        let transaction = Transaction {
+            chain: self.genesis.chain(),
+            signer: Account(key.public()),
+            salt: self.salt,
+            expires_at_ms: wall_ms.saturating_add(LIFETIME_MS),
+            checks: Vec::new(),
+            ops: vec![Op::Approve { change }],
+        };
+        Some(transaction.sign(&key))
+    }
+}
+
+impl World {
+    /// Returns the latest configuration on any honest disk.
+    fn newest_configuration(&self) -> Option<Configuration> {
+        let stores = self.honest().filter_map(|at| self.nodes.get(at)?.groups.get(&GroupId::ROOT));
+        let configurations = stores.filter_map(|hosted| reading::configuration(&hosted.disk.store));
+        configurations.max_by_key(|configuration| configuration.version)
+    }
+
+    /// Returns the number of committed configuration changes.
+    pub(crate) fn changes(&self) -> u64 {
+        self.newest_configuration().map_or(0, |configuration| configuration.version.saturating_sub(1))
+    }
+
+    /// Requires one more change after the heal.
+    pub(crate) fn expect_a_change(&mut self) {
+        let version = self.newest_configuration().map(|configuration| configuration.version);
+        self.operators.target = version.map(|version| version.saturating_add(1));
+    }
+
+    /// Submits approvals. Before the heal, one random operator approves one of two competing changes. After it, all
+    /// operators approve the same change until it commits.
+    pub(crate) fn operator_wakes(&mut self) {
+        let newest = self.newest_configuration().map(|configuration| configuration.version);
+        if newest.is_some() && self.operators.target.is_some_and(|target| newest >= Some(target)) {
+            return;
+        }
+        let pause = self.random.within(PAUSE);
+        self.after(pause, Happening::OperatorWakes);
+        let Some(version) = newest else { return };
+        let count = self.operators.keys.len();
+        let (choice, places) = match self.operators.target {
+            Some(_) => (0, 0..count),
+            None => {
+                let place = self.random.place(count);
+                (self.random.below(2), place..place.saturating_add(1))
+            }
+        };
+        let change = self.operators.change(version.saturating_add(1), choice);
+        let wall_ms = self.wall_ms();
+        for place in places {
+            let Some(approval) = self.operators.approval(place, change.clone(), wall_ms) else { continue };
+            let at = self.random.place(self.nodes.len());
+            self.after_within(500, at, GroupId::ROOT, Matter::Submit(approval.into()));
+        }
+    }
+
+    /// Checks that the change required after the heal has committed, and that every group on every honest disk has the
+    /// latest parameters.
+    pub(crate) fn configured(&self) -> Result<(), Broken> {
+        let Some(target) = self.operators.target else { return Ok(()) };
+        let broken = |what: String| Err(Broken { promise: Promise::Configuration, what });
+        let newest = match self.newest_configuration() {
+            Some(newest) if newest.version >= target => newest,
+            _ => return broken(format!("version {target} has not happened long after the heal")),
+        };
+        for at in self.honest() {
+            let Some(node) = self.nodes.get(at) else { continue };
+            for (group, hosted) in &node.groups {
+                let store: &dyn Store = &hosted.disk.store;
+                let held = match *group {
+                    GroupId::ROOT => {
+                        reading::configuration(store).map(|held| (held.version, held.parameters))
+                    }
+                    _ => reading::parameters(store).map(|held| (held.version, held.parameters)),
+                };
+                if held.as_ref() != Some(&(newest.version, newest.parameters.clone())) {
+                    let held = held.map_or(1, |(version, _)| version);
+                    let version = newest.version;
+                    return broken(format!(
+                        "group {group} on node {at} is at {held}, the newest is {version}"
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+}

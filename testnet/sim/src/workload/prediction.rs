@@ -1,0 +1,268 @@
+//! Performance prediction: a fault-free run under client load on modelled hardware. The result is only as accurate as
+//! the CPU costs that it is given.
+
+use crate::faults::scripted::micros;
+use crate::host::hardware::{Hardware, Used};
+use crate::scenario::Scenario;
+use crate::scenario::plan::Plan;
+use crate::world::{Happening, LOOK_EVERY, Matter, World};
+use hdrhistogram::Histogram;
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+use witan_ledger::BlockCommit;
+use witan_replica::Event;
+use witan_types::{GroupId, Height, IdentifiedTransaction, Scheme, TxId};
+
+/// Start of the load, after the nodes have connected, in microseconds.
+const BEGINS: u64 = 1_000_000;
+/// Warm-up time before measurement starts, in microseconds.
+const WARM_UP: u64 = 2_000_000;
+/// Maximum transactions per submission, and (`TIMES_A_SECOND`) submissions per second at lower rates. Both match `witan
+/// bench`.
+const MOST_AT_ONCE: u64 = 100;
+const TIMES_A_SECOND: u64 = 20;
+/// Upper bound of the latency histogram, in microseconds.
+const LONGEST_US: u64 = 600_000_000;
+
+/// The configuration of a performance prediction.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Prospect {
+    /// The hardware that the network runs on.
+    pub hardware: Hardware,
+    /// Validators per group, assigned round-robin; `None` puts all validators in every group.
+    pub members: Option<u16>,
+    /// The offered load.
+    pub offered: Offered,
+    /// The measurement duration.
+    pub lasts: Duration,
+}
+
+/// The offered load: 256-byte transactions with one put each, in submissions of up to 100, spread evenly over all
+/// shards and their members.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Offered {
+    /// Closed loop: this many submissions of 100 transactions are in flight per shard.
+    UnderWay(usize),
+    /// Open loop: this many transactions per second in total, regardless of completions.
+    Rate(u64),
+}
+
+impl fmt::Display for Prospect {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Prospect { hardware, members, offered, lasts } = self;
+        let offered = match offered {
+            Offered::UnderWay(count) => format!("--under-way {count}"),
+            Offered::Rate(rate) => format!("--rate {rate}"),
+        };
+        let members = members.map(|count| format!(" --members {count}")).unwrap_or_default();
+        write!(f, "{hardware}{members} {offered} --for {}s", lasts.as_secs())
+    }
+}
+
+impl Scenario {
+    /// Turns the scenario into a fault-free performance prediction.
+    #[must_use]
+    pub fn foretold(self, prospect: Prospect) -> Scenario {
+        let nodes = u32::try_from(self.nodes).unwrap_or(u32::MAX).max(1);
+        let members_of = |group: GroupId, count: u16| {
+            let first = (group.0 - 1).saturating_mul(count.into()) % nodes;
+            let places = (first..).take(count.into()).map(|place| place % nodes);
+            let mut places: Vec<u16> = places.filter_map(|place| u16::try_from(place).ok()).collect();
+            places.sort_unstable();
+            (group, places)
+        };
+        let members =
+            prospect.members.map(|count| self.groups().map(|group| members_of(group, count)).collect());
+        let (members, plan) = (members.unwrap_or_default(), Plan::Prospect(prospect));
+        Scenario { members, plan, followers: 0, scheme: Scheme::StandIn, ..self }
+    }
+}
+
+/// The predicted performance.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Prediction {
+    /// Committed transactions per second, over all groups.
+    pub tx_per_s: u64,
+    /// Median latency from submission to the same node's commit notification, in milliseconds.
+    pub p50_ms: f64,
+    /// 99th percentile of that latency, in milliseconds.
+    pub p99_ms: f64,
+    /// Blocks per second, over all groups.
+    pub blocks_per_s: u64,
+    /// CPU utilization of the busiest machine, in percent.
+    pub processor_percent: u64,
+    /// CPU time per transaction, summed over all machines, in microseconds.
+    pub processor_us_per_tx: u64,
+    /// Mean outbound traffic per machine, in kilobytes per second.
+    pub sent_kb_per_s: u64,
+    /// Highest outbound traffic of any machine, in kilobytes per second.
+    pub most_sent_kb_per_s: u64,
+}
+
+/// Load generator state and measurements.
+#[derive(Debug, Default)]
+pub(crate) struct Tally {
+    /// The submission ID of each transaction that its receiving node has not yet reported committed.
+    open: BTreeMap<TxId, u64>,
+    submissions: BTreeMap<u64, Submission>,
+    /// Number of submissions so far, which drives the round-robin over groups and members.
+    count: usize,
+    /// Start time of the measurement, and the block count at that time.
+    since: Option<(u64, Height)>,
+    committed: u64,
+    latencies_us: Option<Histogram<u64>>,
+}
+
+#[derive(Debug)]
+struct Submission {
+    /// The node that received it.
+    at: usize,
+    group: GroupId,
+    handed_in_us: u64,
+    left: usize,
+}
+
+impl Tally {
+    /// Records a node's commit notification. Returns the group of each submission that it completes.
+    fn committed(&mut self, at: usize, now_us: u64, commit: &BlockCommit) -> Vec<GroupId> {
+        let mut ended = Vec::new();
+        for receipt in &commit.receipts {
+            let Some(number) = self.open.get(&receipt.id).copied() else { continue };
+            let Some(submission) = self.submissions.get_mut(&number).filter(|one| one.at == at) else {
+                continue;
+            };
+            self.open.remove(&receipt.id);
+            if let Some(latencies) = &mut self.latencies_us {
+                latencies.saturating_record(now_us.saturating_sub(submission.handed_in_us));
+                self.committed += 1;
+            }
+            submission.left -= 1;
+            if submission.left == 0 {
+                ended.extend(self.submissions.remove(&number).map(|submission| submission.group));
+            }
+        }
+        ended
+    }
+}
+
+impl fmt::Display for Prediction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Prediction { tx_per_s, p50_ms, p99_ms, blocks_per_s, .. } = self;
+        writeln!(f, "  throughput       {tx_per_s:>8} tx/s  ({blocks_per_s} blocks/s)")?;
+        writeln!(f, "  time to commit   {p50_ms:>8.0} ms p50, {p99_ms:.0} ms p99")?;
+        let (percent, us) = (self.processor_percent, self.processor_us_per_tx);
+        writeln!(f, "  processor        {us:>8} us/tx over all machines, {percent} % of the busiest")?;
+        let (mean, most) = (self.sent_kb_per_s, self.most_sent_kb_per_s);
+        write!(f, "  sent             {mean:>8} kB/s a machine, {most} kB/s at most")
+    }
+}
+
+impl World {
+    fn prospect(&self) -> Option<&Prospect> {
+        if let Plan::Prospect(prospect) = &self.scenario.plan { Some(prospect) } else { None }
+    }
+
+    pub(crate) fn begin_prospect(&mut self, lasts: Duration) {
+        self.after(BEGINS, Happening::ClientWakes);
+        self.after(BEGINS + WARM_UP, Happening::Planned);
+        self.after(BEGINS + WARM_UP + micros(lasts), Happening::Heals);
+    }
+
+    /// Starts the closed loop, or makes the next open-loop submission.
+    pub(crate) fn offer(&mut self, offered: Offered) {
+        let groups: Vec<GroupId> = self.scenario.groups().collect();
+        match offered {
+            Offered::UnderWay(count) => {
+                for group in groups.iter().flat_map(|group| std::iter::repeat_n(*group, count)) {
+                    self.hand_in(group, MOST_AT_ONCE);
+                }
+            }
+            Offered::Rate(rate) => {
+                let at_once = (rate / TIMES_A_SECOND).clamp(1, MOST_AT_ONCE);
+                self.after(at_once * 1_000_000 / rate.max(1), Happening::ClientWakes);
+                if let Some(group) = groups.get(self.tally.count % groups.len().max(1)) {
+                    self.hand_in(*group, at_once);
+                }
+            }
+        }
+    }
+
+    /// Submits `count` transactions to the group's next member.
+    fn hand_in(&mut self, group: GroupId, count: u64) {
+        let (hosts, groups) = (self.hosts_of(group), self.scenario.groups().count().max(1));
+        let turn = self.tally.count / groups;
+        self.tally.count += 1;
+        let Some(at) = hosts.get(turn % hosts.len().max(1)).copied() else { return };
+        let (wall_ms, number, handed_in_us) = (self.wall_ms(), self.number(), self.now_us);
+        let put = |_| self.clients.put(&mut self.random, wall_ms, group);
+        let list: Vec<IdentifiedTransaction> = (0..count).filter_map(put).map(Into::into).collect();
+        self.tally.open.extend(list.iter().map(|known| (known.id(), number)));
+        self.tally.submissions.insert(number, Submission { at, group, handed_in_us, left: list.len() });
+        self.after_within(0, at, group, Matter::Load(list));
+    }
+
+    /// Records a commit notification and, in a closed loop, replaces each completed submission.
+    pub(crate) fn go_on(&mut self, at: usize, commit: &BlockCommit) {
+        let Some(offered) = self.prospect().map(|prospect| prospect.offered) else { return };
+        let ended = self.tally.committed(at, self.now_us, commit);
+        if matches!(offered, Offered::UnderWay(_)) && self.healed_us.is_none() {
+            ended.into_iter().for_each(|group| self.hand_in(group, MOST_AT_ONCE));
+        }
+    }
+
+    /// Updates each node's batching delay factor from its CPU load, as the real node does.
+    pub(crate) fn follow_shortage(&mut self) {
+        if self.prospect().is_none() {
+            return;
+        }
+        for at in 0..self.nodes.len() {
+            let (now, shortage) = (self.clocks(at).tick, self.machines.shortage(self.now_us, at, LOOK_EVERY));
+            let stretch = &mut self.node(at).stretch;
+            if let Some(waited) = shortage {
+                stretch.saw_shortage(now, waited);
+            }
+            if let Some(times) = stretch.changed(now) {
+                self.step_all(at, || Event::Stretch(times));
+            }
+        }
+    }
+
+    fn blocks(&self) -> Height {
+        self.chains.values().map(|chain| chain.agreement.newest()).sum()
+    }
+
+    /// Ends the warm-up and starts measuring.
+    pub(crate) fn begin_to_measure(&mut self) {
+        self.tally.since = Some((self.now_us, self.blocks()));
+        self.tally.latencies_us = Histogram::new_with_bounds(1, LONGEST_US, 3).ok();
+        self.machines.used();
+    }
+
+    /// Ends the measurement and computes the prediction.
+    pub(crate) fn foretell(&mut self) -> Option<Prediction> {
+        let cores = self.prospect()?.hardware.cores.max(1);
+        let (since_us, blocks) = self.tally.since?;
+        let us = self.now_us.saturating_sub(since_us).max(1);
+        let latencies = self.tally.latencies_us.take()?;
+        let millis =
+            |quantile| Duration::from_micros(latencies.value_at_quantile(quantile)).as_secs_f64() * 1e3;
+        let a_second = |count: u64| count.saturating_mul(1_000_000) / us;
+        let used = self.machines.used();
+        let most = |of: fn(&Used) -> u64| used.iter().map(of).max().unwrap_or(0);
+        let sum = |of: fn(&Used) -> u64| used.iter().map(of).sum::<u64>();
+        let (sent, processor) = (sum(|used| used.sent), sum(|used| used.processor_ns));
+        Some(Prediction {
+            tx_per_s: a_second(self.tally.committed),
+            p50_ms: millis(0.5),
+            p99_ms: millis(0.99),
+            blocks_per_s: a_second(self.blocks().saturating_sub(blocks)),
+            processor_percent: (most(|used| used.processor_ns) / (10 * us * cores)).min(100),
+            processor_us_per_tx: processor / 1_000 / self.tally.committed.max(1),
+            sent_kb_per_s: a_second(sent) / 1_000 / (used.len() as u64).max(1),
+            most_sent_kb_per_s: a_second(most(|used| used.sent)) / 1_000,
+        })
+    }
+}

@@ -1,0 +1,407 @@
+//! The discrete-event loop and the state of a run: nodes, network, clocks and checkers.
+
+mod delivery;
+mod phases;
+mod sampling;
+
+use crate::checkers::chain::Chain;
+use crate::checkers::recorder::Recorder;
+use crate::checkers::{Broken, Conservation, Innocence, Locking, Order, Verdict, WriteAhead};
+use crate::faults::byzantine::Attackers;
+use crate::faults::crash_points::Pipeline;
+use crate::faults::timetable::{Course, Moment};
+use crate::faults::{CLOCK_ERROR_MS, Faults};
+use crate::host::disk::Disk;
+use crate::host::hardware::Machines;
+use crate::host::ledger_writer::LedgerWriter;
+use crate::host::node::{Hosted, Node};
+use crate::random::Random;
+use crate::report::Violation;
+use crate::report::trace::Trace;
+use crate::scenario::delays::Pace;
+use crate::scenario::plan::{Plan, StallWatch};
+use crate::scenario::{GENESIS_MS, Scenario};
+use crate::workload::clients::Clients;
+use crate::workload::operators::Approving;
+use crate::workload::prediction::{Prediction, Tally};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use witan_consensus::engine::{Seq, Tick};
+use witan_replica::attack::Attack;
+use witan_replica::{Now, Stretch, Timer, WriteSeq};
+use witan_types::{Envelope, Genesis, GroupId, Height, IdentifiedTransaction, NodeId};
+
+/// Interval of the periodic checks, in microseconds.
+pub(crate) const LOOK_EVERY: u64 = 40_000;
+/// Uptime of an amnesia attacker between restarts, in microseconds.
+pub(crate) const FORGETS_AFTER: std::ops::RangeInclusive<u64> = 300_000..=3_000_000;
+
+/// A message's delivery mode. Requests and responses carry the request ID.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum How {
+    OneWay,
+    Gossip,
+    Request(u64),
+    Response(u64),
+}
+
+/// A network message for a replica of `group`. The sender is a replica of the same group or, for an envelope, of
+/// another.
+#[derive(Clone, Debug)]
+pub(crate) struct Parcel {
+    pub(crate) from: usize,
+    pub(crate) group: GroupId,
+    pub(crate) how: How,
+    pub(crate) bytes: Arc<[u8]>,
+}
+
+/// An event for one node.
+#[derive(Clone, Debug)]
+pub(crate) enum What {
+    Message(Parcel),
+    PeerChanged(usize),
+    Disk(Work),
+    /// An event for one of the node's groups.
+    Within(GroupId, Matter),
+}
+
+/// A ledger writer event: a completed operation or the sync timer.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Work {
+    LedgerWritten,
+    LedgerSynced,
+    SyncDue,
+}
+
+/// An event for one replica, from its own node or from a client.
+#[derive(Clone, Debug)]
+pub(crate) enum Matter {
+    Timer {
+        timer: Timer,
+        setting: u64,
+    },
+    LogSynced,
+    Durable(Seq),
+    BatchesDurable(u64),
+    Written(WriteSeq),
+    LedgerDurable(WriteSeq),
+    RequestExpired(u64),
+    /// A cross-group message from another group's replica on this node.
+    Envelope(Arc<Envelope>),
+    Submit(IdentifiedTransaction),
+    /// A bulk submission from a prediction or flood workload.
+    Load(Vec<IdentifiedTransaction>),
+}
+
+/// An entry of the event queue.
+#[derive(Clone, Debug)]
+pub(crate) enum Happening {
+    /// An event for a node, tagged with its incarnation so that a crash cancels it.
+    At(usize, u64, What),
+    /// An `At` event whose modelled CPU time has elapsed.
+    Done(usize, u64, What),
+    ClientWakes,
+    OperatorWakes,
+    /// The plan's next action is due.
+    Planned,
+    /// All faults heal, in a run without random faults.
+    Heals,
+    FaultBegins,
+    FaultEnds(u64),
+    /// A timetable event.
+    Timetabled(Moment),
+    /// An amnesia attacker restarts without its consensus records.
+    Forgets(usize),
+    Look,
+}
+
+/// The complete state of a run.
+#[derive(Debug)]
+pub(crate) struct World {
+    pub(crate) scenario: Scenario,
+    pub(crate) genesis: Genesis,
+    pub(crate) random: Random,
+    pub(crate) now_us: u64,
+    pub(crate) pace: Pace,
+    pub(crate) machines: Machines,
+    heap: BTreeMap<(u64, u64), Happening>,
+    /// A counter that breaks ties in the event queue and provides unique IDs.
+    pub(crate) numbers: u64,
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) ids: Vec<NodeId>,
+    pub(crate) faults: Faults,
+    /// The ID of each open connection, keyed by its two node indexes, lower first.
+    pub(crate) links: BTreeMap<(usize, usize), u64>,
+    pub(crate) clients: Clients,
+    pub(crate) operators: Approving,
+    pub(crate) client_pause_us: u64,
+    pub(crate) attackers: Attackers,
+    pub(crate) trace: Trace,
+    /// The checkers of each group.
+    pub(crate) chains: BTreeMap<GroupId, Chain>,
+    pub(crate) conservation: Conservation,
+    pub(crate) recorder: Recorder,
+    pub(crate) locking: Locking,
+    pub(crate) stall: StallWatch,
+    pub(crate) pipeline: Pipeline,
+    /// Number of cross-group messages that reached a node before the heal.
+    pub(crate) crossings: u64,
+    /// Envelopes already relayed, as (node, target group, source group, source height). Tracked only for the
+    /// `OfferOnce` mutant.
+    pub(crate) offered: BTreeSet<(usize, GroupId, GroupId, Height)>,
+    pub(crate) innocence: Innocence,
+    /// The observations for a scenario file's verdict.
+    pub(crate) course: Course,
+    pub(crate) tally: Tally,
+    /// The result of a prediction run.
+    pub(crate) prediction: Option<Prediction>,
+    /// The time at which all faults healed.
+    pub(crate) healed_us: Option<u64>,
+    pub(crate) counts: bool,
+    pub(crate) batches: u64,
+    pub(crate) messages: u64,
+    pub(crate) crashes: u64,
+    pub(crate) violation: Option<Violation>,
+    /// Whether every group has recovered on every honest node after the heal.
+    pub(crate) well: bool,
+    /// The groups that were healthy at some point after the heal.
+    pub(crate) rested: BTreeSet<GroupId>,
+    pub(crate) done: bool,
+}
+
+impl World {
+    pub(crate) fn new(scenario: Scenario) -> World {
+        let genesis = scenario.genesis();
+        let mut random = Random::of(scenario.seed);
+        let places = scenario.attackers();
+        let attackers = attackers(&scenario, &places, &genesis);
+        let mut homes: Vec<usize> = (0..scenario.all_nodes()).collect();
+        homes.extend(attackers.twins().firsts());
+        let keys = (0..scenario.nodes).map(|place| scenario.validator_key(place).public()).collect();
+        let nodes = homes.iter().map(|home| node(&scenario, *home, &mut random)).collect();
+        let drawn_us = [20_000, 40_000, 100_000].get(random.place(3)).copied().unwrap_or(40_000);
+        let client_pause_us = scenario.client_pause_us().unwrap_or(drawn_us);
+        let chain = |group| (group, Chain::new(&scenario, &genesis, group));
+        World {
+            ids: homes.iter().map(|home| scenario.node_id(*home)).collect(),
+            innocence: Innocence::new(keys, scenario.scheme, places.into_keys().collect()),
+            attackers,
+            clients: Clients::new(&scenario, &genesis),
+            operators: Approving::new(&scenario, &genesis),
+            chains: scenario.running().map(chain).collect(),
+            conservation: Conservation::new(&genesis),
+            recorder: Recorder::default(),
+            locking: Locking::default(),
+            stall: StallWatch::default(),
+            pipeline: Pipeline::default(),
+            crossings: 0,
+            offered: BTreeSet::new(),
+            trace: Trace::new(scenario.running().map(|group| (group, scenario.speech(group))).collect()),
+            pace: scenario.pace(),
+            machines: scenario.machines(),
+            scenario,
+            genesis,
+            random,
+            now_us: 0,
+            heap: BTreeMap::new(),
+            numbers: 0,
+            nodes,
+            faults: Faults::default(),
+            links: BTreeMap::new(),
+            course: Course::default(),
+            client_pause_us,
+            tally: Tally::default(),
+            prediction: None,
+            healed_us: None,
+            counts: false,
+            batches: 0,
+            messages: 0,
+            crashes: 0,
+            violation: None,
+            well: false,
+            rested: BTreeSet::new(),
+            done: false,
+        }
+    }
+
+    /// Runs to the end or to the first violated invariant.
+    pub(crate) fn run(&mut self) {
+        self.follow_faults();
+        self.begin_plan();
+        self.after(1_000_000, Happening::Look);
+        for at in self.attackers.forgetful() {
+            self.after(*FORGETS_AFTER.start(), Happening::Forgets(at));
+        }
+        let survives = self.goes_on_broken();
+        while !self.done && (survives || self.violation.is_none()) {
+            let Some(((at, _), happening)) = self.heap.pop_first() else { return };
+            self.now_us = at;
+            self.happen(happening);
+        }
+        if self.violation.is_none() {
+            self.look_at_disks();
+        }
+    }
+
+    pub(crate) fn number(&mut self) -> u64 {
+        self.numbers += 1;
+        self.numbers
+    }
+
+    pub(crate) fn after(&mut self, us: u64, happening: Happening) {
+        let number = self.number();
+        self.heap.insert((self.now_us.saturating_add(us), number), happening);
+    }
+
+    /// Schedules an event for a node. A crash cancels it.
+    pub(crate) fn after_at(&mut self, us: u64, at: usize, what: What) {
+        let life = self.node(at).life;
+        self.after(us, Happening::At(at, life, what));
+    }
+
+    /// Schedules an event for one group of a node. A crash cancels it.
+    pub(crate) fn after_within(&mut self, us: u64, at: usize, group: GroupId, matter: Matter) {
+        self.after_at(us, at, What::Within(group, matter));
+    }
+
+    #[expect(clippy::indexing_slicing, reason = "places of nodes are made here, and nodes never go")]
+    pub(crate) fn node(&mut self, at: usize) -> &mut Node {
+        &mut self.nodes[at]
+    }
+
+    /// Returns a node's state for a group that it hosts.
+    pub(crate) fn hosted(&mut self, at: usize, group: GroupId) -> &mut Hosted {
+        self.node(at).groups.get_mut(&group).expect("only groups that the node hosts are asked for")
+    }
+
+    /// Whether a node hosts a group.
+    pub(crate) fn hosts(&self, at: usize, group: GroupId) -> bool {
+        self.nodes.get(at).is_some_and(|node| node.groups.contains_key(&group))
+    }
+
+    /// Returns the groups that a node hosts.
+    pub(crate) fn groups_of(&self, at: usize) -> Vec<GroupId> {
+        self.nodes.get(at).map(|node| node.groups.keys().copied().collect()).unwrap_or_default()
+    }
+
+    /// Returns the nodes that host a group.
+    pub(crate) fn hosts_of(&self, group: GroupId) -> Vec<usize> {
+        (0..self.nodes.len()).filter(|at| self.hosts(*at, group)).collect()
+    }
+
+    /// Returns a group's checkers.
+    pub(crate) fn chain(&mut self, group: GroupId) -> &mut Chain {
+        self.chains.get_mut(&group).expect("every group of the scenario has its chain")
+    }
+
+    /// Whether the node follows the protocol. Checkers ignore all other nodes.
+    pub(crate) fn is_honest(&self, at: usize) -> bool {
+        self.attackers.is_honest(at)
+    }
+
+    /// Returns the indexes of the honest nodes.
+    pub(crate) fn honest(&self) -> impl Iterator<Item = usize> {
+        (0..self.nodes.len()).filter(|at| self.is_honest(*at))
+    }
+
+    /// Returns the machine that a node runs on. Faults target machines, so they hit both twins.
+    pub(crate) fn home(&self, at: usize) -> usize {
+        self.attackers.twins().home(at)
+    }
+
+    /// Records the first violation, ignoring the invariants that the scenario leaves unchecked.
+    pub(crate) fn note(&mut self, verdict: Verdict) {
+        let Err(Broken { promise, what }) = verdict else { return };
+        if self.violation.is_none() && !self.scenario.unchecked.contains(&promise) {
+            let (at_ms, events) = (self.now_us / 1_000, self.trace.newest());
+            self.violation = Some(Violation { promise, what, at_ms, events });
+        }
+    }
+
+    /// Like `note`, but names the group in the description if the run has several.
+    pub(crate) fn note_in(&mut self, group: GroupId, verdict: Verdict) {
+        let several = self.scenario.shards > 1 || self.scenario.root;
+        let named = |Broken { promise, what }| Broken { promise, what: format!("group {group}: {what}") };
+        self.note(if several { verdict.map_err(named) } else { verdict });
+    }
+
+    fn happen(&mut self, happening: Happening) {
+        match happening {
+            Happening::At(at, life, what) => match self.machines.works(self.now_us, self.home(at), &what) {
+                0 => self.happen(Happening::Done(at, life, what)),
+                us => self.after(us, Happening::Done(at, life, what)),
+            },
+            Happening::Done(at, life, what) => {
+                if self.node(at).life == life {
+                    self.reach(at, what);
+                }
+            }
+            Happening::ClientWakes => self.client_wakes(),
+            Happening::OperatorWakes => self.operator_wakes(),
+            Happening::Planned => self.planned(),
+            Happening::Heals => {
+                self.counts = true;
+                self.prediction = self.foretell();
+                // A chain that forked as expected cannot recover, so skip the liveness check.
+                self.done = self.violation.is_some();
+                if !self.done {
+                    self.heal();
+                }
+            }
+            Happening::FaultBegins => self.fault_begins(),
+            Happening::FaultEnds(number) => {
+                self.faults.end(number);
+                self.follow_faults();
+            }
+            Happening::Timetabled(moment) => self.timetabled(moment),
+            Happening::Forgets(at) => self.forget(at),
+            Happening::Look => self.look(),
+        }
+    }
+
+    /// Returns a node's monotonic and wall-clock time.
+    pub(crate) fn clocks(&mut self, at: usize) -> Now {
+        let skew = self.node(at).skew_ms.saturating_add(self.faults.skew(self.home(at)));
+        let wall_ms = self.wall_ms().saturating_add_signed(skew);
+        let now_us = self.now_us;
+        let started = self.node(at).process.as_ref().map_or(now_us, |process| process.started_us);
+        Now { tick: Tick(Duration::from_micros(now_us.saturating_sub(started))), wall_ms }
+    }
+
+    /// Returns the true wall-clock time. The run starts ten seconds after genesis.
+    pub(crate) fn wall_ms(&self) -> u64 {
+        GENESIS_MS.saturating_add(10_000 + self.now_us / 1_000)
+    }
+}
+
+fn attackers(scenario: &Scenario, places: &BTreeMap<usize, Attack>, genesis: &Genesis) -> Attackers {
+    let of = |(place, attack): (&usize, &Attack)| (*place, scenario.lies(*place, *attack, genesis));
+    let attackers = Attackers::new(places.iter().map(of).collect(), scenario.seed, scenario.all_nodes());
+    if matches!(scenario.plan, Plan::Timetable(_)) { attackers.honest_at_first() } else { attackers }
+}
+
+/// Creates a node on machine `home`, not yet started.
+fn node(scenario: &Scenario, home: usize, random: &mut Random) -> Node {
+    let hosted = |group| Hosted {
+        disk: Disk::new(scenario.disks.of(home), matches!(scenario.plan, Plan::CrashInPipeline(_))),
+        write_ahead: WriteAhead::new(scenario.speech(group)),
+        order: Order::starts(home, None, 0),
+        replica: None,
+    };
+    let drawn_ms = i64::try_from(random.below(2 * CLOCK_ERROR_MS)).unwrap_or(0) - CLOCK_ERROR_MS as i64;
+    Node {
+        life: 0,
+        // Timetables and predictions have no baseline clock error; only explicit faults skew their clocks.
+        skew_ms: if matches!(scenario.plan, Plan::Timetable(_) | Plan::Prospect(_)) { 0 } else { drawn_ms },
+        process: None,
+        stash: Vec::new(),
+        ledger_writer: LedgerWriter::default(),
+        stretch: Stretch::default(),
+        groups: scenario
+            .running()
+            .filter(|group| scenario.is_hosted(*group, home))
+            .map(|group| (group, hosted(group)))
+            .collect(),
+    }
+}

@@ -1,0 +1,171 @@
+//! The phases of a run: client load, fault injection, and the heal that starts the liveness check.
+
+use super::{FORGETS_AFTER, Happening, Matter, World};
+use crate::checkers::Liveness;
+use crate::faults::Fault;
+use crate::faults::crash_points::Crash;
+use crate::report::trace::Line;
+use crate::scenario::plan::Plan;
+use crate::scenario::{Disks, GROUP};
+use witan_ledger::execute::groups_of;
+use witan_ledger::{first_owner, slot_of};
+use witan_types::{GroupId, Height, IdentifiedTransaction, Key, SignedTransaction};
+
+/// A run counts only if every shard decided this many blocks during the fault phase.
+const BLOCKS_UNDER_FAULTS: u64 = 50;
+/// A run counts only if it injected this many kinds of fault.
+const KINDS_OF_FAULT: usize = 3;
+/// Minimum length of the fault phase, in microseconds. It is extended until the run counts.
+const FAULTS_AT_LEAST: u64 = 10_000_000;
+/// Maximum length of the fault phase, in microseconds, even if the run does not count yet.
+const FAULTS_AT_MOST: u64 = 240_000_000;
+/// Shorter maximum for runs whose disks violate durability, since the group may never progress; microseconds.
+const PLANTED_AT_MOST: u64 = 20_000_000;
+
+impl World {
+    /// Returns the group that admits a transaction: the owner of its first key, or the root group.
+    pub(crate) fn group_of(&self, transaction: &SignedTransaction) -> GroupId {
+        let owner = |key: &Key| first_owner(&self.genesis, slot_of(key));
+        groups_of(&transaction.transaction, owner).next().unwrap_or(GROUP)
+    }
+
+    pub(crate) fn client_wakes(&mut self) {
+        if self.healed_us.is_some() {
+            return;
+        }
+        if let Plan::Prospect(prospect) = &self.scenario.plan {
+            return self.offer(prospect.offered);
+        }
+        // A cross-shard transaction holds its locks for many blocks, so a higher rate would only queue on the few keys.
+        let pause = self.random.within(1..=2 * self.client_pause_us);
+        self.after(pause, Happening::ClientWakes);
+        let wall_ms = self.wall_ms();
+        let Some(transaction) = self.clients.next(&mut self.random, wall_ms) else { return };
+        self.record(&transaction);
+        let (group, transaction) = (self.group_of(&transaction), IdentifiedTransaction::from(transaction));
+        let hosts = self.hosts_of(group);
+        for _ in 0..=u64::from(self.random.chance(20)) {
+            let Some(at) = hosts.get(self.random.place(hosts.len())).copied() else { return };
+            self.after_within(500, at, group, Matter::Submit(transaction.clone()));
+        }
+    }
+
+    pub(crate) fn record(&mut self, transaction: &SignedTransaction) {
+        self.recorder.invoke(self.now_us, transaction);
+        if self.clients.reads_all_balances(transaction) {
+            self.recorder.reads_all_balances(transaction.id());
+        }
+    }
+
+    /// Returns the height of the shard that has made the least progress.
+    fn shortest(&self) -> Height {
+        // The root group is mostly idle and produces few blocks.
+        let others = self.chains.iter().filter(|(group, _)| **group != GroupId::ROOT);
+        others.map(|(_, chain)| chain.agreement.newest()).min().unwrap_or(0)
+    }
+
+    pub(crate) fn fault_begins(&mut self) {
+        let kinds = self.faults.counts.len();
+        self.counts = self.shortest() >= BLOCKS_UNDER_FAULTS && kinds >= KINDS_OF_FAULT;
+        let planted = !self.scenario.disks.keep_their_word();
+        let most = if planted { PLANTED_AT_MOST } else { FAULTS_AT_MOST };
+        if self.now_us >= most || (self.counts && self.now_us >= FAULTS_AT_LEAST) {
+            return self.heal();
+        }
+        let pause = self.random.within(20_000..=900_000);
+        self.after(pause, Happening::FaultBegins);
+        self.draw_ledger_lag();
+        let drawn = Fault::draw(&mut self.random, self.scenario.all_nodes());
+        let kind = drawn.first().map(|(fault, _)| fault.kind());
+        kind.into_iter().for_each(|kind| *self.faults.counts.entry(kind).or_default() += 1);
+        for (fault, lasts) in drawn {
+            self.trace.event(self.now_us, 0, Line::Fault(format!("{fault:?} for {lasts} us")));
+            let number = self.faults.begin(fault);
+            self.after(lasts, Happening::FaultEnds(number));
+        }
+        self.follow_faults();
+    }
+
+    /// Ends all faults and starts the liveness check. Each honest node receives a new transaction per group, which all
+    /// honest nodes must commit. Byzantine nodes keep attacking.
+    pub(crate) fn heal(&mut self) {
+        self.trace.event(self.now_us, 0, Line::Fault("all faults heal".into()));
+        self.faults.end_all();
+        self.follow_faults();
+        self.healed_us = Some(self.now_us);
+        if self.scenario.root {
+            self.expect_a_change();
+        }
+        let (now_us, wall_ms) = (self.now_us, self.wall_ms());
+        let max_timeout_ms = self.genesis.parameters.max_timeout_ms;
+        for group in self.scenario.running() {
+            let honest: Vec<usize> = self.honest().filter(|at| self.hosts(*at, group)).collect();
+            let newest = self.chain(group).agreement.newest();
+            let mut liveness = Liveness::healed(now_us, newest, max_timeout_ms, honest.iter().copied());
+            for (place, at) in honest.iter().enumerate() {
+                // Crash enumeration studies specific transactions, so it adds no other cross-shard ones.
+                let reads_all = place == 0
+                    && !matches!(self.scenario.plan, Plan::CrashAt { .. } | Plan::CrashInPipeline(_));
+                let wanted = self.clients.lasting(&mut self.random, wall_ms, group, reads_all);
+                if let Some(transaction) = wanted {
+                    liveness.submitted(transaction.id());
+                    self.record(&transaction);
+                    self.after_within(1_000, *at, group, Matter::Submit(transaction.into()));
+                }
+            }
+            self.chain(group).liveness = Some(liveness);
+        }
+    }
+
+    /// Reconciles processes and connections with the active faults.
+    pub(crate) fn follow_faults(&mut self) {
+        for at in 0..self.nodes.len() {
+            let home = self.home(at);
+            let down = self.faults.is_down(home) || !self.attackers.is_there(at);
+            let runs = self.node(at).process.is_some();
+            if down && runs {
+                self.crash(at);
+            } else if !down && !runs {
+                self.start(at);
+            }
+            if !self.faults.is_paused(home) {
+                for what in std::mem::take(&mut self.node(at).stash) {
+                    self.after_at(0, at, what);
+                }
+            }
+        }
+        self.follow_links();
+    }
+
+    /// Crashes a node with all its groups.
+    pub(crate) fn crash(&mut self, at: usize) {
+        self.trace.event(self.now_us, at, Line::Crash);
+        self.crashes += 1;
+        let lags = self.faults.has_ledger_lag(self.home(at));
+        let planned = self.planned_crash().or(lags.then_some(Crash::Power));
+        let World { nodes, random, .. } = self;
+        if let Some(node) = nodes.get_mut(at) {
+            node.crash(planned, random);
+        }
+        // Shards persist at different moments, so with several the sum of balances is only meaningful at rest.
+        let has_ledger = self.scenario.disks.of(self.home(at)) != Disks::LoseLedger;
+        if self.scenario.shards == 1 && self.is_honest(at) && has_ledger {
+            self.look_at_balances(at);
+        }
+    }
+
+    /// Restarts an amnesia attacker at once. It loses its consensus log on startup.
+    pub(crate) fn forget(&mut self, at: usize) {
+        if !self.attackers.forgets(at) {
+            return;
+        }
+        let stays = self.random.within(FORGETS_AFTER);
+        self.after(stays, Happening::Forgets(at));
+        if self.node(at).process.is_some() {
+            self.crash(at);
+            self.follow_links();
+            self.start(at);
+            self.follow_links();
+        }
+    }
+}
