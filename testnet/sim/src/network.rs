@@ -1,10 +1,10 @@
 //! The simulated network: connections between nodes and message delivery.
 
-use crate::faults::scripted::{Sent, micros};
-use crate::report::trace::Line;
-use crate::world::{How, Matter, Parcel, What, World};
+use crate::faults::active::{Sent, micros};
+use crate::report::trace::TraceEvent;
+use crate::world::{Delivery, NodeEvent, Packet, ReplicaEvent, World};
 use std::sync::Arc;
-use witan_checks::faults::Line as BadLine;
+use witan_checks::faults::Line;
 use witan_replica::attack::Letter;
 use witan_replica::{Event, Message, Outgoing, Recipient};
 use witan_types::{GroupId, NodeId};
@@ -17,112 +17,116 @@ const GOSSIP_LOSS: u64 = 20;
 impl World {
     pub(crate) fn send(&mut self, at: usize, group: GroupId, outgoing: &Outgoing) {
         if self.is_honest(at) {
-            let place = self.scenario.place_in(group, at);
-            let verdict = self.hosted(at, group).write_ahead.sends(at, place, &outgoing.bytes);
-            self.note_in(group, verdict);
+            let place = self.scenario.validator_index(group, at);
+            let verdict = self.hosted(at, group).write_ahead.check_send(at, place, &outgoing.bytes);
+            self.record_group_result(group, verdict);
         }
-        let parcel = Parcel { from: at, group, how: How::OneWay, bytes: Arc::clone(&outgoing.bytes) };
+        let packet =
+            Packet { from: at, group, delivery: Delivery::OneWay, bytes: Arc::clone(&outgoing.bytes) };
         match outgoing.to {
             Recipient::Validators => {
                 for to in (0..self.scenario.nodes).filter(|to| *to != at) {
-                    if self.scenario.place_in(group, to).is_some() {
-                        self.carry(to, parcel.clone());
+                    if self.scenario.validator_index(group, to).is_some() {
+                        self.send_packet(to, packet.clone());
                     }
                 }
             }
             Recipient::Node(node) => {
-                if let Some(to) = self.place_of(&node) {
-                    self.carry(to, parcel);
+                if let Some(to) = self.index_of(&node) {
+                    self.send_packet(to, packet);
                 }
             }
         }
     }
 
-    pub(crate) fn place_of(&self, node: &NodeId) -> Option<usize> {
+    pub(crate) fn index_of(&self, node: &NodeId) -> Option<usize> {
         self.ids.iter().position(|id| id == node)
     }
 
     pub(crate) fn request(&mut self, at: usize, group: GroupId, node: NodeId, message: &Message) {
-        let Some(to) = self.place_of(&node) else { return };
-        let id = self.number();
+        let Some(to) = self.index_of(&node) else { return };
+        let id = self.next_id();
         if let Some(replica) = &mut self.hosted(at, group).replica {
             replica.requests.insert(id, to);
         }
         let fails_after = if self.link(at, to).is_some() { REQUEST_TIMEOUT } else { 5_000 };
-        self.after_within(fails_after, at, group, Matter::RequestExpired(id));
-        self.carry(to, Parcel { from: at, group, how: How::Request(id), bytes: message.bytes() });
+        self.schedule_replica(fails_after, at, group, ReplicaEvent::RequestExpired(id));
+        self.send_packet(
+            to,
+            Packet { from: at, group, delivery: Delivery::Request(id), bytes: message.bytes() },
+        );
     }
 
     pub(crate) fn gossip(&mut self, at: usize, group: GroupId, message: &Message) {
-        let parcel = Parcel { from: at, group, how: How::Gossip, bytes: message.bytes() };
+        let packet = Packet { from: at, group, delivery: Delivery::Gossip, bytes: message.bytes() };
         for to in 0..self.scenario.all_nodes() {
             if !self.random.chance(GOSSIP_LOSS) {
-                self.carry(to, parcel.clone());
+                self.send_packet(to, packet.clone());
             }
         }
     }
 
     /// Sends a message, after any Byzantine rewriting and twin routing.
-    pub(crate) fn carry(&mut self, to: usize, parcel: Parcel) {
-        let Parcel { from, group, how, .. } = parcel;
-        let goes_down = self.passes_message(from, group, &parcel.bytes, false);
+    pub(crate) fn send_packet(&mut self, to: usize, packet: Packet) {
+        let Packet { from, group, delivery, .. } = packet;
+        let goes_down = self.message_crash_point(from, group, &packet.bytes, false);
         // A node that crashed partway through a broadcast sends nothing to the remaining peers.
-        if goes_down || self.node(from).process.is_none() || self.pipeline.loses(to, &parcel.bytes) {
+        if goes_down || self.node(from).process.is_none() || self.crash_points.loses(to, &packet.bytes) {
             return;
         }
-        self.trace.bytes(&parcel.bytes);
-        let Some(to) = self.attackers.twins().hearer(self.now_us, from, to, how) else { return };
-        let letter = Letter { to, bytes: Arc::clone(&parcel.bytes) };
+        self.trace.bytes(&packet.bytes);
+        let Some(to) = self.attackers.twins().route(self.now_us, from, to, delivery) else { return };
+        let letter = Letter { to, bytes: Arc::clone(&packet.bytes) };
         let Some(says) = self.attackers.say((self.home(from), group), &letter, &mut self.random) else {
-            return self.travel(to, 0, &parcel);
+            return self.transmit(to, 0, &packet);
         };
         for said in says {
             self.trace.bytes(&said.bytes);
-            let how = if said.unasked { How::OneWay } else { how };
-            self.travel(to, said.after_us, &Parcel { from, group, how, bytes: said.bytes });
+            let delivery = if said.unasked { Delivery::OneWay } else { delivery };
+            self.transmit(to, said.after_us, &Packet { from, group, delivery, bytes: said.bytes });
         }
     }
 
     /// Applies network faults and schedules delivery. Any message may be lost; one-way messages and gossip may also be
     /// duplicated.
-    fn travel(&mut self, to: usize, after_us: u64, parcel: &Parcel) {
-        let (sender, receiver) = (self.home(parcel.from), self.home(to));
-        let is_cut = self.faults.is_cut(sender, receiver) || self.faults.is_stalled(parcel.group);
-        if self.link(parcel.from, to).is_none() || is_cut {
+    fn transmit(&mut self, to: usize, after_us: u64, packet: &Packet) {
+        let (sender, receiver) = (self.home(packet.from), self.home(to));
+        let is_cut = self.faults.is_cut(sender, receiver) || self.faults.is_stalled(packet.group);
+        if self.link(packet.from, to).is_none() || is_cut {
             return;
         }
-        let twice =
-            matches!(parcel.how, How::OneWay | How::Gossip) && self.random.chance(self.faults.duplication());
+        let twice = matches!(packet.delivery, Delivery::OneWay | Delivery::Gossip)
+            && self.random.chance(self.faults.duplication());
         for _ in 0..=u64::from(twice) {
             if !self.random.chance(self.faults.loss()) {
                 let late = self.random.below(self.faults.delay());
-                let carried = self.machines.carry(self.now_us, (sender, receiver), parcel.bytes.len());
-                let takes = self.random.within(self.pace.travel.clone()).saturating_add(late);
+                let carried = self.machines.carry(self.now_us, (sender, receiver), packet.bytes.len());
+                let takes = self.random.within(self.delays.latency.clone()).saturating_add(late);
                 let takes = takes.saturating_add(carried).saturating_add(after_us);
-                match self.faults.staged.line(sender, receiver, &|at, group| self.leads(at, group)) {
-                    Some(line) => self.travel_badly(to, takes, parcel, &line),
-                    None => self.after_at(takes, to, What::Message(parcel.clone())),
+                match self.faults.line(sender, receiver, &|at, group| self.leads(at, group)) {
+                    Some(line) => self.transmit_degraded(to, takes, packet, &line),
+                    None => self.schedule_node(takes, to, NodeEvent::Message(packet.clone())),
                 }
             }
         }
     }
 
     /// Schedules delivery over a link that a scenario file has degraded.
-    fn travel_badly(&mut self, to: usize, takes_us: u64, parcel: &Parcel, line: &BadLine) {
+    fn transmit_degraded(&mut self, to: usize, takes_us: u64, packet: &Packet, line: &Line) {
         if self.random.chance(u64::from(line.loss_percent)) {
             return;
         }
-        let twice = matches!(parcel.how, How::OneWay | How::Gossip)
+        let twice = matches!(packet.delivery, Delivery::OneWay | Delivery::Gossip)
             && self.random.chance(u64::from(line.duplicate_percent));
         for _ in 0..=u64::from(twice) {
             let sent = Sent {
                 now_us: self.now_us,
                 takes_us: takes_us.saturating_add(self.random.below(micros(line.jitter.0))),
-                bytes: parcel.bytes.len(),
-                overtaken: self.random.chance(u64::from(line.reorder_percent)),
+                bytes: packet.bytes.len(),
+                reordered: self.random.chance(u64::from(line.reorder_percent)),
             };
-            let arrives = self.faults.staged.arrives((parcel.from, to), line, sent);
-            self.after_at(arrives, to, What::Message(parcel.clone()));
+            let arrives = self.faults.arrives((packet.from, to), line, sent);
+            self.schedule_node(arrives, to, NodeEvent::Message(packet.clone()));
         }
     }
 
@@ -134,7 +138,7 @@ impl World {
 
     /// Opens and closes connections to match the processes and faults. A crash closes all of a node's connections, even
     /// if it restarts at once.
-    pub(crate) fn follow_links(&mut self) {
+    pub(crate) fn update_connections(&mut self) {
         let nodes = self.scenario.all_nodes();
         for a in 0..nodes {
             for b in a + 1..nodes {
@@ -144,16 +148,16 @@ impl World {
                     continue;
                 }
                 if wanted {
-                    let number = self.number();
+                    let number = self.next_id();
                     self.links.insert((a, b), number);
                 } else {
                     self.links.remove(&(a, b));
                 }
-                let second = |at: usize| self.attackers.twins().second(at);
-                let twins = [second(a).map(|at| (at, b)), second(b).map(|at| (at, a))];
+                let twin_of = |at: usize| self.attackers.twins().twin_of(at);
+                let twins = [twin_of(a).map(|at| (at, b)), twin_of(b).map(|at| (at, a))];
                 for (at, peer) in [(a, b), (b, a)].into_iter().chain(twins.into_iter().flatten()) {
-                    let heard = 10 * self.random.within(self.pace.hearing.clone());
-                    self.after_at(heard, at, What::PeerChanged(peer));
+                    let delay = 10 * self.random.within(self.delays.notification.clone());
+                    self.schedule_node(delay, at, NodeEvent::PeerChanged(peer));
                 }
             }
         }
@@ -163,17 +167,17 @@ impl World {
     pub(crate) fn peer_changed(&mut self, at: usize, peer: usize) {
         let (link, Some(id)) = (self.link(at, peer), self.ids.get(peer).copied()) else { return };
         let Some(process) = &mut self.node(at).process else { return };
-        let known = process.told.get(&peer).copied();
+        let known = process.connections.get(&peer).copied();
         match link {
-            Some(number) => process.told.insert(peer, number),
-            None => process.told.remove(&peer),
+            Some(number) => process.connections.insert(peer, number),
+            None => process.connections.remove(&peer),
         };
         if known.is_some() && known != link {
-            self.trace.event(self.now_us, at, Line::PeerDown(peer));
+            self.trace.event(self.now_us, at, TraceEvent::PeerDown(peer));
             self.step_all(at, || Event::PeerDown(id));
         }
         if link.is_some() && known != link {
-            self.trace.event(self.now_us, at, Line::PeerUp(peer));
+            self.trace.event(self.now_us, at, TraceEvent::PeerUp(peer));
             self.step_all(at, || Event::PeerUp(id));
         }
     }

@@ -24,7 +24,7 @@ impl Random {
     }
 
     /// Returns an index into a list of this length.
-    pub(crate) fn place(&mut self, length: usize) -> usize {
+    pub(crate) fn index(&mut self, length: usize) -> usize {
         usize::try_from(self.below(length as u64)).unwrap_or(0)
     }
 

@@ -1,6 +1,6 @@
 //! Entry points that run one scenario, or many in parallel. Each run is single-threaded.
 
-use crate::checkers::{Broken, Promise};
+use crate::checkers::{Failure, Promise};
 use crate::report::Report;
 use crate::scenario::{CannotRun, Scenario};
 use crate::world::World;
@@ -19,12 +19,12 @@ pub fn run(scenario: &Scenario) -> Result<Report, CannotRun> {
     let mut world = World::new(scenario.clone());
     // Report a panic as a violation, so that the seed and the preceding events are not lost.
     if let Err(panic) = catch_unwind(AssertUnwindSafe(|| world.run())) {
-        world.note(Err(Broken { promise: Promise::NoPanic, what: text_of(panic.as_ref()) }));
+        world.record_result(Err(Failure { promise: Promise::NoPanic, what: panic_message(panic.as_ref()) }));
     }
     Ok(world.report())
 }
 
-fn text_of(panic: &(dyn Any + Send)) -> String {
+fn panic_message(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
     text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "a panic without text".into())
 }

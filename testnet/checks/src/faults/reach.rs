@@ -1,5 +1,6 @@
 //! The connectivity graph of a network under faults.
 
+use super::{Fault, Who};
 use std::collections::BTreeSet;
 
 /// Directed connectivity between nodes, stored as the set of cut (sender, receiver) links.
@@ -9,10 +10,31 @@ pub struct Reach {
     cut: BTreeSet<(u16, u16)>,
 }
 
+/// Returns the node indexes among `targets`.
+pub(super) fn indexes(targets: &[Who]) -> BTreeSet<u16> {
+    targets.iter().filter_map(|who| who.place()).collect()
+}
+
 impl Reach {
     /// Creates a fully connected network.
     pub fn whole(nodes: u16) -> Reach {
         Reach { nodes, cut: BTreeSet::new() }
+    }
+
+    /// Cuts the links that a partition or an isolation cuts. Other faults change nothing.
+    pub fn apply(&mut self, fault: &Fault) {
+        match fault {
+            Fault::Partition { sides, one_way } => {
+                self.part(&sides.iter().map(|side| indexes(side)).collect::<Vec<_>>(), *one_way);
+            }
+            Fault::Isolate { nodes } => self.isolate(&indexes(nodes)),
+            _ => {}
+        }
+    }
+
+    /// Whether messages from `from` to `to` are dropped.
+    pub fn is_cut(&self, from: u16, to: u16) -> bool {
+        self.cut.contains(&(from, to))
     }
 
     /// Cuts the links from `from` to `to`. An empty `to` means all nodes.
@@ -48,7 +70,7 @@ impl Reach {
     }
 
     fn hear_each_other(&self, one: u16, other: u16) -> bool {
-        !self.cut.contains(&(one, other)) && !self.cut.contains(&(other, one))
+        !self.is_cut(one, other) && !self.is_cut(other, one)
     }
 
     /// Returns the largest fully connected subset of `nodes` that a greedy search finds.

@@ -5,7 +5,7 @@
 //! and Ousterhout, "In Search of an Understandable Consensus Algorithm" (ATC 2014), section 5;
 //! Dwork, Lynch and Stockmeyer, "Consensus in the Presence of Partial Synchrony" (JACM 1988).
 
-use super::reach::Reach;
+use super::reach::{Reach, indexes};
 use super::{DiskTrouble, Fault, Line, Who};
 use crate::millis;
 use serde::Serialize;
@@ -136,7 +136,6 @@ struct World<'a> {
 
 impl World<'_> {
     fn under<'a>(setting: &'a Setting, faults: &[Fault]) -> World<'a> {
-        let places = |whos: &[Who]| whos.iter().filter_map(|who| who.place()).collect::<BTreeSet<u16>>();
         let mut world = World {
             setting,
             silent: BTreeSet::new(),
@@ -147,20 +146,17 @@ impl World<'_> {
         };
         for fault in faults {
             match fault {
-                Fault::Kill { nodes } | Fault::Pause { nodes } => world.silent.extend(places(nodes)),
+                Fault::Kill { nodes } | Fault::Pause { nodes } => world.silent.extend(indexes(nodes)),
                 Fault::Disk { nodes, trouble: DiskTrouble::Full | DiskTrouble::FailSync } => {
-                    world.silent.extend(places(nodes));
+                    world.silent.extend(indexes(nodes));
                 }
                 // A node whose clock lags by more than the drift bound sees every block as
                 // future-dated and delays its vote.
                 Fault::Clock { nodes, offset_ms } => {
                     let behind = *offset_ms < 0 && offset_ms.unsigned_abs() > millis(setting.max_drift);
-                    world.silent.extend(places(nodes).into_iter().filter(|_| behind));
+                    world.silent.extend(indexes(nodes).into_iter().filter(|_| behind));
                 }
-                Fault::Partition { sides, one_way } => {
-                    world.reach.part(&sides.iter().map(|side| places(side)).collect::<Vec<_>>(), *one_way);
-                }
-                Fault::Isolate { nodes } => world.reach.isolate(&places(nodes)),
+                Fault::Partition { .. } | Fault::Isolate { .. } => world.reach.apply(fault),
                 Fault::Link { from, line, .. } if fault.follows_leaders() => {
                     let led = from
                         .iter()
@@ -171,9 +167,9 @@ impl World<'_> {
                     }
                 }
                 Fault::Link { from, to, line } if line.loss_percent >= 100 => {
-                    world.reach.cut(&places(from), &places(to));
+                    world.reach.cut(&indexes(from), &indexes(to));
                 }
-                Fault::Link { from, line, .. } => world.lines.push((places(from), *line)),
+                Fault::Link { from, line, .. } => world.lines.push((indexes(from), *line)),
                 Fault::Twin { node, .. } => world.liars.extend(node.place()),
                 Fault::Byzantine { node, behaviour: Attack::Mute } => world.silent.extend(node.place()),
                 Fault::Byzantine { node, .. } => world.liars.extend(node.place()),

@@ -1,7 +1,7 @@
 //! The agreement checker: every execution of a height, on any node and across restarts, yields the same block and
 //! result.
 
-use super::{Promise, Verdict, holds};
+use super::{CheckResult, Promise, ensure};
 use std::collections::BTreeMap;
 use witan_types::{Height, Outcome};
 
@@ -13,9 +13,9 @@ pub(crate) struct Agreement {
 
 impl Agreement {
     /// Checks a node's execution of a block against the first one at that height.
-    pub(crate) fn executed(&mut self, node: usize, outcome: &Outcome) -> Verdict {
+    pub(crate) fn executed(&mut self, node: usize, outcome: &Outcome) -> CheckResult {
         let first = self.outcomes.entry(outcome.height).or_insert_with(|| (node, outcome.clone()));
-        holds(Promise::Agreement, first.1 == *outcome, || {
+        ensure(Promise::Agreement, first.1 == *outcome, || {
             let (height, other) = (outcome.height, first.0);
             format!(
                 "at height {height} node {other} has {}, node {node} has {}",

@@ -1,7 +1,7 @@
 //! The resource bounds checker: the mempool, the consensus log and outstanding requests stay within limits under any
 //! fault.
 
-use super::{Promise, Verdict, holds};
+use super::{CheckResult, Promise, ensure};
 use witan_ledger::Limits;
 use witan_replica::GroupStatus;
 
@@ -22,7 +22,7 @@ pub(crate) struct Bounds {
 }
 
 impl Bounds {
-    pub(crate) fn look(&self, status: &GroupStatus) -> Verdict {
+    pub(crate) fn check(&self, status: &GroupStatus) -> CheckResult {
         let measures = [
             ("transactions in the mempool", status.mempool_count, self.mempool.max_transactions),
             ("bytes in the mempool", status.mempool_bytes, self.mempool.max_bytes),
@@ -30,7 +30,7 @@ impl Bounds {
             ("open requests", self.requests, MAX_REQUESTS),
         ];
         for (what, found, most) in measures {
-            holds(Promise::Bounds, found <= most, || {
+            ensure(Promise::Bounds, found <= most, || {
                 format!("node {} has {found} {what}, above {most}", self.node)
             })?;
         }

@@ -1,6 +1,6 @@
 //! The conservation checker: balances summed over all groups equal the genesis supply.
 
-use super::{Promise, Verdict, holds};
+use super::{CheckResult, Promise, ensure};
 use witan_ledger::{Store, Value};
 use witan_types::Genesis;
 
@@ -16,7 +16,7 @@ impl Conservation {
     }
 
     /// Checks the sum of the balances in `stores`. Passes if any store does not contain genesis yet.
-    pub(crate) fn on_disks(&self, node: usize, stores: &[&dyn Store]) -> Verdict {
+    pub(crate) fn on_disks(&self, node: usize, stores: &[&dyn Store]) -> CheckResult {
         let mut sum = 0_u128;
         for store in stores {
             store.visit_entries(&mut |_, entry| {
@@ -26,7 +26,7 @@ impl Conservation {
             });
         }
         let complete = stores.iter().all(|store| store.tip().is_some());
-        holds(Promise::Conservation, !complete || sum == self.issued, || {
+        ensure(Promise::Conservation, !complete || sum == self.issued, || {
             let heights: Vec<_> = stores.iter().filter_map(|store| store.tip()).collect();
             format!("node {node} holds {sum} at height {heights:?}, genesis issued {}", self.issued)
         })

@@ -1,6 +1,6 @@
 //! The durability checker: at the end of a run, every acknowledged transaction is in every node's chain exactly once.
 
-use super::{Promise, Verdict, holds};
+use super::{CheckResult, Promise, ensure};
 use std::collections::{BTreeMap, BTreeSet};
 use witan_ledger::{BlockCommit, Store};
 use witan_types::{Height, TxId};
@@ -13,11 +13,11 @@ pub(crate) struct Durability {
 
 impl Durability {
     /// Records a commit notification, and checks that none of its transactions was acknowledged at another height.
-    pub(crate) fn acknowledge(&mut self, commit: &BlockCommit) -> Verdict {
+    pub(crate) fn acknowledge(&mut self, commit: &BlockCommit) -> CheckResult {
         let height = commit.outcome.height;
         for receipt in &commit.receipts {
             let first = *self.acknowledged.entry(receipt.id).or_insert(height);
-            holds(Promise::Durability, first == height, || {
+            ensure(Promise::Durability, first == height, || {
                 format!("transaction {} was acknowledged at height {first} and at {height}", receipt.id)
             })?;
         }
@@ -30,17 +30,17 @@ impl Durability {
     }
 
     /// Scans a node's stored chain for duplicate and lost transactions.
-    pub(crate) fn at_end(&self, node: usize, store: &dyn Store) -> Verdict {
+    pub(crate) fn at_end(&self, node: usize, store: &dyn Store) -> CheckResult {
         let mut found = BTreeSet::new();
         for height in 1..=store.tip().unwrap_or(0) {
             for receipt in store.receipts(height) {
-                holds(Promise::Durability, found.insert(receipt.id), || {
+                ensure(Promise::Durability, found.insert(receipt.id), || {
                     format!("node {node} has transaction {} twice, at height {height} again", receipt.id)
                 })?;
             }
         }
         let lost = self.acknowledged.iter().find(|(id, _)| !found.contains(id));
-        holds(Promise::Durability, lost.is_none(), || {
+        ensure(Promise::Durability, lost.is_none(), || {
             format!("node {node} lost an acknowledged transaction: {lost:?}")
         })
     }

@@ -1,7 +1,7 @@
 //! The fairness checker for floods: a regular client's transactions commit promptly, and blocks do not repeatedly carry
 //! transactions without executing them.
 
-use super::{Promise, Verdict, holds};
+use super::{CheckResult, Promise, ensure};
 use std::collections::BTreeMap;
 use witan_types::{Height, TxId};
 
@@ -32,7 +32,7 @@ impl Fairness {
 
     /// Records a block that carried `carried` transactions and executed `executed`, and checks the deferral bound. Only
     /// the first report of a height counts.
-    pub(crate) fn committed(&mut self, height: Height, carried: usize, executed: &[TxId]) -> Verdict {
+    pub(crate) fn committed(&mut self, height: Height, carried: usize, executed: &[TxId]) -> CheckResult {
         if self.flooded == 0 || height <= self.newest {
             return Ok(());
         }
@@ -41,16 +41,16 @@ impl Fairness {
         self.deferrals += carried.saturating_sub(executed.len());
         // A transaction's cost may be unknown until a block has carried it once.
         let Fairness { deferrals, flooded, .. } = *self;
-        holds(Promise::Fairness, deferrals <= 2 * flooded, || {
+        ensure(Promise::Fairness, deferrals <= 2 * flooded, || {
             format!("blocks up to {height} deferred {deferrals} times in a flood of {flooded} transactions")
         })
     }
 
     /// Checks that none of the regular client's transactions is overdue.
-    pub(crate) fn in_time(&self, now_us: u64) -> Verdict {
+    pub(crate) fn check_deadline(&self, now_us: u64) -> CheckResult {
         let overdue =
             self.waiting.values().filter(|since| now_us.saturating_sub(**since) > MAX_WAIT_US).count();
-        holds(Promise::Fairness, overdue == 0, || {
+        ensure(Promise::Fairness, overdue == 0, || {
             format!(
                 "{overdue} transactions of another client have waited behind a flood for {MAX_WAIT_US} us"
             )

@@ -3,7 +3,7 @@
 //! Within a bounded time after faults heal, all honest nodes of a group must gain new blocks, converge on one sealed
 //! height, and commit every transaction submitted after the heal.
 
-use super::{Promise, Verdict, holds};
+use super::{CheckResult, Promise, ensure};
 use std::collections::{BTreeMap, BTreeSet};
 use witan_types::{Height, TxId};
 
@@ -14,7 +14,7 @@ const TIMEOUTS: u64 = 20;
 
 /// A node's progress in one group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Standing {
+pub(crate) struct NodeProgress {
     /// Highest executed block.
     pub(crate) executed: Height,
     /// Highest block written to the ledger store.
@@ -67,10 +67,10 @@ impl Liveness {
     }
 
     /// Whether all liveness conditions are met.
-    pub(crate) fn is_reached(&self, standings: &[Standing]) -> bool {
+    pub(crate) fn is_reached(&self, standings: &[NodeProgress]) -> bool {
         let together = standings.windows(2).all(|pair| pair.first() == pair.last());
-        let far = |stands: &Standing| {
-            let Standing { executed, flushed, sealed } = *stands;
+        let far = |stands: &NodeProgress| {
+            let NodeProgress { executed, flushed, sealed } = *stands;
             executed >= self.target && flushed == executed && sealed == executed
         };
         let fresh = self.committed.values().all(|committed| committed.len() == self.fresh.len());
@@ -78,8 +78,8 @@ impl Liveness {
     }
 
     /// Checks that the deadline has not passed.
-    pub(crate) fn in_time(&self, now_us: u64, standings: &[Standing]) -> Verdict {
-        holds(Promise::Liveness, now_us < self.deadline_us, || {
+    pub(crate) fn check_deadline(&self, now_us: u64, standings: &[NodeProgress]) -> CheckResult {
+        ensure(Promise::Liveness, now_us < self.deadline_us, || {
             let fresh: Vec<usize> = self.committed.values().map(BTreeSet::len).collect();
             let (target, expected) = (self.target, self.fresh.len());
             format!(

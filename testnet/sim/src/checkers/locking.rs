@@ -2,7 +2,7 @@
 //!
 //! Lock state is derived from the coordinator and participant records that blocks write.
 
-use super::{Promise, Verdict, holds};
+use super::{CheckResult, Promise, ensure};
 use std::collections::BTreeMap;
 use witan_ledger::records::Record;
 use witan_ledger::two_phase::{CoordinatorRecord, CoordinatorStage, ParticipantRecord, ParticipantStage};
@@ -40,11 +40,11 @@ impl Locking {
                 Some(Record::Participant(id)) => (id, read(entry.as_ref()).and_then(prepared_since)),
                 _ => continue,
             };
-            self.look((header.group, id), taken_at_ms, header.time_ms);
+            self.update((header.group, id), taken_at_ms, header.time_ms);
         }
     }
 
-    fn look(&mut self, holder: (GroupId, TxId), taken_at_ms: Option<u64>, now_ms: u64) {
+    fn update(&mut self, holder: (GroupId, TxId), taken_at_ms: Option<u64>, now_ms: u64) {
         let before = match taken_at_ms {
             Some(taken_at_ms) => {
                 self.held.insert(holder, taken_at_ms).filter(|before| *before != taken_at_ms)
@@ -56,9 +56,9 @@ impl Locking {
     }
 
     /// Checks that no lock is still held, and that none outlasted the prepare timeout plus two block intervals.
-    pub(crate) fn within(&self, prepare_timeout_ms: u64) -> Verdict {
+    pub(crate) fn within(&self, prepare_timeout_ms: u64) -> CheckResult {
         let most_ms = prepare_timeout_ms.saturating_add(2 * self.longest_gap_ms);
-        holds(Promise::NoOrphans, self.held.is_empty() && self.longest_ms <= most_ms, || {
+        ensure(Promise::NoOrphans, self.held.is_empty() && self.longest_ms <= most_ms, || {
             format!(
                 "keys were held for {} ms, the time-out and two blocks are {most_ms} ms; still held: {:?}",
                 self.longest_ms, self.held

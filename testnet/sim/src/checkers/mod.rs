@@ -2,13 +2,13 @@
 //!
 //! Checkers observe replicas from outside and share no state with them.
 
+mod accountability;
 mod agreement;
 mod bounds;
-pub(crate) mod chain;
 mod conservation;
 mod durability;
 mod fairness;
-mod innocence;
+pub(crate) mod group;
 mod liveness;
 mod locking;
 mod order;
@@ -18,13 +18,13 @@ mod seals;
 mod tests;
 mod write_ahead;
 
+pub(crate) use accountability::Accountability;
 pub(crate) use agreement::Agreement;
 pub(crate) use bounds::{Bounds, MEMPOOL};
 pub(crate) use conservation::Conservation;
 pub(crate) use durability::Durability;
 pub(crate) use fairness::Fairness;
-pub(crate) use innocence::Innocence;
-pub(crate) use liveness::{Liveness, Standing};
+pub(crate) use liveness::{Liveness, NodeProgress};
 pub(crate) use locking::Locking;
 pub(crate) use order::Order;
 pub(crate) use seals::Seals;
@@ -34,15 +34,15 @@ pub(crate) use witan_checks::Promise;
 
 /// A violated invariant, with a description of the observation.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Broken {
+pub(crate) struct Failure {
     pub(crate) promise: Promise,
     pub(crate) what: String,
 }
 
 /// The result of a check.
-pub(crate) type Verdict = Result<(), Broken>;
+pub(crate) type CheckResult = Result<(), Failure>;
 
-/// Returns `Ok` if `holds`, otherwise a violation of `promise` described by `what`.
-pub(crate) fn holds(promise: Promise, holds: bool, what: impl FnOnce() -> String) -> Verdict {
-    if holds { Ok(()) } else { Err(Broken { promise, what: what() }) }
+/// Returns `Ok` if `ensure`, otherwise a violation of `promise` described by `what`.
+pub(crate) fn ensure(promise: Promise, ensure: bool, what: impl FnOnce() -> String) -> CheckResult {
+    if ensure { Ok(()) } else { Err(Failure { promise, what: what() }) }
 }

@@ -1,7 +1,7 @@
 //! The order checker: executed blocks, ledger writes and notifications ascend without gaps, and a restart resumes from
 //! the state on disk.
 
-use super::{Promise, Verdict, holds};
+use super::{CheckResult, Promise, ensure};
 use witan_replica::WriteSeq;
 use witan_types::Height;
 
@@ -13,7 +13,7 @@ pub(crate) struct Order {
     executed: Height,
     sealed: Height,
     committed: Height,
-    told_sealed: Height,
+    notified_sealed: Height,
 }
 
 impl Order {
@@ -21,32 +21,32 @@ impl Order {
     pub(crate) fn starts(node: usize, tip: Option<Height>, sealed: Height) -> Order {
         let next = tip.map_or(0, |tip| tip.saturating_add(1));
         let seal = sealed.saturating_add(1);
-        Order { node, write: 1, executed: next, sealed: seal, committed: next, told_sealed: seal }
+        Order { node, write: 1, executed: next, sealed: seal, committed: next, notified_sealed: seal }
     }
 
-    pub(crate) fn writes(&mut self, seq: WriteSeq) -> Verdict {
+    pub(crate) fn writes(&mut self, seq: WriteSeq) -> CheckResult {
         next(self.node, "ledger write", &mut self.write, seq)
     }
 
-    pub(crate) fn executes(&mut self, height: Height) -> Verdict {
+    pub(crate) fn executes(&mut self, height: Height) -> CheckResult {
         next(self.node, "executed block", &mut self.executed, height)
     }
 
-    pub(crate) fn seals(&mut self, height: Height) -> Verdict {
+    pub(crate) fn seals(&mut self, height: Height) -> CheckResult {
         next(self.node, "seal", &mut self.sealed, height)
     }
 
-    pub(crate) fn tells_committed(&mut self, height: Height) -> Verdict {
+    pub(crate) fn notifies_committed(&mut self, height: Height) -> CheckResult {
         next(self.node, "notice of a block", &mut self.committed, height)
     }
 
-    pub(crate) fn tells_sealed(&mut self, height: Height) -> Verdict {
-        next(self.node, "notice of a seal", &mut self.told_sealed, height)
+    pub(crate) fn notifies_sealed(&mut self, height: Height) -> CheckResult {
+        next(self.node, "notice of a seal", &mut self.notified_sealed, height)
     }
 }
 
-fn next(node: usize, what: &str, expected: &mut u64, found: u64) -> Verdict {
+fn next(node: usize, what: &str, expected: &mut u64, found: u64) -> CheckResult {
     let due = *expected;
     *expected = found.saturating_add(1);
-    holds(Promise::Order, found == due, || format!("node {node}: {what} {found}, {due} was due"))
+    ensure(Promise::Order, found == due, || format!("node {node}: {what} {found}, {due} was due"))
 }

@@ -1,7 +1,7 @@
 //! The recorder of client observations: list transactions for the strict serializability check, and snapshots of all
 //! balances for the conservation check.
 
-use super::{Promise, Verdict, holds};
+use super::{CheckResult, Promise, ensure};
 use crate::report::Across;
 use std::collections::{BTreeMap, BTreeSet};
 use witan_checks::history::{History, MicroOperation, Outcome, Transaction, check};
@@ -67,7 +67,7 @@ impl Recorder {
 
     /// Records a transaction's outcome, and checks conservation if it is a balance snapshot. The first node to report
     /// an outcome sets the completion time, since a reported outcome is durable.
-    pub(crate) fn complete(&mut self, now_us: u64, issued: u128, receipt: &Receipt) -> Verdict {
+    pub(crate) fn complete(&mut self, now_us: u64, issued: u128, receipt: &Receipt) -> CheckResult {
         if !receipt.participants.is_empty() {
             self.ended.entry(receipt.id).or_insert_with(|| receipt.outcome.clone());
         }
@@ -89,7 +89,7 @@ impl Recorder {
             TransactionOutcome::Applied { reads } if self.snapshots.remove(&receipt.id) => {
                 self.snapshots_read += 1;
                 let sum = reads.iter().map(balance).fold(0_u128, u128::saturating_add);
-                holds(Promise::Conservation, sum == issued, || {
+                ensure(Promise::Conservation, sum == issued, || {
                     format!(
                         "transaction {} read balances of {sum} at once, genesis issued {issued}",
                         receipt.id
@@ -115,10 +115,10 @@ impl Recorder {
     }
 
     /// Checks the recorded history for strict serializability.
-    pub(crate) fn judge(&self) -> Verdict {
-        let judged = check(&self.history);
-        holds(Promise::Serializability, judged.is_ok(), || {
-            judged.err().map(|why| why.to_string()).unwrap_or_default()
+    pub(crate) fn check_history(&self) -> CheckResult {
+        let result = check(&self.history);
+        ensure(Promise::Serializability, result.is_ok(), || {
+            result.err().map(|why| why.to_string()).unwrap_or_default()
         })
     }
 }

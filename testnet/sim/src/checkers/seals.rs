@@ -1,6 +1,6 @@
 //! The seal checker: each seal is verified independently, from genesis alone, and compared with the executed result.
 
-use super::{Agreement, Promise, Verdict, holds};
+use super::{Agreement, CheckResult, Promise, ensure};
 use witan_light::Verifier;
 use witan_types::{Committee, Genesis, GroupId, Scheme, Seal};
 
@@ -20,14 +20,14 @@ impl Seals {
     }
 
     /// Checks a seal that a node writes to its ledger.
-    pub(crate) fn sealed(&self, node: usize, seal: &Seal, agreement: &Agreement) -> Verdict {
+    pub(crate) fn sealed(&self, node: usize, seal: &Seal, agreement: &Agreement) -> CheckResult {
         let by_quorum = self.committee.as_ref().is_some_and(|committee| seal.verify(committee).is_ok());
         let by_light = self.light.as_ref().is_none_or(|light| light.verify_seal(seal).is_ok());
         let outcome = &seal.outcome;
-        holds(Promise::ValidSeals, by_quorum && by_light, || {
+        ensure(Promise::ValidSeals, by_quorum && by_light, || {
             format!("node {node} holds a seal that does not verify: {outcome:?}")
         })?;
-        holds(Promise::ValidSeals, agreement.outcome(outcome.height) == Some(outcome), || {
+        ensure(Promise::ValidSeals, agreement.outcome(outcome.height) == Some(outcome), || {
             format!("node {node} holds a seal on a result that nobody has: {outcome:?}")
         })
     }

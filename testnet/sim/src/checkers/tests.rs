@@ -25,7 +25,7 @@ fn commit(height: u64, receipts: &[u8]) -> BlockCommit {
     commit
 }
 
-fn promise(verdict: Verdict) -> Option<Promise> {
+fn promise(verdict: CheckResult) -> Option<Promise> {
     verdict.err().map(|broken| broken.promise)
 }
 
@@ -118,13 +118,13 @@ fn a_node_that_stands_still_after_the_heal_breaks_liveness() {
     let mut liveness = Liveness::healed(0, 10, 1_000, 0..2);
     let id = TxId(Hash([1; 32]));
     liveness.submitted(id);
-    let at = |height| Standing { executed: height, flushed: height, sealed: height };
+    let at = |height| NodeProgress { executed: height, flushed: height, sealed: height };
     assert!(!liveness.is_reached(&[at(15), at(15)]), "the new transaction is missing");
     (0..2).for_each(|node| liveness.committed(node, &id));
     assert!(!liveness.is_reached(&[at(15), at(10)]), "one node stands still");
     assert!(liveness.is_reached(&[at(15), at(15)]));
-    assert_eq!(liveness.in_time(19_000_000, &[at(10), at(10)]), Ok(()));
-    assert_eq!(promise(liveness.in_time(20_000_000, &[at(10), at(10)])), Some(Promise::Liveness));
+    assert_eq!(liveness.check_deadline(19_000_000, &[at(10), at(10)]), Ok(()));
+    assert_eq!(promise(liveness.check_deadline(20_000_000, &[at(10), at(10)])), Some(Promise::Liveness));
 }
 
 #[test]
@@ -134,8 +134,8 @@ fn a_transaction_that_waits_behind_a_flood_breaks_fairness() {
     fairness.submitted(served, 0);
     fairness.submitted(starved, 1_000_000);
     assert_eq!(fairness.committed(1, 1, &[served]), Ok(()));
-    assert_eq!(fairness.in_time(2_500_000), Ok(()));
-    assert_eq!(promise(fairness.in_time(3_500_000)), Some(Promise::Fairness));
+    assert_eq!(fairness.check_deadline(2_500_000), Ok(()));
+    assert_eq!(promise(fairness.check_deadline(3_500_000)), Some(Promise::Fairness));
 }
 
 #[test]

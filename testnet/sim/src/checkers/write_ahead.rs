@@ -3,8 +3,8 @@
 //! A consensus message requires its safety records on disk, a batch acknowledgement requires the batch on disk, and a
 //! block or seal notification requires that block or seal in the ledger store.
 
-use super::{Promise, Verdict, holds};
-use crate::engines::{Promised, Speech};
+use super::{CheckResult, Promise, ensure};
+use crate::engines::{DurableState, EngineAdapter};
 use crate::host::disk::Synced;
 use std::collections::BTreeMap;
 use witan_ledger::Store;
@@ -14,20 +14,20 @@ use witan_types::{Hash, ValidatorIndex, Wire, sha256};
 /// The checker's view of one replica's durable records and batches.
 #[derive(Debug)]
 pub(crate) struct WriteAhead {
-    promised: Box<dyn Promised>,
+    durable: Box<dyn DurableState>,
     /// Digests of the batches on disk, by batch number.
     batches: BTreeMap<u64, Hash>,
 }
 
 impl WriteAhead {
     /// Creates the view of an empty disk.
-    pub(crate) fn new(speech: &dyn Speech) -> WriteAhead {
-        WriteAhead { promised: speech.disk(), batches: BTreeMap::new() }
+    pub(crate) fn new(adapter: &dyn EngineAdapter) -> WriteAhead {
+        WriteAhead { durable: adapter.disk(), batches: BTreeMap::new() }
     }
 
     /// Applies the writes and deletions that became durable.
     pub(crate) fn synced(&mut self, synced: &Synced) {
-        synced.records.iter().for_each(|(_, record)| self.promised.remember(record));
+        synced.records.iter().for_each(|(_, record)| self.durable.apply(record));
         for (number, bytes) in &synced.batches {
             // Skip the two-byte author index that precedes the transactions.
             let encoding = bytes.get(2..).unwrap_or_default();
@@ -37,11 +37,11 @@ impl WriteAhead {
     }
 
     /// Checks an outgoing message. `place` is the sender's validator index in the group, if it is a member.
-    pub(crate) fn sends(&self, node: usize, place: Option<u16>, bytes: &[u8]) -> Verdict {
+    pub(crate) fn check_send(&self, node: usize, place: Option<u16>, bytes: &[u8]) -> CheckResult {
         let held = match Message::decode(bytes) {
             Ok(Message::Engine(bytes)) => {
-                let allowed = self.promised.allows(&bytes);
-                return holds(Promise::WriteAhead, allowed.is_ok(), || {
+                let allowed = self.durable.allows(&bytes);
+                return ensure(Promise::WriteAhead, allowed.is_ok(), || {
                     let said = allowed.err().unwrap_or_default();
                     format!("node {node} says what its disk does not hold yet: {said}")
                 });
@@ -50,19 +50,19 @@ impl WriteAhead {
             Ok(Message::BatchReady(held)) if signed(place, held.held_by.signers.iter()) => held.name.digest,
             _ => return Ok(()),
         };
-        holds(Promise::WriteAhead, self.batches.values().any(|digest| *digest == held), || {
+        ensure(Promise::WriteAhead, self.batches.values().any(|digest| *digest == held), || {
             format!("node {node} says that it holds batch {held}, which its disk does not")
         })
     }
 
     /// Checks that a notified block or seal is in the ledger store.
-    pub(crate) fn tells(node: usize, notice: &Notice, store: &dyn Store) -> Verdict {
+    pub(crate) fn check_notice(node: usize, notice: &Notice, store: &dyn Store) -> CheckResult {
         let (what, height, on_disk) = match notice {
             Notice::Committed(commit) => ("block", commit.outcome.height, store.tip()),
             Notice::Sealed(sealed) => ("seal", sealed.header.height, Some(store.sealed_tip())),
             Notice::Expired(_) => return Ok(()),
         };
-        holds(Promise::WriteAhead, on_disk >= Some(height), || {
+        ensure(Promise::WriteAhead, on_disk >= Some(height), || {
             format!("node {node} tells of {what} {height}, its disk stands at {on_disk:?}")
         })
     }

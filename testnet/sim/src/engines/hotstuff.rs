@@ -1,20 +1,20 @@
 //! The simulator's write-ahead rules for HotStuff.
 
-use super::Dialect;
+use super::WriteAheadRules;
 use witan_consensus::hotstuff::{HotStuff, Message, Record, SafetyState};
 
-impl Dialect for HotStuff {
+impl WriteAheadRules for HotStuff {
     /// A single safety record covers everything signed so far.
-    type Promises = Option<Box<SafetyState>>;
+    type Durable = Option<Box<SafetyState>>;
 
-    fn remember(promises: &mut Self::Promises, record: Record) {
+    fn apply(durable: &mut Self::Durable, record: Record) {
         if let Record::Safety(state) = record {
-            *promises = Some(state);
+            *durable = Some(state);
         }
     }
 
-    fn rests_on(promises: &Self::Promises, message: &Message) -> bool {
-        let state = promises.as_deref();
+    fn is_durable(durable: &Self::Durable, message: &Message) -> bool {
+        let state = durable.as_deref();
         let at_least = |newest: Option<(u64, bool)>, round: u64| {
             newest.is_some_and(|(recorded, same)| recorded > round || (recorded == round && same))
         };

@@ -1,6 +1,6 @@
 //! Engine-specific support: formatting of messages and timers, and the durable records that each message requires.
 //!
-//! A new engine needs a file here and one arm in [`speech`].
+//! A new engine needs a file here and one arm in [`adapter`].
 
 mod hotstuff;
 mod pbft;
@@ -23,8 +23,8 @@ use witan_consensus::pbft::Pbft;
 use witan_consensus::raft::Raft;
 use witan_types::{EngineKind, Wire};
 
-/// Returns the type-erased [`Dialect`] of an engine.
-pub(crate) fn speech(engine: EngineKind) -> &'static dyn Speech {
+/// Returns the type-erased [`WriteAheadRules`] of an engine.
+pub(crate) fn adapter(engine: EngineKind) -> &'static dyn EngineAdapter {
     match engine {
         EngineKind::HotStuff => &Erased::<HotStuff>(PhantomData),
         EngineKind::Pbft => &Erased::<Pbft>(PhantomData),
@@ -33,31 +33,31 @@ pub(crate) fn speech(engine: EngineKind) -> &'static dyn Speech {
 }
 
 /// An engine's write-ahead rules.
-pub(crate) trait Dialect: Engine {
+pub(crate) trait WriteAheadRules: Engine {
     /// The safety state reconstructed from a disk's records, which determines the messages that the node may send.
-    type Promises: Default + Debug + Send + 'static;
+    type Durable: Default + Debug + Send + 'static;
 
     /// Applies a record that became durable.
-    fn remember(promises: &mut Self::Promises, record: Self::Record);
+    fn apply(durable: &mut Self::Durable, record: Self::Record);
 
     /// Whether the records that `message` depends on are durable.
-    fn rests_on(promises: &Self::Promises, message: &Self::Message) -> bool;
+    fn is_durable(durable: &Self::Durable, message: &Self::Message) -> bool;
 }
 
-/// A type-erased [`Dialect`] over wire bytes, for engines chosen at run time.
-pub(crate) trait Speech: Debug + Sync {
+/// A type-erased [`WriteAheadRules`] over wire bytes, for engines chosen at run time.
+pub(crate) trait EngineAdapter: Debug + Sync {
     /// Formats an encoded message for the trace.
     fn message(&self, bytes: &[u8]) -> String;
     /// Formats an encoded timer for the trace.
     fn timer(&self, bytes: &[u8]) -> String;
     /// Returns the safety state of an empty disk.
-    fn disk(&self) -> Box<dyn Promised>;
+    fn disk(&self) -> Box<dyn DurableState>;
 }
 
 /// A replica's durable safety state, type-erased.
-pub(crate) trait Promised: Debug + Send {
+pub(crate) trait DurableState: Debug + Send {
     /// Applies an encoded record that became durable.
-    fn remember(&mut self, record: &[u8]);
+    fn apply(&mut self, record: &[u8]);
     /// Checks that an encoded message may be sent. The error is the formatted message.
     fn allows(&self, message: &[u8]) -> Result<(), String>;
 }
@@ -66,35 +66,35 @@ pub(crate) trait Promised: Debug + Send {
 struct Erased<E>(PhantomData<fn() -> E>);
 
 #[derive(Debug)]
-struct Disk<E: Dialect>(E::Promises);
+struct Disk<E: WriteAheadRules>(E::Durable);
 
-impl<E: Dialect + 'static> Speech for Erased<E> {
+impl<E: WriteAheadRules + 'static> EngineAdapter for Erased<E> {
     fn message(&self, bytes: &[u8]) -> String {
-        in_words(E::Message::decode(bytes))
+        format_decoded(E::Message::decode(bytes))
     }
 
     fn timer(&self, bytes: &[u8]) -> String {
-        in_words(E::Timer::decode(bytes))
+        format_decoded(E::Timer::decode(bytes))
     }
 
-    fn disk(&self) -> Box<dyn Promised> {
-        Box::new(Disk::<E>(E::Promises::default()))
+    fn disk(&self) -> Box<dyn DurableState> {
+        Box::new(Disk::<E>(E::Durable::default()))
     }
 }
 
-impl<E: Dialect> Promised for Disk<E> {
-    fn remember(&mut self, record: &[u8]) {
+impl<E: WriteAheadRules> DurableState for Disk<E> {
+    fn apply(&mut self, record: &[u8]) {
         if let Ok(record) = E::Record::decode(record) {
-            E::remember(&mut self.0, record);
+            E::apply(&mut self.0, record);
         }
     }
 
     fn allows(&self, message: &[u8]) -> Result<(), String> {
         let Ok(message) = E::Message::decode(message) else { return Ok(()) };
-        if E::rests_on(&self.0, &message) { Ok(()) } else { Err(format!("{message:?}")) }
+        if E::is_durable(&self.0, &message) { Ok(()) } else { Err(format!("{message:?}")) }
     }
 }
 
-fn in_words<T: Debug, E: ToString>(decoded: Result<T, E>) -> String {
+fn format_decoded<T: Debug, E: ToString>(decoded: Result<T, E>) -> String {
     decoded.map_or_else(|error| error.to_string(), |value| format!("{value:?}"))
 }

@@ -1,6 +1,6 @@
 //! The simulator's write-ahead rules for PBFT.
 
-use super::Dialect;
+use super::WriteAheadRules;
 use std::collections::{BTreeMap, BTreeSet};
 use witan_consensus::pbft::{Commit, Message, Pbft, PrePrepare, Prepare, Record, View, Vote};
 use witan_types::{BlockId, Height};
@@ -14,10 +14,10 @@ pub(crate) struct Given {
     new_views: BTreeSet<View>,
 }
 
-impl Dialect for Pbft {
-    type Promises = Given;
+impl WriteAheadRules for Pbft {
+    type Durable = Given;
 
-    fn remember(given: &mut Given, record: Record) {
+    fn apply(given: &mut Given, record: Record) {
         let place = |vote: &Vote| ((vote.view, vote.block.height), vote.block.id);
         match record {
             Record::Prepare(Prepare { vote, .. }) => given.prepares.extend([place(&vote)]),
@@ -28,14 +28,14 @@ impl Dialect for Pbft {
         }
     }
 
-    fn rests_on(given: &Given, message: &Message) -> bool {
-        let holds = |given: &BTreeMap<(View, Height), BlockId>, vote: &Vote| {
+    fn is_durable(given: &Given, message: &Message) -> bool {
+        let ensure = |given: &BTreeMap<(View, Height), BlockId>, vote: &Vote| {
             given.get(&(vote.view, vote.block.height)) == Some(&vote.block.id)
         };
         match message {
-            Message::PrePrepare(PrePrepare { prepare, .. }) => holds(&given.prepares, prepare),
-            Message::Prepare(Prepare { vote, .. }) => holds(&given.prepares, vote),
-            Message::Commit(vote) => holds(&given.commits, vote),
+            Message::PrePrepare(PrePrepare { prepare, .. }) => ensure(&given.prepares, prepare),
+            Message::Prepare(Prepare { vote, .. }) => ensure(&given.prepares, vote),
+            Message::Commit(vote) => ensure(&given.commits, vote),
             Message::ViewChange(change) => given.view_changes.contains(&change.view),
             Message::NewView(new_view) => given.new_views.contains(&new_view.view),
             Message::Final(_)

@@ -62,7 +62,7 @@ pub(crate) fn open_with_ledger_fault(
     now: Now,
     fault: PlantedFault,
 ) -> Result<Opened, LedgerError> {
-    open_planted(open, now, Mistake::OfLedger(fault))
+    open_planted(open, now, Mutant::OfLedger(fault))
 }
 
 /// Opens a replica with a mutation in the replica's own logic.
@@ -71,16 +71,16 @@ pub(crate) fn open_with_replica_fault(
     now: Now,
     fault: witan_replica::PlantedFault,
 ) -> Result<Opened, LedgerError> {
-    open_planted(open, now, Mistake::OfReplica(fault))
+    open_planted(open, now, Mutant::OfReplica(fault))
 }
 
 /// An engine-independent mutant.
-enum Mistake {
+enum Mutant {
     OfLedger(PlantedFault),
     OfReplica(witan_replica::PlantedFault),
 }
 
-fn open_planted(open: Open<'_, SharedStore>, now: Now, mistake: Mistake) -> Result<Opened, LedgerError> {
+fn open_planted(open: Open<'_, SharedStore>, now: Now, mistake: Mutant) -> Result<Opened, LedgerError> {
     match open.genesis.engine(open.group).ok_or(LedgerError::UnknownGroup(open.group))? {
         EngineKind::HotStuff => open_under::<HotStuff>(open, now, mistake),
         EngineKind::Pbft => open_under::<Pbft>(open, now, mistake),
@@ -91,12 +91,12 @@ fn open_planted(open: Open<'_, SharedStore>, now: Now, mistake: Mistake) -> Resu
 fn open_under<E: Engine + Send + 'static>(
     open: Open<'_, SharedStore>,
     now: Now,
-    mistake: Mistake,
+    mistake: Mutant,
 ) -> Result<Opened, LedgerError> {
     let (replica, verifier, effects) = Replica::<E, SharedStore>::open(open, now)?;
     let replica = match mistake {
-        Mistake::OfLedger(fault) => replica.planted(fault),
-        Mistake::OfReplica(fault) => replica.mistaken(fault),
+        Mutant::OfLedger(fault) => replica.planted(fault),
+        Mutant::OfReplica(fault) => replica.mistaken(fault),
     };
     Ok(boxed((replica, verifier, effects)))
 }

@@ -1,6 +1,6 @@
 //! The simulator's write-ahead rules for Raft.
 
-use super::Dialect;
+use super::WriteAheadRules;
 use std::collections::BTreeMap;
 use witan_consensus::raft::{Message, Raft, Record, Term};
 use witan_types::ValidatorIndex;
@@ -9,10 +9,10 @@ use witan_types::ValidatorIndex;
 #[derive(Debug, Default)]
 pub(crate) struct Held(BTreeMap<Term, ValidatorIndex>);
 
-impl Dialect for Raft {
-    type Promises = Held;
+impl WriteAheadRules for Raft {
+    type Durable = Held;
 
-    fn remember(held: &mut Held, record: Record) {
+    fn apply(held: &mut Held, record: Record) {
         match record {
             Record::Ballot(ballot) => held.0.extend(ballot.vote.map(|vote| (ballot.term, vote))),
             Record::Entry(_) => {}
@@ -21,7 +21,7 @@ impl Dialect for Raft {
 
     /// Append acknowledgements are not checked: a seal may replace log entries, so the records alone cannot show that a
     /// match is durable. A leader may send entries before persisting them, but its vote in that term must be durable.
-    fn rests_on(held: &Held, message: &Message) -> bool {
+    fn is_durable(held: &Held, message: &Message) -> bool {
         match message {
             Message::RequestVote(request) => held.0.contains_key(&request.term),
             Message::VoteReply(reply) => !reply.granted || held.0.contains_key(&reply.term),

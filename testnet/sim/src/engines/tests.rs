@@ -3,8 +3,8 @@
 use super::*;
 #[test]
 fn what_is_no_message_is_shown_and_allowed() {
-    for speech in EngineKind::ALL.map(speech) {
-        assert!(!speech.message(&[255; 3]).is_empty() && !speech.timer(&[255; 3]).is_empty());
-        assert_eq!(speech.disk().allows(&[255; 3]), Ok(()));
+    for adapter in EngineKind::ALL.map(adapter) {
+        assert!(!adapter.message(&[255; 3]).is_empty() && !adapter.timer(&[255; 3]).is_empty());
+        assert_eq!(adapter.disk().allows(&[255; 3]), Ok(()));
     }
 }

@@ -2,12 +2,12 @@
 //!
 //! One run lists the crash points that nodes pass; further runs then crash at each of them.
 
-use super::Fault;
-use crate::host::disk::Covers;
-use crate::report::trace::Line;
+use super::SimFault;
+use crate::host::disk::SyncContent;
+use crate::report::trace::TraceEvent;
 use crate::scenario::GROUP;
 use crate::scenario::plan::Plan;
-use crate::world::{Happening, Matter, World};
+use crate::world::{ReplicaEvent, World};
 use serde::Serialize;
 use witan_replica::Message;
 use witan_replica::attack::is_proposal;
@@ -15,17 +15,17 @@ use witan_types::{GroupId, IdentifiedTransaction, Wire as _};
 
 /// The time after submission for which crash points count, in µs. By then the transactions are durable everywhere
 /// and deleted from the logs.
-const WATCHED_FOR: u64 = 800_000;
-/// Downtime of the first crashed node, and (`APART`) the increment for each further one, in microseconds.
+const WINDOW_US: u64 = 800_000;
+/// Downtime of the first crashed node, and (`DOWN_STEP`) the increment for each further one, in microseconds.
 const DOWN: u64 = 1_000_000;
-const APART: usize = 30_000;
+const DOWN_STEP: usize = 30_000;
 /// The main batch author, and (`TO_AUTHOR`) the number of transactions submitted to it.
 const AUTHOR: usize = 1;
 const TO_AUTHOR: usize = 3;
 /// The node that authors one more batch.
 const SECOND_AUTHOR: usize = 2;
 /// The node that receives no batches, so it must fetch those that a block references.
-const DEAF: usize = 3;
+const WITHOUT_BATCHES: usize = 3;
 
 /// A stage of the pipeline at which a node can crash.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
@@ -207,7 +207,7 @@ pub struct Crashed {
 
 /// The crash points seen in a run.
 #[derive(Debug, Default)]
-pub(crate) struct Pipeline {
+pub(crate) struct CrashPoints {
     /// End of the counting window; `None` before the transactions are submitted and after counting stops.
     open_until_us: Option<u64>,
     /// The crash points in order, each with the node that reached it.
@@ -215,10 +215,12 @@ pub(crate) struct Pipeline {
     pub(crate) crashed: Option<Crashed>,
 }
 
-impl Pipeline {
-    /// Whether to drop this message because it is a batch for the `DEAF` node.
+impl CrashPoints {
+    /// Whether to drop this message because it is a batch for the `WITHOUT_BATCHES` node.
     pub(crate) fn loses(&self, to: usize, bytes: &[u8]) -> bool {
-        self.open_until_us.is_some() && to == DEAF && matches!(Message::decode(bytes), Ok(Message::Batch(_)))
+        self.open_until_us.is_some()
+            && to == WITHOUT_BATCHES
+            && matches!(Message::decode(bytes), Ok(Message::Batch(_)))
     }
 }
 
@@ -230,46 +232,55 @@ impl World {
 
     /// Submits all transactions at once and starts counting crash points.
     pub(crate) fn fill_pipeline(&mut self) {
-        self.pipeline.open_until_us = Some(self.now_us.saturating_add(WATCHED_FOR));
+        self.crash_points.open_until_us = Some(self.now_us.saturating_add(WINDOW_US));
         let wall_ms = self.wall_ms();
         for at in std::iter::repeat_n(AUTHOR, TO_AUTHOR).chain([SECOND_AUTHOR]) {
             let Some(transaction) = self.clients.spanning(wall_ms) else { return };
             self.record(&transaction);
             let transaction = IdentifiedTransaction::from(transaction);
-            self.after_within(500, at, GROUP, Matter::Submit(transaction));
+            self.schedule_replica(500, at, GROUP, ReplicaEvent::Submit(transaction));
         }
     }
 
     /// Registers a crash point and triggers the planned crash if it is due. Returns whether this node crashed.
-    pub(crate) fn passes(&mut self, at: usize, step: Step) -> bool {
+    pub(crate) fn crash_point(&mut self, at: usize, step: Step) -> bool {
         let Plan::CrashInPipeline(planned) = self.scenario.plan else { return false };
-        let is_open = self.pipeline.open_until_us.is_some_and(|until| self.now_us < until);
+        let is_open = self.crash_points.open_until_us.is_some_and(|until| self.now_us < until);
         if !is_open || at >= self.scenario.nodes {
-            self.pipeline.open_until_us = self.pipeline.open_until_us.filter(|_| is_open);
+            self.crash_points.open_until_us = self.crash_points.open_until_us.filter(|_| is_open);
             return false;
         }
-        self.pipeline.places.push((at, step));
-        if self.pipeline.places.len() != planned.place {
+        self.crash_points.places.push((at, step));
+        if self.crash_points.places.len() != planned.place {
             return false;
         }
-        self.pipeline.open_until_us = None;
-        let (life, hit) = (self.node(at).life, self.hit(planned.whom, at));
-        self.trace.event(self.now_us, at, Line::Fault(format!("at {step:?}, the planned crash of {hit:?}")));
-        for (down, node) in (DOWN..).step_by(APART).zip(&hit) {
-            let number = self.faults.begin(Fault::Crash { node: *node });
-            self.after(down, Happening::FaultEnds(number));
+        self.crash_points.open_until_us = None;
+        let (incarnation, hit) = (self.node(at).incarnation, self.hit(planned.whom, at));
+        self.trace.event(
+            self.now_us,
+            at,
+            TraceEvent::Fault(format!("at {step:?}, the planned crash of {hit:?}")),
+        );
+        for (down, node) in (DOWN..).step_by(DOWN_STEP).zip(&hit) {
+            self.inject(SimFault::crash(*node), down);
         }
-        self.pipeline.crashed = Some(Crashed { node: at, step, hit });
-        self.follow_faults();
-        self.node(at).life != life
+        self.crash_points.crashed = Some(Crashed { node: at, step, hit });
+        self.apply_faults();
+        self.node(at).incarnation != incarnation
     }
 
-    /// Like `passes`, for a message that is about to be sent or, with `is_heard`, received.
-    pub(crate) fn passes_message(&mut self, at: usize, group: GroupId, bytes: &[u8], is_heard: bool) -> bool {
-        if self.pipeline.open_until_us.is_none() {
+    /// Like `crash_point`, for a message that is about to be sent or, with `is_received`, received.
+    pub(crate) fn message_crash_point(
+        &mut self,
+        at: usize,
+        group: GroupId,
+        bytes: &[u8],
+        is_received: bool,
+    ) -> bool {
+        if self.crash_points.open_until_us.is_none() {
             return false;
         }
-        let (sent, heard) = match Message::decode(bytes) {
+        let (sent, delay) = match Message::decode(bytes) {
             Ok(Message::Batch(_)) => (Step::BatchSent, Step::BatchHeard),
             Ok(Message::BatchHeld { .. }) => (Step::HeldSent, Step::HeldHeard),
             Ok(Message::BatchReady(_)) => (Step::ReadySent, Step::ReadyHeard),
@@ -280,18 +291,18 @@ impl World {
             }
             _ => return false,
         };
-        self.passes(at, if is_heard { heard } else { sent })
+        self.crash_point(at, if is_received { delay } else { sent })
     }
 
-    /// Like `passes`, for a log sync that is in progress or, with `is_done`, just completed.
-    pub(crate) fn passes_sync(&mut self, at: usize, covers: Covers, is_done: bool) -> bool {
-        let (during, after) = match covers {
-            Covers::Batches => (Step::BatchWriting, Step::BatchWritten),
-            Covers::Forgetting => (Step::Forgetting, Step::Forgotten),
-            Covers::Truncation => (Step::Truncating, Step::Truncated),
-            Covers::Records => (Step::RecordsWriting, Step::RecordsWritten),
+    /// Like `crash_point`, for a log sync that is in progress or, with `is_done`, just completed.
+    pub(crate) fn sync_crash_point(&mut self, at: usize, content: SyncContent, is_done: bool) -> bool {
+        let (during, after) = match content {
+            SyncContent::Batches => (Step::BatchWriting, Step::BatchWritten),
+            SyncContent::Forgetting => (Step::Forgetting, Step::Forgotten),
+            SyncContent::Truncation => (Step::Truncating, Step::Truncated),
+            SyncContent::Records => (Step::RecordsWriting, Step::RecordsWritten),
         };
-        self.passes(at, if is_done { after } else { during })
+        self.crash_point(at, if is_done { after } else { during })
     }
 
     fn hit(&self, whom: Whom, at: usize) -> Vec<usize> {

@@ -1,11 +1,12 @@
 //! Timetables: the fault schedule of a scenario file, and the observations collected for its verdict.
 
-use super::byzantine::Lies;
-use super::scripted::micros;
-use crate::report::trace::Line;
+use super::SimFault;
+use super::active::micros;
+use super::byzantine::Rewriters;
+use crate::report::trace::TraceEvent;
 use crate::scenario::plan::Plan;
 use crate::scenario::{GROUP, Scenario};
-use crate::world::{FORGETS_AFTER, Happening, LOOK_EVERY, What, World};
+use crate::world::{AMNESIA_UPTIME_US, CHECK_INTERVAL_US, NodeEvent, SimEvent, World};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +19,7 @@ use witan_types::GroupId;
 use witan_types::genesis::Parameters;
 
 /// Time for the nodes to connect before the timetable's clock starts, in microseconds.
-const MEETING: u64 = 1_000_000;
+const CONNECT_US: u64 = 1_000_000;
 
 /// The fault schedule and other run settings from a scenario file.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -59,10 +60,10 @@ impl Timetable {
 
 /// A timetable event. Faults are identified by their index in the timetable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Moment {
-    Begins(usize),
-    Ends(usize),
-    Looks,
+pub(crate) enum TimetableEvent {
+    Start(usize),
+    End(usize),
+    Sample,
 }
 
 /// The observations from a timetable run.
@@ -78,6 +79,8 @@ pub struct Course {
     pub led: BTreeMap<usize, Duration>,
     /// Faults that are waiting for a leader to be elected.
     waiting: BTreeSet<usize>,
+    /// The ID of each active fault, by its index in the timetable.
+    active: BTreeMap<usize, u64>,
 }
 
 impl Scenario {
@@ -86,7 +89,7 @@ impl Scenario {
     }
 
     /// Returns the timetable's chain parameters.
-    pub(crate) fn timetabled_parameters(&self) -> Option<Parameters> {
+    pub(crate) fn timetable_parameters(&self) -> Option<Parameters> {
         self.timetable().map(|timetable| timetable.parameters.clone())
     }
 
@@ -97,7 +100,7 @@ impl Scenario {
     }
 
     /// Returns the timetable's percentage of cross-shard transactions.
-    pub(crate) fn across_percent(&self) -> Option<u64> {
+    pub(crate) fn cross_shard_percent(&self) -> Option<u64> {
         Some(u64::from(self.timetable()?.load?.cross_shard_percent))
     }
 
@@ -109,33 +112,33 @@ impl Scenario {
 
 impl World {
     /// Whether the run continues after a violation, because the timetable expects a fork.
-    pub(crate) fn goes_on_broken(&self) -> bool {
+    pub(crate) fn expects_fork(&self) -> bool {
         self.scenario.timetable().is_some_and(|timetable| timetable.forks)
     }
 
     pub(crate) fn begin_timetable(&mut self, timetable: &Timetable) {
-        let at = |time: Duration| MEETING.saturating_add(micros(time));
+        let at = |time: Duration| CONNECT_US.saturating_add(micros(time));
         if timetable.load.is_some() {
-            self.after(MEETING / 2, Happening::ClientWakes);
+            self.schedule(CONNECT_US / 2, SimEvent::ClientTick);
         }
         // Insertion order breaks ties: samples first, then fault ends, then fault starts.
         for look in &timetable.looks {
-            self.after(at(*look), Happening::Timetabled(Moment::Looks));
+            self.schedule(at(*look), SimEvent::Timetable(TimetableEvent::Sample));
         }
         for (place, timed) in timetable.faults.iter().enumerate() {
-            self.after(at(timed.until), Happening::Timetabled(Moment::Ends(place)));
+            self.schedule(at(timed.until), SimEvent::Timetable(TimetableEvent::End(place)));
         }
         for (place, timed) in timetable.faults.iter().enumerate() {
-            self.after(at(timed.at), Happening::Timetabled(Moment::Begins(place)));
+            self.schedule(at(timed.at), SimEvent::Timetable(TimetableEvent::Start(place)));
         }
-        self.after(at(timetable.lasts), Happening::Heals);
+        self.schedule(at(timetable.lasts), SimEvent::Heal);
     }
 
-    pub(crate) fn timetabled(&mut self, moment: Moment) {
+    pub(crate) fn timetable_event(&mut self, moment: TimetableEvent) {
         match moment {
-            Moment::Begins(place) => self.timed_begins(place),
-            Moment::Ends(place) => self.timed_ends(place),
-            Moment::Looks => {
+            TimetableEvent::Start(place) => self.start_timed(place),
+            TimetableEvent::End(place) => self.end_timed(place),
+            TimetableEvent::Sample => {
                 let sample = self.sample();
                 self.course.samples.push(sample);
             }
@@ -143,9 +146,9 @@ impl World {
     }
 
     /// Retries the faults that are waiting for a leader.
-    pub(crate) fn look_for_leaders(&mut self) {
+    pub(crate) fn retry_leader_faults(&mut self) {
         for place in self.course.waiting.clone() {
-            self.timed_begins(place);
+            self.start_timed(place);
         }
     }
 
@@ -153,7 +156,7 @@ impl World {
     pub(crate) fn count_leading_time(&mut self) {
         let is_measured = self.scenario.timetable().is_some() && self.healed_us.is_none();
         if let Some(leader) = is_measured.then(|| self.leader(GROUP)).flatten() {
-            *self.course.led.entry(leader).or_default() += Duration::from_micros(LOOK_EVERY);
+            *self.course.led.entry(leader).or_default() += Duration::from_micros(CHECK_INTERVAL_US);
         }
     }
 
@@ -161,7 +164,7 @@ impl World {
         self.scenario.timetable()?.faults.get(place).cloned()
     }
 
-    fn timed_begins(&mut self, place: usize) {
+    fn start_timed(&mut self, place: usize) {
         let Some(Timed { fault, .. }) = self.timed(place) else { return };
         // A link fault resolves its leader per message, so it stays unresolved here.
         let is_link = matches!(fault, Fault::Link { .. });
@@ -170,11 +173,11 @@ impl World {
         match resolved {
             Ok(fault) => {
                 self.course.waiting.remove(&place);
-                self.tell_course(fault.to_string());
+                self.log_timeline(fault.to_string());
                 self.stage(place, fault);
             }
             Err(group) if self.course.waiting.insert(place) => {
-                self.tell_course(format!("group {group} has no leader to hit yet"));
+                self.log_timeline(format!("group {group} has no leader to hit yet"));
             }
             Err(_) => {}
         }
@@ -185,34 +188,34 @@ impl World {
             Fault::Twin { node, audience } => {
                 let Some(first) = node.place().map(usize::from) else { return };
                 let audience = audience.iter().filter_map(|who| who.place()).map(usize::from);
-                self.attackers.double(first, audience.collect());
-                self.follow_faults();
-                self.tell_second(first);
+                self.attackers.set_audience(first, audience.collect());
+                self.apply_faults();
+                self.connect_twin(first);
             }
             Fault::Byzantine { node, behaviour } => {
                 let Some(at) = node.place().map(usize::from) else { return };
-                let lies = self.scenario.lies(at, *behaviour, &self.genesis);
-                self.attackers.turn(at, lies);
+                let rewriters = self.scenario.rewriters(at, *behaviour, &self.genesis);
+                self.attackers.set_rewriters(at, rewriters);
                 if *behaviour == Attack::Forget {
-                    self.after(*FORGETS_AFTER.start(), Happening::Forgets(at));
+                    self.schedule(*AMNESIA_UPTIME_US.start(), SimEvent::Amnesia(at));
                 }
             }
             _ => {
-                self.faults.staged.begin(place, fault);
-                self.follow_faults();
+                self.course.active.insert(place, self.faults.begin(SimFault::Shared(fault)));
+                self.apply_faults();
             }
         }
     }
 
     /// Notifies a newly started twin of the original's existing connections.
-    fn tell_second(&mut self, first: usize) {
-        let Some(second) = self.attackers.twins().second(first) else { return };
+    fn connect_twin(&mut self, first: usize) {
+        let Some(second) = self.attackers.twins().twin_of(first) else { return };
         for peer in (0..self.scenario.all_nodes()).filter(|peer| *peer != first) {
-            self.after_at(1_000, second, What::PeerChanged(peer));
+            self.schedule_node(1_000, second, NodeEvent::PeerChanged(peer));
         }
     }
 
-    fn timed_ends(&mut self, place: usize) {
+    fn end_timed(&mut self, place: usize) {
         let Some(Timed { fault, .. }) = self.timed(place) else { return };
         if self.course.waiting.remove(&place) {
             self.course.unbegun.push(fault.to_string());
@@ -221,31 +224,33 @@ impl World {
         match &fault {
             Fault::Twin { node, .. } => {
                 let first = node.place().map(usize::from);
-                first.into_iter().for_each(|first| self.attackers.double(first, BTreeSet::new()));
+                first.into_iter().for_each(|first| self.attackers.set_audience(first, BTreeSet::new()));
             }
             Fault::Byzantine { node, .. } => {
-                node.place().into_iter().for_each(|at| self.attackers.turn(usize::from(at), Lies::new()));
+                node.place()
+                    .into_iter()
+                    .for_each(|at| self.attackers.set_rewriters(usize::from(at), Rewriters::new()));
             }
-            _ => self.faults.staged.end(place),
+            _ => self.course.active.remove(&place).into_iter().for_each(|id| self.faults.end(id)),
         }
-        self.tell_course(format!("over: {fault}"));
-        self.follow_faults();
+        self.log_timeline(format!("over: {fault}"));
+        self.apply_faults();
     }
 
-    fn tell_course(&mut self, text: String) {
-        self.trace.event(self.now_us, 0, Line::Fault(text.clone()));
-        let at = Span(Duration::from_millis(self.now_us.saturating_sub(MEETING) / 1_000));
+    fn log_timeline(&mut self, text: String) {
+        self.trace.event(self.now_us, 0, TraceEvent::Fault(text.clone()));
+        let at = Span(Duration::from_millis(self.now_us.saturating_sub(CONNECT_US) / 1_000));
         self.course.notes.push(Note { at, text });
     }
 
     /// Stops the node if its disk rejects writes, since it must not send anything that is not durable. Returns whether
     /// it did.
-    pub(crate) fn disk_ends(&mut self, at: usize) -> bool {
+    pub(crate) fn exits_on_disk_fault(&mut self, at: usize) -> bool {
         let home = self.home(at);
-        let Some(trouble) = self.faults.staged.fails(home) else { return false };
-        self.tell_course(format!("n{home} ends, its disk {trouble}"));
-        self.faults.staged.ends(home);
-        self.follow_faults();
+        let Some(trouble) = self.faults.fails(home) else { return false };
+        self.log_timeline(format!("n{home} ends, its disk {trouble}"));
+        self.faults.record_exit(home);
+        self.apply_faults();
         true
     }
 
@@ -258,7 +263,7 @@ impl World {
     /// Whether a node considers itself the leader of a group.
     pub(crate) fn leads(&self, at: usize, group: GroupId) -> bool {
         let leader = self.status(at, group).and_then(|status| status.consensus?.leader);
-        leader.is_some() && leader.map(|leader| leader.0) == self.scenario.place_in(group, at)
+        leader.is_some() && leader.map(|leader| leader.0) == self.scenario.validator_index(group, at)
     }
 
     /// Returns a group's leader according to the validator with the highest view among those that know one.
@@ -266,7 +271,7 @@ impl World {
         let engines = (0..self.scenario.nodes).filter_map(|at| self.status(at, group)?.consensus);
         let led = engines.filter_map(|engine| Some((engine.view, engine.leader?)));
         let (_, leader) = led.max_by_key(|(view, _)| *view)?;
-        (0..self.scenario.nodes).find(|at| self.scenario.place_in(group, *at) == Some(leader.0))
+        (0..self.scenario.nodes).find(|at| self.scenario.validator_index(group, *at) == Some(leader.0))
     }
 
     /// Samples the height of every running validator in each of its groups.
@@ -279,7 +284,7 @@ impl World {
                 standings.push(Standing { node, group, height: status.tip.height });
             }
         }
-        let at = Span(Duration::from_millis(self.now_us.saturating_sub(MEETING) / 1_000));
+        let at = Span(Duration::from_millis(self.now_us.saturating_sub(CONNECT_US) / 1_000));
         Sample { at, standings }
     }
 }

@@ -1,12 +1,11 @@
 //! Runs that exhaust PBFT's watermark window: the window is small, and ledgers postpone their syncs, so that a member's
 //! stable block lags behind its decided blocks.
 
-use super::Fault;
+use super::SimFault;
 use crate::host::disk::SharedStore;
-use crate::report::trace::Line;
 use crate::scenario::plan::Plan;
 use crate::scenario::{GROUP, Scenario};
-use crate::world::{Happening, World};
+use crate::world::World;
 use std::ops::RangeInclusive;
 use witan_consensus::pbft::Pbft;
 use witan_ledger::LedgerError;
@@ -57,10 +56,8 @@ impl World {
         if self.scenario.small_window().is_none() || !self.random.chance(LAG_PERCENT) {
             return;
         }
-        let fault = Fault::LedgerLag { node: self.random.place(self.scenario.nodes) };
+        let fault = SimFault::LedgerLag { node: self.random.index(self.scenario.nodes) };
         let lasts = self.random.within(LAG);
-        self.trace.event(self.now_us, 0, Line::Fault(format!("{fault:?} for {lasts} us")));
-        let number = self.faults.begin(fault);
-        self.after(lasts, Happening::FaultEnds(number));
+        self.inject_traced(fault, lasts);
     }
 }

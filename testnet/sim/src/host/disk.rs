@@ -15,9 +15,9 @@ use witan_types::{Block, Height, Key, Outcome, Seal, TxId};
 
 /// Percentage of deletions (log truncations and batch removals) that a sync applies. Replicas must tolerate a deletion
 /// that is late or does not happen before a crash.
-const TRUNCATES: u64 = 70;
+const DELETE_PERCENT: u64 = 70;
 /// Maximum number of durable records that a `ForgetRecords` disk loses in a crash.
-const FORGETS: usize = 4;
+const MAX_LOST_RECORDS: usize = 4;
 
 /// The readable ledger, shared between the replica that reads it and the disk that writes it.
 #[derive(Clone, Debug, Default)]
@@ -97,7 +97,7 @@ impl<T> Queue<T> {
     fn surviving(&mut self, random: &mut Random) -> Vec<T> {
         let mut writes = std::mem::take(&mut self.syncing);
         writes.append(&mut self.waiting);
-        writes.truncate(random.place(writes.len() + 1));
+        writes.truncate(random.index(writes.len() + 1));
         writes
     }
 }
@@ -112,7 +112,7 @@ enum LogWrite {
 
 /// The main content of a log sync, which selects its crash point. Earlier variants take precedence.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Covers {
+pub(crate) enum SyncContent {
     Batches,
     Forgetting,
     Truncation,
@@ -142,15 +142,19 @@ pub(crate) struct Disk {
     /// Ledger writes that are not readable yet; they then move to `ledger_syncs` to await a sync.
     ledger_writes: Queue<(WriteSeq, LedgerWrite)>,
     ledger_syncs: Queue<(WriteSeq, LedgerWrite)>,
-    honesty: Disks,
+    behaviour: Disks,
     /// Percentage of deletions that are applied.
-    obeys: u64,
+    delete_percent: u64,
 }
 
 impl Disk {
-    /// Creates an empty disk. With `forgets_at_once`, every deletion is applied.
-    pub(crate) fn new(honesty: Disks, forgets_at_once: bool) -> Disk {
-        Disk { honesty, obeys: if forgets_at_once { 100 } else { TRUNCATES }, ..Disk::default() }
+    /// Creates an empty disk. With `always_deletes`, every deletion is applied.
+    pub(crate) fn new(behaviour: Disks, always_deletes: bool) -> Disk {
+        Disk {
+            behaviour,
+            delete_percent: if always_deletes { 100 } else { DELETE_PERCENT },
+            ..Disk::default()
+        }
     }
 
     /// Queues consensus records and an optional truncation.
@@ -168,7 +172,7 @@ impl Disk {
     }
 
     /// Queues ledger writes.
-    pub(crate) fn take_ledger(&mut self, writes: Vec<(WriteSeq, LedgerWrite)>) {
+    pub(crate) fn queue_ledger_writes(&mut self, writes: Vec<(WriteSeq, LedgerWrite)>) {
         self.ledger_writes.waiting.extend(writes);
     }
 
@@ -189,16 +193,16 @@ impl Disk {
     }
 
     /// Classifies the log sync in progress.
-    pub(crate) fn syncs(&self) -> Covers {
+    pub(crate) fn sync_content(&self) -> SyncContent {
         let any = |is: fn(&LogWrite) -> bool| self.log_queue.syncing.iter().any(is);
         if any(|write| matches!(write, LogWrite::Batch(..))) {
-            Covers::Batches
+            SyncContent::Batches
         } else if any(|write| matches!(write, LogWrite::Forget(_))) {
-            Covers::Forgetting
+            SyncContent::Forgetting
         } else if any(|write| matches!(write, LogWrite::Truncate(_))) {
-            Covers::Truncation
+            SyncContent::Truncation
         } else {
-            Covers::Records
+            SyncContent::Records
         }
     }
 
@@ -211,14 +215,14 @@ impl Disk {
                     self.log.insert(seq, bytes.clone());
                     synced.records.push((seq, bytes));
                 }
-                LogWrite::Truncate(Truncation { before, stable }) if random.chance(self.obeys) => {
+                LogWrite::Truncate(Truncation { before, stable }) if random.chance(self.delete_percent) => {
                     (self.log, self.stable) = (self.log.split_off(&before), stable);
                 }
                 LogWrite::Batch(number, bytes) => {
                     self.batches.insert(number, bytes.clone());
                     synced.batches.push((number, bytes));
                 }
-                LogWrite::Forget(number) if random.chance(self.obeys) => {
+                LogWrite::Forget(number) if random.chance(self.delete_percent) => {
                     self.batches.remove(&number);
                     synced.forgotten.push(number);
                 }
@@ -273,8 +277,8 @@ impl Disk {
         }
         self.log.extend(survived.records.iter().cloned());
         self.batches.extend(survived.batches.iter().cloned());
-        if self.honesty == Disks::ForgetRecords {
-            for _ in 0..random.place(FORGETS + 1) {
+        if self.behaviour == Disks::ForgetRecords {
+            for _ in 0..random.index(MAX_LOST_RECORDS + 1) {
                 self.log.pop_last();
             }
         }
@@ -283,7 +287,7 @@ impl Disk {
         for (_, write) in self.ledger_syncs.surviving(random) {
             write_to(&mut self.durable_ledger, write);
         }
-        if self.honesty == Disks::LoseLedger {
+        if self.behaviour == Disks::LoseLedger {
             self.durable_ledger = MemoryStore::default();
         }
         // The old store can be replaced, because its only reader died with the process.

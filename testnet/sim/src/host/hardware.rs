@@ -1,7 +1,7 @@
 //! The hardware model for performance prediction: CPU time, bandwidth and inter-region latency. In all other runs,
 //! computation takes no virtual time.
 
-use crate::world::{Matter, What};
+use crate::world::{NodeEvent, ReplicaEvent};
 use std::fmt;
 use std::time::Duration;
 use witan_replica::Message;
@@ -18,9 +18,9 @@ const DISTANCES_MS: [[u64; REGIONS]; REGIONS] = [
 /// Number of regions in the latency model.
 pub const REGIONS: usize = 5;
 /// Transmission time per byte, in nanoseconds (1 Gbit/s).
-const LINE_NS: u64 = 8;
+const BYTE_NS: u64 = 8;
 /// The CPU counts as overloaded when work takes this many times its own CPU time, as in the real node.
-const SHORT: u64 = 3;
+const OVERLOAD_FACTOR: u64 = 3;
 
 /// CPU costs, in nanoseconds on one core.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -68,17 +68,17 @@ struct Machine {
     urgent_until: u64,
     busy_until: u64,
     /// End of the queued transmissions on the uplink.
-    line_until: u64,
+    uplink_until: u64,
     /// Time of the last CPU overload, and how long transactions waited for the CPU then.
-    short: Option<(u64, u64)>,
-    used: Used,
+    overload: Option<(u64, u64)>,
+    used: Usage,
 }
 
 /// A machine's resource use since the counters were reset.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Used {
+pub(crate) struct Usage {
     /// CPU time over all cores.
-    pub(crate) processor_ns: u64,
+    pub(crate) cpu_ns: u64,
     /// Bytes sent to other machines.
     pub(crate) sent: u64,
 }
@@ -96,9 +96,9 @@ impl Machines {
     }
 
     /// Charges a node's CPU for an event and returns the delay until it is processed, in microseconds.
-    pub(crate) fn works(&mut self, now_us: u64, at: usize, what: &What) -> u64 {
+    pub(crate) fn charge(&mut self, now_us: u64, at: usize, event: &NodeEvent) -> u64 {
         let Some(Hardware { costs, .. }) = self.hardware else { return 0 };
-        let Some(work) = costs.of(what) else { return 0 };
+        let Some(work) = costs.of(event) else { return 0 };
         self.take(now_us, at, work)
     }
 
@@ -107,7 +107,7 @@ impl Machines {
         let Some(machine) = self.machine(at) else { return 0 };
         // Work is assumed to spread evenly over all cores.
         let (now, ns) = (now_us.saturating_mul(1_000), alone / cores.max(1));
-        machine.used.processor_ns += alone;
+        machine.used.cpu_ns += alone;
         machine.busy_until = machine.busy_until.max(now) + ns;
         let until = if is_urgent {
             machine.urgent_until = machine.urgent_until.max(now) + ns;
@@ -116,8 +116,8 @@ impl Machines {
             machine.busy_until
         };
         let takes = until - now;
-        if !is_urgent && takes >= SHORT * alone {
-            machine.short = Some((now, takes));
+        if !is_urgent && takes >= OVERLOAD_FACTOR * alone {
+            machine.overload = Some((now, takes));
         }
         takes / 1_000
     }
@@ -133,9 +133,9 @@ impl Machines {
         let Some(machine) = self.machine(from) else { return 0 };
         let (now, bytes) = (now_us.saturating_mul(1_000), bytes as u64);
         machine.used.sent += bytes;
-        machine.line_until = machine.line_until.max(now + handled * 1_000) + bytes * LINE_NS;
+        machine.uplink_until = machine.uplink_until.max(now + handled * 1_000) + bytes * BYTE_NS;
         let (left, region) =
-            (machine.line_until - now, |at: usize| at % machines.max(1) % regions.clamp(1, REGIONS));
+            (machine.uplink_until - now, |at: usize| at % machines.max(1) % regions.clamp(1, REGIONS));
         let distance = DISTANCES_MS.get(region(from)).and_then(|row| row.get(region(to)));
         left / 1_000 + distance.copied().unwrap_or(0) * 1_000
     }
@@ -143,12 +143,12 @@ impl Machines {
     /// Returns how long transactions waited for a node's CPU, if it was overloaded within the past `last_us`.
     pub(crate) fn shortage(&mut self, now_us: u64, at: usize, last_us: u64) -> Option<Duration> {
         let since = now_us.saturating_sub(last_us).saturating_mul(1_000);
-        let (_, waited) = self.machine(at)?.short.filter(|(moment, _)| *moment >= since)?;
+        let (_, waited) = self.machine(at)?.overload.filter(|(moment, _)| *moment >= since)?;
         Some(Duration::from_nanos(waited))
     }
 
     /// Returns and resets each machine's resource counters.
-    pub(crate) fn used(&mut self) -> Vec<Used> {
+    pub(crate) fn used(&mut self) -> Vec<Usage> {
         self.each.iter_mut().map(|machine| std::mem::take(&mut machine.used)).collect()
     }
 
@@ -160,17 +160,17 @@ impl Machines {
 
 impl Costs {
     /// Returns an event's CPU cost to the node that receives it.
-    fn of(&self, what: &What) -> Option<Work> {
+    fn of(&self, event: &NodeEvent) -> Option<Work> {
         let transactions = |bytes: usize| self.transaction * bytes as u64 / 256;
-        match what {
-            What::Message(parcel) if Message::brings_transactions(&parcel.bytes) => {
-                Some(Work { ns: self.message + transactions(parcel.bytes.len()), is_urgent: false })
+        match event {
+            NodeEvent::Message(packet) if Message::brings_transactions(&packet.bytes) => {
+                Some(Work { ns: self.message + transactions(packet.bytes.len()), is_urgent: false })
             }
-            What::Message(_) => Some(Work { ns: self.message, is_urgent: true }),
-            What::Within(_, Matter::Load(list)) => {
+            NodeEvent::Message(_) => Some(Work { ns: self.message, is_urgent: true }),
+            NodeEvent::Replica(_, ReplicaEvent::Load(list)) => {
                 Some(Work { ns: self.transaction * list.len() as u64, is_urgent: false })
             }
-            What::Within(..) | What::PeerChanged(_) | What::Disk(_) => None,
+            NodeEvent::Replica(..) | NodeEvent::PeerChanged(_) | NodeEvent::Disk(_) => None,
         }
     }
 }
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn work_waits_for_the_work_before_it_unless_it_is_urgent() {
+    fn urgent_work_bypasses_the_cpu_queue() {
         let mut machines = machines(1, 2, 1);
         let [slow, urgent] = [false, true].map(|is_urgent| Work { ns: 400_000, is_urgent });
         assert_eq!([slow, slow].map(|work| machines.take(0, 0, work)), [200, 400], "two cores share it");
@@ -197,11 +197,11 @@ mod tests {
         assert_eq!(machines.shortage(0, 0, 0), Some(Duration::from_micros(1_200)));
         assert_eq!(machines.shortage(50, 0, 10), None, "that was earlier");
         assert_eq!(machines.take(10_000, 0, slow), 200, "idle since");
-        assert_eq!(machines.used().first().map(|used| used.processor_ns), Some(2_800_000));
+        assert_eq!(machines.used().first().map(|used| used.cpu_ns), Some(2_800_000));
     }
 
     #[test]
-    fn messages_take_the_width_of_their_line_and_the_distance() {
+    fn message_delay_includes_bandwidth_and_distance() {
         let mut machines = machines(2, 1, 2);
         assert_eq!(machines.carry(0, (0, 2), 1_000_000), 10, "within a machine");
         assert_eq!(machines.carry(0, (0, 1), 1_000_000), 20 + 8_000 + 44_000);

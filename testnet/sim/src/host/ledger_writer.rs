@@ -4,7 +4,7 @@
 //! delay or after enough writes. Its reports reach the replicas in order.
 
 use crate::faults::crash_points::Step;
-use crate::world::{Matter, What, Work, World};
+use crate::world::{NodeEvent, ReplicaEvent, World, WriterEvent};
 use witan_types::GroupId;
 
 /// A sync is due this long after the first unsynced write, in microseconds.
@@ -19,7 +19,7 @@ pub(crate) struct LedgerWriter {
     /// Start time of the oldest unsynced write, and the number of unsynced writes.
     unsynced: Option<(u64, usize)>,
     /// Delivery time of the latest report, used to keep reports in order.
-    heard_us: u64,
+    last_report_us: u64,
 }
 
 impl LedgerWriter {
@@ -45,71 +45,73 @@ impl World {
         }
         let (takes, work) = if is_due && !lags {
             self.node(at).groups.values_mut().for_each(|hosted| hosted.disk.start_ledger_sync());
-            (self.sync_time(at), Work::LedgerSynced)
+            (self.sync_time(at), WriterEvent::LedgerSynced)
         } else {
             let groups = self.node(at).groups.values_mut();
             let count: usize = groups.map(|hosted| hosted.disk.start_ledger_write()).sum();
             if count == 0 {
                 return;
             }
-            self.counts_as_unsynced(at, count);
-            (self.random.within(self.pace.write.clone()), Work::LedgerWritten)
+            self.add_unsynced(at, count);
+            (self.random.within(self.delays.write.clone()), WriterEvent::LedgerWritten)
         };
         self.node(at).ledger_writer.is_busy = true;
-        self.after_at(takes, at, What::Disk(work));
+        self.schedule_node(takes, at, NodeEvent::Disk(work));
     }
 
-    fn counts_as_unsynced(&mut self, at: usize, count: usize) {
+    fn add_unsynced(&mut self, at: usize, count: usize) {
         let now_us = self.now_us;
         let unsynced = &mut self.node(at).ledger_writer.unsynced;
         match unsynced {
             Some((_, before)) => *before = before.saturating_add(count),
             None => {
                 *unsynced = Some((now_us, count));
-                self.after_at(SYNC_WITHIN, at, What::Disk(Work::SyncDue));
+                self.schedule_node(SYNC_WITHIN, at, NodeEvent::Disk(WriterEvent::SyncDue));
             }
         }
     }
 
     /// Handles a completed write, a completed sync or the sync timer.
-    pub(crate) fn disk_worked(&mut self, at: usize, work: Work) {
+    pub(crate) fn ledger_writer_event(&mut self, at: usize, work: WriterEvent) {
         let (during, after) = match work {
-            Work::LedgerWritten => (Step::BlockWriting, Step::BlockWritten),
-            Work::LedgerSynced => (Step::LedgerSyncing, Step::LedgerSynced),
-            Work::SyncDue if self.faults.has_ledger_lag(self.home(at)) => {
-                return self.after_at(SYNC_WITHIN, at, What::Disk(Work::SyncDue));
+            WriterEvent::LedgerWritten => (Step::BlockWriting, Step::BlockWritten),
+            WriterEvent::LedgerSynced => (Step::LedgerSyncing, Step::LedgerSynced),
+            WriterEvent::SyncDue if self.faults.has_ledger_lag(self.home(at)) => {
+                return self.schedule_node(SYNC_WITHIN, at, NodeEvent::Disk(WriterEvent::SyncDue));
             }
-            Work::SyncDue => return self.write_ledgers(at),
+            WriterEvent::SyncDue => return self.write_ledgers(at),
         };
-        if self.passes(at, during) {
+        if self.crash_point(at, during) {
             return;
         }
         let mut done = Vec::new();
         for group in self.groups_of(at) {
             let disk = &mut self.hosted(at, group).disk;
             done.extend(match work {
-                Work::LedgerWritten => disk.finish_ledger_write().map(|seq| (group, Matter::Written(seq))),
-                Work::LedgerSynced | Work::SyncDue => {
-                    disk.finish_ledger_sync().map(|seq| (group, Matter::LedgerDurable(seq)))
+                WriterEvent::LedgerWritten => {
+                    disk.finish_ledger_write().map(|seq| (group, ReplicaEvent::Written(seq)))
+                }
+                WriterEvent::LedgerSynced | WriterEvent::SyncDue => {
+                    disk.finish_ledger_sync().map(|seq| (group, ReplicaEvent::LedgerDurable(seq)))
                 }
             });
         }
-        if self.passes(at, after) {
+        if self.crash_point(at, after) {
             return;
         }
         let writer = &mut self.node(at).ledger_writer;
         writer.is_busy = false;
-        writer.unsynced = writer.unsynced.filter(|_| work == Work::LedgerWritten);
-        done.into_iter().for_each(|(group, matter)| self.reports(at, group, matter));
+        writer.unsynced = writer.unsynced.filter(|_| work == WriterEvent::LedgerWritten);
+        done.into_iter().for_each(|(group, event)| self.schedule_report(at, group, event));
         self.write_ledgers(at);
     }
 
     /// Schedules a report to the replica, after all earlier reports.
-    fn reports(&mut self, at: usize, group: GroupId, matter: Matter) {
-        let (now_us, takes) = (self.now_us, self.random.within(self.pace.hearing.clone()));
+    fn schedule_report(&mut self, at: usize, group: GroupId, event: ReplicaEvent) {
+        let (now_us, takes) = (self.now_us, self.random.within(self.delays.notification.clone()));
         let writer = &mut self.node(at).ledger_writer;
-        writer.heard_us = writer.heard_us.max(now_us.saturating_add(takes));
-        let after = writer.heard_us.saturating_sub(now_us);
-        self.after_within(after, at, group, matter);
+        writer.last_report_us = writer.last_report_us.max(now_us.saturating_add(takes));
+        let after = writer.last_report_us.saturating_sub(now_us);
+        self.schedule_replica(after, at, group, event);
     }
 }

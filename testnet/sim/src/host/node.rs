@@ -5,7 +5,7 @@ use super::ledger_writer::LedgerWriter;
 use crate::checkers::{Order, WriteAhead};
 use crate::faults::crash_points::Crash;
 use crate::random::Random;
-use crate::world::What;
+use crate::world::NodeEvent;
 use std::collections::BTreeMap;
 use witan_replica::{Group, MessageVerifier, Stretch, Ticket, Timer};
 use witan_types::GroupId;
@@ -14,12 +14,12 @@ use witan_types::GroupId;
 #[derive(Debug)]
 pub(crate) struct Node {
     /// Incarnation number, incremented by each crash.
-    pub(crate) life: u64,
+    pub(crate) incarnation: u64,
     /// Baseline wall-clock error, in milliseconds.
     pub(crate) skew_ms: i64,
     pub(crate) process: Option<Process>,
     /// Events queued while the process is paused.
-    pub(crate) stash: Vec<What>,
+    pub(crate) paused_events: Vec<NodeEvent>,
     pub(crate) ledger_writer: LedgerWriter,
     pub(crate) stretch: Stretch,
     pub(crate) groups: BTreeMap<GroupId, Hosted>,
@@ -30,7 +30,7 @@ pub(crate) struct Node {
 pub(crate) struct Process {
     pub(crate) started_us: u64,
     /// The connection ID last reported to the groups, by peer.
-    pub(crate) told: BTreeMap<usize, u64>,
+    pub(crate) connections: BTreeMap<usize, u64>,
 }
 
 /// One group on one node: its state that survives crashes, and its replica while the node is running.
@@ -52,7 +52,7 @@ pub(crate) struct Replica {
     /// Outstanding requests: the peer's index, by request ID.
     pub(crate) requests: BTreeMap<u64, usize>,
     /// Incoming requests that await a reply: the requester's index and its request ID.
-    pub(crate) questions: BTreeMap<Ticket, (usize, u64)>,
+    pub(crate) pending_replies: BTreeMap<Ticket, (usize, u64)>,
 }
 
 impl Replica {
@@ -62,7 +62,7 @@ impl Replica {
             verifier,
             timers: BTreeMap::new(),
             requests: BTreeMap::new(),
-            questions: BTreeMap::new(),
+            pending_replies: BTreeMap::new(),
         }
     }
 }
@@ -71,8 +71,8 @@ impl Node {
     /// Kills the process and discards all state that does not survive on disk.
     pub(crate) fn crash(&mut self, planned: Option<Crash>, random: &mut Random) {
         self.process = None;
-        self.life += 1;
-        self.stash.clear();
+        self.incarnation += 1;
+        self.paused_events.clear();
         self.ledger_writer = LedgerWriter::default();
         self.stretch = Stretch::default();
         for hosted in self.groups.values_mut() {

@@ -1,6 +1,6 @@
 //! The network that a scenario runs on: genesis, keys and limits.
 
-use super::delays::Pace;
+use super::delays::Delays;
 use super::plan::Plan;
 use super::{GENESIS_MS, Scenario};
 use crate::checkers::MEMPOOL;
@@ -86,8 +86,8 @@ impl Scenario {
     }
 
     /// Returns the ranges of the random delays.
-    pub(crate) fn pace(&self) -> Pace {
-        if let Plan::Prospect(_) = self.plan { Pace::REAL } else { Pace::WILD }
+    pub(crate) fn delays(&self) -> Delays {
+        if let Plan::Prospect(_) = self.plan { Delays::REALISTIC } else { Delays::WIDE }
     }
 
     /// Returns the hardware model, which is empty except in predictions.
@@ -117,7 +117,7 @@ impl Scenario {
             operators: self.operators(),
             groups,
             balances: Vec::new(),
-            parameters: self.timetabled_parameters().unwrap_or_else(|| self.parameters()),
+            parameters: self.timetable_parameters().unwrap_or_else(|| self.parameters()),
         };
         let clients = self.groups().flat_map(|group| self.client_keys(&genesis, group));
         let balance = |key: SecretKey| GenesisBalance { account: Account(key.public()), balance: BALANCE };

@@ -7,7 +7,7 @@ pub(crate) mod plan;
 use crate::checkers::Promise;
 #[cfg(feature = "planted-faults")]
 use crate::engines::RuleFault;
-use crate::engines::{Speech, speech};
+use crate::engines::{EngineAdapter, adapter};
 use crate::random::Random;
 use plan::Plan;
 use serde::Serialize;
@@ -28,7 +28,7 @@ pub(crate) const GENESIS_MS: u64 = 1_700_000_000_000;
 pub(crate) const LIFETIME_MS: u64 = 14_000;
 /// Lifetime of a transaction that must commit after the heal, in milliseconds. Earlier transactions on the same keys
 /// finish or expire first. It can be closer to the genesis limit because injected clock skew has ended.
-pub(crate) const LASTING_MS: u64 = LIFETIME_MS + 4_500;
+pub(crate) const LONG_LIFETIME_MS: u64 = LIFETIME_MS + 4_500;
 /// One seed in this many uses real signatures.
 const REAL_SIGNATURES: u64 = 20;
 /// Seed mask that gives attacker selection its own random stream.
@@ -52,7 +52,7 @@ pub enum Disks {
 
 impl Disks {
     /// Whether durable writes survive a crash, apart from deliberate removal.
-    pub(crate) fn keep_their_word(self) -> bool {
+    pub(crate) fn are_durable(self) -> bool {
         matches!(self, Disks::Honest | Disks::LoseLedger)
     }
 
@@ -339,7 +339,7 @@ impl Scenario {
         }
         match self.engine_of(GROUP) {
             engine if engine.faults() == FaultModel::Crash => Err(CannotRun::Trusting(engine)),
-            _ if self.most_attackers() == 0 => Err(CannotRun::TooFew(self.nodes)),
+            _ if self.max_attackers() == 0 => Err(CannotRun::TooFew(self.nodes)),
             _ => Ok(()),
         }
     }
@@ -361,7 +361,7 @@ impl Scenario {
     }
 
     /// Returns a node's validator index within a group, if it is a member.
-    pub(crate) fn place_in(&self, group: GroupId, at: usize) -> Option<u16> {
+    pub(crate) fn validator_index(&self, group: GroupId, at: usize) -> Option<u16> {
         let at = u16::try_from(at).ok().filter(|_| at < self.nodes)?;
         match self.members.get(&group) {
             None => Some(at),
@@ -371,7 +371,7 @@ impl Scenario {
 
     /// Whether a node hosts a group, as a member or as a follower.
     pub(crate) fn is_hosted(&self, group: GroupId, at: usize) -> bool {
-        at >= self.nodes || self.place_in(group, at).is_some()
+        at >= self.nodes || self.validator_index(group, at).is_some()
     }
 
     pub(crate) fn engine_of(&self, group: GroupId) -> EngineKind {
@@ -385,8 +385,8 @@ impl Scenario {
     }
 
     /// Returns the type-erased support for a group's engine.
-    pub(crate) fn speech(&self, group: GroupId) -> &'static dyn Speech {
-        speech(self.engine_of(group))
+    pub(crate) fn adapter(&self, group: GroupId) -> &'static dyn EngineAdapter {
+        adapter(self.engine_of(group))
     }
 
     /// Returns the mutant that applies to a group's engine, if any.
@@ -395,7 +395,7 @@ impl Scenario {
         self.rule_fault.filter(|fault| fault.engine() == self.engine_of(group))
     }
 
-    fn most_attackers(&self) -> usize {
+    fn max_attackers(&self) -> usize {
         self.genesis().committee(GROUP).map_or(0, |committee| committee.max_faulty())
     }
 
@@ -425,16 +425,16 @@ impl Scenario {
         }
         let mut random = Random::of(self.seed ^ ATTACKERS);
         let mut attackers = BTreeMap::new();
-        let most = if self.attacks == Attacks::None { 0 } else { self.most_attackers() };
+        let most = if self.attacks == Attacks::None { 0 } else { self.max_attackers() };
         let place = usize::try_from(self.seed % Attack::ALL.len() as u64).unwrap_or(0);
         let mut first = Attack::ALL.get(place).copied();
         while attackers.len() < most {
-            let drawn = first.take().or_else(|| Attack::ALL.get(random.place(Attack::ALL.len())).copied());
+            let drawn = first.take().or_else(|| Attack::ALL.get(random.index(Attack::ALL.len())).copied());
             let played = match self.attacks {
                 Attacks::All(attack) => attack,
                 Attacks::None | Attacks::Drawn => drawn.unwrap_or(Attack::Mute),
             };
-            attackers.entry(random.place(self.nodes)).or_insert(played);
+            attackers.entry(random.index(self.nodes)).or_insert(played);
         }
         attackers
     }

@@ -1,14 +1,14 @@
 //! Fault plans, their schedules, and the measurement of progress while a group is stalled.
 
-use crate::faults::Fault;
+use crate::faults::SimFault;
 use crate::faults::crash_points::PipelineCrash;
 use crate::faults::timetable::Timetable;
 use crate::report::Beside;
-use crate::report::trace::Line;
+use crate::report::trace::TraceEvent;
 use crate::workload::flood::{self, Flood};
 use crate::workload::operators;
 use crate::workload::prediction::Prospect;
-use crate::world::{Happening, Matter, World};
+use crate::world::{ReplicaEvent, SimEvent, World};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use witan_ledger::{BlockCommit, TransactionOutcome};
@@ -87,40 +87,40 @@ impl World {
     /// Schedules the plan's initial events.
     pub(crate) fn begin_plan(&mut self) {
         if self.scenario.root {
-            self.after(operators::FIRST, Happening::OperatorWakes);
+            self.schedule(operators::FIRST, SimEvent::OperatorTick);
         }
         match &self.scenario.plan {
             Plan::Drawn => {
-                self.after(1_000_000, Happening::ClientWakes);
-                self.after(1_000_000, Happening::FaultBegins);
+                self.schedule(1_000_000, SimEvent::ClientTick);
+                self.schedule(1_000_000, SimEvent::InjectFault);
             }
             Plan::CrashAt { .. } => {
-                self.after(SUBMITTED_AT, Happening::Planned);
-                self.after(HEALS_AFTER_CRASH, Happening::Heals);
+                self.schedule(SUBMITTED_AT, SimEvent::PlanStep);
+                self.schedule(HEALS_AFTER_CRASH, SimEvent::Heal);
             }
             Plan::CrashInPipeline(_) => {
-                self.after(SUBMITTED_AT, Happening::Planned);
-                self.after(HEALS_AFTER_PIPELINE, Happening::Heals);
+                self.schedule(SUBMITTED_AT, SimEvent::PlanStep);
+                self.schedule(HEALS_AFTER_PIPELINE, SimEvent::Heal);
             }
             Plan::Stall(_) => {
-                self.after(1_000_000, Happening::ClientWakes);
-                self.after(STALLS_AT, Happening::Planned);
-                self.after(HEALS_AFTER_STALL, Happening::Heals);
+                self.schedule(1_000_000, SimEvent::ClientTick);
+                self.schedule(STALLS_AT, SimEvent::PlanStep);
+                self.schedule(HEALS_AFTER_STALL, SimEvent::Heal);
             }
             Plan::Timetable(timetable) => {
                 let timetable = Arc::clone(timetable);
                 self.begin_timetable(&timetable);
             }
-            Plan::Prospect(prospect) => self.begin_prospect(prospect.lasts),
+            Plan::Prospect(prospect) => self.begin_prediction(prospect.lasts),
             Plan::Flood(_) => {
-                self.after(flood::PREPARES_AT, Happening::Planned);
-                self.after(flood::HEALS_AT, Happening::Heals);
+                self.schedule(flood::PREPARES_AT, SimEvent::PlanStep);
+                self.schedule(flood::HEALS_AT, SimEvent::Heal);
             }
         }
     }
 
     /// Runs the plan's action that is due.
-    pub(crate) fn planned(&mut self) {
+    pub(crate) fn plan_step(&mut self) {
         match self.scenario.plan {
             Plan::Drawn | Plan::Timetable(_) => {}
             Plan::Prospect(_) => self.begin_to_measure(),
@@ -128,9 +128,8 @@ impl World {
             Plan::CrashAt { .. } => self.submit_everywhere(),
             Plan::CrashInPipeline(_) => self.fill_pipeline(),
             Plan::Stall(group) => {
-                self.trace.event(self.now_us, 0, Line::Fault(format!("group {group} stalls")));
-                let number = self.faults.begin(Fault::Stall(group));
-                self.after(STALLS_FOR, Happening::FaultEnds(number));
+                self.trace.event(self.now_us, 0, TraceEvent::Fault(format!("group {group} stalls")));
+                self.inject(SimFault::Stall(group), STALLS_FOR);
             }
         }
     }
@@ -142,22 +141,21 @@ impl World {
         self.record(&transaction);
         let (group, transaction) = (self.group_of(&transaction), IdentifiedTransaction::from(transaction));
         for at in self.hosts_of(group) {
-            self.after_within(500, at, group, Matter::Submit(transaction.clone()));
+            self.schedule_replica(500, at, group, ReplicaEvent::Submit(transaction.clone()));
         }
     }
 
     /// Counts a cross-group message that is about to reach a node, and triggers the planned crash if it is due.
-    pub(crate) fn crosses(&mut self) {
+    pub(crate) fn count_crossing(&mut self) {
         self.crossings += u64::from(self.healed_us.is_none());
         if let Plan::CrashAt { node, message } = self.scenario.plan
             && self.crossings == message
             && self.healed_us.is_none()
             && self.crashes == 0
         {
-            self.trace.event(self.now_us, node, Line::Fault("the planned crash".into()));
-            let number = self.faults.begin(Fault::Crash { node });
-            self.after(DOWN, Happening::FaultEnds(number));
-            self.follow_faults();
+            self.trace.event(self.now_us, node, TraceEvent::Fault("the planned crash".into()));
+            self.inject(SimFault::crash(node), DOWN);
+            self.apply_faults();
         }
     }
 }

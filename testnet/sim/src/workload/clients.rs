@@ -1,7 +1,7 @@
 //! The client workload: seeded random transactions, some of them cross-shard if there are several shards.
 
 use crate::random::Random;
-use crate::scenario::{LASTING_MS, LIFETIME_MS, Scenario};
+use crate::scenario::{LIFETIME_MS, LONG_LIFETIME_MS, Scenario};
 use std::collections::BTreeMap;
 use witan_ledger::{first_owner, slot_of};
 use witan_types::{
@@ -9,14 +9,14 @@ use witan_types::{
 };
 
 /// Default percentage of cross-shard transactions, if there are several shards.
-const ACROSS: u64 = 35;
+const CROSS_SHARD_PERCENT: u64 = 35;
 /// Size of a load transaction, and (`PUT_BYTES`) the size of a put with an empty key and value.
 const LOAD_BYTES: usize = 256;
 const PUT_BYTES: usize = 161;
 
 /// The workload's accounts and keys that one shard owns.
 #[derive(Debug)]
-struct Holdings {
+struct ShardKeys {
     signers: Vec<SecretKey>,
     keys: Vec<Key>,
     counters: Vec<Key>,
@@ -24,15 +24,15 @@ struct Holdings {
 }
 
 /// The body of a transaction: checks and ops.
-type Wish = (Vec<Check>, Vec<Op>);
+type Body = (Vec<Check>, Vec<Op>);
 
-impl Holdings {
-    fn new(scenario: &Scenario, genesis: &Genesis, group: GroupId) -> Holdings {
+impl ShardKeys {
+    fn new(scenario: &Scenario, genesis: &Genesis, group: GroupId) -> ShardKeys {
         let named = |name: &str, count: usize| {
             let keys = (0..).map(|number| Key(format!("{name}-{number}").into_bytes()));
             keys.filter(|key| first_owner(genesis, slot_of(key)) == group).take(count).collect()
         };
-        Holdings {
+        ShardKeys {
             signers: scenario.client_keys(genesis, group),
             keys: named("key", 20),
             counters: named("counter", 4),
@@ -40,7 +40,7 @@ impl Holdings {
         }
     }
 
-    fn wish(&self, random: &mut Random) -> Option<Wish> {
+    fn body(&self, random: &mut Random) -> Option<Body> {
         let key = drawn(&self.keys, random)?;
         let counter = drawn(&self.counters, random)?;
         let list = drawn(&self.lists, random)?;
@@ -70,14 +70,14 @@ impl Holdings {
 }
 
 fn drawn<T: Clone>(list: &[T], random: &mut Random) -> Option<T> {
-    list.get(random.place(list.len())).cloned()
+    list.get(random.index(list.len())).cloned()
 }
 
 /// The transaction generator for all clients.
 #[derive(Debug)]
 pub(crate) struct Clients {
     chain: ChainId,
-    holdings: BTreeMap<GroupId, Holdings>,
+    shards: BTreeMap<GroupId, ShardKeys>,
     /// Percentage of cross-shard transactions.
     across: u64,
     salt: u64,
@@ -85,36 +85,36 @@ pub(crate) struct Clients {
 
 impl Clients {
     pub(crate) fn new(scenario: &Scenario, genesis: &Genesis) -> Clients {
-        let holdings = scenario.groups().map(|group| (group, Holdings::new(scenario, genesis, group)));
-        let across = scenario.across_percent().unwrap_or(ACROSS);
-        Clients { chain: genesis.chain(), holdings: holdings.collect(), across, salt: 0 }
+        let shards = scenario.groups().map(|group| (group, ShardKeys::new(scenario, genesis, group)));
+        let across = scenario.cross_shard_percent().unwrap_or(CROSS_SHARD_PERCENT);
+        Clients { chain: genesis.chain(), shards: shards.collect(), across, salt: 0 }
     }
 
     /// Generates a random transaction at wall-clock time `wall_ms`. Some expire quickly, and some will fail.
     pub(crate) fn next(&mut self, random: &mut Random, wall_ms: u64) -> Option<SignedTransaction> {
         let group = self.draw(random)?;
         let lives = if random.chance(10) { random.within(1..=500) } else { LIFETIME_MS };
-        let across = self.holdings.len() > 1 && random.chance(self.across);
-        let wish =
-            if across { self.wish_across(random, group) } else { self.holdings.get(&group)?.wish(random) };
-        self.sign(random, wall_ms.saturating_add(lives), group, wish?)
+        let across = self.shards.len() > 1 && random.chance(self.across);
+        let body =
+            if across { self.cross_shard_body(random, group) } else { self.shards.get(&group)?.body(random) };
+        self.sign(random, wall_ms.saturating_add(lives), group, body?)
     }
 
     /// Generates a transaction for `group` that lives long enough for a healthy network to commit it. With `reads_all`
     /// and several shards, it reads every list.
-    pub(crate) fn lasting(
+    pub(crate) fn long_lived(
         &mut self,
         random: &mut Random,
         wall_ms: u64,
         group: GroupId,
         reads_all: bool,
     ) -> Option<SignedTransaction> {
-        let wish = if self.holdings.len() > 1 && reads_all {
+        let body = if self.shards.len() > 1 && reads_all {
             self.append_and_read_all(random, group)
         } else {
-            self.holdings.get(&group)?.wish(random)
+            self.shards.get(&group)?.body(random)
         };
-        self.sign(random, wall_ms.saturating_add(LASTING_MS), group, wish?)
+        self.sign(random, wall_ms.saturating_add(LONG_LIFETIME_MS), group, body?)
     }
 
     /// Generates a load transaction: one put, 256 bytes in total.
@@ -124,15 +124,15 @@ impl Clients {
         wall_ms: u64,
         group: GroupId,
     ) -> Option<SignedTransaction> {
-        let key = drawn(&self.holdings.get(&group)?.keys, random)?;
+        let key = drawn(&self.shards.get(&group)?.keys, random)?;
         let value = vec![0; (LOAD_BYTES - PUT_BYTES).saturating_sub(key.0.len())];
-        let wish = (vec![], vec![Op::Put { key, value }]);
-        self.sign(random, wall_ms.saturating_add(LASTING_MS), group, wish)
+        let body = (vec![], vec![Op::Put { key, value }]);
+        self.sign(random, wall_ms.saturating_add(LONG_LIFETIME_MS), group, body)
     }
 
     /// Generates a cross-shard transaction body that starts from `group`.
-    fn wish_across(&self, random: &mut Random, group: GroupId) -> Option<Wish> {
-        let (here, there) = (self.holdings.get(&group)?, self.other(random, group)?);
+    fn cross_shard_body(&self, random: &mut Random, group: GroupId) -> Option<Body> {
+        let (here, there) = (self.shards.get(&group)?, self.other(random, group)?);
         Some(match random.below(20) {
             0..=8 => (vec![], self.on_lists(random, group)?),
             9..=13 => (vec![], vec![there.transfer(random)]),
@@ -152,36 +152,36 @@ impl Clients {
         })
     }
 
-    fn other(&self, random: &mut Random, group: GroupId) -> Option<&Holdings> {
-        let others: Vec<&Holdings> =
-            self.holdings.iter().filter(|(id, _)| **id != group).map(|(_, holdings)| holdings).collect();
-        others.get(random.place(others.len())).copied()
+    fn other(&self, random: &mut Random, group: GroupId) -> Option<&ShardKeys> {
+        let others: Vec<&ShardKeys> =
+            self.shards.iter().filter(|(id, _)| **id != group).map(|(_, shards)| shards).collect();
+        others.get(random.index(others.len())).copied()
     }
 
     /// Generates appends and reads on lists of random shards, the first in `group`.
     fn on_lists(&self, random: &mut Random, group: GroupId) -> Option<Vec<Op>> {
         let mut ops = Vec::new();
-        let mut holdings = self.holdings.get(&group)?;
+        let mut shards = self.shards.get(&group)?;
         for _ in 0..random.within(2..=3) {
-            let key = drawn(&holdings.lists, random)?;
+            let key = drawn(&shards.lists, random)?;
             let item = random.number().to_le_bytes().to_vec();
             ops.push(if random.chance(50) { Op::Append { key, item } } else { Op::Get { key } });
-            holdings = self.holdings.values().nth(random.place(self.holdings.len()))?;
+            shards = self.shards.values().nth(random.index(self.shards.len()))?;
         }
         Some(ops)
     }
 
     /// Generates an append to a list of `group`, followed by a read of every list.
-    fn append_and_read_all(&self, random: &mut Random, group: GroupId) -> Option<Wish> {
-        let key = drawn(&self.holdings.get(&group)?.lists, random)?;
+    fn append_and_read_all(&self, random: &mut Random, group: GroupId) -> Option<Body> {
+        let key = drawn(&self.shards.get(&group)?.lists, random)?;
         let append = Op::Append { key, item: random.number().to_le_bytes().to_vec() };
-        let lists = self.holdings.values().flat_map(|holdings| holdings.lists.iter().cloned());
+        let lists = self.shards.values().flat_map(|shards| shards.lists.iter().cloned());
         Some((vec![], std::iter::once(append).chain(lists.map(|key| Op::Get { key })).collect()))
     }
 
     /// Returns the keys of all client balances.
     fn balances(&self) -> impl Iterator<Item = Key> {
-        let signers = self.holdings.values().flat_map(|holdings| &holdings.signers);
+        let signers = self.shards.values().flat_map(|shards| &shards.signers);
         signers.map(|key| Key::balance_of(&Account(key.public())))
     }
 
@@ -194,14 +194,13 @@ impl Clients {
 
     /// Generates a transaction that appends to one list in every shard.
     pub(crate) fn spanning(&mut self, wall_ms: u64) -> Option<SignedTransaction> {
-        let first = self.holdings.values().next()?;
+        let first = self.shards.values().next()?;
         let signer = first.signers.first()?.clone();
         self.salt += 1;
         let item = self.salt.to_le_bytes().to_vec();
-        let append = |holdings: &Holdings| {
-            Some(Op::Append { key: holdings.lists.first()?.clone(), item: item.clone() })
-        };
-        let ops: Option<Vec<Op>> = self.holdings.values().map(append).collect();
+        let append =
+            |shards: &ShardKeys| Some(Op::Append { key: shards.lists.first()?.clone(), item: item.clone() });
+        let ops: Option<Vec<Op>> = self.shards.values().map(append).collect();
         let transaction = Transaction {
             chain: self.chain,
             signer: Account(signer.public()),
@@ -215,9 +214,9 @@ impl Clients {
 
     /// Picks a random shard. With a single shard, it consumes no randomness.
     fn draw(&self, random: &mut Random) -> Option<GroupId> {
-        let several = self.holdings.len() > 1;
-        let place = if several { random.place(self.holdings.len()) } else { 0 };
-        self.holdings.keys().nth(place).copied()
+        let several = self.shards.len() > 1;
+        let place = if several { random.index(self.shards.len()) } else { 0 };
+        self.shards.keys().nth(place).copied()
     }
 
     fn sign(
@@ -225,10 +224,10 @@ impl Clients {
         random: &mut Random,
         expires_at_ms: u64,
         group: GroupId,
-        (checks, ops): Wish,
+        (checks, ops): Body,
     ) -> Option<SignedTransaction> {
-        let holdings = self.holdings.get(&group)?;
-        let signer = drawn(&holdings.signers, random)?;
+        let shards = self.shards.get(&group)?;
+        let signer = drawn(&shards.signers, random)?;
         self.salt += 1;
         let transaction = Transaction {
             chain: self.chain,

@@ -2,7 +2,7 @@
 //! to the same node.
 
 use crate::scenario::GROUP;
-use crate::world::{Happening, Matter, World};
+use crate::world::{ReplicaEvent, SimEvent, World};
 use witan_ledger::Limits;
 use witan_types::{Account, IdentifiedTransaction, Key, Op, SecretKey, Transaction, sha256};
 
@@ -76,35 +76,36 @@ impl World {
     pub(crate) fn flood_step(&mut self, flood: Flood) {
         let at = usize::try_from(self.scenario.seed).unwrap_or(0) % self.scenario.nodes.max(1);
         if self.now_us < FLOODS_AT {
-            let values = (0..VALUES).map(|number| self.of_flood(0, vec![large_put(number)])).collect();
-            self.after_within(0, at, GROUP, Matter::Load(values));
-            self.after(FLOODS_AT - self.now_us, Happening::Planned);
+            let values =
+                (0..VALUES).map(|number| self.flood_transaction(0, vec![large_put(number)])).collect();
+            self.schedule_replica(0, at, GROUP, ReplicaEvent::Load(values));
+            self.schedule(FLOODS_AT - self.now_us, SimEvent::PlanStep);
         } else if self.now_us == FLOODS_AT {
             let signer = |number| if flood.new_signers { number } else { 0 };
             let numbers = 0..flood.transactions();
             let all: Vec<_> =
-                numbers.map(|number| self.of_flood(signer(number), flood.ops(number))).collect();
-            self.chain(GROUP).fairness.flooded(all.len());
+                numbers.map(|number| self.flood_transaction(signer(number), flood.ops(number))).collect();
+            self.checkers(GROUP).fairness.flooded(all.len());
             for request in all.chunks(REQUEST) {
-                self.after_within(0, at, GROUP, Matter::Load(request.to_vec()));
+                self.schedule_replica(0, at, GROUP, ReplicaEvent::Load(request.to_vec()));
             }
-            (1..=PUTS).for_each(|put| self.after(put * PUT_EVERY, Happening::Planned));
+            (1..=PUTS).for_each(|put| self.schedule(put * PUT_EVERY, SimEvent::PlanStep));
         } else {
             let (now_us, wall_ms) = (self.now_us, self.wall_ms());
             let Some(put) = self.clients.put(&mut self.random, wall_ms, GROUP) else { return };
-            self.chain(GROUP).fairness.submitted(put.id(), now_us);
-            self.after_within(0, at, GROUP, Matter::Submit(put.into()));
+            self.checkers(GROUP).fairness.submitted(put.id(), now_us);
+            self.schedule_replica(0, at, GROUP, ReplicaEvent::Submit(put.into()));
         }
     }
 
     /// Builds a flood transaction. Its signer has no funds.
-    fn of_flood(&mut self, signer: usize, ops: Vec<Op>) -> IdentifiedTransaction {
+    fn flood_transaction(&mut self, signer: usize, ops: Vec<Op>) -> IdentifiedTransaction {
         let seed = sha256(&[b"witan simulation flood", &(signer as u64).to_le_bytes()]);
         let key = SecretKey::from_seed(seed.0).under(self.scenario.scheme);
         let transaction = Transaction {
             chain: self.genesis.chain(),
             signer: Account(key.public()),
-            salt: self.number(),
+            salt: self.next_id(),
             expires_at_ms: self.wall_ms().saturating_add(LIFETIME_MS),
             checks: Vec::new(),
             ops,

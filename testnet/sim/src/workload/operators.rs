@@ -2,9 +2,9 @@
 //!
 //! They approve parameter changes during the fault phase. After the heal, every group must adopt the latest parameters.
 
-use crate::checkers::{Broken, Promise};
+use crate::checkers::{Failure, Promise};
 use crate::scenario::{LIFETIME_MS, Scenario};
-use crate::world::{Happening, Matter, World};
+use crate::world::{ReplicaEvent, SimEvent, World};
 use witan_ledger::Store;
 use witan_ledger::configuration::{Configuration, reading};
 use witan_types::genesis::Parameters;
@@ -18,7 +18,7 @@ const PAUSE: std::ops::RangeInclusive<u64> = 50_000..=600_000;
 
 /// The operators that may change the configuration.
 #[derive(Debug)]
-pub(crate) struct Approving {
+pub(crate) struct SimOperators {
     keys: Vec<SecretKey>,
     genesis: Genesis,
     salt: u64,
@@ -26,9 +26,9 @@ pub(crate) struct Approving {
     target: Option<u64>,
 }
 
-impl Approving {
-    pub(crate) fn new(scenario: &Scenario, genesis: &Genesis) -> Approving {
-        Approving { keys: scenario.operator_keys(), genesis: genesis.clone(), salt: 0, target: None }
+impl SimOperators {
+    pub(crate) fn new(scenario: &Scenario, genesis: &Genesis) -> SimOperators {
+        SimOperators { keys: scenario.operator_keys(), genesis: genesis.clone(), salt: 0, target: None }
     }
 
     /// Returns one of two competing changes for a version.
@@ -71,26 +71,26 @@ impl World {
     }
 
     /// Requires one more change after the heal.
-    pub(crate) fn expect_a_change(&mut self) {
+    pub(crate) fn require_change(&mut self) {
         let version = self.newest_configuration().map(|configuration| configuration.version);
         self.operators.target = version.map(|version| version.saturating_add(1));
     }
 
     /// Submits approvals. Before the heal, one random operator approves one of two competing changes. After it, all
     /// operators approve the same change until it commits.
-    pub(crate) fn operator_wakes(&mut self) {
+    pub(crate) fn operator_tick(&mut self) {
         let newest = self.newest_configuration().map(|configuration| configuration.version);
         if newest.is_some() && self.operators.target.is_some_and(|target| newest >= Some(target)) {
             return;
         }
         let pause = self.random.within(PAUSE);
-        self.after(pause, Happening::OperatorWakes);
+        self.schedule(pause, SimEvent::OperatorTick);
         let Some(version) = newest else { return };
         let count = self.operators.keys.len();
         let (choice, places) = match self.operators.target {
             Some(_) => (0, 0..count),
             None => {
-                let place = self.random.place(count);
+                let place = self.random.index(count);
                 (self.random.below(2), place..place.saturating_add(1))
             }
         };
@@ -98,16 +98,16 @@ impl World {
         let wall_ms = self.wall_ms();
         for place in places {
             let Some(approval) = self.operators.approval(place, change.clone(), wall_ms) else { continue };
-            let at = self.random.place(self.nodes.len());
-            self.after_within(500, at, GroupId::ROOT, Matter::Submit(approval.into()));
+            let at = self.random.index(self.nodes.len());
+            self.schedule_replica(500, at, GroupId::ROOT, ReplicaEvent::Submit(approval.into()));
         }
     }
 
     /// Checks that the change required after the heal has committed, and that every group on every honest disk has the
     /// latest parameters.
-    pub(crate) fn configured(&self) -> Result<(), Broken> {
+    pub(crate) fn check_configuration(&self) -> Result<(), Failure> {
         let Some(target) = self.operators.target else { return Ok(()) };
-        let broken = |what: String| Err(Broken { promise: Promise::Configuration, what });
+        let broken = |what: String| Err(Failure { promise: Promise::Configuration, what });
         let newest = match self.newest_configuration() {
             Some(newest) if newest.version >= target => newest,
             _ => return broken(format!("version {target} has not happened long after the heal")),

@@ -1,11 +1,11 @@
 //! Performance prediction: a fault-free run under client load on modelled hardware. The result is only as accurate as
 //! the CPU costs that it is given.
 
-use crate::faults::scripted::micros;
-use crate::host::hardware::{Hardware, Used};
+use crate::faults::active::micros;
+use crate::host::hardware::{Hardware, Usage};
 use crate::scenario::Scenario;
 use crate::scenario::plan::Plan;
-use crate::world::{Happening, LOOK_EVERY, Matter, World};
+use crate::world::{CHECK_INTERVAL_US, ReplicaEvent, SimEvent, World};
 use hdrhistogram::Histogram;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -19,12 +19,12 @@ use witan_types::{GroupId, Height, IdentifiedTransaction, Scheme, TxId};
 const BEGINS: u64 = 1_000_000;
 /// Warm-up time before measurement starts, in microseconds.
 const WARM_UP: u64 = 2_000_000;
-/// Maximum transactions per submission, and (`TIMES_A_SECOND`) submissions per second at lower rates. Both match `witan
+/// Maximum transactions per submission, and (`SUBMISSIONS_PER_SECOND`) submissions per second at lower rates. Both match `witan
 /// bench`.
-const MOST_AT_ONCE: u64 = 100;
-const TIMES_A_SECOND: u64 = 20;
+const MAX_SUBMISSION: u64 = 100;
+const SUBMISSIONS_PER_SECOND: u64 = 20;
 /// Upper bound of the latency histogram, in microseconds.
-const LONGEST_US: u64 = 600_000_000;
+const MAX_LATENCY_US: u64 = 600_000_000;
 
 /// The configuration of a performance prediction.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -104,7 +104,7 @@ pub struct Prediction {
 
 /// Load generator state and measurements.
 #[derive(Debug, Default)]
-pub(crate) struct Tally {
+pub(crate) struct LoadMeter {
     /// The submission ID of each transaction that its receiving node has not yet reported committed.
     open: BTreeMap<TxId, u64>,
     submissions: BTreeMap<u64, Submission>,
@@ -121,11 +121,11 @@ struct Submission {
     /// The node that received it.
     at: usize,
     group: GroupId,
-    handed_in_us: u64,
+    submitted_us: u64,
     left: usize,
 }
 
-impl Tally {
+impl LoadMeter {
     /// Records a node's commit notification. Returns the group of each submission that it completes.
     fn committed(&mut self, at: usize, now_us: u64, commit: &BlockCommit) -> Vec<GroupId> {
         let mut ended = Vec::new();
@@ -136,7 +136,7 @@ impl Tally {
             };
             self.open.remove(&receipt.id);
             if let Some(latencies) = &mut self.latencies_us {
-                latencies.saturating_record(now_us.saturating_sub(submission.handed_in_us));
+                latencies.saturating_record(now_us.saturating_sub(submission.submitted_us));
                 self.committed += 1;
             }
             submission.left -= 1;
@@ -165,10 +165,10 @@ impl World {
         if let Plan::Prospect(prospect) = &self.scenario.plan { Some(prospect) } else { None }
     }
 
-    pub(crate) fn begin_prospect(&mut self, lasts: Duration) {
-        self.after(BEGINS, Happening::ClientWakes);
-        self.after(BEGINS + WARM_UP, Happening::Planned);
-        self.after(BEGINS + WARM_UP + micros(lasts), Happening::Heals);
+    pub(crate) fn begin_prediction(&mut self, lasts: Duration) {
+        self.schedule(BEGINS, SimEvent::ClientTick);
+        self.schedule(BEGINS + WARM_UP, SimEvent::PlanStep);
+        self.schedule(BEGINS + WARM_UP + micros(lasts), SimEvent::Heal);
     }
 
     /// Starts the closed loop, or makes the next open-loop submission.
@@ -177,49 +177,50 @@ impl World {
         match offered {
             Offered::UnderWay(count) => {
                 for group in groups.iter().flat_map(|group| std::iter::repeat_n(*group, count)) {
-                    self.hand_in(group, MOST_AT_ONCE);
+                    self.submit_load(group, MAX_SUBMISSION);
                 }
             }
             Offered::Rate(rate) => {
-                let at_once = (rate / TIMES_A_SECOND).clamp(1, MOST_AT_ONCE);
-                self.after(at_once * 1_000_000 / rate.max(1), Happening::ClientWakes);
-                if let Some(group) = groups.get(self.tally.count % groups.len().max(1)) {
-                    self.hand_in(*group, at_once);
+                let at_once = (rate / SUBMISSIONS_PER_SECOND).clamp(1, MAX_SUBMISSION);
+                self.schedule(at_once * 1_000_000 / rate.max(1), SimEvent::ClientTick);
+                if let Some(group) = groups.get(self.meter.count % groups.len().max(1)) {
+                    self.submit_load(*group, at_once);
                 }
             }
         }
     }
 
     /// Submits `count` transactions to the group's next member.
-    fn hand_in(&mut self, group: GroupId, count: u64) {
+    fn submit_load(&mut self, group: GroupId, count: u64) {
         let (hosts, groups) = (self.hosts_of(group), self.scenario.groups().count().max(1));
-        let turn = self.tally.count / groups;
-        self.tally.count += 1;
+        let turn = self.meter.count / groups;
+        self.meter.count += 1;
         let Some(at) = hosts.get(turn % hosts.len().max(1)).copied() else { return };
-        let (wall_ms, number, handed_in_us) = (self.wall_ms(), self.number(), self.now_us);
+        let (wall_ms, number, submitted_us) = (self.wall_ms(), self.next_id(), self.now_us);
         let put = |_| self.clients.put(&mut self.random, wall_ms, group);
         let list: Vec<IdentifiedTransaction> = (0..count).filter_map(put).map(Into::into).collect();
-        self.tally.open.extend(list.iter().map(|known| (known.id(), number)));
-        self.tally.submissions.insert(number, Submission { at, group, handed_in_us, left: list.len() });
-        self.after_within(0, at, group, Matter::Load(list));
+        self.meter.open.extend(list.iter().map(|known| (known.id(), number)));
+        self.meter.submissions.insert(number, Submission { at, group, submitted_us, left: list.len() });
+        self.schedule_replica(0, at, group, ReplicaEvent::Load(list));
     }
 
     /// Records a commit notification and, in a closed loop, replaces each completed submission.
-    pub(crate) fn go_on(&mut self, at: usize, commit: &BlockCommit) {
+    pub(crate) fn meter_commit(&mut self, at: usize, commit: &BlockCommit) {
         let Some(offered) = self.prospect().map(|prospect| prospect.offered) else { return };
-        let ended = self.tally.committed(at, self.now_us, commit);
+        let ended = self.meter.committed(at, self.now_us, commit);
         if matches!(offered, Offered::UnderWay(_)) && self.healed_us.is_none() {
-            ended.into_iter().for_each(|group| self.hand_in(group, MOST_AT_ONCE));
+            ended.into_iter().for_each(|group| self.submit_load(group, MAX_SUBMISSION));
         }
     }
 
     /// Updates each node's batching delay factor from its CPU load, as the real node does.
-    pub(crate) fn follow_shortage(&mut self) {
+    pub(crate) fn update_batch_delay(&mut self) {
         if self.prospect().is_none() {
             return;
         }
         for at in 0..self.nodes.len() {
-            let (now, shortage) = (self.clocks(at).tick, self.machines.shortage(self.now_us, at, LOOK_EVERY));
+            let (now, shortage) =
+                (self.clocks(at).tick, self.machines.shortage(self.now_us, at, CHECK_INTERVAL_US));
             let stretch = &mut self.node(at).stretch;
             if let Some(waited) = shortage {
                 stretch.saw_shortage(now, waited);
@@ -231,38 +232,38 @@ impl World {
     }
 
     fn blocks(&self) -> Height {
-        self.chains.values().map(|chain| chain.agreement.newest()).sum()
+        self.checkers.values().map(|chain| chain.agreement.newest()).sum()
     }
 
     /// Ends the warm-up and starts measuring.
     pub(crate) fn begin_to_measure(&mut self) {
-        self.tally.since = Some((self.now_us, self.blocks()));
-        self.tally.latencies_us = Histogram::new_with_bounds(1, LONGEST_US, 3).ok();
+        self.meter.since = Some((self.now_us, self.blocks()));
+        self.meter.latencies_us = Histogram::new_with_bounds(1, MAX_LATENCY_US, 3).ok();
         self.machines.used();
     }
 
     /// Ends the measurement and computes the prediction.
-    pub(crate) fn foretell(&mut self) -> Option<Prediction> {
+    pub(crate) fn finish_prediction(&mut self) -> Option<Prediction> {
         let cores = self.prospect()?.hardware.cores.max(1);
-        let (since_us, blocks) = self.tally.since?;
+        let (since_us, blocks) = self.meter.since?;
         let us = self.now_us.saturating_sub(since_us).max(1);
-        let latencies = self.tally.latencies_us.take()?;
+        let latencies = self.meter.latencies_us.take()?;
         let millis =
             |quantile| Duration::from_micros(latencies.value_at_quantile(quantile)).as_secs_f64() * 1e3;
-        let a_second = |count: u64| count.saturating_mul(1_000_000) / us;
+        let per_second = |count: u64| count.saturating_mul(1_000_000) / us;
         let used = self.machines.used();
-        let most = |of: fn(&Used) -> u64| used.iter().map(of).max().unwrap_or(0);
-        let sum = |of: fn(&Used) -> u64| used.iter().map(of).sum::<u64>();
-        let (sent, processor) = (sum(|used| used.sent), sum(|used| used.processor_ns));
+        let most = |of: fn(&Usage) -> u64| used.iter().map(of).max().unwrap_or(0);
+        let sum = |of: fn(&Usage) -> u64| used.iter().map(of).sum::<u64>();
+        let (sent, processor) = (sum(|used| used.sent), sum(|used| used.cpu_ns));
         Some(Prediction {
-            tx_per_s: a_second(self.tally.committed),
+            tx_per_s: per_second(self.meter.committed),
             p50_ms: millis(0.5),
             p99_ms: millis(0.99),
-            blocks_per_s: a_second(self.blocks().saturating_sub(blocks)),
-            processor_percent: (most(|used| used.processor_ns) / (10 * us * cores)).min(100),
-            processor_us_per_tx: processor / 1_000 / self.tally.committed.max(1),
-            sent_kb_per_s: a_second(sent) / 1_000 / (used.len() as u64).max(1),
-            most_sent_kb_per_s: a_second(most(|used| used.sent)) / 1_000,
+            blocks_per_s: per_second(self.blocks().saturating_sub(blocks)),
+            processor_percent: (most(|used| used.cpu_ns) / (10 * us * cores)).min(100),
+            processor_us_per_tx: processor / 1_000 / self.meter.committed.max(1),
+            sent_kb_per_s: per_second(sent) / 1_000 / (used.len() as u64).max(1),
+            most_sent_kb_per_s: per_second(most(|used| used.sent)) / 1_000,
         })
     }
 }

@@ -4,13 +4,14 @@ mod delivery;
 mod phases;
 mod sampling;
 
-use crate::checkers::chain::Chain;
+use crate::checkers::group::GroupCheckers;
 use crate::checkers::recorder::Recorder;
-use crate::checkers::{Broken, Conservation, Innocence, Locking, Order, Verdict, WriteAhead};
+use crate::checkers::{Accountability, CheckResult, Conservation, Failure, Locking, Order, WriteAhead};
+use crate::faults::CLOCK_ERROR_MS;
+use crate::faults::active::Faults;
 use crate::faults::byzantine::Attackers;
-use crate::faults::crash_points::Pipeline;
-use crate::faults::timetable::{Course, Moment};
-use crate::faults::{CLOCK_ERROR_MS, Faults};
+use crate::faults::crash_points::CrashPoints;
+use crate::faults::timetable::{Course, TimetableEvent};
 use crate::host::disk::Disk;
 use crate::host::hardware::Machines;
 use crate::host::ledger_writer::LedgerWriter;
@@ -18,12 +19,12 @@ use crate::host::node::{Hosted, Node};
 use crate::random::Random;
 use crate::report::Violation;
 use crate::report::trace::Trace;
-use crate::scenario::delays::Pace;
+use crate::scenario::delays::Delays;
 use crate::scenario::plan::{Plan, StallWatch};
 use crate::scenario::{GENESIS_MS, Scenario};
 use crate::workload::clients::Clients;
-use crate::workload::operators::Approving;
-use crate::workload::prediction::{Prediction, Tally};
+use crate::workload::operators::SimOperators;
+use crate::workload::prediction::{LoadMeter, Prediction};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,13 +34,13 @@ use witan_replica::{Now, Stretch, Timer, WriteSeq};
 use witan_types::{Envelope, Genesis, GroupId, Height, IdentifiedTransaction, NodeId};
 
 /// Interval of the periodic checks, in microseconds.
-pub(crate) const LOOK_EVERY: u64 = 40_000;
+pub(crate) const CHECK_INTERVAL_US: u64 = 40_000;
 /// Uptime of an amnesia attacker between restarts, in microseconds.
-pub(crate) const FORGETS_AFTER: std::ops::RangeInclusive<u64> = 300_000..=3_000_000;
+pub(crate) const AMNESIA_UPTIME_US: std::ops::RangeInclusive<u64> = 300_000..=3_000_000;
 
 /// A message's delivery mode. Requests and responses carry the request ID.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum How {
+pub(crate) enum Delivery {
     OneWay,
     Gossip,
     Request(u64),
@@ -49,26 +50,26 @@ pub(crate) enum How {
 /// A network message for a replica of `group`. The sender is a replica of the same group or, for an envelope, of
 /// another.
 #[derive(Clone, Debug)]
-pub(crate) struct Parcel {
+pub(crate) struct Packet {
     pub(crate) from: usize,
     pub(crate) group: GroupId,
-    pub(crate) how: How,
+    pub(crate) delivery: Delivery,
     pub(crate) bytes: Arc<[u8]>,
 }
 
 /// An event for one node.
 #[derive(Clone, Debug)]
-pub(crate) enum What {
-    Message(Parcel),
+pub(crate) enum NodeEvent {
+    Message(Packet),
     PeerChanged(usize),
-    Disk(Work),
+    Disk(WriterEvent),
     /// An event for one of the node's groups.
-    Within(GroupId, Matter),
+    Replica(GroupId, ReplicaEvent),
 }
 
 /// A ledger writer event: a completed operation or the sync timer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Work {
+pub(crate) enum WriterEvent {
     LedgerWritten,
     LedgerSynced,
     SyncDue,
@@ -76,7 +77,7 @@ pub(crate) enum Work {
 
 /// An event for one replica, from its own node or from a client.
 #[derive(Clone, Debug)]
-pub(crate) enum Matter {
+pub(crate) enum ReplicaEvent {
     Timer {
         timer: Timer,
         setting: u64,
@@ -96,24 +97,24 @@ pub(crate) enum Matter {
 
 /// An entry of the event queue.
 #[derive(Clone, Debug)]
-pub(crate) enum Happening {
+pub(crate) enum SimEvent {
     /// An event for a node, tagged with its incarnation so that a crash cancels it.
-    At(usize, u64, What),
-    /// An `At` event whose modelled CPU time has elapsed.
-    Done(usize, u64, What),
-    ClientWakes,
-    OperatorWakes,
+    Node(usize, u64, NodeEvent),
+    /// A `Node` event whose modelled CPU time has elapsed.
+    CpuDone(usize, u64, NodeEvent),
+    ClientTick,
+    OperatorTick,
     /// The plan's next action is due.
-    Planned,
+    PlanStep,
     /// All faults heal, in a run without random faults.
-    Heals,
-    FaultBegins,
-    FaultEnds(u64),
+    Heal,
+    InjectFault,
+    EndFault(u64),
     /// A timetable event.
-    Timetabled(Moment),
+    Timetable(TimetableEvent),
     /// An amnesia attacker restarts without its consensus records.
-    Forgets(usize),
-    Look,
+    Amnesia(usize),
+    PeriodicCheck,
 }
 
 /// The complete state of a run.
@@ -123,37 +124,37 @@ pub(crate) struct World {
     pub(crate) genesis: Genesis,
     pub(crate) random: Random,
     pub(crate) now_us: u64,
-    pub(crate) pace: Pace,
+    pub(crate) delays: Delays,
     pub(crate) machines: Machines,
-    heap: BTreeMap<(u64, u64), Happening>,
+    queue: BTreeMap<(u64, u64), SimEvent>,
     /// A counter that breaks ties in the event queue and provides unique IDs.
-    pub(crate) numbers: u64,
+    pub(crate) last_id: u64,
     pub(crate) nodes: Vec<Node>,
     pub(crate) ids: Vec<NodeId>,
     pub(crate) faults: Faults,
     /// The ID of each open connection, keyed by its two node indexes, lower first.
     pub(crate) links: BTreeMap<(usize, usize), u64>,
     pub(crate) clients: Clients,
-    pub(crate) operators: Approving,
+    pub(crate) operators: SimOperators,
     pub(crate) client_pause_us: u64,
     pub(crate) attackers: Attackers,
     pub(crate) trace: Trace,
     /// The checkers of each group.
-    pub(crate) chains: BTreeMap<GroupId, Chain>,
+    pub(crate) checkers: BTreeMap<GroupId, GroupCheckers>,
     pub(crate) conservation: Conservation,
     pub(crate) recorder: Recorder,
     pub(crate) locking: Locking,
     pub(crate) stall: StallWatch,
-    pub(crate) pipeline: Pipeline,
+    pub(crate) crash_points: CrashPoints,
     /// Number of cross-group messages that reached a node before the heal.
     pub(crate) crossings: u64,
     /// Envelopes already relayed, as (node, target group, source group, source height). Tracked only for the
     /// `OfferOnce` mutant.
     pub(crate) offered: BTreeSet<(usize, GroupId, GroupId, Height)>,
-    pub(crate) innocence: Innocence,
+    pub(crate) accountability: Accountability,
     /// The observations for a scenario file's verdict.
     pub(crate) course: Course,
-    pub(crate) tally: Tally,
+    pub(crate) meter: LoadMeter,
     /// The result of a prediction run.
     pub(crate) prediction: Option<Prediction>,
     /// The time at which all faults healed.
@@ -164,9 +165,9 @@ pub(crate) struct World {
     pub(crate) crashes: u64,
     pub(crate) violation: Option<Violation>,
     /// Whether every group has recovered on every honest node after the heal.
-    pub(crate) well: bool,
+    pub(crate) recovered: bool,
     /// The groups that were healthy at some point after the heal.
-    pub(crate) rested: BTreeSet<GroupId>,
+    pub(crate) recovered_groups: BTreeSet<GroupId>,
     pub(crate) done: bool,
 }
 
@@ -177,41 +178,41 @@ impl World {
         let places = scenario.attackers();
         let attackers = attackers(&scenario, &places, &genesis);
         let mut homes: Vec<usize> = (0..scenario.all_nodes()).collect();
-        homes.extend(attackers.twins().firsts());
+        homes.extend(attackers.twins().originals());
         let keys = (0..scenario.nodes).map(|place| scenario.validator_key(place).public()).collect();
         let nodes = homes.iter().map(|home| node(&scenario, *home, &mut random)).collect();
-        let drawn_us = [20_000, 40_000, 100_000].get(random.place(3)).copied().unwrap_or(40_000);
+        let drawn_us = [20_000, 40_000, 100_000].get(random.index(3)).copied().unwrap_or(40_000);
         let client_pause_us = scenario.client_pause_us().unwrap_or(drawn_us);
-        let chain = |group| (group, Chain::new(&scenario, &genesis, group));
+        let chain = |group| (group, GroupCheckers::new(&scenario, &genesis, group));
         World {
             ids: homes.iter().map(|home| scenario.node_id(*home)).collect(),
-            innocence: Innocence::new(keys, scenario.scheme, places.into_keys().collect()),
+            accountability: Accountability::new(keys, scenario.scheme, places.into_keys().collect()),
             attackers,
             clients: Clients::new(&scenario, &genesis),
-            operators: Approving::new(&scenario, &genesis),
-            chains: scenario.running().map(chain).collect(),
+            operators: SimOperators::new(&scenario, &genesis),
+            checkers: scenario.running().map(chain).collect(),
             conservation: Conservation::new(&genesis),
             recorder: Recorder::default(),
             locking: Locking::default(),
             stall: StallWatch::default(),
-            pipeline: Pipeline::default(),
+            crash_points: CrashPoints::default(),
             crossings: 0,
             offered: BTreeSet::new(),
-            trace: Trace::new(scenario.running().map(|group| (group, scenario.speech(group))).collect()),
-            pace: scenario.pace(),
+            trace: Trace::new(scenario.running().map(|group| (group, scenario.adapter(group))).collect()),
+            delays: scenario.delays(),
             machines: scenario.machines(),
+            faults: Faults::new(scenario.all_nodes()),
             scenario,
             genesis,
             random,
             now_us: 0,
-            heap: BTreeMap::new(),
-            numbers: 0,
+            queue: BTreeMap::new(),
+            last_id: 0,
             nodes,
-            faults: Faults::default(),
             links: BTreeMap::new(),
             course: Course::default(),
             client_pause_us,
-            tally: Tally::default(),
+            meter: LoadMeter::default(),
             prediction: None,
             healed_us: None,
             counts: false,
@@ -219,60 +220,63 @@ impl World {
             messages: 0,
             crashes: 0,
             violation: None,
-            well: false,
-            rested: BTreeSet::new(),
+            recovered: false,
+            recovered_groups: BTreeSet::new(),
             done: false,
         }
     }
 
     /// Runs to the end or to the first violated invariant.
     pub(crate) fn run(&mut self) {
-        self.follow_faults();
+        self.apply_faults();
         self.begin_plan();
-        self.after(1_000_000, Happening::Look);
-        for at in self.attackers.forgetful() {
-            self.after(*FORGETS_AFTER.start(), Happening::Forgets(at));
+        self.schedule(1_000_000, SimEvent::PeriodicCheck);
+        for at in self.attackers.amnesiacs() {
+            self.schedule(*AMNESIA_UPTIME_US.start(), SimEvent::Amnesia(at));
         }
-        let survives = self.goes_on_broken();
+        let survives = self.expects_fork();
         while !self.done && (survives || self.violation.is_none()) {
-            let Some(((at, _), happening)) = self.heap.pop_first() else { return };
+            let Some(((at, _), event)) = self.queue.pop_first() else { return };
             self.now_us = at;
-            self.happen(happening);
+            self.dispatch(event);
         }
         if self.violation.is_none() {
-            self.look_at_disks();
+            self.final_checks();
         }
     }
 
-    pub(crate) fn number(&mut self) -> u64 {
-        self.numbers += 1;
-        self.numbers
+    pub(crate) fn next_id(&mut self) -> u64 {
+        self.last_id += 1;
+        self.last_id
     }
 
-    pub(crate) fn after(&mut self, us: u64, happening: Happening) {
-        let number = self.number();
-        self.heap.insert((self.now_us.saturating_add(us), number), happening);
+    pub(crate) fn schedule(&mut self, us: u64, event: SimEvent) {
+        let number = self.next_id();
+        self.queue.insert((self.now_us.saturating_add(us), number), event);
     }
 
     /// Schedules an event for a node. A crash cancels it.
-    pub(crate) fn after_at(&mut self, us: u64, at: usize, what: What) {
-        let life = self.node(at).life;
-        self.after(us, Happening::At(at, life, what));
+    pub(crate) fn schedule_node(&mut self, us: u64, at: usize, event: NodeEvent) {
+        let incarnation = self.node(at).incarnation;
+        self.schedule(us, SimEvent::Node(at, incarnation, event));
     }
 
     /// Schedules an event for one group of a node. A crash cancels it.
-    pub(crate) fn after_within(&mut self, us: u64, at: usize, group: GroupId, matter: Matter) {
-        self.after_at(us, at, What::Within(group, matter));
+    pub(crate) fn schedule_replica(&mut self, us: u64, at: usize, group: GroupId, event: ReplicaEvent) {
+        self.schedule_node(us, at, NodeEvent::Replica(group, event));
     }
 
-    #[expect(clippy::indexing_slicing, reason = "places of nodes are made here, and nodes never go")]
+    #[expect(
+        clippy::indexing_slicing,
+        reason = "node indexes come from this world, which never removes a node"
+    )]
     pub(crate) fn node(&mut self, at: usize) -> &mut Node {
         &mut self.nodes[at]
     }
 
     /// Returns a node's state for a group that it hosts.
     pub(crate) fn hosted(&mut self, at: usize, group: GroupId) -> &mut Hosted {
-        self.node(at).groups.get_mut(&group).expect("only groups that the node hosts are asked for")
+        self.node(at).groups.get_mut(&group).expect("the node hosts this group")
     }
 
     /// Whether a node hosts a group.
@@ -291,8 +295,8 @@ impl World {
     }
 
     /// Returns a group's checkers.
-    pub(crate) fn chain(&mut self, group: GroupId) -> &mut Chain {
-        self.chains.get_mut(&group).expect("every group of the scenario has its chain")
+    pub(crate) fn checkers(&mut self, group: GroupId) -> &mut GroupCheckers {
+        self.checkers.get_mut(&group).expect("every running group has checkers")
     }
 
     /// Whether the node follows the protocol. Checkers ignore all other nodes.
@@ -311,52 +315,54 @@ impl World {
     }
 
     /// Records the first violation, ignoring the invariants that the scenario leaves unchecked.
-    pub(crate) fn note(&mut self, verdict: Verdict) {
-        let Err(Broken { promise, what }) = verdict else { return };
+    pub(crate) fn record_result(&mut self, verdict: CheckResult) {
+        let Err(Failure { promise, what }) = verdict else { return };
         if self.violation.is_none() && !self.scenario.unchecked.contains(&promise) {
             let (at_ms, events) = (self.now_us / 1_000, self.trace.newest());
             self.violation = Some(Violation { promise, what, at_ms, events });
         }
     }
 
-    /// Like `note`, but names the group in the description if the run has several.
-    pub(crate) fn note_in(&mut self, group: GroupId, verdict: Verdict) {
+    /// Like `record_result`, but names the group in the description if the run has several.
+    pub(crate) fn record_group_result(&mut self, group: GroupId, verdict: CheckResult) {
         let several = self.scenario.shards > 1 || self.scenario.root;
-        let named = |Broken { promise, what }| Broken { promise, what: format!("group {group}: {what}") };
-        self.note(if several { verdict.map_err(named) } else { verdict });
+        let named = |Failure { promise, what }| Failure { promise, what: format!("group {group}: {what}") };
+        self.record_result(if several { verdict.map_err(named) } else { verdict });
     }
 
-    fn happen(&mut self, happening: Happening) {
-        match happening {
-            Happening::At(at, life, what) => match self.machines.works(self.now_us, self.home(at), &what) {
-                0 => self.happen(Happening::Done(at, life, what)),
-                us => self.after(us, Happening::Done(at, life, what)),
-            },
-            Happening::Done(at, life, what) => {
-                if self.node(at).life == life {
-                    self.reach(at, what);
+    fn dispatch(&mut self, event: SimEvent) {
+        match event {
+            SimEvent::Node(at, incarnation, event) => {
+                match self.machines.charge(self.now_us, self.home(at), &event) {
+                    0 => self.dispatch(SimEvent::CpuDone(at, incarnation, event)),
+                    us => self.schedule(us, SimEvent::CpuDone(at, incarnation, event)),
                 }
             }
-            Happening::ClientWakes => self.client_wakes(),
-            Happening::OperatorWakes => self.operator_wakes(),
-            Happening::Planned => self.planned(),
-            Happening::Heals => {
+            SimEvent::CpuDone(at, incarnation, event) => {
+                if self.node(at).incarnation == incarnation {
+                    self.deliver(at, event);
+                }
+            }
+            SimEvent::ClientTick => self.client_tick(),
+            SimEvent::OperatorTick => self.operator_tick(),
+            SimEvent::PlanStep => self.plan_step(),
+            SimEvent::Heal => {
                 self.counts = true;
-                self.prediction = self.foretell();
+                self.prediction = self.finish_prediction();
                 // A chain that forked as expected cannot recover, so skip the liveness check.
                 self.done = self.violation.is_some();
                 if !self.done {
                     self.heal();
                 }
             }
-            Happening::FaultBegins => self.fault_begins(),
-            Happening::FaultEnds(number) => {
+            SimEvent::InjectFault => self.inject_random_fault(),
+            SimEvent::EndFault(number) => {
                 self.faults.end(number);
-                self.follow_faults();
+                self.apply_faults();
             }
-            Happening::Timetabled(moment) => self.timetabled(moment),
-            Happening::Forgets(at) => self.forget(at),
-            Happening::Look => self.look(),
+            SimEvent::Timetable(moment) => self.timetable_event(moment),
+            SimEvent::Amnesia(at) => self.forget(at),
+            SimEvent::PeriodicCheck => self.periodic_check(),
         }
     }
 
@@ -376,26 +382,26 @@ impl World {
 }
 
 fn attackers(scenario: &Scenario, places: &BTreeMap<usize, Attack>, genesis: &Genesis) -> Attackers {
-    let of = |(place, attack): (&usize, &Attack)| (*place, scenario.lies(*place, *attack, genesis));
+    let of = |(place, attack): (&usize, &Attack)| (*place, scenario.rewriters(*place, *attack, genesis));
     let attackers = Attackers::new(places.iter().map(of).collect(), scenario.seed, scenario.all_nodes());
-    if matches!(scenario.plan, Plan::Timetable(_)) { attackers.honest_at_first() } else { attackers }
+    if matches!(scenario.plan, Plan::Timetable(_)) { attackers.initially_honest() } else { attackers }
 }
 
 /// Creates a node on machine `home`, not yet started.
 fn node(scenario: &Scenario, home: usize, random: &mut Random) -> Node {
     let hosted = |group| Hosted {
         disk: Disk::new(scenario.disks.of(home), matches!(scenario.plan, Plan::CrashInPipeline(_))),
-        write_ahead: WriteAhead::new(scenario.speech(group)),
+        write_ahead: WriteAhead::new(scenario.adapter(group)),
         order: Order::starts(home, None, 0),
         replica: None,
     };
     let drawn_ms = i64::try_from(random.below(2 * CLOCK_ERROR_MS)).unwrap_or(0) - CLOCK_ERROR_MS as i64;
     Node {
-        life: 0,
+        incarnation: 0,
         // Timetables and predictions have no baseline clock error; only explicit faults skew their clocks.
         skew_ms: if matches!(scenario.plan, Plan::Timetable(_) | Plan::Prospect(_)) { 0 } else { drawn_ms },
         process: None,
-        stash: Vec::new(),
+        paused_events: Vec::new(),
         ledger_writer: LedgerWriter::default(),
         stretch: Stretch::default(),
         groups: scenario

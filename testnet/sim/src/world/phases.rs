@@ -1,10 +1,10 @@
 //! The phases of a run: client load, fault injection, and the heal that starts the liveness check.
 
-use super::{FORGETS_AFTER, Happening, Matter, World};
+use super::{AMNESIA_UPTIME_US, ReplicaEvent, SimEvent, World};
 use crate::checkers::Liveness;
-use crate::faults::Fault;
+use crate::faults::SimFault;
 use crate::faults::crash_points::Crash;
-use crate::report::trace::Line;
+use crate::report::trace::TraceEvent;
 use crate::scenario::plan::Plan;
 use crate::scenario::{Disks, GROUP};
 use witan_ledger::execute::groups_of;
@@ -12,15 +12,15 @@ use witan_ledger::{first_owner, slot_of};
 use witan_types::{GroupId, Height, IdentifiedTransaction, Key, SignedTransaction};
 
 /// A run counts only if every shard decided this many blocks during the fault phase.
-const BLOCKS_UNDER_FAULTS: u64 = 50;
+const MIN_BLOCKS: u64 = 50;
 /// A run counts only if it injected this many kinds of fault.
-const KINDS_OF_FAULT: usize = 3;
+const MIN_FAULT_KINDS: usize = 3;
 /// Minimum length of the fault phase, in microseconds. It is extended until the run counts.
-const FAULTS_AT_LEAST: u64 = 10_000_000;
+const MIN_FAULT_PHASE_US: u64 = 10_000_000;
 /// Maximum length of the fault phase, in microseconds, even if the run does not count yet.
-const FAULTS_AT_MOST: u64 = 240_000_000;
+const MAX_FAULT_PHASE_US: u64 = 240_000_000;
 /// Shorter maximum for runs whose disks violate durability, since the group may never progress; microseconds.
-const PLANTED_AT_MOST: u64 = 20_000_000;
+const MAX_MUTANT_FAULT_PHASE_US: u64 = 20_000_000;
 
 impl World {
     /// Returns the group that admits a transaction: the owner of its first key, or the root group.
@@ -29,7 +29,7 @@ impl World {
         groups_of(&transaction.transaction, owner).next().unwrap_or(GROUP)
     }
 
-    pub(crate) fn client_wakes(&mut self) {
+    pub(crate) fn client_tick(&mut self) {
         if self.healed_us.is_some() {
             return;
         }
@@ -38,15 +38,15 @@ impl World {
         }
         // A cross-shard transaction holds its locks for many blocks, so a higher rate would only queue on the few keys.
         let pause = self.random.within(1..=2 * self.client_pause_us);
-        self.after(pause, Happening::ClientWakes);
+        self.schedule(pause, SimEvent::ClientTick);
         let wall_ms = self.wall_ms();
         let Some(transaction) = self.clients.next(&mut self.random, wall_ms) else { return };
         self.record(&transaction);
         let (group, transaction) = (self.group_of(&transaction), IdentifiedTransaction::from(transaction));
         let hosts = self.hosts_of(group);
         for _ in 0..=u64::from(self.random.chance(20)) {
-            let Some(at) = hosts.get(self.random.place(hosts.len())).copied() else { return };
-            self.after_within(500, at, group, Matter::Submit(transaction.clone()));
+            let Some(at) = hosts.get(self.random.index(hosts.len())).copied() else { return };
+            self.schedule_replica(500, at, group, ReplicaEvent::Submit(transaction.clone()));
         }
     }
 
@@ -58,70 +58,67 @@ impl World {
     }
 
     /// Returns the height of the shard that has made the least progress.
-    fn shortest(&self) -> Height {
+    fn lowest_height(&self) -> Height {
         // The root group is mostly idle and produces few blocks.
-        let others = self.chains.iter().filter(|(group, _)| **group != GroupId::ROOT);
+        let others = self.checkers.iter().filter(|(group, _)| **group != GroupId::ROOT);
         others.map(|(_, chain)| chain.agreement.newest()).min().unwrap_or(0)
     }
 
-    pub(crate) fn fault_begins(&mut self) {
+    pub(crate) fn inject_random_fault(&mut self) {
         let kinds = self.faults.counts.len();
-        self.counts = self.shortest() >= BLOCKS_UNDER_FAULTS && kinds >= KINDS_OF_FAULT;
-        let planted = !self.scenario.disks.keep_their_word();
-        let most = if planted { PLANTED_AT_MOST } else { FAULTS_AT_MOST };
-        if self.now_us >= most || (self.counts && self.now_us >= FAULTS_AT_LEAST) {
+        self.counts = self.lowest_height() >= MIN_BLOCKS && kinds >= MIN_FAULT_KINDS;
+        let planted = !self.scenario.disks.are_durable();
+        let most = if planted { MAX_MUTANT_FAULT_PHASE_US } else { MAX_FAULT_PHASE_US };
+        if self.now_us >= most || (self.counts && self.now_us >= MIN_FAULT_PHASE_US) {
             return self.heal();
         }
         let pause = self.random.within(20_000..=900_000);
-        self.after(pause, Happening::FaultBegins);
+        self.schedule(pause, SimEvent::InjectFault);
         self.draw_ledger_lag();
-        let drawn = Fault::draw(&mut self.random, self.scenario.all_nodes());
-        let kind = drawn.first().map(|(fault, _)| fault.kind());
-        kind.into_iter().for_each(|kind| *self.faults.counts.entry(kind).or_default() += 1);
-        for (fault, lasts) in drawn {
-            self.trace.event(self.now_us, 0, Line::Fault(format!("{fault:?} for {lasts} us")));
-            let number = self.faults.begin(fault);
-            self.after(lasts, Happening::FaultEnds(number));
+        let (kind, drawn) = SimFault::draw(&mut self.random, self.scenario.all_nodes());
+        if !drawn.is_empty() {
+            *self.faults.counts.entry(kind).or_default() += 1;
         }
-        self.follow_faults();
+        drawn.into_iter().for_each(|(fault, duration_us)| self.inject_traced(fault, duration_us));
+        self.apply_faults();
     }
 
     /// Ends all faults and starts the liveness check. Each honest node receives a new transaction per group, which all
     /// honest nodes must commit. Byzantine nodes keep attacking.
     pub(crate) fn heal(&mut self) {
-        self.trace.event(self.now_us, 0, Line::Fault("all faults heal".into()));
+        self.trace.event(self.now_us, 0, TraceEvent::Fault("all faults heal".into()));
         self.faults.end_all();
-        self.follow_faults();
+        self.apply_faults();
         self.healed_us = Some(self.now_us);
         if self.scenario.root {
-            self.expect_a_change();
+            self.require_change();
         }
         let (now_us, wall_ms) = (self.now_us, self.wall_ms());
         let max_timeout_ms = self.genesis.parameters.max_timeout_ms;
         for group in self.scenario.running() {
             let honest: Vec<usize> = self.honest().filter(|at| self.hosts(*at, group)).collect();
-            let newest = self.chain(group).agreement.newest();
+            let newest = self.checkers(group).agreement.newest();
             let mut liveness = Liveness::healed(now_us, newest, max_timeout_ms, honest.iter().copied());
             for (place, at) in honest.iter().enumerate() {
                 // Crash enumeration studies specific transactions, so it adds no other cross-shard ones.
                 let reads_all = place == 0
                     && !matches!(self.scenario.plan, Plan::CrashAt { .. } | Plan::CrashInPipeline(_));
-                let wanted = self.clients.lasting(&mut self.random, wall_ms, group, reads_all);
+                let wanted = self.clients.long_lived(&mut self.random, wall_ms, group, reads_all);
                 if let Some(transaction) = wanted {
                     liveness.submitted(transaction.id());
                     self.record(&transaction);
-                    self.after_within(1_000, *at, group, Matter::Submit(transaction.into()));
+                    self.schedule_replica(1_000, *at, group, ReplicaEvent::Submit(transaction.into()));
                 }
             }
-            self.chain(group).liveness = Some(liveness);
+            self.checkers(group).liveness = Some(liveness);
         }
     }
 
     /// Reconciles processes and connections with the active faults.
-    pub(crate) fn follow_faults(&mut self) {
+    pub(crate) fn apply_faults(&mut self) {
         for at in 0..self.nodes.len() {
             let home = self.home(at);
-            let down = self.faults.is_down(home) || !self.attackers.is_there(at);
+            let down = self.faults.is_down(home) || !self.attackers.is_active(at);
             let runs = self.node(at).process.is_some();
             if down && runs {
                 self.crash(at);
@@ -129,17 +126,17 @@ impl World {
                 self.start(at);
             }
             if !self.faults.is_paused(home) {
-                for what in std::mem::take(&mut self.node(at).stash) {
-                    self.after_at(0, at, what);
+                for event in std::mem::take(&mut self.node(at).paused_events) {
+                    self.schedule_node(0, at, event);
                 }
             }
         }
-        self.follow_links();
+        self.update_connections();
     }
 
     /// Crashes a node with all its groups.
     pub(crate) fn crash(&mut self, at: usize) {
-        self.trace.event(self.now_us, at, Line::Crash);
+        self.trace.event(self.now_us, at, TraceEvent::Crash);
         self.crashes += 1;
         let lags = self.faults.has_ledger_lag(self.home(at));
         let planned = self.planned_crash().or(lags.then_some(Crash::Power));
@@ -150,7 +147,7 @@ impl World {
         // Shards persist at different moments, so with several the sum of balances is only meaningful at rest.
         let has_ledger = self.scenario.disks.of(self.home(at)) != Disks::LoseLedger;
         if self.scenario.shards == 1 && self.is_honest(at) && has_ledger {
-            self.look_at_balances(at);
+            self.check_conservation(at);
         }
     }
 
@@ -159,13 +156,13 @@ impl World {
         if !self.attackers.forgets(at) {
             return;
         }
-        let stays = self.random.within(FORGETS_AFTER);
-        self.after(stays, Happening::Forgets(at));
+        let stays = self.random.within(AMNESIA_UPTIME_US);
+        self.schedule(stays, SimEvent::Amnesia(at));
         if self.node(at).process.is_some() {
             self.crash(at);
-            self.follow_links();
+            self.update_connections();
             self.start(at);
-            self.follow_links();
+            self.update_connections();
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Periodic sampling, detection of the end of a run, and the final checks.
 
-use super::{Happening, LOOK_EVERY, World};
-use crate::checkers::{Bounds, Broken, Promise, Standing};
+use super::{CHECK_INTERVAL_US, SimEvent, World};
+use crate::checkers::{Bounds, Failure, NodeProgress, Promise};
 use crate::report::Report;
 use crate::scenario::plan::Plan;
 use std::collections::BTreeSet;
@@ -13,7 +13,7 @@ use witan_types::GroupId;
 
 impl World {
     /// Returns a group's progress on each honest node, or `None` if one of them is down.
-    fn standings(&self, group: GroupId) -> Option<Vec<Standing>> {
+    fn progress_of(&self, group: GroupId) -> Option<Vec<NodeProgress>> {
         let standing = |at: usize| {
             let hosted = self.nodes.get(at)?.groups.get(&group)?;
             let replica = hosted.replica.as_ref()?;
@@ -21,82 +21,84 @@ impl World {
             let executed = replica.group.status(now).tip.height;
             let store = &hosted.disk.store;
             let (flushed, sealed) = (store.tip().unwrap_or(0), store.sealed_tip());
-            Some(Standing { executed, flushed, sealed })
+            Some(NodeProgress { executed, flushed, sealed })
         };
         self.honest().filter(|at| self.hosts(*at, group)).map(standing).collect()
     }
 
     /// Runs the periodic checks and, after the heal, tests for the end of the run.
-    pub(crate) fn look(&mut self) {
-        self.after(LOOK_EVERY, Happening::Look);
-        self.look_for_leaders();
+    pub(crate) fn periodic_check(&mut self) {
+        self.schedule(CHECK_INTERVAL_US, SimEvent::PeriodicCheck);
+        self.retry_leader_faults();
         self.count_leading_time();
-        self.follow_shortage();
+        self.update_batch_delay();
         let honest: Vec<usize> = self.honest().collect();
         for at in honest {
             for group in self.groups_of(at) {
-                self.measure(at, group);
+                self.check_bounds(at, group);
             }
         }
         let now_us = self.now_us;
-        let in_time = self.chains.values().try_for_each(|chain| chain.fairness.in_time(now_us));
-        self.note(in_time);
+        let in_time = self.checkers.values().try_for_each(|chain| chain.fairness.check_deadline(now_us));
+        self.record_result(in_time);
         if self.healed_us.is_some() {
-            self.look_for_the_end();
+            self.check_finished();
         }
     }
 
-    fn measure(&mut self, at: usize, group: GroupId) {
+    fn check_bounds(&mut self, at: usize, group: GroupId) {
         let (now, mempool) = (self.clocks(at), self.scenario.mempool());
         let hosted = self.hosted(at, group);
         let records = hosted.disk.log_length();
         let Some(replica) = &hosted.replica else { return };
         let bounds = Bounds { node: at, mempool, records, requests: replica.requests.len() };
         let status = replica.group.status(now);
-        let verdict = bounds.look(&status);
-        let chain = self.chain(group);
+        let verdict = bounds.check(&status);
+        let chain = self.checkers(group);
         chain.views = chain.views.max(status.consensus.map_or(0, |engine| engine.view));
-        self.note_in(group, verdict);
+        self.record_group_result(group, verdict);
     }
 
     /// Ends the run when the liveness deadline passes, or when all groups are healthy at the same moment, which means
     /// that nothing is in flight in any of them.
-    fn look_for_the_end(&mut self) {
-        let (mut well, mut late, mut rested) = (true, Vec::new(), Vec::new());
-        for (group, chain) in &self.chains {
-            let (Some(liveness), Some(standings)) = (&chain.liveness, self.standings(*group)) else { return };
+    fn check_finished(&mut self) {
+        let (mut recovered, mut late, mut recovered_groups) = (true, Vec::new(), Vec::new());
+        for (group, chain) in &self.checkers {
+            let (Some(liveness), Some(standings)) = (&chain.liveness, self.progress_of(*group)) else {
+                return;
+            };
             let reached = liveness.is_reached(&standings) && self.open_transactions(*group).is_empty();
-            well &= reached;
-            rested.extend(reached.then_some(*group));
-            let in_time = liveness.in_time(self.now_us, &standings);
+            recovered &= reached;
+            recovered_groups.extend(reached.then_some(*group));
+            let in_time = liveness.check_deadline(self.now_us, &standings);
             // Prefer to blame a group that never recovered.
-            let reached = reached || self.rested.contains(group);
+            let reached = reached || self.recovered_groups.contains(group);
             late.extend(in_time.err().map(|broken| (reached, *group, broken)));
         }
-        self.rested.extend(rested);
-        let configured = self.configured();
-        well &= configured.is_ok();
+        self.recovered_groups.extend(recovered_groups);
+        let configured = self.check_configuration();
+        recovered &= configured.is_ok();
         if !late.is_empty() && late.iter().all(|(reached, ..)| *reached) {
             late.extend(configured.err().map(|broken| (false, GroupId::ROOT, broken)));
         }
         // If only open transactions keep a group from finishing, report orphan locks instead of a liveness failure.
         for (reached, group, broken) in &mut late {
             let open = self.open_transactions(*group);
-            if !*reached && !open.is_empty() && self.is_well_but_for_open(*group) {
+            if !*reached && !open.is_empty() && self.is_live(*group) {
                 let what = format!("pending or locked long after the heal: {}", open.join(", "));
-                *broken = Broken { promise: Promise::NoOrphans, what };
+                *broken = Failure { promise: Promise::NoOrphans, what };
             }
         }
         late.sort_by_key(|(reached, ..)| *reached);
-        self.well = well;
-        self.done = well || !late.is_empty();
-        late.into_iter().for_each(|(_, group, broken)| self.note_in(group, Err(broken)));
+        self.recovered = recovered;
+        self.done = recovered || !late.is_empty();
+        late.into_iter().for_each(|(_, group, broken)| self.record_group_result(group, Err(broken)));
     }
 
-    fn is_well_but_for_open(&self, group: GroupId) -> bool {
-        let liveness = self.chains.get(&group).and_then(|chain| chain.liveness.as_ref());
+    fn is_live(&self, group: GroupId) -> bool {
+        let liveness = self.checkers.get(&group).and_then(|chain| chain.liveness.as_ref());
         liveness
-            .zip(self.standings(group))
+            .zip(self.progress_of(group))
             .is_some_and(|(liveness, standings)| liveness.is_reached(&standings))
     }
 
@@ -107,40 +109,40 @@ impl World {
             let hosted = self.nodes.get(at).and_then(|node| node.groups.get(&group));
             let Some(hosted) = hosted.filter(|_| self.scenario.shards > 1) else { continue };
             let found = records::open_transactions(&hosted.disk.store);
-            open.extend(found.into_iter().map(|(id, how)| format!("{id} {how} on node {at}")));
+            open.extend(found.into_iter().map(|(id, state)| format!("{id} {state} on node {at}")));
         }
         open.into_iter().collect()
     }
 
     /// Runs the final checks: serializability, lock durations, and durability and conservation on honest disks.
-    pub(crate) fn look_at_disks(&mut self) {
-        let judged = self.recorder.judge();
-        self.note(judged);
+    pub(crate) fn final_checks(&mut self) {
+        let result = self.recorder.check_history();
+        self.record_result(result);
         // Random faults can stall a group for longer than any timeout, so lock durations are bounded only here.
         if matches!(self.scenario.plan, Plan::CrashAt { .. }) {
             let locked = self.locking.within(self.genesis.parameters.prepare_timeout_ms);
-            self.note(locked);
+            self.record_result(locked);
         }
         let honest: Vec<usize> = self.honest().collect();
         for at in honest {
             for group in self.groups_of(at) {
                 let store = self.hosted(at, group).disk.store.clone();
-                let durable = self.chain(group).durability.at_end(at, &store);
-                self.note_in(group, durable);
+                let durable = self.checkers(group).durability.at_end(at, &store);
+                self.record_group_result(group, durable);
             }
-            self.look_at_balances(at);
+            self.check_conservation(at);
         }
     }
 
     /// Checks conservation over all shards, using this node's store for each, or else that of the first honest node
     /// that hosts it.
-    pub(crate) fn look_at_balances(&mut self, at: usize) {
+    pub(crate) fn check_conservation(&mut self, at: usize) {
         let of = |at: usize, group: GroupId| self.nodes.get(at)?.groups.get(&group);
         let anywhere = |group| self.honest().find_map(|other| of(other, group));
         let hosted = self.scenario.groups().filter_map(|group| of(at, group).or_else(|| anywhere(group)));
         let stores: Vec<&dyn Store> = hosted.map(|hosted| &hosted.disk.store as &dyn Store).collect();
         let verdict = self.conservation.on_disks(at, &stores);
-        self.note(verdict);
+        self.record_result(verdict);
     }
 
     /// Builds the run's report.
@@ -153,10 +155,10 @@ impl World {
             group_engines: self.scenario.other_engines(),
             replay: self.scenario.to_string(),
             attackers: self.scenario.attackers(),
-            accusations: self.innocence.accusations(),
-            blocks: self.chains.values().map(|chain| chain.agreement.newest()).sum(),
-            views: self.chains.values().map(|chain| chain.views).sum(),
-            transactions: self.chains.values().map(|chain| chain.durability.count()).sum(),
+            accusations: self.accountability.accusations(),
+            blocks: self.checkers.values().map(|chain| chain.agreement.newest()).sum(),
+            views: self.checkers.values().map(|chain| chain.views).sum(),
+            transactions: self.checkers.values().map(|chain| chain.durability.count()).sum(),
             batches: self.batches,
             messages: self.messages,
             crossings: self.crossings,
@@ -170,11 +172,11 @@ impl World {
             virtual_ms: self.now_us / 1_000,
             well_after_ms: self
                 .healed_us
-                .filter(|_| self.well)
+                .filter(|_| self.recovered)
                 .map(|healed_us| self.now_us.saturating_sub(healed_us) / 1_000),
             counts: self.counts,
-            places: self.pipeline.places,
-            crashed: self.pipeline.crashed,
+            places: self.crash_points.places,
+            crashed: self.crash_points.crashed,
             trace: self.trace.hash(),
             violation: self.violation,
             course: self.course,

@@ -101,15 +101,8 @@ fn by_name(fault: &Fault, names: &[String], twin: Option<&str>) -> Vec<OnNode> {
 
 /// Returns the links that each node must drop for a partition or isolation.
 fn cuts(fault: &Fault, names: &[String]) -> Vec<OnNode> {
-    let places = |whos: &[Who]| whos.iter().filter_map(|who| who.place()).collect::<BTreeSet<u16>>();
     let mut reach = Reach::whole(u16::try_from(names.len()).unwrap_or(u16::MAX));
-    match fault {
-        Fault::Partition { sides, one_way } => {
-            reach.part(&sides.iter().map(|side| places(side)).collect::<Vec<_>>(), *one_way);
-        }
-        Fault::Isolate { nodes } => reach.isolate(&places(nodes)),
-        _ => {}
-    }
+    reach.apply(fault);
     let mut on = Vec::new();
     for (place, name) in (0_u16..).zip(names) {
         let (deaf_to, unheard_by) = reach.around(place);

@@ -17,44 +17,44 @@ use witan_replica::attack::{Attack, Attacker, Letter, Said};
 use witan_types::{Epoch, Genesis, GroupId, NodeId, ValidatorIndex};
 
 /// A Byzantine node's message rewriter for each of its groups.
-pub(crate) type Lies = BTreeMap<GroupId, Attacker>;
+pub(crate) type Rewriters = BTreeMap<GroupId, Attacker>;
 
 /// The Byzantine nodes of a run.
 #[derive(Debug)]
 pub(crate) struct Attackers {
     /// Behaviours by node index. An entry is empty while that node follows the protocol.
-    attackers: BTreeMap<usize, Lies>,
+    attackers: BTreeMap<usize, Rewriters>,
     twins: Twins,
 }
 
 impl Attackers {
     /// Creates the set; `nodes` is the node count without twins.
-    pub(crate) fn new(attackers: BTreeMap<usize, Lies>, seed: u64, nodes: usize) -> Attackers {
-        let doubled = attackers.iter().filter(|(_, lies)| plays(lies, Attack::Twin));
+    pub(crate) fn new(attackers: BTreeMap<usize, Rewriters>, seed: u64, nodes: usize) -> Attackers {
+        let doubled = attackers.iter().filter(|(_, rewriters)| runs_attack(rewriters, Attack::Twin));
         let twins = Twins::new(seed, doubled.map(|(place, _)| *place), nodes);
         Attackers { attackers, twins }
     }
 
     /// Disables all behaviours until a timetable activates them.
-    pub(crate) fn honest_at_first(mut self) -> Attackers {
-        self.attackers.values_mut().for_each(Lies::clear);
+    pub(crate) fn initially_honest(mut self) -> Attackers {
+        self.attackers.values_mut().for_each(Rewriters::clear);
         self.twins = self.twins.alone();
         self
     }
 
-    /// Replaces a node's behaviour. With empty `lies`, its messages pass unchanged.
-    pub(crate) fn turn(&mut self, at: usize, lies: Lies) {
-        self.attackers.insert(at, lies);
+    /// Replaces a node's behaviour. With empty `rewriters`, its messages pass unchanged.
+    pub(crate) fn set_rewriters(&mut self, at: usize, rewriters: Rewriters) {
+        self.attackers.insert(at, rewriters);
     }
 
     /// Starts the twin of `first` with this audience, or stops it if the audience is empty.
-    pub(crate) fn double(&mut self, first: usize, audience: BTreeSet<usize>) {
-        self.twins.double(first, audience);
+    pub(crate) fn set_audience(&mut self, first: usize, audience: BTreeSet<usize>) {
+        self.twins.set_audience(first, audience);
     }
 
     /// Whether a node should exist; false for a twin that is not active.
-    pub(crate) fn is_there(&self, at: usize) -> bool {
-        self.twins.is_there(at)
+    pub(crate) fn is_active(&self, at: usize) -> bool {
+        self.twins.is_active(at)
     }
 
     pub(crate) fn twins(&self) -> &Twins {
@@ -68,11 +68,11 @@ impl Attackers {
 
     /// Whether the node loses its consensus records at every crash (an amnesia attack).
     pub(crate) fn forgets(&self, at: usize) -> bool {
-        self.attackers.get(&at).is_some_and(|lies| plays(lies, Attack::Forget))
+        self.attackers.get(&at).is_some_and(|rewriters| runs_attack(rewriters, Attack::Forget))
     }
 
     /// Returns the indexes of the nodes that run the amnesia attack.
-    pub(crate) fn forgetful(&self) -> Vec<usize> {
+    pub(crate) fn amnesiacs(&self) -> Vec<usize> {
         self.attackers.keys().copied().filter(|at| self.forgets(*at)).collect()
     }
 
@@ -96,10 +96,10 @@ impl Scenario {
     }
 
     /// Builds the message rewriters of node `at`, one for each group that it is a member of.
-    pub(crate) fn lies(&self, at: usize, attack: Attack, genesis: &Genesis) -> Lies {
+    pub(crate) fn rewriters(&self, at: usize, attack: Attack, genesis: &Genesis) -> Rewriters {
         let lie = |group| {
             let instance = Instance { chain: genesis.chain(), group, epoch: Epoch(1) };
-            let place = ValidatorIndex(self.place_in(group, at)?);
+            let place = ValidatorIndex(self.validator_index(group, at)?);
             Some((
                 group,
                 Attacker::new(attack, instance, self.engine_of(group), place, self.validator_key(at)),
@@ -109,6 +109,6 @@ impl Scenario {
     }
 }
 
-fn plays(lies: &Lies, attack: Attack) -> bool {
-    lies.values().any(|attacker| attacker.attack() == attack)
+fn runs_attack(rewriters: &Rewriters, attack: Attack) -> bool {
+    rewriters.values().any(|attacker| attacker.attack() == attack)
 }

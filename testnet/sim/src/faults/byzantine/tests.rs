@@ -2,20 +2,20 @@
 
 use super::*;
 use crate::scenario::Attacks;
-use crate::world::How;
+use crate::world::Delivery;
 use std::collections::BTreeSet;
 
 #[test]
 fn twins_are_heard_by_one_audience_each_and_never_by_each_other() {
     let twins = Twins::new(5, [1].into_iter(), 5);
-    assert_eq!((twins.second(1), twins.home(5), twins.home(2)), (Some(5), 1, 2));
+    assert_eq!((twins.twin_of(1), twins.home(5), twins.home(2)), (Some(5), 1, 2));
     for now in [0, 2_000_000, 9_000_000] {
-        assert_eq!(twins.hearer(now, 1, 5, How::OneWay), None);
+        assert_eq!(twins.route(now, 1, 5, Delivery::OneWay), None);
         for node in [0, 2, 3] {
-            let heard = [1, 5].map(|twin| twins.hearer(now, twin, node, How::OneWay).is_some());
-            assert!(heard[0] != heard[1], "node {node} hears one of the two");
-            let hearer = twins.hearer(now, node, 1, How::OneWay).unwrap();
-            assert_eq!(hearer == 5, heard[1], "and talks to that one");
+            let delay = [1, 5].map(|twin| twins.route(now, twin, node, Delivery::OneWay).is_some());
+            assert!(delay[0] != delay[1], "node {node} hears one of the two");
+            let hearer = twins.route(now, node, 1, Delivery::OneWay).unwrap();
+            assert_eq!(hearer == 5, delay[1], "and talks to that one");
         }
     }
 }

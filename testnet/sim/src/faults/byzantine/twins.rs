@@ -6,7 +6,7 @@
 //!
 //! Source: Bano et al., "Twins: BFT Systems Made Robust" (OPODIS 2021).
 
-use crate::world::How;
+use crate::world::Delivery;
 use std::collections::{BTreeMap, BTreeSet};
 use witan_types::sha256;
 
@@ -24,8 +24,8 @@ pub(crate) struct Twins {
 }
 
 impl Twins {
-    pub(super) fn new(seed: u64, firsts: impl Iterator<Item = usize>, nodes: usize) -> Twins {
-        Twins { seed, seconds: firsts.zip(nodes..).collect(), audiences: None }
+    pub(super) fn new(seed: u64, originals: impl Iterator<Item = usize>, nodes: usize) -> Twins {
+        Twins { seed, seconds: originals.zip(nodes..).collect(), audiences: None }
     }
 
     /// Switches to explicit audiences, with no twin active yet.
@@ -34,7 +34,7 @@ impl Twins {
     }
 
     /// Starts the twin of `first` with this audience, or stops it if the audience is empty.
-    pub(super) fn double(&mut self, first: usize, audience: BTreeSet<usize>) {
+    pub(super) fn set_audience(&mut self, first: usize, audience: BTreeSet<usize>) {
         if let Some(audiences) = &mut self.audiences {
             audiences.remove(&first);
             if !audience.is_empty() {
@@ -44,18 +44,18 @@ impl Twins {
     }
 
     /// Whether the node is an original or an active twin.
-    pub(super) fn is_there(&self, at: usize) -> bool {
+    pub(super) fn is_active(&self, at: usize) -> bool {
         let home = self.home(at);
         at == home || self.audiences.as_ref().is_none_or(|audiences| audiences.contains_key(&home))
     }
 
     /// Returns the indexes of the duplicated validators, in the order of their twins' indexes.
-    pub(crate) fn firsts(&self) -> impl Iterator<Item = usize> {
+    pub(crate) fn originals(&self) -> impl Iterator<Item = usize> {
         self.seconds.keys().copied()
     }
 
     /// Returns the index of a node's twin, if it has one.
-    pub(crate) fn second(&self, at: usize) -> Option<usize> {
+    pub(crate) fn twin_of(&self, at: usize) -> Option<usize> {
         self.seconds.get(&at).copied()
     }
 
@@ -66,27 +66,27 @@ impl Twins {
     }
 
     /// Routes a message: returns the instance that receives it, or `None` if it is dropped.
-    pub(crate) fn hearer(&self, now_us: u64, from: usize, to: usize, how: How) -> Option<usize> {
+    pub(crate) fn route(&self, now_us: u64, from: usize, to: usize, delivery: Delivery) -> Option<usize> {
         let (sender, receiver) = (self.home(from), self.home(to));
         if sender == receiver {
             return None;
         }
         // A response goes to the instance that sent the request.
-        if matches!(how, How::Response(_)) {
+        if matches!(delivery, Delivery::Response(_)) {
             return Some(to);
         }
         let is_second = from != sender;
-        if self.seconds.contains_key(&sender) && self.is_seconds(now_us, sender, receiver) != is_second {
+        if self.seconds.contains_key(&sender) && self.is_in_audience(now_us, sender, receiver) != is_second {
             return None;
         }
-        match self.second(receiver) {
-            Some(second) if self.is_seconds(now_us, receiver, sender) => Some(second),
+        match self.twin_of(receiver) {
+            Some(second) if self.is_in_audience(now_us, receiver, sender) => Some(second),
             _ => Some(receiver),
         }
     }
 
     /// Whether `node` is in the audience of the twin of `first`.
-    fn is_seconds(&self, now_us: u64, first: usize, node: usize) -> bool {
+    fn is_in_audience(&self, now_us: u64, first: usize, node: usize) -> bool {
         if let Some(audiences) = &self.audiences {
             return audiences.get(&first).is_some_and(|audience| audience.contains(&node));
         }

@@ -6,7 +6,7 @@ use witan_types::{Genesis, GroupId};
 
 /// Per-group checker state.
 #[derive(Debug)]
-pub(crate) struct Chain {
+pub(crate) struct GroupCheckers {
     pub(crate) agreement: Agreement,
     pub(crate) seals: Seals,
     pub(crate) durability: Durability,
@@ -17,9 +17,9 @@ pub(crate) struct Chain {
     pub(crate) views: u64,
 }
 
-impl Chain {
-    pub(crate) fn new(scenario: &Scenario, genesis: &Genesis, group: GroupId) -> Chain {
-        Chain {
+impl GroupCheckers {
+    pub(crate) fn new(scenario: &Scenario, genesis: &Genesis, group: GroupId) -> GroupCheckers {
+        GroupCheckers {
             agreement: Agreement::default(),
             seals: Seals::new(genesis, group, scenario.scheme),
             durability: Durability::default(),

@@ -1,8 +1,8 @@
-//! The innocence checker: no honest node's message is rejected, and no honest validator is accused of equivocation.
+//! The accountability checker: no honest node's message is rejected, and no honest validator is accused of equivocation.
 //!
 //! Evidence against an attacker must be verifiable by anyone: two different messages, both signed by the accused.
 
-use super::{Promise, Verdict, holds};
+use super::{CheckResult, Promise, ensure};
 use std::collections::BTreeSet;
 use witan_consensus::engine::Evidence;
 use witan_replica::Rejection;
@@ -10,17 +10,17 @@ use witan_types::{PublicKey, Scheme};
 
 /// The Byzantine validators, and a count of valid accusations against them.
 #[derive(Debug)]
-pub(crate) struct Innocence {
+pub(crate) struct Accountability {
     keys: Vec<PublicKey>,
     scheme: Scheme,
     attackers: BTreeSet<usize>,
     accusations: u64,
 }
 
-impl Innocence {
+impl Accountability {
     /// Creates a checker from the validators' keys, in index order, and the indexes of the Byzantine ones.
-    pub(crate) fn new(keys: Vec<PublicKey>, scheme: Scheme, attackers: BTreeSet<usize>) -> Innocence {
-        Innocence { keys, scheme, attackers, accusations: 0 }
+    pub(crate) fn new(keys: Vec<PublicKey>, scheme: Scheme, attackers: BTreeSet<usize>) -> Accountability {
+        Accountability { keys, scheme, attackers, accusations: 0 }
     }
 
     /// Returns the number of valid accusations so far.
@@ -29,19 +29,19 @@ impl Innocence {
     }
 
     /// Checks that a rejected message came from a Byzantine node.
-    pub(crate) fn rejected(&self, node: usize, from: usize, why: &Rejection) -> Verdict {
-        holds(Promise::Innocence, self.attackers.contains(&from), || {
+    pub(crate) fn rejected(&self, node: usize, from: usize, why: &Rejection) -> CheckResult {
+        ensure(Promise::Innocence, self.attackers.contains(&from), || {
             format!("node {node} refuses a message of node {from}: {why}")
         })
     }
 
     /// Checks that the evidence is valid and names a Byzantine validator.
-    pub(crate) fn accused(&mut self, node: usize, evidence: &Evidence) -> Verdict {
+    pub(crate) fn accused(&mut self, node: usize, evidence: &Evidence) -> CheckResult {
         let (validator, conflict) = (evidence.validator, evidence.conflict);
-        holds(Promise::Innocence, self.is_proof(evidence), || {
+        ensure(Promise::Innocence, self.verifies(evidence), || {
             format!("node {node} accuses validator {validator} without proof: {conflict}")
         })?;
-        holds(Promise::Innocence, self.attackers.contains(&validator.at()), || {
+        ensure(Promise::Innocence, self.attackers.contains(&validator.at()), || {
             format!("node {node} accuses validator {validator}: {conflict}")
         })?;
         self.accusations += 1;
@@ -49,7 +49,7 @@ impl Innocence {
     }
 
     /// Verifies evidence as a third party would, using only the committee's keys.
-    fn is_proof(&self, evidence: &Evidence) -> bool {
+    fn verifies(&self, evidence: &Evidence) -> bool {
         let Evidence { validator, key, first, second, .. } = evidence;
         let signed = [first, second]
             .into_iter()
