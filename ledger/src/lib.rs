@@ -43,6 +43,7 @@ mod channels;
 pub mod clock;
 pub mod configuration;
 pub mod cost;
+pub mod directory;
 pub mod error;
 pub mod execute;
 #[cfg(test)]
@@ -62,6 +63,7 @@ pub mod value;
 
 pub use clock::{TimeVerdict, judge_time, median, propose_time};
 pub use configuration::{EpochRecord, Member, UnsoundEpoch, ValidatorRecord};
+pub use directory::Directory;
 pub use error::LedgerError;
 pub use execute::{Execution, StateView, Stopped};
 pub use ledger::{

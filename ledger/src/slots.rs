@@ -70,6 +70,14 @@ impl SlotMap {
     pub fn owner_of_slot(&self, slot: u16) -> GroupId {
         self.owners.get(usize::from(slot)).copied().unwrap_or(GroupId(1))
     }
+
+    /// The first and last slot of each contiguous range that a group owns, in ascending order.
+    pub fn ranges_of(&self, group: GroupId) -> impl Iterator<Item = (u16, u16)> {
+        let owns = move |slot: &u16| *slot < SLOTS && self.owner_of_slot(*slot) == group;
+        let firsts = (0..SLOTS)
+            .filter(move |slot| owns(slot) && !slot.checked_sub(1).is_some_and(|before| owns(&before)));
+        firsts.zip((0..SLOTS).filter(move |slot| owns(slot) && !owns(&slot.saturating_add(1))))
+    }
 }
 
 /// The slot of a key whose SHA-256 is at hand: most keys route by their whole, and are not hashed again.
@@ -141,6 +149,14 @@ mod tests {
     fn a_key_that_names_no_account_routes_like_any_other() {
         assert_eq!(slot("@/{abc}"), slot("abc"));
         assert_eq!(slot("@{abc}"), slot("abc"));
+    }
+
+    #[test]
+    fn a_group_may_own_several_ranges() {
+        let owners = (0..SLOTS).map(|slot| GroupId(if (1..4000).contains(&slot) { 2 } else { 1 })).collect();
+        let map = SlotMap { owners, only: None };
+        let ranges = |group| map.ranges_of(GroupId(group)).collect::<Vec<_>>();
+        assert_eq!([0, 1, 2].map(ranges), [vec![], vec![(0, 0), (4000, 4095)], vec![(1, 3999)]]);
     }
 
     proptest! {

@@ -21,6 +21,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
+use witan_ledger::Directory;
 use witan_ledger::{Limits, PortableReceipt, PortableStateProof, Refusal, SentDecision};
 use witan_light::{LightError, Verifier};
 use witan_p2p::{Misbehaviour, Network};
@@ -105,6 +106,7 @@ impl Elsewhere {
     /// If the genesis is invalid.
     pub(crate) fn new(
         genesis: &Genesis,
+        directory: &Directory,
         hosted: &[GroupId],
         limits: Limits,
         network: Network,
@@ -112,15 +114,15 @@ impl Elsewhere {
         clock: Clock,
     ) -> Result<Elsewhere, LightError> {
         let members = |group: GroupId| {
-            let members = genesis.members(group);
-            let max_faulty = genesis.committee(group).map_or(0, |committee| committee.max_faulty());
+            let members = directory.members(group);
+            let max_faulty = directory.group(group).map_or(0, |entry| entry.committee.max_faulty());
             Members {
                 names: members.iter().map(|member| member.name.clone()).collect(),
                 nodes: members.iter().map(|member| member.node).collect(),
                 enough: max_faulty.saturating_add(1),
             }
         };
-        let others = genesis.user_groups().filter(|group| !hosted.contains(group));
+        let others = directory.shards().filter(|group| !hosted.contains(group));
         let groups: BTreeMap<GroupId, Members> = others.map(|group| (group, members(group))).collect();
         let nodes = groups.values().flat_map(|members| members.nodes.iter().copied());
         let parameters = &genesis.parameters;

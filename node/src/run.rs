@@ -35,6 +35,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
+use witan_ledger::Directory;
 use witan_p2p::{Network, NetworkConfig, NetworkEvent};
 use witan_rpc::{FollowingConfig, RpcConfig, RpcServer};
 use witan_storage::{EXIT_DISK_FAILED, MAX_EVIDENCE, Options, Storage, StorageError};
@@ -82,7 +83,9 @@ fn start_and_serve(
     let genesis = home.genesis()?;
     let keys = signals.while_prompting(|| home.keys(password))?;
     let lock = home.lock()?;
-    let node = Starting { home, config: &config, genesis: &genesis, keys: &keys, signals }.start(lock)?;
+    let directory = Arc::new(Directory::first(&genesis));
+    let node =
+        Starting { home, config: &config, genesis: &genesis, directory, keys: &keys, signals }.start(lock)?;
     node.serve(signals)
 }
 
@@ -99,6 +102,7 @@ struct Starting<'a> {
     home: &'a Home,
     config: &'a Config,
     genesis: &'a Genesis,
+    directory: Arc<Directory>,
     keys: &'a Keys,
     signals: &'a Signals,
 }
@@ -142,7 +146,7 @@ impl Starting<'_> {
         let disk = Arc::new(DiskWatch::default());
         let writers = self.start_writers(&storage, &disk, &commands)?;
         let key = self.validator()?.map(|(_, key)| key);
-        let injector = Injector::new(Arc::clone(&shared.script), self.genesis, key);
+        let injector = Injector::new(Arc::clone(&shared.script), self.genesis, &self.directory, key);
         let outbound = Outbound::new(self.keys.node_id(), self.members(), network.clone(), injector);
         let event_loop = EventLoop::new(outbound, writers, Arc::clone(&shared));
         let (asked, questions) = tokio::sync::mpsc::channel(peer_queries::MAX_WAITING);
@@ -211,13 +215,12 @@ impl Starting<'_> {
 
     /// Returns the groups that this node hosts.
     fn hosted(&self) -> Result<Vec<GroupId>, NodeError> {
-        groups::hosted(self.genesis, self.keys.validator.as_ref(), &self.config.node.follow)
+        groups::hosted(&self.directory, self.keys.validator.as_ref(), &self.config.node.follow)
     }
 
     /// Returns the node ids of each group's members.
     fn members(&self) -> BTreeMap<GroupId, Vec<NodeId>> {
-        let nodes = |group| self.genesis.members(group).into_iter().map(|member| member.node).collect();
-        self.groups().into_iter().map(|group| (group, nodes(group))).collect()
+        self.directory.groups().map(|(group, _)| (group, self.directory.nodes(group))).collect()
     }
 
     fn own_groups(&self) -> BTreeSet<GroupId> {
@@ -226,11 +229,11 @@ impl Starting<'_> {
     }
 
     fn nodes(&self) -> Vec<NodeId> {
-        self.genesis.validators.iter().map(|validator| validator.node).collect()
+        self.directory.validators().iter().map(|validator| validator.node).collect()
     }
 
     fn groups(&self) -> Vec<GroupId> {
-        self.genesis.groups.iter().map(|group| group.id).collect()
+        self.directory.groups().map(|(group, _)| group).collect()
     }
 
     fn start_network(&self) -> Result<(Network, tokio::sync::mpsc::Receiver<NetworkEvent>), NodeError> {
@@ -257,7 +260,8 @@ impl Starting<'_> {
     /// Returns this node's index among all validators and its key, if genesis lists the key.
     fn validator(&self) -> Result<Option<(ValidatorIndex, SecretKey)>, NodeError> {
         let Some(key) = &self.keys.validator else { return Ok(None) };
-        let listed = self.genesis.validators.iter().zip(0_u16..).find(|(entry, _)| entry.key == key.public());
+        let listed =
+            self.directory.validators().iter().zip(0_u16..).find(|(entry, _)| entry.key == key.public());
         let Some((entry, place)) = listed else {
             tracing::warn!("genesis does not list this validator key: the node follows without a vote");
             return Ok(None);
@@ -279,6 +283,7 @@ impl Starting<'_> {
     ) -> Result<JoinHandle<Result<(), StorageError>>, NodeError> {
         let opening = Opening {
             genesis: self.genesis,
+            directory: &self.directory,
             home: self.home.root(),
             storage,
             config: self.config,
@@ -308,8 +313,15 @@ impl Starting<'_> {
     ) -> Result<NodeBackend, NodeError> {
         let (hosted, limits) = (self.hosted()?, mempool_limits(self.config));
         let (network, questions) = (judge.network.clone(), Arc::clone(&judge.questions));
-        let elsewhere =
-            Elsewhere::new(self.genesis, &hosted, limits, network, questions, shared.clock.clone())?;
+        let elsewhere = Elsewhere::new(
+            self.genesis,
+            &self.directory,
+            &hosted,
+            limits,
+            network,
+            questions,
+            shared.clock.clone(),
+        )?;
         Ok(NodeBackend {
             elsewhere: Arc::new(elsewhere),
             name: self.config.node.name.clone(),
@@ -318,6 +330,7 @@ impl Starting<'_> {
             validator: self.validator()?.map(|(place, _)| place),
             chain: self.genesis.chain(),
             genesis: self.genesis.clone(),
+            directory: Arc::clone(&self.directory),
             mempool: limits,
             shared: Arc::clone(shared),
             stores: hosted.into_iter().map(|group| (group, storage.ledger(group))).collect(),

@@ -1,343 +1,336 @@
-//! The batch store: contents, availability certificates and block inclusion of every batch that this node
-//! knows.
+//! Batch dissemination, which distributes transactions ahead of proposals.
 //!
-//! A received batch is persisted. Once a quorum certifies it as durable, it is *ready* for proposal until a
-//! decided block includes it, or until it is *spent* because other blocks included all its transactions. It
-//! is kept until no restart can re-execute its block. The certificate, or a block that references the batch,
-//! may arrive before the contents.
+//! The member that accepts transactions batches them and broadcasts the batch. Each receiver verifies it
+//! once, persists it and signs an acknowledgement. A quorum of acknowledgements is an availability
+//! certificate, with which a block references the batch by name. Votes therefore never wait for transaction
+//! data, and no member can stall a leader by withholding it. At low load, transactions go to the mempools
+//! unbatched and into blocks inline.
+//!
+//! The design follows Narwhal (Danezis et al., 2022, section 3): availability first, ordering afterwards.
 
-mod known;
-
-pub(crate) use known::Known;
-
-use known::{Availability, Contents, Room, Stage};
-use std::collections::BTreeMap;
-use witan_consensus::engine::Tick;
+use crate::batches::Known;
+use crate::bypass::Bypass;
+use crate::event::{Class, Effects, Now, Outgoing, Recipient, Timer};
+use crate::faults::PlantedFault;
+use crate::intake::parts;
+use crate::message::{MAX_BATCHES_ASKED, Message};
+use crate::replica::{Replica, outgoing};
+use crate::stretch::{self, USUAL_MOST};
+use crate::verify::JudgedBatch;
+use std::sync::Arc;
+use std::time::Duration;
+use witan_consensus::engine::{Engine, Tick};
+use witan_ledger::{Origin, Store};
 use witan_types::{
-    BatchName, Hash, Height, HeldBatch, IdentifiedTransaction, QuorumSignatures, Signature, ValidatorIndex,
+    BatchName, Block, FaultModel, Hash, HeldBatch, Holders, IdentifiedTransaction, NodeId, Signature,
+    ValidatorIndex,
 };
 
-/// Per-author quota for stored batches that are not yet in an executed block, in bytes.
-pub(crate) const MAX_AUTHOR_BYTES: usize = 16 * 1024 * 1024;
-/// Maximum batch size in bytes. The smallest allowed block fits two such batches.
-const MAX_BATCH_BYTES: usize = 128 * 1024;
-/// Shared quota for spent and dissolved batches, in bytes. Batches within it do not count against their
-/// author.
-const MAX_SPENT_BYTES: usize = 32 * 1024 * 1024;
-/// Minimum quota charge per batch, in bytes, to account for its metadata.
-const LEAST_ROOM: usize = 1_024;
-/// Maximum number of batches known only by name.
-const MAX_NAMED: usize = 1_024;
+/// The normal batching delay: transactions that arrive within it are sent together.
+const GATHER: Duration = Duration::from_millis(5);
+/// The batching delay while the previous batch is uncertified or the host is crowded (see `stretch`). Larger
+/// batches cost busy members less per transaction.
+const GATHER_BUSY: Duration = Duration::from_millis(50);
+/// Upper bound on the batching delay, whatever the CPU pressure.
+const LONGEST_GATHER: Duration = Duration::from_millis(400);
+/// The delay in crash-fault groups. They create no batches, so waiting saves only messages, not signatures.
+const GATHER_TRUSTED: Duration = Duration::from_millis(2);
+/// The default minimum batch size in bytes. Smaller amounts of transactions are forwarded to mempools
+/// unbatched.
+pub const MIN_BATCH_BYTES: usize = 4 * 1024;
+/// A buffer of this many bytes is flushed without further delay.
+const FULL_BATCH_BYTES: usize = 96 * 1024;
+/// A batch not executed after this long is retransmitted, and its transactions may be proposed inline.
+const OVERDUE: Duration = Duration::from_secs(3);
 
-/// All batches known to this node.
-#[derive(Debug, Default)]
-pub(crate) struct Batches {
-    known: BTreeMap<Hash, Known>,
-    /// The number of entries in `known` that have contents.
-    held: usize,
-    /// Batches ready for proposal, in the order in which their certificates arrived.
-    ready: BTreeMap<u64, Hash>,
-    next_number: u64,
-    /// Batches that are written but not yet durable, by storage number.
-    undurable: BTreeMap<u64, Hash>,
-    /// The bytes charged to each quota.
-    bytes: BTreeMap<Room, usize>,
-    /// For each executed batch, in `known` or not: the latest height that included it, and its expiry.
-    done: BTreeMap<Hash, (Height, u64)>,
+/// The buffer of outgoing transactions.
+#[derive(Debug)]
+pub(crate) struct Dissemination {
+    min_batch_bytes: usize,
+    /// Transactions waiting for the batching delay to end.
+    gathered: Vec<IdentifiedTransaction>,
+    gathered_bytes: usize,
+    /// The time of the last flush.
+    left: Option<Tick>,
+    /// The digest of the last batch created here.
+    newest: Option<Hash>,
+    pub(crate) bypass: Bypass,
 }
 
-/// A batch's storage number and its on-disk encoding.
-pub(crate) type Stored = (u64, Vec<u8>);
-
-impl Batches {
-    /// Loads a batch from disk at startup and returns its name.
-    pub(crate) fn restore(
-        &mut self,
-        now: Tick,
-        number: u64,
-        author: ValidatorIndex,
-        list: Vec<IdentifiedTransaction>,
-    ) -> BatchName {
-        let name = BatchName::of(&list);
-        self.next_number = self.next_number.max(number.saturating_add(1));
-        self.put(now, name, Contents::new(number, author, list));
-        self.durable_up_to(number);
-        name
-    }
-
-    /// Whether to accept a batch: it is neither stored nor executed, and fits the size limit and its author's
-    /// quota.
-    pub(crate) fn wants(&self, author: ValidatorIndex, name: &BatchName) -> bool {
-        !self.holds(&name.digest)
-            && name.bytes as usize <= MAX_BATCH_BYTES
-            && !self.done.contains_key(&name.digest)
-            && self.has_room(Room::Author(author), name, MAX_AUTHOR_BYTES)
-    }
-
-    pub(crate) fn holds(&self, digest: &Hash) -> bool {
-        self.transactions(digest).is_some()
-    }
-
-    /// Stores a batch and returns the record to persist.
-    pub(crate) fn hold(
-        &mut self,
-        now: Tick,
-        author: ValidatorIndex,
-        name: BatchName,
-        list: Vec<IdentifiedTransaction>,
-        encoding: &[u8],
-    ) -> Stored {
-        let number = self.next_number;
-        self.next_number = number.saturating_add(1);
-        self.put(now, name, Contents::new(number, author, list));
-        (number, [author.0.to_le_bytes().as_slice(), encoding].concat())
-    }
-
-    fn put(&mut self, now: Tick, name: BatchName, contents: Contents) {
-        if self.known.get(&name.digest).is_some_and(|known| known.name != name) {
-            // The known name had the right digest but false metadata, so discard everything recorded under
-            // it.
-            self.remove(&name.digest);
+impl Dissemination {
+    pub(crate) fn new(min_batch_bytes: usize) -> Dissemination {
+        Dissemination {
+            min_batch_bytes,
+            gathered: Vec::new(),
+            gathered_bytes: 0,
+            left: None,
+            newest: None,
+            bypass: Bypass::default(),
         }
-        let room = Room::Author(contents.author);
-        self.undurable.insert(contents.number, name.digest);
-        let known = self.known.entry(name.digest).or_insert_with(|| Known::named(now, name));
-        if known.contents.replace(contents).is_none() {
-            self.held += 1;
+    }
+}
+
+impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
+    /// The signing domain of this group's batch acknowledgements.
+    pub(crate) fn holders(&self) -> Holders {
+        let tip = self.ledger.tip();
+        Holders { chain: tip.chain, group: tip.group, epoch: tip.epoch }
+    }
+
+    /// Whether this node creates batches. Crash-fault groups gain nothing from availability certificates.
+    fn makes_batches(&self) -> bool {
+        self.committee.faults() == FaultModel::Byzantine && self.engine.is_some()
+    }
+
+    /// Buffers transactions accepted here for dissemination. A node without an engine forwards them
+    /// immediately.
+    pub(crate) fn disseminate(&mut self, now: Now, list: Vec<IdentifiedTransaction>, effects: &mut Effects) {
+        if list.is_empty() || self.engine.is_none() {
+            return self.pass_on(now, list, effects);
         }
-        if !self.done.contains_key(&name.digest) {
-            self.count_in(Some(room), &name.digest);
+        let in_batches = self.makes_batches();
+        for known in list.iter().filter(|_| in_batches) {
+            // Do not propose it inline meanwhile: peers would have to verify it before they could vote.
+            self.mempool.set_batched(&known.id(), true);
+        }
+        let Dissemination { gathered, gathered_bytes, .. } = &mut self.dissemination;
+        *gathered_bytes += list.iter().map(IdentifiedTransaction::size).sum::<usize>();
+        gathered.extend(list);
+        if *gathered_bytes >= FULL_BATCH_BYTES {
+            self.send_gathered(now, effects);
+        } else {
+            self.gather(now, effects);
         }
     }
 
-    /// Whether the batch fits in `room`, given a quota of `most` bytes.
-    fn has_room(&self, room: Room, name: &BatchName, most: usize) -> bool {
-        let held = self.bytes.get(&room).copied().unwrap_or(0);
-        held.saturating_add(room_of(name)) <= most
-    }
-
-    /// Moves the batch's charge from its current quota to `room`.
-    fn count_in(&mut self, room: Option<Room>, digest: &Hash) {
-        let Some(Known { name, contents: Some(contents), .. }) = self.known.get_mut(digest) else { return };
-        if let Some(before) = std::mem::replace(&mut contents.room, room) {
-            let bytes = self.bytes.entry(before).or_default();
-            *bytes = bytes.saturating_sub(room_of(name));
+    /// Flushes the buffer if the batching delay is over, and otherwise sets a timer for its end.
+    pub(crate) fn gather(&mut self, now: Now, effects: &mut Effects) {
+        if self.dissemination.gathered.is_empty() {
+            return;
         }
-        if let Some(room) = room {
-            let bytes = self.bytes.entry(room).or_default();
-            *bytes = bytes.saturating_add(room_of(name));
+        match self.gathering_left(now) {
+            Some(left) => effects.timers.push((Timer::Gather, left)),
+            None => self.send_gathered(now, effects),
         }
     }
 
-    /// Marks batches up to `number` as durable. Returns the author and name of each newly durable one.
-    pub(crate) fn durable_up_to(&mut self, number: u64) -> Vec<(ValidatorIndex, BatchName)> {
-        let later = self.undurable.split_off(&number.saturating_add(1));
-        let durable = std::mem::replace(&mut self.undurable, later);
-        let survives = |digest: Hash| {
-            let known = self.known.get_mut(&digest)?;
-            let contents = known.contents.as_mut()?;
-            contents.is_durable = true;
-            Some((contents.author, known.name))
+    /// Time left in the batching delay, or `None` if it is over.
+    fn gathering_left(&self, now: Now) -> Option<Duration> {
+        let Dissemination { newest, left, .. } = &self.dissemination;
+        let is_busy =
+            self.stretch > USUAL_MOST || newest.is_some_and(|newest| self.batches.is_under_way(&newest));
+        let usual = if is_busy { GATHER_BUSY } else { GATHER };
+        let wait = match self.makes_batches() {
+            true => usual.saturating_mul(self.stretch).min(LONGEST_GATHER),
+            false => GATHER_TRUSTED,
         };
-        durable.into_values().filter_map(survives).collect()
+        let left = stretch::left_of(wait, (*left)?, now, self.stretch);
+        (!left.is_zero()).then_some(left)
     }
 
-    /// Whether a batch with exactly this name is durable here.
-    pub(crate) fn is_durable(&self, name: &BatchName) -> bool {
-        let known = self.known.get(&name.digest).filter(|known| known.name == *name);
-        known.and_then(|known| known.contents.as_ref()).is_some_and(|contents| contents.is_durable)
+    /// Flushes the buffer: as batches, or unbatched if it is below the minimum batch size.
+    fn send_gathered(&mut self, now: Now, effects: &mut Effects) {
+        let mut list = std::mem::take(&mut self.dissemination.gathered);
+        (self.dissemination.gathered_bytes, self.dissemination.left) = (0, Some(now.tick));
+        if self.makes_batches() {
+            list = self.without_bypassing(list);
+        }
+        let bytes: usize = list.iter().map(IdentifiedTransaction::size).sum();
+        let is_much = bytes >= self.dissemination.min_batch_bytes;
+        let Some(me) = self.place().filter(|_| is_much && self.makes_batches()) else {
+            list.extend(self.release_bypassing());
+            return self.send_one_by_one(now, list, effects);
+        };
+        for part in parts(list) {
+            let (name, encoding) = BatchName::with_encoding(&part);
+            if !self.batches.wants(me, &name) {
+                self.send_one_by_one(now, part, effects);
+                continue;
+            }
+            self.dissemination.newest = Some(name.digest);
+            effects.send.push(outgoing(Class::Transactions, &Message::Batch(part.clone())));
+            effects.batches.push(self.batches.hold(now.tick, me, name, part, &encoding));
+            self.batches.carries(&name.digest);
+        }
+        self.send_bypassing(now, effects);
     }
 
-    /// Records a member's acknowledgement of this node's batch. Returns the certificate on reaching `quorum`;
-    /// the caller then marks the batch certified, so this happens once.
-    pub(crate) fn acknowledged(
+    pub(crate) fn send_one_by_one(
         &mut self,
+        now: Now,
+        list: Vec<IdentifiedTransaction>,
+        effects: &mut Effects,
+    ) {
+        for known in &list {
+            self.mempool.set_batched(&known.id(), false);
+        }
+        self.pass_on(now, list, effects);
+    }
+
+    /// Persists a member's verified batch. The acknowledgement follows once the batch is durable.
+    pub(crate) fn on_batch(&mut self, now: Now, from: NodeId, batch: JudgedBatch, effects: &mut Effects) {
+        let JudgedBatch { author, name, transactions, encoding } = batch;
+        if self.batches.is_durable(&name) {
+            // A retransmission means that the sender has not received the acknowledgement.
+            return self.acknowledge(&name, from, effects);
+        }
+        let latest = self.latest_expiry(now);
+        // No block can include an expired batch, so persisting it would be wasted work.
+        let fits = name.until_ms > self.ledger.tip().time_ms && name.until_ms <= latest;
+        if !self.makes_batches() || !fits || !self.batches.wants(author, &name) {
+            return;
+        }
+        for known in &transactions {
+            // A transaction already in the mempool stays eligible inline, so an author cannot censor it by
+            // withholding the batch.
+            if self.take_in(latest, Origin::Peer(from), known).is_new() {
+                self.mempool.set_batched(&known.id(), true);
+            }
+        }
+        effects.batches.push(self.batches.hold(now.tick, author, name, transactions, &encoding));
+        self.batches.carries(&name.digest);
+        if self.planted.is(PlantedFault::HeldBeforeDurable) {
+            self.acknowledge(&name, from, effects);
+        }
+        self.deliver(now, effects);
+    }
+
+    fn acknowledge(&self, name: &BatchName, to: NodeId, effects: &mut Effects) {
+        let Some((me, key)) = &self.identity.validator else { return };
+        let (by, signature) = (*me, name.sign(&self.holders(), key));
+        let bytes = Message::BatchHeld { name: *name, by, signature }.bytes();
+        effects.send.push(Outgoing { to: Recipient::Node(to), class: Class::Consensus, bytes });
+    }
+
+    /// Acknowledges the batches up to `number`, which have become durable.
+    pub(crate) fn on_batches_durable(&mut self, now: Now, number: u64, effects: &mut Effects) {
+        for (author, name) in self.batches.durable_up_to(number) {
+            let Some((me, key)) = &self.identity.validator else { return };
+            let node = self.validators.get(author.at()).copied();
+            if author == *me {
+                let signature = name.sign(&self.holders(), key);
+                self.on_held(now, &name, *me, signature, effects);
+            } else if let Some(node) = node {
+                self.acknowledge(&name, node, effects);
+            }
+        }
+    }
+
+    /// Counts a verified acknowledgement of this node's batch, and broadcasts the certificate on reaching a
+    /// quorum.
+    pub(crate) fn on_held(
+        &mut self,
+        now: Now,
         name: &BatchName,
         by: ValidatorIndex,
         signature: Signature,
-        quorum: usize,
-    ) -> Option<HeldBatch> {
-        let known = self.known.get_mut(&name.digest).filter(|known| known.name == *name)?;
-        let Availability::Acknowledged(holders) = &mut known.availability else { return None };
-        holders.insert(by, signature);
-        (holders.len() >= quorum).then(|| HeldBatch {
-            name: *name,
-            held_by: QuorumSignatures::collect(holders.iter().map(|(by, signature)| (*by, *signature))),
-        })
-    }
-
-    /// Records a verified certificate, which makes the batch ready for blocks from `time_ms` on even without
-    /// its contents. Returns whether the certificate is new: duplicates may arrive, also after the batch was
-    /// executed or expired.
-    pub(crate) fn certified(&mut self, now: Tick, held: HeldBatch, time_ms: u64) -> bool {
-        let HeldBatch { name, held_by } = held;
-        let is_known = self.known.contains_key(&name.digest);
-        let has_place = name.until_ms >= time_ms && self.known.len() - self.held < MAX_NAMED;
-        if self.done.contains_key(&name.digest) || !(is_known || has_place) {
-            return false;
-        }
-        let known = self.known.entry(name.digest).or_insert_with(|| Known::named(now, name));
-        let is_news = known.name == name && matches!(known.availability, Availability::Acknowledged(_));
-        if is_news {
-            let place = self.ready.last_key_value().map_or(0, |(last, _)| last.saturating_add(1));
-            known.availability = Availability::Certified { held_by, stage: Stage::Ready(place) };
-            self.ready.insert(place, name.digest);
-        }
-        is_news
-    }
-
-    /// Whether the batch is known but neither certified nor executed.
-    pub(crate) fn is_under_way(&self, digest: &Hash) -> bool {
-        let known = self.known.get(digest).filter(|_| !self.done.contains_key(digest));
-        known.is_some_and(|known| matches!(known.availability, Availability::Acknowledged(_)))
-    }
-
-    /// The batches ready for proposal, oldest first.
-    pub(crate) fn ready(&self) -> impl Iterator<Item = &Known> {
-        self.ready.values().filter_map(|digest| self.known.get(digest))
-    }
-
-    /// The ready batches that satisfy `fits`, up to `most` per author. Authors are interleaved round-robin,
-    /// oldest batch first, so that one with many small batches cannot crowd out the others.
-    pub(crate) fn ready_in_turn(&self, most: usize, fits: impl Fn(&BatchName) -> bool) -> Vec<&Known> {
-        let mut taken: BTreeMap<Option<ValidatorIndex>, usize> = BTreeMap::new();
-        let mut in_turn = Vec::new();
-        for known in self.ready() {
-            let turn = taken.entry(known.author()).or_default();
-            if *turn < most && fits(&known.name) {
-                *turn += 1;
-                in_turn.push((*turn, known));
-            }
-        }
-        in_turn.sort_by_key(|(turn, _)| *turn);
-        in_turn.into_iter().map(|(_, known)| known).collect()
-    }
-
-    /// Removes from the ready queue all batches whose transactions were all executed by other means.
-    pub(crate) fn put_spent_aside(&mut self, is_executed: impl Fn(&IdentifiedTransaction) -> bool) {
-        for digest in self.ready.values().copied().collect::<Vec<Hash>>() {
-            self.put_aside_if_spent(&digest, &is_executed);
-        }
-    }
-
-    /// Removes one batch from the ready queue if it is spent. The contents stay, because a leader that does
-    /// not know this yet may reference it.
-    pub(crate) fn put_aside_if_spent(
-        &mut self,
-        digest: &Hash,
-        is_executed: impl Fn(&IdentifiedTransaction) -> bool,
+        effects: &mut Effects,
     ) {
-        let Some(known) = self.known.get(digest).filter(|known| known.contents.is_some()) else { return };
-        if known.transactions().iter().all(is_executed) {
-            let name = known.name;
-            self.take_from_ready(digest, Stage::Spent);
-            if self.has_room(Room::Spent, &name, MAX_SPENT_BYTES) {
-                self.count_in(Some(Room::Spent), digest);
+        if let Some(held) = self.batches.acknowledged(name, by, signature, self.committee.quorum()) {
+            effects.send.push(outgoing(Class::Consensus, &Message::BatchReady(held.clone())));
+            self.on_batch_ready(now, held);
+            self.gather(now, effects);
+        }
+    }
+
+    /// Handles a verified availability certificate.
+    pub(crate) fn on_batch_ready(&mut self, now: Now, held: HeldBatch) {
+        let digest = held.name.digest;
+        if !self.batches.certified(now.tick, held, self.ledger.tip().time_ms) {
+            return;
+        }
+        // The certificate may arrive after the batch was decided or all its transactions were executed.
+        let mut waiting = self.delivery.waiting().iter();
+        if waiting.any(|block| block.payload.named().any(|held| held.name.digest == digest)) {
+            self.batches.decided(&digest);
+        } else {
+            let ledger = &self.ledger;
+            self.batches.put_aside_if_spent(&digest, |known| ledger.is_seen(known));
+        }
+    }
+
+    /// Removes spent batches from the ready queue.
+    pub(crate) fn put_spent_aside(&mut self) {
+        let ledger = &self.ledger;
+        self.batches.put_spent_aside(|known| ledger.is_seen(known));
+    }
+
+    /// Whether every batch that the block references will be available for execution: it is durable here or
+    /// has a valid certificate.
+    pub(crate) fn are_held(&self, block: &Block) -> bool {
+        let holders = self.holders();
+        block
+            .payload
+            .named()
+            .all(|held| self.batches.is_durable(&held.name) || held.verify(&holders, &self.committee).is_ok())
+    }
+
+    /// Runs once a second. Makes the transactions of overdue batches eligible inline. Resends this node's own
+    /// overdue batches to the members that have not acknowledged them, or rebroadcasts the certificate if
+    /// there is one.
+    pub(crate) fn batches_again(&mut self, now: Now, effects: &mut Effects) {
+        let before = Tick(now.tick.0.saturating_sub(OVERDUE));
+        let me = self.place();
+        self.delivery.beat();
+        let mut sent = 0;
+        for released in self.batches.overdue(before).flat_map(Known::release) {
+            self.mempool.set_batched(&released.id(), false);
+        }
+        for known in self.batches.overdue(before) {
+            if known.author() != me || sent >= MAX_BATCHES_ASKED {
+                continue;
+            }
+            sent += 1;
+            known.sent(now.tick);
+            if let Some(held) = known.held() {
+                effects.send.push(outgoing(Class::Consensus, &Message::BatchReady(held)));
+                continue;
+            }
+            let bytes = Message::Batch(known.transactions().to_vec()).bytes();
+            for (place, node) in self.committee.validators().zip(&self.validators) {
+                if !known.is_acknowledged_by(place) && Some(place) != me {
+                    let (to, bytes) = (Recipient::Node(*node), Arc::clone(&bytes));
+                    effects.send.push(Outgoing { to, class: Class::Transactions, bytes });
+                }
+            }
+        }
+        self.send_bypassing(now, effects);
+        self.deliver(now, effects);
+    }
+
+    /// Restores the stored batches at startup. Also marks as executed the batches of recent and unsealed
+    /// blocks, which later blocks may reference again and peers may still need.
+    pub(crate) fn restore_batches(&mut self, now: Now, stored: Vec<(u64, Vec<u8>)>, effects: &mut Effects) {
+        if self.committee.faults() != FaultModel::Byzantine {
+            return;
+        }
+        let tip = self.ledger.tip().clone();
+        let lifetime_ms = self.ledger.parameters().max_tx_lifetime_ms;
+        for height in (1..=tip.height).rev() {
+            let Some(block) = self.ledger.block(height) else { break };
+            let is_old = block.header.time_ms.saturating_add(lifetime_ms) < tip.time_ms;
+            if is_old && height <= self.sealing.sealed() {
+                break;
+            }
+            self.batches_executed(&block, &block);
+        }
+        for (number, bytes) in stored {
+            match read_stored(&bytes) {
+                Some((author, list)) => {
+                    let name = self.batches.restore(now.tick, number, author, list);
+                    if let Some((me, key)) = self.identity.validator.clone().filter(|(me, _)| *me == author) {
+                        let signature = name.sign(&self.holders(), &key);
+                        self.on_held(now, &name, me, signature, effects);
+                    }
+                }
+                None => effects.forget_batches.push(number),
             }
         }
     }
-
-    /// Removes a batch that is too expensive for any block from the ready queue, and returns its
-    /// transactions. The contents stay, because another leader may reference it.
-    pub(crate) fn dissolve(&mut self, digest: &Hash) -> Vec<IdentifiedTransaction> {
-        self.take_from_ready(digest, Stage::Dissolved);
-        if self
-            .known
-            .get(digest)
-            .is_some_and(|known| self.has_room(Room::Spent, &known.name, MAX_SPENT_BYTES))
-        {
-            self.count_in(Some(Room::Spent), digest);
-        }
-        self.transactions(digest).cloned().unwrap_or_default()
-    }
-
-    /// The author's batches whose transactions are still withheld from inline proposal.
-    pub(crate) fn pending_of(&self, author: ValidatorIndex) -> impl Iterator<Item = &Known> {
-        self.known.values().filter(move |known| {
-            let carries = known.contents.as_ref().is_some_and(|it| it.author == author && it.carries);
-            carries && !known.is_spent() && !self.done.contains_key(&known.name.digest)
-        })
-    }
-
-    /// Removes a batch from the ready queue because a decided block includes it.
-    pub(crate) fn decided(&mut self, digest: &Hash) {
-        self.take_from_ready(digest, Stage::Final);
-    }
-
-    fn take_from_ready(&mut self, digest: &Hash, next: Stage) {
-        let availability = self.known.get_mut(digest).map(|known| &mut known.availability);
-        if let Some(Availability::Certified { stage, .. }) = availability
-            && let Stage::Ready(place) = *stage
-        {
-            self.ready.remove(&place);
-            *stage = next;
-        }
-    }
-
-    /// The batch's transactions, if they are stored here.
-    pub(crate) fn transactions(&self, digest: &Hash) -> Option<&Vec<IdentifiedTransaction>> {
-        Some(&self.known.get(digest)?.contents.as_ref()?.transactions)
-    }
-
-    /// The height of the latest executed block that included the batch.
-    pub(crate) fn done_at(&self, digest: &Hash) -> Option<Height> {
-        self.done.get(digest).map(|(height, _)| *height)
-    }
-
-    /// Records that the executed block at `height` included the batch.
-    pub(crate) fn executed(&mut self, height: Height, digest: Hash, until_ms: u64) {
-        self.decided(&digest);
-        self.count_in(None, &digest);
-        let (newest, _) = self.done.entry(digest).or_insert((height, until_ms));
-        // Several blocks may include the same batch, and a peer must be able to fetch it for the last of
-        // them.
-        *newest = height.max(*newest);
-    }
-
-    /// Drops batches executed at or below `stable`, which no restart re-executes, and unexecuted ones that
-    /// expired before `time_ms`. Returns the storage numbers to delete.
-    pub(crate) fn forget(&mut self, stable: Height, time_ms: u64) -> Vec<u64> {
-        let is_over = |known: &&Known| match self.done_at(&known.name.digest) {
-            Some(height) => height <= stable,
-            None => known.name.until_ms < time_ms,
-        };
-        let over: Vec<Hash> = self.known.values().filter(is_over).map(|known| known.name.digest).collect();
-        self.done.retain(|_, (height, until_ms)| *until_ms >= time_ms || *height > stable);
-        over.iter().filter_map(|digest| self.remove(digest)).collect()
-    }
-
-    /// Drops a batch. Returns its storage number if its contents were stored.
-    fn remove(&mut self, digest: &Hash) -> Option<u64> {
-        self.decided(digest);
-        self.count_in(None, digest);
-        let number = self.known.remove(digest)?.contents?.number;
-        self.held -= 1;
-        self.undurable.remove(&number);
-        Some(number)
-    }
-
-    /// The stored batches that are neither executed nor spent, and were received or last sent no later than
-    /// `before`.
-    pub(crate) fn overdue(&mut self, before: Tick) -> impl Iterator<Item = &mut Known> {
-        let done = &self.done;
-        self.known.values_mut().filter(move |known| {
-            let is_needed = !known.is_spent() && !done.contains_key(&known.name.digest);
-            known.contents.is_some() && is_needed && known.since <= before
-        })
-    }
-
-    /// Records that the batch's transactions are withheld from inline proposal in favour of the batch.
-    pub(crate) fn carries(&mut self, digest: &Hash) {
-        if let Some(contents) = self.known.get_mut(digest).and_then(|known| known.contents.as_mut()) {
-            contents.carries = true;
-        }
-    }
 }
 
-/// The bytes that a batch is charged against a quota.
-fn room_of(name: &BatchName) -> usize {
-    (name.bytes as usize).max(LEAST_ROOM)
+/// Decodes a stored batch into its author and transactions.
+fn read_stored(bytes: &[u8]) -> Option<(ValidatorIndex, Vec<IdentifiedTransaction>)> {
+    let (author, encoding) = bytes.split_first_chunk()?;
+    Some((ValidatorIndex(u16::from_le_bytes(*author)), borsh::from_slice(encoding).ok()?))
 }
-
-#[cfg(test)]
-mod tests;

@@ -43,6 +43,7 @@ use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc};
+use witan_ledger::Directory;
 use witan_ledger::{Origin, Store as _};
 use witan_p2p::Network;
 use witan_rpc::parameter::{At, Order, TransactionDetail, Wait};
@@ -75,6 +76,7 @@ pub(crate) struct NodeBackend {
     pub(crate) reader: SecretKey,
     pub(crate) validator: Option<ValidatorIndex>,
     pub(crate) genesis: Genesis,
+    pub(crate) directory: Arc<Directory>,
     pub(crate) chain: ChainId,
     pub(crate) mempool: witan_ledger::Limits,
     pub(crate) shared: Arc<Shared>,
@@ -127,11 +129,11 @@ impl NodeBackend {
     }
 
     fn validator_name(&self, node: &NodeId) -> Option<String> {
-        self.genesis.validators.iter().find(|entry| entry.node == *node).map(|entry| entry.name.clone())
+        self.directory.validators().iter().find(|entry| entry.node == *node).map(|entry| entry.name.clone())
     }
 
     fn place(&self, node: &NodeId) -> Option<ValidatorIndex> {
-        let place = self.genesis.validators.iter().position(|entry| entry.node == *node)?;
+        let place = self.directory.validators().iter().position(|entry| entry.node == *node)?;
         u16::try_from(place).ok().map(ValidatorIndex)
     }
 }

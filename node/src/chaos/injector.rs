@@ -1,13 +1,13 @@
 //! Fault injection that rewrites, delays or drops outgoing messages.
 
-use crate::FIRST_EPOCH;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use witan_consensus::engine::Instance;
+use witan_ledger::Directory;
 use witan_replica::attack::{Attack, Attacker, Chance, Letter, Said, is_proposal};
-use witan_types::{EngineKind, Genesis, GroupId, NodeId, SecretKey, ValidatorIndex};
+use witan_types::{Genesis, GroupId, NodeId, SecretKey};
 
 /// A message that a fault has changed or delayed.
 #[derive(Debug, PartialEq, Eq)]
@@ -26,8 +26,13 @@ pub(crate) struct Injector {
 }
 
 impl Injector {
-    pub(crate) fn new(script: Arc<Script>, genesis: &Genesis, key: Option<SecretKey>) -> Injector {
-        Injector { script, validator: key.and_then(|key| ByzantineValidator::new(genesis, key)) }
+    pub(crate) fn new(
+        script: Arc<Script>,
+        genesis: &Genesis,
+        directory: &Arc<Directory>,
+        key: Option<SecretKey>,
+    ) -> Injector {
+        Injector { script, validator: key.and_then(|key| ByzantineValidator::new(genesis, directory, key)) }
     }
 
     /// Returns the messages to send in place of a one-way message, or `None` if no fault affects it.
@@ -128,7 +133,7 @@ impl Script {
 /// The key and state with which this validator forges messages.
 #[derive(Debug)]
 struct ByzantineValidator {
-    genesis: Genesis,
+    directory: Arc<Directory>,
     key: SecretKey,
     /// The most recently used attacker of each group.
     attackers: BTreeMap<GroupId, Attacker>,
@@ -136,9 +141,9 @@ struct ByzantineValidator {
 
 impl ByzantineValidator {
     /// Returns `None` outside a devnet, where fault injection is disabled.
-    fn new(genesis: &Genesis, key: SecretKey) -> Option<ByzantineValidator> {
+    fn new(genesis: &Genesis, directory: &Arc<Directory>, key: SecretKey) -> Option<ByzantineValidator> {
         genesis.devnet.then(|| ByzantineValidator {
-            genesis: genesis.clone(),
+            directory: Arc::clone(directory),
             key,
             attackers: BTreeMap::new(),
         })
@@ -156,21 +161,21 @@ impl ByzantineValidator {
     }
 
     fn attacker(&self, attack: Attack, group: GroupId) -> Option<Attacker> {
-        let (engine, place) = self.membership(group)?;
-        let instance = Instance { chain: self.genesis.chain(), group, epoch: FIRST_EPOCH };
-        Some(Attacker::new(attack, instance, engine, place, self.key.clone()))
+        let entry = self.directory.group(group)?;
+        let instance = Instance { chain: self.directory.chain(), group, epoch: entry.epoch };
+        Some(Attacker::new(
+            attack,
+            instance,
+            entry.engine,
+            entry.index_of(&self.key.public())?,
+            self.key.clone(),
+        ))
     }
 
-    /// Whether a message is a block proposal.
+    /// Whether a message is a block proposal of a group in which this validator votes.
     fn proposes(&self, group: GroupId, bytes: &[u8]) -> bool {
-        self.membership(group).is_some_and(|(engine, _)| is_proposal(engine, bytes))
-    }
-
-    fn membership(&self, group: GroupId) -> Option<(EngineKind, ValidatorIndex)> {
-        let engine = self.genesis.groups.iter().find(|entry| entry.id == group)?.engine;
-        let members = self.genesis.members(group);
-        let place = members.iter().position(|member| member.key == self.key.public())?;
-        Some((engine, ValidatorIndex(u16::try_from(place).ok()?)))
+        let entry = self.directory.group(group).filter(|entry| entry.index_of(&self.key.public()).is_some());
+        entry.is_some_and(|entry| is_proposal(entry.engine, bytes))
     }
 }
 
@@ -186,7 +191,7 @@ impl Chance for Machine {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::runtime::groups::tests::{genesis, key};
+    use crate::runtime::groups::tests::{directory, genesis, key};
 
     #[test]
     fn a_script_says_what_is_rehearsed_until_it_is_over() {
@@ -211,22 +216,22 @@ mod tests {
         let (group, bytes): (_, Arc<[u8]>) = (GroupId(1), vec![1, 2, 3].into());
         let members: Vec<NodeId> = genesis().members(group).iter().map(|member| member.node).collect();
         let script = Arc::new(Script::default());
-        let mut injector = Injector::new(Arc::clone(&script), &genesis(), Some(key(0)));
+        let mut injector = Injector::new(Arc::clone(&script), &genesis(), &directory(), Some(key(0)));
         assert_eq!(injector.intercept(group, &members, &members, &bytes), None);
         script.set(Part { attack: Some(Attack::Mute), ..Part::default() });
         assert_eq!(injector.intercept(group, &members, &members, &bytes), Some(Vec::new()));
-        let mut of_follower = Injector::new(script, &genesis(), None);
+        let mut of_follower = Injector::new(script, &genesis(), &directory(), None);
         assert_eq!(of_follower.intercept(group, &members, &members, &bytes), None);
     }
 
     #[test]
     fn a_node_lies_in_the_groups_that_it_is_a_member_of() {
         let bytes: Arc<[u8]> = vec![1, 2, 3].into();
-        let mut liar = ByzantineValidator::new(&genesis(), key(0)).unwrap();
+        let mut liar = ByzantineValidator::new(&genesis(), &directory(), key(0)).unwrap();
         assert_eq!(liar.forge(Attack::Mute, GroupId(1), 1, &bytes), []);
         let says = liar.forge(Attack::Mute, GroupId(2), 0, &bytes);
         assert_eq!(says.len(), 1, "where it has no vote it has nothing to lie about");
         let of_no_devnet = Genesis { devnet: false, ..genesis() };
-        assert!(ByzantineValidator::new(&of_no_devnet, key(0)).is_none());
+        assert!(ByzantineValidator::new(&of_no_devnet, &directory(), key(0)).is_none());
     }
 }

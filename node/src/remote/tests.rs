@@ -101,6 +101,7 @@ impl Stage {
         let questions = Arc::new(Questions::default());
         let elsewhere = Elsewhere::new(
             &genesis(),
+            &Directory::first(&genesis()),
             &[GroupId(1)],
             Limits::default(),
             own.clone(),

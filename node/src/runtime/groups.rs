@@ -5,7 +5,7 @@ use crate::config::{Config, Follow};
 use crate::error::NodeError;
 use crate::runtime::signing_records;
 use std::path::Path;
-use witan_ledger::{Limits, Store as _};
+use witan_ledger::{Directory, Limits, Store as _};
 use witan_replica::{
     Effects, Group, Identity, MIN_BATCH_BYTES, MessageVerifier, Now, Open, open_group, open_group_screened,
 };
@@ -22,6 +22,7 @@ pub(crate) struct OpenGroup {
 /// The inputs for opening groups.
 pub(crate) struct Opening<'a> {
     pub(crate) genesis: &'a Genesis,
+    pub(crate) directory: &'a Directory,
     pub(crate) home: &'a Path,
     pub(crate) storage: &'a Storage,
     pub(crate) config: &'a Config,
@@ -37,7 +38,7 @@ impl Opening<'_> {
         let log = self.storage.consensus_log();
         let (records, stable) = (log.load(id, FIRST_EPOCH)?, log.stable(id, FIRST_EPOCH)?);
         let store = self.storage.ledger(id);
-        let mut validator = self.place(id);
+        let mut validator = self.membership(id);
         if validator.is_some() {
             signing_records::require_durable_syncs(std::env::consts::OS, self.genesis)?;
         }
@@ -80,10 +81,9 @@ impl Opening<'_> {
     }
 
     /// Returns this node's index in a group and its key, if it is a member.
-    fn place(&self, id: GroupId) -> Option<(ValidatorIndex, SecretKey)> {
+    fn membership(&self, id: GroupId) -> Option<(ValidatorIndex, SecretKey)> {
         let key = self.validator.as_ref()?;
-        let place = self.genesis.members(id).into_iter().position(|member| member.key == key.public())?;
-        Some((ValidatorIndex(u16::try_from(place).ok()?), key.clone()))
+        Some((self.directory.group(id)?.index_of(&key.public())?, key.clone()))
     }
 }
 
@@ -97,27 +97,27 @@ fn first_bytes(node: &NodeId) -> [u8; 8] {
 /// # Errors
 /// If the configuration names a shard that is not in genesis.
 pub(crate) fn hosted(
-    genesis: &Genesis,
+    directory: &Directory,
     validator: Option<&SecretKey>,
     follow: &Follow,
 ) -> Result<Vec<GroupId>, NodeError> {
     if let Follow::Listed(listed) = follow
-        && let Some(unknown) = listed.iter().find(|id| !genesis.user_groups().any(|group| group.0 == **id))
+        && let Some(unknown) = listed.iter().find(|id| !directory.shards().any(|group| group.0 == **id))
     {
-        let groups = genesis.user_groups().map(|group| group.0).collect();
+        let groups = directory.shards().map(|group| group.0).collect();
         return Err(NodeError::NoGroup { unknown: *unknown, groups });
     }
     let is_own = |group: &GroupId| {
-        let own = |key: &SecretKey| genesis.members(*group).iter().any(|member| member.key == key.public());
+        let own = |key: &SecretKey| directory.members(*group).iter().any(|member| member.key == key.public());
         validator.is_some_and(own)
     };
-    let votes = genesis.user_groups().any(|group| is_own(&group));
+    let votes = directory.shards().any(|group| is_own(&group));
     let follows = |group: &GroupId| match follow {
         Follow::Auto => !votes,
         Follow::All => true,
         Follow::Listed(listed) => listed.contains(&group.0),
     };
-    let users = genesis.user_groups().filter(|group| is_own(group) || follows(group));
+    let users = directory.shards().filter(|group| is_own(group) || follows(group));
     Ok(std::iter::once(GroupId::ROOT).chain(users).collect())
 }
 

@@ -5,6 +5,7 @@ use super::{NodeBackend, not_started};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
+use witan_ledger::Directory;
 use witan_ledger::{AbortReason, Entry, FailureReason, Store as _};
 use witan_rpc::RpcError;
 use witan_rpc::parameter::At;
@@ -15,7 +16,7 @@ use witan_rpc::view::{
 use witan_storage::{
     ConsensusLog, Ended, EvidencePlace, LedgerStore, ListPlace, ListRole, SignedMessage, StoredEvidence,
 };
-use witan_types::{Account, Genesis, GroupId, Hash, Header, Height, Key};
+use witan_types::{Account, GroupId, Hash, Header, Height, Key};
 
 /// A history page ends once its values exceed this size.
 const HISTORY_BYTES: usize = 1024 * 1024;
@@ -106,14 +107,14 @@ impl NodeBackend {
         from: Option<EvidenceFrom>,
         limit: usize,
     ) -> Result<EvidenceSlice, RpcError> {
-        evidence(&self.log, &self.genesis, from, limit)
+        evidence(&self.log, &self.directory, from, limit)
     }
 }
 
 /// Reads a page of evidence from the consensus log, starting at `from`.
 fn evidence(
     log: &ConsensusLog,
-    genesis: &Genesis,
+    directory: &Directory,
     from: Option<EvidenceFrom>,
     limit: usize,
 ) -> Result<EvidenceSlice, RpcError> {
@@ -132,13 +133,13 @@ fn evidence(
         conflict: first.conflict.clone(),
     });
     found.truncate(limit);
-    let items = found.into_iter().map(|evidence| evidence_view(genesis, evidence)).collect();
+    let items = found.into_iter().map(|evidence| evidence_view(directory, evidence)).collect();
     Ok(EvidenceSlice { items, next })
 }
 
-fn evidence_view(genesis: &Genesis, evidence: StoredEvidence) -> EvidenceView {
+fn evidence_view(directory: &Directory, evidence: StoredEvidence) -> EvidenceView {
     let StoredEvidence { group, epoch, validator, conflict, key, first, second, seen_ms } = evidence;
-    let members = genesis.members(group);
+    let members = directory.members(group);
     let name = members.get(usize::from(validator.0)).map(|member| member.name.clone());
     EvidenceView {
         group,

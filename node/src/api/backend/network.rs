@@ -50,7 +50,7 @@ impl NodeBackend {
             sealed_state_root: root(sealed_height),
             view: status.consensus.as_ref().map_or(0, |consensus| consensus.view),
             leader: status.consensus.as_ref().and_then(|consensus| consensus.leader),
-            validators: self.genesis.members(status.group).len(),
+            validators: self.directory.members(status.group).len(),
             connected_validators: status.connected_validators.len(),
             mempool: status.mempool_count,
             syncing: is_syncing(view),
@@ -121,9 +121,10 @@ impl NodeBackend {
         let view = self.view(group)?;
         let at = self.point(group, at)?;
         let header = self.store(group)?.header(at.height);
-        let committee =
-            self.genesis.committee(group).ok_or_else(|| RpcError::not_found(format!("group {group}")))?;
-        let entries = self.genesis.members(group).into_iter().zip(0_u16..);
+        let entry =
+            self.directory.group(group).ok_or_else(|| RpcError::not_found(format!("group {group}")))?;
+        let committee = &entry.committee;
+        let entries = entry.members.iter().zip(0_u16..);
         let validators = entries.map(|(entry, place)| ValidatorView {
             index: ValidatorIndex(place),
             name: entry.name.clone(),

@@ -14,7 +14,7 @@ use witan_ledger::records::{Record, reading};
 use witan_ledger::{
     Entry, EpochLink, EpochRecord, MAX_LINKS, MAX_SLOT_BYTES, MAX_SLOT_ENTRIES, Participant, PortableEpoch,
     PortableOutcome, PortablePart, PortableSlotProof, PortableStateProof, SlotEntry, StateProof, Store as _,
-    first_owner, slot_of,
+    slot_of,
 };
 use witan_rpc::parameter::At;
 use witan_rpc::view::{
@@ -247,7 +247,7 @@ impl NodeBackend {
 
     /// Returns all entries of a slot, optionally with a proof.
     pub(super) async fn read_slot(&self, slot: u16, at: At, prove: bool) -> Result<SlotView, RpcError> {
-        let group = first_owner(&self.genesis, slot);
+        let group = self.directory.slots().owner_of_slot(slot);
         let store = self.store(group)?.clone();
         let at = if prove { self.sealed_point(group, at)? } else { self.point(group, at)? };
         // Prove before scanning, because the height may leave the proof window during the scan.

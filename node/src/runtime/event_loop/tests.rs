@@ -1,7 +1,7 @@
 use super::*;
 use crate::chaos::injector::Injector;
 use crate::run::flush;
-use crate::runtime::groups::tests::genesis;
+use crate::runtime::groups::tests::{directory, genesis};
 use crate::wire;
 use std::net::SocketAddr;
 use std::sync::Mutex;
@@ -155,7 +155,7 @@ fn event_loop(
     let nodes = [1, 2].map(|place| witan_p2p::node_id([place; 32]).unwrap()).to_vec();
     let members = BTreeMap::from([(GROUP, nodes)]);
     let shared = Arc::new(Shared::new());
-    let injector = Injector::new(Arc::default(), &genesis(), None);
+    let injector = Injector::new(Arc::default(), &genesis(), &directory(), None);
     let outbound = Outbound::new(network.node(), members, network.clone(), injector);
     let looping = EventLoop::new(outbound, writers, shared);
     (looping, commands, inbox)

@@ -30,10 +30,14 @@ pub(crate) fn genesis() -> Genesis {
     }
 }
 
+pub(crate) fn directory() -> std::sync::Arc<Directory> {
+    Directory::first(&genesis()).into()
+}
+
 /// The groups that it hosts beside the root group, which every node does.
 fn hosts(validator: Option<u8>, follow: &Follow) -> Vec<u32> {
     let key = validator.map(key);
-    let mut hosted = hosted(&genesis(), key.as_ref(), follow).unwrap().into_iter();
+    let mut hosted = hosted(&directory(), key.as_ref(), follow).unwrap().into_iter();
     assert_eq!(hosted.next(), Some(GroupId::ROOT));
     hosted.map(|group| group.0).collect()
 }
@@ -65,7 +69,7 @@ fn a_validator_follows_other_groups_if_it_is_told_to() {
 #[test]
 fn a_group_that_genesis_does_not_name_is_refused_and_so_is_the_root_group() {
     for unknown in [0, 3] {
-        let refused = hosted(&genesis(), None, &Follow::Listed(vec![1, unknown])).unwrap_err();
+        let refused = hosted(&directory(), None, &Follow::Listed(vec![1, unknown])).unwrap_err();
         assert!(refused.to_string().contains(&format!("group {unknown}")), "{refused}");
         assert!(refused.to_string().contains("1, 2"), "{refused}");
     }

@@ -9,11 +9,12 @@ use crate::runtime::shared::View;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
+use witan_ledger::Directory;
 use witan_ledger::records::reading::{self, StoredLock};
 use witan_p2p::OtherChain;
 use witan_rpc::view::{Explanation, Health};
 use witan_storage::{MAX_EVIDENCE, StoredEvidence};
-use witan_types::{ChainId, Genesis, GroupId, Key, NodeId, ValidatorIndex};
+use witan_types::{ChainId, GroupId, Key, NodeId, ValidatorIndex};
 
 /// The maximum number of locked keys examined per group.
 const MAX_LOCKED: usize = 256;
@@ -36,7 +37,7 @@ impl NodeBackend {
         let mut situation = self.situation();
         match self.log.evidence(None, MAX_EVIDENCE) {
             Ok(evidence) => {
-                situation.accused = accused(&self.genesis, evidence, self.shared.clock.wall_ms());
+                situation.accused = accused(&self.directory, evidence, self.shared.clock.wall_ms());
             }
             // Continue: the rest of the diagnosis matters most when the disk is failing.
             Err(error) => tracing::error!(%error, "can't read the evidence against validators"),
@@ -91,7 +92,7 @@ impl NodeBackend {
     ) -> GroupSituation {
         let (status, progress) = (&view.status, &view.progress);
         let reached = &status.connected_validators;
-        let members = self.genesis.members(status.group).into_iter().zip(0_u16..);
+        let members = self.directory.members(status.group).iter().zip(0_u16..);
         // Every responsive member reports its clock, so a clock sample shows that it is sending.
         let is_heard = |place| status.clocks_ahead_ms.iter().any(|(told, _)| *told == ValidatorIndex(place));
         let members = members.map(|(entry, place)| Member {
@@ -135,7 +136,7 @@ impl NodeBackend {
     /// Describes the remote groups, using only the connection state of their members.
     fn groups_elsewhere(&self, connected: &BTreeSet<NodeId>, astray: &BTreeSet<NodeId>) -> Vec<RemoteGroup> {
         let remote = |group: GroupId| {
-            let members = self.genesis.members(group).into_iter().map(|entry| {
+            let members = self.directory.members(group).iter().map(|entry| {
                 let connected = connected.contains(&entry.node) && !astray.contains(&entry.node);
                 Member {
                     name: entry.name.clone(),
@@ -145,17 +146,17 @@ impl NodeBackend {
                     is_me: false,
                 }
             });
-            let quorum = self.genesis.committee(group)?.quorum();
+            let quorum = self.directory.group(group)?.committee.quorum();
             Some(RemoteGroup { group, members: members.collect(), quorum })
         };
-        self.genesis.user_groups().filter(|group| self.elsewhere.has(*group)).filter_map(remote).collect()
+        self.directory.shards().filter(|group| self.elsewhere.has(*group)).filter_map(remote).collect()
     }
 
     /// Returns the clock offset of each other validator, once per validator; positive means ahead of this node.
     fn clocks(&self, views: &[std::sync::Arc<View>]) -> Vec<(String, i64)> {
         let mut clocks: Vec<(String, i64)> = Vec::new();
         for view in views {
-            let members = self.genesis.members(view.status.group);
+            let members = self.directory.members(view.status.group);
             for (place, ahead) in &view.status.clocks_ahead_ms {
                 let Some(entry) = members.get(usize::from(place.0)) else { continue };
                 if !clocks.iter().any(|(name, _)| *name == entry.name) {
@@ -207,11 +208,11 @@ impl NodeBackend {
 }
 
 /// Returns each equivocating validator with the latest evidence against it.
-pub(super) fn accused(genesis: &Genesis, mut evidence: Vec<StoredEvidence>, now_ms: u64) -> Vec<Accused> {
+pub(super) fn accused(directory: &Directory, mut evidence: Vec<StoredEvidence>, now_ms: u64) -> Vec<Accused> {
     evidence.sort_by_key(|piece| Reverse(piece.seen_ms));
     let mut accused: Vec<Accused> = Vec::new();
     for StoredEvidence { group, validator, conflict, seen_ms, .. } in evidence {
-        let members = genesis.members(group);
+        let members = directory.members(group);
         let Some(entry) = members.get(usize::from(validator.0)) else { continue };
         if accused.iter().all(|known| known.name != entry.name) {
             let age = Duration::from_millis(now_ms.saturating_sub(seen_ms));

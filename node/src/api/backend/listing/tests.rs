@@ -7,7 +7,7 @@ fn evidence_names_the_member_of_the_group_and_comes_page_by_page() {
     let folder = tempfile::tempdir().unwrap();
     let storage = Storage::open(folder.path(), Options::default()).unwrap();
     let (log, genesis) = (storage.consensus_log(), genesis());
-    let read = |from, limit| evidence(&log, &genesis, from, limit).unwrap();
+    let read = |from, limit| evidence(&log, &Directory::first(&genesis), from, limit).unwrap();
     assert_eq!(read(None, 9), EvidenceSlice { items: Vec::new(), next: None });
     let mut batch = LogBatch::new();
     batch.keep_evidence(

@@ -12,7 +12,10 @@ fn a_validator_that_was_caught_is_named_with_its_newest_lie_and_the_node_stays_r
         evidence_of(1, "two results of one block", 2 * hour),
         evidence_of(0, "two proposals in a round", 3 * hour),
     ];
-    let caught = Situation { accused: accused(&genesis(), evidence.to_vec(), 6 * hour), ..well() };
+    let caught = Situation {
+        accused: accused(&witan_ledger::Directory::first(&genesis()), evidence.to_vec(), 6 * hour),
+        ..well()
+    };
     check([(
         caught.clone(),
         true,
