@@ -8,329 +8,350 @@
 //!
 //! The design follows Narwhal (Danezis et al., 2022, section 3): availability first, ordering afterwards.
 
-use crate::batches::Known;
-use crate::bypass::Bypass;
-use crate::event::{Class, Effects, Now, Outgoing, Recipient, Timer};
+mod buffer;
+mod bypass;
+mod fetch;
+mod store;
+
+pub use buffer::MIN_BATCH_BYTES;
+pub(crate) use fetch::BatchFetcher;
+pub(crate) use store::{BatchEntry, BatchStore};
+
+use crate::context::{Context, Step};
+use crate::event::{Class, Outgoing, Recipient, Timer};
 use crate::faults::PlantedFault;
-use crate::intake::parts;
-use crate::message::{MAX_BATCHES_ASKED, Message};
-use crate::replica::{Replica, outgoing};
-use crate::stretch::{self, USUAL_MOST};
-use crate::verify::JudgedBatch;
+use crate::message::{MAX_BATCHES_ASKED, Message, chunks};
+use crate::pool::{Offer, Pool};
+use crate::verify::VerifiedBatch;
+use buffer::Buffer;
+use bypass::Bypass;
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
-use witan_consensus::engine::{Engine, Tick};
-use witan_ledger::{Origin, Store};
+use witan_consensus::engine::Tick;
+use witan_ledger::{Ledger, Origin, Store};
 use witan_types::{
-    BatchName, Block, FaultModel, Hash, HeldBatch, Holders, IdentifiedTransaction, NodeId, Signature,
+    Batch, BatchName, Block, Hash, Height, HeldBatch, IdentifiedTransaction, NodeId, Payload, Signature,
     ValidatorIndex,
 };
 
-/// The normal batching delay: transactions that arrive within it are sent together.
-const GATHER: Duration = Duration::from_millis(5);
-/// The batching delay while the previous batch is uncertified or the host is crowded (see `stretch`). Larger
-/// batches cost busy members less per transaction.
-const GATHER_BUSY: Duration = Duration::from_millis(50);
-/// Upper bound on the batching delay, whatever the CPU pressure.
-const LONGEST_GATHER: Duration = Duration::from_millis(400);
-/// The delay in crash-fault groups. They create no batches, so waiting saves only messages, not signatures.
-const GATHER_TRUSTED: Duration = Duration::from_millis(2);
-/// The default minimum batch size in bytes. Smaller amounts of transactions are forwarded to mempools
-/// unbatched.
-pub const MIN_BATCH_BYTES: usize = 4 * 1024;
-/// A buffer of this many bytes is flushed without further delay.
-const FULL_BATCH_BYTES: usize = 96 * 1024;
 /// A batch not executed after this long is retransmitted, and its transactions may be proposed inline.
 const OVERDUE: Duration = Duration::from_secs(3);
 
-/// The buffer of outgoing transactions.
+/// The batches known to this node, and the decided blocks that wait for them.
 #[derive(Debug)]
-pub(crate) struct Dissemination {
-    min_batch_bytes: usize,
-    /// Transactions waiting for the batching delay to end.
-    gathered: Vec<IdentifiedTransaction>,
-    gathered_bytes: usize,
-    /// The time of the last flush.
-    left: Option<Tick>,
+pub(crate) struct Batches {
+    store: BatchStore,
+    buffer: Buffer,
+    bypass: Bypass,
     /// The digest of the last batch created here.
     newest: Option<Hash>,
-    pub(crate) bypass: Bypass,
+    decided: VecDeque<Arc<Block>>,
 }
 
-impl Dissemination {
-    pub(crate) fn new(min_batch_bytes: usize) -> Dissemination {
-        Dissemination {
-            min_batch_bytes,
-            gathered: Vec::new(),
-            gathered_bytes: 0,
-            left: None,
-            newest: None,
-            bypass: Bypass::default(),
-        }
+/// Whether this node creates batches. Crash-fault groups gain nothing from availability certificates.
+fn makes_batches<S>(cx: &Context<S>) -> bool {
+    cx.members.is_bft() && cx.has_engine
+}
+
+fn acknowledge<S>(cx: &Context<S>, step: &mut Step, name: BatchName, to: NodeId) {
+    if let Some((by, key)) = cx.members.signer() {
+        let signature = name.sign(&cx.members.holders(), key);
+        step.send(Recipient::Node(to), Class::Consensus, &Message::BatchHeld { name, by, signature });
     }
 }
 
-impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// The signing domain of this group's batch acknowledgements.
-    pub(crate) fn holders(&self) -> Holders {
-        let tip = self.ledger.tip();
-        Holders { chain: tip.chain, group: tip.group, epoch: tip.epoch }
+fn send_unbatched<S>(cx: &Context<S>, step: &mut Step, pool: &mut Pool, list: Vec<IdentifiedTransaction>) {
+    list.iter().for_each(|tx| pool.set_batched(&tx.id(), false));
+    pool.forward(cx, step, list);
+}
+
+impl Batches {
+    pub(crate) fn new(min_batch_bytes: usize) -> Batches {
+        let (store, bypass, decided) = Default::default();
+        Batches { store, buffer: Buffer::new(min_batch_bytes), bypass, newest: None, decided }
     }
 
-    /// Whether this node creates batches. Crash-fault groups gain nothing from availability certificates.
-    fn makes_batches(&self) -> bool {
-        self.committee.faults() == FaultModel::Byzantine && self.engine.is_some()
-    }
-
-    /// Buffers transactions accepted here for dissemination. A node without an engine forwards them
-    /// immediately.
-    pub(crate) fn disseminate(&mut self, now: Now, list: Vec<IdentifiedTransaction>, effects: &mut Effects) {
-        if list.is_empty() || self.engine.is_none() {
-            return self.pass_on(now, list, effects);
-        }
-        let in_batches = self.makes_batches();
-        for known in list.iter().filter(|_| in_batches) {
-            // Do not propose it inline meanwhile: peers would have to verify it before they could vote.
-            self.mempool.set_batched(&known.id(), true);
-        }
-        let Dissemination { gathered, gathered_bytes, .. } = &mut self.dissemination;
-        *gathered_bytes += list.iter().map(IdentifiedTransaction::size).sum::<usize>();
-        gathered.extend(list);
-        if *gathered_bytes >= FULL_BATCH_BYTES {
-            self.send_gathered(now, effects);
-        } else {
-            self.gather(now, effects);
-        }
-    }
-
-    /// Flushes the buffer if the batching delay is over, and otherwise sets a timer for its end.
-    pub(crate) fn gather(&mut self, now: Now, effects: &mut Effects) {
-        if self.dissemination.gathered.is_empty() {
-            return;
-        }
-        match self.gathering_left(now) {
-            Some(left) => effects.timers.push((Timer::Gather, left)),
-            None => self.send_gathered(now, effects),
-        }
-    }
-
-    /// Time left in the batching delay, or `None` if it is over.
-    fn gathering_left(&self, now: Now) -> Option<Duration> {
-        let Dissemination { newest, left, .. } = &self.dissemination;
-        let is_busy =
-            self.stretch > USUAL_MOST || newest.is_some_and(|newest| self.batches.is_under_way(&newest));
-        let usual = if is_busy { GATHER_BUSY } else { GATHER };
-        let wait = match self.makes_batches() {
-            true => usual.saturating_mul(self.stretch).min(LONGEST_GATHER),
-            false => GATHER_TRUSTED,
-        };
-        let left = stretch::left_of(wait, (*left)?, now, self.stretch);
-        (!left.is_zero()).then_some(left)
-    }
-
-    /// Flushes the buffer: as batches, or unbatched if it is below the minimum batch size.
-    fn send_gathered(&mut self, now: Now, effects: &mut Effects) {
-        let mut list = std::mem::take(&mut self.dissemination.gathered);
-        (self.dissemination.gathered_bytes, self.dissemination.left) = (0, Some(now.tick));
-        if self.makes_batches() {
-            list = self.without_bypassing(list);
-        }
-        let bytes: usize = list.iter().map(IdentifiedTransaction::size).sum();
-        let is_much = bytes >= self.dissemination.min_batch_bytes;
-        let Some(me) = self.place().filter(|_| is_much && self.makes_batches()) else {
-            list.extend(self.release_bypassing());
-            return self.send_one_by_one(now, list, effects);
-        };
-        for part in parts(list) {
-            let (name, encoding) = BatchName::with_encoding(&part);
-            if !self.batches.wants(me, &name) {
-                self.send_one_by_one(now, part, effects);
-                continue;
-            }
-            self.dissemination.newest = Some(name.digest);
-            effects.send.push(outgoing(Class::Transactions, &Message::Batch(part.clone())));
-            effects.batches.push(self.batches.hold(now.tick, me, name, part, &encoding));
-            self.batches.carries(&name.digest);
-        }
-        self.send_bypassing(now, effects);
-    }
-
-    pub(crate) fn send_one_by_one(
-        &mut self,
-        now: Now,
-        list: Vec<IdentifiedTransaction>,
-        effects: &mut Effects,
-    ) {
-        for known in &list {
-            self.mempool.set_batched(&known.id(), false);
-        }
-        self.pass_on(now, list, effects);
-    }
-
-    /// Persists a member's verified batch. The acknowledgement follows once the batch is durable.
-    pub(crate) fn on_batch(&mut self, now: Now, from: NodeId, batch: JudgedBatch, effects: &mut Effects) {
-        let JudgedBatch { author, name, transactions, encoding } = batch;
-        if self.batches.is_durable(&name) {
-            // A retransmission means that the sender has not received the acknowledgement.
-            return self.acknowledge(&name, from, effects);
-        }
-        let latest = self.latest_expiry(now);
-        // No block can include an expired batch, so persisting it would be wasted work.
-        let fits = name.until_ms > self.ledger.tip().time_ms && name.until_ms <= latest;
-        if !self.makes_batches() || !fits || !self.batches.wants(author, &name) {
-            return;
-        }
-        for known in &transactions {
-            // A transaction already in the mempool stays eligible inline, so an author cannot censor it by
-            // withholding the batch.
-            if self.take_in(latest, Origin::Peer(from), known).is_new() {
-                self.mempool.set_batched(&known.id(), true);
-            }
-        }
-        effects.batches.push(self.batches.hold(now.tick, author, name, transactions, &encoding));
-        self.batches.carries(&name.digest);
-        if self.planted.is(PlantedFault::HeldBeforeDurable) {
-            self.acknowledge(&name, from, effects);
-        }
-        self.deliver(now, effects);
-    }
-
-    fn acknowledge(&self, name: &BatchName, to: NodeId, effects: &mut Effects) {
-        let Some((me, key)) = &self.identity.validator else { return };
-        let (by, signature) = (*me, name.sign(&self.holders(), key));
-        let bytes = Message::BatchHeld { name: *name, by, signature }.bytes();
-        effects.send.push(Outgoing { to: Recipient::Node(to), class: Class::Consensus, bytes });
-    }
-
-    /// Acknowledges the batches up to `number`, which have become durable.
-    pub(crate) fn on_batches_durable(&mut self, now: Now, number: u64, effects: &mut Effects) {
-        for (author, name) in self.batches.durable_up_to(number) {
-            let Some((me, key)) = &self.identity.validator else { return };
-            let node = self.validators.get(author.at()).copied();
-            if author == *me {
-                let signature = name.sign(&self.holders(), key);
-                self.on_held(now, &name, *me, signature, effects);
-            } else if let Some(node) = node {
-                self.acknowledge(&name, node, effects);
-            }
-        }
-    }
-
-    /// Counts a verified acknowledgement of this node's batch, and broadcasts the certificate on reaching a
-    /// quorum.
-    pub(crate) fn on_held(
-        &mut self,
-        now: Now,
-        name: &BatchName,
-        by: ValidatorIndex,
-        signature: Signature,
-        effects: &mut Effects,
-    ) {
-        if let Some(held) = self.batches.acknowledged(name, by, signature, self.committee.quorum()) {
-            effects.send.push(outgoing(Class::Consensus, &Message::BatchReady(held.clone())));
-            self.on_batch_ready(now, held);
-            self.gather(now, effects);
-        }
-    }
-
-    /// Handles a verified availability certificate.
-    pub(crate) fn on_batch_ready(&mut self, now: Now, held: HeldBatch) {
-        let digest = held.name.digest;
-        if !self.batches.certified(now.tick, held, self.ledger.tip().time_ms) {
-            return;
-        }
-        // The certificate may arrive after the batch was decided or all its transactions were executed.
-        let mut waiting = self.delivery.waiting().iter();
-        if waiting.any(|block| block.payload.named().any(|held| held.name.digest == digest)) {
-            self.batches.decided(&digest);
-        } else {
-            let ledger = &self.ledger;
-            self.batches.put_aside_if_spent(&digest, |known| ledger.is_seen(known));
-        }
-    }
-
-    /// Removes spent batches from the ready queue.
-    pub(crate) fn put_spent_aside(&mut self) {
-        let ledger = &self.ledger;
-        self.batches.put_spent_aside(|known| ledger.is_seen(known));
-    }
-
-    /// Whether every batch that the block references will be available for execution: it is durable here or
-    /// has a valid certificate.
-    pub(crate) fn are_held(&self, block: &Block) -> bool {
-        let holders = self.holders();
-        block
-            .payload
-            .named()
-            .all(|held| self.batches.is_durable(&held.name) || held.verify(&holders, &self.committee).is_ok())
-    }
-
-    /// Runs once a second. Makes the transactions of overdue batches eligible inline. Resends this node's own
-    /// overdue batches to the members that have not acknowledged them, or rebroadcasts the certificate if
-    /// there is one.
-    pub(crate) fn batches_again(&mut self, now: Now, effects: &mut Effects) {
-        let before = Tick(now.tick.0.saturating_sub(OVERDUE));
-        let me = self.place();
-        self.delivery.beat();
-        let mut sent = 0;
-        for released in self.batches.overdue(before).flat_map(Known::release) {
-            self.mempool.set_batched(&released.id(), false);
-        }
-        for known in self.batches.overdue(before) {
-            if known.author() != me || sent >= MAX_BATCHES_ASKED {
-                continue;
-            }
-            sent += 1;
-            known.sent(now.tick);
-            if let Some(held) = known.held() {
-                effects.send.push(outgoing(Class::Consensus, &Message::BatchReady(held)));
-                continue;
-            }
-            let bytes = Message::Batch(known.transactions().to_vec()).bytes();
-            for (place, node) in self.committee.validators().zip(&self.validators) {
-                if !known.is_acknowledged_by(place) && Some(place) != me {
-                    let (to, bytes) = (Recipient::Node(*node), Arc::clone(&bytes));
-                    effects.send.push(Outgoing { to, class: Class::Transactions, bytes });
-                }
-            }
-        }
-        self.send_bypassing(now, effects);
-        self.deliver(now, effects);
+    pub(crate) fn store(&self) -> &BatchStore {
+        &self.store
     }
 
     /// Restores the stored batches at startup. Also marks as executed the batches of recent and unsealed
     /// blocks, which later blocks may reference again and peers may still need.
-    pub(crate) fn restore_batches(&mut self, now: Now, stored: Vec<(u64, Vec<u8>)>, effects: &mut Effects) {
-        if self.committee.faults() != FaultModel::Byzantine {
+    pub(crate) fn restore<S: Store>(
+        &mut self,
+        cx: &Context<S>,
+        step: &mut Step,
+        pool: &mut Pool,
+        sealed: Height,
+        stored: Vec<(u64, Vec<u8>)>,
+    ) {
+        if !cx.members.is_bft() {
             return;
         }
-        let tip = self.ledger.tip().clone();
-        let lifetime_ms = self.ledger.parameters().max_tx_lifetime_ms;
-        for height in (1..=tip.height).rev() {
-            let Some(block) = self.ledger.block(height) else { break };
-            let is_old = block.header.time_ms.saturating_add(lifetime_ms) < tip.time_ms;
-            if is_old && height <= self.sealing.sealed() {
+        let (tip, lifetime_ms) = (cx.ledger.tip(), cx.ledger.parameters().max_tx_lifetime_ms);
+        for block in (1..=tip.height).rev().map_while(|height| cx.ledger.block(height)) {
+            if block.header.time_ms.saturating_add(lifetime_ms) < tip.time_ms && block.header.height <= sealed
+            {
                 break;
             }
-            self.batches_executed(&block, &block);
+            self.mark_executed(cx, &block, &block);
         }
         for (number, bytes) in stored {
-            match read_stored(&bytes) {
-                Some((author, list)) => {
-                    let name = self.batches.restore(now.tick, number, author, list);
-                    if let Some((me, key)) = self.identity.validator.clone().filter(|(me, _)| *me == author) {
-                        let signature = name.sign(&self.holders(), &key);
-                        self.on_held(now, &name, me, signature, effects);
-                    }
+            match self.store.restore(step.now.tick, number, &bytes) {
+                Some((author, name)) if cx.members.own_index() == Some(author) => {
+                    self.acknowledge_own(cx, step, pool, &name);
                 }
-                None => effects.forget_batches.push(number),
+                Some(_) => {}
+                None => step.effects.forget_batches.push(number),
             }
         }
     }
-}
 
-/// Decodes a stored batch into its author and transactions.
-fn read_stored(bytes: &[u8]) -> Option<(ValidatorIndex, Vec<IdentifiedTransaction>)> {
-    let (author, encoding) = bytes.split_first_chunk()?;
-    Some((ValidatorIndex(u16::from_le_bytes(*author)), borsh::from_slice(encoding).ok()?))
+    /// Buffers transactions accepted here. A node without an engine forwards them immediately.
+    pub(crate) fn disseminate<S: Store>(
+        &mut self,
+        cx: &Context<S>,
+        step: &mut Step,
+        pool: &mut Pool,
+        list: Vec<IdentifiedTransaction>,
+    ) {
+        if list.is_empty() || !cx.has_engine {
+            return pool.forward(cx, step, list);
+        }
+        if makes_batches(cx) {
+            // Do not propose them inline meanwhile: peers would have to verify them before they could vote.
+            list.iter().for_each(|tx| pool.set_batched(&tx.id(), true));
+        }
+        self.buffer.extend(list);
+        self.flush_if_due(cx, step, pool);
+    }
+
+    /// Flushes the buffer if it is full or the batching delay is over, and otherwise sets a timer.
+    pub(crate) fn flush_if_due<S: Store>(&mut self, cx: &Context<S>, step: &mut Step, pool: &mut Pool) {
+        let is_busy = self.newest.is_some_and(|newest| self.store.is_uncertified(&newest));
+        match self.buffer.delay(step.now, cx.stretch, makes_batches(cx), is_busy) {
+            Some(Duration::ZERO) => self.flush(cx, step, pool),
+            Some(delay) => step.effects.timers.push((Timer::Gather, delay)),
+            None => {}
+        }
+    }
+
+    /// Sends the buffer as batches, or unbatched if it is below the minimum batch size.
+    fn flush<S: Store>(&mut self, cx: &Context<S>, step: &mut Step, pool: &mut Pool) {
+        let mut list = self.buffer.take(step.now);
+        if makes_batches(cx) {
+            list = self.bypass.divert(cx, &self.store, pool.mempool(), list);
+        }
+        let Some(me) = cx.members.own_index().filter(|_| makes_batches(cx) && self.buffer.fills_batch(&list))
+        else {
+            list.extend(self.bypass.release(&cx.members, &self.store, pool.mempool()));
+            return send_unbatched(cx, step, pool, list);
+        };
+        for chunk in chunks(list) {
+            let (name, encoding) = BatchName::with_encoding(&chunk);
+            if !self.store.accepts(me, &name) {
+                send_unbatched(cx, step, pool, chunk);
+                continue;
+            }
+            self.newest = Some(name.digest);
+            step.send(Recipient::Validators, Class::Transactions, &Message::Batch(chunk.clone()));
+            step.effects.batches.push(self.store.insert(step.now.tick, me, name, chunk, &encoding));
+            self.store.reserve(&name.digest);
+        }
+        self.send_bypassed(cx, step, pool);
+    }
+
+    fn send_bypassed<S>(&mut self, cx: &Context<S>, step: &mut Step, pool: &mut Pool) {
+        let released = self.bypass.release(&cx.members, &self.store, pool.mempool());
+        send_unbatched(cx, step, pool, released);
+    }
+
+    /// Persists a member's batch, and returns whether it was accepted. The acknowledgement follows once the
+    /// batch is durable.
+    pub(crate) fn on_batch<S: Store>(
+        &mut self,
+        cx: &Context<S>,
+        step: &mut Step,
+        pool: &mut Pool,
+        from: NodeId,
+        batch: VerifiedBatch,
+    ) -> bool {
+        let VerifiedBatch { author, name, transactions, encoding } = batch;
+        if self.store.is_durable(&name) {
+            // A retransmission means that the sender has not received the acknowledgement.
+            acknowledge(cx, step, name, from);
+            return false;
+        }
+        let latest = cx.latest_expiry(step.now);
+        // No block can include an expired batch, so persisting it would be wasted work.
+        let is_live = name.until_ms > cx.ledger.tip().time_ms && name.until_ms <= latest;
+        if !makes_batches(cx) || !is_live || !self.store.accepts(author, &name) {
+            return false;
+        }
+        for tx in &transactions {
+            // A transaction already in the mempool stays eligible inline, so an author cannot censor it by
+            // withholding the batch.
+            if pool.offer(&cx.ledger, latest, Origin::Peer(from), tx) == Offer::Added {
+                pool.set_batched(&tx.id(), true);
+            }
+        }
+        step.effects.batches.push(self.store.insert(step.now.tick, author, name, transactions, &encoding));
+        self.store.reserve(&name.digest);
+        if cx.mutant.is(PlantedFault::HeldBeforeDurable) {
+            acknowledge(cx, step, name, from);
+        }
+        true
+    }
+
+    /// Acknowledges the batches up to `number`, which have become durable.
+    pub(crate) fn on_durable<S: Store>(
+        &mut self,
+        cx: &Context<S>,
+        step: &mut Step,
+        pool: &mut Pool,
+        number: u64,
+    ) {
+        for (author, name) in self.store.durable_up_to(number) {
+            if cx.members.own_index() == Some(author) {
+                self.acknowledge_own(cx, step, pool, &name);
+            } else if let Some(node) = cx.members.node(author) {
+                acknowledge(cx, step, name, node);
+            }
+        }
+    }
+
+    fn acknowledge_own<S: Store>(
+        &mut self,
+        cx: &Context<S>,
+        step: &mut Step,
+        pool: &mut Pool,
+        name: &BatchName,
+    ) {
+        if let Some((me, key)) = cx.members.signer() {
+            self.on_acknowledged(cx, step, pool, name, (me, name.sign(&cx.members.holders(), key)));
+        }
+    }
+
+    /// Counts a verified acknowledgement of this node's batch, and broadcasts the certificate at a quorum.
+    pub(crate) fn on_acknowledged<S: Store>(
+        &mut self,
+        cx: &Context<S>,
+        step: &mut Step,
+        pool: &mut Pool,
+        name: &BatchName,
+        (by, signature): (ValidatorIndex, Signature),
+    ) {
+        if let Some(held) = self.store.acknowledged(name, by, signature, cx.members.committee().quorum()) {
+            step.send(Recipient::Validators, Class::Consensus, &Message::BatchReady(held.clone()));
+            self.on_certificate(&cx.ledger, step.now.tick, held);
+            self.flush_if_due(cx, step, pool);
+        }
+    }
+
+    /// Handles a verified availability certificate.
+    pub(crate) fn on_certificate<S: Store>(&mut self, ledger: &Ledger<S>, now: Tick, held: HeldBatch) {
+        let digest = held.name.digest;
+        if !self.store.certified(now, held, ledger.tip().time_ms) {
+            return;
+        }
+        // The certificate may arrive after the batch was decided or all its transactions were executed.
+        if self.is_awaited(&digest) {
+            self.store.decided(&digest);
+        } else {
+            self.store.retire_if_spent(&digest, |tx| ledger.is_seen(tx));
+        }
+    }
+
+    /// Whether a decided block that is not executed yet references the batch.
+    fn is_awaited(&self, digest: &Hash) -> bool {
+        self.decided.iter().flat_map(|block| block.payload.named()).any(|held| held.name.digest == *digest)
+    }
+
+    /// Makes the transactions of overdue batches eligible inline. Resends this node's own overdue batches to
+    /// the members that have not acknowledged them, or rebroadcasts the certificate if there is one.
+    pub(crate) fn on_heartbeat<S>(&mut self, cx: &Context<S>, step: &mut Step, pool: &mut Pool) {
+        let (before, me) = (Tick(step.now.tick.0.saturating_sub(OVERDUE)), cx.members.own_index());
+        for tx in self.store.overdue(before).flat_map(BatchEntry::release) {
+            pool.set_batched(&tx.id(), false);
+        }
+        for entry in self.store.overdue(before).filter(|entry| entry.author() == me).take(MAX_BATCHES_ASKED) {
+            entry.sent(step.now.tick);
+            if let Some(held) = entry.certificate() {
+                step.send(Recipient::Validators, Class::Consensus, &Message::BatchReady(held));
+                continue;
+            }
+            let bytes = Message::Batch(entry.transactions().to_vec()).bytes();
+            for (index, node) in cx.members.iter() {
+                if !entry.is_acknowledged_by(index) && Some(index) != me {
+                    let (to, bytes) = (Recipient::Node(node), Arc::clone(&bytes));
+                    step.effects.send.push(Outgoing { to, class: Class::Transactions, bytes });
+                }
+            }
+        }
+        self.send_bypassed(cx, step, pool);
+    }
+
+    /// Removes a batch that is too expensive for any block from the ready queue, and returns its transactions.
+    pub(crate) fn dissolve(&mut self, digest: &Hash) -> Vec<IdentifiedTransaction> {
+        self.store.dissolve(digest)
+    }
+
+    /// Decided blocks that wait for a batch or for the disk, oldest first.
+    pub(crate) fn decided(&self) -> &VecDeque<Arc<Block>> {
+        &self.decided
+    }
+
+    pub(crate) fn push_decided(&mut self, block: Arc<Block>) {
+        block.payload.named().for_each(|held| self.store.decided(&held.name.digest));
+        self.decided.push_back(block);
+    }
+
+    pub(crate) fn pop_decided(&mut self) -> Option<Arc<Block>> {
+        self.decided.pop_front()
+    }
+
+    /// The block with its referenced batches inlined, or `None` if one is missing.
+    pub(crate) fn inline<S: Store>(&self, ledger: &Ledger<S>, block: &Arc<Block>) -> Option<Arc<Block>> {
+        if block.payload.is_whole() {
+            return Some(Arc::clone(block));
+        }
+        let batches = block.payload.batches.iter().map(|batch| match batch {
+            Batch::Inline(_) => Some(batch.clone()),
+            Batch::Named(held) => self.contents(ledger, &held.name.digest).map(Batch::Inline),
+        });
+        let payload = Payload { batches: batches.collect::<Option<_>>()?, ..block.payload.clone() };
+        Some(Arc::new(Block { header: block.header.clone(), payload }))
+    }
+
+    /// A batch's transactions, from the batch store or from the executed block that included it.
+    fn contents<S: Store>(&self, ledger: &Ledger<S>, digest: &Hash) -> Option<Vec<IdentifiedTransaction>> {
+        if let Some(transactions) = self.store.transactions(digest) {
+            return Some(transactions.clone());
+        }
+        let block = ledger.block(self.store.executed_at(digest)?)?;
+        let batch = block.payload.batches.iter().find(|batch| batch.digest() == *digest)?;
+        Some(batch.transactions().to_vec())
+    }
+
+    /// Marks a block's batches as executed. `inlined` is `block` with its batches inlined. Inline batches
+    /// count too, because other members may have them by reference and request them.
+    pub(crate) fn mark_executed<S>(&mut self, cx: &Context<S>, block: &Block, inlined: &Block) {
+        let batches = block.payload.batches.iter().zip(&inlined.payload.batches);
+        for (batch, contents) in batches.filter(|_| cx.members.is_bft()) {
+            let until = contents.transactions().iter().map(|tx| tx.transaction.expires_at_ms).max();
+            self.store.executed(block.header.height, batch.digest(), until.unwrap_or(0));
+        }
+    }
+
+    /// Retires the batches that an executed block made redundant, and sends the transactions that waited for them.
+    pub(crate) fn on_executed<S: Store>(&mut self, cx: &Context<S>, step: &mut Step, pool: &mut Pool) {
+        self.store.retire_spent(|tx| cx.ledger.is_seen(tx));
+        self.send_bypassed(cx, step, pool);
+    }
+
+    /// Deletes the batches that no restart needs, given a durable seal at height `stable`.
+    pub(crate) fn on_stable<S: Store>(&mut self, cx: &Context<S>, step: &mut Step, stable: Height) {
+        step.effects.forget_batches.extend(self.store.forget(stable, cx.ledger.tip().time_ms));
+    }
 }

@@ -16,16 +16,16 @@ pub enum PlantedFault {
 
 /// The enabled mutant, if any. Zero-sized outside tests and without the `planted-faults` feature.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Planted {
+pub(crate) struct Mutant {
     #[cfg(any(test, feature = "planted-faults"))]
     fault: Option<PlantedFault>,
 }
 
-impl Planted {
+impl Mutant {
     /// Enables `fault`.
     #[cfg(feature = "planted-faults")]
-    pub(crate) fn one(fault: PlantedFault) -> Planted {
-        Planted { fault: Some(fault) }
+    pub(crate) fn new(fault: PlantedFault) -> Mutant {
+        Mutant { fault: Some(fault) }
     }
 
     /// Whether `fault` is enabled.

@@ -49,37 +49,34 @@
 
 pub mod attack;
 mod batches;
-mod bypass;
-mod delivering;
-mod dissemination;
-mod driving;
+mod commit;
+mod context;
+mod engine;
 pub mod event;
-mod executing;
 mod faults;
-mod hosting;
-mod intake;
+mod membership;
 pub mod message;
-mod open;
-mod proposing;
-mod questions;
-mod relaying;
+mod peers;
+mod pipeline;
+mod pool;
+mod propose;
+mod relay;
 mod replica;
+mod retry;
 mod screening;
-mod sealing;
 mod stretch;
 mod sync;
-mod validating;
 pub mod verify;
 
-pub use dissemination::MIN_BATCH_BYTES;
+pub use batches::MIN_BATCH_BYTES;
 pub use event::{
     Admission, Class, Effects, Event, LedgerWrite, Notice, Now, Outgoing, Recipient, Relay, Source, Ticket,
     Timer, Truncation, WriteSeq,
 };
 pub use faults::PlantedFault;
+pub use membership::Identity;
 pub use message::Message;
-pub use open::{Identity, Open, Opened, open_group, open_group_screened};
-pub use replica::{Group, GroupStatus, Replica};
+pub use replica::{Group, GroupStatus, Open, Opened, Replica, open_group, open_group_screened};
 pub use stretch::Stretch;
 pub use verify::{
     MessageVerifier, NoCache, OtherGroup, ReadMessage, Rejection, Sent, SignatureCache, VerifiedMessage,

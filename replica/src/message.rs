@@ -1,6 +1,5 @@
 //! Wire messages between the replicas of a group.
 
-use crate::intake::RELAY_BYTES;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::sync::Arc;
 use witan_types::batch::MAX_BATCH_TRANSACTIONS;
@@ -14,6 +13,8 @@ use witan_types::{
 pub const MAX_MESSAGE_BYTES: usize = 4 * 1024 * 1024 - 64;
 /// Maximum number of transactions in a message.
 pub const MAX_RELAYED: usize = 4096;
+/// Maximum bytes of transactions in a message that this node sends, unless a single transaction is larger.
+const CHUNK_BYTES: usize = 128 * 1024;
 /// Maximum number of batches in a request.
 pub const MAX_BATCHES_ASKED: usize = 64;
 /// Maximum number of seal shares or seals in a message.
@@ -113,7 +114,7 @@ impl Message {
     /// are expensive to verify and none is urgent, so the host may queue many. Messages larger than members
     /// send are excluded, to keep them out of that queue.
     pub fn brings_transactions(bytes: &[u8]) -> bool {
-        bytes.len() <= 2 * RELAY_BYTES && bytes.first().is_some_and(|first| TRANSACTIONS.contains(first))
+        bytes.len() <= 2 * CHUNK_BYTES && bytes.first().is_some_and(|first| TRANSACTIONS.contains(first))
     }
 
     /// Encodes the message into a buffer that all recipients share.
@@ -124,4 +125,19 @@ impl Message {
 
 impl Wire for Message {
     const MAX_BYTES: usize = MAX_MESSAGE_BYTES;
+}
+
+/// Splits transactions into chunks that each fit in a message.
+pub(crate) fn chunks(list: Vec<IdentifiedTransaction>) -> Vec<Vec<IdentifiedTransaction>> {
+    let (mut chunks, mut chunk, mut bytes) = (Vec::new(), Vec::new(), 0);
+    for tx in list {
+        if !chunk.is_empty() && (bytes + tx.size() > CHUNK_BYTES || chunk.len() == MAX_RELAYED) {
+            chunks.push(std::mem::take(&mut chunk));
+            bytes = 0;
+        }
+        bytes += tx.size();
+        chunk.push(tx);
+    }
+    chunks.extend((!chunk.is_empty()).then_some(chunk));
+    chunks
 }

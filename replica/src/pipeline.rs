@@ -1,292 +1,650 @@
-//! Execution of decided blocks: applying them to the ledger, signing the result, writing it and notifying
-//! clients.
+//! The engine-independent part of a replica. It connects the components along the path of a block: admit,
+//! propose, execute, seal, write and relay, with block sync as the second source of blocks.
+//!
+//! The pipeline never calls the engine. It returns inputs for it to the replica, so an engine can start and
+//! stop while the ledger and the mempool live on.
 
-use crate::event::{Class, Effects, LedgerWrite, Notice, Now, WriteSeq};
+use crate::batches::{BatchFetcher, Batches};
+use crate::commit::{Sealing, WriteQueue};
+use crate::context::{Context, Step};
+use crate::event::{Class, Now, Recipient, Source, Ticket, Timer, WriteSeq};
 use crate::faults::PlantedFault;
-use crate::message::Message;
-use crate::replica::{Replica, outgoing};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use crate::message::{Heartbeat, MAX_BLOCKS, Message};
+use crate::peers::HEARTBEAT;
+use crate::pool::Pool;
+use crate::propose::{BlockValidator, Progress, Proposer, Sources};
+use crate::relay::{Inbox, Outbox};
+use crate::screening::Screening;
+use crate::sync::{BlockFetcher, ServeQuota, read_blocks};
+use crate::verify::Content;
 use std::sync::Arc;
-use witan_consensus::engine::{Engine, Input};
-use witan_ledger::mempool::Parked;
-use witan_ledger::{BlockCommit, Origin, Stopped, Store};
-use witan_types::{Block, Key, Outcome, SealShare, SealedHeader, TxId, ValidatorIndex};
+use witan_consensus::engine::{Draft, Turn, Verdict};
+use witan_ledger::{BlockCommit, Directory, Limits, Mempool, Origin, Store};
+use witan_types::{
+    Block, BlockId, Envelope, Height, IdentifiedTransaction, NodeId, Outcome, SealShare, SealedBlock,
+    SealedHeader, ValidatorIndex,
+};
 
-/// The disk counts as behind when the in-flight ledger writes exceed this count or the size below.
-const MAX_UNWRITTEN: usize = 256;
-const MAX_UNWRITTEN_BYTES: usize = 128 * 1024 * 1024;
+/// Backpressure: with this many decided blocks waiting for the disk, the node suspends consensus. Otherwise
+/// the queue would grow for as long as the disk is slower than the group.
+const MAX_DECIDED: usize = 64;
 
-/// Transactions parked for lack of cross-shard capacity are retried after a block: one for each cross-shard
-/// transaction that ended in it, plus this many.
-const SPARE_PLACES: usize = 16;
-/// The number of transactions parked on a key that are retried when it is first unlocked.
-const FIRST_AT_KEY: usize = 4;
-
-/// An in-flight ledger write, with the data for the notifications that follow it.
 #[derive(Debug)]
-pub(crate) enum Unwritten {
-    /// A block, its size in bytes, and the transactions that expired at its timestamp.
-    Block(Arc<BlockCommit>, usize, Vec<TxId>),
-    /// A seal with its header.
-    Seal(Box<SealedHeader>),
+pub(crate) struct Pipeline<S> {
+    cx: Context<S>,
+    screening: Screening,
+    pool: Pool,
+    batches: Batches,
+    batch_fetcher: BatchFetcher,
+    proposer: Proposer,
+    validator: BlockValidator,
+    sealing: Sealing,
+    writes: WriteQueue,
+    inbox: Inbox,
+    outbox: Outbox,
+    block_fetcher: BlockFetcher,
+    quota: ServeQuota,
+    /// Whether the operator has paused voting.
+    is_paused: bool,
+    /// Whether a fetched sealed block did not extend this node's sealed tip.
+    has_forked: bool,
 }
 
-/// Unlocked keys on which transactions are still parked.
-#[derive(Debug, Default)]
-pub(crate) struct FreeKeys {
-    /// Keys with no conflict since they were unlocked, each with the number of locking transactions to retry
-    /// next.
-    places: BTreeMap<Key, usize>,
-    /// Keys for which only non-locking transactions were retried. The locking ones go next.
-    passed_over: BTreeSet<Key>,
-}
-
-impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// Executes a decided block and broadcasts this node's seal share, unless catch-up has already executed
-    /// the block.
-    pub(crate) fn decide(&mut self, now: Now, block: Arc<Block>, effects: &mut Effects) {
-        if block.header.height <= self.ledger.tip().height {
-            return;
+/// Construction and configuration.
+impl<S: Store> Pipeline<S> {
+    pub(crate) fn new(
+        cx: Context<S>,
+        now: Now,
+        directory: &Directory,
+        screening: Screening,
+        (mempool, min_batch_bytes): (Limits, usize),
+    ) -> Pipeline<S> {
+        Pipeline {
+            screening,
+            pool: Pool::new(mempool),
+            batches: Batches::new(min_batch_bytes),
+            batch_fetcher: BatchFetcher::default(),
+            proposer: Proposer::new(now),
+            validator: BlockValidator::default(),
+            sealing: Sealing::new(cx.ledger.store().sealed_tip()),
+            writes: WriteQueue::default(),
+            inbox: Inbox::default(),
+            outbox: Outbox::new(directory, &cx.members),
+            block_fetcher: BlockFetcher::default(),
+            quota: ServeQuota::default(),
+            is_paused: false,
+            has_forked: false,
+            cx,
         }
-        let outcome = self.execute(now, block, effects);
-        if let Some(share) = self.own_share(outcome) {
-            effects
-                .send
-                .push(outgoing(Class::Consensus, &Message::Shares { again: false, shares: vec![share] }));
-        }
-        self.seal_ready(effects);
     }
 
-    /// Executes the next block, updates the mempool and issues the ledger write.
-    pub(crate) fn execute(&mut self, now: Now, block: Arc<Block>, effects: &mut Effects) -> Outcome {
-        let executed = self.ledger.execute(block);
-        let commit = executed.commit;
-        self.sizes.observe(&commit.changes);
-        let expensive_before = self.mempool.expensive_bytes();
-        for id in commit.receipts.iter().map(|receipt| &receipt.id).chain(&executed.started) {
-            self.mempool.remove(id);
-            self.intake.forget(id);
+    /// Writes a new ledger's genesis block, and restores the stored batches and this node's seal shares.
+    pub(crate) fn recover(
+        &mut self,
+        step: &mut Step,
+        genesis: Option<Arc<BlockCommit>>,
+        batches: Vec<(u64, Vec<u8>)>,
+    ) {
+        if let Some(commit) = genesis {
+            self.writes.write_block(step, commit, Vec::new());
         }
-        self.proposing
-            .throttle
-            .executed(commit.block.header.time_ms, expensive_before - self.mempool.expensive_bytes());
-        self.keep_deferred(&commit.block, &executed.deferred);
-        let ended = commit.receipts.iter().filter(|receipt| !receipt.participants.is_empty()).count();
-        self.park(executed.deferred, &executed.freed, ended);
-        self.forget_consumed();
-        let expired = self.mempool.expire(commit.block.header.time_ms);
-        expired.iter().for_each(|id| self.intake.forget(id));
-        self.proposing.executed(now, &commit.block.header);
-        self.validating.executed(commit.block.header.height);
-        self.put_spent_aside();
-        self.send_bypassing(now, effects);
-        let outcome = commit.outcome.clone();
-        self.sealing.executed(commit.block.header.clone(), outcome.clone());
-        self.write_block(commit, expired, effects);
+        self.batches.restore(&self.cx, step, &mut self.pool, self.sealing.sealed(), batches);
+        self.restore_shares();
+    }
+
+    /// Screens the stored seals, seals the blocks that need only this node's share, and starts the heartbeat.
+    pub(crate) fn start(&mut self, step: &mut Step) {
+        if let Some(height) = self.screening.find_stored_signature(&self.cx, self.sealing.sealed()) {
+            self.fail_screening(step, height);
+        }
+        self.seal_ready(step);
+        step.effects.timers.push((Timer::Heartbeat, HEARTBEAT / 10));
+    }
+
+    #[cfg(feature = "planted-faults")]
+    pub(crate) fn with_ledger_mutant(self, fault: witan_ledger::two_phase::PlantedFault) -> Self {
+        Pipeline { cx: Context { ledger: self.cx.ledger.planted(fault), ..self.cx }, ..self }
+    }
+
+    #[cfg(feature = "planted-faults")]
+    pub(crate) fn enable_mutant(&mut self, fault: PlantedFault) {
+        self.cx.mutant = crate::faults::Mutant::new(fault);
+        if fault == PlantedFault::UnboundedMempool {
+            let max = u32::MAX as usize;
+            self.pool = Pool::new(Limits { max_transactions: max, max_bytes: max, max_per_signer: max });
+        }
+    }
+
+    pub(crate) fn on_engine_started(&mut self) {
+        self.cx.has_engine = true;
+    }
+
+    pub(crate) fn set_stretch(&mut self, factor: u32) {
+        self.cx.stretch = factor.max(1);
+    }
+
+    pub(crate) fn set_paused(&mut self, is_paused: bool) {
+        self.is_paused = is_paused;
+    }
+}
+
+/// Queries.
+impl<S: Store> Pipeline<S> {
+    pub(crate) fn context(&self) -> &Context<S> {
+        &self.cx
+    }
+
+    pub(crate) fn mempool(&self) -> &Mempool {
+        self.pool.mempool()
+    }
+
+    pub(crate) fn sealed(&self) -> Height {
+        self.sealing.sealed()
+    }
+
+    pub(crate) fn is_paused(&self) -> bool {
+        self.is_paused
+    }
+
+    pub(crate) fn has_forked(&self) -> bool {
+        self.has_forked
+    }
+
+    /// Whether the disk is so far behind that messages to the engine are dropped. Afterwards the node catches
+    /// up as it does after any outage.
+    pub(crate) fn is_overloaded(&self) -> bool {
+        self.batches.decided().len() >= MAX_DECIDED && self.writes.is_full()
+    }
+
+    /// Whether the group's sealed height is more than half a full block response ahead of this node's.
+    fn is_far_behind(&self) -> bool {
+        self.cx.peers.sealed_elsewhere(&self.cx.members).saturating_sub(self.sealed()) > MAX_BLOCKS as u64 / 2
+    }
+
+    /// Whether this node takes part in consensus.
+    fn votes(&self) -> bool {
+        // Every member of a new network is in screening until a quorum is up, so it must count toward that quorum.
+        let is_about_to_start = self.screening.blocks_engine() && !self.is_far_behind();
+        (self.cx.has_engine || is_about_to_start) && !self.is_paused && !self.is_overloaded()
+    }
+
+    /// The reachable voting validators, including this node if it votes.
+    pub(crate) fn voters(&self, now: Now) -> Vec<ValidatorIndex> {
+        self.cx.peers.voters(now, &self.cx.members, self.votes())
+    }
+
+    fn reaches_quorum(&self, now: Now) -> bool {
+        self.voters(now).len() >= self.cx.members.committee().quorum()
+    }
+
+    fn is_first_block_due(&self, now: Now) -> bool {
+        self.cx.ledger.tip().height == 0 && self.reaches_quorum(now)
+    }
+
+    /// Whether there is pending work that needs a block.
+    pub(crate) fn has_work(&self, now: Now) -> bool {
+        self.proposer.pacing(&self.cx, now, (&self.pool, &self.batches, &self.inbox)).has_work()
+            || self.is_first_block_due(now)
+    }
+}
+
+/// Inputs from clients, peers and timers.
+impl<S: Store> Pipeline<S> {
+    pub(crate) fn on_submit(
+        &mut self,
+        step: &mut Step,
+        ticket: Ticket,
+        list: Vec<(Origin, IdentifiedTransaction)>,
+    ) {
+        let added = self.pool.on_submit(&self.cx, step, ticket, list);
+        self.batches.disseminate(&self.cx, step, &mut self.pool, added);
+    }
+
+    pub(crate) fn on_envelope(&mut self, envelope: Arc<Envelope>) {
+        let group = self.cx.members.instance().group;
+        if envelope.contents.destination == group && envelope.source() != group {
+            self.inbox.insert(envelope, &self.cx.ledger);
+        }
+    }
+
+    /// Handles a message that is not for the engine. Returns a member that the engine should query.
+    pub(crate) fn on_message(
+        &mut self,
+        step: &mut Step,
+        source: Source,
+        content: Content,
+    ) -> Option<ValidatorIndex> {
+        match content {
+            Content::Transactions(list) => {
+                let added = self.pool.on_transactions(&self.cx, step, source, list);
+                self.batches.disseminate(&self.cx, step, &mut self.pool, added);
+            }
+            Content::Batch(batch) => {
+                if self.batches.on_batch(&self.cx, step, &mut self.pool, source.node(), batch) {
+                    self.execute_decided(step);
+                }
+            }
+            Content::Plain(message) => return self.on_plain_message(step, source.node(), *message),
+            Content::Engine(..) => {}
+        }
+        None
+    }
+
+    fn on_plain_message(
+        &mut self,
+        step: &mut Step,
+        from: NodeId,
+        message: Message,
+    ) -> Option<ValidatorIndex> {
+        match message {
+            Message::Heartbeat(heartbeat) => return self.on_heartbeat(step, from, heartbeat),
+            Message::Shares { again, shares } => {
+                self.sealing.on_shares(&self.cx, step, from, again, shares);
+                self.seal_ready(step);
+            }
+            Message::Seals(seals) => {
+                for seal in seals {
+                    self.sealing.accept(seal).into_iter().for_each(|sealed| self.write_seal(step, sealed));
+                }
+                self.seal_ready(step);
+            }
+            Message::Blocks(blocks) => self.on_blocks(step, from, blocks),
+            Message::SealedHeader(sealed) => {
+                let is_follower = self.cx.members.own_index().is_none();
+                if is_follower && self.cx.peers.on_seal(step.now, from, sealed.header.height) {
+                    self.fetch_if_needed(step);
+                }
+            }
+            Message::Envelope(envelope) => self.on_envelope(envelope),
+            Message::BatchHeld { name, by, signature } => {
+                self.batches.on_acknowledged(&self.cx, step, &mut self.pool, &name, (by, signature));
+            }
+            Message::BatchReady(held) => self.batches.on_certificate(&self.cx.ledger, step.now.tick, held),
+            Message::Batches(lists) => {
+                if self.batch_fetcher.on_response(&self.cx, step, &mut self.batches, from, lists) {
+                    self.execute_decided(step);
+                }
+            }
+            // These are handled by `respond` or arrive as another kind of content.
+            Message::BlocksRequest { .. }
+            | Message::BatchesRequest(_)
+            | Message::Accepted
+            | Message::Engine(_)
+            | Message::Batch(_)
+            | Message::Transactions(_) => {}
+        }
+        None
+    }
+
+    /// Builds the response to a request. A peer that has used up its quota gets an empty one.
+    pub(crate) fn respond(&mut self, now: Now, to: NodeId, request: &Content) -> Message {
+        let Content::Plain(request) = request else { return Message::Accepted };
+        let (response, cost) = match &**request {
+            Message::Heartbeat(_) => return Message::Heartbeat(self.heartbeat(now)),
+            Message::BlocksRequest { from } if self.quota.charge(now, &self.cx.members, to, 0) => {
+                let limit = self.cx.peers.response_limit(&to, *from);
+                let (blocks, cost) =
+                    read_blocks(self.cx.ledger.store(), (*from).max(1)..=self.sealed(), limit);
+                (Message::Blocks(blocks), cost)
+            }
+            Message::BlocksRequest { .. } => return Message::Blocks(Vec::new()),
+            Message::BatchesRequest(digests) if self.cx.members.contains(&to) => {
+                let digests =
+                    if self.quota.charge(now, &self.cx.members, to, 0) { digests.as_slice() } else { &[] };
+                let (lists, cost) = self.batch_fetcher.serve(&self.cx.ledger, &self.batches, to, digests);
+                (Message::Batches(lists), cost)
+            }
+            _ => return Message::Accepted,
+        };
+        self.quota.charge(now, &self.cx.members, to, cost);
+        response
+    }
+
+    pub(crate) fn on_request_failed(&mut self, step: &mut Step, node: &NodeId) {
+        self.block_fetcher.on_failure(step.now, node);
+        self.batch_fetcher.on_failure(&self.cx, step, &self.batches, node);
+    }
+
+    pub(crate) fn on_peer_up(&mut self, step: &mut Step, node: NodeId) {
+        if self.cx.peers.connect(step.now, node, self.cx.members.contains(&node)) {
+            self.send_heartbeat(step, node);
+        }
+    }
+
+    pub(crate) fn on_peer_down(&mut self, step: &mut Step, node: &NodeId) {
+        self.cx.peers.disconnect(node);
+        self.on_request_failed(step, node);
+    }
+
+    pub(crate) fn on_timer(&mut self, step: &mut Step, timer: &Timer) {
+        match timer {
+            Timer::Heartbeat => self.on_heartbeat_timer(step),
+            Timer::Gather => self.batches.flush_if_due(&self.cx, step, &mut self.pool),
+            Timer::Due => self.proposer.on_due_timer(),
+            // Every step checks whether to propose, and the replica handles the engine's timers.
+            Timer::Propose | Timer::Engine(_) | Timer::Revalidate => {}
+        }
+    }
+
+    /// Runs once a second: retransmits what may be lost, sends heartbeats, and fetches blocks if this node is
+    /// stalled or behind.
+    fn on_heartbeat_timer(&mut self, step: &mut Step) {
+        self.sealing.on_heartbeat();
+        if self.block_fetcher.last_progress().1 == self.sealed() {
+            self.sealing.retransmit(step);
+        }
+        self.pool.on_heartbeat(&self.cx, step);
+        self.batch_fetcher.on_heartbeat();
+        self.batches.on_heartbeat(&self.cx, step, &mut self.pool);
+        self.execute_decided(step);
+        self.outbox.retransmit(&self.cx.ledger, step, &self.inbox.take_missed_acks());
+        step.effects.timers.push((Timer::Heartbeat, HEARTBEAT));
+        self.cx.peers.connected().for_each(|node| self.send_heartbeat(step, node));
+        self.block_fetcher.on_heartbeat(self.cx.ledger.tip().height, self.sealed());
+        if self.block_fetcher.is_stalled() {
+            self.fetch(step);
+        }
+        self.continue_fetching(step);
+    }
+
+    pub(crate) fn on_shutdown(&mut self, step: &mut Step) {
+        self.pool.on_shutdown(&self.cx, step);
+    }
+}
+
+/// The engine's outputs and requests.
+impl<S: Store> Pipeline<S> {
+    pub(crate) fn validator(&mut self) -> &mut BlockValidator {
+        &mut self.validator
+    }
+
+    pub(crate) fn validate(&mut self, step: &mut Step, block: Arc<Block>) -> Option<(BlockId, Verdict)> {
+        self.validator.validate(&self.cx, step, self.batches.store(), &mut self.proposer, block)
+    }
+
+    pub(crate) fn on_turn(&mut self, now: Now, turn: Turn) {
+        self.proposer.on_turn(now, turn, &self.batches);
+    }
+
+    /// Returns the pending turn with its payload, once a block is due.
+    pub(crate) fn propose(&mut self, step: &mut Step) -> Option<(Turn, Draft)> {
+        if self.writes.is_full() {
+            return None;
+        }
+        let (sealed, is_stalled) = (self.sealed(), self.block_fetcher.is_stalled());
+        let progress = Progress { sealed, is_stalled, is_first_block_due: self.is_first_block_due(step.now) };
+        let sources = Sources { pool: &mut self.pool, batches: &mut self.batches, inbox: &self.inbox };
+        self.proposer.propose(&self.cx, step, sources, progress)
+    }
+
+    pub(crate) fn set_due_timer(&mut self, step: &mut Step) {
+        self.proposer.set_due_timer(&self.cx, step, &self.pool);
+    }
+
+    /// Records the term and leader of a crash-fault group.
+    pub(crate) fn on_leader(&mut self, step: &mut Step, term: u64, leader: Option<ValidatorIndex>) {
+        self.pool.on_leader(&self.cx, step, (term, leader));
+    }
+
+    /// Queues a decided block. It executes after its predecessors, once its batches are available.
+    pub(crate) fn on_decided(&mut self, step: &mut Step, block: Arc<Block>) {
+        self.batches.push_decided(block);
+        self.execute_decided(step);
+    }
+
+    /// Fetches the blocks up to `height`, which peers' engines have truncated.
+    pub(crate) fn on_behind(&mut self, step: &mut Step, height: Height) {
+        self.block_fetcher.raise_target(height);
+        self.fetch_if_needed(step);
+    }
+}
+
+/// Execution, sealing and writing.
+impl<S: Store> Pipeline<S> {
+    /// Executes queued blocks until one lacks a batch, and requests that block's missing batches. Also stops
+    /// while the disk is behind, because a block's state changes take more memory than the block.
+    fn execute_decided(&mut self, step: &mut Step) {
+        while let Some(block) = self.batches.decided().front().cloned() {
+            // Block sync may have executed it already.
+            if block.header.height <= self.cx.ledger.tip().height {
+                self.batches.pop_decided();
+                continue;
+            }
+            if self.writes.is_full() {
+                return;
+            }
+            let Some(inlined) = self.batches.inline(&self.cx.ledger, &block) else {
+                return self.batch_fetcher.request(&self.cx, step, &self.batches);
+            };
+            self.batches.pop_decided();
+            self.batches.mark_executed(&self.cx, &block, &inlined);
+            let outcome = self.execute(step, inlined);
+            if let Some(share) = self.sign(outcome) {
+                let message = Message::Shares { again: false, shares: vec![share] };
+                step.send(Recipient::Validators, Class::Consensus, &message);
+            }
+            self.seal_ready(step);
+        }
+        self.batch_fetcher.cancel(step.now);
+    }
+
+    /// Executes the next block, updates every component and issues the ledger write.
+    fn execute(&mut self, step: &mut Step, block: Arc<Block>) -> Outcome {
+        let executed = self.cx.ledger.execute(block);
+        let (header, outcome) = (&executed.commit.block.header, executed.commit.outcome.clone());
+        let changes = self.pool.on_executed(&self.cx, &executed);
+        self.inbox.on_executed(&self.cx.ledger);
+        self.proposer.on_executed(step.now, header, &changes);
+        self.validator.on_executed(header.height);
+        self.batches.on_executed(&self.cx, step, &mut self.pool);
+        self.sealing.executed(header.clone(), outcome.clone());
+        self.writes.write_block(step, executed.commit, changes.expired);
         outcome
     }
 
-    /// Keeps a block's deferred transactions in the mempool for inline proposal, even those that came in a
-    /// batch. If the mempool is full, other members keep them and the node that accepted them retransmits.
-    fn keep_deferred(&mut self, block: &Block, deferred: &[(TxId, Stopped)]) {
-        let ids = deferred.iter().map(|(id, _)| *id);
-        let mut missing: BTreeSet<TxId> = ids.filter(|id| !self.mempool.set_batched(id, false)).collect();
-        let proposer = self.validators.get(block.header.proposer.at());
-        let origin = proposer.map_or(Origin::Local, |node| Origin::Peer(*node));
-        for known in block.payload.transactions().filter(|known| missing.remove(&known.id())) {
-            if let Some(cost) = self.sizes.estimate(&self.ledger, known) {
-                self.mempool.admit(known.clone(), origin, cost).ok();
-            }
-        }
-    }
-
-    /// Parks deferred transactions until their obstacle clears, so that they do not count as pending work,
-    /// and unparks those that can be retried. `ended` is the number of cross-shard transactions that ended
-    /// and freed capacity.
-    fn park(&mut self, deferred: Vec<(TxId, Stopped)>, freed: &BTreeSet<Key>, ended: usize) {
-        let (height, time_ms) = (self.ledger.tip().height, self.ledger.tip().time_ms);
-        let mut crowded_out = Vec::new();
-        for (id, stopped) in deferred {
-            match stopped {
-                Stopped::Lock(key) => {
-                    self.free_keys.places.remove(&key);
-                    self.mempool.park(&id, Parked::Lock(key), height);
-                }
-                Stopped::Key(key) => {
-                    self.free_keys.places.remove(&key);
-                    self.mempool.park(&id, Parked::Key(key), height);
-                }
-                Stopped::Group(group) => self.mempool.park(&id, Parked::Group(group), height),
-                Stopped::Room => self.mempool.park(&id, Parked::Room, height),
-                Stopped::Full => {
-                    let cost =
-                        self.mempool.get(&id).and_then(|known| self.sizes.measure(&self.ledger, known));
-                    crowded_out.extend(cost.map(|cost| (id, cost)));
-                }
-                // It belongs to another group, so it can never execute here.
-                Stopped::Elsewhere => {
-                    self.mempool.remove(&id);
-                    self.intake.forget(&id);
-                }
-            }
-        }
-        // Unpark only some: most would be deferred again and crowd other transactions out of blocks.
-        let has_room = !freed.is_empty() || self.ledger.next_due_ms().is_none();
-        let places = if has_room { ended.saturating_add(SPARE_PLACES) } else { 0 };
-        let mut offered = self.mempool.end_backoffs(time_ms);
-        self.mempool.back_off(&crowded_out, time_ms);
-        offered += self.mempool.unpark_fairly(&Parked::Room, places);
-        for group in self.mempool.parked_for() {
-            let places = self.ledger.room_for_prepares(group);
-            offered += self.mempool.unpark_fairly(&Parked::Group(group), places);
-        }
-        offered += self.unpark_keys(freed);
-        if offered > 0 {
-            self.proposing.look_again();
-        }
-    }
-
-    /// Unparks transactions that would lock a freed key: a few at first, doubling after each block without a
-    /// conflict on it. If one of them takes the lock, the rest would only waste block space.
-    fn unpark_keys(&mut self, freed: &BTreeSet<Key>) -> usize {
-        let passed_over = std::mem::take(&mut self.free_keys.passed_over);
-        for key in freed.union(&passed_over).filter(|key| self.mempool.is_parked_on_key(key)) {
-            self.free_keys.places.entry(key.clone()).or_insert(FIRST_AT_KEY);
-        }
-        let mut offered = 0;
-        for (key, places) in std::mem::take(&mut self.free_keys.places) {
-            offered += self.unpark_key(&key, places);
-            if self.mempool.is_parked_on_key(&key) {
-                self.free_keys.places.insert(key, places.saturating_mul(2));
-            }
-        }
-        offered
-    }
-
-    /// Unparks transactions waiting on `key`. If it is free, the non-locking ones go first, all at once.
-    fn unpark_key(&mut self, key: &Key, places: usize) -> usize {
-        // Deposits (adds to a balance) share a lock, so each one that ends may make room for others while the
-        // key stays locked.
-        let is_locked = self.ledger.is_locked(key);
-        let passing =
-            self.mempool.unpark(&Parked::Key(key.clone()), if is_locked { places } else { usize::MAX });
-        if passing > 0 && !is_locked {
-            self.free_keys.passed_over.insert(key.clone());
-            return passing;
-        }
-        let obstacle = Parked::Lock(key.clone());
-        // Transactions with a claim on the key go first, since the others would be deferred again.
-        let claimants = self.mempool.unpark_these(self.ledger.claimants(key), &obstacle, places);
-        passing + claimants + self.mempool.unpark(&obstacle, places - claimants)
-    }
-
     /// Signs an execution result, unless this node is not a validator or screening withholds its shares.
-    pub(crate) fn own_share(&mut self, outcome: Outcome) -> Option<SealShare> {
-        let (me, key) = self.identity.validator.as_ref().filter(|_| !self.screening.holds_shares())?;
-        let share = SealShare::sign(outcome, *me, key);
+    fn sign(&mut self, outcome: Outcome) -> Option<SealShare> {
+        let (me, key) = self.cx.members.signer().filter(|_| !self.screening.blocks_shares())?;
+        let share = SealShare::sign(outcome, me, key);
         self.sealing.add_own(share.clone());
         Some(share)
     }
 
-    /// Assembles and writes every seal that has a quorum of shares, in height order.
-    pub(crate) fn seal_ready(&mut self, effects: &mut Effects) {
-        while let Some(sealed) = self.sealing.next_seal(&self.committee) {
-            self.write_seal(sealed, effects);
-        }
-    }
-
-    /// Whether to stop proposing, executing and fetching blocks until the disk catches up. In-flight writes
-    /// are held in memory.
-    pub(crate) fn is_disk_behind(&self) -> bool {
-        self.unwritten.len() > MAX_UNWRITTEN || self.unwritten_bytes > MAX_UNWRITTEN_BYTES
-    }
-
-    pub(crate) fn write_block(
-        &mut self,
-        commit: Arc<BlockCommit>,
-        expired: Vec<TxId>,
-        effects: &mut Effects,
-    ) {
-        self.written = self.written.saturating_add(1);
-        effects.writes.push((self.written, LedgerWrite::Block(Arc::clone(&commit))));
-        let bytes = commit.size();
-        self.unwritten_bytes += bytes;
-        self.unwritten.push_back((self.written, Unwritten::Block(commit, bytes, expired)));
-    }
-
-    /// Issues a seal's ledger write and announces the seal. A node that is far behind skips the announcement:
-    /// other members made it long ago, and unacknowledged envelopes are retransmitted anyway.
-    pub(crate) fn write_seal(&mut self, sealed: SealedHeader, effects: &mut Effects) {
-        self.screen_seal(&sealed, effects);
-        if !self.is_well_behind() {
-            self.tell_of(&sealed, effects);
-        }
-        self.written = self.written.saturating_add(1);
-        effects.writes.push((self.written, LedgerWrite::Seal(Box::new(sealed.seal.clone()))));
-        self.unwritten.push_back((self.written, Unwritten::Seal(Box::new(sealed))));
-    }
-
-    /// Relays a sealed block's envelopes. The block's proposer also gossips the header to non-members.
-    fn tell_of(&self, sealed: &SealedHeader, effects: &mut Effects) {
-        if self.place() == Some(sealed.header.proposer) {
-            effects.gossip.push(Message::SealedHeader(sealed.clone()));
-        }
-        self.offer(&sealed.seal, effects);
-    }
-
-    pub(crate) fn place(&self) -> Option<ValidatorIndex> {
-        self.identity.validator.as_ref().map(|(place, _)| *place)
-    }
-
-    /// Emits the notifications for ledger writes up to `seq`, which have become readable.
-    pub(crate) fn on_written(&mut self, now: Now, seq: WriteSeq, effects: &mut Effects) {
-        while self.unwritten.front().is_some_and(|(next, _)| *next <= seq) {
-            match self.unwritten.pop_front() {
-                Some((_, Unwritten::Block(commit, bytes, expired))) => {
-                    self.unwritten_bytes = self.unwritten_bytes.saturating_sub(bytes);
-                    self.ledger.flushed(commit.outcome.height);
-                    effects.notices.push(Notice::Committed(commit));
-                    if !expired.is_empty() {
-                        effects.notices.push(Notice::Expired(expired));
-                    }
-                }
-                Some((written, Unwritten::Seal(sealed))) => {
-                    effects.notices.push(Notice::Sealed(sealed.clone()));
-                    self.undurable.push_back((written, sealed));
-                }
-                None => return,
+    /// Recreates this node's shares above the last seal from the stored execution results.
+    fn restore_shares(&mut self) {
+        for height in self.sealed().saturating_add(1)..=self.cx.ledger.tip().height {
+            if let (Some(block), Some(outcome)) =
+                (self.cx.ledger.block(height), self.cx.ledger.outcome(height))
+            {
+                self.sealing.executed(block.header.clone(), outcome.clone());
+                self.sign(outcome);
             }
         }
-        self.forget_too_early(now, seq, effects);
-        // Execution and fetching may have been waiting for the disk.
-        self.deliver(now, effects);
-        self.fetch_rest(now, effects);
     }
 
-    /// Mutants that treat written data as durable.
-    fn forget_too_early(&mut self, now: Now, seq: WriteSeq, effects: &mut Effects) {
-        if self.planted.is(PlantedFault::StableAtWritten) {
-            self.on_ledger_durable(now, seq, effects);
+    /// Assembles and writes every seal that has a quorum of shares, in height order.
+    fn seal_ready(&mut self, step: &mut Step) {
+        while let Some(sealed) = self.sealing.next_seal(self.cx.members.committee()) {
+            self.write_seal(step, sealed);
         }
-        if self.planted.is(PlantedFault::ForgetsAtWritten)
-            && let Some((_, newest)) = self.undurable.back()
+    }
+
+    /// Writes a seal and relays the block's envelopes. The block's proposer also gossips the header to
+    /// non-members. A node that is far behind only writes, since other members did the rest long ago.
+    fn write_seal(&mut self, step: &mut Step, sealed: SealedHeader) {
+        if self.screening.finds_signature(&self.cx.members, &sealed) {
+            self.fail_screening(step, sealed.header.height);
+        }
+        if !self.is_far_behind() {
+            if self.cx.members.own_index() == Some(sealed.header.proposer) {
+                step.effects.gossip.push(Message::SealedHeader(sealed.clone()));
+            }
+            self.outbox.on_sealed(&self.cx.ledger, step, &sealed.seal);
+        }
+        self.writes.write_seal(step, sealed);
+    }
+
+    pub(crate) fn on_batches_durable(&mut self, step: &mut Step, number: u64) {
+        self.batches.on_durable(&self.cx, step, &mut self.pool, number);
+    }
+
+    /// Emits the notifications for the ledger writes up to `seq`, which have become readable.
+    pub(crate) fn on_written(&mut self, step: &mut Step, seq: WriteSeq) {
+        self.writes.on_written(step, seq, |height| self.cx.ledger.flushed(height));
+        if let Some(height) =
+            self.writes.last_unsynced().filter(|_| self.cx.mutant.is(PlantedFault::ForgetsAtWritten))
         {
-            let (stable, time_ms) = (newest.header.height, self.ledger.tip().time_ms);
-            effects.forget_batches.extend(self.batches.forget(stable, time_ms));
+            self.batches.on_stable(&self.cx, step, height);
         }
     }
 
-    /// Handles the fsync of ledger writes up to `seq`. Blocks sealed in them are never re-executed, so the
-    /// engine may truncate their records and their batches may be deleted. Until then, recovery from power
-    /// loss needs both.
-    pub(crate) fn on_ledger_durable(&mut self, now: Now, seq: WriteSeq, effects: &mut Effects) {
-        let durable = self.undurable.partition_point(|(written, _)| *written <= seq);
-        let stable: VecDeque<Input<E>> =
-            self.undurable.drain(..durable).map(|(_, sealed)| Input::Stable(*sealed)).collect();
-        let Some(Input::Stable(newest)) = stable.back() else { return };
-        let (height, time_ms) = (newest.header.height, self.ledger.tip().time_ms);
-        effects.forget_batches.extend(self.batches.forget(height, time_ms));
-        self.drive(now, stable, effects);
-        self.start_if_complete(now, height, effects);
+    /// Resumes execution and fetching, which may have been waiting for the disk.
+    pub(crate) fn resume(&mut self, step: &mut Step) {
+        self.execute_decided(step);
+        self.continue_fetching(step);
+    }
+
+    /// Handles the fsync of the ledger writes up to `seq`, and returns the seals among them. Those blocks are
+    /// never re-executed, so their batches are deleted and the engine may truncate their records. Until then,
+    /// recovery from power loss needs both.
+    pub(crate) fn on_ledger_durable(&mut self, step: &mut Step, seq: WriteSeq) -> Vec<SealedHeader> {
+        let stable = self.writes.on_durable(seq);
+        if let Some(newest) = stable.last() {
+            self.batches.on_stable(&self.cx, step, newest.header.height);
+            self.screening.on_stable(newest.header.height);
+        }
+        stable
+    }
+}
+
+/// Heartbeats and block sync.
+impl<S: Store> Pipeline<S> {
+    fn heartbeat(&self, now: Now) -> Heartbeat {
+        let (executed, sealed) = (self.cx.ledger.tip().height, self.sealed());
+        Heartbeat {
+            wall_ms: now.wall_ms,
+            executed,
+            sealed,
+            votes: self.votes(),
+            reaches_quorum: self.reaches_quorum(now),
+        }
+    }
+
+    /// Sends a heartbeat: one-way between validators, and otherwise as a request if the peer may have a replica.
+    fn send_heartbeat(&self, step: &mut Step, node: NodeId) {
+        let (message, members) = (Message::Heartbeat(self.heartbeat(step.now)), &self.cx.members);
+        match (members.own_index().is_some(), members.contains(&node)) {
+            (true, true) => step.send(Recipient::Node(node), Class::Sync, &message),
+            (false, _) if !members.is_outsider(&node) => step.effects.requests.push((node, message)),
+            _ => {}
+        }
+    }
+
+    /// Returns the sender if it is a member that is ahead while nothing was executed here since the last
+    /// heartbeat: consensus messages may be lost. Fetching sealed blocks may not close the gap, because
+    /// sealing them may need this node's share.
+    fn on_heartbeat(
+        &mut self,
+        step: &mut Step,
+        from: NodeId,
+        heartbeat: Heartbeat,
+    ) -> Option<ValidatorIndex> {
+        self.cx.peers.on_heartbeat(step.now, from, heartbeat);
+        let member = self.cx.members.iter().find(|(_, node)| *node == from).map(|(index, _)| index);
+        if member.is_some() && from != self.cx.members.own_node() {
+            self.screening.report(from, heartbeat.sealed);
+        }
+        self.fetch_if_needed(step);
+        let tip = self.cx.ledger.tip().height;
+        member.filter(|_| heartbeat.executed > tip && self.block_fetcher.last_progress().0 == tip)
+    }
+
+    fn fetch(&mut self, step: &mut Step) {
+        if !self.writes.is_full() {
+            self.block_fetcher.request(&self.cx, step, self.sealing.sealed());
+        }
+    }
+
+    /// Fetches blocks if the engine asked for them, or if this node has no engine to decide them.
+    fn fetch_if_needed(&mut self, step: &mut Step) {
+        if !self.cx.has_engine || self.block_fetcher.target() > self.sealed() {
+            self.fetch(step);
+        }
+    }
+
+    /// Fetches more blocks without waiting for a heartbeat.
+    fn continue_fetching(&mut self, step: &mut Step) {
+        if self.is_far_behind() {
+            self.fetch(step);
+        }
+        self.fetch_if_needed(step);
+    }
+
+    /// Executes fetched blocks, whose seals are already verified, and compares each result with its seal.
+    ///
+    /// # Panics
+    /// If a local result differs from the sealed one, because continuing would spread the damage.
+    fn on_blocks(&mut self, step: &mut Step, from: NodeId, blocks: Vec<SealedBlock>) {
+        if !self.block_fetcher.is_waiting_for(&from) {
+            return;
+        }
+        let (was_empty, before) = (blocks.is_empty(), self.sealed());
+        for sealed in blocks {
+            if sealed.block.header.height > self.sealed() && !self.apply_sealed(step, sealed) {
+                break;
+            }
+        }
+        self.execute_decided(step);
+        self.seal_ready(step);
+        let was_useful = self.sealed() > before;
+        self.block_fetcher.on_response(&from, was_empty, was_useful);
+        if was_useful {
+            self.continue_fetching(step);
+        }
+    }
+
+    /// Applies a sealed block, or only its seal if the block is already executed. Returns false if it is not
+    /// the next block of this chain.
+    fn apply_sealed(&mut self, step: &mut Step, SealedBlock { block, seal }: SealedBlock) -> bool {
+        if block.header.height != self.sealed().saturating_add(1) {
+            return false;
+        }
+        if block.header.height == self.cx.ledger.tip().height.saturating_add(1) {
+            if block.header.parent != self.cx.ledger.tip_outcome().block_id {
+                self.has_forked = true;
+                return false;
+            }
+            self.batches.mark_executed(&self.cx, &block, &block);
+            self.execute(step, Arc::new(block));
+        }
+        self.sealing.accept(seal).map(|sealed| self.write_seal(step, sealed)).is_some()
+    }
+}
+
+/// Screening of a member without consensus records.
+impl<S: Store> Pipeline<S> {
+    pub(crate) fn is_screening(&self) -> bool {
+        self.screening.blocks_engine()
+    }
+
+    /// Passes screening if this member has caught up, and then returns the newest durable sealed height.
+    pub(crate) fn pass_screening(&mut self) -> Option<Height> {
+        self.screening.pass_if_caught_up(self.sealing.sealed(), self.cx.members.committee().quorum())
+    }
+
+    fn fail_screening(&mut self, step: &mut Step, signed: Height) {
+        self.screening = Screening::default();
+        self.cx.members.stop_signing();
+        self.outbox.clear_routes();
+        step.effects.signed_before = Some(signed);
+    }
+
+    /// Signs and sends the withheld seal shares once the first consensus record is durable.
+    pub(crate) fn on_records_durable(&mut self, step: &mut Step) {
+        if self.screening.finish() {
+            self.restore_shares();
+            self.sealing.retransmit(step);
+            self.seal_ready(step);
+        }
     }
 }

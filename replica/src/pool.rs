@@ -1,298 +1,219 @@
-//! Transaction admission to the mempool and forwarding to validators.
-//!
-//! Any message may be lost, so the node that accepts a transaction retransmits it until it is final or
-//! expired.
+//! Pending transactions: admission to the mempool, forwarding to validators, and retry after a deferral.
 
-use crate::event::{Admission, Class, Effects, Now, Outgoing, Recipient, Source, Ticket};
-use crate::message::{MAX_RELAYED, Message};
-use crate::replica::Replica;
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
-use witan_consensus::engine::{Engine, Tick};
-use witan_ledger::{Origin, Refusal, Store};
-use witan_types::{FaultModel, IdentifiedTransaction, NodeId, TxId, ValidatorIndex};
+mod forward;
+mod parking;
 
-/// A transaction accepted here is retransmitted if it is not final after this long.
-const RELAY_AGAIN: Duration = Duration::from_secs(3);
-/// Maximum bytes retransmitted per heartbeat, that is, per second.
-const RELAY_AGAIN_BYTES: usize = 256 * 1024;
-/// Maximum bytes of transactions in one message, unless a single transaction is larger.
-pub(crate) const RELAY_BYTES: usize = 128 * 1024;
+use crate::context::{Context, Step};
+use crate::event::{Admission, Recipient, Source, Ticket};
+use forward::Forwarder;
+use parking::UnlockedKeys;
+use std::collections::BTreeSet;
+use witan_ledger::cost::EntrySizes;
+use witan_ledger::{Executed, Ledger, Limits, Mempool, Origin, Refusal, Stopped, Store};
+use witan_types::{Block, IdentifiedTransaction, TxId, ValidatorIndex};
 
-/// Forwarding state of the transactions that this node is responsible for.
-#[derive(Debug, Default)]
-pub(crate) struct Intake {
-    relayed: BTreeMap<TxId, Tick>,
-    /// The latest term and its leader, to which transactions are forwarded. Used only in crash-fault groups.
-    leader: (u64, Option<ValidatorIndex>),
-    /// A non-member's round-robin cursor over the validators that it forwards to.
-    next_validator: usize,
+/// The mempool and the state that maintains it.
+#[derive(Debug)]
+pub(crate) struct Pool {
+    mempool: Mempool,
+    sizes: EntrySizes,
+    forwarder: Forwarder,
+    unlocked: UnlockedKeys,
 }
 
 /// The result of offering a transaction to the mempool.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Taken {
-    /// Added to the mempool.
-    New,
-    /// Already in the mempool.
-    Waits,
-    /// Already executed, or in progress as a cross-shard transaction.
-    Executed,
-    /// Expired at the latest block's timestamp. It may have been executed earlier.
-    Expired,
-    /// Expires beyond the deduplication window. Holds the latest allowed expiry in Unix milliseconds.
-    ExpiryTooFar(u64),
-    /// Touches another group's key, so no block of this group would execute it.
-    Elsewhere,
-    MempoolFull,
-    SignerFull,
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Offer {
+    Added,
+    /// Not added, for this reason. `Pending` means a duplicate, and `Started` includes executed transactions.
+    Skipped(Admission),
 }
 
-impl Taken {
-    pub(crate) fn is_new(self) -> bool {
-        self == Taken::New
+/// The changes that an executed block made to the pool.
+pub(crate) struct PoolChanges {
+    pub(crate) expired: Vec<TxId>,
+    /// The estimated receipt bytes of the expensive transactions that the block executed.
+    pub(crate) expensive_bytes: usize,
+    /// Whether parked transactions became eligible again.
+    pub(crate) has_unparked: bool,
+}
+
+impl Pool {
+    pub(crate) fn new(limits: Limits) -> Pool {
+        let (sizes, forwarder, unlocked) = Default::default();
+        Pool { mempool: Mempool::new(limits), sizes, forwarder, unlocked }
     }
-}
 
-impl Intake {
-    /// Stops retransmitting a transaction that is final or expired.
-    pub(crate) fn forget(&mut self, id: &TxId) {
-        self.relayed.remove(id);
+    pub(crate) fn mempool(&self) -> &Mempool {
+        &self.mempool
     }
-}
 
-impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    pub(crate) fn on_submit(
+    /// The mempool and the size cache, for selecting a block's transactions.
+    pub(crate) fn for_selection(&mut self) -> (&mut Mempool, &mut EntrySizes) {
+        (&mut self.mempool, &mut self.sizes)
+    }
+
+    /// Sets whether a transaction travels in a batch, which withholds it from inline proposal.
+    pub(crate) fn set_batched(&mut self, id: &TxId, is_batched: bool) {
+        self.mempool.set_batched(id, is_batched);
+    }
+
+    /// Admits a transaction that expires no later than `latest`, unless in-memory state rules it out. Reads the
+    /// store only for the sizes of the values that its gets return.
+    pub(crate) fn offer<S: Store>(
         &mut self,
-        now: Now,
+        ledger: &Ledger<S>,
+        latest: u64,
+        origin: Origin,
+        tx: &IdentifiedTransaction,
+    ) -> Offer {
+        let expires = tx.transaction.expires_at_ms;
+        Offer::Skipped(if ledger.is_seen(tx) {
+            Admission::Started
+        } else if self.mempool.contains(&tx.id()) {
+            Admission::Pending
+        } else if expires <= ledger.tip().time_ms {
+            Admission::Expired
+        } else if expires > latest {
+            Admission::ExpiryTooFar(latest)
+        } else if let Some(cost) = self.sizes.estimate(ledger, tx) {
+            match self.mempool.admit(tx.clone(), origin, cost) {
+                Ok(()) => return Offer::Added,
+                Err(Refusal::Duplicate) => Admission::Pending,
+                Err(Refusal::Full) => Admission::MempoolFull,
+                Err(Refusal::SignerFull) => Admission::SignerFull,
+            }
+        } else {
+            Admission::Elsewhere
+        })
+    }
+
+    /// Admits client transactions and reports each result. Returns the new ones, for dissemination.
+    pub(crate) fn on_submit<S: Store>(
+        &mut self,
+        cx: &Context<S>,
+        step: &mut Step,
         ticket: Ticket,
         list: Vec<(Origin, IdentifiedTransaction)>,
-        effects: &mut Effects,
-    ) {
-        let mut admissions = Vec::with_capacity(list.len());
-        let mut fresh = Vec::new();
-        let latest = self.latest_expiry(now);
-        for (origin, known) in list {
-            let taken = self.take_in(latest, origin, &known);
-            admissions.push(self.admission(&known.id(), taken));
-            match taken {
-                Taken::New => fresh.push(known),
-                // Take over retransmission: the earlier sender may not deliver it to anyone else.
-                Taken::Waits => {
-                    self.intake.relayed.entry(known.id()).or_insert(now.tick);
+    ) -> Vec<IdentifiedTransaction> {
+        let (mut admissions, mut added) = (Vec::with_capacity(list.len()), Vec::new());
+        let latest = cx.latest_expiry(step.now);
+        for (origin, tx) in list {
+            let offer = self.offer(&cx.ledger, latest, origin, &tx);
+            self.forwarder.adopt(step.now, tx.id(), &offer);
+            admissions.push(match offer {
+                Offer::Added => {
+                    added.push(tx);
+                    Admission::Pending
                 }
-                _ => {}
-            }
+                // Resubmitting an executed transaction returns its height, even after it has expired.
+                Offer::Skipped(other @ (Admission::Started | Admission::Expired)) => {
+                    cx.ledger.find_transaction(&tx.id()).map_or(other, |(height, _)| Admission::Final(height))
+                }
+                Offer::Skipped(other) => other,
+            });
         }
-        effects.admissions.push((ticket, admissions));
-        self.relay(now, fresh, effects);
+        step.effects.admissions.push((ticket, admissions));
+        added
     }
 
-    /// Handles transactions from a peer. A request comes from a non-member and makes this validator
-    /// responsible for retransmission. In a crash-fault group, new transactions from one-way messages are
-    /// forwarded to the leader, which the sender may be unable to reach. Gossip reaches the leader without
-    /// help.
-    pub(crate) fn on_transactions(
+    /// Admits transactions from a peer, and returns those that this node must disseminate.
+    ///
+    /// A request comes from a non-member and makes this validator responsible for retransmission. In a
+    /// crash-fault group, new transactions from one-way messages go on to the leader, which the sender may be
+    /// unable to reach. Gossip reaches the leader without help.
+    pub(crate) fn on_transactions<S: Store>(
         &mut self,
-        now: Now,
+        cx: &Context<S>,
+        step: &mut Step,
         source: Source,
-        list: Vec<IdentifiedTransaction>,
-        effects: &mut Effects,
-    ) {
-        let mut fresh = Vec::new();
-        let latest = self.latest_expiry(now);
-        let is_request = matches!(source, Source::Request(..));
-        for known in list {
-            match self.take_in(latest, Origin::Peer(source.node()), &known) {
-                Taken::New => fresh.push(known),
-                // Gossip delivered it first, but the request still makes this node responsible.
-                Taken::Waits if is_request => {
-                    self.intake.relayed.entry(known.id()).or_insert(now.tick);
-                }
-                _ => {}
+        mut list: Vec<IdentifiedTransaction>,
+    ) -> Vec<IdentifiedTransaction> {
+        let latest = cx.latest_expiry(step.now);
+        list.retain(|tx| {
+            let offer = self.offer(&cx.ledger, latest, Origin::Peer(source.node()), tx);
+            if matches!(source, Source::Request(..)) {
+                self.forwarder.adopt(step.now, tx.id(), &offer);
             }
-        }
-        match (source, self.takers()) {
-            (Source::Request(..), _) => self.relay(now, fresh, effects),
+            offer == Offer::Added
+        });
+        match (source, self.forwarder.recipient(&cx.members)) {
+            (Source::Request(..), _) => return list,
             (Source::Node(sender), Some(Recipient::Node(leader))) if sender != leader => {
-                self.pass_on_to(Some(Recipient::Node(leader)), now, fresh, effects);
+                self.forward(cx, step, list)
             }
             (Source::Node(_) | Source::Gossip(_), _) => {}
         }
+        Vec::new()
     }
 
-    /// The latest expiry that a block proposed now could include. It uses the validators' median clock
-    /// instead of the local one, since a transaction that they reject would only sit in the mempool.
-    pub(crate) fn latest_expiry(&self, now: Now) -> u64 {
-        let time_ms = self.ledger.tip().time_ms.max(self.catch_up.median_clock(now, &self.validators));
-        time_ms.saturating_add(self.ledger.parameters().max_tx_lifetime_ms)
+    /// Forwards transactions to the possible next leaders.
+    pub(crate) fn forward<S>(&mut self, cx: &Context<S>, step: &mut Step, list: Vec<IdentifiedTransaction>) {
+        self.forwarder.send(cx, step, self.forwarder.recipient(&cx.members), list);
     }
 
-    /// Admits a transaction to the mempool unless in-memory state rules it out. Reads the store only for the
-    /// sizes of the values that its gets return.
-    pub(crate) fn take_in(&mut self, latest: u64, origin: Origin, known: &IdentifiedTransaction) -> Taken {
-        let time = self.ledger.tip().time_ms;
-        let expires = known.transaction.expires_at_ms;
-        if self.ledger.is_seen(known) {
-            return Taken::Executed;
-        }
-        if self.mempool.contains(&known.id()) {
-            return Taken::Waits;
-        }
-        if expires <= time {
-            return Taken::Expired;
-        }
-        if expires > latest {
-            return Taken::ExpiryTooFar(latest);
-        }
-        let Some(cost) = self.sizes.estimate(&self.ledger, known) else { return Taken::Elsewhere };
-        match self.mempool.admit(known.clone(), origin, cost) {
-            Ok(()) => Taken::New,
-            Err(Refusal::Duplicate) => Taken::Waits,
-            Err(Refusal::Full) => Taken::MempoolFull,
-            Err(Refusal::SignerFull) => Taken::SignerFull,
-        }
-    }
-
-    /// Maps an admission result to the client's response. Resubmitting an executed transaction returns its
-    /// height, even after it has expired.
-    fn admission(&self, id: &TxId, taken: Taken) -> Admission {
-        let executed = || self.ledger.find_transaction(id).map(|(height, _)| Admission::Final(height));
-        match taken {
-            Taken::New | Taken::Waits => Admission::Pending,
-            Taken::Executed => executed().unwrap_or(Admission::Started),
-            Taken::Expired => executed().unwrap_or(Admission::Expired),
-            Taken::ExpiryTooFar(latest) => Admission::ExpiryTooFar(latest),
-            Taken::Elsewhere => Admission::Elsewhere,
-            Taken::MempoolFull => Admission::MempoolFull,
-            Taken::SignerFull => Admission::SignerFull,
-        }
-    }
-
-    /// Disseminates transactions and tracks them for retransmission.
-    fn relay(&mut self, now: Now, list: Vec<IdentifiedTransaction>, effects: &mut Effects) {
-        self.intake.relayed.extend(list.iter().map(|known| (known.id(), now.tick)));
-        self.disseminate(now, list, effects);
-    }
-
-    /// Forwards transactions to the possible next leaders. A non-member forwards them to one validator.
-    pub(crate) fn pass_on(&mut self, now: Now, list: Vec<IdentifiedTransaction>, effects: &mut Effects) {
-        let to = self.takers();
-        self.pass_on_to(to, now, list, effects);
-    }
-
-    /// The recipients of forwarded transactions. In a BFT group these are all validators, since leadership
-    /// rotates. In a crash-fault group the leader is stable and is the only recipient; followers get the
-    /// transactions in its blocks.
-    fn takers(&self) -> Option<Recipient> {
-        if self.committee.faults() == FaultModel::Byzantine {
-            return Some(Recipient::Validators);
-        }
-        match self.intake.leader.1 {
-            Some(leader) if self.place() == Some(leader) => None,
-            Some(leader) => self.validators.get(leader.at()).copied().map(Recipient::Node),
-            None => Some(Recipient::Validators),
-        }
-    }
-
-    fn pass_on_to(
+    /// Forwards the mempool to the leader of a crash-fault group whenever the leader or the term changes.
+    pub(crate) fn on_leader<S>(
         &mut self,
-        to: Option<Recipient>,
-        now: Now,
-        list: Vec<IdentifiedTransaction>,
-        effects: &mut Effects,
+        cx: &Context<S>,
+        step: &mut Step,
+        leader: (u64, Option<ValidatorIndex>),
     ) {
-        for part in parts(list) {
-            let message = Message::Transactions(part);
-            if self.identity.validator.is_none() {
-                effects.gossip.push(message.clone());
-                effects.requests.extend(self.next_validator(now).map(|node| (node, message)));
-            } else if let Some(to) = to {
-                effects.send.push(Outgoing { to, class: Class::Transactions, bytes: message.bytes() });
-            }
-        }
-    }
-
-    /// In a crash-fault group, forwards the mempool to the leader whenever the leader or the term changes.
-    pub(crate) fn look_for_leader(&mut self, now: Now, effects: &mut Effects) {
-        if self.committee.faults() == FaultModel::Byzantine {
-            return;
-        }
-        let Some(engine) = &self.engine else { return };
-        let status = engine.engine().status();
-        let leader = (status.view, status.leader);
-        if std::mem::replace(&mut self.intake.leader, leader) != leader
-            && leader.1.is_some()
-            && let Some(to) = self.takers()
+        if self.forwarder.set_leader(leader)
+            && let Some(to) = self.forwarder.recipient(&cx.members)
         {
-            self.pass_all_on(to, now, effects);
+            self.forwarder.send_all(cx, step, to, &self.mempool);
         }
     }
 
-    /// Forwards the whole mempool regardless of origin, because the original sender may be down.
-    fn pass_all_on(&mut self, to: Recipient, now: Now, effects: &mut Effects) {
-        let waiting: Vec<IdentifiedTransaction> =
-            self.mempool.since(0).map(|(_, known)| known.clone()).collect();
-        for known in &waiting {
-            self.intake.relayed.entry(known.id()).and_modify(|sent| *sent = now.tick);
-        }
-        self.pass_on_to(Some(to), now, waiting, effects);
-    }
-
-    /// The next reachable validator in round-robin order.
-    fn next_validator(&mut self, now: Now) -> Option<NodeId> {
-        let reachable: Vec<_> =
-            self.validators.iter().filter(|node| self.catch_up.is_reached(now, node)).copied().collect();
-        self.intake.next_validator = self.intake.next_validator.wrapping_add(1);
-        let place = self.intake.next_validator.checked_rem(reachable.len())?;
-        reachable.get(place).copied()
-    }
-
-    /// Broadcasts the mempool at shutdown in a crash-fault group, where a leader has not forwarded its
-    /// transactions.
-    pub(crate) fn hand_on(&mut self, now: Now, effects: &mut Effects) {
-        if self.committee.faults() == FaultModel::Crash {
-            self.pass_all_on(Recipient::Validators, now, effects);
+    /// Broadcasts the mempool of a crash-fault group, whose leader has not forwarded its own transactions.
+    pub(crate) fn on_shutdown<S>(&mut self, cx: &Context<S>, step: &mut Step) {
+        if !cx.members.is_bft() {
+            self.forwarder.send_all(cx, step, Recipient::Validators, &self.mempool);
         }
     }
 
-    /// Rebroadcasts overdue transactions that this node is responsible for, up to `RELAY_AGAIN_BYTES`.
-    pub(crate) fn relay_again(&mut self, now: Now, effects: &mut Effects) {
-        let is_due = |sent: &Tick| now.tick.0.saturating_sub(sent.0) >= RELAY_AGAIN;
-        // Least recently sent first, so that repeated retransmissions starve no transaction.
-        let due = self.intake.relayed.iter().filter(|(_, sent)| is_due(sent));
-        let due: BTreeSet<(Tick, TxId)> = due.map(|(id, sent)| (*sent, *id)).collect();
-        let mut bytes = 0;
-        let mut again = Vec::new();
-        for (_, id) in due {
-            let Some(known) = self.mempool.get(&id).filter(|_| !self.mempool.is_batched(&id)) else {
-                continue;
-            };
-            bytes += known.size();
-            if bytes > RELAY_AGAIN_BYTES {
-                break;
+    pub(crate) fn on_heartbeat<S>(&mut self, cx: &Context<S>, step: &mut Step) {
+        self.forwarder.retransmit(cx, step, &self.mempool);
+    }
+
+    /// Removes the block's executed and expired transactions, and parks its deferred ones.
+    pub(crate) fn on_executed<S: Store>(&mut self, cx: &Context<S>, executed: &Executed) -> PoolChanges {
+        let commit = &executed.commit;
+        self.sizes.observe(&commit.changes);
+        let expensive_before = self.mempool.expensive_bytes();
+        commit
+            .receipts
+            .iter()
+            .map(|receipt| &receipt.id)
+            .chain(&executed.started)
+            .for_each(|id| self.remove(id));
+        let expensive_bytes = expensive_before - self.mempool.expensive_bytes();
+        self.keep_deferred(cx, &commit.block, &executed.deferred);
+        // Transactions of another group can never execute here.
+        let misrouted = executed.deferred.iter().filter(|(_, stopped)| *stopped == Stopped::Elsewhere);
+        misrouted.for_each(|(id, _)| self.remove(id));
+        let has_unparked = self.unlocked.park(&cx.ledger, &mut self.mempool, &mut self.sizes, executed);
+        let expired = self.mempool.expire(commit.block.header.time_ms);
+        expired.iter().for_each(|id| self.forwarder.forget(id));
+        PoolChanges { expired, expensive_bytes, has_unparked }
+    }
+
+    fn remove(&mut self, id: &TxId) {
+        self.mempool.remove(id);
+        self.forwarder.forget(id);
+    }
+
+    /// Keeps a block's deferred transactions in the mempool for inline proposal, even those that came in a
+    /// batch. If the mempool is full, other members keep them and the node that accepted them retransmits.
+    fn keep_deferred<S: Store>(&mut self, cx: &Context<S>, block: &Block, deferred: &[(TxId, Stopped)]) {
+        let ids = deferred.iter().map(|(id, _)| *id);
+        let mut missing: BTreeSet<TxId> = ids.filter(|id| !self.mempool.set_batched(id, false)).collect();
+        let origin = cx.members.origin(Some(block.header.proposer));
+        for tx in block.payload.transactions().filter(|tx| missing.remove(&tx.id())) {
+            if let Some(cost) = self.sizes.estimate(&cx.ledger, tx) {
+                self.mempool.admit(tx.clone(), origin, cost).ok();
             }
-            self.intake.relayed.insert(id, now.tick);
-            again.push(known.clone());
         }
-        self.pass_on_to(Some(Recipient::Validators), now, again, effects);
     }
-}
-
-/// Splits transactions into chunks that each fit in a message.
-pub(crate) fn parts(list: Vec<IdentifiedTransaction>) -> Vec<Vec<IdentifiedTransaction>> {
-    let (mut parts, mut part, mut bytes) = (Vec::new(), Vec::new(), 0);
-    for known in list {
-        let size = known.size();
-        if !part.is_empty() && (bytes + size > RELAY_BYTES || part.len() == MAX_RELAYED) {
-            parts.push(std::mem::take(&mut part));
-            bytes = 0;
-        }
-        bytes += size;
-        part.push(known);
-    }
-    if !part.is_empty() {
-        parts.push(part);
-    }
-    parts
 }

@@ -1,32 +1,22 @@
-//! The replica's state and its step function, which dispatches events to the other modules.
+//! The replica's step function, which connects an engine to the pipeline.
 
-use crate::batches::Batches;
-use crate::delivering::Delivery;
-use crate::dissemination::Dissemination;
-use crate::event::{Class, Effects, Event, Now, Outgoing, Recipient, Source, Timer, WriteSeq};
-use crate::executing::{FreeKeys, Unwritten};
-use crate::faults::Planted;
-use crate::hosting::Hosted;
-use crate::intake::Intake;
-use crate::message::{BatchContents, Message};
-use crate::open::{Identity, Promised};
-use crate::proposing::Proposing;
-use crate::relaying::Inbox;
-use crate::relaying::routes::Route;
-use crate::screening::Screening;
-use crate::sealing::Sealing;
-use crate::sync::{CatchUp, HEARTBEAT};
-use crate::validating::Validating;
+mod open;
+
+pub use open::{Open, Opened, open_group, open_group_screened};
+
+use crate::context::Step;
+use crate::engine::{Driver, Startup};
+use crate::event::{Class, Effects, Event, Now, Source, Timer, WriteSeq};
+use crate::faults::PlantedFault;
+use crate::peers::HEARTBEAT;
+use crate::pipeline::Pipeline;
 use crate::verify::{Content, VerifiedMessage};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::time::Duration;
-use witan_consensus::engine::{Engine, EngineStatus, Input, Verified};
-use witan_ledger::cost::EntrySizes;
-use witan_ledger::{Ledger, Mempool, Origin, ProofWindow, Store};
-use witan_types::{
-    Committee, EngineKind, GroupId, Header, Height, NodeId, Outcome, SealedHeader, TxId, ValidatorIndex, Wire,
-};
+use witan_consensus::engine::{Engine, EngineStatus, Input, Outputs, Seq, Setup, Verified};
+use witan_ledger::{LedgerError, Origin, ProofWindow, Store};
+use witan_types::{EngineKind, GroupId, Header, Height, Outcome, TxId, ValidatorIndex, Wire};
 
 /// A snapshot of a group's status on this node.
 #[derive(Clone, Debug)]
@@ -87,256 +77,230 @@ pub trait Group: Send + Debug {
 /// The state machine of one consensus group on one node.
 #[derive(Debug)]
 pub struct Replica<E: Engine, S: Store> {
-    pub(crate) group: GroupId,
-    pub(crate) committee: Committee,
-    pub(crate) validators: Vec<NodeId>,
-    /// The network's validators that are not members of this group. They normally have no replica of it.
-    pub(crate) outsiders: Vec<NodeId>,
-    pub(crate) identity: Identity,
-    pub(crate) engine: Option<Hosted<E>>,
-    /// The engine's startup state, kept while the engine waits for screening or for missing blocks.
-    pub(crate) promised: Option<Promised>,
-    pub(crate) screening: Screening,
-    pub(crate) ledger: Ledger<S>,
-    pub(crate) mempool: Mempool,
-    pub(crate) sizes: EntrySizes,
-    pub(crate) free_keys: FreeKeys,
-    pub(crate) sealing: Sealing,
-    pub(crate) proposing: Proposing,
-    pub(crate) validating: Validating,
-    pub(crate) inbox: Inbox,
-    /// The last height whose envelope was retransmitted, by destination group.
-    pub(crate) offered_again: BTreeMap<GroupId, Height>,
-    /// The remote recipients of envelopes, by destination group.
-    pub(crate) abroad: BTreeMap<GroupId, Route>,
-    pub(crate) intake: Intake,
-    pub(crate) batches: Batches,
-    pub(crate) dissemination: Dissemination,
-    pub(crate) delivery: Delivery,
-    pub(crate) catch_up: CatchUp,
-    /// The batching delay factor for blocks and batches.
-    pub(crate) stretch: u32,
-    /// Whether the operator has paused voting.
-    pub(crate) is_voting_paused: bool,
-    /// The block time for which `Timer::Due` is set, in Unix milliseconds.
-    pub(crate) due_timer: Option<u64>,
-    /// The sequence number of the last ledger write issued.
-    pub(crate) written: WriteSeq,
-    /// Writes that the host has not yet reported as `Written`.
-    pub(crate) unwritten: VecDeque<(WriteSeq, Unwritten)>,
-    /// The total size of the blocks in `unwritten`.
-    pub(crate) unwritten_bytes: usize,
-    /// Sealed headers that are written but not yet reported as durable.
-    pub(crate) undurable: VecDeque<(WriteSeq, Box<SealedHeader>)>,
-    pub(crate) planted: Planted,
+    engine: Option<Driver<E>>,
+    /// The engine's recovery state, while it waits for screening or for missing blocks.
+    startup: Option<Startup>,
+    pipeline: Pipeline<S>,
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// Whether this node takes part in consensus.
-    pub(crate) fn votes(&self) -> bool {
-        // Every member of a new network is in screening until a quorum is up, so it must count toward that
-        // quorum.
-        let is_about_to_start = self.screening.holds_engine() && !self.is_well_behind();
-        (self.engine.is_some() || is_about_to_start) && !self.is_voting_paused && !self.is_overwhelmed()
+    fn on_event(&mut self, step: &mut Step, event: Event) {
+        match event {
+            Event::Message(source, message) => self.on_message(step, source, message),
+            Event::Submit(ticket, list) => {
+                self.pipeline.on_submit(
+                    step,
+                    ticket,
+                    list.into_iter().map(|tx| (Origin::Local, tx)).collect(),
+                );
+            }
+            Event::SubmitFrom(ticket, list) => self.pipeline.on_submit(step, ticket, list),
+            Event::Timer(timer) => self.on_timer(step, timer),
+            Event::Durable(seq) => {
+                self.pipeline.on_records_durable(step);
+                self.drive(step, [Input::Durable(seq)]);
+            }
+            Event::BatchesDurable(number) => self.pipeline.on_batches_durable(step, number),
+            Event::Written(seq) => {
+                self.pipeline.on_written(step, seq);
+                if self.pipeline.context().mutant.is(PlantedFault::StableAtWritten) {
+                    self.on_ledger_durable(step, seq);
+                }
+                self.pipeline.resume(step);
+            }
+            Event::LedgerDurable(seq) => self.on_ledger_durable(step, seq),
+            Event::PeerUp(node) => self.pipeline.on_peer_up(step, node),
+            Event::PeerDown(node) => self.pipeline.on_peer_down(step, &node),
+            Event::RequestFailed(node) => self.pipeline.on_request_failed(step, &node),
+            Event::Envelope(envelope) => self.pipeline.on_envelope(envelope),
+            Event::Stretch(factor) => self.pipeline.set_stretch(factor),
+            Event::PauseVoting(is_paused) => self.pipeline.set_paused(is_paused),
+            Event::Leaving => {
+                self.pipeline.on_shutdown(step);
+                self.drive(step, [Input::Leaving]);
+            }
+        }
     }
 
-    fn on_message(&mut self, now: Now, source: Source, message: VerifiedMessage, effects: &mut Effects) {
+    fn on_message(&mut self, step: &mut Step, source: Source, message: VerifiedMessage) {
+        // A response verified against another group's committee proves nothing here, so the request failed.
+        if message.group() != self.pipeline.context().members.instance().group {
+            return self.pipeline.on_request_failed(step, &source.node());
+        }
+        if let Source::Request(node, ticket) = source {
+            step.effects.replies.push((ticket, self.pipeline.respond(step.now, node, &message.content)));
+        }
         match message.content {
-            Content::Engine(..) if self.is_overwhelmed() => {}
+            Content::Engine(..) if self.pipeline.is_overloaded() => {}
             Content::Engine(message, blocks) => {
                 if let Ok(message) = message.downcast::<Verified<E::Message>>() {
-                    self.validating.arrived = blocks;
-                    self.tell(now, Input::Message(*message), effects);
-                    self.validating.arrived = Vec::new();
+                    self.pipeline.validator().set_verified(blocks);
+                    self.drive(step, [Input::Message(*message)]);
+                    self.pipeline.validator().set_verified(Vec::new());
                 }
             }
-            Content::Transactions(transactions) => self.on_transactions(now, source, transactions, effects),
-            Content::Batch(batch) => self.on_batch(now, source.node(), batch, effects),
-            Content::Plain(message) => self.on_plain(now, source.node(), *message, effects),
-        }
-    }
-
-    fn on_plain(&mut self, now: Now, from: NodeId, message: Message, effects: &mut Effects) {
-        match message {
-            Message::Shares { again, shares } => self.on_shares(from, again, shares, effects),
-            Message::Seals(seals) => self.on_seals(seals, effects),
-            Message::Heartbeat(heartbeat) => self.on_heartbeat(now, from, heartbeat, effects),
-            Message::Blocks(blocks) => self.on_blocks(now, from, blocks, effects),
-            Message::SealedHeader(sealed) => self.on_sealed_header(now, from, &sealed, effects),
-            Message::Envelope(envelope) => self.on_envelope(envelope),
-            Message::BatchHeld { name, by, signature } => self.on_held(now, &name, by, signature, effects),
-            Message::BatchReady(held) => self.on_batch_ready(now, held),
-            Message::Batches(lists) => {
-                let lists = lists.into_iter().map(|BatchContents(list)| list).collect();
-                self.on_batches(now, from, lists, effects);
+            other => {
+                let ahead = self.pipeline.on_message(step, source, other);
+                self.drive(step, ahead.map(Input::Ahead));
             }
-            // These are handled by `reply` or `on_message`, or need no action.
-            Message::BlocksRequest { .. }
-            | Message::BatchesRequest(_)
-            | Message::Accepted
-            | Message::Engine(_)
-            | Message::Batch(_)
-            | Message::Transactions(_) => {}
         }
     }
 
-    /// Handles a failed request to `node`.
-    fn on_unanswered(&mut self, now: Now, node: &NodeId, effects: &mut Effects) {
-        self.catch_up.questions.unanswered(now.tick, node);
-        self.on_batches_unanswered(now, node, effects);
-    }
-
-    fn on_timer(&mut self, now: Now, timer: Timer, effects: &mut Effects) {
+    fn on_timer(&mut self, step: &mut Step, timer: Timer) {
         match timer {
-            // The engine is receiving no messages, so a timeout would not mean that the view failed. Postpone
-            // it.
-            Timer::Engine(_) if self.is_overwhelmed() => effects.timers.push((timer, 2 * HEARTBEAT)),
-            Timer::Engine(bytes) => {
-                if let Ok(timer) = E::Timer::decode(&bytes) {
-                    self.tell(now, Input::Timeout(timer), effects);
+            // The engine is receiving no messages, so a timeout would not mean that the view failed.
+            Timer::Engine(_) if self.pipeline.is_overloaded() => {
+                step.effects.timers.push((timer, 2 * HEARTBEAT))
+            }
+            Timer::Engine(bytes) => self.drive(step, E::Timer::decode(&bytes).map(Input::Timeout)),
+            Timer::Revalidate => {
+                for block in self.pipeline.validator().take_too_early() {
+                    let validated = self.pipeline.validate(step, block);
+                    self.drive(step, validated.map(|(id, verdict)| Input::Validated(id, verdict)));
                 }
             }
-            Timer::Heartbeat => self.on_beat(now, effects),
-            Timer::Gather => self.gather(now, effects),
-            Timer::Propose => {}
-            Timer::Due => self.due_timer = None,
-            Timer::Revalidate => self.revalidate(now, effects),
+            other => self.pipeline.on_timer(step, &other),
         }
     }
 
-    /// Runs once a second: retransmits what may be lost, sends heartbeats and checks whether this node is
-    /// behind.
-    fn on_beat(&mut self, now: Now, effects: &mut Effects) {
-        self.sealing.beat();
-        if self.catch_up.is_sealing_stuck(self.sealing.sealed()) {
-            self.share_again(effects);
+    fn on_ledger_durable(&mut self, step: &mut Step, seq: WriteSeq) {
+        let stable = self.pipeline.on_ledger_durable(step, seq);
+        if let Some(height) = stable.last().map(|sealed| sealed.header.height) {
+            self.drive(step, stable.into_iter().map(Input::Stable));
+            self.start_waiting_engine(step, height);
         }
-        self.relay_again(now, effects);
-        self.batches_again(now, effects);
-        self.offer_again(effects);
-        self.beat(now, effects);
     }
 
-    /// Runs after every event: tells the engine whether work is pending, proposes if it is time, and releases
+    /// Runs after every event: informs the engine of pending work, proposes if a block is due, and releases
     /// messages whose records are durable.
-    pub(crate) fn settle(&mut self, now: Now, effects: &mut Effects) {
-        self.pass_screening_if_caught_up(now, effects);
-        self.look_for_leader(now, effects);
-        let pending = self.has_work(now);
-        if self.engine.as_mut().is_some_and(|engine| engine.pending_changed(pending)) {
-            self.tell(now, Input::Pending(pending), effects);
+    fn finish_step(&mut self, step: &mut Step) {
+        if let Some(stable) = self.pipeline.pass_screening() {
+            self.start_waiting_engine(step, stable);
         }
-        self.answer_turn(now, effects);
-        self.wake_when_due(now, effects);
-        if let Some(engine) = &mut self.engine {
-            effects.send.extend(engine.released());
+        let Some(engine) = &mut self.engine else { return self.pipeline.set_due_timer(step) };
+        if !self.pipeline.context().members.is_bft() {
+            let status = engine.engine().status();
+            self.pipeline.on_leader(step, status.view, status.leader);
+        }
+        let pending = self.pipeline.has_work(step.now);
+        if engine.pending_changed(pending) {
+            self.drive(step, [Input::Pending(pending)]);
+        }
+        let proposal = self.pipeline.propose(step);
+        self.drive(step, proposal.map(|(turn, draft)| Input::Payload(turn, draft)));
+        self.pipeline.set_due_timer(step);
+        step.effects.send.extend(self.engine.iter_mut().flat_map(Driver::released));
+    }
+
+    /// Feeds inputs to the engine in order and applies its outputs, which may queue further inputs.
+    fn drive(&mut self, step: &mut Step, inputs: impl IntoIterator<Item = Input<E>>) {
+        let mut inputs: VecDeque<Input<E>> = inputs.into_iter().collect();
+        while let (Some(input), Some(engine)) = (inputs.pop_front(), &mut self.engine) {
+            let outputs = engine.step(step.now.tick, input);
+            inputs.extend(self.apply(step, outputs));
         }
     }
 
-    /// Responds to a request. Every request gets exactly one response, in the step that receives it.
-    fn reply(&mut self, now: Now, source: Source, message: &VerifiedMessage, effects: &mut Effects) {
-        let Source::Request(node, ticket) = source else { return };
-        let answer = match &message.content {
-            Content::Plain(message) => match &**message {
-                Message::Heartbeat(_) => Message::Heartbeat(self.heartbeat(now)),
-                Message::BlocksRequest { from } => Message::Blocks(self.sealed_blocks(now, node, *from)),
-                Message::BatchesRequest(digests) if self.validators.contains(&node) => Message::Batches(
-                    self.batches_asked_for(now, node, digests).into_iter().map(BatchContents).collect(),
-                ),
-                _ => Message::Accepted,
-            },
-            Content::Engine(..) | Content::Transactions(_) | Content::Batch(_) => Message::Accepted,
-        };
-        effects.replies.push((ticket, answer));
+    /// Applies the engine's outputs, and returns the validation results for it.
+    fn apply(&mut self, step: &mut Step, mut outputs: Outputs<E>) -> Vec<Input<E>> {
+        let effects = &mut step.effects;
+        effects.persist.extend(outputs.persist.iter().map(|(seq, record)| (*seq, record.encode())));
+        effects.truncate =
+            effects.truncate.max(self.engine.as_mut().and_then(|engine| engine.hold(&mut outputs)));
+        effects
+            .timers
+            .extend(outputs.timers.iter().map(|(timer, after)| (Timer::Engine(timer.encode()), *after)));
+        let validated = outputs.validate.into_iter().filter_map(|block| self.pipeline.validate(step, block));
+        let inputs = validated.map(|(id, verdict)| Input::Validated(id, verdict)).collect();
+        for block in outputs.decided {
+            self.pipeline.on_decided(step, block);
+        }
+        if let Some(turn) = outputs.want {
+            self.pipeline.on_turn(step.now, turn);
+        }
+        if let Some(height) = outputs.behind {
+            self.pipeline.on_behind(step, height);
+        }
+        step.effects.accuse.extend(outputs.accuse);
+        inputs
     }
-}
 
-/// Builds a broadcast to all other validators.
-pub(crate) fn outgoing(class: Class, message: &Message) -> Outgoing {
-    Outgoing { to: Recipient::Validators, class, bytes: message.bytes() }
+    /// Starts the engine on a ledger that is sealed and durable up to `sealed`, unless screening is in progress
+    /// or the ledger ends below the height that the records depend on (for example after a damaged ledger was
+    /// removed). This member's earlier votes may concern the missing blocks, so it must first fetch them.
+    fn start_engine(
+        &mut self,
+        step: &mut Step,
+        sealed: Height,
+        open: impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>),
+    ) -> Result<(), LedgerError> {
+        let may_start = |startup: &mut Startup| sealed >= startup.stable && !self.pipeline.is_screening();
+        let Some(startup) = self.startup.take_if(may_start) else { return Ok(()) };
+        let Some(setup) = startup.setup(self.pipeline.context(), sealed)? else { return Ok(()) };
+        let (engine, outputs) = open(setup, startup.decode_records::<E>());
+        let durable = startup.records.last().map_or(0, |(seq, _)| *seq);
+        let mut driver = Driver::new(engine, durable, self.pipeline.context().members.nodes().to_vec());
+        driver.note_view_timer(step.now.tick, &outputs);
+        self.engine = Some(driver);
+        self.pipeline.on_engine_started();
+        let inputs = self.apply(step, outputs);
+        self.drive(step, inputs);
+        Ok(())
+    }
+
+    fn start_waiting_engine(&mut self, step: &mut Step, sealed: Height) {
+        let started = self.start_engine(step, sealed, E::open);
+        assert!(started.is_ok(), "a sealed block that was just written is missing: {started:?}");
+    }
 }
 
 impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
     fn step(&mut self, now: Now, event: Event) -> Effects {
-        let mut effects = Effects::default();
-        match event {
-            // A response verified against another group's committee proves nothing here, so the request
-            // failed.
-            Event::Message(source, message) if message.group() != self.group => {
-                self.on_unanswered(now, &source.node(), &mut effects);
-            }
-            Event::Message(source, message) => {
-                self.reply(now, source, &message, &mut effects);
-                self.on_message(now, source, message, &mut effects);
-            }
-            Event::Submit(ticket, transactions) => {
-                let list = transactions.into_iter().map(|known| (Origin::Local, known)).collect();
-                self.on_submit(now, ticket, list, &mut effects);
-            }
-            Event::SubmitFrom(ticket, list) => self.on_submit(now, ticket, list, &mut effects),
-            Event::Timer(timer) => self.on_timer(now, timer, &mut effects),
-            Event::Durable(seq) => {
-                self.release_shares(&mut effects);
-                self.tell(now, Input::Durable(seq), &mut effects);
-            }
-            Event::BatchesDurable(number) => self.on_batches_durable(now, number, &mut effects),
-            Event::Written(seq) => self.on_written(now, seq, &mut effects),
-            Event::LedgerDurable(seq) => self.on_ledger_durable(now, seq, &mut effects),
-            Event::PeerUp(node) => self.on_peer_up(now, node, &mut effects),
-            Event::PeerDown(node) => {
-                self.catch_up.peer_down(&node);
-                self.on_unanswered(now, &node, &mut effects);
-            }
-            Event::RequestFailed(node) => self.on_unanswered(now, &node, &mut effects),
-            Event::Envelope(envelope) => self.on_envelope(envelope),
-            Event::Stretch(times) => self.stretch = times.max(1),
-            Event::PauseVoting(paused) => self.is_voting_paused = paused,
-            Event::Leaving => {
-                self.hand_on(now, &mut effects);
-                self.tell(now, Input::Leaving, &mut effects);
-            }
-        }
-        self.settle(now, &mut effects);
-        if self.is_voting_paused {
+        let mut step = Step::new(now);
+        self.on_event(&mut step, event);
+        self.finish_step(&mut step);
+        if self.pipeline.is_paused() {
             // To peers this looks like message loss, which is safe under every engine.
-            effects.send.retain(|outgoing| outgoing.class != Class::Consensus);
+            step.effects.send.retain(|outgoing| outgoing.class != Class::Consensus);
         }
-        effects
+        step.effects
     }
 
     fn status(&self, now: Now) -> GroupStatus {
-        let connected_validators = self.connected_validators(now);
-        let reaches_quorum = connected_validators.len() >= self.committee.quorum();
+        let (pipeline, cx) = (&self.pipeline, self.pipeline.context());
+        let (voters, quorum) = (pipeline.voters(now), cx.members.committee().quorum());
+        // A follower may be connected to few validators, so it relies on their reports.
+        let is_reported = cx.members.own_index().is_none() && cx.peers.any_reaches_quorum(now, &cx.members);
         GroupStatus {
-            group: self.group,
+            group: cx.members.instance().group,
             engine: E::KIND,
-            tip: self.ledger.tip().clone(),
-            outcome: self.ledger.tip_outcome().clone(),
-            sealed: self.sealing.sealed(),
-            consensus: self.engine.as_ref().map(|hosted| hosted.engine().status()),
-            mempool_count: self.mempool.len(),
-            mempool_bytes: self.mempool.bytes(),
-            connected_validators,
-            quorum: self.committee.quorum(),
-            has_quorum: reaches_quorum || self.is_told_of_quorum(now),
-            sealed_elsewhere: self.sealed_elsewhere(),
-            contradicted: self.catch_up.is_contradicted(),
-            waits_for_disk: self.is_overwhelmed(),
-            has_work: self.has_work(now),
-            next_timeout: self.engine.as_ref().and_then(|hosted| hosted.next_timeout(now.tick)),
-            clocks_ahead_ms: self.clocks_ahead_ms(now),
+            tip: cx.ledger.tip().clone(),
+            outcome: cx.ledger.tip_outcome().clone(),
+            sealed: pipeline.sealed(),
+            consensus: self.engine.as_ref().map(|driver| driver.engine().status()),
+            mempool_count: pipeline.mempool().len(),
+            mempool_bytes: pipeline.mempool().bytes(),
+            has_quorum: voters.len() >= quorum || is_reported,
+            connected_validators: voters,
+            quorum,
+            sealed_elsewhere: cx.peers.sealed_elsewhere(&cx.members),
+            contradicted: pipeline.has_forked(),
+            waits_for_disk: pipeline.is_overloaded(),
+            has_work: pipeline.has_work(now),
+            next_timeout: self.engine.as_ref().and_then(|driver| driver.next_timeout(now.tick)),
+            clocks_ahead_ms: cx.peers.clock_offsets_ms(now, &cx.members),
         }
     }
 
     fn proofs(&self) -> ProofWindow {
-        self.ledger.proofs()
+        self.pipeline.context().ledger.proofs()
     }
 
     fn is_pending(&self, id: &TxId) -> bool {
-        self.mempool.contains(id) || self.ledger.remembers(id)
+        self.pipeline.mempool().contains(id) || self.pipeline.context().ledger.remembers(id)
     }
 
     fn holds_back(&self) -> bool {
-        self.engine.as_ref().is_some_and(Hosted::holds_back)
+        self.engine.as_ref().is_some_and(Driver::holds_back)
     }
 }

@@ -4,12 +4,11 @@
 //! evidence: the member signs nothing until it has the blocks that a quorum reported as sealed, and never votes if one of those
 //! carries its signature. This detects most such members, not all: a seal holds only a quorum of the signatures.
 
-use crate::event::{Effects, Now};
-use crate::replica::Replica;
+use crate::context::Context;
+use crate::membership::Membership;
 use std::collections::BTreeMap;
-use witan_consensus::engine::Engine;
 use witan_ledger::Store;
-use witan_types::{Header, Height, NodeId, Seal, SealedHeader, ValidatorIndex};
+use witan_types::{Height, NodeId, SealedHeader};
 
 /// A member's progress through screening.
 #[derive(Debug, Default)]
@@ -38,11 +37,11 @@ impl Screening {
         Screening(Phase::CatchingUp { reported: BTreeMap::new(), stable })
     }
 
-    pub(crate) fn holds_engine(&self) -> bool {
+    pub(crate) fn blocks_engine(&self) -> bool {
         matches!(self.0, Phase::CatchingUp { .. })
     }
 
-    pub(crate) fn holds_shares(&self) -> bool {
+    pub(crate) fn blocks_shares(&self) -> bool {
         !matches!(self.0, Phase::Over)
     }
 
@@ -54,64 +53,44 @@ impl Screening {
     }
 
     /// Records that the ledger is sealed and durable up to `height`.
-    pub(crate) fn note_stable(&mut self, height: Height) {
+    pub(crate) fn on_stable(&mut self, height: Height) {
         if let Phase::CatchingUp { stable, .. } = &mut self.0 {
             *stable = height;
         }
     }
-}
 
-fn is_signed_by(member: ValidatorIndex, seal: &Seal, header: Option<&Header>) -> bool {
-    seal.signatures.signers.contains(member) || header.is_some_and(|header| header.proposer == member)
-}
-
-impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// Screens the seals already in the ledger at startup, newest first.
-    pub(crate) fn screen_stored_seals(&mut self, effects: &mut Effects) {
-        let Some(me) = self.place().filter(|_| self.screening.holds_engine()) else { return };
-        let mut seals =
-            (1..=self.sealing.sealed()).rev().filter_map(|height| self.ledger.store().seal(height));
-        if let Some(seal) = seals.find(|seal| is_signed_by(me, seal, None)) {
-            self.fail_screening(seal.outcome.height, effects);
-        }
+    /// Searches the stored seals up to `sealed` for this member's signature, newest first.
+    pub(crate) fn find_stored_signature<S: Store>(&self, cx: &Context<S>, sealed: Height) -> Option<Height> {
+        let me = cx.members.own_index().filter(|_| self.blocks_engine())?;
+        let is_signed = |height: &Height| {
+            cx.ledger.store().seal(*height).is_some_and(|seal| seal.signatures.signers.contains(me))
+        };
+        (1..=sealed).rev().find(is_signed)
     }
 
-    /// Screens a newly verified seal.
-    pub(crate) fn screen_seal(&mut self, sealed: &SealedHeader, effects: &mut Effects) {
-        let me = self.place().filter(|_| self.screening.holds_engine());
-        if me.is_some_and(|me| is_signed_by(me, &sealed.seal, Some(&sealed.header))) {
-            self.fail_screening(sealed.header.height, effects);
-        }
+    /// Whether a newly verified seal shows that this member has signed or proposed before.
+    pub(crate) fn finds_signature(&self, members: &Membership, sealed: &SealedHeader) -> bool {
+        let me = members.own_index().filter(|_| self.blocks_engine());
+        me.is_some_and(|me| sealed.seal.signatures.signers.contains(me) || sealed.header.proposer == me)
     }
 
-    fn fail_screening(&mut self, signed: Height, effects: &mut Effects) {
-        self.screening = Screening::default();
-        self.identity.validator = None;
-        self.promised = None;
-        self.abroad.clear();
-        effects.signed_before = Some(signed);
+    /// Passes once this member has every block that a quorum, itself included, reported, and returns the
+    /// newest durable sealed height. Members that are down or overstate their height cannot delay this, as
+    /// long as the group could decide without them.
+    pub(crate) fn pass_if_caught_up(&mut self, sealed: Height, quorum: usize) -> Option<Height> {
+        let Phase::CatchingUp { reported, stable } = &self.0 else { return None };
+        let reached = reported.values().filter(|height| **height <= sealed).count();
+        let stable = Some(*stable).filter(|_| reached.saturating_add(1) >= quorum)?;
+        self.0 = Phase::Unrecorded;
+        Some(stable)
     }
 
-    /// Starts the engine once this member has every block that a quorum, itself included, reported. Members
-    /// that are down or overstate their height cannot delay this, as long as the group could decide without
-    /// them.
-    pub(crate) fn pass_screening_if_caught_up(&mut self, now: Now, effects: &mut Effects) {
-        let Phase::CatchingUp { reported, stable } = &self.screening.0 else { return };
-        let reached = reported.values().filter(|height| **height <= self.sealing.sealed()).count();
-        if reached.saturating_add(1) >= self.committee.quorum() {
-            let stable = *stable;
-            self.screening = Screening(Phase::Unrecorded);
-            self.start_if_complete(now, stable, effects);
+    /// Handles a durable consensus record. Returns whether it ends screening.
+    pub(crate) fn finish(&mut self) -> bool {
+        let ends = matches!(self.0, Phase::Unrecorded);
+        if ends {
+            self.0 = Phase::Over;
         }
-    }
-
-    /// Signs and sends the withheld seal shares once the first consensus record is durable.
-    pub(crate) fn release_shares(&mut self, effects: &mut Effects) {
-        if matches!(self.screening.0, Phase::Unrecorded) {
-            self.screening = Screening::default();
-            self.remake_shares();
-            self.share_again(effects);
-            self.seal_ready(effects);
-        }
+        ends
     }
 }

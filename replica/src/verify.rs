@@ -24,7 +24,7 @@ pub enum Rejection {
     #[error(transparent)]
     Malformed(#[from] CodecError),
     /// A non-member sent a message that only members may send.
-    #[error("only members of the group send this")]
+    #[error("the sender is not a member of the group, and only members may send this message")]
     NotAValidator,
     /// The engine rejected the message.
     #[error(transparent)]
@@ -33,19 +33,19 @@ pub enum Rejection {
     #[error(transparent)]
     Transaction(#[from] TransactionError),
     /// A transaction has another network's chain ID.
-    #[error("a transaction for another chain")]
+    #[error("a transaction has the chain ID of another network")]
     WrongChain,
     /// A client signature is invalid.
-    #[error("a transaction that its signer did not sign")]
+    #[error("a transaction has an invalid signature")]
     ClientSignature,
     /// A cross-group envelope, standalone or in a block, has an invalid proof.
-    #[error("a message of another group that its seal does not prove")]
+    #[error("a cross-group message has an invalid proof")]
     Envelope,
     /// A batch acknowledgement lacks the sender's valid signature.
-    #[error("a batch that is said to be held without the holder's signature")]
+    #[error("a batch acknowledgement has an invalid signature")]
     Held,
     /// A seal, seal share, sealed block or availability certificate is invalid.
-    #[error("a seal, share or sealed block does not verify")]
+    #[error("a seal, seal share, sealed block or availability certificate is invalid")]
     Seal,
 }
 
@@ -82,14 +82,14 @@ pub(crate) enum Content {
     /// Transactions whose signatures are verified or whose sender is a trusted member.
     Transactions(Vec<IdentifiedTransaction>),
     /// A member's batch, verified like `Transactions`.
-    Batch(JudgedBatch),
+    Batch(VerifiedBatch),
     /// Any other message, unchanged.
     Plain(Box<Message>),
 }
 
 /// A verified batch with its name and the encoding that its digest covers.
 #[derive(Debug)]
-pub(crate) struct JudgedBatch {
+pub(crate) struct VerifiedBatch {
     /// The sender.
     pub(crate) author: ValidatorIndex,
     pub(crate) name: BatchName,
@@ -146,10 +146,10 @@ impl ReadMessage {
 
     /// The transactions whose signatures need verification. Empty if the sender is trusted.
     pub fn to_verify(&self) -> &[IdentifiedTransaction] {
-        if self.is_trusted { &[] } else { self.brought() }
+        if self.is_trusted { &[] } else { self.transactions() }
     }
 
-    fn brought(&self) -> &[IdentifiedTransaction] {
+    fn transactions(&self) -> &[IdentifiedTransaction] {
         match &self.message {
             Message::Transactions(list) | Message::Batch(list) => list,
             _ => &[],
@@ -169,9 +169,9 @@ enum Clients<'a> {
 
 /// A verified, type-erased engine message, and its blocks, whose transactions and envelopes are still
 /// unverified.
-type JudgedEngineMessage = (Box<dyn Any + Send>, Vec<Arc<Block>>);
+type VerifiedEngineMessage = (Box<dyn Any + Send>, Vec<Arc<Block>>);
 type EngineVerify =
-    fn(&Instance, &Committee, ValidatorIndex, &[u8]) -> Result<JudgedEngineMessage, Rejection>;
+    fn(&Instance, &Committee, ValidatorIndex, &[u8]) -> Result<VerifiedEngineMessage, Rejection>;
 
 /// The members of another group, who sign its seals and may deliver its envelopes.
 #[derive(Clone, Debug)]
@@ -207,8 +207,8 @@ impl MessageVerifier {
         validators: &[NodeId],
         others: BTreeMap<GroupId, OtherGroup>,
     ) -> MessageVerifier {
-        let places = committee.validators();
-        let validators = Arc::new(validators.iter().copied().zip(places).collect());
+        let indexes = committee.validators();
+        let validators = Arc::new(validators.iter().copied().zip(indexes).collect());
         let others = Arc::new(others);
         MessageVerifier { instance, committee, validators, others, engine: verify_engine::<E> }
     }
@@ -234,7 +234,7 @@ impl MessageVerifier {
     /// If the message or a transaction is malformed, or a transaction is for another chain.
     pub fn read(&self, from: NodeId, bytes: &[u8]) -> Result<ReadMessage, Rejection> {
         let read = ReadMessage { from, is_trusted: self.trusts(&from), message: Message::decode(bytes)? };
-        self.check_forms(read.brought().iter())?;
+        self.check_forms(read.transactions().iter())?;
         Ok(read)
     }
 
@@ -282,32 +282,32 @@ impl MessageVerifier {
     ) -> Result<VerifiedMessage, Rejection> {
         let content = match message {
             Message::Engine(bytes) => {
-                let place = *self.validators.get(&from).ok_or(Rejection::NotAValidator)?;
-                let (message, blocks) = (self.engine)(&self.instance, &self.committee, place, &bytes)?;
-                let judge = |block: &Arc<Block>| {
+                let index = *self.validators.get(&from).ok_or(Rejection::NotAValidator)?;
+                let (message, blocks) = (self.engine)(&self.instance, &self.committee, index, &bytes)?;
+                let check_block = |block: &Arc<Block>| {
                     self.check_envelopes(&block.payload.envelopes)?;
-                    self.judge_transactions(clients, block.payload.transactions())?;
+                    self.check_transactions(clients, block.payload.transactions())?;
                     Ok(block.id())
                 };
-                let blocks: Result<Vec<BlockId>, Rejection> = blocks.iter().map(judge).collect();
+                let blocks: Result<Vec<BlockId>, Rejection> = blocks.iter().map(check_block).collect();
                 Content::Engine(message, blocks?)
             }
             Message::Transactions(list) => {
-                self.judge_transactions(clients, list.iter())?;
+                self.check_transactions(clients, list.iter())?;
                 Content::Transactions(list)
             }
             Message::Batch(list) => {
                 let author = *self.validators.get(&from).ok_or(Rejection::NotAValidator)?;
-                self.judge_transactions(clients, list.iter())?;
+                self.check_transactions(clients, list.iter())?;
                 let (name, encoding) = BatchName::with_encoding(&list);
-                Content::Batch(JudgedBatch { author, name, transactions: list, encoding })
+                Content::Batch(VerifiedBatch { author, name, transactions: list, encoding })
             }
             Message::BatchHeld { name, by, signature } => {
                 self.check_holder(from, &name, by, &signature)?;
                 Content::Plain(Box::new(Message::BatchHeld { name, by, signature }))
             }
             Message::Envelope(envelope) => {
-                self.check_bearer(from, &envelope)?;
+                self.check_envelope_sender(from, &envelope)?;
                 self.check_envelopes(std::slice::from_ref(&*envelope))?;
                 Content::Plain(Box::new(Message::Envelope(envelope)))
             }
@@ -329,21 +329,21 @@ impl MessageVerifier {
         cache: &dyn SignatureCache,
         transactions: impl Iterator<Item = &'a IdentifiedTransaction>,
     ) -> Result<(), Rejection> {
-        self.judge_transactions(Clients::Check(cache), transactions)
+        self.check_transactions(Clients::Check(cache), transactions)
     }
 
     fn check_forms<'a>(
         &self,
         mut transactions: impl Iterator<Item = &'a IdentifiedTransaction>,
     ) -> Result<(), Rejection> {
-        transactions.try_for_each(|known| match known.transaction.chain == self.instance.chain {
-            true => known.transaction.check_form_of(known.size()).map_err(Rejection::from),
+        transactions.try_for_each(|tx| match tx.transaction.chain == self.instance.chain {
+            true => tx.transaction.check_form_of(tx.size()).map_err(Rejection::from),
             false => Err(Rejection::WrongChain),
         })
     }
 
     /// Checks the format, the chain ID and, unless the sender is trusted, the signatures.
-    fn judge_transactions<'a>(
+    fn check_transactions<'a>(
         &self,
         clients: Clients<'_>,
         transactions: impl Iterator<Item = &'a IdentifiedTransaction>,
@@ -411,7 +411,7 @@ impl MessageVerifier {
 
     /// Accepts an envelope only from a member of its source group. Other senders would only add verification
     /// cost.
-    fn check_bearer(&self, from: NodeId, envelope: &Envelope) -> Result<(), Rejection> {
+    fn check_envelope_sender(&self, from: NodeId, envelope: &Envelope) -> Result<(), Rejection> {
         let other = self.others.get(&envelope.source());
         match other.is_some_and(|other| other.nodes.contains(&from)) {
             true => Ok(()),
@@ -466,12 +466,12 @@ pub fn learn_together(
 ) -> bool {
     let unknown = cache.unknown(transactions);
     let unknown: Vec<&IdentifiedTransaction> =
-        unknown.into_iter().filter_map(|place| transactions.get(place).copied()).collect();
-    let are_right = IdentifiedTransaction::are_signed(scheme, &unknown);
-    if are_right {
+        unknown.into_iter().filter_map(|index| transactions.get(index).copied()).collect();
+    let are_valid = IdentifiedTransaction::are_signed(scheme, &unknown);
+    if are_valid {
         cache.learn(&unknown);
     }
-    are_right
+    are_valid
 }
 
 /// Returns the ascending indices of the transactions with invalid signatures. Uncached signatures are
@@ -482,13 +482,13 @@ pub fn wrong_signatures(
     transactions: &[&IdentifiedTransaction],
 ) -> Vec<usize> {
     let unknown = cache.unknown(transactions);
-    let at = |place: &usize| transactions.get(*place).copied();
-    let items: Vec<Signed> = unknown.iter().filter_map(at).map(|known| known.signed()).collect();
-    let wrong = scheme.verify_batch(&items);
-    let wrong: Vec<usize> = wrong.into_iter().filter_map(|place| unknown.get(place).copied()).collect();
-    let right = unknown.iter().filter(|place| wrong.binary_search(place).is_err());
-    cache.learn(&right.filter_map(at).collect::<Vec<_>>());
-    wrong
+    let at = |index: &usize| transactions.get(*index).copied();
+    let items: Vec<Signed> = unknown.iter().filter_map(at).map(|tx| tx.signed()).collect();
+    let invalid = scheme.verify_batch(&items);
+    let invalid: Vec<usize> = invalid.into_iter().filter_map(|index| unknown.get(index).copied()).collect();
+    let valid = unknown.iter().filter(|index| invalid.binary_search(index).is_err());
+    cache.learn(&valid.filter_map(at).collect::<Vec<_>>());
+    invalid
 }
 
 fn verify_engine<E: Engine>(
@@ -496,7 +496,7 @@ fn verify_engine<E: Engine>(
     committee: &Committee,
     from: ValidatorIndex,
     bytes: &[u8],
-) -> Result<JudgedEngineMessage, Rejection> {
+) -> Result<VerifiedEngineMessage, Rejection> {
     let message = E::Message::decode(bytes)?;
     let verified: Verified<E::Message> = E::verify(instance, committee, from, message)?;
     let blocks = E::blocks(verified.message()).into_iter().cloned().collect();

@@ -1,4 +1,4 @@
-//! The modules of the node crate depend only on lower layers.
+//! The modules of the node and replica crates depend only on lower layers.
 
 use super::{none, sources};
 
@@ -20,12 +20,45 @@ const NODE_LAYERS: [&str; 14] = [
     "run",
 ];
 
+/// The top-level modules of `replica/src`, lowest first.
+const REPLICA_LAYERS: &[&str] = &[
+    "faults",
+    "retry",
+    "message",
+    "verify",
+    "event",
+    "stretch",
+    "membership",
+    "peers",
+    "context",
+    "screening",
+    "sync",
+    "relay",
+    "commit",
+    "pool",
+    "batches",
+    "propose",
+    "pipeline",
+    "engine",
+    "replica",
+    "attack",
+];
+
 #[test]
 fn node_modules_use_only_lower_layers() {
-    let rank = |module: &str| NODE_LAYERS.iter().position(|layer| *layer == module);
+    check_layers("node/src/", &NODE_LAYERS);
+}
+
+#[test]
+fn replica_modules_use_only_lower_layers() {
+    check_layers("replica/src/", REPLICA_LAYERS);
+}
+
+fn check_layers(folder: &str, layers: &[&str]) {
+    let rank = |module: &str| layers.iter().position(|layer| *layer == module);
     let mut found = Vec::new();
     for (path, text) in sources() {
-        let Some(below) = path.strip_prefix("node/src/").filter(|below| *below != "lib.rs") else { continue };
+        let Some(below) = path.strip_prefix(folder).filter(|below| *below != "lib.rs") else { continue };
         if below.split(['/', '.']).any(|step| step == "tests" || step == "fixtures") {
             continue;
         }

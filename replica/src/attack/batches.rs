@@ -1,6 +1,6 @@
 //! Attacks on batch availability: withholding acknowledged batches, and proposing useless ones.
 
-use super::{Chance, Letter, Lies, Said, Signer};
+use super::{Chance, Forger, Letter, Said, Signer};
 use crate::Message;
 use witan_types::{
     Batch, BatchName, Block, HeldBatch, Holders, QuorumSignatures, Signature, ValidatorIndex, Wire, sha256,
@@ -19,7 +19,7 @@ pub(super) fn withhold_batches(
     letter: &Letter,
     named: &mut Vec<HeldBatch>,
     signer: Signer<'_>,
-    lies: &dyn Lies,
+    forger: &dyn Forger,
     chance: &mut dyn Chance,
 ) -> Vec<Said> {
     let lie = match Message::decode(&letter.bytes) {
@@ -33,8 +33,8 @@ pub(super) fn withhold_batches(
             return if reaches { vec![letter.truly()] } else { Vec::new() };
         }
         Ok(Message::Batches(_)) => Some(Message::Batches(Vec::new())),
-        Ok(Message::Engine(bytes)) if lies.is_proposal(&bytes) => {
-            lies.changed(&bytes, &|block| naming(block, named, signer), signer).map(Message::Engine)
+        Ok(Message::Engine(bytes)) if forger.is_proposal(&bytes) => {
+            forger.changed(&bytes, &|block| naming(block, named, signer), signer).map(Message::Engine)
         }
         _ => None,
     };

@@ -1,6 +1,6 @@
 //! Attacks that modify the wrapped replica's messages.
 
-use super::{Chance, Letter, Lies, Said, Signer};
+use super::{Chance, Forger, Letter, Said, Signer};
 use crate::Message;
 use crate::message::Heartbeat;
 use witan_types::{Hash, SealShare, SecretKey, ValidatorIndex, Wire};
@@ -9,11 +9,11 @@ use witan_types::{Hash, SealShare, SecretKey, ValidatorIndex, Wire};
 pub(super) fn equivocate(
     letter: &Letter,
     signer: Signer<'_>,
-    lies: &dyn Lies,
+    forger: &dyn Forger,
     chance: &mut dyn Chance,
 ) -> Vec<Said> {
     let other = match Message::decode(&letter.bytes) {
-        Ok(Message::Engine(bytes)) => lies.conflicting(&bytes, signer),
+        Ok(Message::Engine(bytes)) => forger.conflicting(&bytes, signer),
         _ => None,
     };
     let Some(other) = other else { return vec![letter.truly()] };
@@ -45,9 +45,9 @@ pub(super) fn corrupt(letter: &Letter, chance: &mut dyn Chance) -> Vec<Said> {
 }
 
 /// Falsifies catch-up messages and heartbeats.
-pub(super) fn mislead_sync(letter: &Letter, lies: &dyn Lies, chance: &mut dyn Chance) -> Vec<Said> {
+pub(super) fn mislead_sync(letter: &Letter, forger: &dyn Forger, chance: &mut dyn Chance) -> Vec<Said> {
     let lie = match Message::decode(&letter.bytes) {
-        Ok(Message::Engine(bytes)) => lies.misleading(&bytes, chance).map(Message::Engine),
+        Ok(Message::Engine(bytes)) => forger.misleading(&bytes, chance).map(Message::Engine),
         Ok(Message::Heartbeat(beat)) => Some(Message::Heartbeat(boast(beat, chance))),
         Ok(Message::Blocks(blocks)) => Some(wrong_blocks(blocks, chance)),
         Ok(Message::Seals(_)) => Some(Message::Seals(Vec::new())),

@@ -3,15 +3,15 @@
 
 mod batches;
 mod dialect;
-mod holding;
-mod lying;
+mod forge;
 mod slow_leader;
 #[cfg(test)]
 mod tests;
+mod withhold;
 
 pub use slow_leader::open_slow_leader;
 
-use dialect::{Lies, lies};
+use dialect::{Forger, forger};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
@@ -100,7 +100,7 @@ impl FromStr for Attack {
 /// Whether an encoded [`crate::Message`] is a block proposal under this engine.
 pub fn is_proposal(engine: EngineKind, bytes: &[u8]) -> bool {
     match crate::Message::decode(bytes) {
-        Ok(crate::Message::Engine(bytes)) => lies(engine).is_proposal(&bytes),
+        Ok(crate::Message::Engine(bytes)) => forger(engine).is_proposal(&bytes),
         _ => false,
     }
 }
@@ -170,7 +170,7 @@ pub(crate) struct Signer<'a> {
 pub struct Attacker {
     attack: Attack,
     instance: Instance,
-    lies: &'static dyn Lies,
+    forger: &'static dyn Forger,
     place: ValidatorIndex,
     key: SecretKey,
     /// Earlier messages, for [`Attack::Replay`].
@@ -188,7 +188,7 @@ impl Attacker {
         place: ValidatorIndex,
         key: SecretKey,
     ) -> Attacker {
-        Attacker { attack, instance, lies: lies(engine), place, key, said: Vec::new(), named: Vec::new() }
+        Attacker { attack, instance, forger: forger(engine), place, key, said: Vec::new(), named: Vec::new() }
     }
 
     /// The attack that this validator performs.
@@ -202,15 +202,15 @@ impl Attacker {
         let signer = Signer { instance: &self.instance, key: &self.key };
         match self.attack {
             Attack::Mute => Vec::new(),
-            Attack::Delay => holding::delay(letter, chance),
-            Attack::Withhold => holding::withhold(letter, self.lies),
-            Attack::Replay => holding::replay(letter, &mut self.said, chance),
-            Attack::Equivocate => lying::equivocate(letter, signer, self.lies, chance),
-            Attack::Corrupt => lying::corrupt(letter, chance),
-            Attack::MisleadSync => lying::mislead_sync(letter, self.lies, chance),
-            Attack::FalseShares => lying::false_shares(letter, self.place, &self.key, chance),
+            Attack::Delay => withhold::delay(letter, chance),
+            Attack::Withhold => withhold::withhold(letter, self.forger),
+            Attack::Replay => withhold::replay(letter, &mut self.said, chance),
+            Attack::Equivocate => forge::equivocate(letter, signer, self.forger, chance),
+            Attack::Corrupt => forge::corrupt(letter, chance),
+            Attack::MisleadSync => forge::mislead_sync(letter, self.forger, chance),
+            Attack::FalseShares => forge::false_shares(letter, self.place, &self.key, chance),
             Attack::WithholdBatches => {
-                batches::withhold_batches(letter, &mut self.named, signer, self.lies, chance)
+                batches::withhold_batches(letter, &mut self.named, signer, self.forger, chance)
             }
             Attack::Twin | Attack::Forget | Attack::SlowLeader => vec![letter.truly()],
         }

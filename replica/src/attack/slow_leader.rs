@@ -4,7 +4,8 @@
 //! It times each proposal by the engine's own view timer, so it adapts to whatever timeout the honest members
 //! apply to it.
 
-use crate::{Now, Open, Opened, Replica, open_group};
+use crate::event::Now;
+use crate::replica::{Open, Opened, Replica, open_group};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::sync::Arc;
 use witan_consensus::engine::{

@@ -1,6 +1,6 @@
 //! Attacks that delay, drop or replay messages without modifying them.
 
-use super::{Chance, Letter, Lies, Said};
+use super::{Chance, Forger, Letter, Said};
 use crate::Message;
 use std::sync::Arc;
 use witan_types::{Wire, sha256};
@@ -17,9 +17,9 @@ pub(super) fn delay(letter: &Letter, chance: &mut dyn Chance) -> Vec<Said> {
 }
 
 /// Sends each proposal to about half of the peers, a different half each time.
-pub(super) fn withhold(letter: &Letter, lies: &dyn Lies) -> Vec<Said> {
+pub(super) fn withhold(letter: &Letter, forger: &dyn Forger) -> Vec<Said> {
     let proposal = match Message::decode(&letter.bytes) {
-        Ok(Message::Engine(bytes)) => lies.is_proposal(&bytes),
+        Ok(Message::Engine(bytes)) => forger.is_proposal(&bytes),
         _ => false,
     };
     let draw = sha256(&[&letter.bytes, &(letter.to as u64).to_le_bytes()]);

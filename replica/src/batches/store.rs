@@ -6,11 +6,11 @@
 //! is kept until no restart can re-execute its block. The certificate, or a block that references the batch,
 //! may arrive before the contents.
 
-mod known;
+mod entry;
 
-pub(crate) use known::Known;
+pub(crate) use entry::BatchEntry;
 
-use known::{Availability, Contents, Room, Stage};
+use entry::{Availability, Contents, Quota, Stage};
 use std::collections::BTreeMap;
 use witan_consensus::engine::Tick;
 use witan_types::{
@@ -25,61 +25,62 @@ const MAX_BATCH_BYTES: usize = 128 * 1024;
 /// author.
 const MAX_SPENT_BYTES: usize = 32 * 1024 * 1024;
 /// Minimum quota charge per batch, in bytes, to account for its metadata.
-const LEAST_ROOM: usize = 1_024;
+const MIN_CHARGE: usize = 1_024;
 /// Maximum number of batches known only by name.
 const MAX_NAMED: usize = 1_024;
 
 /// All batches known to this node.
 #[derive(Debug, Default)]
-pub(crate) struct Batches {
-    known: BTreeMap<Hash, Known>,
-    /// The number of entries in `known` that have contents.
-    held: usize,
+pub(crate) struct BatchStore {
+    entries: BTreeMap<Hash, BatchEntry>,
+    /// The number of entries in `entries` that have contents.
+    stored: usize,
     /// Batches ready for proposal, in the order in which their certificates arrived.
     ready: BTreeMap<u64, Hash>,
     next_number: u64,
     /// Batches that are written but not yet durable, by storage number.
-    undurable: BTreeMap<u64, Hash>,
+    unsynced: BTreeMap<u64, Hash>,
     /// The bytes charged to each quota.
-    bytes: BTreeMap<Room, usize>,
-    /// For each executed batch, in `known` or not: the latest height that included it, and its expiry.
-    done: BTreeMap<Hash, (Height, u64)>,
+    bytes: BTreeMap<Quota, usize>,
+    /// For each executed batch, in `entries` or not: the latest height that included it, and its expiry.
+    executed: BTreeMap<Hash, (Height, u64)>,
 }
 
 /// A batch's storage number and its on-disk encoding.
 pub(crate) type Stored = (u64, Vec<u8>);
 
-impl Batches {
-    /// Loads a batch from disk at startup and returns its name.
+impl BatchStore {
+    /// Loads a batch from disk at startup. Returns its author and name, or `None` if it does not decode.
     pub(crate) fn restore(
         &mut self,
         now: Tick,
         number: u64,
-        author: ValidatorIndex,
-        list: Vec<IdentifiedTransaction>,
-    ) -> BatchName {
-        let name = BatchName::of(&list);
+        bytes: &[u8],
+    ) -> Option<(ValidatorIndex, BatchName)> {
+        let (author, encoding) = bytes.split_first_chunk()?;
+        let list: Vec<IdentifiedTransaction> = borsh::from_slice(encoding).ok()?;
+        let (author, name) = (ValidatorIndex(u16::from_le_bytes(*author)), BatchName::of(&list));
         self.next_number = self.next_number.max(number.saturating_add(1));
         self.put(now, name, Contents::new(number, author, list));
         self.durable_up_to(number);
-        name
+        Some((author, name))
     }
 
     /// Whether to accept a batch: it is neither stored nor executed, and fits the size limit and its author's
     /// quota.
-    pub(crate) fn wants(&self, author: ValidatorIndex, name: &BatchName) -> bool {
-        !self.holds(&name.digest)
+    pub(crate) fn accepts(&self, author: ValidatorIndex, name: &BatchName) -> bool {
+        !self.contains(&name.digest)
             && name.bytes as usize <= MAX_BATCH_BYTES
-            && !self.done.contains_key(&name.digest)
-            && self.has_room(Room::Author(author), name, MAX_AUTHOR_BYTES)
+            && !self.executed.contains_key(&name.digest)
+            && self.fits_quota(Quota::Author(author), name, MAX_AUTHOR_BYTES)
     }
 
-    pub(crate) fn holds(&self, digest: &Hash) -> bool {
+    pub(crate) fn contains(&self, digest: &Hash) -> bool {
         self.transactions(digest).is_some()
     }
 
     /// Stores a batch and returns the record to persist.
-    pub(crate) fn hold(
+    pub(crate) fn insert(
         &mut self,
         now: Tick,
         author: ValidatorIndex,
@@ -94,58 +95,60 @@ impl Batches {
     }
 
     fn put(&mut self, now: Tick, name: BatchName, contents: Contents) {
-        if self.known.get(&name.digest).is_some_and(|known| known.name != name) {
+        if self.entries.get(&name.digest).is_some_and(|entry| entry.name != name) {
             // The known name had the right digest but false metadata, so discard everything recorded under
             // it.
             self.remove(&name.digest);
         }
-        let room = Room::Author(contents.author);
-        self.undurable.insert(contents.number, name.digest);
-        let known = self.known.entry(name.digest).or_insert_with(|| Known::named(now, name));
-        if known.contents.replace(contents).is_none() {
-            self.held += 1;
+        let quota = Quota::Author(contents.author);
+        self.unsynced.insert(contents.number, name.digest);
+        let entry = self.entries.entry(name.digest).or_insert_with(|| BatchEntry::named(now, name));
+        if entry.contents.replace(contents).is_none() {
+            self.stored += 1;
         }
-        if !self.done.contains_key(&name.digest) {
-            self.count_in(Some(room), &name.digest);
+        if !self.executed.contains_key(&name.digest) {
+            self.charge_to(Some(quota), &name.digest);
         }
     }
 
-    /// Whether the batch fits in `room`, given a quota of `most` bytes.
-    fn has_room(&self, room: Room, name: &BatchName, most: usize) -> bool {
-        let held = self.bytes.get(&room).copied().unwrap_or(0);
-        held.saturating_add(room_of(name)) <= most
+    /// Whether the batch fits in `quota`, given a quota of `limit` bytes.
+    fn fits_quota(&self, quota: Quota, name: &BatchName, limit: usize) -> bool {
+        let held = self.bytes.get(&quota).copied().unwrap_or(0);
+        held.saturating_add(charge_of(name)) <= limit
     }
 
-    /// Moves the batch's charge from its current quota to `room`.
-    fn count_in(&mut self, room: Option<Room>, digest: &Hash) {
-        let Some(Known { name, contents: Some(contents), .. }) = self.known.get_mut(digest) else { return };
-        if let Some(before) = std::mem::replace(&mut contents.room, room) {
+    /// Moves the batch's charge from its current quota to `quota`.
+    fn charge_to(&mut self, quota: Option<Quota>, digest: &Hash) {
+        let Some(BatchEntry { name, contents: Some(contents), .. }) = self.entries.get_mut(digest) else {
+            return;
+        };
+        if let Some(before) = std::mem::replace(&mut contents.quota, quota) {
             let bytes = self.bytes.entry(before).or_default();
-            *bytes = bytes.saturating_sub(room_of(name));
+            *bytes = bytes.saturating_sub(charge_of(name));
         }
-        if let Some(room) = room {
-            let bytes = self.bytes.entry(room).or_default();
-            *bytes = bytes.saturating_add(room_of(name));
+        if let Some(quota) = quota {
+            let bytes = self.bytes.entry(quota).or_default();
+            *bytes = bytes.saturating_add(charge_of(name));
         }
     }
 
     /// Marks batches up to `number` as durable. Returns the author and name of each newly durable one.
     pub(crate) fn durable_up_to(&mut self, number: u64) -> Vec<(ValidatorIndex, BatchName)> {
-        let later = self.undurable.split_off(&number.saturating_add(1));
-        let durable = std::mem::replace(&mut self.undurable, later);
+        let later = self.unsynced.split_off(&number.saturating_add(1));
+        let durable = std::mem::replace(&mut self.unsynced, later);
         let survives = |digest: Hash| {
-            let known = self.known.get_mut(&digest)?;
-            let contents = known.contents.as_mut()?;
+            let entry = self.entries.get_mut(&digest)?;
+            let contents = entry.contents.as_mut()?;
             contents.is_durable = true;
-            Some((contents.author, known.name))
+            Some((contents.author, entry.name))
         };
         durable.into_values().filter_map(survives).collect()
     }
 
     /// Whether a batch with exactly this name is durable here.
     pub(crate) fn is_durable(&self, name: &BatchName) -> bool {
-        let known = self.known.get(&name.digest).filter(|known| known.name == *name);
-        known.and_then(|known| known.contents.as_ref()).is_some_and(|contents| contents.is_durable)
+        let entry = self.entries.get(&name.digest).filter(|entry| entry.name == *name);
+        entry.and_then(|entry| entry.contents.as_ref()).is_some_and(|contents| contents.is_durable)
     }
 
     /// Records a member's acknowledgement of this node's batch. Returns the certificate on reaching `quorum`;
@@ -157,8 +160,8 @@ impl Batches {
         signature: Signature,
         quorum: usize,
     ) -> Option<HeldBatch> {
-        let known = self.known.get_mut(&name.digest).filter(|known| known.name == *name)?;
-        let Availability::Acknowledged(holders) = &mut known.availability else { return None };
+        let entry = self.entries.get_mut(&name.digest).filter(|entry| entry.name == *name)?;
+        let Availability::Acknowledged(holders) = &mut entry.availability else { return None };
         holders.insert(by, signature);
         (holders.len() >= quorum).then(|| HeldBatch {
             name: *name,
@@ -171,68 +174,72 @@ impl Batches {
     /// executed or expired.
     pub(crate) fn certified(&mut self, now: Tick, held: HeldBatch, time_ms: u64) -> bool {
         let HeldBatch { name, held_by } = held;
-        let is_known = self.known.contains_key(&name.digest);
-        let has_place = name.until_ms >= time_ms && self.known.len() - self.held < MAX_NAMED;
-        if self.done.contains_key(&name.digest) || !(is_known || has_place) {
+        let is_known = self.entries.contains_key(&name.digest);
+        let fits = name.until_ms >= time_ms && self.entries.len() - self.stored < MAX_NAMED;
+        if self.executed.contains_key(&name.digest) || !(is_known || fits) {
             return false;
         }
-        let known = self.known.entry(name.digest).or_insert_with(|| Known::named(now, name));
-        let is_news = known.name == name && matches!(known.availability, Availability::Acknowledged(_));
-        if is_news {
-            let place = self.ready.last_key_value().map_or(0, |(last, _)| last.saturating_add(1));
-            known.availability = Availability::Certified { held_by, stage: Stage::Ready(place) };
-            self.ready.insert(place, name.digest);
+        let entry = self.entries.entry(name.digest).or_insert_with(|| BatchEntry::named(now, name));
+        let is_new = entry.name == name && matches!(entry.availability, Availability::Acknowledged(_));
+        if is_new {
+            let position = self.ready.last_key_value().map_or(0, |(last, _)| last.saturating_add(1));
+            entry.availability = Availability::Certified { held_by, stage: Stage::Ready(position) };
+            self.ready.insert(position, name.digest);
         }
-        is_news
+        is_new
     }
 
     /// Whether the batch is known but neither certified nor executed.
-    pub(crate) fn is_under_way(&self, digest: &Hash) -> bool {
-        let known = self.known.get(digest).filter(|_| !self.done.contains_key(digest));
-        known.is_some_and(|known| matches!(known.availability, Availability::Acknowledged(_)))
+    pub(crate) fn is_uncertified(&self, digest: &Hash) -> bool {
+        let entry = self.entries.get(digest).filter(|_| !self.executed.contains_key(digest));
+        entry.is_some_and(|entry| matches!(entry.availability, Availability::Acknowledged(_)))
     }
 
     /// The batches ready for proposal, oldest first.
-    pub(crate) fn ready(&self) -> impl Iterator<Item = &Known> {
-        self.ready.values().filter_map(|digest| self.known.get(digest))
+    pub(crate) fn ready(&self) -> impl Iterator<Item = &BatchEntry> {
+        self.ready.values().filter_map(|digest| self.entries.get(digest))
     }
 
-    /// The ready batches that satisfy `fits`, up to `most` per author. Authors are interleaved round-robin,
+    /// The ready batches that satisfy `fits`, up to `limit` per author. Authors are interleaved round-robin,
     /// oldest batch first, so that one with many small batches cannot crowd out the others.
-    pub(crate) fn ready_in_turn(&self, most: usize, fits: impl Fn(&BatchName) -> bool) -> Vec<&Known> {
+    pub(crate) fn ready_round_robin(
+        &self,
+        limit: usize,
+        fits: impl Fn(&BatchName) -> bool,
+    ) -> Vec<&BatchEntry> {
         let mut taken: BTreeMap<Option<ValidatorIndex>, usize> = BTreeMap::new();
-        let mut in_turn = Vec::new();
-        for known in self.ready() {
-            let turn = taken.entry(known.author()).or_default();
-            if *turn < most && fits(&known.name) {
+        let mut selected = Vec::new();
+        for entry in self.ready() {
+            let turn = taken.entry(entry.author()).or_default();
+            if *turn < limit && fits(&entry.name) {
                 *turn += 1;
-                in_turn.push((*turn, known));
+                selected.push((*turn, entry));
             }
         }
-        in_turn.sort_by_key(|(turn, _)| *turn);
-        in_turn.into_iter().map(|(_, known)| known).collect()
+        selected.sort_by_key(|(turn, _)| *turn);
+        selected.into_iter().map(|(_, entry)| entry).collect()
     }
 
     /// Removes from the ready queue all batches whose transactions were all executed by other means.
-    pub(crate) fn put_spent_aside(&mut self, is_executed: impl Fn(&IdentifiedTransaction) -> bool) {
+    pub(crate) fn retire_spent(&mut self, is_executed: impl Fn(&IdentifiedTransaction) -> bool) {
         for digest in self.ready.values().copied().collect::<Vec<Hash>>() {
-            self.put_aside_if_spent(&digest, &is_executed);
+            self.retire_if_spent(&digest, &is_executed);
         }
     }
 
     /// Removes one batch from the ready queue if it is spent. The contents stay, because a leader that does
     /// not know this yet may reference it.
-    pub(crate) fn put_aside_if_spent(
+    pub(crate) fn retire_if_spent(
         &mut self,
         digest: &Hash,
         is_executed: impl Fn(&IdentifiedTransaction) -> bool,
     ) {
-        let Some(known) = self.known.get(digest).filter(|known| known.contents.is_some()) else { return };
-        if known.transactions().iter().all(is_executed) {
-            let name = known.name;
+        let Some(entry) = self.entries.get(digest).filter(|entry| entry.contents.is_some()) else { return };
+        if entry.transactions().iter().all(is_executed) {
+            let name = entry.name;
             self.take_from_ready(digest, Stage::Spent);
-            if self.has_room(Room::Spent, &name, MAX_SPENT_BYTES) {
-                self.count_in(Some(Room::Spent), digest);
+            if self.fits_quota(Quota::Spent, &name, MAX_SPENT_BYTES) {
+                self.charge_to(Some(Quota::Spent), digest);
             }
         }
     }
@@ -242,20 +249,20 @@ impl Batches {
     pub(crate) fn dissolve(&mut self, digest: &Hash) -> Vec<IdentifiedTransaction> {
         self.take_from_ready(digest, Stage::Dissolved);
         if self
-            .known
+            .entries
             .get(digest)
-            .is_some_and(|known| self.has_room(Room::Spent, &known.name, MAX_SPENT_BYTES))
+            .is_some_and(|entry| self.fits_quota(Quota::Spent, &entry.name, MAX_SPENT_BYTES))
         {
-            self.count_in(Some(Room::Spent), digest);
+            self.charge_to(Some(Quota::Spent), digest);
         }
         self.transactions(digest).cloned().unwrap_or_default()
     }
 
     /// The author's batches whose transactions are still withheld from inline proposal.
-    pub(crate) fn pending_of(&self, author: ValidatorIndex) -> impl Iterator<Item = &Known> {
-        self.known.values().filter(move |known| {
-            let carries = known.contents.as_ref().is_some_and(|it| it.author == author && it.carries);
-            carries && !known.is_spent() && !self.done.contains_key(&known.name.digest)
+    pub(crate) fn pending_of(&self, author: ValidatorIndex) -> impl Iterator<Item = &BatchEntry> {
+        self.entries.values().filter(move |entry| {
+            let is_reserved = entry.contents.as_ref().is_some_and(|it| it.author == author && it.is_reserved);
+            is_reserved && !entry.is_spent() && !self.executed.contains_key(&entry.name.digest)
         })
     }
 
@@ -265,30 +272,30 @@ impl Batches {
     }
 
     fn take_from_ready(&mut self, digest: &Hash, next: Stage) {
-        let availability = self.known.get_mut(digest).map(|known| &mut known.availability);
+        let availability = self.entries.get_mut(digest).map(|entry| &mut entry.availability);
         if let Some(Availability::Certified { stage, .. }) = availability
-            && let Stage::Ready(place) = *stage
+            && let Stage::Ready(position) = *stage
         {
-            self.ready.remove(&place);
+            self.ready.remove(&position);
             *stage = next;
         }
     }
 
     /// The batch's transactions, if they are stored here.
     pub(crate) fn transactions(&self, digest: &Hash) -> Option<&Vec<IdentifiedTransaction>> {
-        Some(&self.known.get(digest)?.contents.as_ref()?.transactions)
+        Some(&self.entries.get(digest)?.contents.as_ref()?.transactions)
     }
 
     /// The height of the latest executed block that included the batch.
-    pub(crate) fn done_at(&self, digest: &Hash) -> Option<Height> {
-        self.done.get(digest).map(|(height, _)| *height)
+    pub(crate) fn executed_at(&self, digest: &Hash) -> Option<Height> {
+        self.executed.get(digest).map(|(height, _)| *height)
     }
 
     /// Records that the executed block at `height` included the batch.
     pub(crate) fn executed(&mut self, height: Height, digest: Hash, until_ms: u64) {
         self.decided(&digest);
-        self.count_in(None, &digest);
-        let (newest, _) = self.done.entry(digest).or_insert((height, until_ms));
+        self.charge_to(None, &digest);
+        let (newest, _) = self.executed.entry(digest).or_insert((height, until_ms));
         // Several blocks may include the same batch, and a peer must be able to fetch it for the last of
         // them.
         *newest = height.max(*newest);
@@ -297,46 +304,46 @@ impl Batches {
     /// Drops batches executed at or below `stable`, which no restart re-executes, and unexecuted ones that
     /// expired before `time_ms`. Returns the storage numbers to delete.
     pub(crate) fn forget(&mut self, stable: Height, time_ms: u64) -> Vec<u64> {
-        let is_over = |known: &&Known| match self.done_at(&known.name.digest) {
+        let is_over = |entry: &&BatchEntry| match self.executed_at(&entry.name.digest) {
             Some(height) => height <= stable,
-            None => known.name.until_ms < time_ms,
+            None => entry.name.until_ms < time_ms,
         };
-        let over: Vec<Hash> = self.known.values().filter(is_over).map(|known| known.name.digest).collect();
-        self.done.retain(|_, (height, until_ms)| *until_ms >= time_ms || *height > stable);
+        let over: Vec<Hash> = self.entries.values().filter(is_over).map(|entry| entry.name.digest).collect();
+        self.executed.retain(|_, (height, until_ms)| *until_ms >= time_ms || *height > stable);
         over.iter().filter_map(|digest| self.remove(digest)).collect()
     }
 
     /// Drops a batch. Returns its storage number if its contents were stored.
     fn remove(&mut self, digest: &Hash) -> Option<u64> {
         self.decided(digest);
-        self.count_in(None, digest);
-        let number = self.known.remove(digest)?.contents?.number;
-        self.held -= 1;
-        self.undurable.remove(&number);
+        self.charge_to(None, digest);
+        let number = self.entries.remove(digest)?.contents?.number;
+        self.stored -= 1;
+        self.unsynced.remove(&number);
         Some(number)
     }
 
     /// The stored batches that are neither executed nor spent, and were received or last sent no later than
     /// `before`.
-    pub(crate) fn overdue(&mut self, before: Tick) -> impl Iterator<Item = &mut Known> {
-        let done = &self.done;
-        self.known.values_mut().filter(move |known| {
-            let is_needed = !known.is_spent() && !done.contains_key(&known.name.digest);
-            known.contents.is_some() && is_needed && known.since <= before
+    pub(crate) fn overdue(&mut self, before: Tick) -> impl Iterator<Item = &mut BatchEntry> {
+        let executed = &self.executed;
+        self.entries.values_mut().filter(move |entry| {
+            let is_needed = !entry.is_spent() && !executed.contains_key(&entry.name.digest);
+            entry.contents.is_some() && is_needed && entry.since <= before
         })
     }
 
     /// Records that the batch's transactions are withheld from inline proposal in favour of the batch.
-    pub(crate) fn carries(&mut self, digest: &Hash) {
-        if let Some(contents) = self.known.get_mut(digest).and_then(|known| known.contents.as_mut()) {
-            contents.carries = true;
+    pub(crate) fn reserve(&mut self, digest: &Hash) {
+        if let Some(contents) = self.entries.get_mut(digest).and_then(|entry| entry.contents.as_mut()) {
+            contents.is_reserved = true;
         }
     }
 }
 
 /// The bytes that a batch is charged against a quota.
-fn room_of(name: &BatchName) -> usize {
-    (name.bytes as usize).max(LEAST_ROOM)
+fn charge_of(name: &BatchName) -> usize {
+    (name.bytes as usize).max(MIN_CHARGE)
 }
 
 #[cfg(test)]

@@ -4,11 +4,11 @@
 //! on the same result forms the seal. Shares are retransmitted while sealing stalls, and a peer that has the
 //! seal responds with it.
 
-use crate::event::{Class, Effects, Outgoing, Recipient};
+use crate::context::{Context, Step};
+use crate::event::{Class, Recipient};
 use crate::message::{MAX_SHARES, Message};
-use crate::replica::{Replica, outgoing};
 use std::collections::{BTreeMap, BTreeSet};
-use witan_consensus::engine::{Engine, Evidence};
+use witan_consensus::engine::Evidence;
 use witan_ledger::Store;
 use witan_types::{
     Committee, Header, Height, NodeId, Outcome, QuorumSignatures, Seal, SealShare, SealedHeader, Signed,
@@ -32,10 +32,10 @@ pub(crate) struct Sealing {
     executed: BTreeMap<Height, (Header, Outcome)>,
     sealed: Height,
     /// Validators already reported for signing two results, so that each is reported once.
-    accused: BTreeSet<ValidatorIndex>,
+    reported: BTreeSet<ValidatorIndex>,
     /// Peers that were sent seals since the last heartbeat. Honest members ask once per heartbeat, and
     /// reading seals delays votes.
-    handed: BTreeSet<NodeId>,
+    served: BTreeSet<NodeId>,
 }
 
 impl Sealing {
@@ -50,8 +50,8 @@ impl Sealing {
     }
 
     /// Resets the per-heartbeat limit on seal responses.
-    pub(crate) fn beat(&mut self) {
-        self.handed.clear();
+    pub(crate) fn on_heartbeat(&mut self) {
+        self.served.clear();
     }
 
     /// Records a local execution result.
@@ -72,7 +72,7 @@ impl Sealing {
     /// Adds a verified share, unless it is too far ahead, already sealed, or the validator's second at that
     /// height. If a second share has a different result, returns both as evidence of equivocation, once per
     /// validator.
-    pub(crate) fn add(&mut self, share: SealShare) -> Option<(SealShare, SealShare)> {
+    fn add(&mut self, share: SealShare) -> Option<(SealShare, SealShare)> {
         let height = share.outcome.height;
         let newest = self.executed.last_key_value().map_or(self.sealed, |(height, _)| *height);
         if height <= self.sealed || height > newest.saturating_add(SHARE_WINDOW) {
@@ -80,8 +80,8 @@ impl Sealing {
         }
         let first =
             self.shares.entry(height).or_default().entry(share.validator).or_insert_with(|| share.clone());
-        let is_lie = first.outcome != share.outcome && self.accused.insert(share.validator);
-        is_lie.then(|| (first.clone(), share))
+        let equivocates = first.outcome != share.outcome && self.reported.insert(share.validator);
+        equivocates.then(|| (first.clone(), share))
     }
 
     /// Assembles the seal of the lowest unsealed height, if it has a quorum. Seals form in height order
@@ -99,7 +99,7 @@ impl Sealing {
         let differing = shares.len().saturating_sub(signatures.signatures.len());
         assert!(
             differing <= committee.max_faulty(),
-            "{differing} validators signed another result of block {height}: this node's execution diverged ({ours:?})"
+            "{differing} validators signed a different result for block {height}: this node's execution diverged ({ours:?})"
         );
         if signatures.signatures.len() < committee.quorum() {
             return None;
@@ -125,9 +125,38 @@ impl Sealing {
         Some(SealedHeader { header, seal })
     }
 
-    /// This node's shares to retransmit: those above the last seal, lowest first, up to one message's worth.
-    pub(crate) fn unsealed_shares(&self) -> Vec<SealShare> {
-        self.own.values().take(MAX_SHARES).cloned().collect()
+    /// Retransmits this node's shares above the last seal, lowest first, up to one message's worth.
+    pub(crate) fn retransmit(&self, step: &mut Step) {
+        let shares: Vec<SealShare> = self.own.values().take(MAX_SHARES).cloned().collect();
+        if !shares.is_empty() {
+            step.send(Recipient::Validators, Class::Sync, &Message::Shares { again: true, shares });
+        }
+    }
+
+    /// Adds a peer's verified shares. If it retransmits shares of sealed blocks, responds with their seals.
+    pub(crate) fn on_shares<S: Store>(
+        &mut self,
+        cx: &Context<S>,
+        step: &mut Step,
+        from: NodeId,
+        is_retransmission: bool,
+        shares: Vec<SealShare>,
+    ) {
+        let mut stale = BTreeSet::new();
+        for share in shares {
+            if share.outcome.height <= self.sealed {
+                stale.insert(share.outcome.height);
+            } else if let Some((first, second)) = self.add(share) {
+                step.effects.accuse.extend(evidence(cx.members.committee(), &first, &second));
+            }
+        }
+        if is_retransmission && !stale.is_empty() && self.served.insert(from) {
+            let seals: Vec<Seal> =
+                stale.into_iter().filter_map(|height| cx.ledger.store().seal(height)).collect();
+            if !seals.is_empty() {
+                step.send(Recipient::Node(from), Class::Sync, &Message::Seals(seals));
+            }
+        }
     }
 
     fn advance(&mut self, height: Height) {
@@ -139,63 +168,18 @@ impl Sealing {
     }
 }
 
-impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// Retransmits this node's shares above the last seal.
-    pub(crate) fn share_again(&self, effects: &mut Effects) {
-        let shares = self.sealing.unsealed_shares();
-        if !shares.is_empty() {
-            effects.send.push(outgoing(Class::Sync, &Message::Shares { again: true, shares }));
-        }
-    }
-
-    pub(crate) fn on_shares(
-        &mut self,
-        from: NodeId,
-        again: bool,
-        shares: Vec<SealShare>,
-        effects: &mut Effects,
-    ) {
-        let sealed = self.sealing.sealed();
-        let mut lost = BTreeSet::new();
-        for share in shares {
-            if share.outcome.height <= sealed {
-                lost.insert(share.outcome.height);
-            } else if let Some((first, second)) = self.sealing.add(share) {
-                effects.accuse.extend(self.evidence(&first, &second));
-            }
-        }
-        if again && !lost.is_empty() && self.sealing.handed.insert(from) {
-            self.hand_seals(from, lost, effects);
-        }
-        self.seal_ready(effects);
-    }
-
-    /// Sends seals to a peer that is still collecting shares for them.
-    fn hand_seals(&self, to: NodeId, heights: BTreeSet<Height>, effects: &mut Effects) {
-        let store = self.ledger.store();
-        let seals: Vec<Seal> = heights.into_iter().filter_map(|height| store.seal(height)).collect();
-        if !seals.is_empty() {
-            let bytes = Message::Seals(seals).bytes();
-            effects.send.push(Outgoing { to: Recipient::Node(to), class: Class::Sync, bytes });
-        }
-    }
-
-    pub(crate) fn on_seals(&mut self, seals: Vec<Seal>, effects: &mut Effects) {
-        for seal in seals {
-            if let Some(sealed) = self.sealing.accept(seal) {
-                self.write_seal(sealed, effects);
-            }
-        }
-        self.seal_ready(effects);
-    }
-
-    fn evidence(&self, first: &SealShare, second: &SealShare) -> Option<Evidence> {
-        let (validator, key) = (first.validator, *self.committee.key(first.validator)?);
-        let signed = |share: &SealShare| {
-            let (message, signature) = (share.outcome.signing_bytes(), share.signature);
-            Signed { key, message, signature }
-        };
-        let (first, second) = (signed(first), signed(second));
-        Some(Evidence { validator, key, conflict: "two results of one block", first, second })
-    }
+fn evidence(committee: &Committee, first: &SealShare, second: &SealShare) -> Option<Evidence> {
+    let (validator, key) = (first.validator, *committee.key(first.validator)?);
+    let signed = |share: &SealShare| Signed {
+        key,
+        message: share.outcome.signing_bytes(),
+        signature: share.signature,
+    };
+    Some(Evidence {
+        validator,
+        key,
+        conflict: "two results of one block",
+        first: signed(first),
+        second: signed(second),
+    })
 }

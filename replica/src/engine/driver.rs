@@ -14,14 +14,14 @@ const MAX_HELD_BYTES: usize = 64 * 1024 * 1024;
 
 /// An engine and the outgoing messages that are waiting for its records.
 #[derive(Debug)]
-pub(crate) struct Hosted<E: Engine> {
+pub(crate) struct Driver<E: Engine> {
     engine: E,
     /// The last record passed to the host to persist.
     recorded: Seq,
     /// The last record reported as durable.
     durable: Seq,
     /// Messages that depend on no record and can be sent immediately.
-    free: Vec<Outgoing>,
+    immediate: Vec<Outgoing>,
     /// FIFO queue of buffered messages, each with the record that it waits for.
     held: VecDeque<(Seq, Outgoing)>,
     held_bytes: usize,
@@ -35,13 +35,13 @@ pub(crate) struct Hosted<E: Engine> {
     view_timer: Option<(E::Timer, Tick)>,
 }
 
-impl<E: Engine> Hosted<E> {
-    pub(crate) fn new(engine: E, durable: Seq, nodes: Vec<NodeId>) -> Hosted<E> {
-        Hosted {
+impl<E: Engine> Driver<E> {
+    pub(crate) fn new(engine: E, durable: Seq, nodes: Vec<NodeId>) -> Driver<E> {
+        Driver {
             engine,
             recorded: durable,
             durable,
-            free: Vec::new(),
+            immediate: Vec::new(),
             held: VecDeque::new(),
             held_bytes: 0,
             nodes,
@@ -95,9 +95,10 @@ impl<E: Engine> Hosted<E> {
             assert!(*seq > self.recorded, "records must ascend");
             self.recorded = *seq;
         }
-        let free = mem::take(&mut outputs.at_once).into_iter();
-        let free: Vec<Outgoing> = free.filter_map(|(to, message)| self.outgoing(to, &message)).collect();
-        self.free.extend(free);
+        let immediate = mem::take(&mut outputs.at_once).into_iter();
+        let immediate: Vec<Outgoing> =
+            immediate.filter_map(|(to, message)| self.outgoing(to, &message)).collect();
+        self.immediate.extend(immediate);
         for (to, message) in mem::take(&mut outputs.send) {
             let Some(outgoing) = self.outgoing(to, &message) else { continue };
             let bytes = outgoing.bytes.len();
@@ -113,7 +114,7 @@ impl<E: Engine> Hosted<E> {
     fn outgoing(&self, to: To, message: &E::Message) -> Option<Outgoing> {
         let to = match to {
             To::All => Recipient::Validators,
-            To::One(place) => Recipient::Node(*self.nodes.get(place.at())?),
+            To::One(index) => Recipient::Node(*self.nodes.get(index.at())?),
         };
         let bytes = Message::Engine(message.encode()).bytes();
         Some(Outgoing { to, class: Class::Consensus, bytes })
@@ -122,7 +123,7 @@ impl<E: Engine> Hosted<E> {
     /// Takes the messages that can be sent: the immediate ones, then those whose records are durable, oldest
     /// first.
     pub(crate) fn released(&mut self) -> Vec<Outgoing> {
-        let mut released = mem::take(&mut self.free);
+        let mut released = mem::take(&mut self.immediate);
         while let Some((_, message)) = self.held.pop_front_if(|(seq, _)| *seq <= self.durable) {
             self.held_bytes -= message.bytes.len();
             released.push(message);

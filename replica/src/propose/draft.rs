@@ -1,35 +1,33 @@
 //! The contents of a proposal: batches and inline transactions, within the block's size and execution budgets.
 
-use crate::batches::{Batches, Known};
+use super::Sources;
+use super::throttle::Throttle;
+use super::undecided::UndecidedBlocks;
+use crate::batches::BatchEntry;
+use crate::context::Context;
 use crate::event::Now;
-use crate::replica::Replica;
 use std::collections::VecDeque;
-use witan_consensus::engine::{Draft, Engine, Turn};
+use witan_consensus::engine::{Draft, Turn};
 use witan_ledger::cost::{Budget, Fit};
 use witan_ledger::mempool::Wanted;
 use witan_ledger::{MAX_NAMED_BATCHES, Origin, Store, clock};
-use witan_types::{Batch, BatchName, Block, Hash, HeldBatch, IdentifiedTransaction, Payload};
+use witan_types::{Batch, BatchName, Hash, HeldBatch, IdentifiedTransaction, Payload};
 
 /// Batch selection for one block.
-struct Naming<'a> {
-    ready: VecDeque<&'a Known>,
-    named: Vec<HeldBatch>,
+struct Selection<'a> {
+    ready: VecDeque<&'a BatchEntry>,
+    selected: Vec<HeldBatch>,
     /// Batches too expensive for any block. Their author underestimated the cost or did not check it.
-    oversized: Vec<(Hash, Origin)>,
+    oversized: Vec<&'a BatchEntry>,
 }
 
-impl Naming<'_> {
+impl Selection<'_> {
     /// Selects batches in order while the block stays within `1 / parts` of its budgets.
-    fn fill<S: Store>(
-        &mut self,
-        budget: &mut Budget<'_, S>,
-        parts: usize,
-        origin: impl Fn(&Known) -> Origin,
-    ) {
-        while let Some(known) = self.ready.front().filter(|_| self.named.len() < MAX_NAMED_BATCHES) {
-            match budget.charge_batch(&known.name, known.transactions(), parts) {
-                Fit::Yes | Fit::Last => self.named.extend(known.held()),
-                Fit::Never => self.oversized.push((known.name.digest, origin(known))),
+    fn fill<S: Store>(&mut self, budget: &mut Budget<'_, S>, parts: usize) {
+        while let Some(entry) = self.ready.front().filter(|_| self.selected.len() < MAX_NAMED_BATCHES) {
+            match budget.charge_batch(&entry.name, entry.transactions(), parts) {
+                Fit::Yes | Fit::Last => self.selected.extend(entry.certificate()),
+                Fit::Never => self.oversized.push(entry),
                 Fit::No => return,
             }
             self.ready.pop_front();
@@ -37,55 +35,39 @@ impl Naming<'_> {
     }
 }
 
-impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
-    /// Drafts the block for this turn.
-    pub(super) fn draft(&mut self, now: Now, turn: &Turn) -> Draft {
-        let time_ms =
-            clock::propose_time(turn.parent_time_ms, self.catch_up.median_clock(now, &self.validators));
-        // The clock that admitted a transaction may be ahead of the block's timestamp.
-        let expiry_ms = time_ms..=time_ms.saturating_add(self.ledger.parameters().max_tx_lifetime_ms);
-        let (carried, expensive) = (self.proposing.carried_batches(), !self.is_throttled(time_ms));
-        let fits = |name: &BatchName| expiry_ms.contains(&name.until_ms) && !carried.contains(&name.digest);
-        let ready = self.batches.ready_in_turn(MAX_NAMED_BATCHES, fits).into();
-        let mut naming = Naming { ready, named: Vec::new(), oversized: Vec::new() };
-        let origin = |known: &Known| {
-            let author = known.author().and_then(|author| self.validators.get(author.at()));
-            author.map_or(Origin::Local, |node| Origin::Peer(*node))
-        };
-        let mut budget = Budget::new(&self.ledger, &mut self.sizes);
-        for block in turn.ancestors.iter().chain(self.delivery.waiting()) {
-            contents(block, &self.batches).for_each(|known| budget.note_writes(known));
-        }
-        // Reserve half of the block for inline transactions, if any are pending, however many batches are
-        // ready.
-        naming.fill(&mut budget, if self.mempool.has_unparked() { 2 } else { 1 }, origin);
-        let exclude = |known: &IdentifiedTransaction| {
-            !expiry_ms.contains(&known.transaction.expires_at_ms) || self.proposing.is_repeated(&known.id())
-        };
-        let inline = self.mempool.select(&mut budget, &Wanted { exclude: &exclude, expensive });
-        naming.fill(&mut budget, 1, origin);
-        let Naming { named, oversized, .. } = naming;
-        self.dissolve(now, oversized);
-        let inline = (!inline.is_empty()).then_some(Batch::Inline(inline));
-        let batches = named.into_iter().map(Batch::Named).chain(inline).collect();
-        Draft { time_ms, payload: Payload { batches, envelopes: self.envelopes() } }
+/// Drafts the block for a turn. Also returns the batches that are too expensive for any block.
+pub(super) fn draft<S: Store>(
+    cx: &Context<S>,
+    now: Now,
+    Sources { pool, batches, inbox }: &mut Sources<'_>,
+    turn: &Turn,
+    undecided: &UndecidedBlocks,
+    throttle: &Throttle,
+) -> (Draft, Vec<(Hash, Origin)>) {
+    let time_ms = clock::propose_time(turn.parent_time_ms, cx.clock_ms(now));
+    // The clock that admitted a transaction may be ahead of the block's timestamp.
+    let expiries = time_ms..=time_ms.saturating_add(cx.ledger.parameters().max_tx_lifetime_ms);
+    let (store, included, (mempool, sizes)) = (batches.store(), undecided.batches(), pool.for_selection());
+    let fits = |name: &BatchName| expiries.contains(&name.until_ms) && !included.contains(&name.digest);
+    let ready = store.ready_round_robin(MAX_NAMED_BATCHES, fits).into();
+    let mut selection = Selection { ready, selected: Vec::new(), oversized: Vec::new() };
+    let mut budget = Budget::new(&cx.ledger, sizes);
+    for block in turn.ancestors.iter().chain(batches.decided()) {
+        let batched = block.payload.named().filter_map(|held| store.transactions(&held.name.digest));
+        batched.flatten().chain(block.payload.transactions()).for_each(|tx| budget.note_writes(tx));
     }
-
-    /// Splits these batches into individual mempool transactions.
-    fn dissolve(&mut self, now: Now, batches: Vec<(Hash, Origin)>) {
-        for (digest, origin) in batches {
-            let latest = self.latest_expiry(now);
-            for known in self.batches.dissolve(&digest) {
-                self.take_in(latest, origin, &known);
-                self.mempool.set_batched(&known.id(), false);
-            }
-            self.proposing.look_again();
-        }
-    }
-}
-
-/// The transactions of a block, including those of the referenced batches that are available locally.
-fn contents<'a>(block: &'a Block, batches: &'a Batches) -> impl Iterator<Item = &'a IdentifiedTransaction> {
-    let named = block.payload.named().filter_map(|held| batches.transactions(&held.name.digest));
-    named.flatten().chain(block.payload.transactions())
+    // Reserve half of the block for inline transactions, if any are pending, however many batches are ready.
+    selection.fill(&mut budget, if mempool.has_unparked() { 2 } else { 1 });
+    let exclude = |tx: &IdentifiedTransaction| {
+        !expiries.contains(&tx.transaction.expires_at_ms) || undecided.contains_inline(&tx.id())
+    };
+    let expensive = !throttle.is_active(mempool, undecided, time_ms);
+    let inline = mempool.select(&mut budget, &Wanted { exclude: &exclude, expensive });
+    selection.fill(&mut budget, 1);
+    let inline = (!inline.is_empty()).then_some(Batch::Inline(inline));
+    let batches = selection.selected.into_iter().map(Batch::Named).chain(inline).collect();
+    let payload = Payload { batches, envelopes: inbox.envelopes(&cx.ledger, undecided.envelopes()) };
+    let oversized =
+        selection.oversized.iter().map(|entry| (entry.name.digest, cx.members.origin(entry.author())));
+    (Draft { time_ms, payload }, oversized.collect())
 }

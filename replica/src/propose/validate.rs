@@ -1,88 +1,76 @@
 //! Validation of a proposed block before this validator votes for it.
 
-use crate::event::{Effects, Now, Timer};
-use crate::replica::Replica;
+use super::Proposer;
+use crate::batches::BatchStore;
+use crate::context::{Context, Step};
+use crate::event::Timer;
 use std::sync::Arc;
 use std::time::Duration;
-use witan_consensus::engine::{Engine, Input, Verdict};
+use witan_consensus::engine::Verdict;
 use witan_ledger::{Store, Validity};
-use witan_types::{Block, BlockId, Header, Height};
+use witan_types::{Block, BlockId, Height, HeldBatch};
 
 /// Maximum number of blocks waiting for revalidation.
 const MAX_TOO_EARLY: usize = 64;
 
-/// The state of block validation.
 #[derive(Debug, Default)]
-pub(crate) struct Validating {
+pub(crate) struct BlockValidator {
     /// Blocks in the current step's message, whose payloads the verifier has already checked.
-    pub(crate) arrived: Vec<BlockId>,
+    verified: Vec<BlockId>,
     /// Blocks whose timestamp is still too far in the future.
     too_early: Vec<Arc<Block>>,
 }
 
-impl Validating {
+impl BlockValidator {
+    pub(crate) fn set_verified(&mut self, blocks: Vec<BlockId>) {
+        self.verified = blocks;
+    }
+
     /// Drops the waiting blocks at or below an executed height.
-    pub(crate) fn executed(&mut self, height: Height) {
+    pub(crate) fn on_executed(&mut self, height: Height) {
         self.too_early.retain(|block| block.header.height > height);
     }
-}
 
-impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
+    /// Removes the blocks that were too early, for revalidation.
+    pub(crate) fn take_too_early(&mut self) -> Vec<Arc<Block>> {
+        std::mem::take(&mut self.too_early)
+    }
+
     /// Validates a block before voting. Returns `None` if its timestamp is too far in the future.
-    pub(crate) fn judge(
+    pub(crate) fn validate<S: Store>(
         &mut self,
-        now: Now,
-        id: BlockId,
+        cx: &Context<S>,
+        step: &mut Step,
+        batches: &BatchStore,
+        proposer: &mut Proposer,
         block: Arc<Block>,
-        effects: &mut Effects,
-    ) -> Option<Verdict> {
-        let parent_time = self.parent_time(&block.header);
-        let validity = match self.validating.arrived.contains(&id) {
-            true => self.ledger.validate_judged(&block, parent_time, now.wall_ms),
-            false => self.ledger.validate(&block, parent_time, now.wall_ms),
+    ) -> Option<(BlockId, Verdict)> {
+        let (id, tip, wall_ms) = (block.id(), cx.ledger.tip(), step.now.wall_ms);
+        // Use a lower bound if the parent is unknown here. The engine has it and makes the definitive check.
+        let lower_bound = if tip.height < block.header.height { tip.time_ms } else { 0 };
+        let parent_ms = proposer.undecided.timestamp_ms(&block.header.parent).unwrap_or(lower_bound);
+        let validity = match self.verified.contains(&id) {
+            true => cx.ledger.validate_judged(&block, parent_ms, wall_ms),
+            false => cx.ledger.validate(&block, parent_ms, wall_ms),
         };
-        let answer = verdict(match validity {
-            Validity::Valid if !self.are_held(&block) => Validity::Never,
-            other => other,
-        });
-        match answer {
-            Some(Verdict::Valid) => self.proposing.remember(now, id, &block),
-            Some(Verdict::Never) => {}
-            None if self.validating.too_early.len() < MAX_TOO_EARLY => {
-                let horizon = now.wall_ms.saturating_add(self.ledger.parameters().max_drift_ms);
+        let is_available = |held: &HeldBatch| {
+            batches.is_durable(&held.name)
+                || held.verify(&cx.members.holders(), cx.members.committee()).is_ok()
+        };
+        match validity {
+            Validity::Valid if block.payload.named().all(is_available) => {
+                proposer.undecided.insert(step.now.tick, id, &block);
+                return Some((id, Verdict::Valid));
+            }
+            Validity::Valid | Validity::Never => return Some((id, Verdict::Never)),
+            Validity::NotYet if self.too_early.len() < MAX_TOO_EARLY => {
+                let horizon = wall_ms.saturating_add(cx.ledger.parameters().max_drift_ms);
                 let wait = block.header.time_ms.saturating_sub(horizon).clamp(1, 1_000);
-                effects.timers.push((Timer::Revalidate, Duration::from_millis(wait)));
-                self.validating.too_early.push(block);
+                step.effects.timers.push((Timer::Revalidate, Duration::from_millis(wait)));
+                self.too_early.push(block);
             }
-            None => {}
+            Validity::NotYet => {}
         }
-        answer
-    }
-
-    /// The parent's timestamp, or a lower bound if the parent is unknown here. The engine has the parent and
-    /// makes the definitive check.
-    fn parent_time(&self, header: &Header) -> u64 {
-        let tip = self.ledger.tip();
-        let undecided = self.proposing.time_of(&header.parent);
-        undecided.unwrap_or(if tip.height < header.height { tip.time_ms } else { 0 })
-    }
-
-    /// Revalidates the blocks whose timestamp was too far in the future.
-    pub(crate) fn revalidate(&mut self, now: Now, effects: &mut Effects) {
-        for block in std::mem::take(&mut self.validating.too_early) {
-            let id = block.id();
-            if let Some(verdict) = self.judge(now, id, block, effects) {
-                self.tell(now, Input::Validated(id, verdict), effects);
-            }
-        }
-    }
-}
-
-/// Converts the ledger's validation result to the engine's.
-fn verdict(validity: Validity) -> Option<Verdict> {
-    match validity {
-        Validity::Valid => Some(Verdict::Valid),
-        Validity::Never => Some(Verdict::Never),
-        Validity::NotYet => None,
+        None
     }
 }

@@ -1,16 +1,17 @@
 //! Network routes for envelopes to destination members that have no local replica of the source group.
 
 use std::collections::BTreeMap;
-use witan_types::{Genesis, GroupId, NodeId};
+use witan_ledger::Directory;
+use witan_types::{GroupId, NodeId};
 
 /// The remote recipients of this node's envelopes for one destination group.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Route {
+pub(super) struct Route {
     /// The members that this node sends to as soon as a block is sealed.
-    pub(crate) first: Vec<NodeId>,
+    pub(super) first: Vec<NodeId>,
     /// All destination members outside this group. Every member of this group retransmits to all of them
     /// until the envelope is acknowledged.
-    pub(crate) all: Vec<NodeId>,
+    pub(super) all: Vec<NodeId>,
 }
 
 /// A node's routes from `group` to each other group. Empty if the node is not a member of `group`.
@@ -18,16 +19,16 @@ pub(crate) struct Route {
 /// When a block is sealed, each destination member outside this group gets `f + 1` copies, where `f` is this
 /// group's fault bound. The senders are consecutive members, starting at the receiver's index and wrapping
 /// around. Retransmission covers lost copies.
-pub(crate) fn routes(genesis: &Genesis, group: GroupId, me: &NodeId) -> BTreeMap<GroupId, Route> {
-    let members: Vec<NodeId> = genesis.members(group).into_iter().map(|member| member.node).collect();
-    let Some(place) = members.iter().position(|member| member == me) else { return BTreeMap::new() };
-    let copies = genesis.committee(group).map_or(1, |committee| committee.max_faulty().saturating_add(1));
-    let others = genesis.groups.iter().map(|other| other.id).filter(|other| *other != group);
+pub(super) fn routes(directory: &Directory, group: GroupId, me: &NodeId) -> BTreeMap<GroupId, Route> {
+    let members: Vec<NodeId> = directory.nodes(group);
+    let Some(index) = members.iter().position(|member| member == me) else { return BTreeMap::new() };
+    let copies = directory.group(group).map_or(1, |entry| entry.committee.max_faulty().saturating_add(1));
+    let others = directory.groups().map(|(id, _)| id).filter(|other| *other != group);
     let route = |other: GroupId| {
-        let receivers = genesis.members(other).into_iter().map(|member| member.node);
+        let receivers = directory.nodes(other).into_iter();
         let all: Vec<NodeId> = receivers.filter(|node| !members.contains(node)).collect();
         let sends = |at: usize| {
-            let behind = place.saturating_add(members.len()).saturating_sub(at % members.len().max(1));
+            let behind = index.saturating_add(members.len()).saturating_sub(at % members.len().max(1));
             behind.checked_rem(members.len()).is_some_and(|behind| behind < copies)
         };
         let first = all.iter().enumerate().filter(|(at, _)| sends(*at)).map(|(_, node)| *node).collect();

@@ -1,4 +1,4 @@
-//! Engine-specific message forgery. A new engine needs a file here and an arm in [`lies`].
+//! Engine-specific message forgery. A new engine needs a file here and an arm in [`forger`].
 
 mod hotstuff;
 mod pbft;
@@ -16,7 +16,7 @@ use witan_consensus::raft::Raft;
 use witan_types::{Block, EngineKind, Hash, Height, Wire};
 
 /// Returns the message forger for an engine.
-pub(super) fn lies(engine: EngineKind) -> &'static dyn Lies {
+pub(super) fn forger(engine: EngineKind) -> &'static dyn Forger {
     match engine {
         EngineKind::HotStuff => &Erased::<HotStuff>(PhantomData),
         EngineKind::Pbft => &Erased::<Pbft>(PhantomData),
@@ -45,7 +45,7 @@ trait Dialect: Engine {
 }
 
 /// A type-erased [`Dialect`] over encoded messages, for engines chosen at run time.
-pub(super) trait Lies: Debug + Sync {
+pub(super) trait Forger: Debug + Sync {
     /// [`Dialect::is_proposal`].
     fn is_proposal(&self, bytes: &[u8]) -> bool;
     /// [`Dialect::conflicting`].
@@ -59,7 +59,7 @@ pub(super) trait Lies: Debug + Sync {
 #[derive(Debug)]
 struct Erased<E>(PhantomData<fn() -> E>);
 
-impl<E: Dialect + 'static> Lies for Erased<E> {
+impl<E: Dialect + 'static> Forger for Erased<E> {
     fn is_proposal(&self, bytes: &[u8]) -> bool {
         E::Message::decode(bytes).is_ok_and(|message| E::is_proposal(&message))
     }

@@ -6,7 +6,7 @@ use witan_types::{BatchName, HeldBatch, IdentifiedTransaction, QuorumSignatures,
 
 /// A batch known to this node.
 #[derive(Debug)]
-pub(crate) struct Known {
+pub(crate) struct BatchEntry {
     pub(crate) name: BatchName,
     /// The contents, or `None` if only the name is known.
     pub(super) contents: Option<Contents>,
@@ -26,14 +26,14 @@ pub(super) struct Contents {
     /// Whether the batch is fsynced.
     pub(super) is_durable: bool,
     /// Whether its transactions are withheld from inline proposal in favour of this batch.
-    pub(super) carries: bool,
+    pub(super) is_reserved: bool,
     /// The quota charged, or `None` once a block that includes the batch is executed.
-    pub(super) room: Option<Room>,
+    pub(super) quota: Option<Quota>,
 }
 
 /// A storage quota.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) enum Room {
+pub(super) enum Quota {
     Author(ValidatorIndex),
     /// The quota shared by all spent and dissolved batches.
     Spent,
@@ -68,15 +68,15 @@ impl Contents {
         author: ValidatorIndex,
         transactions: Vec<IdentifiedTransaction>,
     ) -> Contents {
-        Contents { author, transactions, number, is_durable: false, carries: false, room: None }
+        Contents { author, transactions, number, is_durable: false, is_reserved: false, quota: None }
     }
 }
 
-impl Known {
+impl BatchEntry {
     /// A batch known only by name.
-    pub(super) fn named(now: Tick, name: BatchName) -> Known {
+    pub(super) fn named(now: Tick, name: BatchName) -> BatchEntry {
         let availability = Availability::Acknowledged(BTreeMap::new());
-        Known { name, contents: None, availability, since: now }
+        BatchEntry { name, contents: None, availability, since: now }
     }
 
     /// The member that the batch is attributed to, if its contents are stored here.
@@ -97,8 +97,9 @@ impl Known {
     /// Stops withholding the batch's transactions from inline proposal, and returns them if they were
     /// withheld.
     pub(crate) fn release(&mut self) -> impl Iterator<Item = &IdentifiedTransaction> {
-        let waited = self.contents.as_mut().is_some_and(|contents| std::mem::take(&mut contents.carries));
-        self.transactions().iter().filter(move |_| waited)
+        let was_reserved =
+            self.contents.as_mut().is_some_and(|contents| std::mem::take(&mut contents.is_reserved));
+        self.transactions().iter().filter(move |_| was_reserved)
     }
 
     /// Whether `member` has acknowledged the batch. Always false once the batch is certified.
@@ -107,7 +108,7 @@ impl Known {
     }
 
     /// The batch's name and availability certificate, if it is certified.
-    pub(crate) fn held(&self) -> Option<HeldBatch> {
+    pub(crate) fn certificate(&self) -> Option<HeldBatch> {
         match &self.availability {
             Availability::Acknowledged(_) => None,
             Availability::Certified { held_by, .. } => {

@@ -19,30 +19,30 @@ fn name(salt: u64) -> BatchName {
     BatchName::of(&list(salt, 10))
 }
 
-fn hold(batches: &mut Batches, author: u16, salt: u64) -> (BatchName, u64) {
-    let (number, _) = batches.hold(NOW, ValidatorIndex(author), name(salt), list(salt, 10), &[]);
+fn hold(batches: &mut BatchStore, author: u16, salt: u64) -> (BatchName, u64) {
+    let (number, _) = batches.insert(NOW, ValidatorIndex(author), name(salt), list(salt, 10), &[]);
     (name(salt), number)
 }
 
 /// A quorum's word that says nothing.
 fn held(name: BatchName) -> HeldBatch {
-    let parts = [0, 1, 2].map(|place| (ValidatorIndex(place), Signature([0; 64])));
+    let parts = [0, 1, 2].map(|position| (ValidatorIndex(position), Signature([0; 64])));
     HeldBatch { name, held_by: QuorumSignatures::collect(parts) }
 }
 
-fn ready(batches: &Batches) -> Vec<BatchName> {
-    batches.ready().map(|known| known.name).collect()
+fn ready(batches: &BatchStore) -> Vec<BatchName> {
+    batches.ready().map(|entry| entry.name).collect()
 }
 
 #[test]
 fn a_quorum_of_acknowledgements_makes_a_batch_ready_once() {
-    let mut batches = Batches::default();
+    let mut batches = BatchStore::default();
     let (mine, _) = hold(&mut batches, 0, 1);
     let mut acknowledge =
         |by: u16| batches.acknowledged(&mine, ValidatorIndex(by), Signature([0; 64]), QUORUM);
     assert!(acknowledge(0).is_none() && acknowledge(1).is_none() && acknowledge(1).is_none());
     let word = acknowledge(3).unwrap();
-    assert_eq!(word.held_by.signers.iter().map(|place| place.0).collect::<Vec<_>>(), [0, 1, 3]);
+    assert_eq!(word.held_by.signers.iter().map(|position| position.0).collect::<Vec<_>>(), [0, 1, 3]);
     batches.certified(NOW, word, 0);
     assert_eq!(ready(&batches), [mine]);
     let late = batches.acknowledged(&mine, ValidatorIndex(2), Signature([0; 64]), QUORUM);
@@ -51,7 +51,7 @@ fn a_quorum_of_acknowledgements_makes_a_batch_ready_once() {
 
 #[test]
 fn what_is_ready_keeps_its_order_until_a_final_block_carries_it() {
-    let mut batches = Batches::default();
+    let mut batches = BatchStore::default();
     for salt in [3, 1, 2] {
         batches.certified(NOW, held(name(salt)), 0);
     }
@@ -61,12 +61,12 @@ fn what_is_ready_keeps_its_order_until_a_final_block_carries_it() {
     batches.executed(7, name(1).digest, EXPIRY_MS);
     batches.certified(NOW, held(name(1)), 0);
     assert_eq!(ready(&batches), [3, 2].map(name), "and no later one should");
-    assert_eq!(batches.done_at(&name(1).digest), Some(7));
+    assert_eq!(batches.executed_at(&name(1).digest), Some(7));
 }
 
 #[test]
 fn a_name_that_is_not_the_batchs_own_counts_for_nothing_once_it_is_here() {
-    let mut batches = Batches::default();
+    let mut batches = BatchStore::default();
     let lie = BatchName { bytes: 1, until_ms: u64::MAX, ..name(1) };
     batches.certified(NOW, held(lie), 0);
     assert_eq!(ready(&batches), [lie]);
@@ -75,7 +75,7 @@ fn a_name_that_is_not_the_batchs_own_counts_for_nothing_once_it_is_here() {
     assert_eq!(batches.durable_up_to(number), [(ValidatorIndex(1), own)], "its own name is what is signed");
     assert!(batches.is_durable(&own) && !batches.is_durable(&lie));
     batches.certified(NOW, held(lie), 0);
-    let signed = |name: &BatchName, batches: &mut Batches| {
+    let signed = |name: &BatchName, batches: &mut BatchStore| {
         let acks =
             [0, 1, 2].map(|by| batches.acknowledged(name, ValidatorIndex(by), Signature([0; 64]), QUORUM));
         acks.into_iter().flatten().count()
@@ -86,7 +86,7 @@ fn a_name_that_is_not_the_batchs_own_counts_for_nothing_once_it_is_here() {
 
 #[test]
 fn a_batch_that_comes_after_its_block_takes_nobodys_room() {
-    let mut batches = Batches::default();
+    let mut batches = BatchStore::default();
     batches.executed(4, name(1).digest, EXPIRY_MS);
     let (_, number) = hold(&mut batches, 1, 1);
     assert_eq!(batches.overdue(NOW).count(), 0);
@@ -96,69 +96,69 @@ fn a_batch_that_comes_after_its_block_takes_nobodys_room() {
 
 #[test]
 fn an_author_gets_room_for_so_many_bytes_until_blocks_carry_them() {
-    let mut batches = Batches::default();
+    let mut batches = BatchStore::default();
     let author = ValidatorIndex(1);
     let large = |salt| list(salt, MAX_BATCH_BYTES - 1_000);
     let mut names = Vec::new();
-    while names.last().is_none_or(|name| batches.wants(author, name)) {
+    while names.last().is_none_or(|name| batches.accepts(author, name)) {
         let salt = names.len() as u64;
         if let Some(name) = names.last() {
-            batches.hold(NOW, author, *name, large(salt - 1), &[]);
+            batches.insert(NOW, author, *name, large(salt - 1), &[]);
         }
         names.push(BatchName::of(&large(salt)));
     }
     let (first, last) = (names[0], names[names.len() - 1]);
     assert_eq!(names.len(), MAX_AUTHOR_BYTES / first.bytes as usize + 1);
-    assert!(!batches.wants(author, &first), "it is here");
-    assert!(batches.wants(ValidatorIndex(2), &last), "others have room of their own");
+    assert!(!batches.accepts(author, &first), "it is here");
+    assert!(batches.accepts(ValidatorIndex(2), &last), "others have room of their own");
     batches.executed(1, first.digest, EXPIRY_MS);
-    assert!(batches.wants(author, &last));
-    assert!(!batches.wants(author, &first), "done");
+    assert!(batches.accepts(author, &last));
+    assert!(!batches.accepts(author, &first), "done");
     let huge = BatchName::of(&list(0, MAX_BATCH_BYTES));
-    assert!(!batches.wants(ValidatorIndex(2), &huge), "no block has room for it");
+    assert!(!batches.accepts(ValidatorIndex(2), &huge), "no block has room for it");
 }
 
 #[test]
 fn an_author_of_tiny_batches_keeps_nobody_elses_out() {
-    let mut batches = Batches::default();
-    let most = MAX_AUTHOR_BYTES / LEAST_ROOM;
-    for salt in 0..most as u64 {
-        assert!(batches.wants(ValidatorIndex(1), &name(salt)));
+    let mut batches = BatchStore::default();
+    let limit = MAX_AUTHOR_BYTES / MIN_CHARGE;
+    for salt in 0..limit as u64 {
+        assert!(batches.accepts(ValidatorIndex(1), &name(salt)));
         hold(&mut batches, 1, salt);
     }
-    let next = name(most as u64);
-    assert!(!batches.wants(ValidatorIndex(1), &next) && batches.wants(ValidatorIndex(2), &next));
+    let next = name(limit as u64);
+    assert!(!batches.accepts(ValidatorIndex(1), &next) && batches.accepts(ValidatorIndex(2), &next));
 }
 
 #[test]
 fn an_author_of_many_batches_takes_no_places_in_a_block_from_others() {
-    let mut batches = Batches::default();
+    let mut batches = BatchStore::default();
     for (author, salt) in [(1, 1), (1, 2), (1, 3), (1, 4), (2, 5), (3, 6), (2, 7)] {
         hold(&mut batches, author, salt);
         batches.certified(NOW, held(name(salt)), 0);
     }
-    let in_turn = batches.ready_in_turn(3, |of| *of != name(1));
-    let in_turn: Vec<BatchName> = in_turn.into_iter().map(|known| known.name).collect();
-    assert_eq!(in_turn, [2, 5, 6, 3, 7, 4].map(name));
-    assert_eq!(batches.ready_in_turn(1, |_| true).len(), 3);
+    let selected = batches.ready_round_robin(3, |of| *of != name(1));
+    let selected: Vec<BatchName> = selected.into_iter().map(|entry| entry.name).collect();
+    assert_eq!(selected, [2, 5, 6, 3, 7, 4].map(name));
+    assert_eq!(batches.ready_round_robin(1, |_| true).len(), 3);
 }
 
 #[test]
 fn a_batch_that_several_blocks_carry_is_known_until_the_last_of_them_is_stable() {
     for heights in [[5, 7], [7, 5]] {
-        let mut batches = Batches::default();
+        let mut batches = BatchStore::default();
         let (repeated, number) = hold(&mut batches, 0, 1);
         heights.into_iter().for_each(|height| batches.executed(height, repeated.digest, EXPIRY_MS));
         assert!(batches.forget(6, EXPIRY_MS + 1).is_empty());
-        assert_eq!(batches.done_at(&repeated.digest), Some(7));
+        assert_eq!(batches.executed_at(&repeated.digest), Some(7));
         assert_eq!(batches.forget(7, EXPIRY_MS + 1), [number]);
-        assert_eq!(batches.done_at(&repeated.digest), None);
+        assert_eq!(batches.executed_at(&repeated.digest), None);
     }
 }
 
 #[test]
 fn batches_known_by_name_alone_are_bounded() {
-    let mut batches = Batches::default();
+    let mut batches = BatchStore::default();
     hold(&mut batches, 1, u64::MAX);
     for salt in 0..=MAX_NAMED as u64 {
         batches.certified(NOW, held(name(salt)), 0);
@@ -170,32 +170,32 @@ fn batches_known_by_name_alone_are_bounded() {
 
 #[test]
 fn a_quorums_word_is_news_once_and_never_when_no_block_may_carry_the_batch() {
-    let mut batches = Batches::default();
+    let mut batches = BatchStore::default();
     assert!(batches.certified(NOW, held(name(1)), EXPIRY_MS));
     assert!(!batches.certified(NOW, held(name(1)), EXPIRY_MS));
     assert!(!batches.certified(NOW, held(name(2)), EXPIRY_MS + 1));
-    assert_eq!((ready(&batches), batches.known.len()), (vec![name(1)], 1));
+    assert_eq!((ready(&batches), batches.entries.len()), (vec![name(1)], 1));
     batches.decided(&name(1).digest);
     assert!(!batches.certified(NOW, held(name(1)), EXPIRY_MS), "nor when a final block does");
 }
 
 #[test]
 fn a_batch_is_kept_until_its_block_is_stable_or_no_block_may_carry_it() {
-    let mut batches = Batches::default();
+    let mut batches = BatchStore::default();
     let (carried, first) = hold(&mut batches, 0, 1);
     let (waiting, second) = hold(&mut batches, 0, 2);
     batches.executed(5, carried.digest, EXPIRY_MS);
     assert!(batches.forget(4, EXPIRY_MS).is_empty());
     assert_eq!(batches.forget(5, EXPIRY_MS), [first]);
-    assert!(batches.holds(&waiting.digest) && !batches.holds(&carried.digest));
-    assert_eq!(batches.done_at(&carried.digest), Some(5), "a later block may name it all the same");
+    assert!(batches.contains(&waiting.digest) && !batches.contains(&carried.digest));
+    assert_eq!(batches.executed_at(&carried.digest), Some(5), "a later block may name it all the same");
     assert_eq!(batches.forget(5, EXPIRY_MS + 1), [second]);
-    assert_eq!(batches.done_at(&carried.digest), None);
+    assert_eq!(batches.executed_at(&carried.digest), None);
 }
 
 #[test]
 fn durable_is_what_was_written_up_to_a_number_and_is_told_once() {
-    let mut batches = Batches::default();
+    let mut batches = BatchStore::default();
     let (one, first) = hold(&mut batches, 0, 1);
     let (two, second) = hold(&mut batches, 2, 2);
     assert_eq!(batches.durable_up_to(first), [(ValidatorIndex(0), one)]);
@@ -206,36 +206,36 @@ fn durable_is_what_was_written_up_to_a_number_and_is_told_once() {
 
 #[test]
 fn what_is_in_no_block_for_long_is_overdue_and_then_counts_as_sent() {
-    let mut batches = Batches::default();
+    let mut batches = BatchStore::default();
     hold(&mut batches, 0, 1);
     let (carried, _) = hold(&mut batches, 0, 2);
     batches.executed(1, carried.digest, EXPIRY_MS);
     let later = Tick(Duration::from_secs(3));
-    let overdue: Vec<BatchName> = batches.overdue(NOW).map(|known| known.name).collect();
+    let overdue: Vec<BatchName> = batches.overdue(NOW).map(|entry| entry.name).collect();
     assert_eq!(overdue, [name(1)]);
-    batches.overdue(NOW).for_each(|known| known.sent(later));
+    batches.overdue(NOW).for_each(|entry| entry.sent(later));
     assert_eq!(batches.overdue(NOW).count(), 0);
 }
 
 #[test]
 fn a_batch_that_brings_nothing_any_more_is_put_aside_and_takes_no_room_of_its_author() {
-    let mut batches = Batches::default();
+    let mut batches = BatchStore::default();
     let (spent, _) = hold(&mut batches, 1, 1);
     let (other, _) = hold(&mut batches, 1, 2);
-    let both = batches.bytes[&Room::Author(ValidatorIndex(1))];
+    let both = batches.bytes[&Quota::Author(ValidatorIndex(1))];
     for name in [spent, other] {
         batches.certified(NOW, held(name), 0);
     }
     let executed = list(1, 10);
-    let is_executed = |known: &IdentifiedTransaction| known.id() == executed[0].id();
-    batches.put_spent_aside(is_executed);
-    batches.put_spent_aside(is_executed);
+    let is_executed = |entry: &IdentifiedTransaction| entry.id() == executed[0].id();
+    batches.retire_spent(is_executed);
+    batches.retire_spent(is_executed);
     assert_eq!(ready(&batches), [other]);
-    assert_eq!(batches.bytes[&Room::Author(ValidatorIndex(1))], both - room_of(&spent));
+    assert_eq!(batches.bytes[&Quota::Author(ValidatorIndex(1))], both - charge_of(&spent));
     assert!(batches.transactions(&spent.digest).is_some(), "a leader that can't know may name it");
-    assert_eq!(batches.overdue(NOW).map(|known| known.name).collect::<Vec<_>>(), [other]);
+    assert_eq!(batches.overdue(NOW).map(|entry| entry.name).collect::<Vec<_>>(), [other]);
     // Whatever becomes of it gives its room back once.
     batches.executed(5, spent.digest, EXPIRY_MS);
     batches.executed(6, other.digest, EXPIRY_MS);
-    assert_eq!((batches.bytes[&Room::Author(ValidatorIndex(1))], batches.bytes[&Room::Spent]), (0, 0));
+    assert_eq!((batches.bytes[&Quota::Author(ValidatorIndex(1))], batches.bytes[&Quota::Spent]), (0, 0));
 }

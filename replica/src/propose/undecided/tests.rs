@@ -1,6 +1,6 @@
 use super::*;
 use std::time::Duration;
-use witan_types::{ChainId, Epoch, ValidatorIndex};
+use witan_types::{ChainId, Epoch, Payload, ValidatorIndex};
 
 fn block(height: Height, parent: BlockId) -> Arc<Block> {
     let payload = Payload::default();
@@ -18,29 +18,20 @@ fn block(height: Height, parent: BlockId) -> Arc<Block> {
     Arc::new(Block { header, payload })
 }
 
-fn turn(parent: &Arc<Block>, ancestors: &[&Arc<Block>]) -> Turn {
-    let ancestors = ancestors.iter().map(|block| Arc::clone(block)).collect();
-    let height = parent.header.height + 1;
-    Turn { height, tag: height, parent: parent.id(), parent_time_ms: 0, ancestors, at_once: false }
-}
-
-/// However often a turn is told, and with whatever tag: a turn told late, after a lost round, has waited already.
 #[test]
-fn a_turn_waits_from_when_its_parent_came() {
-    let at = |ms| Now { tick: Tick(Duration::from_millis(ms)), wall_ms: 0 };
-    let mut proposing = Proposing::new(at(0));
+fn a_repeated_turn_keeps_the_arrival_time_of_its_parent() {
+    let at = |ms| Tick(Duration::from_millis(ms));
+    let mut undecided = UndecidedBlocks::new(at(0));
     let first = block(1, BlockId::default());
-    proposing.remember(at(1), first.id(), &first);
-    let turn_of_second = turn(&first, &[&first]);
+    undecided.insert(at(1), first.id(), &first);
     for ms in [5, 9] {
-        proposing.take_turn(at(ms), turn_of_second.clone(), &VecDeque::new());
-        assert_eq!(proposing.parent(&turn_of_second), (at(1).tick, 0));
+        undecided.set_ancestors(at(ms), [&first].into_iter());
+        assert_eq!(undecided.parent(&first.id()), (at(1), 0));
     }
-    // One that only comes with its turn, final and not executed.
+    // This block is first seen as an ancestor.
     let second = block(2, first.id());
-    let turn_of_third = turn(&second, &[]);
-    proposing.take_turn(at(12), turn_of_third.clone(), &VecDeque::from([first, Arc::clone(&second)]));
-    assert_eq!(proposing.parent(&turn_of_third), (at(12).tick, 0));
-    proposing.executed(at(15), &second.header);
-    assert_eq!(proposing.parent(&turn_of_third), (at(12).tick, 0), "executed");
+    undecided.set_ancestors(at(12), [&first, &second].into_iter());
+    assert_eq!(undecided.parent(&second.id()), (at(12), 0));
+    undecided.on_executed(at(15), &second.header);
+    assert_eq!(undecided.parent(&second.id()), (at(12), 0), "execution keeps it too");
 }

@@ -1,14 +1,12 @@
-//! What waits for a block, and in which order it goes.
-
 use super::*;
 use witan_ledger::MemoryStore;
 use witan_types::genesis::{GenesisGroup, GenesisValidator, Operators, Parameters};
 use witan_types::{
     BlockId, ChainId, Contents, EngineKind, Epoch, Genesis, Hash, NodeId, Outcome, PublicKey,
-    QuorumSignatures, merkle_list,
+    QuorumSignatures, Seal, merkle_list,
 };
 
-/// A ledger of group 1 that has heard nothing yet.
+/// A ledger of group 1 that has consumed no messages.
 fn ledger() -> Ledger<MemoryStore> {
     let group = |id| GenesisGroup::of_all(GroupId(id), EngineKind::HotStuff);
     let genesis = Genesis {
@@ -30,7 +28,7 @@ fn ledger() -> Ledger<MemoryStore> {
     Ledger::open(MemoryStore::default(), &genesis, GroupId(1)).unwrap().0
 }
 
-/// An envelope of a group with this many messages of this many bytes each, from a place on.
+/// An envelope of a group with this many messages of this many bytes each, starting at offset `first`.
 fn envelope(source: u32, first: u64, messages: usize, bytes: usize) -> Arc<Envelope> {
     let contents =
         Contents { destination: GroupId(1), first, consumed: 0, messages: vec![vec![7; bytes]; messages] };
@@ -49,29 +47,29 @@ fn envelope(source: u32, first: u64, messages: usize, bytes: usize) -> Arc<Envel
     Arc::new(Envelope { seal: Seal { outcome, signatures: QuorumSignatures::default() }, contents, proof })
 }
 
-fn places(selected: &[Envelope]) -> Vec<(u32, u64)> {
+fn offsets(selected: &[Envelope]) -> Vec<(u32, u64)> {
     selected.iter().map(|envelope| (envelope.source().0, envelope.contents.first)).collect()
 }
 
 #[test]
-fn what_came_out_of_order_goes_in_order_and_not_over_a_gap() {
+fn envelopes_are_selected_in_order_up_to_the_first_gap() {
     let (mut inbox, ledger) = (Inbox::default(), ledger());
     for first in [2, 0, 4, 1] {
-        inbox.take(envelope(2, first, 1, 10), &ledger);
+        inbox.insert(envelope(2, first, 1, 10), &ledger);
     }
-    assert_eq!(places(&inbox.select(Cursors::new(), 0)), [(2, 0), (2, 1), (2, 2)]);
+    assert_eq!(offsets(&inbox.select(Cursors::new(), 0)), [(2, 0), (2, 1), (2, 2)]);
     let after_two = Cursors::from([(GroupId(2), 2)]);
-    assert_eq!(places(&inbox.select(after_two, 0)), [(2, 2)], "what an ancestor carries is not repeated");
+    assert_eq!(offsets(&inbox.select(after_two, 0)), [(2, 2)], "what an ancestor carries is not repeated");
 }
 
 #[test]
 fn a_full_inbox_still_takes_the_one_that_comes_first() {
     let (mut inbox, ledger) = (Inbox::default(), ledger());
     for first in 1..=MAX_WAITING as u64 + 10 {
-        inbox.take(envelope(2, first, 1, 10), &ledger);
+        inbox.insert(envelope(2, first, 1, 10), &ledger);
     }
     assert!(!inbox.has_messages(&Cursors::new()), "the first is missing");
-    inbox.take(envelope(2, 0, 1, 10), &ledger);
+    inbox.insert(envelope(2, 0, 1, 10), &ledger);
     assert!(inbox.has_messages(&Cursors::new()));
     let waiting = &inbox.waiting[&GroupId(2)];
     assert_eq!((waiting.len(), waiting.contains_key(&0)), (MAX_WAITING, true));
@@ -81,7 +79,7 @@ fn a_full_inbox_still_takes_the_one_that_comes_first() {
 fn an_inbox_is_bounded_in_bytes_too() {
     let (mut inbox, ledger) = (Inbox::default(), ledger());
     for first in (0..200).rev() {
-        inbox.take(envelope(2, first, 1, 300_000), &ledger);
+        inbox.insert(envelope(2, first, 1, 300_000), &ledger);
     }
     let bytes: usize = inbox.waiting[&GroupId(2)].values().map(|waiting| waiting.bytes).sum();
     assert!(bytes <= MAX_WAITING_BYTES && bytes > MAX_WAITING_BYTES - 400_000);
@@ -92,40 +90,25 @@ fn an_inbox_is_bounded_in_bytes_too() {
 fn each_sender_is_the_first_in_its_turn() {
     let (mut inbox, ledger) = (Inbox::default(), ledger());
     for source in [2, 3] {
-        inbox.take(envelope(source, 0, 2, 300_000), &ledger);
+        inbox.insert(envelope(source, 0, 2, 300_000), &ledger);
     }
-    assert_eq!(places(&inbox.select(Cursors::new(), 0)), [(2, 0)], "both together are too large");
-    assert_eq!(places(&inbox.select(Cursors::new(), 1)), [(3, 0)]);
+    assert_eq!(offsets(&inbox.select(Cursors::new(), 0)), [(2, 0)], "both together are too large");
+    assert_eq!(offsets(&inbox.select(Cursors::new(), 1)), [(3, 0)]);
 }
 
 #[test]
 fn a_block_carries_no_more_envelopes_and_messages_than_it_may() {
     let (mut inbox, ledger) = (Inbox::default(), ledger());
-    inbox.take(envelope(2, 0, MAX_BLOCK_MESSAGES + 5, 10), &ledger);
-    inbox.take(envelope(3, 0, 1, 10), &ledger);
-    assert_eq!(places(&inbox.select(Cursors::new(), 0)), [(2, 0)], "one alone goes whatever it holds");
-    assert_eq!(places(&inbox.select(Cursors::new(), 1)), [(3, 0)]);
+    inbox.insert(envelope(2, 0, MAX_BLOCK_MESSAGES + 5, 10), &ledger);
+    inbox.insert(envelope(3, 0, 1, 10), &ledger);
+    assert_eq!(offsets(&inbox.select(Cursors::new(), 0)), [(2, 0)], "one alone goes whatever it holds");
+    assert_eq!(offsets(&inbox.select(Cursors::new(), 1)), [(3, 0)]);
     for source in 4..4 + 5 {
         for first in 0..MAX_WAITING as u64 {
-            inbox.take(envelope(source, first, 1, 0), &ledger);
+            inbox.insert(envelope(source, first, 1, 0), &ledger);
         }
     }
     let selected = inbox.select(Cursors::new(), 1);
     let messages: usize = selected.iter().map(|envelope| envelope.contents.messages.len()).sum();
     assert!(selected.len() <= MAX_ENVELOPES && messages <= MAX_BLOCK_MESSAGES);
-}
-
-#[test]
-fn nothing_is_passed_over_because_what_was_offered_is_consumed_meanwhile() {
-    let most = 10 * OFFERED_AGAIN as u64;
-    let (mut kept, mut last): (Vec<Height>, Height) = ((1..=most).collect(), 0);
-    for turn in 0..10 {
-        let offered = next_in_turn(kept.clone(), last);
-        assert_eq!(offered.first(), Some(&(last + 1)), "turn {turn}");
-        last = *offered.last().unwrap();
-        kept.retain(|height| !offered.contains(height));
-    }
-    assert!(kept.is_empty());
-    let unheard = next_in_turn((1..=most).collect(), most);
-    assert_eq!(unheard.first(), Some(&1), "and again from the start");
 }

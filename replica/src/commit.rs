@@ -1,0 +1,7 @@
+//! The stages after execution: sealing the result, and writing block and seal to the ledger.
+
+mod sealing;
+mod writes;
+
+pub(crate) use sealing::{MAX_UNSEALED, Sealing};
+pub(crate) use writes::WriteQueue;

@@ -1,0 +1,53 @@
+//! State that all components of a replica read, and the input and output of the current step.
+
+use crate::event::{Class, Effects, Now, Outgoing, Recipient};
+use crate::faults::Mutant;
+use crate::membership::Membership;
+use crate::message::Message;
+use crate::peers::Peers;
+use witan_ledger::{Ledger, Store};
+
+/// The shared state. Components borrow it immutably, and only the pipeline changes it.
+#[derive(Debug)]
+pub(crate) struct Context<S> {
+    pub(crate) members: Membership,
+    pub(crate) ledger: Ledger<S>,
+    pub(crate) peers: Peers,
+    /// Whether this node runs an engine.
+    pub(crate) has_engine: bool,
+    /// The batching delay factor for blocks and batches.
+    pub(crate) stretch: u32,
+    pub(crate) mutant: Mutant,
+}
+
+impl<S: Store> Context<S> {
+    /// The median of the validators' wall clocks, in Unix milliseconds.
+    pub(crate) fn clock_ms(&self, now: Now) -> u64 {
+        self.peers.median_clock(now, self.members.nodes())
+    }
+
+    /// The latest expiry that a block proposed now could include. It uses the median clock instead of the
+    /// local one, since a transaction that the validators reject would only sit in the mempool.
+    pub(crate) fn latest_expiry(&self, now: Now) -> u64 {
+        let time_ms = self.ledger.tip().time_ms.max(self.clock_ms(now));
+        time_ms.saturating_add(self.ledger.parameters().max_tx_lifetime_ms)
+    }
+}
+
+/// The time of the current step, and its effects so far.
+#[derive(Debug)]
+pub(crate) struct Step {
+    pub(crate) now: Now,
+    pub(crate) effects: Effects,
+}
+
+impl Step {
+    pub(crate) fn new(now: Now) -> Step {
+        Step { now, effects: Effects::default() }
+    }
+
+    /// Sends a one-way message.
+    pub(crate) fn send(&mut self, to: Recipient, class: Class, message: &Message) {
+        self.effects.send.push(Outgoing { to, class, bytes: message.bytes() });
+    }
+}

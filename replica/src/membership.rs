@@ -1,0 +1,109 @@
+//! The group's members in the current epoch, and this node's role among them.
+
+use witan_consensus::engine::Instance;
+use witan_ledger::{Directory, Origin};
+use witan_types::{Committee, FaultModel, GroupId, Holders, NodeId, Scheme, SecretKey, ValidatorIndex};
+
+/// This node's identity in the group.
+#[derive(Clone, Debug)]
+pub struct Identity {
+    /// The node's network identity.
+    pub node: NodeId,
+    /// The node's committee index and signing key, if it votes.
+    pub validator: Option<(ValidatorIndex, SecretKey)>,
+}
+
+/// One group's entry of the directory, from this node's point of view.
+#[derive(Debug)]
+pub(crate) struct Membership {
+    instance: Instance,
+    committee: Committee,
+    nodes: Vec<NodeId>,
+    outsiders: Vec<NodeId>,
+    identity: Identity,
+}
+
+impl Membership {
+    /// Returns `None` if the group does not exist.
+    pub(crate) fn new(
+        directory: &Directory,
+        group: GroupId,
+        identity: Identity,
+        scheme: Scheme,
+    ) -> Option<Self> {
+        let (entry, nodes) = (directory.group(group)?, directory.nodes(group));
+        let validators = directory.validators().iter().map(|validator| validator.node);
+        let outsiders = validators.filter(|node| !nodes.contains(node)).collect();
+        let instance = Instance { chain: directory.chain(), group, epoch: entry.epoch };
+        Some(Membership {
+            instance,
+            committee: entry.committee.clone().under(scheme),
+            nodes,
+            outsiders,
+            identity,
+        })
+    }
+
+    pub(crate) fn instance(&self) -> Instance {
+        self.instance
+    }
+
+    /// The signing domain of batch acknowledgements.
+    pub(crate) fn holders(&self) -> Holders {
+        let Instance { chain, group, epoch } = self.instance;
+        Holders { chain, group, epoch }
+    }
+
+    pub(crate) fn committee(&self) -> &Committee {
+        &self.committee
+    }
+
+    pub(crate) fn is_bft(&self) -> bool {
+        self.committee.faults() == FaultModel::Byzantine
+    }
+
+    /// The members' node IDs, in committee order.
+    pub(crate) fn nodes(&self) -> &[NodeId] {
+        &self.nodes
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (ValidatorIndex, NodeId)> {
+        self.committee.validators().zip(self.nodes.iter().copied())
+    }
+
+    pub(crate) fn node(&self, index: ValidatorIndex) -> Option<NodeId> {
+        self.nodes.get(index.at()).copied()
+    }
+
+    /// The mempool origin of the transactions that a member supplied.
+    pub(crate) fn origin(&self, member: Option<ValidatorIndex>) -> Origin {
+        member.and_then(|index| self.node(index)).map_or(Origin::Local, Origin::Peer)
+    }
+
+    pub(crate) fn contains(&self, node: &NodeId) -> bool {
+        self.nodes.contains(node)
+    }
+
+    /// Whether `node` is a validator of other groups only. It normally has no replica of this one.
+    pub(crate) fn is_outsider(&self, node: &NodeId) -> bool {
+        self.outsiders.contains(node)
+    }
+
+    pub(crate) fn own_node(&self) -> NodeId {
+        self.identity.node
+    }
+
+    /// This node's committee index, if it may sign.
+    pub(crate) fn own_index(&self) -> Option<ValidatorIndex> {
+        self.signer().map(|(index, _)| index)
+    }
+
+    pub(crate) fn signer(&self) -> Option<(ValidatorIndex, &SecretKey)> {
+        self.identity.validator.as_ref().map(|(index, key)| (*index, key))
+    }
+
+    /// Drops the signing key, which makes this node a follower.
+    pub(crate) fn stop_signing(&mut self) {
+        self.identity.validator = None;
+    }
+}

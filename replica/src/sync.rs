@@ -1,0 +1,8 @@
+//! Block sync: fetching sealed blocks from peers, and serving them. A fetched block is accepted only on the
+//! strength of its seal.
+
+mod fetch;
+mod serve;
+
+pub(crate) use fetch::BlockFetcher;
+pub(crate) use serve::{ServeQuota, read_blocks};
