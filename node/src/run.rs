@@ -37,6 +37,7 @@ use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 use witan_ledger::Directory;
 use witan_p2p::{Network, NetworkConfig, NetworkEvent};
+use witan_replica::host::Host;
 use witan_rpc::{FollowingConfig, RpcConfig, RpcServer};
 use witan_storage::{EXIT_DISK_FAILED, MAX_EVIDENCE, Options, Storage, StorageError};
 use witan_types::{Genesis, GroupId, NodeId, SecretKey, ValidatorIndex};
@@ -147,8 +148,9 @@ impl Starting<'_> {
         let writers = self.start_writers(&storage, &disk, &commands)?;
         let key = self.validator()?.map(|(_, key)| key);
         let injector = Injector::new(Arc::clone(&shared.script), self.genesis, &self.directory, key);
-        let outbound = Outbound::new(self.keys.node_id(), self.members(), network.clone(), injector);
-        let event_loop = EventLoop::new(outbound, writers, Arc::clone(&shared));
+        let outbound = Outbound::new(self.members(), network.clone(), injector);
+        let host = Host::new(self.keys.node_id(), Arc::clone(&self.directory), 0);
+        let event_loop = EventLoop::new(host, outbound, writers, Arc::clone(&shared));
         let (asked, questions) = tokio::sync::mpsc::channel(peer_queries::MAX_WAITING);
         let mut judge = Judge {
             verifiers: Arc::default(),

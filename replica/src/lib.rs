@@ -11,7 +11,8 @@
 //! [`open_group`] or [`open_group_screened`], passes each [`Event`] to [`Group::step`] with the current time,
 //! and applies the returned [`Effects`]: disk writes, messages, timers and client notifications. Completed
 //! writes and fired timers come back as further events. Peer messages first pass through a
-//! [`MessageVerifier`], which uses no replica state and can run on other threads.
+//! [`MessageVerifier`], which uses no replica state and can run on other threads. The [`host`] module has the
+//! logic that both hosts share.
 //!
 //! # Order, execute, seal
 //!
@@ -54,6 +55,7 @@ mod context;
 mod engine;
 pub mod event;
 mod faults;
+pub mod host;
 mod membership;
 pub mod message;
 mod peers;

@@ -47,6 +47,12 @@ fn a_validator_whose_ledger_is_moved_away_after_each_crash_breaks_no_promise() {
 }
 
 #[test]
+fn a_validator_whose_consensus_log_is_removed_after_each_crash_violates_no_invariant() {
+    let scenarios = of_every_engine(1..=20, 4).into_iter();
+    hold_every_promise(sample(scenarios.map(|run| Scenario { disks: Disks::LoseLog, ..run })));
+}
+
+#[test]
 fn as_many_attackers_as_the_group_withstands_break_no_promise() {
     for engine in byzantine() {
         let run = |(seed, nodes)| Scenario::of(seed, nodes).with(engine).under(Attacks::Drawn);

@@ -41,6 +41,7 @@ const REPLICA_LAYERS: &[&str] = &[
     "pipeline",
     "engine",
     "replica",
+    "host",
     "attack",
 ];
 

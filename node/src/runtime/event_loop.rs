@@ -8,37 +8,34 @@ use super::outbound::Outbound;
 use super::shared::Shared;
 use super::submission;
 use super::timers::Timers;
-use super::writers::{Durable, LedgerJob, LogJob, Writers, stored};
+use super::writers::{Durable, LedgerJob, LogJob, Writers};
 use crate::health::metrics::{self, Meter};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
-use witan_consensus::engine::{Evidence, Tick};
+use witan_consensus::engine::Tick;
 use witan_p2p::{Misbehaviour, ResponseToken};
-use witan_replica::{
-    Admission, Effects, Event, Group, Now, Origin, Source, Stretch, Ticket, Timer, VerifiedMessage,
-};
+use witan_replica::host::{Action, Host, LogWrite};
+use witan_replica::{Effects, Event, Group, Now};
 use witan_storage::StorageError;
-use witan_types::{Envelope, GroupId, IdentifiedTransaction, NodeId};
+use witan_types::{Envelope, GroupId};
 
 /// The maximum number of queued events handled before timers are checked again.
-const EVENTS_AT_ONCE: usize = 256;
-/// The maximum number of unanswered peer requests.
-const MAX_QUESTIONS: usize = 1024;
+const MAX_EVENTS_PER_ITERATION: usize = 256;
 /// The interval at which group status is republished while the ledger is unchanged.
 const PUBLISH_INTERVAL: Duration = Duration::from_millis(50);
 /// The sampling interval of gauges and network counters.
 const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
 /// The time that final messages may wait for the disk at shutdown.
-const LEAVE_WITHIN: Duration = Duration::from_millis(500);
+const SHUTDOWN_GRACE: Duration = Duration::from_millis(500);
 /// The maximum sleep, which bounds the interval between liveness heartbeats.
-const LONGEST_SLEEP: Duration = Duration::from_millis(500);
+const MAX_SLEEP: Duration = Duration::from_millis(500);
 
 /// The event loop's state and output handles.
 pub(crate) struct EventLoop {
-    groups: BTreeMap<GroupId, Box<dyn Group>>,
+    host: Host<ResponseToken>,
     outbound: Outbound,
     writers: Writers,
     shared: Arc<Shared>,
@@ -49,20 +46,21 @@ pub(crate) struct EventLoop {
     changed: bool,
     published: Duration,
     measured: Duration,
-    next_number: u64,
-    questions: BTreeMap<Ticket, ResponseToken>,
-    requests: BTreeMap<u64, (GroupId, NodeId)>,
     /// Envelopes between hosted groups, awaiting local delivery.
     envelopes: VecDeque<(GroupId, Arc<Envelope>)>,
-    stretch: Stretch,
     /// The shutdown deadline, once a stop is requested.
-    ends: Option<Instant>,
+    deadline: Option<Instant>,
 }
 
 impl EventLoop {
-    pub(crate) fn new(outbound: Outbound, writers: Writers, shared: Arc<Shared>) -> EventLoop {
+    pub(crate) fn new(
+        host: Host<ResponseToken>,
+        outbound: Outbound,
+        writers: Writers,
+        shared: Arc<Shared>,
+    ) -> EventLoop {
         EventLoop {
-            groups: BTreeMap::new(),
+            host,
             outbound,
             writers,
             shared,
@@ -72,12 +70,8 @@ impl EventLoop {
             changed: true,
             published: Duration::ZERO,
             measured: Duration::ZERO,
-            next_number: 0,
-            questions: BTreeMap::new(),
-            requests: BTreeMap::new(),
             envelopes: VecDeque::new(),
-            stretch: Stretch::default(),
-            ends: None,
+            deadline: None,
         }
     }
 
@@ -88,8 +82,8 @@ impl EventLoop {
 
     /// Adds a group and applies the effects of opening it.
     pub(crate) fn add_group(&mut self, id: GroupId, group: Box<dyn Group>, effects: Effects) {
-        self.groups.insert(id, group);
-        self.obey(id, effects);
+        self.host.add_group(self.now(), id, group, effects);
+        self.perform_actions();
         self.publish();
     }
 
@@ -99,7 +93,7 @@ impl EventLoop {
     /// If the disk fails, since votes can then no longer be made durable.
     pub(crate) fn run(mut self, commands: Receiver<Command>) -> Result<(), StorageError> {
         let end = loop {
-            if let ControlFlow::Break(end) = self.turn(&commands) {
+            if let ControlFlow::Break(end) = self.iterate(&commands) {
                 break end;
             }
         };
@@ -110,80 +104,78 @@ impl EventLoop {
     }
 
     /// Runs one iteration: queued events, timers, local envelopes, then status publication.
-    fn turn(&mut self, commands: &Receiver<Command>) -> ControlFlow<Result<(), StorageError>> {
-        let left = self.ends.map_or(LONGEST_SLEEP, |end| end.saturating_duration_since(Instant::now()));
-        let longest = if self.envelopes.is_empty() { LONGEST_SLEEP } else { Duration::ZERO };
+    fn iterate(&mut self, commands: &Receiver<Command>) -> ControlFlow<Result<(), StorageError>> {
+        let left = self.deadline.map_or(MAX_SLEEP, |end| end.saturating_duration_since(Instant::now()));
+        let longest = if self.envelopes.is_empty() { MAX_SLEEP } else { Duration::ZERO };
         let sleep = self.timers.until_next(self.started.elapsed()).min(longest).min(left);
         match commands.recv_timeout(sleep) {
-            Ok(command) => self.take(command)?,
+            Ok(command) => self.handle(command)?,
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return ControlFlow::Break(Ok(())),
         }
-        for command in commands.try_iter().take(EVENTS_AT_ONCE) {
-            let may_be_thousands = matches!(command, Command::Submit(_));
-            self.take(command)?;
-            if may_be_thousands {
+        for command in commands.try_iter().take(MAX_EVENTS_PER_ITERATION) {
+            let is_bulk = matches!(command, Command::Submit(_));
+            self.handle(command)?;
+            if is_bulk {
                 break;
             }
         }
         self.fire_timers();
-        self.hand_over();
-        if let Some(stretch) = self.stretch.changed(self.now().tick) {
-            self.step_all(|| Event::Stretch(stretch));
-        }
-        if self.has_left() {
+        self.deliver_envelopes();
+        self.host.update_stretch(self.now());
+        self.perform_actions();
+        if self.is_shut_down() {
             return ControlFlow::Break(Ok(()));
         }
         // RPC has already stopped during shutdown.
-        if self.ends.is_none() {
+        if self.deadline.is_none() {
             self.publish();
         }
         ControlFlow::Continue(())
     }
 
     /// Starts shutdown and lets every group send its final messages, such as a leadership handover.
-    fn leave(&mut self) {
-        if self.ends.is_none() {
-            self.ends = Some(Instant::now() + LEAVE_WITHIN);
-            self.step_all(|| Event::Leaving);
+    fn begin_shutdown(&mut self) {
+        if self.deadline.is_none() {
+            self.deadline = Some(Instant::now() + SHUTDOWN_GRACE);
+            self.host.step_all(self.now(), || Event::Leaving);
         }
     }
 
     /// Whether shutdown is complete: no message waits for the disk, or the deadline has passed.
-    fn has_left(&self) -> bool {
+    fn is_shut_down(&self) -> bool {
         let is_done =
-            |end: Instant| Instant::now() >= end || !self.groups.values().any(|group| group.holds_back());
-        self.ends.is_some_and(is_done)
+            |end: Instant| Instant::now() >= end || !self.host.groups().any(|(_, group)| group.holds_back());
+        self.deadline.is_some_and(is_done)
     }
 
-    fn take(&mut self, command: Command) -> ControlFlow<Result<(), StorageError>> {
+    fn handle(&mut self, command: Command) -> ControlFlow<Result<(), StorageError>> {
+        let (now, host) = (self.now(), &mut self.host);
         match command {
-            Command::Stop => self.leave(),
+            Command::Stop => self.begin_shutdown(),
             Command::DiskFailed(error) => return ControlFlow::Break(Err(error)),
-            Command::Message(source, message, room) => {
-                self.step(message.group(), Event::Message(source, message));
-                drop(room);
+            Command::Message(source, message, _permit) => {
+                host.step(now, message.group(), Event::Message(source, message))
             }
-            Command::Request(from, token, message) => self.take_request(from, token, message),
+            Command::Request(from, token, message) => {
+                host.on_request(now, from, token, message);
+            }
             Command::Response(id, message) => {
-                if let Some((group, from)) = self.requests.remove(&id) {
-                    if message.group() != group {
-                        self.outbound.network().report(from, Misbehaviour::Malformed);
-                    }
-                    self.step(group, Event::Message(Source::Node(from), message));
+                if let Some(peer) = host.on_response(now, id, message) {
+                    self.outbound.network().report(peer, Misbehaviour::Malformed);
                 }
             }
-            Command::RequestFailed(id) => {
-                if let Some((group, from)) = self.requests.remove(&id) {
-                    self.step(group, Event::RequestFailed(from));
-                }
-            }
-            Command::PeerUp(node) => self.step_all(|| Event::PeerUp(node)),
-            Command::PeerDown(node) => self.step_all(|| Event::PeerDown(node)),
-            Command::Submit(all) => submission::admit(all, |group, list| self.take_in(group, list)),
+            Command::RequestFailed(id) => host.on_request_failed(now, id),
+            Command::PeerUp(node) => host.step_all(now, || Event::PeerUp(node)),
+            Command::PeerDown(node) => host.step_all(now, || Event::PeerDown(node)),
+            Command::Submit(all) => submission::admit(all, |group, list| {
+                let admissions = self.host.submit(self.now(), group, list);
+                self.perform_actions();
+                admissions
+            }),
             Command::IsPending(id, answer) => {
                 // The requester may have timed out.
-                answer.send(self.groups.values().any(|group| group.is_pending(&id))).ok();
+                answer.send(host.groups().any(|(_, group)| group.is_pending(&id))).ok();
             }
             Command::Durable(Durable { records, batches }) => {
                 records.into_iter().for_each(|(group, seq)| self.step(group, Event::Durable(seq)));
@@ -191,52 +183,20 @@ impl EventLoop {
                     .into_iter()
                     .for_each(|(group, number)| self.step(group, Event::BatchesDurable(number)));
             }
-            Command::PauseVoting(paused) => self.step_all(|| Event::PauseVoting(paused)),
-            Command::ProcessorShort { waited } => self.stretch.saw_shortage(self.now().tick, waited),
-            Command::Written(group, seq) => self.step(group, Event::Written(seq)),
+            Command::PauseVoting(paused) => host.step_all(now, || Event::PauseVoting(paused)),
+            Command::ProcessorShort { waited } => host.on_cpu_pressure(now.tick, waited),
+            Command::Written(group, seq) => host.step(now, group, Event::Written(seq)),
             Command::LedgerDurable(writes) => {
                 writes.into_iter().for_each(|(group, seq)| self.step(group, Event::LedgerDurable(seq)));
             }
         }
+        self.perform_actions();
         ControlFlow::Continue(())
     }
 
-    fn take_request(&mut self, from: NodeId, token: ResponseToken, message: VerifiedMessage) {
-        if self.questions.len() < MAX_QUESTIONS {
-            let ticket = self.ticket();
-            self.questions.insert(ticket, token);
-            self.step(message.group(), Event::Message(Source::Request(from, ticket), message));
-            self.questions.remove(&ticket);
-        }
-    }
-
-    /// Submits transactions to a group, which returns their admission results in the same step.
-    fn take_in(&mut self, id: GroupId, list: Vec<(Origin, IdentifiedTransaction)>) -> Vec<Admission> {
-        let (now, ticket) = (self.now(), self.ticket());
-        let Some(group) = self.groups.get_mut(&id) else { return Vec::new() };
-        let mut effects = group.step(now, Event::SubmitFrom(ticket, list));
-        let admissions = effects.admissions.pop().map(|(_, admissions)| admissions);
-        self.obey(id, effects);
-        admissions.unwrap_or_default()
-    }
-
-    fn ticket(&mut self) -> Ticket {
-        self.next_number += 1;
-        Ticket(self.next_number)
-    }
-
-    fn step_all(&mut self, event: impl Fn() -> Event) {
-        let ids: Vec<GroupId> = self.groups.keys().copied().collect();
-        for id in ids {
-            self.step(id, event());
-        }
-    }
-
-    fn step(&mut self, id: GroupId, event: Event) {
-        let now = self.now();
-        let Some(group) = self.groups.get_mut(&id) else { return };
-        let effects = group.step(now, event);
-        self.obey(id, effects);
+    fn step(&mut self, group: GroupId, event: Event) {
+        self.host.step(self.now(), group, event);
+        self.perform_actions();
     }
 
     fn fire_timers(&mut self) {
@@ -247,75 +207,56 @@ impl EventLoop {
 
     /// Delivers envelopes between hosted groups. Replies wait for the next iteration, so that two groups answering each
     /// other cannot monopolize the loop.
-    fn hand_over(&mut self) {
+    fn deliver_envelopes(&mut self) {
         for (group, envelope) in std::mem::take(&mut self.envelopes) {
             self.step(group, Event::Envelope(envelope));
         }
     }
 
-    /// Applies a replica's effects in field order. Admissions are left to the submitter.
-    fn obey(&mut self, id: GroupId, effects: Effects) {
-        let Effects { persist: records, truncate, batches, forget_batches, signed_before, .. } = effects;
-        let job = LogJob { records, truncate, batches, forget_batches, signed_before, ..LogJob::of(id) };
-        if !job.is_empty() {
-            self.writers.log(job);
-        }
-        self.changed |= !effects.writes.is_empty() || !effects.notices.is_empty();
-        if !effects.writes.is_empty() {
-            self.stretch.wrote(id, self.now().tick);
-            self.writers.ledger(LedgerJob { group: id, writes: effects.writes });
-        }
-        for outgoing in effects.send {
-            self.outbound.send(id, &outgoing);
-        }
-        for (node, message) in effects.requests {
-            self.next_number += 1;
-            self.requests.insert(self.next_number, (id, node));
-            self.outbound.request(id, node, self.next_number, &message);
-        }
-        for (ticket, message) in effects.replies {
-            if let Some(token) = self.questions.remove(&ticket) {
-                self.outbound.respond(id, token, &message);
+    fn perform_actions(&mut self) {
+        for (group, action) in self.host.take_actions() {
+            match action {
+                Action::Store(log, writes) => {
+                    self.write_log(group, log);
+                    if !writes.is_empty() {
+                        self.changed = true;
+                        self.writers.ledger(LedgerJob { group, writes });
+                    }
+                }
+                Action::Send(nodes, class, bytes) => self.outbound.send(group, &nodes, class, &bytes),
+                Action::Request(node, id, message) => self.outbound.request(group, node, id, &message),
+                Action::Respond(token, message) => self.outbound.respond(group, token, &message),
+                Action::Relay(relay) => {
+                    if self.outbound.relay(group, &relay) && self.host.group(relay.to).is_some() {
+                        self.envelopes.push_back((relay.to, relay.envelope));
+                    }
+                }
+                Action::Gossip(message) => self.outbound.gossip(group, &message),
+                Action::SetTimer(timer, after) => {
+                    self.timers.set((group, timer), self.started.elapsed() + after)
+                }
+                Action::Notify(notice) => {
+                    self.changed = true;
+                    self.meter.notice(&notice);
+                    self.shared.tell(group, &notice);
+                }
             }
-        }
-        for relay in effects.relays {
-            if self.outbound.relay(id, &relay) && self.groups.contains_key(&relay.to) {
-                self.envelopes.push_back((relay.to, relay.envelope));
-            }
-        }
-        for message in effects.gossip {
-            self.outbound.gossip(id, &message);
-        }
-        self.set_timers(id, effects.timers);
-        if !effects.accuse.is_empty() {
-            self.accuse(id, effects.accuse);
-        }
-        for notice in effects.notices {
-            self.meter.notice(&notice);
-            self.shared.tell(id, &notice);
         }
     }
 
-    /// Logs equivocation evidence and queues it for storage, without waiting for durability.
-    fn accuse(&mut self, id: GroupId, accused: Vec<Evidence>) {
-        let mut kept = Vec::with_capacity(accused.len());
-        for evidence in accused {
+    fn write_log(&self, group: GroupId, write: LogWrite) {
+        for evidence in &write.evidence {
+            let (validator, conflict) = (evidence.validator.0, evidence.conflict);
             tracing::error!(
-                group = id.0,
-                validator = evidence.validator.0,
-                conflict = evidence.conflict,
-                "accused"
+                group = group.0,
+                validator,
+                conflict,
+                "accused of equivocation: the validator signed conflicting messages"
             );
             metrics::accused(1);
-            kept.push(stored(id, evidence, self.shared.clock.wall_ms()));
         }
-        self.writers.log(LogJob { evidence: kept, ..LogJob::of(id) });
-    }
-
-    fn set_timers(&mut self, id: GroupId, timers: Vec<(Timer, Duration)>) {
-        let now = self.started.elapsed();
-        for (timer, after) in timers {
-            self.timers.set((id, timer), now + after);
+        if write != LogWrite::default() {
+            self.writers.log(LogJob { group, write, time_ms: self.shared.clock.wall_ms() });
         }
     }
 
@@ -328,12 +269,12 @@ impl EventLoop {
             return;
         }
         let measure = elapsed.saturating_sub(self.measured) >= MEASURE_INTERVAL;
-        for (id, group) in &self.groups {
+        for (id, group) in self.host.groups() {
             let status = group.status(now);
             if measure {
                 self.meter.status(&status);
             }
-            self.shared.publish(*id, status, group.proofs());
+            self.shared.publish(id, status, group.proofs());
         }
         if measure {
             self.meter.network(&self.outbound.network().counters());

@@ -46,8 +46,8 @@ impl Opening<'_> {
         if validator.is_some() && signing_records::are_lost(self.home, &store, newest)? {
             tracing::error!(
                 group = id.0,
-                "this validator has signed in this epoch, but consensus records of it are gone: it does not vote until \
-                 the next epoch, since it can't know what it promised"
+                "this validator has signed in this epoch, but its consensus records are gone: it does not vote until \
+                 the next epoch, because it could contradict its earlier votes"
             );
             validator = None;
         }
@@ -57,7 +57,7 @@ impl Opening<'_> {
                 group = id.0,
                 sealed,
                 stable,
-                "the ledger lacks blocks that this validator's records rest on: it fetches them, and votes again once it has them"
+                "the ledger lacks blocks that this validator's consensus records depend on: it fetches them, and votes again once it has them"
             );
         }
         let open = Open {

@@ -1,16 +1,15 @@
-//! Outgoing messages of the replicas: addressing, framing and priorities.
+//! Outgoing messages of the replicas: framing and priorities.
 
 use crate::chaos::injector::{Delivery, Injector};
 use crate::wire;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use witan_p2p::{Network, Priority, ResponseToken, Topic};
-use witan_replica::{Class, Message, Outgoing, Recipient, Relay};
+use witan_replica::{Class, Message, Relay};
 use witan_types::{GroupId, NodeId};
 
 /// A non-blocking sender. A message that cannot be queued is dropped; replicas tolerate loss and retransmit as needed.
 pub(crate) struct Outbound {
-    me: NodeId,
     /// The nodes of each group's members, in committee order.
     members: BTreeMap<GroupId, Vec<NodeId>>,
     network: Network,
@@ -19,32 +18,27 @@ pub(crate) struct Outbound {
 
 impl Outbound {
     pub(crate) fn new(
-        me: NodeId,
         members: BTreeMap<GroupId, Vec<NodeId>>,
         network: Network,
         injector: Injector,
     ) -> Outbound {
-        Outbound { me, members, network, injector }
+        Outbound { members, network, injector }
     }
 
     pub(super) fn network(&self) -> &Network {
         &self.network
     }
 
-    /// Sends a one-way message to one node, or to the group's other members.
-    pub(super) fn send(&mut self, group: GroupId, outgoing: &Outgoing) {
-        let priority = match outgoing.class {
+    /// Sends a one-way message to these nodes.
+    pub(super) fn send(&mut self, group: GroupId, to: &[NodeId], class: Class, bytes: &Arc<[u8]>) {
+        let priority = match class {
             Class::Consensus => Priority::Vote,
             Class::Transactions => Priority::Batch,
             Class::Sync => Priority::Sync,
         };
         let members = members_of(&self.members, group);
-        let to: Vec<NodeId> = match outgoing.to {
-            Recipient::Node(node) => vec![node],
-            Recipient::Validators => members.iter().copied().filter(|node| *node != self.me).collect(),
-        };
-        let Some(deliveries) = self.injector.intercept(group, members, &to, &outgoing.bytes) else {
-            return self.send_to_all(&to, priority, group, &outgoing.bytes);
+        let Some(deliveries) = self.injector.intercept(group, members, to, bytes) else {
+            return self.send_to_all(to, priority, group, bytes);
         };
         for Delivery { to, bytes, delay } in deliveries {
             if delay.is_zero() {

@@ -1,12 +1,10 @@
 //! Startup checks of whether a validator can rely on its consensus records for a group.
-//!
-//! The ledger and the signing marker beside the key each record how far the consensus log must reach. Both are checked,
-//! because either may have been moved away or restored from a backup.
 
 use crate::FIRST_EPOCH;
 use crate::error::NodeError;
 use std::path::Path;
 use witan_consensus::engine::Seq;
+use witan_replica::host::LogWitnesses;
 use witan_storage::{LedgerStore, StorageError, marker};
 use witan_types::Genesis;
 
@@ -16,14 +14,16 @@ const TWIN_FILE: &str = "TWIN";
 /// Whether the log, whose last record is `newest`, has lost records. If so, the signing marker preserves that result
 /// across restarts.
 pub(crate) fn are_lost(home: &Path, store: &LedgerStore, newest: Option<Seq>) -> Result<bool, StorageError> {
-    let (group, in_ledger) = (store.group(), store.recorded(FIRST_EPOCH)?);
-    let in_marker = marker::recorded(home, group, FIRST_EPOCH)?;
-    let needed = in_marker.max(Some(in_ledger).filter(|seq| *seq > 0));
-    let are_lost = newest < needed;
-    if are_lost && in_marker < needed {
-        marker::mark_recorded(home, group, FIRST_EPOCH, in_ledger)?;
+    let group = store.group();
+    let witnesses = LogWitnesses {
+        ledger: store.recorded(FIRST_EPOCH)?,
+        marker: marker::recorded(home, group, FIRST_EPOCH)?,
+    };
+    let Some(required) = witnesses.lost(newest) else { return Ok(false) };
+    if witnesses.marker != Some(required) {
+        marker::mark_recorded(home, group, FIRST_EPOCH, required)?;
     }
-    Ok(are_lost)
+    Ok(true)
 }
 
 /// Whether a validator without records checks the sealed chain for its own signature before it votes.

@@ -14,63 +14,28 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use std::{io, mem, thread};
-use witan_consensus::engine::{Evidence, Seq};
+use witan_consensus::engine::{Evidence, Seq, Tick};
+use witan_replica::host::{LedgerSync, LogWrite};
 use witan_replica::{LedgerWrite, Truncation, WriteSeq};
 use witan_storage::{LedgerStore, LogBatch, SignedMessage, Storage, StorageError, StoredEvidence, marker};
-use witan_types::{GroupId, Height, Signed};
+use witan_types::{GroupId, Signed};
 
 /// The interval between free space checks.
-const ROOM_INTERVAL: Duration = Duration::from_secs(2);
+const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// The maximum number of queued ledger jobs drained at once.
 const MAX_JOBS: usize = 64;
-/// The maximum delay between a ledger write and its fsync.
-const SYNC_WITHIN: Duration = Duration::from_millis(250);
-/// The number of writes that forces an earlier fsync. Engines retain everything above the durable height, and PBFT's
-/// window extends only a few heights beyond it.
-const SYNC_AFTER_WRITES: usize = 16;
 
-/// Consensus records of one group.
+/// A write to one group's consensus log.
 #[derive(Debug)]
 pub(crate) struct LogJob {
     pub(crate) group: GroupId,
-    pub(crate) records: Vec<(Seq, Vec<u8>)>,
-    pub(crate) truncate: Option<Truncation>,
-    /// Transaction batches with their numbers.
-    pub(crate) batches: Vec<(u64, Vec<u8>)>,
-    /// The numbers of the batches to delete.
-    pub(crate) forget_batches: Vec<u64>,
-    /// Equivocation evidence to store.
-    pub(crate) evidence: Vec<StoredEvidence>,
-    /// The height of a sealed block that proves that this validator, which has no records, has signed before.
-    pub(crate) signed_before: Option<Height>,
-}
-
-impl LogJob {
-    /// Creates an empty job.
-    pub(crate) fn of(group: GroupId) -> LogJob {
-        LogJob {
-            group,
-            records: Vec::new(),
-            truncate: None,
-            batches: Vec::new(),
-            forget_batches: Vec::new(),
-            evidence: Vec::new(),
-            signed_before: None,
-        }
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.records.is_empty()
-            && self.truncate.is_none()
-            && self.batches.is_empty()
-            && self.forget_batches.is_empty()
-            && self.evidence.is_empty()
-            && self.signed_before.is_none()
-    }
+    pub(crate) write: LogWrite,
+    /// The wall-clock time, which is stored with evidence.
+    pub(crate) time_ms: u64,
 }
 
 /// Converts evidence to its stored form.
-pub(crate) fn stored(group: GroupId, evidence: Evidence, seen_ms: u64) -> StoredEvidence {
+fn stored(group: GroupId, evidence: Evidence, seen_ms: u64) -> StoredEvidence {
     let Evidence { validator, key, conflict, first, second } = evidence;
     let signed = |signed: Signed| SignedMessage { message: signed.message, signature: signed.signature };
     StoredEvidence {
@@ -129,18 +94,19 @@ impl Writers {
             storage: storage.clone(),
             home: home.clone(),
             marked: BTreeSet::new(),
-            put_off: LogBatch::new(),
+            deferred: LogBatch::new(),
             recorded: Arc::clone(&recorded),
             disk: Arc::clone(disk),
             done: done.clone(),
         };
-        let room = RoomCheck { storage: storage.clone(), min_free_bytes, looked: None };
+        let space = SpaceCheck { storage: storage.clone(), min_free_bytes, checked: None };
         let ledger_writer = LedgerWriter {
             stores,
-            room,
+            space,
             disk: Arc::clone(disk),
             done: done.clone(),
-            unsynced: None,
+            policy: LedgerSync::default(),
+            started: Instant::now(),
             recorded,
             home,
             has_warned: false,
@@ -172,7 +138,7 @@ impl Writers {
         self.ledger = None;
         for thread in mem::take(&mut self.threads) {
             if thread.join().is_err() {
-                tracing::error!("a writer panicked");
+                tracing::error!("a disk writer thread panicked");
             }
         }
     }
@@ -185,7 +151,7 @@ struct LogWriter {
     disk: Arc<DiskWatch>,
     done: SyncSender<Command>,
     /// Deletions deferred until the next write that adds data.
-    put_off: LogBatch,
+    deferred: LogBatch,
     recorded: Recorded,
 }
 
@@ -208,40 +174,40 @@ impl LogWriter {
 
     /// Commits all jobs with one fsync, then writes a group's signing marker before its first signature is sent.
     fn write(&mut self, jobs: Vec<LogJob>) -> Result<Durable, StorageError> {
-        let mut batch = mem::take(&mut self.put_off);
+        let mut batch = mem::take(&mut self.deferred);
         let Durable { records: mut marks, batches: mut held } = Durable::default();
-        for job in jobs {
-            if let Some(height) = job.signed_before {
-                marker::mark(&self.home, job.group, FIRST_EPOCH)?;
+        for LogJob { group, write, time_ms } in jobs {
+            if let Some(height) = write.signed_before {
+                marker::mark(&self.home, group, FIRST_EPOCH)?;
                 tracing::error!(
-                    group = job.group.0,
+                    group = group.0,
                     height,
                     "a sealed block carries this validator's signature, but its consensus records are gone: it does not vote \
-                     until the next epoch, since it can't know what it promised"
+                     until the next epoch, because it could contradict its earlier votes"
                 );
             }
-            if let Some((seq, _)) = job.records.last() {
-                marks.insert(job.group, *seq);
+            if let Some((seq, _)) = write.records.last() {
+                marks.insert(group, *seq);
             }
-            if let Some((number, _)) = job.batches.last() {
-                held.insert(job.group, *number);
+            if let Some((number, _)) = write.batches.last() {
+                held.insert(group, *number);
             }
-            batch.append(job.group, FIRST_EPOCH, job.records);
-            batch.hold(job.group, FIRST_EPOCH, job.batches);
-            batch.forget(job.group, FIRST_EPOCH, job.forget_batches);
-            if let Some(Truncation { before, stable }) = job.truncate {
-                batch.truncate_before(job.group, FIRST_EPOCH, before, stable);
+            batch.append(group, FIRST_EPOCH, write.records);
+            batch.hold(group, FIRST_EPOCH, write.batches);
+            batch.forget(group, FIRST_EPOCH, write.forget_batches);
+            if let Some(Truncation { before, stable }) = write.truncate {
+                batch.truncate_before(group, FIRST_EPOCH, before, stable);
             }
-            batch.keep_evidence(job.evidence);
+            batch.keep_evidence(write.evidence.into_iter().map(|evidence| stored(group, evidence, time_ms)));
         }
         if !batch.adds() {
-            self.put_off = batch;
+            self.deferred = batch;
             return Ok(Durable::default());
         }
         if self.disk.fails() {
             return Err(StorageError::Io {
                 path: self.storage.dir().to_owned(),
-                reason: "a staged fault lets syncs fail".into(),
+                reason: "an injected fault makes fsync fail".into(),
             });
         }
         self.disk.sync(|| self.storage.consensus_log().commit(batch))?;
@@ -256,22 +222,22 @@ impl LogWriter {
 }
 
 /// A periodic free space check, which stops the node before a write can fail.
-struct RoomCheck {
+struct SpaceCheck {
     storage: Storage,
     min_free_bytes: u64,
-    looked: Option<Instant>,
+    checked: Option<Instant>,
 }
 
-impl RoomCheck {
-    fn look(&mut self, disk: &DiskWatch) -> Result<(), StorageError> {
+impl SpaceCheck {
+    fn check(&mut self, disk: &DiskWatch) -> Result<(), StorageError> {
         let full = |path: &Path, reason| Err(StorageError::Full { path: path.to_owned(), reason });
         if disk.is_full() {
-            return full(self.storage.dir(), "a staged fault takes its room".into());
+            return full(self.storage.dir(), "an injected fault simulates a full disk".into());
         }
-        if self.looked.is_some_and(|at| at.elapsed() < ROOM_INTERVAL) {
+        if self.checked.is_some_and(|at| at.elapsed() < SPACE_CHECK_INTERVAL) {
             return Ok(());
         }
-        self.looked = Some(Instant::now());
+        self.checked = Some(Instant::now());
         let (folder, free) = self.storage.fullest_folder()?;
         if free >= self.min_free_bytes {
             return Ok(());
@@ -282,22 +248,15 @@ impl RoomCheck {
 
 struct LedgerWriter {
     stores: BTreeMap<GroupId, LedgerStore>,
-    room: RoomCheck,
+    space: SpaceCheck,
     disk: Arc<DiskWatch>,
     done: SyncSender<Command>,
-    unsynced: Option<Unsynced>,
+    policy: LedgerSync,
+    started: Instant,
     recorded: Recorded,
     home: PathBuf,
     /// Whether a failed marker update has been logged.
     has_warned: bool,
-}
-
-/// The ledger writes since the last fsync.
-struct Unsynced {
-    since: Instant,
-    count: usize,
-    /// Each group's latest write.
-    newest: BTreeMap<GroupId, WriteSeq>,
 }
 
 impl LedgerWriter {
@@ -308,7 +267,8 @@ impl LedgerWriter {
                 Err(RecvTimeoutError::Timeout) => Ok(()),
                 Err(RecvTimeoutError::Disconnected) => break,
             };
-            let done = done.and_then(|()| if self.is_sync_due() { self.sync() } else { Ok(()) });
+            let done = done
+                .and_then(|()| if self.sync_due_in() == Some(Duration::ZERO) { self.sync() } else { Ok(()) });
             if let Err(error) = done {
                 return report_to(&self.done, Command::DiskFailed(error));
             }
@@ -319,8 +279,8 @@ impl LedgerWriter {
     }
 
     fn next(&self, jobs: &Receiver<LedgerJob>) -> Result<LedgerJob, RecvTimeoutError> {
-        match &self.unsynced {
-            Some(unsynced) => jobs.recv_timeout(SYNC_WITHIN.saturating_sub(unsynced.since.elapsed())),
+        match self.sync_due_in() {
+            Some(delay) => jobs.recv_timeout(delay),
             None => jobs.recv().map_err(RecvTimeoutError::from),
         }
     }
@@ -332,9 +292,7 @@ impl LedgerWriter {
         }
         for (group, writes) in by_group {
             let Some(newest) = writes.last().map(|(seq, _)| *seq) else { continue };
-            let unsynced = self.unsynced.get_or_insert_with(Unsynced::new);
-            unsynced.count = unsynced.count.saturating_add(writes.len());
-            unsynced.newest.insert(group, newest);
+            self.policy.wrote(Tick(self.started.elapsed()), group, writes.len(), newest);
             self.write(group, writes)?;
             report_to(&self.done, Command::Written(group, newest));
         }
@@ -342,7 +300,7 @@ impl LedgerWriter {
     }
 
     fn write(&mut self, group: GroupId, writes: Vec<(WriteSeq, LedgerWrite)>) -> Result<(), StorageError> {
-        self.room.look(&self.disk)?;
+        self.space.check(&self.disk)?;
         let (mut commits, mut seals) = (Vec::new(), Vec::new());
         for (_, write) in writes {
             match write {
@@ -353,15 +311,15 @@ impl LedgerWriter {
         self.stores.get(&group).map_or(Ok(()), |store| store.write_blocks(&commits, &seals))
     }
 
-    fn is_sync_due(&self) -> bool {
-        let is_due = |unsynced: &Unsynced| {
-            unsynced.count >= SYNC_AFTER_WRITES || unsynced.since.elapsed() >= SYNC_WITHIN
-        };
-        self.unsynced.as_ref().is_some_and(is_due)
+    fn sync_due_in(&self) -> Option<Duration> {
+        self.policy.due_in(Tick(self.started.elapsed()))
     }
 
     fn sync(&mut self) -> Result<(), StorageError> {
-        let Some(unsynced) = self.unsynced.take() else { return Ok(()) };
+        let newest = self.policy.start();
+        if newest.is_empty() {
+            return Ok(());
+        }
         self.disk.hold_up();
         let recorded = mem::take(&mut *self.recorded.lock().unwrap_or_else(PoisonError::into_inner));
         for (group, seq) in recorded {
@@ -370,19 +328,13 @@ impl LedgerWriter {
             if let Err(error) = marker::note_recorded(&self.home, group, FIRST_EPOCH, seq)
                 && !mem::replace(&mut self.has_warned, true)
             {
-                tracing::warn!(%error, "a signing marker can't be updated");
+                tracing::warn!(%error, "cannot update a signing marker");
             }
         }
         // All groups share one database, so one fsync covers them.
         self.stores.values().next().map_or(Ok(()), LedgerStore::sync)?;
-        report_to(&self.done, Command::LedgerDurable(unsynced.newest));
+        report_to(&self.done, Command::LedgerDurable(newest));
         Ok(())
-    }
-}
-
-impl Unsynced {
-    fn new() -> Unsynced {
-        Unsynced { since: Instant::now(), count: 0, newest: BTreeMap::new() }
     }
 }
 

@@ -6,7 +6,7 @@ use crate::world::{Delivery, NodeEvent, Packet, ReplicaEvent, World};
 use std::sync::Arc;
 use witan_checks::faults::Line;
 use witan_replica::attack::Letter;
-use witan_replica::{Event, Message, Outgoing, Recipient};
+use witan_replica::{Event, Message};
 use witan_types::{GroupId, NodeId};
 
 /// Request timeout, in microseconds.
@@ -15,26 +15,19 @@ const REQUEST_TIMEOUT: u64 = 3_000_000;
 const GOSSIP_LOSS: u64 = 20;
 
 impl World {
-    pub(crate) fn send(&mut self, at: usize, group: GroupId, outgoing: &Outgoing) {
+    pub(crate) fn send(&mut self, at: usize, group: GroupId, nodes: &[NodeId], bytes: Arc<[u8]>) {
         if self.is_honest(at) {
-            let place = self.scenario.validator_index(group, at);
-            let verdict = self.hosted(at, group).write_ahead.check_send(at, place, &outgoing.bytes);
+            let index = self.scenario.validator_index(group, at);
+            let verdict = self.hosted(at, group).write_ahead.check_send(at, index, &bytes);
             self.record_group_result(group, verdict);
         }
-        let packet =
-            Packet { from: at, group, delivery: Delivery::OneWay, bytes: Arc::clone(&outgoing.bytes) };
-        match outgoing.to {
-            Recipient::Validators => {
-                for to in (0..self.scenario.nodes).filter(|to| *to != at) {
-                    if self.scenario.validator_index(group, to).is_some() {
-                        self.send_packet(to, packet.clone());
-                    }
-                }
-            }
-            Recipient::Node(node) => {
-                if let Some(to) = self.index_of(&node) {
-                    self.send_packet(to, packet);
-                }
+        self.send_to_all(nodes, &Packet { from: at, group, delivery: Delivery::OneWay, bytes });
+    }
+
+    pub(crate) fn send_to_all(&mut self, nodes: &[NodeId], packet: &Packet) {
+        for node in nodes {
+            if let Some(to) = self.index_of(node) {
+                self.send_packet(to, packet.clone());
             }
         }
     }
@@ -43,12 +36,8 @@ impl World {
         self.ids.iter().position(|id| id == node)
     }
 
-    pub(crate) fn request(&mut self, at: usize, group: GroupId, node: NodeId, message: &Message) {
+    pub(crate) fn request(&mut self, at: usize, group: GroupId, node: NodeId, id: u64, message: &Message) {
         let Some(to) = self.index_of(&node) else { return };
-        let id = self.next_id();
-        if let Some(replica) = &mut self.hosted(at, group).replica {
-            replica.requests.insert(id, to);
-        }
         let fails_after = if self.link(at, to).is_some() { REQUEST_TIMEOUT } else { 5_000 };
         self.schedule_replica(fails_after, at, group, ReplicaEvent::RequestExpired(id));
         self.send_packet(
@@ -174,11 +163,11 @@ impl World {
         };
         if known.is_some() && known != link {
             self.trace.event(self.now_us, at, TraceEvent::PeerDown(peer));
-            self.step_all(at, || Event::PeerDown(id));
+            self.with_host(at, |host, now| host.step_all(now, || Event::PeerDown(id)));
         }
         if link.is_some() && known != link {
             self.trace.event(self.now_us, at, TraceEvent::PeerUp(peer));
-            self.step_all(at, || Event::PeerUp(id));
+            self.with_host(at, |host, now| host.step_all(now, || Event::PeerUp(id)));
         }
     }
 }

@@ -1,14 +1,15 @@
 use super::*;
 use crate::chaos::injector::Injector;
 use crate::run::flush;
-use crate::runtime::groups::tests::{directory, genesis};
+use crate::runtime::groups::tests::genesis;
 use crate::wire;
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Mutex;
 use std::sync::mpsc::sync_channel;
 use tokio::runtime::{Builder, Runtime};
-use witan_consensus::engine::Seq;
-use witan_ledger::ProofWindow;
+use witan_consensus::engine::{Evidence, Seq};
+use witan_ledger::{Directory, ProofWindow};
 use witan_p2p::{Limits, Network, NetworkConfig, NetworkEvent, PeerAddress, Priority};
 use witan_replica::{Class, GroupStatus, Outgoing, Recipient, Relay};
 use witan_storage::{Options, Storage};
@@ -142,6 +143,12 @@ fn network(runtime: &Runtime, place: u8, peers: Vec<PeerAddress>) -> (Network, E
     witan_p2p::start(config, runtime.handle()).unwrap()
 }
 
+/// Adds a group without publishing its status.
+fn add(looping: &mut EventLoop, id: GroupId, group: impl Group + 'static, effects: Effects) {
+    looping.host.add_group(looping.now(), id, Box::new(group), effects);
+    looping.perform_actions();
+}
+
 /// A loop without groups, with disks in `folder`.
 fn event_loop(
     network: &Network,
@@ -153,11 +160,13 @@ fn event_loop(
     let writers =
         Writers::start(&storage, folder.to_owned(), [GROUP].into_iter(), 0, &disk, &commands).unwrap();
     let nodes = [1, 2].map(|place| witan_p2p::node_id([place; 32]).unwrap()).to_vec();
-    let members = BTreeMap::from([(GROUP, nodes)]);
+    let mut genesis = genesis();
+    genesis.validators.iter_mut().zip(&nodes).for_each(|(validator, node)| validator.node = *node);
+    let (members, directory) = (BTreeMap::from([(GROUP, nodes)]), Arc::new(Directory::first(&genesis)));
     let shared = Arc::new(Shared::new());
-    let injector = Injector::new(Arc::default(), &genesis(), &directory(), None);
-    let outbound = Outbound::new(network.node(), members, network.clone(), injector);
-    let looping = EventLoop::new(outbound, writers, shared);
+    let injector = Injector::new(Arc::default(), &genesis, &directory, None);
+    let outbound = Outbound::new(members, network.clone(), injector);
+    let looping = EventLoop::new(Host::new(network.node(), directory, 0), outbound, writers, shared);
     (looping, commands, inbox)
 }
 
@@ -174,7 +183,7 @@ fn what_a_group_says_when_its_node_stops_is_durable_and_arrives() {
     let folder = tempfile::tempdir().unwrap();
     let (mut looping, commands, inbox) = event_loop(&own, folder.path());
     let heard = Heard::default();
-    looping.groups.insert(GROUP, Box::new(Leader { heard: Arc::clone(&heard), ..Leader::default() }));
+    add(&mut looping, GROUP, Leader { heard: Arc::clone(&heard), ..Leader::default() }, Effects::default());
     runtime.block_on(async {
         while !own.send(other.node(), Priority::Vote, Arc::from(&b"hello"[..])) {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -221,7 +230,7 @@ fn what_a_liar_signed_is_kept_once_and_can_be_checked_after_a_restart() {
         second: signed_result(&secret, Hash([2; 32])),
     };
     for accuse in [vec![evidence.clone()], vec![evidence.clone(), evidence.clone()]] {
-        looping.obey(GROUP, Effects { accuse, ..Effects::default() });
+        add(&mut looping, GROUP, Leader::default(), Effects { accuse, ..Effects::default() });
     }
     commands.send(Command::Stop).unwrap();
     looping.run(inbox).unwrap();
@@ -242,7 +251,7 @@ fn a_group_that_waits_for_ever_does_not_keep_its_node_from_stopping() {
     let (own, _events) = network(&runtime, 2, Vec::new());
     let folder = tempfile::tempdir().unwrap();
     let (mut looping, commands, inbox) = event_loop(&own, folder.path());
-    looping.groups.insert(GROUP, Box::new(Leader { for_ever: true, ..Leader::default() }));
+    add(&mut looping, GROUP, Leader { for_ever: true, ..Leader::default() }, Effects::default());
     commands.send(Command::Stop).unwrap();
     looping.run(inbox).unwrap();
 }
@@ -254,15 +263,18 @@ fn groups_that_answer_each_other_for_ever_are_heard_once_a_turn_each() {
     let folder = tempfile::tempdir().unwrap();
     let (mut looping, _commands, _inbox) = event_loop(&own, folder.path());
     let heard = [Heard::default(), Heard::default()];
-    for (own, other, heard) in [(GROUP, OTHER, &heard[0]), (OTHER, GROUP, &heard[1])] {
-        looping.groups.insert(own, Box::new(Talker { heard: Arc::clone(heard), other }));
-    }
+    add(&mut looping, OTHER, Talker { heard: Arc::clone(&heard[1]), other: GROUP }, Effects::default());
     let count = |heard: &Heard| heard.lock().unwrap().len();
     let relays = vec![Relay { to: OTHER, envelope: envelope(), nodes: Vec::new() }];
-    looping.obey(GROUP, Effects { relays, ..Effects::default() });
+    add(
+        &mut looping,
+        GROUP,
+        Talker { heard: Arc::clone(&heard[0]), other: OTHER },
+        Effects { relays, ..Effects::default() },
+    );
     assert_eq!(heard.each_ref().map(count), [0, 0], "what is said in a step is handed over after it");
     for expected in [[0, 1], [1, 1], [1, 2]] {
-        looping.hand_over();
+        looping.deliver_envelopes();
         assert_eq!(heard.each_ref().map(count), expected);
     }
 }

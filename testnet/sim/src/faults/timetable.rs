@@ -256,8 +256,8 @@ impl World {
 
     /// Returns a replica's status, if its node is running.
     fn status(&self, at: usize, group: GroupId) -> Option<GroupStatus> {
-        let replica = self.nodes.get(at)?.groups.get(&group)?.replica.as_ref()?;
-        Some(replica.group.status(Now { tick: Tick(Duration::ZERO), wall_ms: 0 }))
+        let replica = self.nodes.get(at)?.replica(group)?;
+        Some(replica.status(Now { tick: Tick(Duration::ZERO), wall_ms: 0 }))
     }
 
     /// Whether a node considers itself the leader of a group.

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use witan_consensus::engine::Seq;
 use witan_ledger::{Entry, MemoryStore, Receipt, Store};
+use witan_replica::host::LogWitnesses;
 use witan_replica::{LedgerWrite, Truncation, WriteSeq};
 use witan_types::{Block, Height, Key, Outcome, Seal, TxId};
 
@@ -138,6 +139,7 @@ pub(crate) struct Disk {
     /// The stable height at the last log truncation.
     pub(crate) stable: Height,
     batches: BTreeMap<u64, Vec<u8>>,
+    witnesses: LogWitnesses,
     log_queue: Queue<LogWrite>,
     /// Ledger writes that are not readable yet; they then move to `ledger_syncs` to await a sync.
     ledger_writes: Queue<(WriteSeq, LedgerWrite)>,
@@ -176,10 +178,10 @@ impl Disk {
         self.ledger_writes.waiting.extend(writes);
     }
 
-    /// Starts the queued ledger writes and returns their count.
-    pub(crate) fn start_ledger_write(&mut self) -> usize {
+    /// Starts the queued ledger writes and returns their count and the last sequence number, if there are any.
+    pub(crate) fn start_ledger_write(&mut self) -> Option<(usize, WriteSeq)> {
         self.ledger_writes.start();
-        self.ledger_writes.syncing.len()
+        self.ledger_writes.syncing.last().map(|(seq, _)| (self.ledger_writes.syncing.len(), *seq))
     }
 
     /// Starts a log sync if writes are waiting and none is in progress. Returns whether it did.
@@ -213,6 +215,7 @@ impl Disk {
             match write {
                 LogWrite::Record(seq, bytes) => {
                     self.log.insert(seq, bytes.clone());
+                    self.witnesses.marker.get_or_insert(0);
                     synced.records.push((seq, bytes));
                 }
                 LogWrite::Truncate(Truncation { before, stable }) if random.chance(self.delete_percent) => {
@@ -243,14 +246,14 @@ impl Disk {
         newest
     }
 
-    /// Completes the ledger sync and returns the sequence number of the latest durable write.
-    pub(crate) fn finish_ledger_sync(&mut self) -> Option<WriteSeq> {
-        let mut newest = None;
-        for (seq, write) in std::mem::take(&mut self.ledger_syncs.syncing) {
+    /// Completes the ledger sync, which also stores the log's position in both witnesses.
+    pub(crate) fn finish_ledger_sync(&mut self) {
+        for (_, write) in std::mem::take(&mut self.ledger_syncs.syncing) {
             write_to(&mut self.durable_ledger, write);
-            newest = Some(seq);
         }
-        newest
+        if let (Some(_), Some(seq)) = (self.witnesses.marker, self.log.keys().next_back()) {
+            self.witnesses = LogWitnesses { ledger: *seq, marker: Some(*seq) };
+        }
     }
 
     /// Simulates a crash. Synced writes survive; `planned` decides the fate of the rest, or chance if it is `None`.
@@ -288,11 +291,26 @@ impl Disk {
             write_to(&mut self.durable_ledger, write);
         }
         if self.behaviour == Disks::LoseLedger {
-            self.durable_ledger = MemoryStore::default();
+            (self.durable_ledger, self.witnesses.ledger) = Default::default();
+        }
+        if self.loses_log() {
+            self.lose_log();
         }
         // The old store can be replaced, because its only reader died with the process.
         self.store = SharedStore(Arc::new(Mutex::new(self.durable_ledger.clone())));
         survived
+    }
+
+    /// Whether every crash erases the consensus log.
+    pub(crate) fn loses_log(&self) -> bool {
+        self.behaviour == Disks::LoseLog
+    }
+
+    /// Runs the startup check for lost records.
+    pub(crate) fn has_lost_records(&mut self) -> bool {
+        let required = self.witnesses.lost(self.log.keys().next_back().copied());
+        self.witnesses.marker = required.or(self.witnesses.marker);
+        required.is_some()
     }
 
     /// Erases the consensus log and the batches.

@@ -1,4 +1,4 @@
-//! The simulated host: it starts a node's process, opens its replicas and applies their effects in order.
+//! The simulated host: it starts a node's process, opens its replicas and performs their actions.
 
 pub(crate) mod disk;
 pub(crate) mod hardware;
@@ -13,17 +13,15 @@ use crate::report::trace::TraceEvent;
 use crate::scenario::{Disks, Relays};
 use crate::world::{Delivery, Packet, ReplicaEvent, World};
 use disk::SharedStore;
-use node::{Process, Replica};
-use std::collections::BTreeMap;
-use std::mem;
+use node::Process;
 use std::sync::Arc;
 use std::time::Duration;
 use witan_ledger::{LedgerError, Store as _};
+use witan_replica::host::{Action, Host, LogWrite};
 use witan_replica::{
-    Effects, Identity, LedgerWrite, Notice, Now, Open, Opened, Relay, Timer, Truncation, WriteSeq,
-    open_group, open_group_screened,
+    Identity, LedgerWrite, Notice, Now, Open, Opened, Relay, Timer, WriteSeq, open_group, open_group_screened,
 };
-use witan_types::{Envelope, GroupId, TxId, ValidatorIndex};
+use witan_types::{Envelope, GroupId, NodeId, TxId, ValidatorIndex};
 
 /// Duration of a sync on a slow disk, in microseconds.
 const SLOW_SYNC: std::ops::RangeInclusive<u64> = 20_000..=400_000;
@@ -34,20 +32,24 @@ impl World {
     /// Starts a node's process from the state on its disks.
     pub(crate) fn start(&mut self, at: usize) {
         self.trace.event(self.now_us, at, TraceEvent::Start);
-        self.node(at).process = Some(Process { started_us: self.now_us, connections: BTreeMap::new() });
+        let Some(id) = self.ids.get(at).copied() else { return };
+        // A response may arrive after a restart or at the other twin, so each process has its own request IDs.
+        let host = Host::new(id, Arc::clone(&self.directory), self.next_id() << 32);
+        let (verifiers, timers, connections) = Default::default();
+        self.node(at).process =
+            Some(Process { started_us: self.now_us, host, verifiers, timers, connections });
         for group in self.groups_of(at) {
-            self.open(at, group);
+            self.open(at, id, group);
         }
     }
 
     /// Opens the node's replica of one group.
-    fn open(&mut self, at: usize, group: GroupId) {
+    fn open(&mut self, at: usize, id: NodeId, group: GroupId) {
         let now = self.clocks(at);
         let home = self.home(at);
         let place = self.scenario.validator_index(group, home).map(ValidatorIndex);
         let validator = place.map(|place| (place, self.scenario.validator_key(home)));
-        let Some(id) = self.ids.get(at).copied() else { return };
-        let forgets = self.attackers.forgets(at);
+        let (forgets, detects_loss) = (self.attackers.forgets(at), self.detects_lost_records(at));
         let hosted = self.hosted(at, group);
         if forgets {
             hosted.disk.lose_log();
@@ -56,6 +58,12 @@ impl World {
         hosted.order = Order::starts(at, store.tip(), store.sealed_tip());
         let (records, batches) = (hosted.disk.records(), hosted.disk.batches());
         let stable = hosted.disk.stable;
+        let is_lost = detects_loss && hosted.disk.has_lost_records();
+        assert!(
+            !is_lost || hosted.disk.loses_log(),
+            "node {at} reports lost records of group {group}, but its log is intact"
+        );
+        let validator = validator.filter(|_| !is_lost);
         let open = Open {
             genesis: &self.genesis,
             group,
@@ -73,8 +81,10 @@ impl World {
             Ok(opened) => opened,
             Err(error) => panic!("node {at} cannot open group {group} from its disk: {error}"),
         };
-        self.hosted(at, group).replica = Some(Replica::new(replica, verifier));
-        self.apply_effects(at, group, effects);
+        if let Some(process) = &mut self.node(at).process {
+            process.verifiers.insert(group, verifier);
+        }
+        self.with_host(at, |host, now| host.add_group(now, group, replica, effects));
     }
 
     fn open_replica(&self, at: usize, open: Open<'_, SharedStore>, now: Now) -> Result<Opened, LedgerError> {
@@ -96,85 +106,81 @@ impl World {
         if let Some(fault) = self.scenario.replica_fault {
             return open_with_replica_fault(open, now, fault);
         }
-        // Skip lost-record detection for attackers and faulty disks: their purpose is to vote without records.
-        let detects_lost_records = self.is_honest(at) && self.scenario.disks.are_durable();
-        if detects_lost_records { open_group_screened(open, now) } else { open_group(open, now) }
+        if self.detects_lost_records(at) { open_group_screened(open, now) } else { open_group(open, now) }
     }
 
-    /// Applies a replica's effects in field order, stopping if the node crashes partway.
-    pub(crate) fn apply_effects(&mut self, at: usize, group: GroupId, mut effects: Effects) {
-        let incarnation = self.node(at).incarnation;
-        self.queue_writes(at, group, &mut effects);
-        if self.node(at).incarnation == incarnation {
-            self.send_messages(at, group, &mut effects);
+    /// Attackers and faulty disks skip lost-record detection, because their purpose is to vote without records.
+    fn detects_lost_records(&self, at: usize) -> bool {
+        self.is_honest(at) && self.scenario.disks.are_durable()
+    }
+
+    /// Gives a running node's host an input and performs its actions, stopping if the node crashes partway.
+    pub(crate) fn with_host<T>(
+        &mut self,
+        at: usize,
+        input: impl FnOnce(&mut Host<(usize, u64)>, Now) -> T,
+    ) -> Option<T> {
+        let (now, incarnation) = (self.clocks(at), self.node(at).incarnation);
+        let host = &mut self.node(at).process.as_mut()?.host;
+        let result = input(host, now);
+        for (group, action) in host.take_actions() {
+            if self.node(at).incarnation == incarnation {
+                self.perform(at, group, action);
+            }
         }
-        if self.node(at).incarnation == incarnation {
-            self.apply_local_effects(at, group, effects);
+        Some(result)
+    }
+
+    fn perform(&mut self, at: usize, group: GroupId, action: Action<(usize, u64)>) {
+        match action {
+            Action::Store(log, writes) => self.store(at, group, log, writes),
+            Action::Send(nodes, _, bytes) => self.send(at, group, &nodes, bytes),
+            Action::Request(node, id, message) => self.request(at, group, node, id, &message),
+            Action::Respond((to, id), message) => {
+                let delivery = Delivery::Response(id);
+                self.send_packet(to, Packet { from: at, group, delivery, bytes: message.bytes() });
+            }
+            Action::Relay(relay) => self.relay(at, relay),
+            Action::Gossip(message) => self.gossip(at, group, &message),
+            Action::SetTimer(timer, after) => self.set_timer(at, group, timer, after),
+            Action::Notify(notice) => self.notify(at, group, &notice),
         }
     }
 
     /// Queues the disk writes, unless the node crashes at a crash point first.
-    fn queue_writes(&mut self, at: usize, group: GroupId, effects: &mut Effects) {
-        let Effects { batches, forget_batches, persist, truncate, writes, .. } = effects;
+    fn store(&mut self, at: usize, group: GroupId, log: LogWrite, writes: Vec<(WriteSeq, LedgerWrite)>) {
         let steps = [
-            (batches.is_empty(), Step::BatchToWrite),
-            (forget_batches.is_empty(), Step::ForgetToWrite),
-            (persist.is_empty(), Step::RecordsToWrite),
+            (log.batches.is_empty(), Step::BatchToWrite),
+            (log.forget_batches.is_empty(), Step::ForgetToWrite),
+            (log.records.is_empty(), Step::RecordsToWrite),
             (writes.is_empty(), Step::BlockToWrite),
         ];
         if steps.into_iter().any(|(is_none, step)| !is_none && self.crash_point(at, step)) {
             return;
         }
-        self.write_batches(at, group, mem::take(batches), mem::take(forget_batches));
-        self.persist(at, group, mem::take(persist), *truncate);
-        self.write(at, group, mem::take(writes));
-    }
-
-    /// Sends the outgoing messages.
-    fn send_messages(&mut self, at: usize, group: GroupId, effects: &mut Effects) {
-        for outgoing in mem::take(&mut effects.send) {
-            self.send(at, group, &outgoing);
-        }
-        for (node, message) in mem::take(&mut effects.requests) {
-            self.request(at, group, node, &message);
-        }
-        for (ticket, message) in mem::take(&mut effects.replies) {
-            let replica = self.hosted(at, group).replica.as_mut();
-            let asked = replica.and_then(|replica| replica.pending_replies.remove(&ticket));
-            if let Some((to, id)) = asked {
-                let delivery = Delivery::Response(id);
-                self.send_packet(to, Packet { from: at, group, delivery, bytes: message.bytes() });
-            }
-        }
-        for relay in mem::take(&mut effects.relays) {
-            self.relay(at, relay);
-        }
-        for message in mem::take(&mut effects.gossip) {
-            self.gossip(at, group, &message);
-        }
-    }
-
-    /// Applies the local effects: timers, admissions, notifications and equivocation reports.
-    fn apply_local_effects(&mut self, at: usize, group: GroupId, effects: Effects) {
-        for (timer, after) in effects.timers {
-            self.set_timer(at, group, timer, after);
-        }
-        for (ticket, admissions) in effects.admissions {
-            self.trace.number(ticket.0);
-            admissions.iter().for_each(|admission| self.trace.admission(admission));
-        }
-        for notice in effects.notices {
-            self.notify(at, group, &notice);
-        }
-        if let Some(height) = effects.signed_before {
-            panic!(
-                "node {at} reports lost records of group {group} because of block {height}, but its log is intact"
-            );
-        }
-        for evidence in effects.accuse {
-            let verdict = self.accountability.accused(at, &evidence);
+        assert!(
+            log.signed_before.is_none(),
+            "node {at} passed the check for lost records of group {group}, but failed screening"
+        );
+        for evidence in &log.evidence {
+            let verdict = self.accountability.accused(at, evidence);
             self.record_group_result(group, verdict);
         }
+        if self.is_honest(at) {
+            self.batches += log.batches.len() as u64;
+        }
+        for (number, bytes) in log.batches.iter().chain(&log.records) {
+            self.trace.number(*number);
+            self.trace.bytes(bytes);
+        }
+        if let (Disks::ReportEarly, Some((seq, _))) = (self.scenario.disks, log.records.last()) {
+            self.schedule_replica(50, at, group, ReplicaEvent::Durable(*seq));
+        }
+        let disk = &mut self.hosted(at, group).disk;
+        disk.write_batches(log.batches, log.forget_batches);
+        disk.write_log(log.records, log.truncate);
+        self.sync_log(at, group);
+        self.write(at, group, writes);
     }
 
     /// Delivers a cross-group envelope to the listed nodes, and to the target group's local replica if there is one.
@@ -183,14 +189,13 @@ impl World {
         if self.faults.drops_envelopes(envelope.source(), *to) {
             return;
         }
-        let said = (at, *to, envelope.source(), envelope.seal.outcome.height);
-        if self.scenario.relays == Relays::OfferOnce && !self.offered.insert(said) {
+        let key = (at, *to, envelope.source(), envelope.seal.outcome.height);
+        if self.scenario.relays == Relays::OfferOnce && !self.offered.insert(key) {
             return;
         }
         if !nodes.is_empty() {
             let packet = Packet { from: at, group: *to, delivery: Delivery::OneWay, bytes: relay.bytes() };
-            let places: Vec<usize> = nodes.iter().filter_map(|node| self.index_of(node)).collect();
-            places.into_iter().for_each(|place| self.send_packet(place, packet.clone()));
+            self.send_to_all(nodes, &packet);
         }
         if self.hosts(at, *to) {
             self.relay_locally(at, *to, envelope);
@@ -209,42 +214,6 @@ impl World {
             let takes = self.random.within(self.delays.notification.clone()).saturating_mul(late);
             self.schedule_replica(takes, at, to, ReplicaEvent::Envelope(Arc::clone(envelope)));
         }
-    }
-
-    fn write_batches(
-        &mut self,
-        at: usize,
-        group: GroupId,
-        batches: Vec<(u64, Vec<u8>)>,
-        forgotten: Vec<u64>,
-    ) {
-        if self.is_honest(at) {
-            self.batches += batches.len() as u64;
-        }
-        for (number, batch) in &batches {
-            self.trace.number(*number);
-            self.trace.bytes(batch);
-        }
-        self.hosted(at, group).disk.write_batches(batches, forgotten);
-    }
-
-    fn persist(
-        &mut self,
-        at: usize,
-        group: GroupId,
-        records: Vec<(u64, Vec<u8>)>,
-        truncate: Option<Truncation>,
-    ) {
-        for (seq, record) in &records {
-            self.trace.number(*seq);
-            self.trace.bytes(record);
-        }
-        let newest = records.last().map(|(seq, _)| *seq);
-        self.hosted(at, group).disk.write_log(records, truncate);
-        if let (Disks::ReportEarly, Some(seq)) = (self.scenario.disks, newest) {
-            self.schedule_replica(50, at, group, ReplicaEvent::Durable(seq));
-        }
-        self.sync_log(at, group);
     }
 
     fn sync_log(&mut self, at: usize, group: GroupId) {
@@ -289,8 +258,6 @@ impl World {
         if self.is_honest(at) {
             writes.iter().for_each(|(seq, write)| self.check_write(at, group, *seq, write));
         }
-        let now = self.clocks(at).tick;
-        self.node(at).stretch.wrote(group, now);
         self.hosted(at, group).disk.queue_ledger_writes(writes);
         self.write_ledgers(at);
     }
@@ -319,8 +286,8 @@ impl World {
         let setting = self.next_id();
         let us = u64::try_from(after.as_micros()).unwrap_or(u64::MAX);
         self.trace.number(us);
-        if let Some(replica) = &mut self.hosted(at, group).replica {
-            replica.timers.insert(timer.clone(), setting);
+        if let Some(process) = &mut self.node(at).process {
+            process.timers.insert((group, timer.clone()), setting);
         }
         self.schedule_replica(us, at, group, ReplicaEvent::Timer { timer, setting });
     }
@@ -353,8 +320,8 @@ impl World {
             let stalled = self.faults.stalled();
             self.stall.committed(commit, stalled);
             for receipt in &commit.receipts {
-                let told = self.recorder.complete(self.now_us, self.conservation.issued, receipt);
-                self.record_group_result(group, told);
+                let verdict = self.recorder.complete(self.now_us, self.conservation.issued, receipt);
+                self.record_group_result(group, verdict);
             }
             self.meter_commit(at, commit);
         }

@@ -7,7 +7,8 @@ use crate::faults::crash_points::Crash;
 use crate::random::Random;
 use crate::world::NodeEvent;
 use std::collections::BTreeMap;
-use witan_replica::{Group, MessageVerifier, Stretch, Ticket, Timer};
+use witan_replica::host::Host;
+use witan_replica::{Group, MessageVerifier, Timer};
 use witan_types::GroupId;
 
 /// A node's groups, and its process while it is running.
@@ -21,7 +22,6 @@ pub(crate) struct Node {
     /// Events queued while the process is paused.
     pub(crate) paused_events: Vec<NodeEvent>,
     pub(crate) ledger_writer: LedgerWriter,
-    pub(crate) stretch: Stretch,
     pub(crate) groups: BTreeMap<GroupId, Hosted>,
 }
 
@@ -29,54 +29,36 @@ pub(crate) struct Node {
 #[derive(Debug)]
 pub(crate) struct Process {
     pub(crate) started_us: u64,
+    /// The replicas. A request's responder is the requester's index and its request ID.
+    pub(crate) host: Host<(usize, u64)>,
+    pub(crate) verifiers: BTreeMap<GroupId, MessageVerifier>,
+    /// The latest generation of each timer; expirations of older ones are ignored.
+    pub(crate) timers: BTreeMap<(GroupId, Timer), u64>,
     /// The connection ID last reported to the groups, by peer.
     pub(crate) connections: BTreeMap<usize, u64>,
 }
 
-/// One group on one node: its state that survives crashes, and its replica while the node is running.
+/// One group on one node: the state that survives crashes.
 #[derive(Debug)]
 pub(crate) struct Hosted {
     pub(crate) disk: Disk,
     pub(crate) write_ahead: WriteAhead,
     pub(crate) order: Order,
-    pub(crate) replica: Option<Replica>,
-}
-
-/// A running replica and the host's bookkeeping for it.
-#[derive(Debug)]
-pub(crate) struct Replica {
-    pub(crate) group: Box<dyn Group>,
-    pub(crate) verifier: MessageVerifier,
-    /// The latest generation of each timer; expirations of older ones are ignored.
-    pub(crate) timers: BTreeMap<Timer, u64>,
-    /// Outstanding requests: the peer's index, by request ID.
-    pub(crate) requests: BTreeMap<u64, usize>,
-    /// Incoming requests that await a reply: the requester's index and its request ID.
-    pub(crate) pending_replies: BTreeMap<Ticket, (usize, u64)>,
-}
-
-impl Replica {
-    pub(crate) fn new(group: Box<dyn Group>, verifier: MessageVerifier) -> Replica {
-        Replica {
-            group,
-            verifier,
-            timers: BTreeMap::new(),
-            requests: BTreeMap::new(),
-            pending_replies: BTreeMap::new(),
-        }
-    }
 }
 
 impl Node {
+    /// A group's replica, if the node is running and hosts it.
+    pub(crate) fn replica(&self, group: GroupId) -> Option<&dyn Group> {
+        self.process.as_ref()?.host.group(group)
+    }
+
     /// Kills the process and discards all state that does not survive on disk.
     pub(crate) fn crash(&mut self, planned: Option<Crash>, random: &mut Random) {
         self.process = None;
         self.incarnation += 1;
         self.paused_events.clear();
         self.ledger_writer = LedgerWriter::default();
-        self.stretch = Stretch::default();
         for hosted in self.groups.values_mut() {
-            hosted.replica = None;
             let survived = hosted.disk.crash(planned, random);
             hosted.write_ahead.synced(&survived);
         }

@@ -48,17 +48,19 @@ pub enum Disks {
     ForgetRecords,
     /// A mutant: the host reports records as durable before they are synced.
     ReportEarly,
+    /// Like `Honest`, but the first validator's consensus log is removed after each crash. It must stop voting.
+    LoseLog,
 }
 
 impl Disks {
     /// Whether durable writes survive a crash, apart from deliberate removal.
     pub(crate) fn are_durable(self) -> bool {
-        matches!(self, Disks::Honest | Disks::LoseLedger)
+        matches!(self, Disks::Honest | Disks::LoseLedger | Disks::LoseLog)
     }
 
     /// Returns the behaviour of one node's disk.
     pub(crate) fn of(self, node: usize) -> Disks {
-        if self == Disks::LoseLedger && node != 0 { Disks::Honest } else { self }
+        if matches!(self, Disks::LoseLedger | Disks::LoseLog) && node != 0 { Disks::Honest } else { self }
     }
 }
 

@@ -12,7 +12,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 use witan_ledger::BlockCommit;
-use witan_replica::Event;
 use witan_types::{GroupId, Height, IdentifiedTransaction, Scheme, TxId};
 
 /// Start of the load, after the nodes have connected, in microseconds.
@@ -219,15 +218,11 @@ impl World {
             return;
         }
         for at in 0..self.nodes.len() {
-            let (now, shortage) =
-                (self.clocks(at).tick, self.machines.shortage(self.now_us, at, CHECK_INTERVAL_US));
-            let stretch = &mut self.node(at).stretch;
-            if let Some(waited) = shortage {
-                stretch.saw_shortage(now, waited);
-            }
-            if let Some(times) = stretch.changed(now) {
-                self.step_all(at, || Event::Stretch(times));
-            }
+            let shortage = self.machines.shortage(self.now_us, at, CHECK_INTERVAL_US);
+            self.with_host(at, |host, now| {
+                shortage.into_iter().for_each(|waited| host.on_cpu_pressure(now.tick, waited));
+                host.update_stretch(now);
+            });
         }
     }
 

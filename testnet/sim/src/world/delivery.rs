@@ -5,7 +5,7 @@ use crate::checkers::{Promise, ensure};
 use crate::faults::crash_points::Step;
 use crate::report::trace::TraceEvent;
 use std::sync::Arc;
-use witan_replica::{Event, NoCache, Source, Ticket, Timer, VerifiedMessage};
+use witan_replica::{Event, NoCache, Origin, Source, Timer};
 use witan_types::{Envelope, GroupId, IdentifiedTransaction};
 
 /// Retry delay for a submission that is rejected after the heal, in microseconds.
@@ -55,17 +55,12 @@ impl World {
                 self.crash_point(at, Step::LedgerTold);
             }
             ReplicaEvent::RequestExpired(id) => {
-                let replica = self.hosted(at, group).replica.as_mut();
-                let asked = replica.and_then(|replica| replica.requests.remove(&id));
-                if let Some(peer) = asked.and_then(|peer| self.ids.get(peer).copied()) {
+                if self.is_outstanding(at, id) {
                     self.trace.event_in(self.now_us, at, group, TraceEvent::RequestFailed);
-                    self.step(at, group, Event::RequestFailed(peer));
+                    self.with_host(at, |host, now| host.on_request_failed(now, id));
                 }
             }
-            ReplicaEvent::Load(list) => {
-                let ticket = Ticket(self.next_id());
-                self.step(at, group, Event::Submit(ticket, list));
-            }
+            ReplicaEvent::Load(list) => self.admit(at, group, list),
             ReplicaEvent::Submit(_) if self.crash_point(at, Step::Asked) => {}
             ReplicaEvent::Submit(transaction) => self.submit(at, group, transaction),
         }
@@ -82,19 +77,15 @@ impl World {
         }
     }
 
-    /// Steps one replica with an event and applies its effects.
-    pub(crate) fn step(&mut self, at: usize, group: GroupId, event: Event) {
-        let now = self.clocks(at);
-        let Some(replica) = &mut self.hosted(at, group).replica else { return };
-        let effects = replica.group.step(now, event);
-        self.apply_effects(at, group, effects);
+    fn step(&mut self, at: usize, group: GroupId, event: Event) {
+        self.with_host(at, |host, now| host.step(now, group, event));
     }
 
-    /// Steps every replica of a node with the same event.
-    pub(crate) fn step_all(&mut self, at: usize, event: impl Fn() -> Event) {
-        for group in self.groups_of(at) {
-            self.step(at, group, event());
-        }
+    fn is_outstanding(&mut self, at: usize, request: u64) -> bool {
+        self.node(at)
+            .process
+            .as_ref()
+            .is_some_and(|process| process.host.requests().any(|(id, _)| id == request))
     }
 
     fn message(&mut self, at: usize, packet: Packet) {
@@ -102,67 +93,68 @@ impl World {
         let line = TraceEvent::Message { from, delivery, bytes: Arc::clone(&bytes) };
         self.trace.event_in(self.now_us, at, group, line);
         self.messages += 1;
-        let ticket = Ticket(self.next_id());
-        let Some(sender) = self.ids.get(from).copied().filter(|_| self.hosts(at, group)) else { return };
-        let Some(replica) = &mut self.hosted(at, group).replica else { return };
-        let source = match delivery {
-            Delivery::OneWay => Source::Node(sender),
-            Delivery::Gossip => Source::Gossip(sender),
-            Delivery::Request(id) => {
-                replica.pending_replies.insert(ticket, (from, id));
-                Source::Request(sender, ticket)
-            }
-            Delivery::Response(id) if replica.requests.remove(&id).is_some() => Source::Node(sender),
-            Delivery::Response(_) => return,
+        let is_stale = matches!(delivery, Delivery::Response(id) if !self.is_outstanding(at, id));
+        let Some(sender) = self.ids.get(from).copied().filter(|_| !is_stale) else { return };
+        let Some(verifier) = self.node(at).process.as_ref().and_then(|process| process.verifiers.get(&group))
+        else {
+            return;
         };
-        match replica.verifier.verify(&NoCache, sender, &bytes) {
-            Ok(message) => self.deliver_verified(at, group, source, message),
+        let message = match verifier.verify(&NoCache, sender, &bytes) {
+            Ok(message) => message,
             Err(why) => {
-                replica.pending_replies.remove(&ticket);
                 let verdict = self.accountability.rejected(at, self.home(from), &why);
                 self.record_group_result(group, verdict);
-                // A rejected response counts as a failed request.
-                if matches!(delivery, Delivery::Response(_)) {
-                    self.step(at, group, Event::RequestFailed(sender));
+                if let Delivery::Response(id) = delivery {
+                    self.with_host(at, |host, now| host.on_request_failed(now, id));
                 }
+                return;
             }
-        }
-        let replica = self.hosted(at, group).replica.as_ref();
-        let unanswered = replica.is_some_and(|replica| !replica.pending_replies.is_empty());
-        self.record_group_result(
-            group,
-            ensure(Promise::Order, !unanswered, || format!("node {at} leaves a request open")),
-        );
-    }
-
-    /// Delivers a verified message, unless it is a cross-group envelope that triggers this node's planned crash.
-    fn deliver_verified(&mut self, at: usize, group: GroupId, source: Source, message: VerifiedMessage) {
+        };
+        // A cross-group envelope may trigger this node's planned crash.
         let incarnation = self.node(at).incarnation;
         if message.is_envelope() {
             self.count_crossing();
         }
-        if self.node(at).incarnation == incarnation {
-            self.step(at, group, Event::Message(source, message));
+        match delivery {
+            _ if self.node(at).incarnation != incarnation => {}
+            Delivery::OneWay => self.step(at, group, Event::Message(Source::Node(sender), message)),
+            Delivery::Gossip => self.step(at, group, Event::Message(Source::Gossip(sender), message)),
+            Delivery::Response(id) => {
+                self.with_host(at, |host, now| host.on_response(now, id, message));
+            }
+            Delivery::Request(id) => {
+                let responded =
+                    self.with_host(at, |host, now| host.on_request(now, sender, (from, id), message));
+                let verdict = ensure(Promise::Order, responded != Some(false), || {
+                    format!("node {at} leaves a request open")
+                });
+                self.record_group_result(group, verdict);
+            }
         }
     }
 
     fn timer(&mut self, at: usize, group: GroupId, timer: Timer, setting: u64) {
-        let Some(replica) = &mut self.hosted(at, group).replica else { return };
-        if replica.timers.get(&timer) != Some(&setting) {
-            return;
+        let Some(process) = &mut self.node(at).process else { return };
+        let key = (group, timer);
+        if process.timers.get(&key) == Some(&setting) {
+            process.timers.remove(&key);
+            self.trace.event_in(self.now_us, at, group, TraceEvent::Timer(key.1.clone()));
+            self.step(at, group, Event::Timer(key.1));
         }
-        replica.timers.remove(&timer);
-        self.trace.event_in(self.now_us, at, group, TraceEvent::Timer(timer.clone()));
-        self.step(at, group, Event::Timer(timer));
+    }
+
+    fn admit(&mut self, at: usize, group: GroupId, list: Vec<IdentifiedTransaction>) {
+        let list = list.into_iter().map(|transaction| (Origin::Local, transaction)).collect();
+        for admission in self.with_host(at, |host, now| host.submit(now, group, list)).unwrap_or_default() {
+            self.trace.admission(&admission);
+        }
     }
 
     fn submit(&mut self, at: usize, group: GroupId, transaction: IdentifiedTransaction) {
         let id = transaction.id();
         self.trace.event_in(self.now_us, at, group, TraceEvent::Client(id));
-        let ticket = Ticket(self.next_id());
-        self.step(at, group, Event::Submit(ticket, vec![transaction.clone()]));
-        let replica = self.hosted(at, group).replica.as_ref();
-        let waits = replica.is_some_and(|replica| replica.group.is_pending(&id));
+        self.admit(at, group, vec![transaction.clone()]);
+        let waits = self.node(at).replica(group).is_some_and(|replica| replica.is_pending(&id));
         let liveness = self.checkers(group).liveness.as_ref();
         // Retry if the transaction was not admitted, for example because the mempool is full.
         if !waits && liveness.is_some_and(|liveness| liveness.misses(at, &id)) {

@@ -29,8 +29,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Seq, Tick};
+use witan_ledger::Directory;
 use witan_replica::attack::Attack;
-use witan_replica::{Now, Stretch, Timer, WriteSeq};
+use witan_replica::{Now, Timer, WriteSeq};
 use witan_types::{Envelope, Genesis, GroupId, Height, IdentifiedTransaction, NodeId};
 
 /// Interval of the periodic checks, in microseconds.
@@ -122,6 +123,7 @@ pub(crate) enum SimEvent {
 pub(crate) struct World {
     pub(crate) scenario: Scenario,
     pub(crate) genesis: Genesis,
+    pub(crate) directory: Arc<Directory>,
     pub(crate) random: Random,
     pub(crate) now_us: u64,
     pub(crate) delays: Delays,
@@ -202,6 +204,7 @@ impl World {
             delays: scenario.delays(),
             machines: scenario.machines(),
             faults: Faults::new(scenario.all_nodes()),
+            directory: Arc::new(Directory::first(&genesis)),
             scenario,
             genesis,
             random,
@@ -393,7 +396,6 @@ fn node(scenario: &Scenario, home: usize, random: &mut Random) -> Node {
         disk: Disk::new(scenario.disks.of(home), matches!(scenario.plan, Plan::CrashInPipeline(_))),
         write_ahead: WriteAhead::new(scenario.adapter(group)),
         order: Order::starts(home, None, 0),
-        replica: None,
     };
     let drawn_ms = i64::try_from(random.below(2 * CLOCK_ERROR_MS)).unwrap_or(0) - CLOCK_ERROR_MS as i64;
     Node {
@@ -403,7 +405,6 @@ fn node(scenario: &Scenario, home: usize, random: &mut Random) -> Node {
         process: None,
         paused_events: Vec::new(),
         ledger_writer: LedgerWriter::default(),
-        stretch: Stretch::default(),
         groups: scenario
             .running()
             .filter(|group| scenario.is_hosted(*group, home))

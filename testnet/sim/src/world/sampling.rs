@@ -2,6 +2,7 @@
 
 use super::{CHECK_INTERVAL_US, SimEvent, World};
 use crate::checkers::{Bounds, Failure, NodeProgress, Promise};
+use crate::host::node::Process;
 use crate::report::Report;
 use crate::scenario::plan::Plan;
 use std::collections::BTreeSet;
@@ -16,9 +17,9 @@ impl World {
     fn progress_of(&self, group: GroupId) -> Option<Vec<NodeProgress>> {
         let standing = |at: usize| {
             let hosted = self.nodes.get(at)?.groups.get(&group)?;
-            let replica = hosted.replica.as_ref()?;
+            let replica = self.nodes.get(at)?.replica(group)?;
             let now = Now { tick: Tick(Duration::ZERO), wall_ms: 0 };
-            let executed = replica.group.status(now).tip.height;
+            let executed = replica.status(now).tip.height;
             let store = &hosted.disk.store;
             let (flushed, sealed) = (store.tip().unwrap_or(0), store.sealed_tip());
             Some(NodeProgress { executed, flushed, sealed })
@@ -48,11 +49,16 @@ impl World {
 
     fn check_bounds(&mut self, at: usize, group: GroupId) {
         let (now, mempool) = (self.clocks(at), self.scenario.mempool());
-        let hosted = self.hosted(at, group);
-        let records = hosted.disk.log_length();
-        let Some(replica) = &hosted.replica else { return };
-        let bounds = Bounds { node: at, mempool, records, requests: replica.requests.len() };
-        let status = replica.group.status(now);
+        let records = self.hosted(at, group).disk.log_length();
+        let Some(Process { host, .. }) = &self.node(at).process else { return };
+        let Some(replica) = host.group(group) else { return };
+        let bounds = Bounds {
+            node: at,
+            mempool,
+            records,
+            requests: host.requests().filter(|(_, of)| *of == group).count(),
+        };
+        let status = replica.status(now);
         let verdict = bounds.check(&status);
         let chain = self.checkers(group);
         chain.views = chain.views.max(status.consensus.map_or(0, |engine| engine.view));

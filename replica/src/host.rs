@@ -1,0 +1,227 @@
+//! The host logic that the node and the simulator share, as pure state machines.
+//!
+//! [`Host`] owns a node's replicas and turns their effects into [`Action`]s. [`LedgerSync`] decides when the ledger
+//! is fsynced, and [`LogWitnesses`] detects a consensus log that has lost records. The node performs the actions on
+//! sockets and RocksDB, and the simulator on its models of them.
+
+mod ledger_sync;
+mod witnesses;
+
+pub use ledger_sync::{LedgerSync, SYNC_WITHIN};
+pub use witnesses::LogWitnesses;
+
+use crate::event::{
+    Admission, Class, Effects, Event, LedgerWrite, Notice, Now, Outgoing, Recipient, Relay, Source, Ticket,
+    Timer, Truncation, WriteSeq,
+};
+use crate::message::Message;
+use crate::replica::Group;
+use crate::stretch::Stretch;
+use crate::verify::VerifiedMessage;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use witan_consensus::engine::{Evidence, Seq, Tick};
+use witan_ledger::{Directory, Origin};
+use witan_types::{GroupId, Height, IdentifiedTransaction, NodeId};
+
+/// One step's changes to a group's consensus log, which are written together.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct LogWrite {
+    /// Consensus records. Report [`Event::Durable`] after the fsync.
+    pub records: Vec<(Seq, Vec<u8>)>,
+    /// Records that may be deleted.
+    pub truncate: Option<Truncation>,
+    /// Batches by number. Report [`Event::BatchesDurable`] after the fsync.
+    pub batches: Vec<(u64, Vec<u8>)>,
+    /// The numbers of batches that may be deleted.
+    pub forget_batches: Vec<u64>,
+    /// Evidence of equivocation.
+    pub evidence: Vec<Evidence>,
+    /// See [`Effects::signed_before`].
+    pub signed_before: Option<Height>,
+}
+
+/// I/O to perform for a group. `R` is the transport's handle for responding to a request.
+#[derive(Debug)]
+pub enum Action<R> {
+    /// Queues writes to the consensus log and the ledger. At least one of them is not empty.
+    Store(LogWrite, Vec<(WriteSeq, LedgerWrite)>),
+    /// Sends an encoded one-way message to these nodes.
+    Send(Vec<NodeId>, Class, Arc<[u8]>),
+    /// Sends a request. Its ID goes to [`Host::on_response`] or [`Host::on_request_failed`].
+    Request(NodeId, u64, Message),
+    /// Responds to a request.
+    Respond(R, Message),
+    /// Delivers an envelope to another group.
+    Relay(Relay),
+    /// Publishes a gossip message.
+    Gossip(Message),
+    /// Sets a timer, replacing its earlier deadline.
+    SetTimer(Timer, Duration),
+    /// Notifies clients.
+    Notify(Notice),
+}
+
+/// The replicas of one node. Each input queues actions, which the caller takes and performs in order.
+#[derive(Debug)]
+pub struct Host<R> {
+    node: NodeId,
+    directory: Arc<Directory>,
+    groups: BTreeMap<GroupId, Box<dyn Group>>,
+    /// Outstanding requests by ID.
+    requests: BTreeMap<u64, (GroupId, NodeId)>,
+    last_id: u64,
+    stretch: Stretch,
+    actions: Vec<(GroupId, Action<R>)>,
+}
+
+impl<R> Host<R> {
+    /// Creates a host without groups. Request IDs start above `last_id`, for transports on which a response can
+    /// outlive the process that asked.
+    pub fn new(node: NodeId, directory: Arc<Directory>, last_id: u64) -> Host<R> {
+        let (groups, requests, stretch, actions) = Default::default();
+        Host { node, directory, groups, requests, last_id, stretch, actions }
+    }
+
+    /// Adds a replica with the effects of opening it.
+    pub fn add_group(&mut self, now: Now, id: GroupId, group: Box<dyn Group>, effects: Effects) {
+        self.groups.insert(id, group);
+        self.queue(now, id, effects, None);
+    }
+
+    /// A group's replica, if it is hosted.
+    pub fn group(&self, id: GroupId) -> Option<&dyn Group> {
+        self.groups.get(&id).map(Box::as_ref)
+    }
+
+    /// All replicas, by ascending group.
+    pub fn groups(&self) -> impl Iterator<Item = (GroupId, &dyn Group)> {
+        self.groups.iter().map(|(id, group)| (*id, group.as_ref()))
+    }
+
+    /// Takes the queued actions.
+    pub fn take_actions(&mut self) -> Vec<(GroupId, Action<R>)> {
+        std::mem::take(&mut self.actions)
+    }
+
+    /// Steps one replica. An event for a group that is not hosted is dropped.
+    pub fn step(&mut self, now: Now, id: GroupId, event: Event) {
+        if let Some(effects) = self.groups.get_mut(&id).map(|group| group.step(now, event)) {
+            self.queue(now, id, effects, None);
+        }
+    }
+
+    /// Steps every replica with the same event.
+    pub fn step_all(&mut self, now: Now, event: impl Fn() -> Event) {
+        for id in self.groups.keys().copied().collect::<Vec<_>>() {
+            self.step(now, id, event());
+        }
+    }
+
+    /// Submits verified transactions and returns one admission for each, or none if the group is not hosted.
+    pub fn submit(
+        &mut self,
+        now: Now,
+        id: GroupId,
+        list: Vec<(Origin, IdentifiedTransaction)>,
+    ) -> Vec<Admission> {
+        let event = Event::SubmitFrom(Ticket(self.next_id()), list);
+        let Some(mut effects) = self.groups.get_mut(&id).map(|group| group.step(now, event)) else {
+            return Vec::new();
+        };
+        let admissions = effects.admissions.pop().map(|(_, admissions)| admissions);
+        self.queue(now, id, effects, None);
+        admissions.unwrap_or_default()
+    }
+
+    /// Handles a peer's request, and returns whether a response was queued.
+    pub fn on_request(&mut self, now: Now, from: NodeId, responder: R, message: VerifiedMessage) -> bool {
+        let (id, ticket) = (message.group(), Ticket(self.next_id()));
+        let event = Event::Message(Source::Request(from, ticket), message);
+        let Some(mut effects) = self.groups.get_mut(&id).map(|group| group.step(now, event)) else {
+            return false;
+        };
+        let reply = effects.replies.pop_if(|(replied, _)| *replied == ticket);
+        let has_reply = reply.is_some();
+        self.queue(now, id, effects, reply.map(|(_, message)| Action::Respond(responder, message)));
+        has_reply
+    }
+
+    /// Handles the response to an outstanding request. Returns the peer if it responded for another group, which
+    /// no correct peer does.
+    pub fn on_response(&mut self, now: Now, request: u64, message: VerifiedMessage) -> Option<NodeId> {
+        let (id, from) = self.requests.remove(&request)?;
+        let is_misaddressed = message.group() != id;
+        self.step(now, id, Event::Message(Source::Node(from), message));
+        is_misaddressed.then_some(from)
+    }
+
+    /// Handles a timeout, a transport failure or an invalid response.
+    pub fn on_request_failed(&mut self, now: Now, request: u64) {
+        if let Some((id, from)) = self.requests.remove(&request) {
+            self.step(now, id, Event::RequestFailed(from));
+        }
+    }
+
+    /// The IDs and groups of the outstanding requests.
+    pub fn requests(&self) -> impl Iterator<Item = (u64, GroupId)> {
+        self.requests.iter().map(|(request, (group, _))| (*request, *group))
+    }
+
+    /// Records CPU pressure, with the time that transactions `waited` for verification.
+    pub fn on_cpu_pressure(&mut self, now: Tick, waited: Duration) {
+        self.stretch.saw_shortage(now, waited);
+    }
+
+    /// Passes the batching delay factor to every replica if it has changed.
+    pub fn update_stretch(&mut self, now: Now) {
+        if let Some(factor) = self.stretch.changed(now.tick) {
+            self.step_all(now, || Event::Stretch(factor));
+        }
+    }
+
+    fn next_id(&mut self) -> u64 {
+        self.last_id = self.last_id.wrapping_add(1);
+        self.last_id
+    }
+
+    /// Converts effects to actions: disk writes first, then messages, timers and notifications.
+    fn queue(&mut self, now: Now, id: GroupId, effects: Effects, response: Option<Action<R>>) {
+        let Effects {
+            persist: records,
+            truncate,
+            batches,
+            forget_batches,
+            accuse: evidence,
+            signed_before,
+            ..
+        } = effects;
+        let log = LogWrite { records, truncate, batches, forget_batches, evidence, signed_before };
+        if !effects.writes.is_empty() {
+            self.stretch.wrote(id, now.tick);
+        }
+        if !effects.writes.is_empty() || log != LogWrite::default() {
+            self.actions.push((id, Action::Store(log, effects.writes)));
+        }
+        for Outgoing { to, class, bytes } in effects.send {
+            let members = self.directory.members(id).iter().map(|member| member.node);
+            let nodes = match to {
+                Recipient::Node(node) => vec![node],
+                Recipient::Validators => members.filter(|node| *node != self.node).collect(),
+            };
+            self.actions.push((id, Action::Send(nodes, class, bytes)));
+        }
+        for (node, message) in effects.requests {
+            let request = self.next_id();
+            self.requests.insert(request, (id, node));
+            self.actions.push((id, Action::Request(node, request, message)));
+        }
+        let rest = (response.into_iter())
+            .chain(effects.relays.into_iter().map(Action::Relay))
+            .chain(effects.gossip.into_iter().map(Action::Gossip))
+            .chain(effects.timers.into_iter().map(|(timer, after)| Action::SetTimer(timer, after)))
+            .chain(effects.notices.into_iter().map(Action::Notify));
+        self.actions.extend(rest.map(|action| (id, action)));
+    }
+}
