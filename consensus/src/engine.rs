@@ -104,7 +104,7 @@ impl<M> Verified<M> {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Rejected {
     /// The sender is no member.
-    #[error("validator {0} is no member")]
+    #[error("validator {0} is not a committee member")]
     NotAMember(ValidatorIndex),
     /// A signature or certificate does not verify.
     #[error("{0} does not verify")]

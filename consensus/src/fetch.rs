@@ -43,11 +43,15 @@ impl Blocks {
         for block in &self.0 {
             check(instance, block)?;
             if expected.is_some_and(|parent| parent != block.id()) {
-                return Err(Rejected::Inconsistent("blocks that are no chain"));
+                return Err(Rejected::Inconsistent("the fetched blocks do not form a chain"));
             }
             expected = Some(block.header.parent);
         }
-        if expected.is_some() { Ok(()) } else { Err(Rejected::Inconsistent("an answer without a block")) }
+        if expected.is_some() {
+            Ok(())
+        } else {
+            Err(Rejected::Inconsistent("the fetch response contains no block"))
+        }
     }
 }
 

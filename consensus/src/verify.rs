@@ -8,15 +8,15 @@ use witan_types::{Block, Committee, QuorumSignatures, Signature, Signed, Validat
 pub(crate) fn check_block(instance: &Instance, block: &Block) -> Result<(), Rejected> {
     let header = &block.header;
     if (header.chain, header.group, header.epoch) != (instance.chain, instance.group, instance.epoch) {
-        return Err(Rejected::Inconsistent("a block of another chain"));
+        return Err(Rejected::Inconsistent("a block from a different chain, group or epoch"));
     }
     if header.height == 0 {
-        return Err(Rejected::Inconsistent("a block in the base's place"));
+        return Err(Rejected::Inconsistent("a block at height 0"));
     }
     if block.is_consistent() {
         Ok(())
     } else {
-        Err(Rejected::Inconsistent("a payload under another's header"))
+        Err(Rejected::Inconsistent("a payload that does not match its header"))
     }
 }
 

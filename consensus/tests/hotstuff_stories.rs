@@ -298,7 +298,7 @@ fn a_timeout_certificate_that_hides_its_highest_certificate_is_refused() {
     proposal.tc.as_mut().unwrap().high_rounds.fill(0);
     assert_eq!(
         stage.verify(from, 0, sign(&proposal)).err(),
-        Some(Rejected::BadSignature("a time-out certificate"))
+        Some(Rejected::BadSignature("a timeout certificate"))
     );
     // Nor no certificate at all.
     let stripped = Proposal { tc: None, ..genuine.clone() };

@@ -74,7 +74,7 @@ fn a_view_change_whose_claims_contradict_each_other_is_refused() {
     let judged = |change: ViewChange| refusal(&stage, 2, Message::ViewChange(change));
     let (one, two) = (prepared(0, &first), prepared(0, &second));
     assert_eq!(judged(change(2, 1, of_base(), vec![one.clone(), two.clone()])), None);
-    let do_not_ascend = Some(Rejected::Inconsistent("claims that do not ascend"));
+    let do_not_ascend = Some(Rejected::Inconsistent("claims that are not in ascending order"));
     assert_eq!(judged(change(2, 1, of_base(), vec![two.clone(), one.clone()])), do_not_ascend);
     assert_eq!(
         judged(change(2, 1, of_base(), vec![one.clone(), one.clone()])),
@@ -84,7 +84,7 @@ fn a_view_change_whose_claims_contradict_each_other_is_refused() {
     assert_eq!(judged(change(2, 1, decided(0, &third), vec![two])), do_not_ascend, "below what is decided");
     let later = Some(Rejected::Inconsistent("a prepared block of a later view"));
     assert_eq!(judged(change(2, 1, of_base(), vec![prepared(1, &first)])), later);
-    let none = Some(Rejected::Inconsistent("the first view follows no other"));
+    let none = Some(Rejected::Inconsistent("a view change to view 0"));
     assert_eq!(judged(change(2, 0, of_base(), Vec::new())), none);
 }
 
@@ -153,7 +153,7 @@ fn a_new_view_that_rests_on_less_than_it_must_is_refused() {
     let unproven = Some(Rejected::Inconsistent("a claim without proof"));
     assert_eq!(judged(maker, &|it| drop(it.prepared.pop())), unproven);
     let [first, ..] = chain(&stage);
-    let elsewhere = Some(Rejected::Inconsistent("a new view that starts elsewhere"));
+    let elsewhere = Some(Rejected::Inconsistent("a new view with the wrong starting block"));
     assert_eq!(judged(maker, &|it| it.decided = of_base()), elsewhere, "below the highest");
     let third = chain(&stage)[2].clone();
     assert_eq!(judged(maker, &|it| it.decided = decided(0, &third)), elsewhere, "above what anyone claims");
@@ -197,16 +197,20 @@ fn a_proposal_by_another_than_its_leader_or_of_another_block_is_refused() {
     };
     let judged = |from: usize, proposal: PrePrepare| refusal(&stage, from, Message::PrePrepare(proposal));
     assert_eq!(judged(3, sign(3, 0, &first)), None);
-    let not_leader = Some(Rejected::Inconsistent("a block from another than the height's leader"));
+    let not_leader =
+        Some(Rejected::Inconsistent("a block from a member that is not the leader for its height"));
     assert_eq!(judged(1, sign(1, 0, &first)), not_leader);
     assert_eq!(judged(3, sign(3, 1, &first)), not_leader, "not in that view");
     let other = PrePrepare { block: Arc::clone(&second), ..sign(3, 0, &first) };
-    assert_eq!(judged(3, other), Some(Rejected::Inconsistent("a leader's prepare for another block")));
+    assert_eq!(judged(3, other), Some(Rejected::Inconsistent("a leader's prepare for a different block")));
     let mut tagged = first.clone();
     Arc::make_mut(&mut tagged).header.tag = 1;
-    assert_eq!(judged(3, sign(3, 0, &tagged)), Some(Rejected::Inconsistent("a block with a tag")));
+    assert_eq!(judged(3, sign(3, 0, &tagged)), Some(Rejected::Inconsistent("a block with a non-zero tag")));
     let blocks = Message::Blocks(Blocks(vec![first, second]));
-    assert_eq!(refusal(&stage, 3, blocks), Some(Rejected::Inconsistent("blocks that are no chain")));
+    assert_eq!(
+        refusal(&stage, 3, blocks),
+        Some(Rejected::Inconsistent("the fetched blocks do not form a chain"))
+    );
     let stranger = Message::Hello(Hello { view: 0, decided: 0 });
     assert_eq!(refusal(&stage, 4, stranger), Some(Rejected::NotAMember(index(4))));
 }

@@ -25,7 +25,7 @@ fn with(block: &Block, change: impl Fn(&mut Header)) -> Arc<Block> {
 }
 
 fn is_no_log(message: Message) -> bool {
-    refusal(message) == Some(Rejected::Inconsistent("entries that are no log"))
+    refusal(message) == Some(Rejected::Inconsistent("entries that do not form a contiguous log"))
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn entries_that_are_no_log_are_refused() {
 
 #[test]
 fn terms_that_nobody_leads_are_refused() {
-    let no_term = Some(Rejected::Inconsistent("a term that nobody leads"));
+    let no_term = Some(Rejected::Inconsistent("an invalid term"));
     let request = |term| Request { term, end: End::default(), handed_over: false };
     for term in [0, (1 << 62) + 1, u64::MAX] {
         assert_eq!(refusal(append(term, root(), &[], 100)), no_term);
@@ -61,7 +61,7 @@ fn terms_that_nobody_leads_are_refused() {
         assert_eq!(refusal(Message::RequestVote(request(term))), no_term);
         assert_eq!(refusal(Message::HandOver(term)), no_term);
     }
-    let no_entry = Some(Rejected::Inconsistent("an entry of no term so far"));
+    let no_entry = Some(Rejected::Inconsistent("an entry with term 0 or a future term"));
     assert_eq!(refusal(append(1, root(), &log(&[0]), 100)), no_entry, "the base's term");
     assert_eq!(refusal(append(1, root(), &log(&[1, 2]), 100)), no_entry, "above the leader's");
     assert_eq!(refusal(append(1, Point { term: 2, ..root() }, &[], 100)), no_entry);

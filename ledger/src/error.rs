@@ -6,9 +6,7 @@ use witan_types::{ChainId, GroupId, Hash, Height, Key};
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LedgerError {
     /// The stored state is not the one that was signed for the stored block.
-    #[error(
-        "the stored state at height {height} has the root {found}, but its block's outcome says {expected}"
-    )]
+    #[error("the stored state at height {height} has root {found}, but the block's outcome has {expected}")]
     Corrupt {
         /// Height of the newest stored block.
         height: Height,
@@ -18,7 +16,7 @@ pub enum LedgerError {
         found: Hash,
     },
     /// A block that must be stored is not.
-    #[error("the store lacks the {what} at height {height}, below its tip at {tip}")]
+    #[error("the {what} at height {height} is missing from the store, whose tip is at {tip}")]
     Missing {
         /// What is missing.
         what: &'static str,
@@ -28,7 +26,7 @@ pub enum LedgerError {
         tip: Height,
     },
     /// A record under a reserved key that can't be read.
-    #[error("the record under the reserved key {key:?} can't be read: {why}")]
+    #[error("can't decode the record under the reserved key {key:?}: {why}")]
     Record {
         /// Which.
         key: Key,
@@ -36,7 +34,9 @@ pub enum LedgerError {
         why: String,
     },
     /// The stored ledger belongs to another network or group.
-    #[error("the store holds chain {chain}, group {group}, which is not what this node runs")]
+    #[error(
+        "the store belongs to chain {chain}, group {group}, which does not match this node's configuration"
+    )]
     OtherChain {
         /// The stored chain.
         chain: ChainId,

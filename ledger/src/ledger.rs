@@ -161,8 +161,8 @@ impl<S: Store> Ledger<S> {
     /// If the block is not the child of the tip: engines decide in order and without gaps.
     pub fn execute(&mut self, block: Arc<Block>) -> Executed {
         let header = &block.header;
-        assert_eq!(header.height, self.tip.height + 1, "blocks execute in order");
-        assert_eq!(header.parent, self.outcome.block_id, "a block executes on its parent's state");
+        assert_eq!(header.height, self.tip.height + 1, "blocks must execute in order");
+        assert_eq!(header.parent, self.outcome.block_id, "a block must execute on its parent's state");
         let Ledger { store, unflushed, seen, state, genesis_parameters, .. } = self;
         let view = Latest { store: &*store, unflushed };
         let is_seen =

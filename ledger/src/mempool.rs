@@ -69,7 +69,7 @@ pub enum Refusal {
     #[error("the signer has too many transactions in the mempool")]
     SignerFull,
     /// It is here already.
-    #[error("the transaction is in the mempool already")]
+    #[error("the transaction is already in the mempool")]
     Duplicate,
 }
 

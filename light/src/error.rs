@@ -7,10 +7,10 @@ use witan_types::{CertificateError, ChainId, Epoch, GenesisError, GroupId, Hash,
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LightError {
     /// The genesis contradicts itself.
-    #[error("the genesis is refused: {0}")]
+    #[error("invalid genesis: {0}")]
     Genesis(#[from] GenesisError),
     /// About another network.
-    #[error("it is about chain {found}, and what is trusted here is of chain {expected}")]
+    #[error("the proof is for chain {found}, but the trusted chain is {expected}")]
     WrongChain {
         /// The chain of the genesis or checkpoint.
         expected: ChainId,
@@ -19,14 +19,12 @@ pub enum LightError {
     },
     /// A group of which no epoch is known.
     #[error(
-        "no validators of group {0} are known: genesis does not name it, or, from a checkpoint, the record of its epoch \
-         has to be proved first"
+        "the validators of group {0} are unknown: either genesis has no such group, or verification started \
+         from a checkpoint and the group's epoch record must be verified first"
     )]
     UnknownGroup(GroupId),
     /// An epoch whose committee is not known.
-    #[error(
-        "the validators of epoch {1} of group {0} are not known: the record of that epoch has to be proved first"
-    )]
+    #[error("the validators of epoch {1} of group {0} are unknown: verify that epoch's record first")]
     UnknownEpoch(GroupId, Epoch),
     /// A block outside the epoch whose validators sealed it.
     #[error("block {height} of group {group} is sealed by epoch {epoch}, which {bound}")]
@@ -41,7 +39,7 @@ pub enum LightError {
         bound: Bound,
     },
     /// A chain of epochs with one missing.
-    #[error("epoch {found} of the root group does not follow: the newest one known is {known}")]
+    #[error("epoch {found} of the root group does not directly follow the latest known epoch, {known}")]
     EpochSkipped {
         /// The newest one known.
         known: Epoch,
@@ -49,13 +47,13 @@ pub enum LightError {
         found: Epoch,
     },
     /// An epoch whose keys count for nothing.
-    #[error("epoch {0} of the root group is older than the one that is trusted here from the start")]
+    #[error("epoch {0} of the root group is older than the trusted starting epoch")]
     BeforeTheStart(Epoch),
     /// A block that is said to end an epoch, and whose seal does not.
-    #[error("block {0} of the root group does not end its epoch: its seal names no next one")]
+    #[error("block {0} of the root group does not end its epoch: its seal names no next epoch")]
     NotTheEnd(Height),
     /// A record that is not the one the epoch before names.
-    #[error("the seal that ends the epoch before names the record {named}, and this one is {found}")]
+    #[error("the previous epoch's last seal names the record {named}, but this record is {found}")]
     ForgedEpoch {
         /// Named in the seal.
         named: Hash,
@@ -63,17 +61,17 @@ pub enum LightError {
         found: Hash,
     },
     /// A record of a known epoch that says something else.
-    #[error("another record of epoch {1} of group {0} is known")]
+    #[error("a different record of epoch {1} of group {0} is already known")]
     ConflictingEpoch(GroupId, Epoch),
     /// A record that makes no committee.
-    #[error("the record of epoch {1} of group {0} is refused: {2}")]
+    #[error("the record of epoch {1} of group {0} is invalid: {2}")]
     UnsoundEpoch(GroupId, Epoch, UnsoundEpoch),
     /// Not about an epoch of the root group.
-    #[error("it is about group {0}: only epochs of the root group follow from each other")]
+    #[error("the proof is for group {0}, but only epochs of the root group form a chain")]
     NotTheRoot(GroupId),
     /// A record that the checkpoint does not name.
     #[error(
-        "the record of epoch {epoch} of group {group} with the hash {found} is not the one that the checkpoint names"
+        "the record of epoch {epoch} of group {group} has hash {found}, which does not match the checkpoint"
     )]
     NotTheCheckpoint {
         /// Its group.
@@ -84,48 +82,46 @@ pub enum LightError {
         found: Hash,
     },
     /// No record of an epoch.
-    #[error("what is proved is no record of an epoch")]
+    #[error("the proved value is not an epoch record")]
     NotAnEpoch,
     /// The root group's state holds no such epoch.
-    #[error("there is no epoch {1} of group {0} after block {2} of the root group")]
+    #[error("epoch {1} of group {0} does not exist as of block {2} of the root group")]
     NoSuchEpoch(GroupId, Epoch, Height),
     /// As many epochs are known as may be.
-    #[error("{} epochs are known, and no more are taken in", crate::MAX_EPOCHS)]
+    #[error("the limit of {} known epochs is reached", crate::MAX_EPOCHS)]
     TooManyEpochs,
     /// No quorum signed.
-    #[error("the seal proves nothing: {0}")]
+    #[error("invalid seal: {0}")]
     Seal(#[from] CertificateError),
     /// Seal and header are about different blocks.
-    #[error("the seal is about another block than the header")]
+    #[error("the seal and the header are for different blocks")]
     SealOfAnotherBlock,
     /// The payload is not the one that the header commits to.
-    #[error("the payload is not the one the header names")]
+    #[error("the payload does not match the header")]
     PayloadOfAnotherBlock,
     /// The root group has no keys of users.
-    #[error("the root group holds no keys of users")]
+    #[error("the root group holds no user keys")]
     RootGroup,
     /// The group does not own the key's slot, so it can prove nothing there.
     #[error("group {0} does not own the slot of key {1:?}")]
     SlotNotOwned(GroupId, Key),
     /// The key's slot is on its way to another group.
-    #[error("the slot of key {1:?} is frozen in group {0}: it moves to another group")]
+    #[error("the slot of key {1:?} is frozen in group {0}: it is moving to another group")]
     SlotFrozen(GroupId, Key),
     /// The slot is on its way to another group.
-    #[error("slot {1} is frozen in group {0}: it moves to another group")]
+    #[error("slot {1} is frozen in group {0}: it is moving to another group")]
     WholeSlotFrozen(GroupId, u16),
     /// The path does not lead from this key and entry to the sealed state root.
-    #[error("the proof does not lead from key {0:?} to the sealed state root")]
+    #[error("the proof of key {0:?} does not match the sealed state root")]
     WrongPath(Key),
     /// The entries are not all that the slot holds.
-    #[error(
-        "the entries shown of slot {0} do not lead to the sealed state root: one is missing, added or another"
-    )]
+    #[error("the entries of slot {0} do not match the sealed state root: one is missing, added or altered")]
     WrongSlot(u16),
     /// The path does not lead from this receipt to the sealed receipts root.
-    #[error("the proof does not lead from the receipt of transaction {0} to the sealed receipts root")]
+    #[error("the receipt proof of transaction {0} does not match the sealed receipts root")]
     WrongReceipt(TxId),
     /// The transaction shown is another one than the receipt's.
-    #[error("the transaction shown is {shown}, and the receipt is of {proved}")]
+    #[error("the transaction is {shown}, but the receipt is for {proved}")]
     AnotherTransaction {
         /// The transaction's id.
         shown: TxId,
@@ -133,13 +129,13 @@ pub enum LightError {
         proved: TxId,
     },
     /// The transaction shown is not its signer's.
-    #[error("transaction {0} does not carry its signer's signature")]
+    #[error("transaction {0} has an invalid signature")]
     NotSigned(TxId),
     /// Parts of other groups than those that took part, or of too few.
-    #[error("the receipt of transaction {0} names other groups than those whose parts are shown")]
+    #[error("the participants in the receipt of transaction {0} do not match those in the proof")]
     WrongParts(TxId),
     /// The group's cursor is before the decision.
-    #[error("group {group} had not heard the decision after its block {height}")]
+    #[error("group {group} had not received the decision as of its block {height}")]
     NotHeard {
         /// Which group.
         group: GroupId,
@@ -161,7 +157,7 @@ impl std::fmt::Display for Bound {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Bound::After(height) => write!(f, "begins after block {height}"),
-            Bound::Last(height) => write!(f, "ended with another block, at height {height}"),
+            Bound::Last(height) => write!(f, "ended with a different block, at height {height}"),
         }
     }
 }

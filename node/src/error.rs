@@ -18,7 +18,7 @@ pub enum NodeError {
     /// A file or directory operation failed.
     #[error("can't {what} {}: {source}", path.display())]
     File {
-        /// The operation, such as "read", "write" or "make".
+        /// The operation, such as "read", "write" or "create".
         what: &'static str,
         /// The file or directory.
         path: PathBuf,
@@ -26,7 +26,7 @@ pub enum NodeError {
         source: std::io::Error,
     },
     /// The directory is not a node home.
-    #[error("{} is no home of a node ({missing} is missing): make one with `witan init --home {}`", home.display(), home.display())]
+    #[error("{} is not a node's home directory ({missing} is missing): create one with `witan init --home {}`", home.display(), home.display())]
     NoHome {
         /// The directory.
         home: PathBuf,
@@ -40,7 +40,7 @@ pub enum NodeError {
         path: PathBuf,
     },
     /// Another process holds the lock on the data directory.
-    #[error("{} is in use by process {holder}: two nodes on one home would sign twice; stop that one first", path.display())]
+    #[error("{} is in use by process {holder}: stop it first, because two nodes sharing a home would sign conflicting votes", path.display())]
     Locked {
         /// The lock file.
         path: PathBuf,
@@ -57,7 +57,7 @@ pub enum NodeError {
         system: &'static str,
     },
     /// The genesis file cannot be parsed.
-    #[error("{} is no genesis: {why}", path.display())]
+    #[error("{} is not a valid genesis file: {why}", path.display())]
     GenesisFile {
         /// The genesis file.
         path: PathBuf,
@@ -73,7 +73,7 @@ pub enum NodeError {
         source: GenesisError,
     },
     /// A key file is unusable.
-    #[error("the key {}: {why}", path.display())]
+    #[error("key file {}: {why}", path.display())]
     Key {
         /// The key file.
         path: PathBuf,
@@ -81,7 +81,7 @@ pub enum NodeError {
         why: String,
     },
     /// A token file contains no valid token.
-    #[error("the token {}: {source}; make one with `openssl rand -hex 32`", path.display())]
+    #[error("token file {}: {source}; generate a token with `openssl rand -hex 32`", path.display())]
     Token {
         /// The token file.
         path: PathBuf,
@@ -98,21 +98,22 @@ pub enum NodeError {
     #[error(transparent)]
     Light(#[from] witan_light::LightError),
     /// The peer-to-peer network failed to start.
-    #[error("{0}; choose another p2p.listen, or stop what holds the port")]
+    #[error("{0}; choose another p2p.listen, or stop the process that uses the port")]
     Network(#[from] NetworkError),
     /// The JSON-RPC server failed to start.
     #[error(transparent)]
     Rpc(#[from] RpcStartError),
     /// The metrics server failed to start.
-    #[error("metrics can't be served: {0}; choose another metrics.listen, or \"off\"")]
+    #[error("can't serve metrics: {0}; choose another metrics.listen, or \"off\"")]
     Metrics(String),
     /// The operating system could not create a thread or runtime.
-    #[error("the system refuses a thread: {0}")]
+    #[error("can't start a thread: {0}")]
     Thread(#[source] std::io::Error),
     /// The event loop panicked, because of a bug or a forked chain.
     #[error(
-        "the event loop panicked; its message is above. If two blocks differ there, the chain has forked: see \"A forked chain\" in \
-         docs/operating.md. Else this is a bug of Witan: please report it with the log"
+        "the event loop panicked; see the message above. If it reports two different blocks, the chain has \
+         forked: see \"A forked chain\" in docs/operating.md. Otherwise this is a bug in Witan: please \
+         report it with the log"
     )]
     Panicked,
     /// Genesis lists the validator key with a different node id.
@@ -127,8 +128,9 @@ pub enum NodeError {
     },
     /// Genesis lists the node as a validator, but its validator key is missing or does not match.
     #[error(
-        "genesis lists this node as validator {name}, but keys/validator.key is missing, or not the key that it lists: restore that \
-         one, with signed/ beside it. A node without a vote has a home of its own (`witan init --follower`)"
+        "genesis lists this node as validator {name}, but keys/validator.key is missing or is a different \
+         key: restore the listed key together with signed/. A non-voting node needs its own home (`witan \
+         init --follower`)"
     )]
     NoValidatorKey {
         /// The validator's name in genesis.
@@ -136,8 +138,8 @@ pub enum NodeError {
     },
     /// The genesis of a permissioned network does not list this node.
     #[error(
-        "the network is permissioned, and its genesis lists node {node} neither in validators nor in followers: no member would talk \
-         to it. Use the home of a node that it lists"
+        "the network is permissioned, and its genesis lists node {node} neither in validators nor in \
+         followers, so no member would accept its connections. Use the home of a listed node"
     )]
     NotAdmitted {
         /// This node's id.
@@ -150,7 +152,7 @@ pub enum NodeError {
         path: PathBuf,
     },
     /// `node.follow` names a shard that is not in genesis.
-    #[error("node.follow names group {unknown}, and genesis names groups {} of users' keys", list(groups))]
+    #[error("node.follow lists group {unknown}, but the shards in genesis are {}", list(groups))]
     NoGroup {
         /// The configured group id.
         unknown: u32,

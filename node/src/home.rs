@@ -130,7 +130,7 @@ impl Home {
                 .recursive(true)
                 .mode(0o700)
                 .create(&path)
-                .map_err(NodeError::file("make", &path))?;
+                .map_err(NodeError::file("create", &path))?;
         }
         Ok(())
     }
@@ -205,7 +205,7 @@ impl Home {
             .recursive(true)
             .mode(0o700)
             .create(&data)
-            .map_err(NodeError::file("make", &data))?;
+            .map_err(NodeError::file("create", &data))?;
         let path = data.join("LOCK");
         let mut options = File::options();
         options.read(true).write(true).create(true).truncate(false).mode(0o600);
@@ -234,7 +234,7 @@ fn holder(file: &mut File) -> String {
     let mut text = String::new();
     match file.take(20).read_to_string(&mut text) {
         Ok(_) if !text.is_empty() => text,
-        _ => "of unknown id".into(),
+        _ => "(unknown id)".into(),
     }
 }
 

@@ -95,7 +95,7 @@ pub fn write_encrypted(path: &Path, secret: &SecretKey, password: &Password) -> 
     let seed = Zeroizing::new(secret.seed());
     let payload = Payload { msg: seed.as_slice(), aad: public.as_bytes() };
     let ciphertext =
-        cipher.encrypt(&XNonce::from(nonce), payload).map_err(|_| refuse(path, "can't be encrypted"))?;
+        cipher.encrypt(&XNonce::from(nonce), payload).map_err(|_| refuse(path, "encryption failed"))?;
     let encrypted = Encrypted {
         kdf: ARGON2ID.into(),
         params: STRETCH,
@@ -151,13 +151,13 @@ pub fn load_with(path: &Path, password: &PasswordSource, access: Access) -> Resu
     let seed = match (&file.seed, &file.encrypted) {
         (Some(seed), None) => bytes::<32>(path, "seed", &seed.0)?,
         (None, Some(encrypted)) => decrypt(path, encrypted, &file.public, &password.candidates(path)?)?,
-        _ => return Err(refuse(path, "must have either a seed or an encrypted one")),
+        _ => return Err(refuse(path, "it must contain exactly one of `seed` and `encrypted`")),
     };
     let secret = SecretKey::from_seed(*seed);
     if secret.public() != public {
         return Err(refuse(
             path,
-            format!("its seed belongs to {}, not to the public key it names", shown(&secret)),
+            format!("its seed belongs to {}, not to the public key in the file", shown(&secret)),
         ));
     }
     Ok(secret)
@@ -172,7 +172,7 @@ fn decrypt(
     if file.kdf != ARGON2ID || file.cipher != XCHACHA20POLY1305 {
         return Err(refuse(
             path,
-            format!("its kdf or cipher is unknown; this release knows {ARGON2ID} and {XCHACHA20POLY1305}"),
+            format!("its kdf or cipher is unknown; this release supports {ARGON2ID} and {XCHACHA20POLY1305}"),
         ));
     }
     let salt = bytes::<16>(path, "salt", &file.salt)?;
@@ -188,7 +188,7 @@ fn decrypt(
             break;
         }
     }
-    let opened = opened.ok_or_else(|| refuse(path, "the password is wrong, or the file was changed"))?;
+    let opened = opened.ok_or_else(|| refuse(path, "the password is wrong, or the file was modified"))?;
     let opened = Zeroizing::new(opened);
     let mut seed = Zeroizing::new([0; 32]);
     for (byte, source) in seed.iter_mut().zip(opened.iter()) {
@@ -208,7 +208,7 @@ fn cipher(
     if memory_kib > MAX_STRETCH.memory_kib || passes > MAX_STRETCH.passes || lanes > MAX_STRETCH.lanes {
         return Err(refuse(
             path,
-            format!("asks for more work than allowed: {stretch:?}, at most {MAX_STRETCH:?}"),
+            format!("its kdf parameters {stretch:?} exceed the limit of {MAX_STRETCH:?}"),
         ));
     }
     let params = Params::new(memory_kib, passes, lanes, Some(32)).map_err(|error| refuse(path, error))?;
@@ -221,7 +221,7 @@ fn cipher(
 
 fn read(path: &Path, access: Access) -> Result<KeyFile, NodeError> {
     let parsed = read_secret(path, access)?.json();
-    parsed.map_err(|error| refuse(path, format!("is no key file: {}", error.redacted().details())))
+    parsed.map_err(|error| refuse(path, format!("invalid format: {}", error.redacted().details())))
 }
 
 fn write(path: &Path, file: &KeyFile) -> Result<(), NodeError> {
@@ -230,14 +230,14 @@ fn write(path: &Path, file: &KeyFile) -> Result<(), NodeError> {
     let opened = std::fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path);
     let mut opened = opened.map_err(|error| match error.kind() {
         std::io::ErrorKind::AlreadyExists => NodeError::Exists { path: path.to_owned() },
-        _ => NodeError::file("make", path)(error),
+        _ => NodeError::file("create", path)(error),
     })?;
     opened.write_all(text.as_bytes()).and_then(|()| opened.sync_all()).map_err(NodeError::file("write", path))
 }
 
 fn public_of(path: &Path, file: &KeyFile) -> Result<PublicKey, NodeError> {
     if file.scheme != ED25519 {
-        return Err(refuse(path, format!("its scheme is unknown; this release knows {ED25519}")));
+        return Err(refuse(path, format!("its scheme is unknown; this release supports {ED25519}")));
     }
     let key: Hash =
         file.public.parse().map_err(|_| refuse(path, "its public key is not 0x and 64 hex digits"))?;

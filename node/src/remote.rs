@@ -178,7 +178,7 @@ impl Elsewhere {
 
     pub(crate) fn unreachable(&self, group: GroupId) -> RpcError {
         let names = self.groups.get(&group).map(|members| members.names.join(", ")).unwrap_or_default();
-        let detail = format!("no member of group {group} answers: they are {names}");
+        let detail = format!("no member of group {group} is responding; its members are {names}");
         RpcError::NotReady { reason: NotReady::NoQuorum, detail }
     }
 

@@ -92,7 +92,7 @@ fn start_and_serve(
 
 /// Exits after a failed ledger read, since the node cannot continue safely with unknown state.
 pub(crate) fn end_for_disk(error: StorageError) {
-    tracing::error!(%error, "the node stops: its disk failed");
+    tracing::error!(%error, "stopping the node: its disk failed");
     // The same last line as the command line prints for any other error.
     logging::plain(&format!("error: {error}"));
     logging::exit(EXIT_DISK_FAILED);
@@ -265,7 +265,7 @@ impl Starting<'_> {
         let listed =
             self.directory.validators().iter().zip(0_u16..).find(|(entry, _)| entry.key == key.public());
         let Some((entry, place)) = listed else {
-            tracing::warn!("genesis does not list this validator key: the node follows without a vote");
+            tracing::warn!("genesis does not list this validator key: running as a non-voting follower");
             return Ok(None);
         };
         let own = self.keys.node_id();
@@ -361,7 +361,7 @@ impl Starting<'_> {
         let admin = NodeAdmin { backend: Arc::clone(backend), config: self.config.clone() };
         let path = self.home.admin_socket();
         if let Err(error) = runtime.block_on(witan_rpc::server::start_admin(&path, Arc::new(admin))) {
-            tracing::warn!(%error, path = %path.display(), "no admin socket");
+            tracing::warn!(%error, path = %path.display(), "could not open the admin socket");
         }
     }
 
@@ -436,6 +436,6 @@ pub(crate) async fn flush(network: &Network) {
         tokio::time::sleep(LAST_WRITE).await;
     };
     if tokio::time::timeout(FLUSH_WITHIN, empty).await.is_err() {
-        tracing::debug!("some messages did not leave in time");
+        tracing::debug!("some messages were not sent before shutdown");
     }
 }

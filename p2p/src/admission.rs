@@ -23,15 +23,15 @@ const MAX_BANS: usize = 4096;
 /// Why a connection was refused.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub(crate) enum Refusal {
-    #[error("not on the list of this permissioned network")]
+    #[error("not listed in the genesis of this permissioned network")]
     NotListed,
-    #[error("refused for a time for misbehaving")]
+    #[error("temporarily banned for misbehaving")]
     Banned,
-    #[error("kept apart from this node")]
+    #[error("blocked by an injected network partition")]
     Apart,
-    #[error("too many connections are in their handshake")]
+    #[error("too many pending handshakes")]
     Pending,
-    #[error("too many connections are in their handshake from this address")]
+    #[error("too many pending handshakes from this address")]
     PendingFromAddress,
     #[error("too many inbound connections")]
     Inbound,

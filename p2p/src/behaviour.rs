@@ -158,7 +158,7 @@ fn transport(keypair: &Keypair, streams: usize) -> Result<Boxed<(PeerId, StreamM
             #[cfg(target_os = "linux")]
             if let Err(error) = socket2::SockRef::from(&stream.0).set_tcp_user_timeout(Some(DELIVERY_TIMEOUT))
             {
-                tracing::debug!(%error, "a connection waits for its peer as long as the system likes");
+                tracing::debug!(%error, "could not set TCP_USER_TIMEOUT; the system default applies");
             }
             stream
         })

@@ -56,7 +56,7 @@ where
 fn too_large(length: usize, bound: usize) -> io::Error {
     io::Error::new(
         io::ErrorKind::InvalidData,
-        format!("a message of {length} bytes, at most {bound} are allowed"),
+        format!("a message of {length} bytes exceeds the limit of {bound}"),
     )
 }
 

@@ -183,7 +183,7 @@ pub enum NetworkError {
         reason: String,
     },
     /// A peer, validator or allowed node whose id is no ed25519 public key.
-    #[error("{0} is no ed25519 public key")]
+    #[error("{0} is not an ed25519 public key")]
     NoKey(NodeId),
     /// libp2p refused its configuration.
     #[error("libp2p did not start: {0}")]
@@ -299,13 +299,13 @@ pub enum RequestError {
     #[error("not connected")]
     NotConnected,
     /// Too many requests are under way here, or the request is over [`MAX_REQUEST_BYTES`].
-    #[error("too many requests under way, or too large a request")]
+    #[error("too many requests in flight, or the request is too large")]
     Refused,
     /// No answer within [`REQUEST_TIMEOUT`].
     #[error("timed out")]
     Timeout,
     /// The peer, or the connection, ended the request: it won't answer this, or it is overloaded.
-    #[error("the peer ended the request")]
+    #[error("the peer closed the request")]
     Closed,
 }
 
@@ -338,5 +338,6 @@ pub struct PeerInfo {
 /// None for any seed in practice: [`NetworkError::Libp2p`] passes on what libp2p's constructor may say.
 pub fn node_id(identity_seed: [u8; 32]) -> Result<NodeId, NetworkError> {
     let peer = network::identity(identity_seed)?.public().to_peer_id();
-    address::node_of(&peer).ok_or_else(|| NetworkError::Libp2p("an identity that is not ed25519".to_owned()))
+    address::node_of(&peer)
+        .ok_or_else(|| NetworkError::Libp2p("the identity is not an ed25519 key".to_owned()))
 }

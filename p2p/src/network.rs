@@ -80,7 +80,7 @@ pub(crate) fn start_with(
     let (bounds, cuts) = (&config.limits, Arc::new(Cuts::default()));
     let (events, receiver) =
         EventQueue::new(bounds.queued_events, bounds.queued_event_bytes, Arc::clone(&cuts));
-    let me = node_of(&me).ok_or_else(|| libp2p_error("an identity that is not ed25519"))?;
+    let me = node_of(&me).ok_or_else(|| libp2p_error("the identity is not an ed25519 key"))?;
     let (peers, tally, others) = (PeerTable::default(), Tally::default(), Others::default());
     let (lines, kept) = (Lines::default(), runtime.clone());
     let shared = Arc::new(Shared { me, listen, peers, events, tally, others, cuts, lines, runtime: kept });
@@ -310,7 +310,7 @@ impl Network {
 
     fn command(&self, command: Command) {
         if self.commands.try_send(command).is_err() {
-            tracing::warn!("the network has ended, or is too busy to take a command");
+            tracing::warn!("the network task has stopped, or its command queue is full");
         }
     }
 }

@@ -245,10 +245,10 @@ impl Driver {
             }
             SwarmEvent::IncomingConnectionError { error, send_back_addr, .. } => {
                 self.shared.tally.connections_refused.one();
-                tracing::debug!(from = %send_back_addr, %error, "an inbound connection came to nothing");
+                tracing::debug!(from = %send_back_addr, %error, "an inbound connection failed");
             }
-            SwarmEvent::ListenerError { error, .. } => tracing::warn!(%error, "the listener has an error"),
-            SwarmEvent::ListenerClosed { reason, .. } => tracing::error!(?reason, "the listener has closed"),
+            SwarmEvent::ListenerError { error, .. } => tracing::warn!(%error, "listener error"),
+            SwarmEvent::ListenerClosed { reason, .. } => tracing::error!(?reason, "the listener closed"),
             _ => {}
         }
     }

@@ -126,18 +126,18 @@ function TokenForm() {
     if (text.trim() !== "") unlock(text.trim());
   };
   return html`<div class="veil"><form class="card token" onSubmit=${give} data-testid="token-form">
-    <header><h2>This node asks for a token</h2></header>
-    <p>Calls must show the bearer token of its configuration (rpc.auth). It is kept in this tab of the browser, and sent to this node alone.</p>
+    <header><h2>This node requires a token</h2></header>
+    <p>Enter the bearer token from the node's rpc.auth file. It is stored only in this browser tab, and sent only to this node.</p>
     <label>Token <input type="password" autocomplete="off" value=${text} onInput=${(event) => setText(event.target.value)} autofocus data-testid="token" /></label>
-    <button type="submit" class="main">Go on</button>
+    <button type="submit" class="main">Continue</button>
   </form></div>`;
 }
 
 const HOW = {
-  live: ["good", "live", "blocks come as they are made"],
-  polling: ["plain", "polling", "the node is asked every second: a browser can't send a token over WebSocket"],
-  waiting: ["warn", "waiting", "the node is being reached"],
-  paused: ["plain", "paused", "nobody sees the page"],
+  live: ["good", "live", "new blocks are streamed over WebSocket"],
+  polling: ["plain", "polling", "polling every second, because a browser can't send a token over WebSocket"],
+  waiting: ["warn", "waiting", "connecting to the node"],
+  paused: ["plain", "paused", "updates pause while the page is hidden"],
 };
 
 function Head({ page }) {
@@ -153,9 +153,9 @@ function Head({ page }) {
       <a class="brand" href="#/" aria-label="Witan explorer: overview"><img src="${NODE}ui/icon.svg" alt="" width="26" height="26" /><b>Witan</b></a>
       <div class="where" data-testid="network-name">${known && html`<span>${known.genesis.name}</span>`}
         ${data && html`<span class="faint">by ${data.name ?? short(data.nodeId)}</span>`}
-        ${known?.genesis.devnet && html`<${Badge} title="genesis says devnet: faults may be staged">devnet</${Badge}>`}</div>
+        ${known?.genesis.devnet && html`<${Badge} title="a development network: fault injection is enabled">devnet</${Badge}>`}</div>
       <${SearchBox} />
-      <div class="state"><${Badge} kind=${error ? "bad" : kind} title=${title} testid="live">${error ? "no answer" : word}</${Badge}><${ThemeButton} /></div>
+      <div class="state"><${Badge} kind=${error ? "bad" : kind} title=${title} testid="live">${error ? "no response" : word}</${Badge}><${ThemeButton} /></div>
     </div>
     <nav aria-label="Pages" ref=${nav}>${tabs.map(([id, name]) => html`<a key=${id} href=${`#/${id}`} data-testid=${`tab-${id || "overview"}`}
       aria-current=${page === id ? "page" : undefined}>${name}</a>`)}</nav>
@@ -167,7 +167,7 @@ function Foot() {
   const known = useStore(network);
   return html`<footer class="foot">${known && html`<span>chain <span class="mono">${short(known.chain)}</span><${Copy} text=${known.chain} /></span>`}
     ${data && html`<span>Witan ${data.version}</span>`}
-    ${roundTripMs !== undefined && html`<span>answers in <span class="num">${Math.max(1, Math.round(roundTripMs))} ms</span></span>`}
+    ${roundTripMs !== undefined && html`<span>responds in <span class="num">${Math.max(1, Math.round(roundTripMs))} ms</span></span>`}
     <a href="${NODE}openrpc.json">OpenRPC</a><a href="${NODE}ui/vendor/manifest.json">libraries</a><a href="${NODE}ui/vendor/licences.txt">licences</a></footer>`;
 }
 
@@ -175,10 +175,10 @@ function App() {
   const { page, about } = usePlace();
   const isLocked = useStore(locked);
   const Page = PAGES.get(page);
-  return html`<a class="skip" href="#main" onClick=${(event) => { event.preventDefault(); document.querySelector("main").focus(); }}>To the content</a>
+  return html`<a class="skip" href="#main" onClick=${(event) => { event.preventDefault(); document.querySelector("main").focus(); }}>Skip to content</a>
     <${Head} page=${page} />
     <main tabindex="-1" data-testid=${`page-${page || "overview"}`}>
-      ${Page ? html`<${Page} key=${[isLocked, page, ...about].join("/")} about=${about} />` : html`<p class="empty">There is no such page. The tabs above lead to those there are.</p>`}
+      ${Page ? html`<${Page} key=${[isLocked, page, ...about].join("/")} about=${about} />` : html`<p class="empty">Page not found. Choose one of the tabs above.</p>`}
     </main>
     <${Foot} />
     ${isLocked && html`<${TokenForm} />`}`;

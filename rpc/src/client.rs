@@ -69,7 +69,7 @@ pub enum ClientError {
     #[error("{} (code {})", .0.message, .0.code)]
     Other(ErrorView),
     /// There was no answer.
-    #[error("no answer from {url}: {why}")]
+    #[error("no response from {url}: {why}")]
     Transport {
         /// Which node.
         url: String,
@@ -77,7 +77,7 @@ pub enum ClientError {
         why: String,
     },
     /// The answer is not what the method answers: another version of the node, or no Witan node at all.
-    #[error("the answer of {method} can't be read: {why}")]
+    #[error("can't decode the response to {method}: {why}")]
     Answer {
         /// Which method.
         method: &'static str,
@@ -108,12 +108,17 @@ impl ClientError {
     pub fn hint(&self) -> &str {
         match self {
             ClientError::Rpc(RpcError::Unauthorized) => {
-                "show the node's token, which rpc.auth names (--rpc-token FILE), or put a proxy's user:password@ in the URL"
+                "pass the token from the node's rpc.auth file (--rpc-token FILE), or put a proxy's \
+                 user:password@ in the URL"
             }
             ClientError::Rpc(error) => error.hint(),
             ClientError::Other(view) => view.hint().unwrap_or("rpc.discover lists every method of the node"),
-            ClientError::Transport { .. } => "check that the node runs, and its address (--rpc)",
-            ClientError::Answer { .. } => "check that the address is a Witan node's, of a matching version",
+            ClientError::Transport { .. } => {
+                "check that the node is running and that its address is correct (--rpc)"
+            }
+            ClientError::Answer { .. } => {
+                "check that the address belongs to a Witan node of a compatible version"
+            }
         }
     }
 }

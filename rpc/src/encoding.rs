@@ -8,14 +8,14 @@ use std::borrow::Cow;
 use std::fmt;
 use std::ops::Deref;
 
-/// How state keys and values are written, in a request and in its answer.
+/// The encoding of keys and values in a request and its response.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Encoding {
-    /// `0x` and lowercase digits; digits of either case are read.
+    /// `0x` and lowercase digits. Input may use either case.
     #[default]
     Hex,
-    /// The text itself.
+    /// UTF-8 text.
     Utf8,
     /// Standard base64 with padding.
     Base64,
@@ -36,7 +36,7 @@ impl Encoding {
             Encoding::Hex => read_hex(text),
             Encoding::Utf8 => Ok(text.as_bytes().to_vec()),
             Encoding::Base64 => {
-                STANDARD.decode(text).map_err(|error| EncodingError(format!("no base64: {error}")))
+                STANDARD.decode(text).map_err(|error| EncodingError(format!("invalid base64: {error}")))
             }
         }
     }
@@ -84,10 +84,10 @@ pub fn write_hex(bytes: &[u8]) -> String {
 /// If there is no `0x`, an odd number of digits, or something that is no digit.
 pub fn read_hex(text: &str) -> Result<Vec<u8>, EncodingError> {
     if !text.starts_with("0x") {
-        return Err(EncodingError("hex without its leading 0x".into()));
+        return Err(EncodingError("hex without the 0x prefix".into()));
     }
     // Decoding takes the 0x itself.
-    hex::decode(text).map_err(|error| EncodingError(format!("no hex: {error}")))
+    hex::decode(text).map_err(|error| EncodingError(format!("invalid hex: {error}")))
 }
 
 /// Bytes of state, a key or a value, with the encoding in which an answer writes them: hex unless
@@ -156,7 +156,8 @@ impl JsonSchema for Blob {
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
         json_schema!({
             "type": "string",
-            "description": "Bytes of a key or a value: lowercase 0x hex, or as the request's `encoding` says, unless the `encoding` beside them says hex.",
+            "description": "The bytes of a key or value, in the request's `encoding` (lowercase 0x hex by default). An \
+             `encoding` field in the same object overrides the request's.",
         })
     }
 }

@@ -60,16 +60,18 @@ impl Rejection {
             Rejection::BadSignature => {
                 "sign exactly the signingBytes of tx_prepare, with the signer's ed25519 key"
             }
-            Rejection::WrongChain => "take `chain` from chain_getGenesis, and sign again",
+            Rejection::WrongChain => "use the `chain` from chain_getGenesis, and sign again",
             Rejection::Expired => "set a later expiresAtMs, and sign again",
             Rejection::ExpiryTooFar => {
                 "set an earlier expiresAtMs, within maxTxLifetimeMs of genesis, and sign again"
             }
-            Rejection::TooLarge => "split it: a value has at most 65536 bytes, a signed transaction 131072",
-            Rejection::Malformed => "tx_prepare turns the JSON form into the exact bytes to sign",
+            Rejection::TooLarge => {
+                "split the transaction: the limits are 65536 bytes per value and 131072 bytes per signed transaction"
+            }
+            Rejection::Malformed => "use tx_prepare to turn the JSON form into the exact bytes to sign",
             Rejection::ForbiddenKey => {
-                "take another key: those that start with a zero byte are reserved, those under @<account>/ are written by that \
-                 account alone, and balances by transfer"
+                "use another key: keys that start with a zero byte are reserved, keys under @<account>/ are \
+                 writable only by that account, and balances change only by transfer"
             }
         }
     }
@@ -121,20 +123,21 @@ impl NoSnapshot {
 
     fn detail(self) -> &'static str {
         match self {
-            NoSnapshot::Conflict => "transactions that are not decided yet hold its keys",
-            NoSnapshot::Deadline => "not every group answered in time",
+            NoSnapshot::Conflict => "its keys are locked by undecided transactions",
+            NoSnapshot::Deadline => "a group did not respond in time",
         }
     }
 }
 
-/// An error as it travels: the JSON-RPC error object.
+/// The JSON-RPC error object.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ErrorView {
     /// The JSON-RPC error code.
     pub code: i32,
-    /// What is wrong, for people.
+    /// A human-readable description.
     pub message: String,
-    /// `reason`, `retryable`, `hint` and more for Witan's own errors; anything, or nothing, for others.
+    /// For Witan's own errors: `reason`, `retryable`, `hint` and error-specific fields. Other errors may have any data
+    /// or none.
     #[serde(skip_serializing_if = "Value::is_null", default, deserialize_with = "any_json::deserialize")]
     pub data: Value,
 }
@@ -163,7 +166,7 @@ pub enum RpcError {
     /// The transaction is refused.
     #[error("transaction rejected: {detail}")]
     Rejected {
-        /// Why.
+        /// The reason.
         reason: Rejection,
         /// The same with the values concerned.
         detail: String,
@@ -175,11 +178,11 @@ pub enum RpcError {
         retry_after_ms: u64,
     },
     /// The wait ended before the step waited for.
-    #[error("transaction {tx_id} is {} after the wait{}", status.name(), if status.is_final() { "" } else { "; it may still commit" })]
+    #[error("timed out waiting for transaction {tx_id}, which is {}{}", status.name(), if status.is_final() { "" } else { "; it may still commit" })]
     WaitTimeout {
         /// Which transaction.
         tx_id: TxId,
-        /// How far it is.
+        /// The transaction's status.
         status: TransactionState,
     },
     /// There is no such block, transaction or group.
@@ -189,9 +192,9 @@ pub enum RpcError {
         what: String,
     },
     /// This node does not host the group.
-    #[error("group {group} is not hosted by this node, but by {}", nodes.join(", "))]
+    #[error("this node does not host group {group}; it is hosted by {}", nodes.join(", "))]
     NotHosted {
-        /// Which group.
+        /// The group.
         group: GroupId,
         /// The names of its members, which host it.
         nodes: Vec<String>,
@@ -211,22 +214,22 @@ pub enum RpcError {
     /// The node can't serve now.
     #[error("not ready: {detail}")]
     NotReady {
-        /// Why.
+        /// The reason.
         reason: NotReady,
         /// The same with the numbers concerned.
         detail: String,
     },
     /// A cursor that this method did not give, or not for this query.
-    #[error("the cursor is none of this query's")]
+    #[error("the cursor does not belong to this query")]
     CursorInvalid,
     /// A strict read was given up.
-    #[error("the strict read was given up: {}", reason.detail())]
+    #[error("the strict read was aborted: {}", reason.detail())]
     ReadAborted {
-        /// Why.
+        /// The reason.
         reason: NoSnapshot,
     },
     /// A release without it.
-    #[error("this release has no {what}")]
+    #[error("this release does not support {what}")]
     Unsupported {
         /// What it lacks.
         what: String,
@@ -238,7 +241,7 @@ pub enum RpcError {
         retry_after_ms: u64,
     },
     /// The connection, or the node, has as many subscriptions as it may.
-    #[error("too many subscriptions: {of} has {max}, the most it may")]
+    #[error("too many subscriptions: {of} has reached its limit of {max}")]
     TooManySubscriptions {
         /// Whose limit it is.
         of: &'static str,
@@ -246,13 +249,13 @@ pub enum RpcError {
         max: usize,
     },
     /// A subscription over plain HTTP.
-    #[error("{method} is a subscription, and those are served over WebSocket alone")]
+    #[error("{method} is a subscription, which requires WebSocket")]
     WebSocketOnly {
         /// Which method.
         method: String,
     },
     /// A bearer token is needed.
-    #[error("a valid bearer token is needed")]
+    #[error("a valid bearer token is required")]
     Unauthorized,
     /// A fault of the node.
     #[error("internal error: {detail}")]
@@ -373,30 +376,28 @@ impl RpcError {
             RpcError::BadParameter { .. } => "rpc.discover lists every method with its parameters",
             RpcError::Rejected { reason, .. } => reason.hint(),
             RpcError::MempoolFull { .. } => "submit the same bytes again after retryAfterMs",
-            RpcError::WaitTimeout { .. } => "ask tx_get, or submit the same bytes again",
+            RpcError::WaitTimeout { .. } => "call tx_get, or submit the same bytes again",
             RpcError::ReadAborted { .. } => {
-                "read again, or without strict: the newest value executed here is answered at once"
+                "retry, or read without strict to get this node's latest executed value immediately"
             }
-            RpcError::NotFound { .. } => "look at node_status for the groups and heights of this node",
+            RpcError::NotFound { .. } => "see node_status for this node's groups and heights",
             RpcError::NotHosted { .. } => {
-                "ask one of the nodes named in `nodes`: values and transactions this node finds there itself"
+                "send the request to one of the nodes in `nodes`; this node forwards only value reads and \
+                 transactions"
             }
-            RpcError::Pruned { .. } => "ask for oldestHeight or above, or a node that keeps more",
-            RpcError::FutureHeight { .. } => "ask again once node_status shows that height",
+            RpcError::Pruned { .. } => "request oldestHeight or above, or use a node that keeps more history",
+            RpcError::FutureHeight { .. } => "retry once node_status shows that height",
             RpcError::NotReady { reason: NotReady::Unproved, .. } => {
-                "ask again: a seal follows each block at once, and tx_submit with wait \"applied\" waits for all groups"
+                "retry shortly: each block is sealed right after it executes, and tx_submit with wait \
+                 \"applied\" waits for all groups"
             }
-            RpcError::NotReady { .. } => {
-                "ask again once /readyz answers 200; its reasons say what is missing"
-            }
+            RpcError::NotReady { .. } => "retry once /readyz returns 200; until then it lists the reasons",
             RpcError::CursorInvalid => "start again without a cursor",
-            RpcError::RateLimited { .. } => "wait retryAfterMs; put transactions into tx_submitBatch",
-            RpcError::TooManySubscriptions { .. } => {
-                "end one by its unsubscribe method, or open another connection"
+            RpcError::RateLimited { .. } => {
+                "retry after retryAfterMs, and use tx_submitBatch to send transactions in bulk"
             }
-            RpcError::WebSocketOnly { .. } => {
-                "connect to this address by WebSocket (ws://.../ws), and call it there"
-            }
+            RpcError::TooManySubscriptions { .. } => "unsubscribe from one, or open another connection",
+            RpcError::WebSocketOnly { .. } => "connect over WebSocket (ws://.../ws) and call it there",
             RpcError::Unauthorized => {
                 "send the header Authorization: Bearer <token> with the node's rpc.auth token"
             }
@@ -404,7 +405,7 @@ impl RpcError {
                 "nothing is ever removed: copy data/ledger of a stopped node instead, and never data/consensus, of which an old copy \
                  makes a validator forget its votes"
             }
-            RpcError::Internal { .. } => "look at the node's log",
+            RpcError::Internal { .. } => "see the node's log",
         }
     }
 
@@ -469,7 +470,7 @@ impl From<TransactionError> for RpcError {
             | TransactionError::KeyLength(_) => Rejection::Malformed,
             TransactionError::ForbiddenKey(key) if key.is_reserved() => {
                 let key = write_hex(&key.0);
-                let detail = format!("key {key} starts with a zero byte, and those keys are reserved");
+                let detail = format!("key {key} is reserved because it starts with a zero byte");
                 return RpcError::rejected(Rejection::ForbiddenKey, detail);
             }
             TransactionError::ForbiddenKey(_) => Rejection::ForbiddenKey,

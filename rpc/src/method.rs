@@ -196,7 +196,7 @@ impl<'de> Visitor<'de> for GivenVisitor {
         let mut given: Vec<(Cow<'de, str>, &'de RawValue)> = Vec::new();
         while let Some((name, value)) = fields.next_entry::<String, &'de RawValue>()? {
             if given.iter().any(|(earlier, _)| *earlier == name) || given.len() == MAX_NAMES {
-                return Err(A::Error::custom("a parameter given twice, or too many"));
+                return Err(A::Error::custom("a duplicate parameter, or too many parameters"));
             }
             given.push((Cow::Owned(name), value));
         }

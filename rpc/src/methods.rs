@@ -85,351 +85,358 @@ macro_rules! methods {
 pub mod admin;
 
 methods! {
-    /// Describes every method: this very document, in the OpenRPC format.
+    /// Returns the OpenRPC document that describes every method.
     "rpc.discover" Discover {} -> AnyJson, "The OpenRPC document, the same as /openrpc.json.",
         {}, costs 5;
 
-    /// How the node stands: identity, readiness, and each group's height, roots and view.
+    /// Returns the node's identity and readiness, and each group's height, roots and view.
     "node_status" GetNodeStatus {} -> view::NodeStatus, "The node's status.",
         {};
 
-    /// Whether the node lives and works; what /livez and /readyz say.
-    "node_health" GetHealth {} -> view::Health, "live, ready, the reasons why not, and whether a validator votes.",
+    /// Returns liveness and readiness, as reported by /livez and /readyz.
+    "node_health" GetHealth {} -> view::Health, "live, ready, the reasons if not ready, and whether a validator is voting.",
         {};
 
-    /// What the node does, or why it makes no progress and what would fix it.
-    "node_explain" Explain {} -> view::Explanation, "summary (a paragraph for people), progressing, ready, findings (reason, group, nodes, text, fix) and groups.",
+    /// Diagnoses the node: reports its progress, or why it has stalled and how to fix that.
+    "node_explain" Explain {} -> view::Explanation, "summary (a human-readable paragraph), progressing, ready, findings (reason, group, nodes, text, fix) and groups.",
         {}, costs 2;
 
-    /// What runs.
-    "node_version" GetVersion {} -> view::VersionView, "The release and the engines it can run.",
+    /// Returns the software version.
+    "node_version" GetVersion {} -> view::VersionView, "The release version and the supported engines.",
         {};
 
-    /// The network's genesis, with the chain's id.
-    "chain_getGenesis" GetGenesis {} -> view::GenesisView, "chain, genesis, and the engine of each group with what its members may do wrong (faults).",
+    /// Returns the network's genesis and chain id.
+    "chain_getGenesis" GetGenesis {} -> view::GenesisView, "chain, genesis, and each group's engine and fault model (faults).",
         {};
 
-    /// What operators may change, and what they approve that has not happened.
+    /// Returns the on-chain configuration and the operators' pending approvals.
     "chain_getConfiguration" GetConfiguration {} -> view::ConfigurationView, "version, parameters, operators, approvals (change, hash, operators), group, height and blockId.",
         {};
 
-    /// One block.
+    /// Returns one block.
     "chain_getBlock" GetBlock {
-        /// The group whose chain it is in.
+        /// The group that the block belongs to.
         group "group": GroupId,
-        /// Which block; latest if absent.
+        /// The block to return. Default: latest.
         at "at": Option<At>,
-        /// How much of its transactions to answer: none if absent.
+        /// The level of transaction detail. Default: none.
         txs "txs": Option<TransactionDetail>,
-        /// How keys and values of full transactions are written; hex if absent.
+        /// The encoding of keys and values in full transactions. Default: hex.
         encoding "encoding": Option<Encoding>,
     } -> view::BlockView, "The block.",
         {"group": 1, "at": "sealed", "txs": "full"}, costs 2;
 
-    /// Blocks of one group, without their transactions.
+    /// Lists the blocks of one group, without their transactions.
     "chain_listBlocks" ListBlocks {
         /// The group.
         group "group": GroupId,
-        /// The first height; the latest if descending and absent, 0 if ascending and absent. Beside a cursor absent, or the same as for the first page.
+        /// The first height. Default: the latest if descending, 0 if ascending. With a cursor, omit it or repeat the
+        /// first page's value.
         from "from": Option<Height>,
-        /// Which way; descending if absent.
+        /// The sort order. Default: descending.
         order "order": Option<Order>,
-        /// Blocks on a page; 100 if absent, at most 1000.
+        /// The page size, at most 1000. Default: 100.
         limit "limit": Option<u32>,
-        /// nextCursor of the page before.
+        /// The nextCursor of the previous page.
         cursor "cursor": Option<String>,
     } -> view::BlockPage, "items and nextCursor.",
         {"group": 1, "limit": 3}, costs 20;
 
-    /// The seal of one block: a quorum's signatures on what came out of it.
+    /// Returns a block's seal: a quorum's signatures on its execution result.
     "chain_getSeal" GetSeal {
         /// The group.
         group "group": GroupId,
         /// The block's height.
         height "height": Height,
-    } -> view::SealView, "The seal, and its wire format for offline checks.",
+    } -> view::SealView, "The seal, including its wire format for offline verification.",
         {"group": 1, "height": 1};
 
-    /// A block without its payload: header, seal, and the steps to the newest epoch of the root group, for offline checks.
+    /// Returns a block's header and seal, with the root group's epoch changes, for offline verification.
     "chain_getLightBlock" GetLightBlock {
         /// The group.
         group "group": GroupId,
-        /// Which block, of those that have a seal; the newest sealed one if absent or latest.
+        /// A sealed block. Default, and the meaning of latest: the latest sealed block.
         at "at": Option<At>,
-    } -> view::LightBlockView, "The header's fields, what came out of the block, signers, encoded (header and seal), epochs.",
+    } -> view::LightBlockView, "The header fields, the execution result, signers, encoded (header and seal) and epochs.",
         {"group": 1}, costs 2;
 
-    /// Who runs a group in an epoch, and how, as the root group has it.
+    /// Returns a group's committee and engine in an epoch, as recorded by the root group.
     "chain_getEpoch" GetEpoch {
         /// The group.
         group "group": GroupId,
-        /// Which of its epochs, from 1; the newest if absent.
+        /// The epoch, starting at 1. Default: the latest.
         epoch "epoch": Option<Height>,
-        /// Whether to add a proof that an offline check can judge.
+        /// Whether to include a proof for offline verification.
         prove "prove": Option<bool>,
-    } -> view::EpochView, "chain, group, epoch, engine, faults, maxFaulty, quorum, members, closed, lastHeight, lastBlockId, hash, record, at (the block of the root group), proof if asked for.",
+    } -> view::EpochView, "chain, group, epoch, engine, faults, maxFaulty, quorum, members, closed, lastHeight, lastBlockId, hash, record, at (the root group's block), and proof if requested.",
         {"group": 1};
 
-    /// Turns an unsigned transaction into the exact bytes to sign, and its id.
+    /// Returns the exact bytes to sign for an unsigned transaction, and its id.
     "tx_prepare" PrepareTransaction {
         /// chain, signer, salt, expiresAtMs, checks and ops.
         unsigned "unsigned": Map<String, Value>,
-        /// How its keys and values are written; hex if absent.
+        /// The encoding of the transaction's keys and values. Default: hex.
         encoding "encoding": Option<Encoding>,
     } -> view::PreparedView, "signingBytes and txId.",
         {"unsigned": example::unsigned(), "encoding": "utf8"};
 
-    /// Submits a signed transaction and waits for a step of its life. The same bytes again answer the same status: `expired` too, where it waited until then. What comes after its time and is not known is refused as `EXPIRED`.
+    /// Submits a signed transaction and waits until it reaches the requested stage. Resubmitting the same bytes returns
+    /// the same status, including `expired` if it expired while waiting. An unknown transaction that is already past
+    /// its expiry is rejected as `EXPIRED`.
     "tx_submit" SubmitTransaction {
         /// The signed bytes, or the JSON form with its signature.
         tx "tx": TxInput,
-        /// The step to wait for; committed if absent.
+        /// The stage to wait for. Default: committed.
         wait "wait": Option<Wait>,
-        /// How long to wait, in milliseconds; 10000 if absent, at most 120000.
+        /// The timeout in milliseconds, at most 120000. Default: 10000.
         timeout_ms "timeoutMs": Option<u64>,
-        /// How keys and values are written, here and in the answer; hex if absent.
+        /// The encoding of keys and values in the request and the result. Default: hex.
         encoding "encoding": Option<Encoding>,
-    } -> view::TxStatusView, "The transaction's status. One that executed and failed is a result, not an error.",
+    } -> view::TxStatusView, "The transaction's status. A transaction that executed and failed is a result, not an error.",
         {"tx": example::signed(), "wait": "applied", "encoding": "utf8"};
 
-    /// Submits several signed transactions, each answered on its own, without waiting.
+    /// Submits several signed transactions without waiting, and returns a separate result for each.
     "tx_submitBatch" SubmitBatch {
-        /// The transactions; at most as many as the node's batch limit, 100 by default.
+        /// The transactions, up to the node's batch limit (100 by default).
         txs "txs": Vec<TxInput>,
-        /// How keys and values of JSON forms are written; hex if absent.
+        /// The encoding of keys and values in JSON transactions. Default: hex.
         encoding "encoding": Option<Encoding>,
-    } -> view::BatchAnswer, "items: one a transaction in order, {txId, status} or {error}.",
+    } -> view::BatchAnswer, "items: one per transaction, in order, each {txId, status} or {error}.",
         {"txs": [example::signed()], "encoding": "utf8"}, costs 20;
 
-    /// How a transaction stands.
+    /// Returns a transaction's status.
     "tx_get" GetTransaction {
         /// Its id.
         tx_id "txId": IdText<TxId>,
-        /// How keys and values of its reads are written; hex if absent.
+        /// The encoding of keys and values in its reads. Default: hex.
         encoding "encoding": Option<Encoding>,
-        /// Whether to add a proof of how it ended in every group it touches; an error if it has not, or is not sealed, yet.
+        /// Whether to include a proof of its outcome in every group that it touches. The call fails if it is not yet
+        /// finished and sealed.
         prove "prove": Option<bool>,
-    } -> view::TxStatusView, "The transaction's status; unknown if this node can't tell. proof if asked for.",
+    } -> view::TxStatusView, "The transaction's status (unknown if this node has no record of it), and proof if requested.",
         {"txId": example::tx_id().to_string()};
 
-    /// Transactions that have ended, newest first: of one account, signed by it or paying it, or of all.
+    /// Lists finished transactions, newest first: all of them, or those that an account signed or was paid by.
     "tx_list" ListTransactions {
-        /// The account, witan1...; all if absent.
+        /// The account, witan1... Default: all accounts.
         account "account": Option<IdText<Account>>,
-        /// The group that decided them, of several groups the coordinator; all that this node hosts if absent, merged by block time.
+        /// The group that decided them (the coordinator, for a cross-shard transaction). Default: all hosted groups,
+        /// merged by block time.
         group "group": Option<GroupId>,
-        /// Items on a page; 100 if absent, at most 1000.
+        /// The page size, at most 1000. Default: 100.
         limit "limit": Option<u32>,
-        /// nextCursor of the page before; it pins the newest block of each group.
+        /// The nextCursor of the previous page. It pins the latest block of each group.
         cursor "cursor": Option<String>,
-    } -> view::TransactionPage, "items (txId, status, reason, signer, group, height, index, timeMs, sealed, and of an account its role: signer or recipient), nextCursor, and at: the newest block of each group that the list covers.",
+    } -> view::TransactionPage, "items (txId, status, reason, signer, group, height, index, timeMs, sealed, and with `account` its role: signer or recipient), nextCursor, and at: the latest block of each group that the list covers.",
         {"account": example::account().to_string(), "limit": 10}, costs 20;
 
-    /// What would become of a transaction in the next blocks if nothing else happened, with nothing changed. Each part is tried on the newest state of its group here: across groups that is no snapshot.
+    /// Predicts a transaction's outcome without submitting it, assuming that nothing else executes first. Each part
+    /// runs on this node's latest state of its group; these states are not a consistent snapshot across groups.
     "tx_simulate" SimulateTransaction {
-        /// The signed bytes, or the JSON form with its signature, which is checked.
+        /// The signed bytes, or the JSON form with its signature. The signature is verified.
         tx "tx": Option<TxInput>,
         /// Instead of tx: chain, signer, salt, expiresAtMs, checks and ops.
         unsigned "unsigned": Option<Map<String, Value>>,
-        /// How keys and values are written, here and in the answer; hex if absent.
+        /// The encoding of keys and values in the request and the result. Default: hex.
         encoding "encoding": Option<Encoding>,
-    } -> view::SimulationView, "txId, status (committed, failed, aborted, deferred or repeated), result, writes (key, value, type, group), locked (key, txId, group) if others keep it from keys, and at.",
+    } -> view::SimulationView, "txId, status (committed, failed, aborted, deferred or repeated), result, writes (key, value, type, group), locked (key, txId, group) for keys held by other transactions, and at.",
         {"unsigned": example::unsigned(), "encoding": "utf8"}, costs 5;
 
-    /// The value at a key. With a proof, latest waits for the seal of the newest block, which follows at once where a quorum is
-    /// up; else it is the newest sealed one.
+    /// Returns the value of a key. With a proof, latest waits for the latest block's seal, which follows immediately if
+    /// a quorum is up; otherwise it reads the latest sealed block.
     "state_get" GetState {
         /// The key.
         key "key": String,
-        /// At which block to read; latest if absent.
+        /// The block to read at. Default: latest.
         at "at": Option<At>,
-        /// Whether to add a proof that an offline check can judge.
+        /// Whether to include a proof for offline verification.
         prove "prove": Option<bool>,
-        /// Whether to read what no earlier transaction can change any more, ordered as a transaction of its own.
+        /// Whether to make a linearizable read, ordered through consensus as a transaction.
         strict "strict": Option<bool>,
-        /// How key and value are written; hex if absent.
+        /// The encoding of the key and value. Default: hex.
         encoding "encoding": Option<Encoding>,
-    } -> view::StateValue, "value (null if absent), type, version, group, height, blockId, proof if asked for.",
+    } -> view::StateValue, "value (null if absent), type, version, group, height, blockId, and proof if requested.",
         {"key": "greeting", "encoding": "utf8", "prove": true};
 
-    /// The values at several keys; strict: one snapshot of all groups, else one of each group.
+    /// Returns the values of several keys, from one snapshot per group or, with strict, one snapshot across all groups.
     "state_getMany" GetManyStates {
         /// The keys, at most 128.
         keys "keys": Vec<String>,
-        /// Whether to read all of them at one moment, ordered as a transaction of its own.
+        /// Whether to read all keys atomically, ordered through consensus as a transaction.
         strict "strict": Option<bool>,
-        /// At which block to read; latest if absent.
+        /// The block to read at. Default: latest.
         at "at": Option<At>,
-        /// How keys and values are written; hex if absent.
+        /// The encoding of keys and values. Default: hex.
         encoding "encoding": Option<Encoding>,
-    } -> view::ManyValues, "items in the order of the keys, and at: where the read stands in each group; strict: the one block that decided it.",
+    } -> view::ManyValues, "items in the order of the keys, and at: the block read in each group or, for a strict read, the block that decided it.",
         {"keys": ["greeting", "visits"], "encoding": "utf8"}, costs 5;
 
-    /// All keys of one slot with their values: at most 4,096 keys and 1 MiB. The node walks all keys of the group to find them, one
-    /// such walk at a time, so it takes as long as there are keys.
+    /// Returns all keys and values of one slot, up to 4,096 keys and 1 MiB. The node scans the whole group to find
+    /// them, one scan at a time, so the cost grows with the group's size.
     "state_getSlot" GetSlot {
-        /// Which slot, 0 to 4095; instead of key.
+        /// The slot, 0 to 4095. An alternative to key.
         slot "slot": Option<u32>,
-        /// A key of the slot.
+        /// Any key in the slot.
         key "key": Option<String>,
-        /// At which block to read; latest if absent.
+        /// The block to read at. Default: latest.
         at "at": Option<At>,
-        /// Whether to add a proof that an offline check can judge, and that leaves no key out.
+        /// Whether to include a proof for offline verification, which also shows that no key is omitted.
         prove "prove": Option<bool>,
-        /// How keys and values are written; hex if absent.
+        /// The encoding of keys and values. Default: hex.
         encoding "encoding": Option<Encoding>,
-    } -> view::SlotView, "slot, items, group, height, blockId, proof if asked for.",
+    } -> view::SlotView, "slot, items, group, height, blockId, and proof if requested.",
         {"key": "greeting", "encoding": "utf8"}, costs 100;
 
-    /// Keys with their values, those with a prefix, or from start up to but without end: in order, group after group.
-    /// A page may have fewer than asked for, even none, where many keys are gone: what comes next begins at nextCursor until that
-    /// is null. A node that does not host the next group answers with the names of those that do, where the cursor is as good.
+    /// Lists keys and values by prefix, or from start (inclusive) to end (exclusive), in key order within each group. A
+    /// page may be short or empty if many keys were deleted: continue until nextCursor is null. If this node does not
+    /// host the next group, the error names the nodes that do, and the cursor is valid there.
     "state_scan" ScanState {
-        /// The prefix; instead of start and end.
+        /// The prefix. An alternative to start and end.
         prefix "prefix": Option<String>,
         /// The first key.
         start "start": Option<String>,
-        /// The first key beyond; all that follow if absent.
+        /// The end of the range, exclusive. Default: unbounded.
         end "end": Option<String>,
-        /// Items on a page; 100 if absent, at most 1000.
+        /// The page size, at most 1000. Default: 100.
         limit "limit": Option<u32>,
-        /// nextCursor of the page before; it pins the height within a group.
+        /// The nextCursor of the previous page. It pins the height within a group.
         cursor "cursor": Option<String>,
-        /// At which block to read; latest if absent. Beside a cursor absent, or the same as for the first page.
+        /// The block to read at. Default: latest. With a cursor, omit it or repeat the first page's value.
         at "at": Option<At>,
-        /// How keys and values are written; hex if absent.
+        /// The encoding of keys and values. Default: hex.
         encoding "encoding": Option<Encoding>,
     } -> view::ScanPage, "items, nextCursor, group, height and blockId.",
         {"prefix": "", "limit": 3, "encoding": "utf8"}, costs 20;
 
-    /// What a key has held, newest first: one version for each block that changed it.
+    /// Lists a key's versions, newest first: one for each block that changed it.
     "state_history" ListHistory {
         /// The key.
         key "key": String,
-        /// Items on a page; 100 if absent, at most 1000.
+        /// The page size, at most 1000. Default: 100.
         limit "limit": Option<u32>,
-        /// nextCursor of the page before; it pins the newest block.
+        /// The nextCursor of the previous page. It pins the latest block.
         cursor "cursor": Option<String>,
-        /// How key and values are written; hex if absent.
+        /// The encoding of the key and values. Default: hex.
         encoding "encoding": Option<Encoding>,
-    } -> view::HistoryPage, "items (value, null where it was deleted, type, version, height, blockId, timeMs), nextCursor, group, height and blockId.",
+    } -> view::HistoryPage, "items (value or null if deleted, type, version, height, blockId, timeMs), nextCursor, group, height and blockId.",
         {"key": "greeting", "encoding": "utf8"}, costs 20;
 
-    /// An account's balance.
+    /// Returns an account's balance.
     "state_account" GetAccount {
         /// The account, witan1...
         account "account": IdText<Account>,
-        /// Whether to read what no earlier transaction can change any more, ordered as a transaction of its own.
+        /// Whether to make a linearizable read, ordered through consensus as a transaction.
         strict "strict": Option<bool>,
-        /// At which block to read; latest if absent.
+        /// The block to read at. Default: latest.
         at "at": Option<At>,
     } -> view::AccountView, "account, balance, version, group, height and blockId.",
         {"account": example::account().to_string()};
 
-    /// The groups that hold keys, and the slots that each owns of the 4,096 that keys fall into.
-    "shard_list" ListShards {} -> view::ShardList, "items: one a group.",
+    /// Lists the shards, and which of the 4,096 slots each owns.
+    "shard_list" ListShards {} -> view::ShardList, "items: one per group.",
         {};
 
-    /// The slot that a key falls into, and the group that owns it. Keys with the same part in braces share a slot.
+    /// Returns a key's slot and the group that owns it. Keys with the same {tag} share a slot.
     "shard_forKey" GetShard {
         /// The key.
         key "key": String,
-        /// How the key is written; hex if absent.
+        /// The encoding of the key. Default: hex.
         encoding "encoding": Option<Encoding>,
     } -> view::KeyShardView, "slot and group.",
         {"key": "greeting", "encoding": "utf8"};
 
-    /// The keys that transactions across groups have locked in a group, until they are decided. A page may have fewer than asked for, even
-    /// none, where many transactions are over: what comes next begins at nextCursor until that is null.
+    /// Lists the keys that undecided cross-shard transactions have locked in a group. A page may be short or empty if
+    /// many transactions have finished: continue until nextCursor is null.
     "shard_locks" ListLocks {
         /// The group.
         group "group": GroupId,
-        /// Items on a page; 100 if absent, at most 1000.
+        /// The page size, at most 1000. Default: 100.
         limit "limit": Option<u32>,
-        /// nextCursor of the page before.
+        /// The nextCursor of the previous page.
         cursor "cursor": Option<String>,
-        /// How keys are written; hex if absent.
+        /// The encoding of keys. Default: hex.
         encoding "encoding": Option<Encoding>,
-    } -> view::LockPage, "items (key, txId, mode: read, write or add, delta of an add, sinceHeight), transaction by transaction, and nextCursor.",
+    } -> view::LockPage, "items (key, txId, mode: read, write or add, delta for an add, sinceHeight), grouped by transaction, and nextCursor.",
         {"group": 1}, costs 20;
 
-    /// What waits in the mempools of this node.
+    /// Returns the sizes and limits of this node's mempools.
     "mempool_status" GetMempool {
-        /// One group; all if absent.
+        /// One group. Default: all groups.
         group "group": Option<GroupId>,
-    } -> view::MempoolStatus, "items: one a group.",
+    } -> view::MempoolStatus, "items: one per group.",
         {"group": 1};
 
-    /// This node on the network.
+    /// Returns this node's network identity, addresses and peer counts.
     "net_info" GetNetInfo {} -> view::NetInfo, "Identity, addresses and counts.",
         {};
 
-    /// Who is connected to this node.
-    "net_peers" GetPeers {} -> view::PeerList, "items: one a peer.",
+    /// Lists the connected peers.
+    "net_peers" GetPeers {} -> view::PeerList, "items: one per peer.",
         {};
 
-    /// How consensus stands in a group, as this node sees it.
+    /// Returns a group's consensus status, as seen by this node.
     "consensus_status" GetConsensus {
         /// The group.
         group "group": GroupId,
-    } -> view::ConsensusStatusView, "View, leader, heights, and who gave up on the view.",
+    } -> view::ConsensusStatusView, "The view, leader and heights, and the validators that timed out in the view.",
         {"group": 1};
 
-    /// Who decides in a group.
+    /// Returns a group's validator set.
     "consensus_validators" GetValidators {
         /// The group.
         group "group": GroupId,
-        /// At which block; latest if absent.
+        /// The block to read at. Default: latest.
         at "at": Option<At>,
-    } -> view::ValidatorSetView, "The members, the quorum, how many faults it withstands, and the block after which it is so.",
+    } -> view::ValidatorSetView, "The members, the quorum, the number of faults tolerated, and the block at which they were read.",
         {"group": 1};
 
-    /// Conflicting messages that this node itself caught validators signing, each pair checkable offline with the key. Nodes do not tell each other of them.
+    /// Lists the equivocation evidence that this node has detected: pairs of conflicting signed messages, verifiable
+    /// offline with the validator's key. Nodes do not exchange evidence.
     "consensus_evidence" ListEvidence {
-        /// Items on a page; 100 if absent, at most 1000.
+        /// The page size, at most 1000. Default: 100.
         limit "limit": Option<u32>,
-        /// nextCursor of the page before.
+        /// The nextCursor of the previous page.
         cursor "cursor": Option<String>,
     } -> view::EvidencePage, "items (group, epoch, validator, name, key, conflict, first and second with message and signature, seenMs) and nextCursor.",
         {}, costs 5;
 
-    /// Stages a fault on this node. Only where genesis says devnet.
+    /// Injects a fault on this node. Available only on a devnet.
     "fault_set" SetFault {
-        /// What goes wrong.
+        /// The kind of fault.
         kind "kind": view::FaultKind,
-        /// Clock: how many milliseconds it is ahead, or behind if negative; at most a day.
+        /// Clock: the offset in milliseconds, negative for a clock that is behind. At most one day.
         offset_ms "offsetMs": Option<i64>,
-        /// Disk: how many milliseconds longer each sync takes; proposals: how many later they leave; at most 60000.
+        /// Disk: the extra time per fsync. Proposals: the delay before sending. In milliseconds, at most 60000.
         delay_ms "delayMs": Option<u64>,
-        /// Network: names or ids of the nodes that nothing passes to or from; at most 64.
+        /// Network: the names or ids of the nodes to block, at most 64.
         drop "drop": Option<Vec<String>>,
-        /// Network: which way nothing passes; both if absent.
+        /// Network: the direction to block. Default: both.
         direction "direction": Option<view::CutDirection>,
-        /// After how many milliseconds it ends by itself; at most an hour, never if absent.
+        /// The duration in milliseconds, at most one hour. Default: until cleared.
         for_ms "forMs": Option<u64>,
-        /// Line: names or ids of the nodes that it leads to, at most 64; all other validators if absent.
+        /// Line: the names or ids of the destination nodes, at most 64. Default: all other validators.
         nodes "nodes": Option<Vec<String>>,
-        /// Line: what it does to what this node sends.
+        /// Line: the impairments applied to this node's outgoing messages.
         line "line": Option<view::BadLine>,
-        /// Byzantine: how the node lies, in every group that it is a member of.
+        /// Byzantine: the behaviour, applied in every group that the node is a member of.
         behaviour "behaviour": Option<view::Lie>,
-        /// Proposals: in which group.
+        /// Proposals: the affected group.
         group "group": Option<GroupId>,
-        /// Channel: the group that speaks.
+        /// Channel: the sending group.
         from_group "fromGroup": Option<GroupId>,
-        /// Channel: the group that does not hear it.
+        /// Channel: the receiving group.
         to_group "toGroup": Option<GroupId>,
-    } -> view::FaultStaged, "id: the fault's number, for fault_clear.",
+    } -> view::FaultStaged, "id: the fault's id, for fault_clear.",
         {"kind": "clock", "offsetMs": 5, "forMs": 1};
 
-    /// The faults staged on this node. Only where genesis says devnet.
+    /// Lists the active injected faults on this node. Available only on a devnet.
     "fault_list" ListFaults {} -> view::FaultList, "items (id, kind, the parameters of its kind, endsInMs), oldest first.",
         {};
 
-    /// Ends a fault staged on this node, or all of them. Only where genesis says devnet.
+    /// Clears one injected fault on this node, or all of them. Available only on a devnet.
     "fault_clear" ClearFaults {
-        /// The fault's number; all if absent.
+        /// The fault's id. Default: all faults.
         id "id": Option<u64>,
-    } -> view::FaultsCleared, "cleared: the numbers of those that ended.",
+    } -> view::FaultsCleared, "cleared: the ids of the cleared faults.",
         {};
 }

@@ -18,9 +18,9 @@ pub fn document() -> Value {
     for subscription in subscriptions::describe_all(&mut generator) {
         methods.extend([subscribing(&subscription), unsubscribing(&subscription)]);
     }
-    let description = "Parameters by name or by position. Bytes are 0x hex, amounts and versions decimal strings, times Unix \
-                       milliseconds. In examples, the chain, the signer, the expiry and the signature of a transaction stand \
-                       for your own.";
+    let description = "Parameters are passed by name or by position. Bytes are 0x hex, amounts and versions are decimal \
+     strings, and times are Unix milliseconds. In the examples, replace a transaction's chain, signer, \
+     expiry and signature with your own.";
     document_of("Witan JSON-RPC", description, methods, generator)
 }
 
@@ -28,8 +28,8 @@ pub fn document() -> Value {
 pub fn admin_document() -> Value {
     let mut generator = generator();
     let methods = admin::describe_all(&mut generator).iter().map(method).collect();
-    let description = "What the owner's socket takes. Parameters by name or by position.";
-    document_of("Witan JSON-RPC for who runs the node", description, methods, generator)
+    let description = "The methods of the admin socket. Parameters are passed by name or by position.";
+    document_of("Witan admin JSON-RPC", description, methods, generator)
 }
 
 fn generator() -> SchemaGenerator {
@@ -144,7 +144,7 @@ fn unsubscribing(subscription: &SubscriptionDescription) -> Value {
         }],
         "result": {
             "name": "result",
-            "description": "Whether there was such a subscription.",
+            "description": "Whether the subscription existed.",
             "schema": {"type": "boolean"},
         },
         "errors": OF_ENDS.map(reference),
@@ -184,7 +184,7 @@ const ERRORS: [&str; 14] = [
 fn errors() -> Value {
     let examples = [
         RpcError::parameter("key", "0x hex"),
-        RpcError::rejected(Rejection::BadSignature, "the signature is not the signer's"),
+        RpcError::rejected(Rejection::BadSignature, "the signature does not match the signer"),
         RpcError::MempoolFull { retry_after_ms: 500 },
         RpcError::WaitTimeout { tx_id: TxId::default(), status: TransactionState::Accepted },
         RpcError::ReadAborted { reason: NoSnapshot::Conflict },

@@ -66,14 +66,14 @@ read_by_serde! {
     bool, "true or false", of::<bool>;
     u32, "a whole number", of::<u32>;
     Height, "a whole number", of::<Height>;
-    GroupId, "a group's number", of::<GroupId>;
-    i64, "a whole number, negative or not", of::<i64>;
+    GroupId, "a group number", of::<GroupId>;
+    i64, "a signed whole number", of::<i64>;
     FaultKind, r#""clock", "disk", "diskFull", "diskFailSync", "network", "line", "byzantine", "proposals" or "channel""#, of::<FaultKind>;
-    BadLine, "an object with some of delayMs, jitterMs, lossPercent, duplicatePercent, reorderPercent, bytesPerSecond", of::<BadLine>;
+    BadLine, "an object with any of delayMs, jitterMs, lossPercent, duplicatePercent, reorderPercent, bytesPerSecond", of::<BadLine>;
     Lie, r#""mute", "equivocate", "delay", "withhold", "replay", "corrupt", "mislead-sync" or "false-shares""#, of::<Lie>;
     CutDirection, r#""both", "in" or "out""#, of::<CutDirection>;
     String, "text", of::<String>;
-    Vec<String>, "an array of texts", of::<Vec<String>>;
+    Vec<String>, "an array of strings", of::<Vec<String>>;
     Encoding, r#""hex", "utf8" or "base64""#, of::<Encoding>;
     Wait, r#""accepted", "committed", "sealed" or "applied""#, of::<Wait>;
     Order, r#""asc" or "desc""#, of::<Order>;
@@ -82,10 +82,10 @@ read_by_serde! {
     TransactionDetail, r#""none", "ids", "full", true (ids) or false (none)"#,
         |_| json!({"oneOf": [{"enum": ["none", "ids", "full"]}, {"type": "boolean"}]});
     IdText<TxId>, "a transaction id, 0x and 64 hex digits", of::<TxId>;
-    IdText<NodeId>, "a node's id, 0x and 64 hex digits", of::<NodeId>;
+    IdText<NodeId>, "a node id, 0x and 64 hex digits", of::<NodeId>;
     IdText<Account>, "an account, witan1...", of::<Account>;
     TxInput, "0x hex of a signed transaction, or its JSON form", transaction_schema;
-    Since, "a height beside group, or an array of {group, height}",
+    Since, "a height together with `group`, or an array of {group, height}",
         |generator| json!({"oneOf": [of::<Height>(generator), of::<Vec<Position>>(generator)]});
 }
 
@@ -169,7 +169,7 @@ pub enum At {
     /// The last block executed here; of a group that the node does not host, the last one with a seal there.
     #[default]
     Latest,
-    /// The last block with a seal here.
+    /// The latest block that is sealed on this node.
     Sealed,
     /// The block at this height.
     Height(Height),
@@ -222,7 +222,7 @@ pub enum Since {
     Positions(Vec<Position>),
 }
 
-/// How far a submission waits: each step includes those before.
+/// The stage that a submission waits for. Each stage includes the earlier ones.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Wait {
@@ -251,7 +251,7 @@ impl Wait {
     }
 }
 
-/// In which order a list comes.
+/// The sort order of a list.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Order {
@@ -266,10 +266,10 @@ pub enum Order {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum TransactionDetail {
-    /// Nothing.
+    /// No transactions.
     #[default]
     None,
-    /// Their ids.
+    /// Transaction ids only.
     Ids,
     /// Their JSON form.
     Full,

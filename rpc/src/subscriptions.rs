@@ -26,7 +26,7 @@ macro_rules! subscriptions {
             request! {
                 $(#[doc = $summary])+
                 $name $request { $( $(#[doc = $about])+ $field $wire: $kind, )* }
-                -> String, "The subscription's id, which each of its notifications names.", $example, COST
+                -> String, "The subscription's id, which each of its notifications carries.", $example, COST
             }
 
             impl Subscription for $request {
@@ -62,51 +62,54 @@ macro_rules! subscriptions {
 }
 
 subscriptions! {
-    /// Follows the blocks of one group, or of all groups of the node: each block once, in the order of its chain.
+    /// Streams the blocks of one group, or of all hosted groups: each block once, in chain order.
     "chain_subscribeBlocks" "chain_unsubscribeBlocks" SubscribeBlocks {
-        /// One group; all that the node hosts if absent.
+        /// One group. Default: all hosted groups.
         group "group": Option<GroupId>,
-        /// The first block not seen yet: a height beside group, or a list of {group, height}; where absent, the next one.
+        /// The first block to send: a height together with group, or a list of {group, height}. Default: the next
+        /// block.
         since "from": Option<Since>,
-        /// How much of the blocks' transactions to tell: none if absent.
+        /// The level of transaction detail. Default: none.
         txs "txs": Option<TransactionDetail>,
-        /// How keys and values of full transactions are written; hex if absent.
+        /// The encoding of keys and values in full transactions. Default: hex.
         encoding "encoding": Option<Encoding>,
-    } -> view::BlockNews, ["block"], "seq, type, what chain_getBlock answers, and next: the position after it.",
+    } -> view::BlockNews, ["block"], "seq, type, the result of chain_getBlock, and next: the position after the block.",
         {"group": 1};
 
-    /// Follows one transaction to its end, or the transactions that an account signed or that transfer to it.
+    /// Streams the status of one transaction until it finishes, or the transactions that an account signs or is paid
+    /// by.
     "tx_subscribe" "tx_unsubscribe" SubscribeTransactions {
-        /// The transaction; this or account.
+        /// The transaction. An alternative to account.
         tx_id "txId": Option<IdText<TxId>>,
-        /// The account; this or txId.
+        /// The account. An alternative to txId.
         account "account": Option<IdText<Account>>,
-        /// Of an account: one group; all groups of the network if absent, which the node then has to host.
+        /// With account: one group. Default: all groups of the network, which the node must then host.
         group "group": Option<GroupId>,
-        /// Of an account: the first block not seen yet, as for chain_subscribeBlocks.
+        /// With account: the first block to send, as for chain_subscribeBlocks.
         since "from": Option<Since>,
-        /// How keys and values of the transaction's reads are written; hex if absent.
+        /// The encoding of keys and values in the transaction's reads. Default: hex.
         encoding "encoding": Option<Encoding>,
-    } -> view::TransactionNews, ["status", "tx"], "seq, type, and by txId what tx_get answers, at each change until it is over, sealed and applied; by account txId, status, reason, signer, group, height, blockId and next, once a transaction, at the block that decided it.",
+    } -> view::TransactionNews, ["status", "tx"], "seq and type. With txId: the result of tx_get, on each change until the transaction is final, sealed and applied. With account: txId, status, reason, signer, group, height, blockId and next, once per transaction, at the block that decided it.",
         {"txId": example::tx_id().to_string()};
 
-    /// Follows the keys that start with a prefix: one change a key and block, with the value that the block left.
+    /// Streams changes to the keys with a prefix: one per key and block, with the value after that block.
     "state_subscribe" "state_unsubscribe" SubscribeState {
-        /// What the keys start with; empty (0x in hex) for every key.
+        /// The key prefix. An empty prefix (0x in hex) selects every key.
         prefix "prefix": String,
-        /// One group; all groups of the network if absent, which the node then has to host.
+        /// One group. Default: all groups of the network, which the node must then host.
         group "group": Option<GroupId>,
-        /// The first block not seen yet, as for chain_subscribeBlocks.
+        /// The first block to send, as for chain_subscribeBlocks.
         since "from": Option<Since>,
-        /// How prefix, keys and values are written; hex if absent.
+        /// The encoding of the prefix, keys and values. Default: hex.
         encoding "encoding": Option<Encoding>,
     } -> view::StateNews, ["change"], "seq, type, key, value (null if deleted), valueType, version, group, height, blockId and next.",
         {"prefix": "greet", "encoding": "utf8"};
 
-    /// Follows how consensus stands. Looks now and then and tells what changed since: what came and went in between is not told.
+    /// Streams changes of the consensus status. The status is sampled periodically, so short-lived states may be
+    /// missed.
     "consensus_subscribe" "consensus_unsubscribe" SubscribeConsensus {
-        /// One group; all that the node hosts if absent.
+        /// One group. Default: all hosted groups.
         group "group": Option<GroupId>,
-    } -> view::ConsensusNews, ["view", "leader", "decided", "sealed", "timeout"], "seq, type (what changed), and what consensus_status answers.",
+    } -> view::ConsensusNews, ["view", "leader", "decided", "sealed", "timeout"], "seq, type (the kind of change), and the result of consensus_status.",
         {"group": 1};
 }

@@ -16,7 +16,7 @@ pub enum StorageError {
         reason: String,
     },
     /// Another process (or another part of this one) has the data directory open.
-    #[error("{} is in use by another process; stop that one first, or give this node a directory of its own",
+    #[error("{} is in use by another process; stop that process, or give this node its own directory",
         dir.display())]
     Locked {
         /// The directory.
@@ -33,16 +33,16 @@ pub enum StorageError {
         next_step: &'static str,
     },
     /// A validator's consensus log that was copied here.
-    #[error("{} was copied, and this validator would contradict whatever it has signed since. If the folder was only moved, and \
-        nothing ran since, remove the file ORIGINAL in it and start again. If it comes from a backup, move the folder away: the node \
-        follows without a vote then", folder.display())]
+    #[error("{} is a copy, so this validator could contradict votes that it has signed since the copy was made. If \
+     the folder was only moved and no node has run since, delete the file ORIGINAL in it and start again. \
+     If it comes from a backup, move the folder away: the node then runs as a non-voting observer", folder.display())]
     Copied {
         /// The folder.
         folder: PathBuf,
     },
     /// The directory holds the data of another network.
-    #[error("{} belongs to chain {found}, not to {expected}; give this node a directory of its own, or the genesis \
-        file of that chain", dir.display())]
+    #[error("{} belongs to chain {found}, not to {expected}; give this node its own directory, or use that chain's \
+     genesis file", dir.display())]
     OtherChain {
         /// The directory.
         dir: PathBuf,
@@ -52,8 +52,8 @@ pub enum StorageError {
         expected: ChainId,
     },
     /// The directory was written by a newer version.
-    #[error("{} was written by a newer version of the node ({found}, this one reads format {known}); start that \
-        version or a later one", dir.display())]
+    #[error("{} was written by a newer version of the node ({found}; this version reads format {known}); run that \
+     version or a later one", dir.display())]
     NewerFormat {
         /// The directory.
         dir: PathBuf,

@@ -129,8 +129,8 @@ pub(crate) fn read(
     while found.len() < limit
         && let Some((key, value)) = iterator.item()
     {
-        let place = keys::decode_evidence(key).ok_or_else(|| instance.malformed("evidence's key"))?;
-        let kept = Kept::decode(value).map_err(|error| instance.undecodable("piece of evidence", &error))?;
+        let place = keys::decode_evidence(key).ok_or_else(|| instance.malformed("evidence key"))?;
+        let kept = Kept::decode(value).map_err(|error| instance.undecodable("evidence record", &error))?;
         let EvidencePlace { group, epoch, validator, conflict } = place;
         let Kept { key, first, second, seen_ms } = kept;
         found.push(StoredEvidence { group, epoch, validator, conflict, key, first, second, seen_ms });

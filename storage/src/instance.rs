@@ -110,7 +110,7 @@ impl Instance {
 
     #[expect(clippy::expect_used, reason = "every family is opened with the instance")]
     pub(crate) fn family(&self, name: &str) -> &ColumnFamily {
-        self.db.cf_handle(name).expect("a family of this instance")
+        self.db.cf_handle(name).expect("the column family was opened with the database")
     }
 
     pub(crate) fn get(&self, family: &str, key: &[u8]) -> Result<Option<DBPinnableSlice<'_>>, StorageError> {
@@ -158,7 +158,7 @@ impl Instance {
 
     /// The error of stored bytes that don't decode, though their checksum holds.
     pub(crate) fn undecodable(&self, what: &str, error: &CodecError) -> StorageError {
-        self.corrupt(format!("a stored {what} does not decode ({error})"))
+        self.corrupt(format!("can't decode a stored {what} ({error})"))
     }
 
     pub(crate) fn malformed(&self, what: &str) -> StorageError {
@@ -191,7 +191,7 @@ fn refuse_unknown_families(
     match found.into_iter().find(|name| !families.iter().any(|(known, _)| known == name)) {
         None => Ok(()),
         Some(name) if RETIRED_FAMILIES.contains(&name.as_str()) => Err(formats.too_old(dir)),
-        Some(name) => Err(formats.too_new(dir, format!("it has a column family {name:?}"))),
+        Some(name) => Err(formats.too_new(dir, format!("unknown column family {name:?}"))),
     }
 }
 
@@ -206,7 +206,7 @@ fn refuse_headless_data(dir: &Path, role: Role) -> Result<(), StorageError> {
         {
             return Err(StorageError::Corrupt {
                 path: dir.join("CURRENT"),
-                reason: format!("it is missing beside {}", path.display()),
+                reason: format!("the file is missing, although {} exists", path.display()),
                 next_step: role.next_step(),
             });
         }

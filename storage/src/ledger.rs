@@ -240,7 +240,7 @@ impl LedgerStore {
     /// A block or a record of items as it was before it was compressed.
     fn decompress(&self, stored: &[u8]) -> Result<Vec<u8>, StorageError> {
         decompress_size_prepended(stored)
-            .map_err(|error| self.instance.corrupt(format!("a stored value does not decompress ({error})")))
+            .map_err(|error| self.instance.corrupt(format!("can't decompress a stored value ({error})")))
     }
 
     fn read_compressed(&self, family: &str, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {

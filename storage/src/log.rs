@@ -154,7 +154,7 @@ impl ConsensusLog {
         let mut iterator = self.instance.iterate(family, Some(keys::records_end(group, epoch)));
         iterator.seek(keys::record(group, epoch, 0));
         while let Some((key, value)) = iterator.item() {
-            let number = keys::decode_seq(key).ok_or_else(|| self.instance.malformed("record's key"))?;
+            let number = keys::decode_seq(key).ok_or_else(|| self.instance.malformed("record key"))?;
             found.push((number, value.to_vec()));
             iterator.next();
         }

@@ -102,7 +102,7 @@ impl fmt::Debug for Options {
 }
 
 fn end_process(error: &StorageError) {
-    eprintln!("the node stops: {error}");
+    eprintln!("stopping the node: {error}");
     process::exit(EXIT_DISK_FAILED);
 }
 
@@ -164,11 +164,11 @@ impl Role {
     pub(crate) fn next_step(self) -> &'static str {
         match self {
             Role::Consensus => {
-                "stop using this disk and keep the folder for inspection; moved away, a validator starts without its \
-                 signing records and observes until the next epoch"
+                "stop using this disk and keep the folder for inspection; if you move it away, the \
+                 validator starts without its signing records and does not vote until the next epoch"
             }
             Role::Ledger => {
-                "check the disk, then move data/ledger away, no other folder of data, and start again: the node fetches the \
+                "check the disk, then move only data/ledger away and start again: the node fetches the \
                  blocks from its peers"
             }
         }
@@ -290,7 +290,7 @@ fn inserting_from_the_last() -> rocksdb::Options {
 
 /// Default options plus one that the library accepts only as text.
 fn with_option(option: &str) -> rocksdb::Options {
-    rocksdb::Options::default().get_options_from_string(option).expect("RocksDB knows the option")
+    rocksdb::Options::default().get_options_from_string(option).expect("RocksDB supports the option")
 }
 
 /// Values that come in the order of their keys go to files of their own, and are not written again when their keys are merged: the

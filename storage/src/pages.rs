@@ -53,7 +53,7 @@ impl PageFile {
 
     fn fail(&self, error: StorageError) -> ! {
         (self.on_failure)(error.clone());
-        panic!("a tree that lacks a page would give a wrong root: {error}");
+        panic!("can't compute the state root because a page of the state tree is unreadable: {error}");
     }
 }
 
@@ -74,7 +74,7 @@ impl PageStore for PageFile {
         if crc32fast::hash(page) != checksum {
             self.fail(StorageError::Corrupt {
                 path: self.dir.clone(),
-                reason: "a page of the state tree is not what was written".into(),
+                reason: "a page of the state tree differs from what was written".into(),
                 next_step: "check the disk, then start again: the tree is rebuilt from the state",
             });
         }
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "a page of the state tree is not what was written")]
+    #[should_panic(expected = "a page of the state tree differs from what was written")]
     fn a_damaged_page_is_never_given_out() {
         let pages = pages();
         let id = pages.put(&[1; 100]);

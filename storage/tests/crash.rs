@@ -377,7 +377,7 @@ fn a_block_lost_below_the_tip_is_noticed() {
     database.delete_cf(database.cf_handle("outcomes").unwrap(), height_5).unwrap();
     drop(database);
     let error = open(dir.path()).unwrap_err();
-    assert!(error.to_string().contains("group 1 lacks a block below height 6"), "{error}");
+    assert!(error.to_string().contains("group 1 is missing a block below height 6"), "{error}");
 }
 
 #[test]

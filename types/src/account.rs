@@ -16,7 +16,7 @@ pub struct Account(pub PublicKey);
 
 /// Text that is no account address.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{text:?} is no account address (witan1...): {why}")]
+#[error("{text:?} is not a valid account address (witan1...): {why}")]
 pub struct ParseAccountError {
     /// What was given, cut to 100 characters.
     pub text: String,
@@ -50,11 +50,11 @@ impl FromStr for Account {
             return Err(refuse(format!("its prefix is {}, not witan", checked.hrp())));
         }
         let bytes: Vec<u8> = checked.byte_iter().collect();
-        let key = bytes.try_into().map_err(|_| refuse("it does not hold 32 bytes".into()))?;
+        let key = bytes.try_into().map_err(|_| refuse("it does not encode 32 bytes".into()))?;
         let account = Account(PublicKey(key));
         // 52 characters carry 4 bits more than a key has: only one value of them is the account's address.
         if account.to_string() != text {
-            return Err(refuse("its last character is not the one of this account's address".into()));
+            return Err(refuse("its last character is not canonical".into()));
         }
         Ok(account)
     }

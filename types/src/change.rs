@@ -37,7 +37,8 @@ impl Change {
         match &self.kind {
             ChangeKind::Parameters(parameters) => parameters.check_change(now),
             ChangeKind::Operators(operators) if operators.is_empty() => {
-                Err("somebody must be able to change the configuration: name at least one operator".into())
+                Err("at least one operator is required, or the configuration could never be changed again"
+                    .into())
             }
             ChangeKind::Operators(operators) => operators.check(),
         }

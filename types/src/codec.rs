@@ -89,7 +89,7 @@ pub fn bounded_bytes<const LIMIT: usize, R: Read>(reader: &mut R) -> IoResult<Ve
     let mut bytes = Vec::with_capacity(length.min(4096));
     let taken = reader.by_ref().take(length as u64).read_to_end(&mut bytes)?;
     if taken != length {
-        return Err(Error::new(ErrorKind::UnexpectedEof, "a byte string is cut short"));
+        return Err(Error::new(ErrorKind::UnexpectedEof, "a byte string is truncated"));
     }
     Ok(bytes)
 }

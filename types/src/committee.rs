@@ -11,14 +11,14 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// The most validators a group may have.
 pub const MAX_VALIDATORS: usize = 128;
 
-/// What faulty members may do.
+/// The fault model of a group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum FaultModel {
-    /// Anything, up to `f` of `n >= 3f + 1`.
+    /// Arbitrary behaviour by up to `f` of `n >= 3f + 1` members.
     Byzantine,
-    /// Stop, up to `f` of `n >= 2f + 1`; nobody lies.
+    /// Crashes of up to `f` of `n >= 2f + 1` members, and no Byzantine behaviour.
     Crash,
 }
 
@@ -117,7 +117,7 @@ impl Committee {
         self.scheme
     }
 
-    /// What its members may do wrong.
+    /// The fault model.
     pub fn faults(&self) -> FaultModel {
         self.faults
     }
@@ -205,7 +205,7 @@ impl FromIterator<ValidatorIndex> for SignerSet {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CertificateError {
     /// Fewer signers than a quorum.
-    #[error("{signers} signers, a quorum is {quorum}")]
+    #[error("{signers} signers, but the quorum is {quorum}")]
     NoQuorum {
         /// Signers named.
         signers: usize,
@@ -221,10 +221,10 @@ pub enum CertificateError {
         signatures: usize,
     },
     /// A signer who is no member.
-    #[error("validator {0} is no member")]
+    #[error("validator {0} is not a committee member")]
     NotAMember(ValidatorIndex),
     /// A signature that does not verify.
-    #[error("the signature of validator {0} is wrong")]
+    #[error("the signature of validator {0} is invalid")]
     BadSignature(ValidatorIndex),
 }
 

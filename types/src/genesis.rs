@@ -29,7 +29,7 @@ pub const MAX_FOLLOWERS: usize = 1024;
 /// The most bytes that the name of a validator may have.
 pub const MAX_NAME_BYTES: usize = 64;
 
-/// A consensus engine, as genesis and users name it.
+/// A consensus engine.
 #[derive(
     Clone,
     Copy,
@@ -50,7 +50,7 @@ pub enum EngineKind {
     HotStuff,
     /// Practical Byzantine fault tolerance.
     Pbft,
-    /// Raft, for members who trust each other not to lie.
+    /// Raft, which tolerates only crash faults.
     Raft,
 }
 
@@ -66,7 +66,7 @@ impl EngineKind {
         }
     }
 
-    /// What its members may do wrong.
+    /// The fault model.
     pub fn faults(self) -> FaultModel {
         match self {
             EngineKind::HotStuff | EngineKind::Pbft => FaultModel::Byzantine,
@@ -87,7 +87,7 @@ impl fmt::Display for EngineKind {
 
 /// A name that no engine has.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("there is no engine {0:?}: expected hotstuff, pbft or raft")]
+#[error("unknown engine {0:?}: expected hotstuff, pbft or raft")]
 pub struct UnknownEngine(pub String);
 
 impl FromStr for EngineKind {
@@ -99,14 +99,14 @@ impl FromStr for EngineKind {
     }
 }
 
-/// A validator: its place in the list is its place in every group it is a member of.
+/// A validator. Its position in this list determines its order in every committee that it belongs to.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct GenesisValidator {
-    /// A name for people.
+    /// A display name.
     pub name: String,
-    /// What it signs votes and seals with.
+    /// Its key for signing votes and seals.
     #[serde(with = "hex32")]
     #[cfg_attr(feature = "schema", schemars(with = "PublicKey"))]
     pub key: PublicKey,
@@ -121,12 +121,12 @@ pub struct GenesisValidator {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct GenesisGroup {
-    /// Which group.
+    /// The group.
     pub id: GroupId,
     /// Its engine.
     pub engine: EngineKind,
-    /// Which validators are its members, by their places in the list of validators, ascending; none means all. All are
-    /// members of the root group.
+    /// The members, as ascending indexes into the list of validators. If omitted, all validators are members, as they
+    /// always are in the root group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub members: Option<Vec<u16>>,
 }
@@ -138,29 +138,29 @@ impl GenesisGroup {
     }
 }
 
-/// A balance that exists from the start. Nothing else ever issues.
+/// An initial balance. Genesis is the only source of funds.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct GenesisBalance {
-    /// Whose.
+    /// The account.
     #[serde(with = "text")]
     #[cfg_attr(feature = "schema", schemars(with = "Account"))]
     pub account: Account,
-    /// How much, as a decimal string.
+    /// The amount, as a decimal string.
     #[serde(with = "text")]
     #[cfg_attr(feature = "schema", schemars(with = "crate::schema::Decimal"))]
     pub balance: u128,
 }
 
-/// The first agreement of a network.
+/// The initial configuration of a network.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Genesis {
-    /// A name for people; part of the chain's id like all else.
+    /// A display name. Like every other field, it affects the chain id.
     pub name: String,
-    /// Unix milliseconds; the time of the base blocks.
+    /// The time of each group's block 0, in Unix milliseconds.
     pub time_ms: u64,
     /// Whether fault injection and development accounts are allowed.
     #[serde(default)]
@@ -170,18 +170,18 @@ pub struct Genesis {
     pub permissioned: bool,
     /// All validators.
     pub validators: Vec<GenesisValidator>,
-    /// In a permissioned network the nodes that may connect beside the validators, without a vote.
+    /// The non-voting nodes that may connect to a permissioned network.
     #[serde(default, with = "hex32_list", skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<NodeId>"))]
     pub followers: Vec<NodeId>,
-    /// Who may change the configuration, and how many of them it takes. Without operators it stays as it is.
+    /// The accounts that may change the configuration, and their approval threshold. Without operators it is immutable.
     #[serde(default, skip_serializing_if = "Operators::is_empty")]
     pub operators: Operators,
     /// All groups; group 0 is the root.
     pub groups: Vec<GenesisGroup>,
     /// All balances.
     pub balances: Vec<GenesisBalance>,
-    /// Shared numbers.
+    /// The consensus parameters.
     #[serde(default)]
     pub parameters: Parameters,
 }
@@ -190,15 +190,13 @@ pub struct Genesis {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GenesisError {
     /// Too few or too many validators.
-    #[error("genesis lists {0} validators; 1 to {MAX_VALIDATORS} are possible")]
+    #[error("genesis lists {0} validators; expected 1 to {MAX_VALIDATORS}")]
     ValidatorCount(usize),
     /// A validator's name above [`MAX_NAME_BYTES`].
-    #[error("the name {0:?} of a validator has more than {MAX_NAME_BYTES} bytes")]
+    #[error("the validator name {0:?} is longer than {MAX_NAME_BYTES} bytes")]
     Name(String),
     /// A key that anybody can sign under, such as one of zeros.
-    #[error(
-        "validator {0} needs a key of its own: the one listed has no secret, so anybody could sign for it"
-    )]
+    #[error("validator {0} has a small-order key, whose signatures anyone can forge: generate a new key")]
     NobodysKey(String),
     /// A key or node id that two validators share.
     #[error("validators {0} and {1} share a key or a node id")]
@@ -208,13 +206,14 @@ pub enum GenesisError {
     Followers(String),
     /// Groups that are not 0, 1, 2, ..., or too many.
     #[error(
-        "groups must be 0 (root), 1, 2, ... in order, at least one beside the root and {MAX_GROUPS} at most"
+        "groups must be numbered 0 (root), 1, 2, ... in order, with at least one shard and at most \
+         {MAX_GROUPS} groups"
     )]
     Groups,
     /// Members that are no validators, or listed out of order, or none.
     #[error(
-        "the members of group {0} must be places of validators, counted from 0, ascending, at least one; the root group has \
-         none listed, since all validators run it"
+        "the members of group {0} must be a non-empty, ascending list of validator indexes, counted from 0; \
+         the root group must list no members, because it includes all validators"
     )]
     Members(GroupId),
     /// Operators who could never agree, or of whom one would count twice.
@@ -222,7 +221,7 @@ pub enum GenesisError {
     Operators(String),
     /// Raft without permission.
     #[error(
-        "group {0} runs raft, which trusts its members not to lie: genesis must say \"permissioned\": true"
+        "group {0} runs raft, which does not tolerate Byzantine members: set \"permissioned\": true in genesis"
     )]
     RaftNeedsPermission(GroupId),
     /// An account listed twice, or balances above u128.

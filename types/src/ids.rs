@@ -73,7 +73,8 @@ macro_rules! number_id {
 }
 
 number_id!(
-    /// A group of validators with one engine, one chain, one state. 0 is the root group; user groups are 1 and up.
+    /// A consensus group, with its own engine, chain and state. Group 0 is the root group, and shards are numbered from
+    /// 1.
     GroupId(u32)
 );
 impl GroupId {
@@ -82,11 +83,11 @@ impl GroupId {
 }
 
 number_id!(
-    /// One engine instance in the life of a group; the first is 1.
+    /// An epoch of a group: a range of blocks with a fixed committee and engine. The first is 1.
     Epoch(u64)
 );
 number_id!(
-    /// A validator's place in its group's committee.
+    /// A validator's index in its group's committee.
     ValidatorIndex(u16)
 );
 

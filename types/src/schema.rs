@@ -19,11 +19,11 @@ macro_rules! written_as_text {
     )*};
 }
 
-/// A whole number from 0 up, below 2^128, as a decimal string.
+/// An unsigned 128-bit integer as a decimal string.
 #[derive(Debug)]
 pub struct Decimal;
 
-/// A whole number from -2^127 up, below 2^127, as a decimal string.
+/// A signed 128-bit integer as a decimal string.
 #[derive(Debug)]
 pub struct SignedDecimal;
 
@@ -32,13 +32,13 @@ pub struct SignedDecimal;
 pub struct Hex;
 
 written_as_text! {
-    Decimal "Decimal" "^[0-9]+$" "A whole number from 0 up, below 2^128, as a decimal string.";
-    SignedDecimal "SignedDecimal" "^-?[0-9]+$" "A whole number from -2^127 up, below 2^127, as a decimal string.";
+    Decimal "Decimal" "^[0-9]+$" "An unsigned 128-bit integer as a decimal string.";
+    SignedDecimal "SignedDecimal" "^-?[0-9]+$" "A signed 128-bit integer as a decimal string.";
     Hex "Hex" "^0x([0-9a-f]{2})*$" "Bytes as lowercase 0x hex.";
-    Hash "Hash" "^0x[0-9a-f]{64}$" "A SHA-256 hash, or a key of 32 bytes.";
-    ChainId "ChainId" "^0x[0-9a-f]{64}$" "One network: the hash of its genesis.";
+    Hash "Hash" "^0x[0-9a-f]{64}$" "A SHA-256 hash or a 32-byte key.";
+    ChainId "ChainId" "^0x[0-9a-f]{64}$" "A chain id: the hash of the network's genesis.";
     BlockId "BlockId" "^0x[0-9a-f]{64}$" "The hash of a block's header.";
-    TxId "TxId" "^0x[0-9a-f]{64}$" "The hash of the bytes that a transaction's signer signs.";
+    TxId "TxId" "^0x[0-9a-f]{64}$" "A transaction id: the hash of its signing bytes.";
     NodeId "NodeId" "^0x[0-9a-f]{64}$" "The ed25519 public key of a node's network identity.";
     PublicKey "PublicKey" "^0x[0-9a-f]{64}$" "An ed25519 public key.";
     Account "Account" "^witan1[02-9ac-hj-np-z]+$" "An account: an ed25519 public key in bech32m.";

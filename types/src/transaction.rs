@@ -65,17 +65,17 @@ impl Key {
 pub enum Check {
     /// The key has no value.
     Absent {
-        /// Which key.
+        /// The key.
         key: Key,
     },
     /// The key has a value.
     Exists {
-        /// Which key.
+        /// The key.
         key: Key,
     },
     /// The key holds exactly these bytes.
     Value {
-        /// Which key.
+        /// The key.
         key: Key,
         /// What it must hold.
         #[borsh(deserialize_with = "bounded_bytes::<MAX_VALUE_BYTES, _>")]
@@ -83,14 +83,14 @@ pub enum Check {
     },
     /// The key was last written at exactly this version; 0 stands for absent.
     Version {
-        /// Which key.
+        /// The key.
         key: Key,
         /// Its version.
         version: u128,
     },
     /// The account has at least this balance.
     Balance {
-        /// Whose.
+        /// The account.
         account: Account,
         /// At least this.
         at_least: u128,
@@ -102,7 +102,7 @@ pub enum Check {
 pub enum Op {
     /// Sets a key.
     Put {
-        /// Which key.
+        /// The key.
         key: Key,
         /// Its new value.
         #[borsh(deserialize_with = "bounded_bytes::<MAX_VALUE_BYTES, _>")]
@@ -110,12 +110,12 @@ pub enum Op {
     },
     /// Removes a key; nothing if it is absent.
     Delete {
-        /// Which key.
+        /// The key.
         key: Key,
     },
     /// Adds an item to the list at a key; an absent key becomes a list.
     Append {
-        /// Which key.
+        /// The key.
         key: Key,
         /// The item.
         #[borsh(deserialize_with = "bounded_bytes::<MAX_VALUE_BYTES, _>")]
@@ -123,21 +123,21 @@ pub enum Op {
     },
     /// Adds to the counter at a key; an absent key counts from 0.
     Add {
-        /// Which key.
+        /// The key.
         key: Key,
         /// What to add; may be negative.
         delta: i128,
     },
     /// Moves balance from the signer.
     Transfer {
-        /// To whom.
+        /// The recipient.
         to: Account,
         /// How much.
         amount: u128,
     },
     /// Reads a key into the receipt.
     Get {
-        /// Which key.
+        /// The key.
         key: Key,
     },
     /// Approves a change of the configuration, as one of its operators. Alone in its transaction, which is the root
@@ -151,7 +151,7 @@ pub enum Op {
 /// What a client wants done: all of it or nothing.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Transaction {
-    /// The network.
+    /// The chain id.
     pub chain: ChainId,
     /// Who signs.
     pub signer: Account,
@@ -177,7 +177,7 @@ pub enum TransactionError {
     #[error("a transaction needs at least one op")]
     NoOps,
     /// More ops or checks than allowed.
-    #[error("the transaction has {ops} ops and {checks} checks, above {MAX_OPS} or {MAX_CHECKS}")]
+    #[error("the transaction has {ops} ops and {checks} checks; the limits are {MAX_OPS} and {MAX_CHECKS}")]
     TooMany {
         /// Ops given.
         ops: usize,
@@ -185,19 +185,19 @@ pub enum TransactionError {
         checks: usize,
     },
     /// A key of a length that no key has.
-    #[error("a key has {0} bytes; keys have 1 to {MAX_KEY_BYTES}")]
+    #[error("a key has {0} bytes; expected 1 to {MAX_KEY_BYTES}")]
     KeyLength(usize),
     /// A value above [`MAX_VALUE_BYTES`].
     #[error("a value has {0} bytes, above the limit of {MAX_VALUE_BYTES}")]
     ValueTooLarge(usize),
     /// A signer whose signature anybody can make.
-    #[error("account {0} has no secret key, so nobody can sign for it")]
+    #[error("account {0} is a small-order key, which is not allowed to sign")]
     NobodysAccount(Account),
     /// An approval beside other ops or under checks.
-    #[error("an approval of a change is the only op of its transaction, which has no checks")]
+    #[error("an approve op must be the only op of its transaction, with no checks")]
     ApproveAlone,
     /// A write under another account or to a balance, or any use of a reserved key.
-    #[error("key {0:?} may not be used like this by this signer")]
+    #[error("the signer is not allowed to use key {0:?} in this way")]
     ForbiddenKey(Key),
 }
 

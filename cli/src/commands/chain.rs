@@ -253,7 +253,7 @@ async fn blocks(
 }
 
 fn describe(block: &BlockView) -> String {
-    let root = block.state_root.map_or("not kept".to_owned(), |root| root.to_string());
+    let root = block.state_root.map_or("not stored".to_owned(), |root| root.to_string());
     let sealed = if block.sealed { "sealed" } else { "not sealed yet" };
     let mut text = format!(
         "block {} of group {}, {sealed}\nid          {}\nparent      {}\nproposer    validator {}, tag {}, epoch {}\n\

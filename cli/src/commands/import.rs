@@ -166,8 +166,9 @@ async fn load(
         "recordsPerSecond": rate.round(),
     });
     let loaded =
-        format!("every transaction committed; {} of the records by an earlier run", counts.loaded_before);
-    let last = format!("{} transactions in {seconds:.1} s, {rate:.0} records a second", counts.transactions);
+        format!("every transaction committed; an earlier run loaded {} of the records", counts.loaded_before);
+    let last =
+        format!("{} transactions in {seconds:.1} s, {rate:.0} records per second", counts.transactions);
     screen.summarize(&counts, input, extra, [&loaded, &last]);
     Ok(counts)
 }

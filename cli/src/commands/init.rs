@@ -82,16 +82,18 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
 
 fn describe(report: &Report, genesis: Option<&Genesis>, output: Output) -> String {
     let home = report.home.display();
-    let mut text = format!("Made {home}\n\n{}", KeyReport::table(&report.keys));
+    let mut text = format!("Created {home}\n\n{}", KeyReport::table(&report.keys));
     match (&report.chain, genesis) {
         (Some(chain), Some(genesis)) => {
             write!(text, "\nChain {chain} ({}).\n", genesis.name).ok();
-            writeln!(text, "Name peers in {home}/config.toml, then run: witan start --home {home}").ok();
+            writeln!(text, "Add peers to {home}/config.toml, then run: witan start --home {home}").ok();
         }
         _ => {
             text.push_str(match report.keys.len() {
-                1 => "\nOn a permissioned network send the public key to the operator who writes genesis: it belongs into followers.\n",
-                _ => "\nSend the public keys to the operator who writes genesis: validators[].key is the\nvalidator's, validators[].node the node's. ",
+                1 => "\nFor a permissioned network, send the public key to the author of the genesis file, who \
+                 adds it to followers.\n",
+                _ => "\nSend the public keys to the author of the genesis file: the validator key goes in \
+                 validators[].key,\nand the node key in validators[].node. ",
             });
             writeln!(text, "Then put genesis.json into {home} and run: witan start --home {home}").ok();
         }

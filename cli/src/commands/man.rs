@@ -23,6 +23,6 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
     std::fs::create_dir_all(&args.folder).map_err(refuse)?;
     clap_mangen::generate_to(Cli::parser(), &args.folder).map_err(refuse)?;
     let written = serde_json::json!({"folder": args.folder});
-    context.output.result(&written, || format!("manual pages are in {}", args.folder.display()));
+    context.output.result(&written, || format!("wrote manual pages to {}", args.folder.display()));
     Ok(())
 }

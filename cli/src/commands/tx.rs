@@ -362,10 +362,11 @@ fn describe(status: &TxStatusView, hex: bool) -> String {
         text += ", sealed";
     }
     if status.applied && !status.phases.is_empty() {
-        text += ", and over in every group";
+        text += ", and finished in every group";
     }
     if status.status == TransactionState::Accepted {
-        text += ": it waits in memory, which is no promise; it may still commit, fail, expire or be lost";
+        text +=
+            ": it is only in a mempool, which is not durable; it may still commit, fail, expire or be lost";
     }
     text += &format!("\ntransaction {}", status.tx_id);
     for phase in &status.phases {
@@ -381,11 +382,11 @@ fn describe(status: &TxStatusView, hex: bool) -> String {
 /// What a group has done for a transaction that spans groups.
 fn describe_phase(phase: &PhaseView) -> String {
     let (did, means) = match phase.phase {
-        Phase::Pending => ("began", "the outcome is open"),
+        Phase::Pending => ("began", "not decided yet"),
         Phase::Committed => ("committed", "as the coordinator"),
-        Phase::Failed => ("failed", "without effect anywhere"),
-        Phase::Aborted => ("aborted", "without effect anywhere"),
-        Phase::Asked => ("asked", "it has not answered"),
+        Phase::Failed => ("failed", "no effect in any group"),
+        Phase::Aborted => ("aborted", "no effect in any group"),
+        Phase::Asked => ("asked", "no vote yet"),
         Phase::Prepared => ("prepared", "its keys are locked until the decision"),
         Phase::Refused => ("refused", "nothing is locked"),
         Phase::Applied => ("applied", "visible"),

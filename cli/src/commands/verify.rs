@@ -116,7 +116,10 @@ fn refuse(file: &Path, why: &dyn std::fmt::Display) -> CliError {
 fn caveat(group: GroupId, engine: EngineKind) -> Option<String> {
     let trusting = engine.faults() == FaultModel::Crash;
     trusting.then(|| {
-        format!(" Group {group} runs {}: that is so unless one of its members lied.", engine.label())
+        format!(
+            " Group {group} runs {}, so this holds only if none of its members is Byzantine.",
+            engine.label()
+        )
     })
 }
 

@@ -69,7 +69,7 @@ async fn refusals(testnet: &Testnet) {
     assert_eq!((stranger.code, stranger.stdout.contains("NOT_AN_OPERATOR")), (Some(1), true), "{stranger:?}");
     let lasting = approve(testnet, "1", &["baseTimeoutMs=2000"]).await;
     assert_eq!(lasting.code, Some(1));
-    assert!(lasting.stdout.contains("can't change while an epoch lasts"), "{lasting:?}");
+    assert!(lasting.stdout.contains("can't change during an epoch"), "{lasting:?}");
     let unknown = approve(testnet, "1", &["idleInterval=2000"]).await;
     assert_eq!(unknown.code, Some(2));
     assert!(unknown.stdout.contains("idleIntervalMs"), "{unknown:?}");

@@ -143,7 +143,7 @@ async fn a_validator_whose_consensus_log_is_an_old_copy_does_not_vote(testnet: &
     std::fs::rename(&old, &log).unwrap();
     let home = testnet.network.node("n3").unwrap().home.clone();
     let refused = finish(witan(&["start", "--home", text(&home)]).spawn().unwrap()).await;
-    assert!(refused.code == Some(1) && refused.stderr.contains("was copied"), "{refused:?}");
+    assert!(refused.code == Some(1) && refused.stderr.contains("is a copy"), "{refused:?}");
     std::fs::remove_file(log.join("ORIGINAL")).unwrap();
     votes_after_start(testnet, false).await;
     testnet.put("n3", "followed", "all the same").await;
@@ -159,7 +159,7 @@ async fn a_validator_whose_consensus_log_is_an_old_copy_does_not_vote(testnet: &
 pub(crate) async fn votes_after_start(testnet: &mut Testnet, expected: bool) {
     testnet.network.start("n3").unwrap();
     testnet.network.wait_answering(&["n3".to_owned()], DEADLINE).await.unwrap();
-    let (what, votes) = if expected { ("n3 votes", 4) } else { ("n3 does not vote", 3) };
+    let (what, votes) = if expected { ("n3 votes", 4) } else { ("n3 is not voting", 3) };
     let explanation = until(what, async || {
         let explanation = testnet.client("n3").explain().await.ok()?;
         let of_the_puts = explanation.groups.iter().find(|it| it.group == GROUP)?;

@@ -45,7 +45,7 @@ async fn fault(testnet: &mut Testnet, line: &str) -> Said {
 async fn rehearsed(testnet: &mut Testnet, line: &str) -> Value {
     let said = fault(testnet, &format!("{line} --for {LASTS} --json")).await;
     assert_eq!(said.code, Some(0), "{said:?}");
-    assert!(said.stderr.contains("theory expects:"), "{said:?}");
+    assert!(said.stderr.contains("expected outcome:"), "{said:?}");
     let verdict = said.json();
     assert_eq!(verdict["outcome"], "as-expected", "{verdict}");
     verdict

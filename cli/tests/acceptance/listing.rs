@@ -129,7 +129,7 @@ async fn both_sides_list_a_transfer_between_groups(testnet: &mut Testnet) {
     let both = testnet.run(&["tx", "list", "--from", "1", "--account", "1"]).await;
     assert_eq!(both.code, Some(2), "{both:?}");
     let nobody = testnet.run(&["chain", "evidence"]).await;
-    assert_eq!((nobody.code, nobody.stdout.as_str()), (Some(0), "this node has caught nobody\n"));
+    assert_eq!((nobody.code, nobody.stdout.as_str()), (Some(0), "this node has detected no equivocation\n"));
     let nobody = testnet.run(&["chain", "evidence", "--json"]).await.json();
     assert_eq!(nobody, json!({"items": [], "nextCursor": null}));
     let missing = testnet.client("n0").transactions(None, Some(GroupId(9)), 1, None).await;

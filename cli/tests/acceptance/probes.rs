@@ -40,7 +40,7 @@ fn a_validator_without_its_signing_records_serves_clients_and_fails_the_voting_p
             "{plain}"
         );
         let strict = probe(testnet, "n3", "/readyz/voting", 503, ("reasons", json!(["NOT_VOTING"]))).await;
-        let cause = "n3 does not vote: it lacks";
+        let cause = "n3 is not voting: it has lost";
         assert!(strict["details"][0].as_str().unwrap().starts_with(cause), "{strict}");
         assert_eq!(call(&node.rpc, "node_health", json!([])).await.body["result"]["voting"], false);
         until("`witan explain` gives the cause", async || {
@@ -62,7 +62,7 @@ fn a_node_whose_block_time_expires_every_transaction_is_not_ready() {
         let body = probe(testnet, "n0", "/readyz", 503, ("clockRejectsTransactions", json!(true))).await;
         assert!(body["reasons"].as_array().unwrap().contains(&json!("CLOCK_SKEW")), "{body}");
         let told = testnet.run(&["explain"]).await.stdout;
-        assert!(told.contains("every new one is refused as expired"), "{told}");
+        assert!(told.contains("every new transaction is rejected as expired"), "{told}");
         client.clear_faults(None).await.unwrap();
         probe(testnet, "n0", "/readyz", 200, ("clockRejectsTransactions", Value::Null)).await;
     });

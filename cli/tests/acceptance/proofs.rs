@@ -170,7 +170,7 @@ async fn from_a_checkpoint(testnet: &Testnet, light: &Path, epoch: &Path) {
     let (light, epoch, checkpoint) = (text(light), text(epoch), text(&checkpoint));
     let unknown = run(&["verify", light, "--checkpoint", checkpoint]).await;
     assert_eq!(unknown.code, Some(1), "{unknown:?}");
-    assert!(unknown.stderr.contains("no validators of group 2 are known"), "{unknown:?}");
+    assert!(unknown.stderr.contains("the validators of group 2 are unknown"), "{unknown:?}");
     let known = run(&["verify", light, "--checkpoint", checkpoint, "--epoch", epoch, "--json"]).await.json();
     assert_eq!((&known["verified"], &known["group"]), (&json!(true), &json!(2)), "{known}");
     let both = run(&["verify", light, "--checkpoint", checkpoint, "--genesis", checkpoint]).await;

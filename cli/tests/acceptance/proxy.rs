@@ -127,7 +127,7 @@ async fn failures_name_their_cause(proxy: &Proxy, testnet: &Testnet, id: &str) {
         (proxy.http.replace("http", "https"), "does not speak TLS"),
         (node.replace("http", "https"), "does not speak TLS"),
         (https("/nothing"), "HTTP 404: there is no node at this path"),
-        (https("/down"), "HTTP 502: a proxy answers, but the node behind it does not"),
+        (https("/down"), "HTTP 502: the proxy can't reach the node behind it"),
         (https("/moved/"), "HTTP 302: a redirect"),
         (proxy.with_user("ann:s3cret@", "/private/"), "user:password@"),
         (proxy.with_user("ann:s3cret/@@", "/private/"), "percent-encoding"),

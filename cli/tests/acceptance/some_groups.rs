@@ -159,17 +159,17 @@ async fn what_a_node_lacks_it_says_who_has(testnet: &mut Testnet) {
         let group = GROUPS[place];
         let slot = client.shard_of(both[place].as_bytes()).await.unwrap().slot;
         let slot = client.slot(slot, At::Sealed, true).await.unwrap_err().to_string();
-        assert!(slot.contains(&format!("group {group} is not hosted by this node")), "{slot}");
+        assert!(slot.contains(&format!("this node does not host group {group};")), "{slot}");
         let ended = testnet.put("n2", &both[place], "for all to check").await.tx_id;
         until("the node knows how it ended, and who hosts all of it", async || {
             let ended = client.proved_transaction(ended).await.unwrap_err().to_string();
-            ended.contains(&format!("group {group} is not hosted by this node")).then_some(())
+            ended.contains(&format!("this node does not host group {group};")).then_some(())
         })
         .await;
         let block = client.block(group, At::Latest, TransactionDetail::None).await.unwrap_err().to_string();
         let hosts = if place == 0 { "n0, n1, n2, n3" } else { "n2, n3, n4, n5" };
         assert!(
-            block.contains(&format!("group {group} is not hosted by this node, but by {hosts}")),
+            block.contains(&format!("this node does not host group {group}; it is hosted by {hosts}")),
             "{block}"
         );
     }

@@ -144,7 +144,8 @@ async fn a_dead_leader_is_named_and_costs_a_time_out_only(testnet: &mut Testnet)
             Some(found) => {
                 assert_eq!(found.nodes, [leader.as_str()]);
                 assert!(
-                    found.text.contains("leads group") && found.fix.contains("witan testnet start"),
+                    found.text.contains("is the leader of group")
+                        && found.fix.contains("witan testnet start"),
                     "{found:?}"
                 );
                 assert!(names_first(&explanation.summary, &[&leader]), "{}", explanation.summary);
@@ -161,7 +162,7 @@ async fn a_dead_leader_is_named_and_costs_a_time_out_only(testnet: &mut Testnet)
     is_ready(testnet, other).await;
     testnet.put(other, "without", "the leader").await;
     let text = told(testnet).await;
-    assert!(text.starts_with(&format!("{leader} doesn't answer; every group still has")), "{text}");
+    assert!(text.starts_with(&format!("{leader} is not responding; every group still has")), "{text}");
     assert!(text.contains(&format!("`witan testnet start {leader} --dir ")), "{text}");
     testnet.network.start(&leader).unwrap();
     testnet.network.wait_answering(&testnet.names(), DEADLINE).await.unwrap();
@@ -175,9 +176,9 @@ async fn two_dead_of_four_are_named_with_the_command_that_starts_them(testnet: &
     for node in ["n0", "n1"] {
         is_not_ready(testnet, node, "NO_QUORUM").await;
         let found = finds(testnet, node, "NO_QUORUM", &["n2", "n3"]).await;
-        assert!(found.text.contains("groups 0 and 1 have 2 of the 3 validators"), "{found:?}");
+        assert!(found.text.contains("groups 0 and 1 have only 2 of the 3 validators"), "{found:?}");
         assert!(
-            found.fix.contains("`witan testnet start n2 n3`") && found.fix.contains("1 more is enough"),
+            found.fix.contains("`witan testnet start n2 n3`") && found.fix.contains("1 more is needed"),
             "{found:?}"
         );
         begins_with(testnet, node, &["n2", "n3"]).await;
@@ -185,7 +186,9 @@ async fn two_dead_of_four_are_named_with_the_command_that_starts_them(testnet: &
     }
     let text = told(testnet).await;
     assert!(
-        text.starts_with("n2 and n3 don't answer, so groups 0 and 1 have 2 of the 3 votes they need"),
+        text.starts_with(
+            "n2 and n3 are not responding, so groups 0 and 1 have only 2 of the 3 votes they need"
+        ),
         "{text}"
     );
     let document = testnet.run(&["explain", "--json"]).await.json();
@@ -202,16 +205,13 @@ async fn two_dead_of_four_are_named_with_the_command_that_starts_them(testnet: &
     assert_eq!(names, [Some(dead.as_str()), Some("n0")]);
     let text = both["summary"].as_str().unwrap();
     assert!(
-        text.starts_with(&format!("{dead} tells nothing: ")) && text.contains("n2 and n3 can't be"),
+        text.starts_with(&format!("{dead} did not respond: ")) && text.contains("n2 and n3 can't be"),
         "{text}"
     );
 
     testnet.network.kill_all().await.unwrap();
     let text = told(testnet).await;
-    assert!(
-        text.starts_with("n0, n1, n2 and n3 don't run, so nothing happens: `witan testnet up --dir "),
-        "{text}"
-    );
+    assert!(text.starts_with("n0, n1, n2 and n3: not running. Run `witan testnet up --dir "), "{text}");
     let gone = testnet.run(&["explain", "--rpc", &rpc]).await;
     assert_eq!(gone.code, Some(1), "{gone:?}");
     testnet.network.start_all().unwrap();
@@ -233,7 +233,10 @@ async fn a_partition_is_told_on_both_sides(testnet: &mut Testnet) {
         testnet.put(node, "in the majority", node).await;
     }
     let text = told(testnet).await;
-    assert!(text.starts_with("n3 answers but can't reach n0, n1 and n2, though those answer too"), "{text}");
+    assert!(
+        text.starts_with("n3 responds but can't reach n0, n1 and n2, although those nodes respond too"),
+        "{text}"
+    );
     let staged = testnet.client("n3").faults().await.unwrap();
     assert_eq!((staged.len(), staged[0].id), (1, id));
     let FaultEffect::Network { drop: mut cut, direction } = staged[0].effect.clone() else {
@@ -254,7 +257,7 @@ async fn a_clock_that_is_off_is_told_by_its_node_and_by_the_others(testnet: &mut
     testnet.client("n1").set_fault(ahead, None).await.unwrap();
     is_not_ready(testnet, "n1", "CLOCK_SKEW").await;
     let own = finds(testnet, "n1", "CLOCK_SKEW", &["n1"]).await;
-    assert!(own.text.contains("ahead of those of n0, n2 and n3") && own.fix.contains("NTP"), "{own:?}");
+    assert!(own.text.contains("ahead of the clocks of n0, n2 and n3") && own.fix.contains("NTP"), "{own:?}");
     begins_with(testnet, "n1", &["n1"]).await;
     let others = finds(testnet, "n0", "CLOCK_SKEW", &["n1"]).await;
     assert!(others.text.contains("ahead of n0's"), "{others:?}");
@@ -335,7 +338,7 @@ async fn a_node_with_another_genesis_says_so_and_is_named_by_the_others(testnet:
     is_not_ready(testnet, "n3", "WRONG_GENESIS").await;
     let own = finds(testnet, "n3", "WRONG_GENESIS", &["n3"]).await;
     assert!(
-        own.text.starts_with("n3 runs another genesis than") && own.fix.contains("genesis.json"),
+        own.text.starts_with("n3 has a different genesis from") && own.fix.contains("genesis.json"),
         "{own:?}"
     );
     begins_with(testnet, "n3", &["n3"]).await;
@@ -343,7 +346,7 @@ async fn a_node_with_another_genesis_says_so_and_is_named_by_the_others(testnet:
     assert!(theirs.text.contains("127.0.0.1:") && theirs.fix.contains("genesis.json"), "{theirs:?}");
     is_ready(testnet, "n0").await;
     let text = told(testnet).await;
-    assert!(names_first(&text, &["n3"]) && text.contains("runs another genesis than"), "{text}");
+    assert!(names_first(&text, &["n3"]) && text.contains("has a different genesis from"), "{text}");
 
     testnet.network.stop("n3").await.unwrap();
     std::fs::write(&genesis, right).unwrap();
@@ -386,11 +389,11 @@ async fn a_full_mempool_is_told_with_what_keeps_it_full(testnet: &mut Testnet) {
     assert!(matches!(refused.rpc(), Some(RpcError::MempoolFull { .. })), "{refused:?}");
     is_not_ready(testnet, "n0", "MEMPOOL_FULL").await;
     let found = finds(testnet, "n0", "MEMPOOL_FULL", &["n0"]).await;
-    assert!(found.text.contains("4 of 4 transactions wait"), "{found:?}");
-    assert_eq!(found.fix, "It empties once group 1 makes blocks again.");
+    assert!(found.text.contains("(4 of 4 transactions,"), "{found:?}");
+    assert_eq!(found.fix, "It will drain once group 1 produces blocks again.");
     begins_with(testnet, "n0", &["n2", "n3"]).await;
     let text = told(testnet).await;
-    assert!(text.contains("n0's mempool of group 1 is full"), "{text}");
+    assert!(text.contains("n0's mempool for group 1 is full"), "{text}");
     for node in ["n2", "n3"] {
         testnet.network.start(node).unwrap();
     }
@@ -422,7 +425,7 @@ async fn a_group_without_a_quorum_is_told_apart_from_one_that_works(testnet: &mu
     is_not_ready(testnet, "n2", "GROUP_WITHOUT_QUORUM").await;
     let found = finds(testnet, "n2", "GROUP_WITHOUT_QUORUM", &["n4", "n5"]).await;
     assert_eq!(found.group, Some(GroupId(2)));
-    assert!(found.text.contains("group 2 has 2 of the 3 validators"), "{found:?}");
+    assert!(found.text.contains("group 2 has only 2 of the 3 validators"), "{found:?}");
     begins_with(testnet, "n2", &["n4", "n5"]).await;
     let elsewhere = finds(testnet, "n0", "GROUP_WITHOUT_QUORUM", &["n4", "n5"]).await;
     assert!(elsewhere.text.contains("group 2, which n0 does not host"), "{elsewhere:?}");
@@ -431,7 +434,10 @@ async fn a_group_without_a_quorum_is_told_apart_from_one_that_works(testnet: &mu
     let waits = testnet.signed(vec![put(&stopped, "waits")]);
     testnet.client("n2").submit(&waits, Wait::Accepted, PATIENCE).await.unwrap();
     let text = told(testnet).await;
-    assert!(text.starts_with("n4 and n5 don't answer, so group 2 has 2 of the 3 votes it needs"), "{text}");
+    assert!(
+        text.starts_with("n4 and n5 are not responding, so group 2 has only 2 of the 3 votes it needs"),
+        "{text}"
+    );
     for node in ["n4", "n5"] {
         testnet.network.start(node).unwrap();
     }

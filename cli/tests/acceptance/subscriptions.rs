@@ -34,7 +34,7 @@ stories! {
 /// The groups of the stories.
 const GROUPS: [GroupId; 4] = [GroupId(0), GroupId(1), GroupId(2), GroupId(3)];
 /// What a node logs when it gives up on a reader.
-const GAVE_UP: &str = "a subscription ended, because its reader takes nothing";
+const GAVE_UP: &str = "ended a subscription because its client is not reading";
 /// What the reader is told.
 const LAGGED: &[u8] = br#""type":"lagged""#;
 /// How long a client waits for one transaction.

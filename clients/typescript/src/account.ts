@@ -18,11 +18,11 @@ export function publicKeyOf(address: string): Bytes {
     const { prefix, words } = bech32m.decode(address as `witan1${string}`);
     key = prefix === PREFIX ? bech32m.fromWords(words) : new Uint8Array();
   } catch (error) {
-    throw new TypeError(`${shown(address)} is no account address (witan1...): ${(error as Error).message}`);
+    throw new TypeError(`${shown(address)} is not a valid account address (witan1...): ${(error as Error).message}`);
   }
   // Capitals, another prefix, and other values of the bits that a key leaves over are all told by this.
   if (key.length !== 32 || addressOf(key) !== address) {
-    throw new TypeError(`${shown(address)} is no account address: expected witan1 and what stands for 32 bytes`);
+    throw new TypeError(`${shown(address)} is not a valid account address: expected witan1 followed by 32 bytes in bech32m`);
   }
   return key;
 }

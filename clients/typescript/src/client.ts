@@ -66,7 +66,7 @@ export class WitanClient {
 
   constructor(url: string, options: ClientOptions = {}) {
     if (!/^https?:$/.test(new URL(url).protocol)) {
-      throw new TypeError(`${shown(url)} is no address of a node: expected http://host:port`);
+      throw new TypeError(`${shown(url)} is not a valid node URL: expected http://host:port`);
     }
     rejectUnknownFields(options, CLIENT_OPTIONS, "client options");
     this.url = url;
@@ -155,7 +155,7 @@ export class WitanClient {
     if (signal?.aborted === true) {
       stop();
     }
-    const timer = setTimeout(() => abort.abort(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs);
+    const timer = setTimeout(() => abort.abort(new Error(`no response within ${timeoutMs} ms`)), timeoutMs);
     try {
       const authorization = token === undefined ? {} : { authorization: `Bearer ${token}` };
       const response = await fetch(this.url, {
@@ -206,12 +206,12 @@ async function readBounded(response: Response): Promise<string> {
     size += part.value.length;
     if (size > MAX_ANSWER_BYTES) {
       await reader?.cancel();
-      throw new TransportError(`an answer of more than ${MAX_ANSWER_BYTES} bytes`);
+      throw new TransportError(`the response has more than ${MAX_ANSWER_BYTES} bytes`);
     }
   }
   const text = utf8(joined(parts));
   if (text === undefined) {
-    throw new TransportError("an answer that is no UTF-8");
+    throw new TransportError("the response is not valid UTF-8");
   }
   return text;
 }
@@ -221,7 +221,7 @@ function readAnswer(text: string, status: number): unknown {
   try {
     return JSON.parse(text);
   } catch {
-    throw new TransportError(`status ${status} with no JSON: ${shown(text)}`);
+    throw new TransportError(`status ${status} with a body that is not JSON: ${shown(text)}`);
   }
 }
 
@@ -231,7 +231,7 @@ export function resultOf(answer: unknown, id: number | null): unknown {
     throw WitanError.from(answer["error"]);
   }
   if (!isObject(answer) || answer["id"] !== id || !("result" in answer)) {
-    throw new TransportError(`no answer to request ${id}: ${shown(answer)}`);
+    throw new TransportError(`no response to request ${id}: ${shown(answer)}`);
   }
   return answer["result"];
 }

@@ -30,7 +30,7 @@ export function encode<T>(codec: Codec<T>, value: T): Bytes {
 /** The value that `bytes` encode, all of them; at most `limit` bytes. */
 export function decode<T>(codec: Codec<T>, bytes: Bytes, limit: number): T {
   if (!isBytes(bytes)) {
-    throw new MalformedError(`${shown(bytes)} is no bytes`);
+    throw new MalformedError(`expected bytes, got ${shown(bytes)}`);
   }
   if (bytes.length > limit) {
     throw new MalformedError(`${bytes.length} bytes, above the limit of ${limit}`);
@@ -79,7 +79,7 @@ export class Reader {
   take(length: number): Bytes {
     const end = this.at + length;
     if (end > this.source.length) {
-      throw new MalformedError(`cut short: ${length} bytes wanted at ${this.at}, ${this.source.length} there are`);
+      throw new MalformedError(`truncated: expected ${length} bytes at offset ${this.at}, but the input has ${this.source.length}`);
     }
     const taken = this.source.slice(this.at, end);
     this.at = end;
@@ -101,7 +101,7 @@ export class Reader {
 
   end(): void {
     if (this.at !== this.source.length) {
-      throw new MalformedError(`${this.source.length - this.at} bytes too many`);
+      throw new MalformedError(`${this.source.length - this.at} trailing bytes`);
     }
   }
 }
@@ -112,7 +112,7 @@ function big(size: number, signed: boolean): Codec<bigint> {
   return {
     write(to, value) {
       if (typeof value !== "bigint" || !fits(value)) {
-        throw new RangeError(`${shown(String(value))} is no ${signed ? "signed" : "unsigned"} number of ${bits} bits`);
+        throw new RangeError(`${shown(String(value))} is not ${signed ? "a signed" : "an unsigned"} ${bits}-bit integer`);
       }
       to.whole(value, size);
     },
@@ -124,7 +124,7 @@ function small(size: number): Codec<number> {
   return {
     write(to, value) {
       if (!Number.isInteger(value) || value < 0 || value >= 2 ** (8 * size)) {
-        throw new RangeError(`${shown(value)} is no unsigned number of ${8 * size} bits`);
+        throw new RangeError(`${shown(value)} is not an unsigned ${8 * size}-bit integer`);
       }
       to.whole(BigInt(value), size);
     },
@@ -144,7 +144,7 @@ export const bool: Codec<boolean> = {
   read(from) {
     const byte = u8.read(from);
     if (byte > 1) {
-      throw new MalformedError(`${byte} stands for neither true nor false`);
+      throw new MalformedError(`${byte} is not a valid boolean`);
     }
     return byte === 1;
   },
@@ -185,7 +185,7 @@ export function text(limit: number): Codec<string> {
     read(from) {
       const found = utf8(raw.read(from));
       if (found === undefined) {
-        throw new MalformedError("a text is no UTF-8");
+        throw new MalformedError("a string is not valid UTF-8");
       }
       return found;
     },
@@ -197,7 +197,7 @@ export function list<T>(item: Codec<T>, limit: number): Codec<T[]> {
   return {
     write(to, values) {
       if (values.length > limit) {
-        throw new RangeError(`a list of ${values.length}, above ${limit}`);
+        throw new RangeError(`a list of ${values.length} items, above the limit of ${limit}`);
       }
       u32.write(to, values.length);
       values.forEach((value) => item.write(to, value));
@@ -238,7 +238,7 @@ export function oneOf<const N extends string>(...names: N[]): Codec<N> {
     write(to, value) {
       const number = names.indexOf(value);
       if (number < 0) {
-        throw new TypeError(`${shown(value)} is none of ${names.join(", ")}`);
+        throw new TypeError(`${shown(value)} is not one of ${names.join(", ")}`);
       }
       u8.write(to, number);
     },
@@ -246,7 +246,7 @@ export function oneOf<const N extends string>(...names: N[]): Codec<N> {
       const number = u8.read(from);
       const found = names[number];
       if (found === undefined) {
-        throw new MalformedError(`number ${number} stands for none of ${names.join(", ")}`);
+        throw new MalformedError(`index ${number} does not match any of ${names.join(", ")}`);
       }
       return found;
     },
@@ -266,7 +266,7 @@ export function choice<K extends string, V extends Variants>(tag: K, variants: V
       const found = all.findIndex(({ name }) => name === value[tag]);
       const variant = all[found];
       if (variant === undefined) {
-        throw new TypeError(`${tag} ${shown(value[tag])} is none of ${all.map(({ name }) => name).join(", ")}`);
+        throw new TypeError(`${tag} ${shown(value[tag])} is not one of ${all.map(({ name }) => name).join(", ")}`);
       }
       u8.write(to, found);
       variant.fields.write(to, value);
@@ -275,7 +275,7 @@ export function choice<K extends string, V extends Variants>(tag: K, variants: V
       const number = u8.read(from);
       const variant = all[number];
       if (variant === undefined) {
-        throw new MalformedError(`there is no ${tag} ${number}`);
+        throw new MalformedError(`unknown ${tag} ${number}`);
       }
       return { [tag]: variant.name, ...variant.fields.read(from) } as Choice<K, V>;
     },

@@ -54,20 +54,20 @@ function committeeOf({ engine, members }: EpochRecord): Committee {
 /** Refuses a record that makes no committee in which each member counts once. */
 export function checkRecord({ group, epoch, members }: EpochRecord): void {
   const unsound = (why: string) =>
-    refuse("UNSOUND_EPOCH", `the record of epoch ${epoch} of group ${group} is refused: ${why}`);
+    refuse("UNSOUND_EPOCH", `the record of epoch ${epoch} of group ${group} is invalid: ${why}`);
   if (members.length === 0) {
     unsound("it has no members");
   }
   if (epoch === 0n) {
-    unsound("epochs count from 1, and it is 0");
+    unsound("its number is 0, but epochs start at 1");
   }
   if (members.some(({ key }) => isOfSmallOrder(key))) {
-    unsound("the key of a member has no secret, so anybody could sign under it");
+    unsound("a member has a small-order key, whose signatures anyone can forge");
   }
   const keys = new Set(members.map(({ key }) => toHex(key)));
   const places = new Set(members.map(({ place }) => place));
   if (keys.size !== members.length || places.size !== members.length) {
-    unsound("two members share a key or a place");
+    unsound("two members share a key or an index");
   }
 }
 
@@ -82,13 +82,13 @@ function namedBy(key: Bytes): { group: number; epoch: bigint } | undefined {
 
 /** The record that a proof of the root group's state shows, once its path and header are proved: `judge` does that. */
 export function provedRecord({ header, key, entry }: PortableStateProof, judge: () => void): EpochRecord {
-  const none = () => refuse("NOT_AN_EPOCH", "what is proved is no record of an epoch");
+  const none = () => refuse("NOT_AN_EPOCH", "the proved value is not an epoch record");
   const named = namedBy(key) ?? none();
   judge();
   const { group, epoch } = named;
   if (entry === null) {
     const { height } = header.header;
-    refuse("NO_SUCH_EPOCH", `there is no epoch ${epoch} of group ${group} after block ${height} of the root group`);
+    refuse("NO_SUCH_EPOCH", `epoch ${epoch} of group ${group} does not exist as of block ${height} of the root group`);
   }
   const record = entry.value.type === "record" ? read(entry.value.value) : undefined;
   if (record === undefined || record.group !== group || record.epoch !== epoch) {
@@ -130,13 +130,13 @@ export class Epochs {
     const known = ofGroup.get(epoch);
     if (known !== undefined) {
       if (!equal(known.hash, hash) || !agree(known.last, closed)) {
-        refuse("CONFLICTING_EPOCH", `another record of epoch ${epoch} of group ${group} is known`);
+        refuse("CONFLICTING_EPOCH", `a different record of epoch ${epoch} of group ${group} is already known`);
       }
       known.last ??= closed;
       return;
     }
     if (this.#count >= MAX_EPOCHS) {
-      refuse("TOO_MANY_EPOCHS", `${MAX_EPOCHS} epochs are known, and no more are taken in`);
+      refuse("TOO_MANY_EPOCHS", `the limit of ${MAX_EPOCHS} known epochs is reached`);
     }
     ofGroup.set(epoch, { committee: committeeOf(record), hash, last: closed });
     this.#known.set(group, ofGroup);
@@ -154,15 +154,15 @@ export class Epochs {
     if (ofGroup === undefined) {
       refuse(
         "UNKNOWN_GROUP",
-        `no validators of group ${group} are known: genesis does not name it, or, from a checkpoint, the record of its ` +
-          "epoch has to be proved first",
+        `the validators of group ${group} are unknown: either genesis has no such group, or verification started from a ` +
+          "checkpoint and the group's epoch record must be verified first",
       );
     }
     const era =
       ofGroup.get(epoch) ??
       refuse(
         "UNKNOWN_EPOCH",
-        `the validators of epoch ${epoch} of group ${group} are not known: its record has to be proved first`,
+        `the validators of epoch ${epoch} of group ${group} are unknown: verify that epoch's record first`,
       );
     const outside = (bound: string) =>
       refuse("OUTSIDE_EPOCH", `block ${height} of group ${group} is sealed by epoch ${epoch}, which ${bound}`);
@@ -173,7 +173,7 @@ export class Epochs {
     const { last } = era;
     const isBeyond = last !== null && (height > last.height || (height === last.height && !equal(outcome.blockId, last.id)));
     if (isBeyond) {
-      outside(`ended with another block, at height ${last.height}`);
+      outside(`ended with a different block, at height ${last.height}`);
     }
     return { engine: era.committee.engine, signers: checkQuorum(era.committee, outcome, signatures) };
   }
@@ -182,9 +182,9 @@ export class Epochs {
   endRoot(epoch: bigint, last: NonNullable<EpochRecord["closed"]>): void {
     const era =
       this.#known.get(ROOT_GROUP)?.get(epoch) ??
-      refuse("UNKNOWN_EPOCH", `the validators of epoch ${epoch} of the root group are not known`);
+      refuse("UNKNOWN_EPOCH", `the validators of epoch ${epoch} of the root group are unknown`);
     if (!agree(era.last, last)) {
-      refuse("CONFLICTING_EPOCH", `another end of epoch ${epoch} of the root group is known`);
+      refuse("CONFLICTING_EPOCH", `epoch ${epoch} of the root group is already known to end with a different block`);
     }
     era.last = last;
   }
@@ -204,17 +204,17 @@ function checkQuorum(
   const all = Array.from({ length: MAX_VALIDATORS }, (_, place) => place);
   const places = all.filter((place) => (signers >> BigInt(place)) & 1n);
   if (places.length !== signatures.length || places.length < quorum) {
-    refuse("SEAL", `${places.length} signers with ${signatures.length} signatures, and a quorum is ${quorum}`);
+    refuse("SEAL", `${places.length} signers with ${signatures.length} signatures, but the quorum is ${quorum}`);
   }
   const where = { chain: outcome.chain, group: outcome.group, epoch: outcome.epoch, role: "seal" } as const;
   const message = signingBytes(where, wireOutcome, outcome);
   for (const [at, place] of places.entries()) {
     const [key, signature] = [keys[place], signatures[at]];
     if (key === undefined || signature === undefined) {
-      refuse("SEAL", `validator ${place} is no member`);
+      refuse("SEAL", `validator ${place} is not a committee member`);
     }
     if (!verifySignature(key, message, signature)) {
-      refuse("SEAL", `the signature of validator ${place} is wrong`);
+      refuse("SEAL", `the signature of validator ${place} is invalid`);
     }
   }
   return places;

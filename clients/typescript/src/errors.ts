@@ -28,7 +28,7 @@ export class WitanError extends Error {
     const { code, message, data } = (isObject(error) ? error : {}) as Record<string, unknown>;
     return new WitanError(
       typeof code === "number" ? code : -32603,
-      typeof message === "string" ? message : "the node answered an error without a message",
+      typeof message === "string" ? message : "the node returned an error without a message",
       isObject(data) ? data : {},
     );
   }

@@ -48,7 +48,7 @@ export class GenesisError extends Error {
 
 const require = (holds: boolean, rule: string): void => {
   if (!holds) {
-    throw new GenesisError(`the genesis is refused: ${rule}`);
+    throw new GenesisError(`invalid genesis: ${rule}`);
   }
 };
 
@@ -63,7 +63,7 @@ export function readGenesis(json: unknown): TrustedGenesis {
       records: genesis.groups.map((group) => firstEpoch(genesis, group)),
     };
   } catch (error) {
-    throw error instanceof GenesisError ? error : new GenesisError(`no genesis: ${(error as Error).message}`);
+    throw error instanceof GenesisError ? error : new GenesisError(`invalid genesis: ${(error as Error).message}`);
   }
 }
 
@@ -165,26 +165,26 @@ function parametersFrom(json: unknown): Parameters {
 function check(genesis: Genesis): void {
   const { validators, followers, permissioned, operators } = genesis;
   require(validators.length >= 1 &&
-    validators.length <= MAX_VALIDATORS, `1 to ${MAX_VALIDATORS} validators are possible`);
+    validators.length <= MAX_VALIDATORS, `expected 1 to ${MAX_VALIDATORS} validators`);
   require(validators.every(
     ({ name }) => textBytes(name).length <= MAX_NAME_BYTES,
-  ), `a validator's name has at most ${MAX_NAME_BYTES} bytes`);
+  ), `a validator's name must have at most ${MAX_NAME_BYTES} bytes`);
   require(distinct(validators.map(({ key }) => toHex(key))), "two validators share a key");
-  require(!validators.some(({ key }) => isOfSmallOrder(key)), "a validator's key has no secret, so anybody could sign for it");
+  require(!validators.some(({ key }) => isOfSmallOrder(key)), "a validator has a small-order key, whose signatures anyone can forge");
   const nodes = [...validators.map(({ node }) => node), ...followers].map(toHex);
   require(distinct(nodes), "a node is listed twice");
-  require(followers.length <= MAX_FOLLOWERS, `at most ${MAX_FOLLOWERS} followers are possible`);
-  require(followers.length === 0 || permissioned, "followers are listed in permissioned networks alone");
+  require(followers.length <= MAX_FOLLOWERS, `expected at most ${MAX_FOLLOWERS} followers`);
+  require(followers.length === 0 || permissioned, "only a permissioned network may list followers");
   const count = operators.accounts.length;
-  require(count <= MAX_OPERATORS && distinct(operators.accounts), `operators: at most ${MAX_OPERATORS}, none twice`);
+  require(count <= MAX_OPERATORS && distinct(operators.accounts), `expected at most ${MAX_OPERATORS} operators, without duplicates`);
   require(operators.threshold >= Math.min(1, count) &&
-    operators.threshold <= count, `the threshold of ${count} operators is ${operators.threshold}`);
+    operators.threshold <= count, `${operators.threshold} is not a valid threshold for ${count} operators`);
   const hasNobody = operators.accounts.map(publicKeyOf).some(isOfSmallOrder);
-  require(!hasNobody, "an operator has no secret key, so anybody could approve for it");
+  require(!hasNobody, "an operator has a small-order key, whose approvals anyone can forge");
   checkGroups(genesis);
   require(distinct(genesis.balances.map(({ account }) => account)), "an account is listed twice");
   require(genesis.balances.reduce((sum, { balance }) => sum + balance, 0n) <=
-    MAX_U128, "all balances together exceed 128 bits");
+    MAX_U128, "the sum of all balances exceeds 128 bits");
   checkParameters(genesis.parameters);
 }
 
@@ -194,19 +194,19 @@ function checkGroups({ groups, permissioned, validators }: Genesis): void {
   const inOrder = groups.every(({ id }, place) => id === place);
   require(inOrder &&
     groups.length >= 2 &&
-    groups.length <= MAX_GROUPS, `groups are 0, 1, 2, ..., 2 to ${MAX_GROUPS} of them`);
+    groups.length <= MAX_GROUPS, `expected 2 to ${MAX_GROUPS} groups, numbered 0, 1, 2, ... in order`);
   require(permissioned ||
     groups.every(({ engine }) => engine !== "raft"), 'raft trusts its members: "permissioned" must be true');
   const ascending = (places: number[]) =>
     places.length > 0 && places.every((place, at) => place < validators.length && place > (places[at - 1] ?? -1));
   require(groups.every(
     ({ id, members }) => members === null || (id !== 0 && ascending(members)),
-  ), "members are places of validators, ascending, at least one, and none are listed for the root group");
+  ), "members must be a non-empty, ascending list of validator indexes, and the root group must list none");
 }
 
 function checkParameters(given: Parameters): void {
   const within = (name: keyof Parameters, least: bigint, most = (1n << 64n) - 1n) =>
-    require(given[name] >= least && given[name] <= most, `${name} must be ${least} to ${most}, and is ${given[name]}`);
+    require(given[name] >= least && given[name] <= most, `${name} must be ${least} to ${most}, not ${given[name]}`);
   within("baseTimeoutMs", 10n);
   within("maxTimeoutMs", given.baseTimeoutMs, 3_600_000n);
   within("idleIntervalMs", 100n);

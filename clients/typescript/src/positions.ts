@@ -49,7 +49,7 @@ async function groupsOf(call: Call): Promise<number[]> {
   const groups = listed.map((one: unknown) => (isObject(one) ? one["group"] : one));
   // Each one costs a question, so a node can't name as many as it likes.
   if (groups.length === 0 || groups.length > MAX_GROUPS || !groups.every(isPlace)) {
-    throw new TransportError(`node_status names no groups that there can be: ${shown(groups)}`);
+    throw new TransportError(`node_status returned an invalid list of groups: ${shown(groups)}`);
   }
   return groups;
 }
@@ -59,7 +59,7 @@ async function nextHeight(group: number, call: Call): Promise<number> {
   const newest = await call("chain_getBlock", { group, at: "latest", txs: "none" });
   const height = isObject(newest) ? newest["height"] : undefined;
   if (!isPlace(height)) {
-    throw new TransportError(`chain_getBlock names no height: ${shown(newest)}`);
+    throw new TransportError(`chain_getBlock returned no height: ${shown(newest)}`);
   }
   return height + 1;
 }

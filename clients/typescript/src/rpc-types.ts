@@ -3,10 +3,10 @@
 /** An account: an ed25519 public key in bech32m. */
 export type Account = string;
 
-/** What an account has to do with a transaction of its list. */
+/** An account's role in a listed transaction. */
 export type AccountRole = "signer" | "recipient";
 
-/** A transaction that an account signed, or that transfers to it, as a block decided it. */
+/** A decided transaction that an account signed or was paid by. */
 export type AccountTransaction = {
   /** That block. */
   blockId: BlockId;
@@ -14,23 +14,23 @@ export type AccountTransaction = {
   group: GroupId;
   /** The height of the block that decided it. */
   height: number;
-  /** What `from` takes to go on after it. */
+  /** The value of `from` that resumes after this event. */
   next: Position;
-  /** Why it failed or was given up. */
+  /** The reason if it failed or was aborted. */
   reason?: string | null;
-  /** Who signed it. */
+  /** The signing account. */
   signer: Account;
-  /** How it ended: committed, failed or aborted. */
+  /** The outcome: committed, failed or aborted. */
   status: TransactionState;
   /** Its id. */
   txId: TxId;
 };
 
-/** An account: the answer of `state_account`. */
+/** An account: the result of `state_account`. */
 export type AccountView = {
-  /** Whose. */
+  /** The account. */
   account: Account;
-  /** Its balance; 0 for an account never heard of. */
+  /** The balance; 0 for an unknown account. */
   balance: Decimal;
   /** The block. */
   blockId: BlockId;
@@ -38,89 +38,89 @@ export type AccountView = {
   group: GroupId;
   /** The block's height. */
   height: number;
-  /** When the balance was last written; 0 if never. */
+  /** The version of the balance's last write; 0 if it was never written. */
   version: Decimal;
 };
 
-/** A change that operators approve and that has not happened. */
+/** A change that has approvals but has not taken effect. */
 export type ApprovalView = {
-  /** What it would change. */
+  /** The proposed change. */
   change: ChangeView;
-  /** Its short name. */
+  /** The change's hash. */
   hash: Hash;
-  /** Who approves it. */
+  /** The operators who have approved it. */
   operators: TextAccount[];
 };
 
-/** What a line does to what travels over it. What is absent or 0 does nothing. */
+/** The impairments of a network link. A field that is absent or 0 has no effect. */
 export type BadLine = {
-  /** At most so many bytes a second pass. */
+  /** The bandwidth limit, in bytes per second. */
   bytesPerSecond: number;
-  /** Everything takes so many milliseconds longer; at most 60000. */
+  /** Added latency in milliseconds, at most 60000. */
   delayMs: number;
-  /** So many of 100 arrive twice. */
+  /** The percentage of messages duplicated. */
   duplicatePercent: number;
-  /** And up to so many more, in order all the same; at most 60000. */
+  /** Additional random latency in milliseconds, at most 60000. It preserves message order. */
   jitterMs: number;
-  /** So many of 100 messages are lost. */
+  /** The percentage of messages lost. */
   lossPercent: number;
-  /** So many of 100 are overtaken by what is sent after them. */
+  /** The percentage of messages reordered. */
   reorderPercent: number;
 };
 
-/** The answer of `tx_submitBatch`. */
+/** The result of `tx_submitBatch`. */
 export type BatchAnswer = {
-  /** One a transaction, in the order given. */
+  /** One item per transaction, in request order. */
   items: BatchItem[];
 };
 
-/** What became of one transaction of a batch. */
+/** The result for one transaction of a batch. */
 export type BatchItem = {
-  /** How far it is. */
+  /** The transaction's status. */
   status: TransactionState;
   /** Its id. */
   txId: TxId;
 } | {
-  /** Why: what `tx_submit` would have answered. */
+  /** The error that `tx_submit` would have returned. */
   error: ErrorView;
 };
 
 /** The hash of a block's header. */
 export type BlockId = string;
 
-/** The news of `chain_subscribeBlocks`. */
+/** An event of `chain_subscribeBlocks`. */
 export type BlockNews = FollowedBlock & {
   type: "block";
 };
 
-/** Blocks of one group: the answer of `chain_listBlocks`. */
+/** Blocks of one group: the result of `chain_listBlocks`. */
 export type BlockPage = {
-  /** The blocks, in the order asked for, without their transactions. */
+  /** The blocks in the requested order, without their transactions. */
   items: BlockView[];
-  /** Where the next page begins; null on the last. */
+  /** The cursor for the next page; null on the last page. */
   nextCursor: string | null;
 };
 
 /** A transaction of a block, with its id. */
 export type BlockTransaction = {
-  /** The network it is for. */
+  /** The chain id. */
   chain: ChainId;
-  /** What must hold before, or nothing happens. */
+  /** Preconditions. If one fails, the transaction has no effect. */
   checks?: TransactionCheck[];
   /**
-   * How its keys and values are written, where not as the request says: a node shows all in hex where one could not be
-   * written as asked.
+   * The encoding of its keys and values, overriding the request's. A node uses hex for all of them if any can't be
+   * represented in the requested encoding.
    */
   encoding?: Encoding | null;
-  /** When it expires, by block time. */
+  /** The expiry, compared with block time. */
   expiresAtMs: number;
-  /** What happens, in order. */
+  /** The operations, in order. */
   ops?: TransactionOp[];
-  /** Any number below 2^64: what tells apart two transactions that are otherwise the same. */
+  /** Any number below 2^64, to distinguish otherwise identical transactions. */
   salt: Decimal;
   /** The signer's ed25519 signature of the signing bytes. */
   signature: Hex;
-  /** Whose it is. */
+  /** The signing account. */
   signer: Account;
   /** Its id. */
   txId: TxId;
@@ -129,31 +129,31 @@ export type BlockTransaction = {
 /** A block's transactions, in order of execution. */
 export type BlockTransactions = TextId[] | BlockTransaction[];
 
-/** A block: the answer of `chain_getBlock`. */
+/** A block: the result of `chain_getBlock`. */
 export type BlockView = {
-  /** How many of them stand in each batch of the payload, in order. */
+  /** The number of transactions in each batch of the payload, in order. */
   batches: number[];
   /** Its id. */
   blockId: BlockId;
-  /** What other groups say in it; with the batches it makes up the payload root. */
+  /** The root of the messages from other groups. Together with the batches, it determines the payload root. */
   envelopesRoot: Hash;
   /** The group's epoch. */
   epoch: Epoch;
-  /** The group whose chain it is in. */
+  /** The group that the block belongs to. */
   group: GroupId;
   /** Its height. */
   height: number;
-  /** The block before. */
+  /** The parent block's id. */
   parent: BlockId;
-  /** What it commits to. */
+  /** The Merkle root of the payload. */
   payloadRoot: Hash;
-  /** Who made it. */
+  /** The proposer's index in the committee. */
   proposer: ValidatorIndex;
-  /** Its receipts; null like the state root. */
+  /** The receipts root; null if the block's result is not stored. */
   receiptsRoot: Hash | null;
-  /** Whether a seal for it is here. */
+  /** Whether this node has the block's seal. */
   sealed: boolean;
-  /** The state after it; null for a block before the oldest whose result is kept. */
+  /** The state root after the block; null if its result is not stored. */
   stateRoot: Hash | null;
   /** Fixed at first proposal: HotStuff's round, Raft's term, 0 under PBFT. */
   tag: number;
@@ -161,32 +161,32 @@ export type BlockView = {
   timeMs: number;
   /** Number of transactions. */
   txCount: number;
-  /** The transactions, as far as `txs` asked for them. */
+  /** The transactions, at the level of detail requested by `txs`. */
   txs?: BlockTransactions | null;
 };
 
 /**
- * Bytes of a key or a value: lowercase 0x hex, or as the request's `encoding` says, unless the `encoding` beside them
- * says hex.
+ * The bytes of a key or value, in the request's `encoding` (lowercase 0x hex by default). An `encoding` field in the
+ * same object overrides the request's.
  */
 export type Bytes = string;
 
-/** One network: the hash of its genesis. */
+/** A chain id: the hash of the network's genesis. */
 export type ChainId = string;
 
-/** A change: one of `parameters` and `operators`, whole. */
+/** A configuration change, which replaces either `parameters` or `operators` entirely. */
 export type ChangeView = {
-  /** The operators from then on, if it changes those. */
+  /** The new operators, if it changes them. */
   operators?: Operators | null;
-  /** The parameters from then on, if it changes those. */
+  /** The new parameters, if it changes them. */
   parameters?: Parameters | null;
-  /** The version that it makes. */
+  /** The configuration version that it creates. */
   version: number;
 };
 
-/** What operators may change: the answer of `chain_getConfiguration`. */
+/** The on-chain configuration: the result of `chain_getConfiguration`. */
 export type ConfigurationView = {
-  /** What operators approve that has not happened. */
+  /** Approved changes that have not taken effect. */
   approvals: ApprovalView[];
   /** The block. */
   blockId: BlockId;
@@ -194,15 +194,17 @@ export type ConfigurationView = {
   group: GroupId;
   /** The block's height. */
   height: number;
-  /** Who may change it, and how many have to agree. */
+  /** The operators and their approval threshold. */
   operators: Operators;
-  /** What all groups go by as soon as they have heard of it. */
+  /** The parameters. Each group applies them as soon as it receives them. */
   parameters: Parameters;
-  /** Ascends by one with each change; 1 is what genesis says. */
+  /** The configuration version: 1 at genesis, incremented by each change. */
   version: number;
 };
 
-/** The news of `consensus_subscribe`: what is different from the look before, each with how consensus stands now. */
+/**
+ * An event of `consensus_subscribe`: the kind of change since the previous sample, with the current consensus status.
+ */
 export type ConsensusNews = ConsensusStatusView & {
   type: "view";
 } | ConsensusStatusView & {
@@ -215,215 +217,218 @@ export type ConsensusNews = ConsensusStatusView & {
   type: "timeout";
 };
 
-/** How consensus stands in a group, as this node sees it: the answer of `consensus_status`. */
+/** A group's consensus status, as seen by this node: the result of `consensus_status`. */
 export type ConsensusStatusView = {
-  /** Height of the newest certified block. */
+  /** The height of the latest certified block. */
   certifiedHeight: number;
-  /** Views that ended by time-out since the last one that did not. */
+  /** The number of consecutive views that timed out. */
   consecutiveTimeouts: number;
-  /** Height of the newest decided block. */
+  /** The height of the latest decided block. */
   decidedHeight: number;
   /** Its engine. */
   engine: EngineKind;
   /** The epoch. */
   epoch: Epoch;
-  /** Height of the newest executed block. */
+  /** The height of the latest executed block. */
   executedHeight: number;
-  /** What its members may do wrong. */
+  /** The fault model. */
   faults: FaultModel;
   /** The group. */
   group: GroupId;
-  /** Who leads it. */
+  /** The view's leader. */
   leader: ValidatorIndex | null;
-  /** Height of the newest sealed block. */
+  /** The height of the latest sealed block. */
   sealedHeight: number;
-  /** Validators heard to have given up the current view. */
+  /** The validators known to have timed out in the current view. */
   timedOut: ValidatorIndex[];
-  /** Whether the view's timer runs; it does only while there is work. */
+  /** Whether the view's timer is running. It runs only while work is pending. */
   timerRunning: boolean;
   /** The engine's round, view or term. */
   view: number;
 };
 
-/** Which way nothing passes between two nodes. */
+/** The direction in which traffic between two nodes is blocked. */
 export type CutDirection = "both" | "in" | "out";
 
-/** A whole number from 0 up, below 2^128, as a decimal string. */
+/** An unsigned 128-bit integer as a decimal string. */
 export type Decimal = string;
 
-/** Who opened a connection. */
+/** The side that opened a connection. */
 export type Direction = "inbound" | "outbound";
 
-/** How state keys and values are written, in a request and in its answer. */
+/** The encoding of keys and values in a request and its response. */
 export type Encoding = "hex" | "utf8" | "base64";
 
-/** A consensus engine, as genesis and users name it. */
+/** A consensus engine. */
 export type EngineKind = "hotstuff" | "pbft" | "raft";
 
-/** One engine instance in the life of a group; the first is 1. */
+/** An epoch of a group: a range of blocks with a fixed committee and engine. The first is 1. */
 export type Epoch = number;
 
-/** A validator that runs a group in an epoch. */
+/** A member of a group's committee in an epoch. */
 export type EpochMemberView = {
-  /** Its place in the group's committee: what seals and proposers name. */
+  /** Its index in the group's committee, as used for signers and proposers. */
   index: ValidatorIndex;
-  /** The key that it signs votes and seals with. */
+  /** Its key for signing votes and seals. */
   key: Hash;
   /** Its name. */
   name: string;
   /** Its network identity. */
   nodeId: NodeId;
-  /** Its place among all validators. */
+  /** Its index among all validators. */
   place: ValidatorIndex;
 };
 
-/** Who runs a group in an epoch, and how: the answer of `chain_getEpoch`. */
+/** A group's committee and engine in an epoch: the result of `chain_getEpoch`. */
 export type EpochView = {
-  /** After which block of the root group it stood so. */
+  /** The block of the root group at which the record was read. */
   at: ReadPoint;
-  /** The network. */
+  /** The chain id. */
   chain: ChainId;
-  /** Whether it is over. */
+  /** Whether the epoch has ended. */
   closed: boolean;
   /** Its engine. */
   engine: EngineKind;
-  /** Which of its epochs, from 1. */
+  /** The epoch, starting at 1. */
   epoch: Epoch;
-  /** What its members may do wrong. */
+  /** The fault model. */
   faults: FaultModel;
-  /** Which group. */
+  /** The group. */
   group: GroupId;
   /**
-   * The hash of the record as the epoch opened: what the epoch before names in its last seal, and what a checkpoint
-   * names.
+   * The hash of the record at the start of the epoch. The previous epoch's last seal and checkpoints refer to this
+   * hash.
    */
   hash: Hash;
-  /** Its last block; null while it goes on. */
+  /** The id of its last block; null while the epoch is active. */
   lastBlockId: BlockId | null;
-  /** Its last block's height; null while it goes on. */
+  /** The height of its last block; null while the epoch is active. */
   lastHeight: number | null;
-  /** How many faulty members it withstands. */
+  /** The maximum number of faulty members tolerated. */
   maxFaulty: number;
-  /** Its members, in the order of the committee. */
+  /** The members, in committee order. */
   members: EpochMemberView[];
-  /** The proof, if asked for. */
+  /** The proof, if requested. */
   proof?: ProofView | null;
-  /** How many members decide. */
+  /** The quorum size. */
   quorum: number;
-  /** The record in its wire format: what an offline check reads. */
+  /** The record in its wire format, for offline verification. */
   record: Hex;
 };
 
-/** An error as it travels: the JSON-RPC error object. */
+/** The JSON-RPC error object. */
 export type ErrorView = {
   /** The JSON-RPC error code. */
   code: number;
-  /** `reason`, `retryable`, `hint` and more for Witan's own errors; anything, or nothing, for others. */
+  /**
+   * For Witan's own errors: `reason`, `retryable`, `hint` and error-specific fields. Other errors may have any data or
+   * none.
+   */
   data?: unknown;
-  /** What is wrong, for people. */
+  /** A human-readable description. */
   message: string;
 };
 
-/** What this node itself caught validators signing: the answer of `consensus_evidence`. */
+/** The equivocations that this node has detected: the result of `consensus_evidence`. */
 export type EvidencePage = {
-  /** By group, epoch, validator and kind of conflict. */
+  /** The evidence, ordered by group, epoch, validator and kind of conflict. */
   items: EvidenceView[];
-  /** Where the next page begins; null on the last. */
+  /** The cursor for the next page; null on the last page. */
   nextCursor: string | null;
 };
 
-/** Two messages that no honest validator signs both of. */
+/** Evidence of equivocation: two conflicting messages signed by one validator. */
 export type EvidenceView = {
-  /** What kind of conflict, such as "two votes in a round". */
+  /** The kind of conflict, such as "two votes in a round". */
   conflict: string;
-  /** In which epoch. */
+  /** The epoch. */
   epoch: Epoch;
   /** The first message. */
   first: SignedMessageView;
-  /** In which group. */
+  /** The group. */
   group: GroupId;
-  /** The key that it signs with. */
+  /** Its signing key. */
   key: Hash;
   /** Its name in genesis. */
   name: string;
-  /** The second. */
+  /** The second message. */
   second: SignedMessageView;
-  /** When this node saw the second, by its own clock. */
+  /** The local time at which this node received the second message. */
   seenMs: number;
-  /** Who signed both: its place in the group's committee. */
+  /** The signer's index in the group's committee. */
   validator: ValidatorIndex;
 };
 
-/** How one group stands on the node. */
+/** The status of one group on the node. */
 export type ExplainedGroup = {
   /** Its engine. */
   engine: EngineKind;
-  /** Which group. */
+  /** The group. */
   group: GroupId;
-  /** The last block executed here. */
+  /** The height of the latest block executed on this node. */
   height: number;
-  /** Who leads, if the node votes and knows it. */
+  /** The leader, if the node votes and knows it. */
   leader?: string | null;
   /** The members that can't be reached or don't vote. */
   missing: string[];
-  /** In how many milliseconds the view is given up, if its timer runs. */
+  /** Milliseconds until the view times out, if its timer is running. */
   nextTimeoutMs?: number | null;
-  /** Whether it makes blocks, or would if there was work. */
+  /** Whether the group produces blocks when it has work. */
   progressing: boolean;
-  /** The number of members that a block needs. */
+  /** The quorum size. */
   quorum: number;
   /** The number of members that can be reached and vote, the node itself included. */
   reached: number;
-  /** The last block with a seal here. */
+  /** The height of the latest block that is sealed on this node. */
   sealedHeight: number;
   /** The engine's round, view or term; 0 if the node does not vote. */
   view: number;
 };
 
-/** What the node does, or what keeps it from doing it: the answer of `node_explain`. */
+/** A diagnosis of the node: the result of `node_explain`. */
 export type Explanation = {
-  /** What is wrong, the most important first; nothing if all is well. */
+  /** The problems found, most important first; empty if the node is healthy. */
   findings: Finding[];
-  /** How each group stands that the node hosts. */
+  /** The status of each hosted group. */
   groups: ExplainedGroup[];
-  /** Whether every group here makes blocks, or would if there was work. */
+  /** Whether every hosted group produces blocks when it has work. */
   progressing: boolean;
   /** Whether transactions can be expected to commit here; as in `node_health`. */
   ready: boolean;
-  /** One paragraph for people. Its first sentence names the nodes concerned. */
+  /** A human-readable paragraph. Its first sentence names the affected nodes. */
   summary: string;
 };
 
 /** The kinds of faults. */
 export type FaultKind = "clock" | "disk" | "diskFull" | "diskFailSync" | "network" | "line" | "byzantine" | "proposals" | "channel";
 
-/** The faults that are staged on the node: the answer of `fault_list`. */
+/** The node's active injected faults: the result of `fault_list`. */
 export type FaultList = {
-  /** One a fault, oldest first. */
+  /** The faults, oldest first. */
   items: FaultView[];
 };
 
-/** What faulty members may do. */
+/** The fault model of a group. */
 export type FaultModel = "byzantine" | "crash";
 
-/** A fault that was staged: the answer of `fault_set`. */
+/** An injected fault: the result of `fault_set`. */
 export type FaultStaged = {
-  /** Its number. */
+  /** The fault's id. */
   id: number;
 };
 
-/** A staged fault. */
+/** An injected fault. */
 export type FaultView = {
-  /** In how many milliseconds it ends by itself, if it does. */
+  /** Milliseconds until the fault ends, if it has a duration. */
   endsInMs?: number | null;
-  /** Its number. */
+  /** The fault's id. */
   id: number;
 } & ({
   kind: "clock";
-  /** So many milliseconds ahead; behind if negative. */
+  /** The offset in milliseconds; negative if the clock is behind. */
   offsetMs: number;
 } | {
-  /** Each sync takes so many milliseconds longer. */
+  /** The extra time per fsync, in milliseconds. */
   delayMs: number;
   kind: "disk";
 } | {
@@ -431,82 +436,82 @@ export type FaultView = {
 } | {
   kind: "diskFailSync";
 } | {
-  /** Which way nothing passes. */
+  /** The blocked direction. */
   direction: CutDirection;
-  /** Which, by name or node id. */
+  /** The blocked nodes, by name or node id. */
   drop: string[];
   kind: "network";
 } | {
   kind: "line";
-  /** What the line does. */
+  /** The link's impairments. */
   line: BadLine;
-  /** Which, by name or node id; null for all other validators. */
+  /** The destination nodes, by name or node id; null for all other validators. */
   nodes: string[] | null;
 } | {
-  /** How. */
+  /** The Byzantine behaviour. */
   behaviour: Lie;
   kind: "byzantine";
 } | {
-  /** So many milliseconds late. */
+  /** The delay in milliseconds. */
   delayMs: number;
   /** The group. */
   group: GroupId;
   kind: "proposals";
 } | {
-  /** The group that speaks. */
+  /** The sending group. */
   fromGroup: GroupId;
   kind: "channel";
-  /** The group that should hear it. */
+  /** The receiving group. */
   toGroup: GroupId;
 });
 
-/** Faults that ended: the answer of `fault_clear`. */
+/** The cleared faults: the result of `fault_clear`. */
 export type FaultsCleared = {
-  /** Their numbers. */
+  /** Their ids. */
   cleared: number[];
 };
 
-/** One thing that is wrong. */
+/** One diagnosed problem. */
 export type Finding = {
-  /** What would fix it, for people. */
+  /** A human-readable remedy. */
   fix: string;
-  /** The group it is about, if it is about one. */
+  /** The affected group, if the problem is specific to one. */
   group?: GroupId | null;
-  /** The nodes concerned, by name; at most 8. */
+  /** The names of the affected nodes, at most 8. */
   nodes: string[];
-  /** What it is, as a name: `NO_QUORUM`, `DEAD_LEADER`, ... */
+  /** The problem's code: `NO_QUORUM`, `DEAD_LEADER`, ... */
   reason: string;
-  /** What is wrong, for people. */
+  /** A human-readable description. */
   text: string;
 };
 
-/** A block, and where its reader then stands. */
+/** A block and the position after it. */
 export type FollowedBlock = {
-  /** How many of them stand in each batch of the payload, in order. */
+  /** The number of transactions in each batch of the payload, in order. */
   batches: number[];
   /** Its id. */
   blockId: BlockId;
-  /** What other groups say in it; with the batches it makes up the payload root. */
+  /** The root of the messages from other groups. Together with the batches, it determines the payload root. */
   envelopesRoot: Hash;
   /** The group's epoch. */
   epoch: Epoch;
-  /** The group whose chain it is in. */
+  /** The group that the block belongs to. */
   group: GroupId;
   /** Its height. */
   height: number;
-  /** What `from` takes to go on after it. */
+  /** The value of `from` that resumes after this event. */
   next: Position;
-  /** The block before. */
+  /** The parent block's id. */
   parent: BlockId;
-  /** What it commits to. */
+  /** The Merkle root of the payload. */
   payloadRoot: Hash;
-  /** Who made it. */
+  /** The proposer's index in the committee. */
   proposer: ValidatorIndex;
-  /** Its receipts; null like the state root. */
+  /** The receipts root; null if the block's result is not stored. */
   receiptsRoot: Hash | null;
-  /** Whether a seal for it is here. */
+  /** Whether this node has the block's seal. */
   sealed: boolean;
-  /** The state after it; null for a block before the oldest whose result is kept. */
+  /** The state root after the block; null if its result is not stored. */
   stateRoot: Hash | null;
   /** Fixed at first proposal: HotStuff's round, Raft's term, 0 under PBFT. */
   tag: number;
@@ -514,39 +519,41 @@ export type FollowedBlock = {
   timeMs: number;
   /** Number of transactions. */
   txCount: number;
-  /** The transactions, as far as `txs` asked for them. */
+  /** The transactions, at the level of detail requested by `txs`. */
   txs?: BlockTransactions | null;
 };
 
-/** The first agreement of a network. */
+/** The initial configuration of a network. */
 export type Genesis = {
   /** All balances. */
   balances: GenesisBalance[];
   /** Whether fault injection and development accounts are allowed. */
   devnet: boolean;
-  /** In a permissioned network the nodes that may connect beside the validators, without a vote. */
+  /** The non-voting nodes that may connect to a permissioned network. */
   followers?: NodeId[];
   /** All groups; group 0 is the root. */
   groups: GenesisGroup[];
-  /** A name for people; part of the chain's id like all else. */
+  /** A display name. Like every other field, it affects the chain id. */
   name: string;
-  /** Who may change the configuration, and how many of them it takes. Without operators it stays as it is. */
+  /**
+   * The accounts that may change the configuration, and their approval threshold. Without operators it is immutable.
+   */
   operators?: Operators;
-  /** Shared numbers. */
+  /** The consensus parameters. */
   parameters: Parameters;
   /** Whether only listed nodes may connect: validators and followers. Raft requires it. */
   permissioned: boolean;
-  /** Unix milliseconds; the time of the base blocks. */
+  /** The time of each group's block 0, in Unix milliseconds. */
   timeMs: number;
   /** All validators. */
   validators: GenesisValidator[];
 };
 
-/** A balance that exists from the start. Nothing else ever issues. */
+/** An initial balance. Genesis is the only source of funds. */
 export type GenesisBalance = {
-  /** Whose. */
+  /** The account. */
   account: Account;
-  /** How much, as a decimal string. */
+  /** The amount, as a decimal string. */
   balance: Decimal;
 };
 
@@ -554,71 +561,73 @@ export type GenesisBalance = {
 export type GenesisGroup = {
   /** Its engine. */
   engine: EngineKind;
-  /** Which group. */
+  /** The group. */
   id: GroupId;
   /**
-   * Which validators are its members, by their places in the list of validators, ascending; none means all. All are
-   * members of the root group.
+   * The members, as ascending indexes into the list of validators. If omitted, all validators are members, as they
+   * always are in the root group.
    */
   members?: number[] | null;
 };
 
-/** A validator: its place in the list is its place in every group it is a member of. */
+/** A validator. Its position in this list determines its order in every committee that it belongs to. */
 export type GenesisValidator = {
-  /** What it signs votes and seals with. */
+  /** Its key for signing votes and seals. */
   key: PublicKey;
-  /** A name for people. */
+  /** A display name. */
   name: string;
   /** Its network identity. */
   node: NodeId;
 };
 
-/** The first agreement of the network: the answer of `chain_getGenesis`. */
+/** The network's genesis: the result of `chain_getGenesis`. */
 export type GenesisView = {
   /** The hash of `genesis`. */
   chain: ChainId;
-  /** The document, as it stands in a genesis file. */
+  /** The contents of the genesis file. */
   genesis: Genesis;
-  /** The engine of each group in its first epoch, and what that trusts its members with. */
+  /** Each group's engine and fault model in its first epoch. */
   groups: GroupEngine[];
 };
 
-/** How a group decides. */
+/** A group's engine and fault model. */
 export type GroupEngine = {
   /** Its engine. */
   engine: EngineKind;
-  /** What its members may do wrong. */
+  /** The fault model. */
   faults: FaultModel;
-  /** Which group. */
+  /** The group. */
   group: GroupId;
 };
 
-/** A group of validators with one engine, one chain, one state. 0 is the root group; user groups are 1 and up. */
+/**
+ * A consensus group, with its own engine, chain and state. Group 0 is the root group, and shards are numbered from 1.
+ */
 export type GroupId = number;
 
-/** How one group stands on this node. */
+/** The status of one group on this node. */
 export type GroupStatus = {
   /** Its id. */
   blockId: BlockId;
-  /** How many of them are connected to this node, itself included. */
+  /** The number of validators connected to this node, including itself. */
   connectedValidators: number;
   /** Its engine. */
   engine: EngineKind;
-  /** What its members may do wrong. */
+  /** The fault model. */
   faults: FaultModel;
-  /** Which group. */
+  /** The group. */
   group: GroupId;
-  /** The last block executed here. */
+  /** The height of the latest block executed on this node. */
   height: number;
-  /** Who leads it. */
+  /** The view's leader. */
   leader: ValidatorIndex | null;
-  /** Transactions waiting here. */
+  /** The number of transactions in the mempool. */
   mempool: number;
-  /** The last block with a seal here. */
+  /** The height of the latest block that is sealed on this node. */
   sealedHeight: number;
-  /** The state after that. */
+  /** The state root at the sealed height. */
   sealedStateRoot: Hash;
-  /** The state after it. */
+  /** The state root after the block. */
   stateRoot: Hash;
   /** Whether the node is catching up. */
   syncing: boolean;
@@ -628,26 +637,24 @@ export type GroupStatus = {
   view: number;
 };
 
-/** A SHA-256 hash, or a key of 32 bytes. */
+/** A SHA-256 hash or a 32-byte key. */
 export type Hash = string;
 
-/** Whether the node lives and works: the answer of `node_health`, `/livez` and `/readyz`. */
+/** The node's liveness and readiness: the result of `node_health`, `/livez` and `/readyz`. */
 export type Health = {
   /** Present and true if block time is so far ahead of the clocks that every new transaction has expired already. */
   clockRejectsTransactions?: boolean | null;
-  /** What is behind the reasons, for people, and what would fix it. */
+  /** Human-readable explanations of the reasons, with remedies. */
   details: string[];
-  /** Whether its event loop turns. */
+  /** Whether its event loop is running. */
   live: boolean;
   /** Whether transactions can be expected to commit here. */
   ready: boolean;
-  /** Why not, as names: `SYNCING`, `NO_QUORUM`, ... */
+  /** The reasons if it is not ready: `SYNCING`, `NO_QUORUM`, ... */
   reasons: string[];
-  /** Whether this validator votes in every group that it is a member of. Absent on a node that is no validator. */
+  /** Whether this validator votes in every group that it is a member of. Absent if the node is not a validator. */
   voting?: boolean | null;
-  /**
-   * Problems of this node that leave it ready: `NOT_VOTING`, `CLOCK_SKEW`, `SLOW_DISK`, ... Absent if there are none.
-   */
+  /** Problems that do not affect readiness: `NOT_VOTING`, `CLOCK_SKEW`, `SLOW_DISK`, ... Absent if there are none. */
   warnings?: Finding[];
 };
 
@@ -661,21 +668,21 @@ export type HexBytes = Hex;
 export type HistoryItem = {
   /** That block. */
   blockId: BlockId;
-  /** How the value is written here, where it could not be written as asked. */
+  /** The value's encoding, if it could not be represented in the requested one. */
   encoding?: Encoding | null;
-  /** The height of the block that did it. */
+  /** The height of the block that changed the key. */
   height: number;
   /** Its time. */
   timeMs: number;
-  /** Which of these it is; null for nothing. */
+  /** The value's type; null if the key is absent. */
   type: ValueType | null;
-  /** What the key holds: bytes, a list of bytes, or a decimal string; null for nothing. */
+  /** The value: bytes, a list of bytes, or a decimal string; null if the key is absent. */
   value: ValueForms | null;
-  /** When it was written; 0 if it was deleted. */
+  /** The version; 0 if the key was deleted. */
   version: Decimal;
 };
 
-/** The versions of a key, newest first: the answer of `state_history`. */
+/** The versions of a key, newest first: the result of `state_history`. */
 export type HistoryPage = {
   /** The block. */
   blockId: BlockId;
@@ -683,17 +690,17 @@ export type HistoryPage = {
   group: GroupId;
   /** The block's height. */
   height: number;
-  /** The versions: the newest of each block that changed the key. */
+  /** The versions: the last write of each block that changed the key. */
   items: HistoryItem[];
-  /** Where the next page begins; null on the last. */
+  /** The cursor for the next page; null on the last page. */
   nextCursor: string | null;
 };
 
-/** Where a key lives: the answer of `shard_forKey`. */
+/** A key's slot and shard: the result of `shard_forKey`. */
 export type KeyShardView = {
   /** The group that owns the slot. */
   group: GroupId;
-  /** Its slot, of 4,096. */
+  /** The key's slot, one of 4,096. */
   slot: number;
 };
 
@@ -703,54 +710,54 @@ export type Last = {
 } | {
   /** Always true. */
   lagged: boolean;
-  /** What `from` takes to go on after the last news sent. */
+  /** The value of `from` that resumes after the last event sent. */
   resumeFrom: Position[];
   type: "lagged";
 } | {
-  /** Why. */
+  /** The error that ended it. */
   error: ErrorView;
-  /** What `from` takes to go on after the last news sent. */
+  /** The value of `from` that resumes after the last event sent. */
   resumeFrom: Position[];
   type: "error";
 };
 
-/** How a validator lies. */
+/** A Byzantine behaviour. */
 export type Lie = "mute" | "equivocate" | "delay" | "withhold" | "replay" | "corrupt" | "mislead-sync" | "false-shares";
 
-/** A block without its payload, with all that is needed to judge it: the answer of `chain_getLightBlock`. */
+/** A block header with the data needed to verify it: the result of `chain_getLightBlock`. */
 export type LightBlockView = {
   /** Its id. */
   blockId: BlockId;
-  /** The network. */
+  /** The chain id. */
   chain: ChainId;
-  /** Header and seal in their wire format: what an offline check reads. */
+  /** The header and seal in their wire format, for offline verification. */
   encoded: Hex;
   /** The group's epoch. */
   epoch: Epoch;
   /**
-   * From each epoch of the root group so far to the next, oldest first, in their wire format: the last block of the one
-   * and the record of the other. Empty while the root group is in its first epoch.
+   * The root group's epoch changes in their wire format, oldest first. Each has the last block of one epoch and the
+   * record of the next. Empty during the first epoch.
    */
   epochs: HexBytes[];
-  /** The group whose chain it is in. */
+  /** The group that the block belongs to. */
   group: GroupId;
   /** Its height. */
   height: number;
   /** The next epoch's record, if the block ends its epoch. */
   nextEpoch: Hash | null;
-  /** Its messages to other groups. */
+  /** The root of the block's messages to other groups. */
   outboxRoot: Hash;
-  /** The block before. */
+  /** The parent block's id. */
   parent: BlockId;
-  /** What it carries. */
+  /** The Merkle root of the payload. */
   payloadRoot: Hash;
-  /** Who made it. */
+  /** The proposer's index in the committee. */
   proposer: ValidatorIndex;
-  /** Its receipts. */
+  /** The receipts root. */
   receiptsRoot: Hash;
-  /** Who signed, ascending. */
+  /** The signers' committee indexes, in ascending order. */
   signers: ValidatorIndex[];
-  /** The state after it. */
+  /** The state root after the block. */
   stateRoot: Hash;
   /** Fixed at first proposal: HotStuff's round, Raft's term, 0 under PBFT. */
   tag: number;
@@ -758,23 +765,23 @@ export type LightBlockView = {
   timeMs: number;
 };
 
-/** A transaction that has ended, in a list. */
+/** A finished transaction in a list. */
 export type ListedTransaction = {
-  /** The group whose block decided it: of several the coordinator's. */
+  /** The group whose block decided it: the coordinator, for a cross-shard transaction. */
   group: GroupId;
   /** That block's height. */
   height: number;
-  /** The place of its receipt among those of the block, from 0. */
+  /** The index of its receipt in the block, from 0. */
   index: number;
-  /** Why it failed or was given up. */
+  /** The reason if it failed or was aborted. */
   reason?: string | null;
-  /** In a list of one account, what it has to do with the transaction. */
+  /** The account's role, if the list is for one account. */
   role?: AccountRole | null;
-  /** Whether that block has a seal here. */
+  /** Whether this node has that block's seal. */
   sealed: boolean;
-  /** Who signed it. */
+  /** The signing account. */
   signer: Account;
-  /** How it ended: committed, failed or aborted. */
+  /** The outcome: committed, failed or aborted. */
   status: TransactionState;
   /** That block's time. */
   timeMs: number;
@@ -782,222 +789,224 @@ export type ListedTransaction = {
   txId: TxId;
 };
 
-/** What others may do with a locked key until the decision. */
+/** A lock's mode, which determines the access that other transactions have until the decision. */
 export type LockMode = "read" | "write" | "add";
 
-/** The locks of a group, transaction by transaction: the answer of `shard_locks`. */
+/** A group's locks, grouped by transaction: the result of `shard_locks`. */
 export type LockPage = {
-  /** One a transaction and key. */
+  /** One item per transaction and key. */
   items: LockView[];
-  /** Where the next page begins; null on the last. Locks come and go between pages. */
+  /** The cursor for the next page; null on the last page. Locks may change between pages. */
   nextCursor: string | null;
 };
 
-/** A key that a transaction across groups has locked. */
+/** A key locked by a cross-shard transaction. */
 export type LockView = {
-  /** What an add reserves: a decimal number, below zero if it takes away. */
+  /** The amount that an add reserves, as a decimal number; negative for a subtraction. */
   delta?: string | null;
-  /** How the key is written here, where it could not be written as asked. */
+  /** The key's encoding, if it could not be represented in the requested one. */
   encoding?: Encoding | null;
   /** The key. */
   key: Bytes;
-  /** How it is locked. */
+  /** The lock's mode. */
   mode: LockMode;
-  /** The block of the group since which the transaction is under way there. */
+  /** The height at which the transaction started in this group. */
   sinceHeight: number;
   /** The transaction. */
   txId: TxId;
 };
 
-/** A key that another transaction keeps it from. */
+/** A key that another transaction has locked or claimed. */
 export type LockedKeyView = {
-  /** How the key is written here, where it could not be written as asked. */
+  /** The key's encoding, if it could not be represented in the requested one. */
   encoding?: Encoding | null;
   /** The group that owns the key. */
   group: GroupId;
   /** The key. */
   key: Bytes;
-  /** A transaction that holds it, or claims it since it has waited for longer. */
+  /** The transaction that holds the lock, or that has claimed the key because it has waited longer. */
   txId: TxId;
 };
 
-/** Values at several keys: the answer of `state_getMany`. */
+/** Values at several keys: the result of `state_getMany`. */
 export type ManyValues = {
-  /** Where the read stands in each group it touched. */
+  /** The block read in each group. */
   at: ReadPoint[];
-  /** In the order of the keys asked for. */
+  /** The values, in the order of the requested keys. */
   items: ScanItem[];
 };
 
-/** The mempools of this node: the answer of `mempool_status`. */
+/** The mempools of this node: the result of `mempool_status`. */
 export type MempoolStatus = {
-  /** One a group, or the one asked for. */
+  /** One item per group, or only the requested group. */
   items: MempoolView[];
 };
 
 /** The mempool of one group. */
 export type MempoolView = {
-  /** Their bytes. */
+  /** Their total size in bytes. */
   bytes: number;
   /** The group. */
   group: GroupId;
-  /** The most bytes that may wait. */
+  /** The maximum total size in bytes. */
   maxBytes: number;
-  /** The most transactions that may wait. */
+  /** The maximum number of transactions. */
   maxTransactions: number;
-  /** Transactions waiting. */
+  /** The number of waiting transactions. */
   transactions: number;
 };
 
-/** This node on the network: the answer of `net_info`. */
+/** This node's network information: the result of `net_info`. */
 export type NetInfo = {
-  /** Where it listens. */
+  /** The listening addresses. */
   listen: string[];
   /** Its network identity. */
   nodeId: NodeId;
-  /** Connected peers. */
+  /** The number of connected peers. */
   peers: number;
   /** Whether only listed nodes may connect. */
   permissioned: boolean;
-  /** How many of them are validators. */
+  /** The number of connected peers that are validators. */
   validators: number;
 };
 
 /** The ed25519 public key of a node's network identity. */
 export type NodeId = string;
 
-/** How the node stands: the answer of `node_status`. */
+/** The node's status: the result of `node_status`. */
 export type NodeStatus = {
-  /** The network. */
+  /** The chain id. */
   chain: ChainId;
   /** Whether genesis allows fault injection and development accounts. */
   devnet: boolean;
-  /** Every group the node follows. */
+  /** Every group that the node hosts. */
   groups: GroupStatus[];
   /** The name in its configuration or, for a validator, in genesis. */
   name?: string | null;
   /** Its network identity. */
   nodeId: NodeId;
-  /** Connected peers. */
+  /** The number of connected peers. */
   peers: number;
   /** Whether transactions can be expected to commit here. */
   ready: boolean;
-  /** Why not, as names: `SYNCING`, `NO_QUORUM`, ... */
+  /** The reasons if it is not ready: `SYNCING`, `NO_QUORUM`, ... */
   reasons: string[];
-  /** Its place among the validators, if it is one. */
+  /** Its index among the validators, if it is one. */
   validator: ValidatorIndex | null;
-  /** The release. */
+  /** The release version. */
   version: string;
 };
 
 /** One notification of a subscription. */
 export type Notification = {
-  /** Its number in the subscription: 1, 2, 3, ... */
+  /** The sequence number within the subscription: 1, 2, 3, ... */
   seq: number;
 } & (Last | BlockNews);
 
 /** One notification of a subscription. */
 export type Notification2 = {
-  /** Its number in the subscription: 1, 2, 3, ... */
+  /** The sequence number within the subscription: 1, 2, 3, ... */
   seq: number;
 } & (Last | TransactionNews);
 
 /** One notification of a subscription. */
 export type Notification3 = {
-  /** Its number in the subscription: 1, 2, 3, ... */
+  /** The sequence number within the subscription: 1, 2, 3, ... */
   seq: number;
 } & (Last | StateNews);
 
 /** One notification of a subscription. */
 export type Notification4 = {
-  /** Its number in the subscription: 1, 2, 3, ... */
+  /** The sequence number within the subscription: 1, 2, 3, ... */
   seq: number;
 } & (Last | ConsensusNews);
 
 /** The accounts that may change the configuration together. */
 export type Operators = {
-  /** Who they are. */
+  /** The operators' accounts. */
   accounts: Account[];
-  /** How many of them have to approve the same change before it happens. */
+  /** The number of operators who must approve the same change before it takes effect. */
   threshold: number;
 };
 
-/** In which order a list comes. */
+/** The sort order of a list. */
 export type Order = "asc" | "desc";
 
-/** Numbers that all validators share. */
+/** Parameters shared by all validators. */
 export type Parameters = {
-  /** Milliseconds before the first time-out of a view. */
+  /** The initial view timeout, in milliseconds. */
   baseTimeoutMs: number;
-  /** Least milliseconds between blocks. */
+  /** The minimum interval between blocks, in milliseconds. */
   blockTimeMs: number;
-  /** How often a group without work makes an empty block, in milliseconds: at multiples of this by the clock. */
+  /**
+   * The interval at which an idle group produces an empty block, in milliseconds, aligned to multiples of this value.
+   */
   idleIntervalMs: number;
-  /** The most bytes of transactions in a block. */
+  /** The maximum total size of a block's transactions, in bytes. */
   maxBlockBytes: number;
-  /** How far a block's time may be ahead of a voter's clock, in milliseconds. */
+  /** The maximum lead of a block's time over a voter's clock, in milliseconds. */
   maxDriftMs: number;
-  /** The longest time-out of a view, in milliseconds. */
+  /** The maximum view timeout, in milliseconds. */
   maxTimeoutMs: number;
-  /** How far ahead of block time a transaction may expire, in milliseconds. */
+  /** The maximum time between block time and a transaction's expiry, in milliseconds. */
   maxTxLifetimeMs: number;
   /**
-   * After how many milliseconds of its coordinator's block time a transaction across groups is given up if not every
-   * group has answered.
+   * The time after which a cross-shard transaction is aborted if a participant has not voted, in milliseconds of the
+   * coordinator's block time.
    */
   prepareTimeoutMs: number;
-  /** The same for a transaction that only reads. */
+  /** The prepare timeout for read-only transactions, in milliseconds. */
   readTimeoutMs: number;
 };
 
-/** Who is connected: the answer of `net_peers`. */
+/** The connected peers: the result of `net_peers`. */
 export type PeerList = {
-  /** One a peer. */
+  /** One item per peer. */
   items: PeerView[];
 };
 
 /** One connected peer. */
 export type PeerView = {
-  /** Where it is; null while unknown. */
+  /** Its address; null if unknown. */
   address: string | null;
-  /** Who opened the connection; null while unknown. */
+  /** The side that opened the connection; null if unknown. */
   direction: Direction | null;
   /** Its name, if genesis lists it. */
   name?: string | null;
   /** Its network identity. */
   nodeId: NodeId;
-  /** The last round trip, in microseconds. */
+  /** The latest round-trip time, in microseconds. */
   roundTripUs?: number | null;
-  /** Its place among the validators, if it is one. */
+  /** Its index among the validators, if it is one. */
   validator: ValidatorIndex | null;
-  /** What it says it runs, at most 64 printable characters. */
+  /** The version that it reports, at most 64 printable characters. */
   version?: string | null;
 };
 
-/** A step of a transaction in one of its groups. The coordinator is the group of its first key. */
+/** A phase of two-phase commit in one group. The coordinator is the group that owns the transaction's first key. */
 export type Phase = "pending" | "committed" | "failed" | "aborted" | "asked" | "prepared" | "refused" | "applied" | "released";
 
-/** How a transaction across groups stands in one of them. */
+/** The phase of a cross-shard transaction in one group. */
 export type PhaseView = {
   /** The group. */
   group: GroupId;
-  /** The height of the block that took it; none if there is none yet, or the group has forgotten it. */
+  /** The height of the block that entered the phase; null if there is none yet, or if the group has forgotten it. */
   height: number | null;
-  /** Its newest step. */
+  /** The latest phase. */
   phase: Phase;
 };
 
-/** A place in a chain: what comes next there. */
+/** A position in a chain, from which a subscription can resume. */
 export type Position = {
   /** The group. */
   group: GroupId;
-  /** The first block that is not told to its end. */
+  /** The first block whose events have not all been sent. */
   height: number;
-  /** How many news of that block were told already. */
+  /** The number of that block's events already sent. */
   index?: number;
 };
 
-/** What to sign: the answer of `tx_prepare`. */
+/** The bytes to sign: the result of `tx_prepare`. */
 export type PreparedView = {
   /** The exact bytes to sign with ed25519. */
   signingBytes: Hex;
@@ -1005,20 +1014,20 @@ export type PreparedView = {
   txId: TxId;
 };
 
-/** A proof that an offline check judges by a genesis file alone. */
+/** A proof that can be verified offline with only the genesis file. */
 export type ProofView = {
   /** The proof. */
   bytes: Hex;
-  /** How the keys and values are written that the answer shows beside the proof. */
+  /** The encoding of the keys and values that accompany the proof. */
   encoding: Encoding;
-  /** How to read the bytes. */
+  /** The format of the bytes. */
   format: string;
 };
 
 /** An ed25519 public key. */
 export type PublicKey = string;
 
-/** Where a read stands: after which block of which group. */
+/** The group and block at which a read was made. */
 export type ReadPoint = {
   /** The block. */
   blockId: BlockId;
@@ -1028,35 +1037,35 @@ export type ReadPoint = {
   height: number;
 };
 
-/** What a get returned. */
+/** The result of a get. */
 export type ReadView = {
-  /** How key and value are written here, where they could not be written as asked. */
+  /** The encoding of the key and value, if they could not be represented in the requested one. */
   encoding?: Encoding | null;
   /** The key. */
   key: Bytes;
-  /** Which of these it is; null for nothing. */
+  /** The value's type; null if the key is absent. */
   type: ValueType | null;
-  /** What the key holds: bytes, a list of bytes, or a decimal string; null for nothing. */
+  /** The value: bytes, a list of bytes, or a decimal string; null if the key is absent. */
   value: ValueForms | null;
-  /** When it was written; 0 if the key was absent. */
+  /** The version of the last write; 0 if the key was absent. */
   version: Decimal;
 };
 
 /** One key with its value, in a list. */
 export type ScanItem = {
-  /** How key and value are written here, where they could not be written as asked. */
+  /** The encoding of the key and value, if they could not be represented in the requested one. */
   encoding?: Encoding | null;
   /** The key. */
   key: Bytes;
-  /** Which of these it is; null for nothing. */
+  /** The value's type; null if the key is absent. */
   type: ValueType | null;
-  /** What the key holds: bytes, a list of bytes, or a decimal string; null for nothing. */
+  /** The value: bytes, a list of bytes, or a decimal string; null if the key is absent. */
   value: ValueForms | null;
-  /** When it was written; 0 if the key is absent. */
+  /** The version of the last write; 0 if the key is absent. */
   version: Decimal;
 };
 
-/** A stretch of keys in order: the answer of `state_scan`. */
+/** An ordered range of keys: the result of `state_scan`. */
 export type ScanPage = {
   /** The block. */
   blockId: BlockId;
@@ -1064,17 +1073,17 @@ export type ScanPage = {
   group: GroupId;
   /** The block's height. */
   height: number;
-  /** Keys with their values, ascending. */
+  /** Keys and their values, in ascending order. */
   items: ScanItem[];
-  /** Where the next page begins; null on the last. */
+  /** The cursor for the next page; null on the last page. */
   nextCursor: string | null;
 };
 
-/** A quorum's signatures on a block's result: the answer of `chain_getSeal`. */
+/** A quorum's signatures on a block's result: the result of `chain_getSeal`. */
 export type SealView = {
   /** The block. */
   blockId: BlockId;
-  /** The whole seal in its wire format: what an offline check reads. */
+  /** The seal in its wire format, for offline verification. */
   encoded: Hex;
   /** The epoch. */
   epoch: Epoch;
@@ -1084,105 +1093,103 @@ export type SealView = {
   height: number;
   /** The next epoch's record, if the block ends its epoch. */
   nextEpoch: Hash | null;
-  /** Its messages to other groups. */
+  /** The root of the block's messages to other groups. */
   outboxRoot: Hash;
-  /** Its receipts. */
+  /** The receipts root. */
   receiptsRoot: Hash;
   /** Their signatures, in the same order, `0x` hex. */
   signatures: string[];
-  /** Who signed, ascending. */
+  /** The signers' committee indexes, in ascending order. */
   signers: ValidatorIndex[];
-  /** The state after it. */
+  /** The state root after the block. */
   stateRoot: Hash;
 };
 
-/** The groups that hold keys: the answer of `shard_list`. */
+/** The shards: the result of `shard_list`. */
 export type ShardList = {
-  /** One a group, ascending. */
+  /** One item per shard, in ascending order. */
   items: ShardView[];
 };
 
-/** A group that holds keys. */
+/** A shard: a group that owns keys. */
 export type ShardView = {
   /** Its engine. */
   engine: EngineKind;
-  /** What its members may do wrong. */
+  /** The fault model. */
   faults: FaultModel;
   /** The group. */
   group: GroupId;
-  /**
-   * The version of the configuration that made the parameters by which the group goes what they are; none if this node
-   * does not host the group.
-   */
+  /** The configuration version that set the group's current parameters; absent if this node does not host the group. */
   parametersVersion?: number | null;
   /** The slots it owns, as ranges in order. */
   slots: SlotRange[];
 };
 
-/** A whole number from -2^127 up, below 2^127, as a decimal string. */
+/** A signed 128-bit integer as a decimal string. */
 export type SignedDecimal = string;
 
-/** A message with its signature, which anyone can check with the key. */
+/** A signed message, which anyone can verify with the signer's key. */
 export type SignedMessageView = {
-  /** The exact bytes that are signed, domain included. */
+  /** The exact signed bytes, including the domain separator. */
   message: Hex;
-  /** The signature, 64 bytes, by ed25519 under ZIP-215. */
+  /** The 64-byte ed25519 signature, valid under ZIP-215. */
   signature: Hex;
 };
 
 /** A transaction with its signature. */
 export type SignedTransactionJson = {
-  /** The network it is for. */
+  /** The chain id. */
   chain: ChainId;
-  /** What must hold before, or nothing happens. */
+  /** Preconditions. If one fails, the transaction has no effect. */
   checks?: TransactionCheck[];
   /**
-   * How its keys and values are written, where not as the request says: a node shows all in hex where one could not be
-   * written as asked.
+   * The encoding of its keys and values, overriding the request's. A node uses hex for all of them if any can't be
+   * represented in the requested encoding.
    */
   encoding?: Encoding | null;
-  /** When it expires, by block time. */
+  /** The expiry, compared with block time. */
   expiresAtMs: number;
-  /** What happens, in order. */
+  /** The operations, in order. */
   ops?: TransactionOp[];
-  /** Any number below 2^64: what tells apart two transactions that are otherwise the same. */
+  /** Any number below 2^64, to distinguish otherwise identical transactions. */
   salt: Decimal;
   /** The signer's ed25519 signature of the signing bytes. */
   signature: Hex;
-  /** Whose it is. */
+  /** The signing account. */
   signer: Account;
 };
 
-/** What would become of a transaction. */
+/** The predicted outcome of a transaction. */
 export type SimulatedState = "committed" | "failed" | "aborted" | "deferred" | "repeated";
 
-/** What would become of a transaction in the next blocks if nothing else happened: the answer of `tx_simulate`. */
+/** A transaction's predicted outcome if nothing else executes first: the result of `tx_simulate`. */
 export type SimulationView = {
-  /** The newest block of each of its groups, on whose state its part was tried. They are no snapshot of one moment. */
+  /** The block of each group on whose state the simulation ran. These blocks are not a consistent snapshot. */
   at: ReadPoint[];
-  /** The keys that others keep it from. */
+  /** The keys that other transactions have locked or claimed. */
   locked?: LockedKeyView[];
   /**
-   * What would come out. One that waits says `LOCKED` or `NO_ROOM`. The versions of what it wrote itself are made up.
+   * The predicted result. A deferred transaction reports `LOCKED` or `NO_ROOM`. The versions of its own writes are
+   * placeholders.
    */
   result: TransactionResult;
-  /** What would become of it. */
+  /** The predicted outcome. */
   status: SimulatedState;
   /** Its id. */
   txId: TxId;
-  /** What it would change, group by group, ascending by key. */
+  /** The predicted writes, by group and then in key order. */
   writes: WriteView[];
 };
 
-/** Slots next to each other. */
+/** A contiguous range of slots. */
 export type SlotRange = {
-  /** The first. */
+  /** The first slot. */
   first: number;
-  /** The last, itself included. */
+  /** The last slot, inclusive. */
   last: number;
 };
 
-/** All that a slot holds: the answer of `state_getSlot`. */
+/** The contents of a slot: the result of `state_getSlot`. */
 export type SlotView = {
   /** The block. */
   blockId: BlockId;
@@ -1190,19 +1197,19 @@ export type SlotView = {
   group: GroupId;
   /** The block's height. */
   height: number;
-  /** Every key in it with its value, ascending. */
+  /** Every key in the slot with its value, in ascending order. */
   items: ScanItem[];
-  /** The proof, if asked for. */
+  /** The proof, if requested. */
   proof?: ProofView | null;
-  /** Which slot. */
+  /** The slot. */
   slot: number;
 };
 
-/** A key as a block left it. What several transactions of one block did to it is one change. */
+/** A key's state after a block. Several writes in one block are reported as one change. */
 export type StateChange = {
   /** The block. */
   blockId: BlockId;
-  /** How key and value are written here, where they could not be written as asked. */
+  /** The encoding of the key and value, if they could not be represented in the requested one. */
   encoding?: Encoding | null;
   /** The group. */
   group: GroupId;
@@ -1210,40 +1217,40 @@ export type StateChange = {
   height: number;
   /** The key. */
   key: Bytes;
-  /** What `from` takes to go on after it. */
+  /** The value of `from` that resumes after this event. */
   next: Position;
-  /** What the key holds now; null if the block deleted it. */
+  /** The new value; null if the block deleted the key. */
   value: ValueForms | null;
-  /** Which kind of value it is; null if the block deleted it. */
+  /** The value's type; null if the block deleted the key. */
   valueType: ValueType | null;
-  /** The version it got; 0 if the block deleted it. */
+  /** The new version; 0 if the block deleted the key. */
   version: Decimal;
 };
 
-/** The news of `state_subscribe`. */
+/** An event of `state_subscribe`. */
 export type StateNews = StateChange & {
   type: "change";
 };
 
-/** The value at a key: the answer of `state_get`. */
+/** The value at a key: the result of `state_get`. */
 export type StateValue = {
   /** The block. */
   blockId: BlockId;
-  /** How key and value are written here, where they could not be written as asked. */
+  /** The encoding of the key and value, if they could not be represented in the requested one. */
   encoding?: Encoding | null;
   /** The group. */
   group: GroupId;
   /** The block's height. */
   height: number;
-  /** The key asked for. */
+  /** The requested key. */
   key: Bytes;
-  /** The proof, if asked for. */
+  /** The proof, if requested. */
   proof?: ProofView | null;
-  /** Which of these it is; null for nothing. */
+  /** The value's type; null if the key is absent. */
   type: ValueType | null;
-  /** What the key holds: bytes, a list of bytes, or a decimal string; null for nothing. */
+  /** The value: bytes, a list of bytes, or a decimal string; null if the key is absent. */
   value: ValueForms | null;
-  /** When it was written; 0 if the key is absent. */
+  /** The version of the last write; 0 if the key is absent. */
   version: Decimal;
 };
 
@@ -1253,122 +1260,125 @@ export type TextAccount = Account;
 /** A transaction id in a list. */
 export type TextId = TxId;
 
-/** What must hold before a transaction does anything. */
+/** A precondition of a transaction. */
 export type TransactionCheck = {
   check: "absent";
-  /** Which key. */
+  /** The key. */
   key: Bytes;
 } | {
   check: "exists";
-  /** Which key. */
+  /** The key. */
   key: Bytes;
 } | {
   check: "value";
-  /** Which key. */
+  /** The key. */
   key: Bytes;
   /** The bytes. */
   value: Bytes;
 } | {
   check: "version";
-  /** Which key. */
+  /** The key. */
   key: Bytes;
   /** The version. */
   version: Decimal;
 } | {
-  /** Whose. */
+  /** The account. */
   account: Account;
-  /** How much, below 2^128. */
+  /** The amount, below 2^128. */
   atLeast: Decimal;
   check: "balance";
 };
 
-/** The news of `tx_subscribe`. */
+/** An event of `tx_subscribe`. */
 export type TransactionNews = TxStatusView & {
   type: "status";
 } | AccountTransaction & {
   type: "tx";
 };
 
-/** What a transaction does. */
+/** An operation of a transaction. */
 export type TransactionOp = {
-  /** Which key. */
+  /** The key. */
   key: Bytes;
   op: "put";
   /** The value. */
   value: Bytes;
 } | {
-  /** Which key. */
+  /** The key. */
   key: Bytes;
   op: "delete";
 } | {
-  /** Which key. */
+  /** The key. */
   key: Bytes;
   op: "append";
   /** The item. */
   value: Bytes;
 } | {
-  /** How much, from -2^127 to 2^127 - 1; below zero to take away. */
+  /** The amount to add, from -2^127 to 2^127 - 1. A negative amount subtracts. */
   delta: SignedDecimal;
-  /** Which key. */
+  /** The key. */
   key: Bytes;
   op: "add";
 } | {
-  /** How much, below 2^128. */
+  /** The amount, below 2^128. */
   amount: Decimal;
   op: "transfer";
-  /** To whom. */
+  /** The recipient. */
   to: Account;
 } | {
-  /** Which key. */
+  /** The key. */
   key: Bytes;
   op: "get";
 } | {
-  /** The change, whole. */
+  /** The complete change. */
   change: ChangeView;
   op: "approve";
 };
 
-/** Transactions, newest first: the answer of `tx_list`. */
+/** Transactions, newest first: the result of `tx_list`. */
 export type TransactionPage = {
-  /** The newest block of each group that the list covers; the same on every page. */
+  /** The latest block of each group that the list covers; the same on every page. */
   at: ReadPoint[];
-  /** The transactions; those of several groups by the time of their blocks. */
+  /** The transactions, merged by block time if they come from several groups. */
   items: ListedTransaction[];
-  /** Where the next page begins; null on the last. */
+  /** The cursor for the next page; null on the last page. */
   nextCursor: string | null;
 };
 
-/** What came out of a transaction. */
+/** The result of a transaction. */
 export type TransactionResult = {
-  /** What its gets returned, in order. */
+  /** The results of its gets, in order. */
   reads?: ReadView[];
-  /** Why it failed or was given up: `CHECK_FAILED`, `INSUFFICIENT_BALANCE`, `CONFLICT`, ... */
+  /** The reason if it failed or was aborted: `CHECK_FAILED`, `INSUFFICIENT_BALANCE`, `CONFLICT`, ... */
   reason?: string | null;
 };
 
-/** How far a transaction is. */
+/** The stage or outcome of a transaction. */
 export type TransactionState = "unknown" | "accepted" | "pending" | "committed" | "failed" | "aborted" | "expired";
 
-/** The hash of the bytes that a transaction's signer signs. */
+/** A transaction id: the hash of its signing bytes. */
 export type TxId = string;
 
-/** How a transaction stands: the answer of `tx_get` and `tx_submit`. */
+/** A transaction's status: the result of `tx_get` and `tx_submit`. */
 export type TxStatusView = {
-  /** Whether it is over in every group it touches, as this node has executed: an effect is visible in all of them. */
+  /**
+   * Whether it has finished in every group that it touches, as executed by this node, so that any effect is visible in
+   * all of them.
+   */
   applied: boolean;
   /** The group whose block decided it. */
   group?: GroupId | null;
   /** That block's height. */
   height?: number | null;
-  /** For a cross-group one, how it stands in each group, the coordinator first. */
+  /** For a cross-shard transaction, its phase in each group, the coordinator first. */
   phases?: PhaseView[];
-  /** The proof of how it ended in every group it touches, if asked for. */
+  /** The proof of its outcome in every group that it touches, if requested. */
   proof?: ProofView | null;
-  /** What came out, once executed or given up. */
+  /** The result, once the transaction is executed or aborted. */
   result?: TransactionResult | null;
-  /** Whether that block has a seal here: the outcome is provable. */
+  /** Whether this node has that block's seal, which makes the outcome provable. */
   sealed: boolean;
-  /** How far it is. */
+  /** The transaction's status. */
   status: TransactionState;
   /** Its id. */
   txId: TxId;
@@ -1376,45 +1386,45 @@ export type TxStatusView = {
 
 /** A transaction without its signature. */
 export type UnsignedTransaction = {
-  /** The network it is for. */
+  /** The chain id. */
   chain: ChainId;
-  /** What must hold before, or nothing happens. */
+  /** Preconditions. If one fails, the transaction has no effect. */
   checks?: TransactionCheck[];
   /**
-   * How its keys and values are written, where not as the request says: a node shows all in hex where one could not be
-   * written as asked.
+   * The encoding of its keys and values, overriding the request's. A node uses hex for all of them if any can't be
+   * represented in the requested encoding.
    */
   encoding?: Encoding | null;
-  /** When it expires, by block time. */
+  /** The expiry, compared with block time. */
   expiresAtMs: number;
-  /** What happens, in order. */
+  /** The operations, in order. */
   ops?: TransactionOp[];
-  /** Any number below 2^64: what tells apart two transactions that are otherwise the same. */
+  /** Any number below 2^64, to distinguish otherwise identical transactions. */
   salt: Decimal;
-  /** Whose it is. */
+  /** The signing account. */
   signer: Account;
 };
 
-/** A validator's place in its group's committee. */
+/** A validator's index in its group's committee. */
 export type ValidatorIndex = number;
 
-/** Who decides in a group: the answer of `consensus_validators`. */
+/** A group's validator set: the result of `consensus_validators`. */
 export type ValidatorSetView = {
   /** The block. */
   blockId: BlockId;
   /** The epoch. */
   epoch: Epoch;
-  /** What its members may do wrong. */
+  /** The fault model. */
   faults: FaultModel;
   /** The group. */
   group: GroupId;
   /** The block's height. */
   height: number;
-  /** The most faulty members that the group withstands. */
+  /** The maximum number of faulty members that the group tolerates. */
   maxFaulty: number;
-  /** How many members decide. */
+  /** The quorum size. */
   quorum: number;
-  /** The members, in order of their places. */
+  /** The members, in committee order. */
   validators: ValidatorView[];
 };
 
@@ -1422,9 +1432,9 @@ export type ValidatorSetView = {
 export type ValidatorView = {
   /** Whether it is connected to this node, or is this node. */
   connected: boolean;
-  /** Its place. */
+  /** Its index in the committee. */
   index: ValidatorIndex;
-  /** What it signs votes and seals with, `0x` hex. */
+  /** Its key for signing votes and seals, as `0x` hex. */
   key: Hash;
   /** Its name in genesis. */
   name: string;
@@ -1432,107 +1442,107 @@ export type ValidatorView = {
   nodeId: NodeId;
 };
 
-/** A value as JSON has it. */
+/** The JSON form of a value. */
 export type ValueForms = string | Bytes[];
 
 export type ValueType = "bytes" | "list" | "counter" | "balance";
 
-/** What runs: the answer of `node_version`. */
+/** The software version: the result of `node_version`. */
 export type VersionView = {
-  /** The engines it can run. */
+  /** The supported engines. */
   engines: EngineKind[];
-  /** The release. */
+  /** The release version. */
   version: string;
 };
 
-/** How far a submission waits: each step includes those before. */
+/** The stage that a submission waits for. Each stage includes the earlier ones. */
 export type Wait = "accepted" | "committed" | "sealed" | "applied";
 
 /** A key that a transaction would change. */
 export type WriteView = {
-  /** How key and value are written here, where they could not be written as asked. */
+  /** The encoding of the key and value, if they could not be represented in the requested one. */
   encoding?: Encoding | null;
   /** The group that owns it. */
   group: GroupId;
   /** The key. */
   key: Bytes;
-  /** Which of these it is; null for nothing. */
+  /** The value's type; null if the key is absent. */
   type: ValueType | null;
-  /** What the key holds: bytes, a list of bytes, or a decimal string; null for nothing. */
+  /** The value: bytes, a list of bytes, or a decimal string; null if the key is absent. */
   value: ValueForms | null;
 };
 
 /** Every method: its parameters, by name, and what it answers. */
 export interface Methods {
-  /** Describes every method: this very document, in the OpenRPC format. */
+  /** Returns the OpenRPC document that describes every method. */
   "rpc.discover": {
     params: {};
     result: unknown;
   };
-  /** How the node stands: identity, readiness, and each group's height, roots and view. */
+  /** Returns the node's identity and readiness, and each group's height, roots and view. */
   node_status: {
     params: {};
     result: NodeStatus;
   };
-  /** Whether the node lives and works; what /livez and /readyz say. */
+  /** Returns liveness and readiness, as reported by /livez and /readyz. */
   node_health: {
     params: {};
     result: Health;
   };
-  /** What the node does, or why it makes no progress and what would fix it. */
+  /** Diagnoses the node: reports its progress, or why it has stalled and how to fix that. */
   node_explain: {
     params: {};
     result: Explanation;
   };
-  /** What runs. */
+  /** Returns the software version. */
   node_version: {
     params: {};
     result: VersionView;
   };
-  /** The network's genesis, with the chain's id. */
+  /** Returns the network's genesis and chain id. */
   chain_getGenesis: {
     params: {};
     result: GenesisView;
   };
-  /** What operators may change, and what they approve that has not happened. */
+  /** Returns the on-chain configuration and the operators' pending approvals. */
   chain_getConfiguration: {
     params: {};
     result: ConfigurationView;
   };
-  /** One block. */
+  /** Returns one block. */
   chain_getBlock: {
     params: {
-      /** The group whose chain it is in. */
+      /** The group that the block belongs to. */
       group: GroupId;
-      /** Which block; latest if absent. */
+      /** The block to return. Default: latest. */
       at?: "latest" | "sealed" | number;
-      /** How much of its transactions to answer: none if absent. */
+      /** The level of transaction detail. Default: none. */
       txs?: "none" | "ids" | "full" | boolean;
-      /** How keys and values of full transactions are written; hex if absent. */
+      /** The encoding of keys and values in full transactions. Default: hex. */
       encoding?: Encoding;
     };
     result: BlockView;
   };
-  /** Blocks of one group, without their transactions. */
+  /** Lists the blocks of one group, without their transactions. */
   chain_listBlocks: {
     params: {
       /** The group. */
       group: GroupId;
       /**
-       * The first height; the latest if descending and absent, 0 if ascending and absent. Beside a cursor absent, or
-       * the same as for the first page.
+       * The first height. Default: the latest if descending, 0 if ascending. With a cursor, omit it or repeat the first
+       * page's value.
        */
       from?: number;
-      /** Which way; descending if absent. */
+      /** The sort order. Default: descending. */
       order?: Order;
-      /** Blocks on a page; 100 if absent, at most 1000. */
+      /** The page size, at most 1000. Default: 100. */
       limit?: number;
-      /** nextCursor of the page before. */
+      /** The nextCursor of the previous page. */
       cursor?: string;
     };
     result: BlockPage;
   };
-  /** The seal of one block: a quorum's signatures on what came out of it. */
+  /** Returns a block's seal: a quorum's signatures on its execution result. */
   chain_getSeal: {
     params: {
       /** The group. */
@@ -1542,268 +1552,268 @@ export interface Methods {
     };
     result: SealView;
   };
-  /**
-   * A block without its payload: header, seal, and the steps to the newest epoch of the root group, for offline checks.
-   */
+  /** Returns a block's header and seal, with the root group's epoch changes, for offline verification. */
   chain_getLightBlock: {
     params: {
       /** The group. */
       group: GroupId;
-      /** Which block, of those that have a seal; the newest sealed one if absent or latest. */
+      /** A sealed block. Default, and the meaning of latest: the latest sealed block. */
       at?: "latest" | "sealed" | number;
     };
     result: LightBlockView;
   };
-  /** Who runs a group in an epoch, and how, as the root group has it. */
+  /** Returns a group's committee and engine in an epoch, as recorded by the root group. */
   chain_getEpoch: {
     params: {
       /** The group. */
       group: GroupId;
-      /** Which of its epochs, from 1; the newest if absent. */
+      /** The epoch, starting at 1. Default: the latest. */
       epoch?: number;
-      /** Whether to add a proof that an offline check can judge. */
+      /** Whether to include a proof for offline verification. */
       prove?: boolean;
     };
     result: EpochView;
   };
-  /** Turns an unsigned transaction into the exact bytes to sign, and its id. */
+  /** Returns the exact bytes to sign for an unsigned transaction, and its id. */
   tx_prepare: {
     params: {
       /** chain, signer, salt, expiresAtMs, checks and ops. */
       unsigned: UnsignedTransaction;
-      /** How its keys and values are written; hex if absent. */
+      /** The encoding of the transaction's keys and values. Default: hex. */
       encoding?: Encoding;
     };
     result: PreparedView;
   };
   /**
-   * Submits a signed transaction and waits for a step of its life. The same bytes again answer the same status:
-   * `expired` too, where it waited until then. What comes after its time and is not known is refused as `EXPIRED`.
+   * Submits a signed transaction and waits until it reaches the requested stage. Resubmitting the same bytes returns
+   * the same status, including `expired` if it expired while waiting. An unknown transaction that is already past its
+   * expiry is rejected as `EXPIRED`.
    */
   tx_submit: {
     params: {
       /** The signed bytes, or the JSON form with its signature. */
       tx: Hex | SignedTransactionJson;
-      /** The step to wait for; committed if absent. */
+      /** The stage to wait for. Default: committed. */
       wait?: Wait;
-      /** How long to wait, in milliseconds; 10000 if absent, at most 120000. */
+      /** The timeout in milliseconds, at most 120000. Default: 10000. */
       timeoutMs?: number;
-      /** How keys and values are written, here and in the answer; hex if absent. */
+      /** The encoding of keys and values in the request and the result. Default: hex. */
       encoding?: Encoding;
     };
     result: TxStatusView;
   };
-  /** Submits several signed transactions, each answered on its own, without waiting. */
+  /** Submits several signed transactions without waiting, and returns a separate result for each. */
   tx_submitBatch: {
     params: {
-      /** The transactions; at most as many as the node's batch limit, 100 by default. */
+      /** The transactions, up to the node's batch limit (100 by default). */
       txs: (Hex | SignedTransactionJson)[];
-      /** How keys and values of JSON forms are written; hex if absent. */
+      /** The encoding of keys and values in JSON transactions. Default: hex. */
       encoding?: Encoding;
     };
     result: BatchAnswer;
   };
-  /** How a transaction stands. */
+  /** Returns a transaction's status. */
   tx_get: {
     params: {
       /** Its id. */
       txId: TxId;
-      /** How keys and values of its reads are written; hex if absent. */
+      /** The encoding of keys and values in its reads. Default: hex. */
       encoding?: Encoding;
       /**
-       * Whether to add a proof of how it ended in every group it touches; an error if it has not, or is not sealed,
-       * yet.
+       * Whether to include a proof of its outcome in every group that it touches. The call fails if it is not yet
+       * finished and sealed.
        */
       prove?: boolean;
     };
     result: TxStatusView;
   };
-  /** Transactions that have ended, newest first: of one account, signed by it or paying it, or of all. */
+  /** Lists finished transactions, newest first: all of them, or those that an account signed or was paid by. */
   tx_list: {
     params: {
-      /** The account, witan1...; all if absent. */
+      /** The account, witan1... Default: all accounts. */
       account?: Account;
       /**
-       * The group that decided them, of several groups the coordinator; all that this node hosts if absent, merged by
-       * block time.
+       * The group that decided them (the coordinator, for a cross-shard transaction). Default: all hosted groups,
+       * merged by block time.
        */
       group?: GroupId;
-      /** Items on a page; 100 if absent, at most 1000. */
+      /** The page size, at most 1000. Default: 100. */
       limit?: number;
-      /** nextCursor of the page before; it pins the newest block of each group. */
+      /** The nextCursor of the previous page. It pins the latest block of each group. */
       cursor?: string;
     };
     result: TransactionPage;
   };
   /**
-   * What would become of a transaction in the next blocks if nothing else happened, with nothing changed. Each part is
-   * tried on the newest state of its group here: across groups that is no snapshot.
+   * Predicts a transaction's outcome without submitting it, assuming that nothing else executes first. Each part runs
+   * on this node's latest state of its group; these states are not a consistent snapshot across groups.
    */
   tx_simulate: {
     params: {
-      /** The signed bytes, or the JSON form with its signature, which is checked. */
+      /** The signed bytes, or the JSON form with its signature. The signature is verified. */
       tx?: Hex | SignedTransactionJson;
       /** Instead of tx: chain, signer, salt, expiresAtMs, checks and ops. */
       unsigned?: UnsignedTransaction;
-      /** How keys and values are written, here and in the answer; hex if absent. */
+      /** The encoding of keys and values in the request and the result. Default: hex. */
       encoding?: Encoding;
     };
     result: SimulationView;
   };
   /**
-   * The value at a key. With a proof, latest waits for the seal of the newest block, which follows at once where a
-   * quorum is up; else it is the newest sealed one.
+   * Returns the value of a key. With a proof, latest waits for the latest block's seal, which follows immediately if a
+   * quorum is up; otherwise it reads the latest sealed block.
    */
   state_get: {
     params: {
       /** The key. */
       key: string;
-      /** At which block to read; latest if absent. */
+      /** The block to read at. Default: latest. */
       at?: "latest" | "sealed" | number;
-      /** Whether to add a proof that an offline check can judge. */
+      /** Whether to include a proof for offline verification. */
       prove?: boolean;
-      /** Whether to read what no earlier transaction can change any more, ordered as a transaction of its own. */
+      /** Whether to make a linearizable read, ordered through consensus as a transaction. */
       strict?: boolean;
-      /** How key and value are written; hex if absent. */
+      /** The encoding of the key and value. Default: hex. */
       encoding?: Encoding;
     };
     result: StateValue;
   };
-  /** The values at several keys; strict: one snapshot of all groups, else one of each group. */
+  /**
+   * Returns the values of several keys, from one snapshot per group or, with strict, one snapshot across all groups.
+   */
   state_getMany: {
     params: {
       /** The keys, at most 128. */
       keys: string[];
-      /** Whether to read all of them at one moment, ordered as a transaction of its own. */
+      /** Whether to read all keys atomically, ordered through consensus as a transaction. */
       strict?: boolean;
-      /** At which block to read; latest if absent. */
+      /** The block to read at. Default: latest. */
       at?: "latest" | "sealed" | number;
-      /** How keys and values are written; hex if absent. */
+      /** The encoding of keys and values. Default: hex. */
       encoding?: Encoding;
     };
     result: ManyValues;
   };
   /**
-   * All keys of one slot with their values: at most 4,096 keys and 1 MiB. The node walks all keys of the group to find
-   * them, one such walk at a time, so it takes as long as there are keys.
+   * Returns all keys and values of one slot, up to 4,096 keys and 1 MiB. The node scans the whole group to find them,
+   * one scan at a time, so the cost grows with the group's size.
    */
   state_getSlot: {
     params: {
-      /** Which slot, 0 to 4095; instead of key. */
+      /** The slot, 0 to 4095. An alternative to key. */
       slot?: number;
-      /** A key of the slot. */
+      /** Any key in the slot. */
       key?: string;
-      /** At which block to read; latest if absent. */
+      /** The block to read at. Default: latest. */
       at?: "latest" | "sealed" | number;
-      /** Whether to add a proof that an offline check can judge, and that leaves no key out. */
+      /** Whether to include a proof for offline verification, which also shows that no key is omitted. */
       prove?: boolean;
-      /** How keys and values are written; hex if absent. */
+      /** The encoding of keys and values. Default: hex. */
       encoding?: Encoding;
     };
     result: SlotView;
   };
   /**
-   * Keys with their values, those with a prefix, or from start up to but without end: in order, group after group. A
-   * page may have fewer than asked for, even none, where many keys are gone: what comes next begins at nextCursor until
-   * that is null. A node that does not host the next group answers with the names of those that do, where the cursor is
-   * as good.
+   * Lists keys and values by prefix, or from start (inclusive) to end (exclusive), in key order within each group. A
+   * page may be short or empty if many keys were deleted: continue until nextCursor is null. If this node does not host
+   * the next group, the error names the nodes that do, and the cursor is valid there.
    */
   state_scan: {
     params: {
-      /** The prefix; instead of start and end. */
+      /** The prefix. An alternative to start and end. */
       prefix?: string;
       /** The first key. */
       start?: string;
-      /** The first key beyond; all that follow if absent. */
+      /** The end of the range, exclusive. Default: unbounded. */
       end?: string;
-      /** Items on a page; 100 if absent, at most 1000. */
+      /** The page size, at most 1000. Default: 100. */
       limit?: number;
-      /** nextCursor of the page before; it pins the height within a group. */
+      /** The nextCursor of the previous page. It pins the height within a group. */
       cursor?: string;
-      /** At which block to read; latest if absent. Beside a cursor absent, or the same as for the first page. */
+      /** The block to read at. Default: latest. With a cursor, omit it or repeat the first page's value. */
       at?: "latest" | "sealed" | number;
-      /** How keys and values are written; hex if absent. */
+      /** The encoding of keys and values. Default: hex. */
       encoding?: Encoding;
     };
     result: ScanPage;
   };
-  /** What a key has held, newest first: one version for each block that changed it. */
+  /** Lists a key's versions, newest first: one for each block that changed it. */
   state_history: {
     params: {
       /** The key. */
       key: string;
-      /** Items on a page; 100 if absent, at most 1000. */
+      /** The page size, at most 1000. Default: 100. */
       limit?: number;
-      /** nextCursor of the page before; it pins the newest block. */
+      /** The nextCursor of the previous page. It pins the latest block. */
       cursor?: string;
-      /** How key and values are written; hex if absent. */
+      /** The encoding of the key and values. Default: hex. */
       encoding?: Encoding;
     };
     result: HistoryPage;
   };
-  /** An account's balance. */
+  /** Returns an account's balance. */
   state_account: {
     params: {
       /** The account, witan1... */
       account: Account;
-      /** Whether to read what no earlier transaction can change any more, ordered as a transaction of its own. */
+      /** Whether to make a linearizable read, ordered through consensus as a transaction. */
       strict?: boolean;
-      /** At which block to read; latest if absent. */
+      /** The block to read at. Default: latest. */
       at?: "latest" | "sealed" | number;
     };
     result: AccountView;
   };
-  /** The groups that hold keys, and the slots that each owns of the 4,096 that keys fall into. */
+  /** Lists the shards, and which of the 4,096 slots each owns. */
   shard_list: {
     params: {};
     result: ShardList;
   };
-  /** The slot that a key falls into, and the group that owns it. Keys with the same part in braces share a slot. */
+  /** Returns a key's slot and the group that owns it. Keys with the same {tag} share a slot. */
   shard_forKey: {
     params: {
       /** The key. */
       key: string;
-      /** How the key is written; hex if absent. */
+      /** The encoding of the key. Default: hex. */
       encoding?: Encoding;
     };
     result: KeyShardView;
   };
   /**
-   * The keys that transactions across groups have locked in a group, until they are decided. A page may have fewer than
-   * asked for, even none, where many transactions are over: what comes next begins at nextCursor until that is null.
+   * Lists the keys that undecided cross-shard transactions have locked in a group. A page may be short or empty if many
+   * transactions have finished: continue until nextCursor is null.
    */
   shard_locks: {
     params: {
       /** The group. */
       group: GroupId;
-      /** Items on a page; 100 if absent, at most 1000. */
+      /** The page size, at most 1000. Default: 100. */
       limit?: number;
-      /** nextCursor of the page before. */
+      /** The nextCursor of the previous page. */
       cursor?: string;
-      /** How keys are written; hex if absent. */
+      /** The encoding of keys. Default: hex. */
       encoding?: Encoding;
     };
     result: LockPage;
   };
-  /** What waits in the mempools of this node. */
+  /** Returns the sizes and limits of this node's mempools. */
   mempool_status: {
     params: {
-      /** One group; all if absent. */
+      /** One group. Default: all groups. */
       group?: GroupId;
     };
     result: MempoolStatus;
   };
-  /** This node on the network. */
+  /** Returns this node's network identity, addresses and peer counts. */
   net_info: {
     params: {};
     result: NetInfo;
   };
-  /** Who is connected to this node. */
+  /** Lists the connected peers. */
   net_peers: {
     params: {};
     result: PeerList;
   };
-  /** How consensus stands in a group, as this node sees it. */
+  /** Returns a group's consensus status, as seen by this node. */
   consensus_status: {
     params: {
       /** The group. */
@@ -1811,84 +1821,84 @@ export interface Methods {
     };
     result: ConsensusStatusView;
   };
-  /** Who decides in a group. */
+  /** Returns a group's validator set. */
   consensus_validators: {
     params: {
       /** The group. */
       group: GroupId;
-      /** At which block; latest if absent. */
+      /** The block to read at. Default: latest. */
       at?: "latest" | "sealed" | number;
     };
     result: ValidatorSetView;
   };
   /**
-   * Conflicting messages that this node itself caught validators signing, each pair checkable offline with the key.
-   * Nodes do not tell each other of them.
+   * Lists the equivocation evidence that this node has detected: pairs of conflicting signed messages, verifiable
+   * offline with the validator's key. Nodes do not exchange evidence.
    */
   consensus_evidence: {
     params: {
-      /** Items on a page; 100 if absent, at most 1000. */
+      /** The page size, at most 1000. Default: 100. */
       limit?: number;
-      /** nextCursor of the page before. */
+      /** The nextCursor of the previous page. */
       cursor?: string;
     };
     result: EvidencePage;
   };
-  /** Stages a fault on this node. Only where genesis says devnet. */
+  /** Injects a fault on this node. Available only on a devnet. */
   fault_set: {
     params: {
-      /** What goes wrong. */
+      /** The kind of fault. */
       kind: FaultKind;
-      /** Clock: how many milliseconds it is ahead, or behind if negative; at most a day. */
+      /** Clock: the offset in milliseconds, negative for a clock that is behind. At most one day. */
       offsetMs?: number;
-      /** Disk: how many milliseconds longer each sync takes; proposals: how many later they leave; at most 60000. */
+      /** Disk: the extra time per fsync. Proposals: the delay before sending. In milliseconds, at most 60000. */
       delayMs?: number;
-      /** Network: names or ids of the nodes that nothing passes to or from; at most 64. */
+      /** Network: the names or ids of the nodes to block, at most 64. */
       drop?: string[];
-      /** Network: which way nothing passes; both if absent. */
+      /** Network: the direction to block. Default: both. */
       direction?: CutDirection;
-      /** After how many milliseconds it ends by itself; at most an hour, never if absent. */
+      /** The duration in milliseconds, at most one hour. Default: until cleared. */
       forMs?: number;
-      /** Line: names or ids of the nodes that it leads to, at most 64; all other validators if absent. */
+      /** Line: the names or ids of the destination nodes, at most 64. Default: all other validators. */
       nodes?: string[];
-      /** Line: what it does to what this node sends. */
+      /** Line: the impairments applied to this node's outgoing messages. */
       line?: BadLine;
-      /** Byzantine: how the node lies, in every group that it is a member of. */
+      /** Byzantine: the behaviour, applied in every group that the node is a member of. */
       behaviour?: Lie;
-      /** Proposals: in which group. */
+      /** Proposals: the affected group. */
       group?: GroupId;
-      /** Channel: the group that speaks. */
+      /** Channel: the sending group. */
       fromGroup?: GroupId;
-      /** Channel: the group that does not hear it. */
+      /** Channel: the receiving group. */
       toGroup?: GroupId;
     };
     result: FaultStaged;
   };
-  /** The faults staged on this node. Only where genesis says devnet. */
+  /** Lists the active injected faults on this node. Available only on a devnet. */
   fault_list: {
     params: {};
     result: FaultList;
   };
-  /** Ends a fault staged on this node, or all of them. Only where genesis says devnet. */
+  /** Clears one injected fault on this node, or all of them. Available only on a devnet. */
   fault_clear: {
     params: {
-      /** The fault's number; all if absent. */
+      /** The fault's id. Default: all faults. */
       id?: number;
     };
     result: FaultsCleared;
   };
-  /** Follows the blocks of one group, or of all groups of the node: each block once, in the order of its chain. */
+  /** Streams the blocks of one group, or of all hosted groups: each block once, in chain order. */
   chain_subscribeBlocks: {
     params: {
-      /** One group; all that the node hosts if absent. */
+      /** One group. Default: all hosted groups. */
       group?: GroupId;
       /**
-       * The first block not seen yet: a height beside group, or a list of {group, height}; where absent, the next one.
+       * The first block to send: a height together with group, or a list of {group, height}. Default: the next block.
        */
       from?: number | Position[];
-      /** How much of the blocks' transactions to tell: none if absent. */
+      /** The level of transaction detail. Default: none. */
       txs?: "none" | "ids" | "full" | boolean;
-      /** How keys and values of full transactions are written; hex if absent. */
+      /** The encoding of keys and values in full transactions. Default: hex. */
       encoding?: Encoding;
     };
     result: string;
@@ -1901,18 +1911,20 @@ export interface Methods {
     };
     result: boolean;
   };
-  /** Follows one transaction to its end, or the transactions that an account signed or that transfer to it. */
+  /**
+   * Streams the status of one transaction until it finishes, or the transactions that an account signs or is paid by.
+   */
   tx_subscribe: {
     params: {
-      /** The transaction; this or account. */
+      /** The transaction. An alternative to account. */
       txId?: TxId;
-      /** The account; this or txId. */
+      /** The account. An alternative to txId. */
       account?: Account;
-      /** Of an account: one group; all groups of the network if absent, which the node then has to host. */
+      /** With account: one group. Default: all groups of the network, which the node must then host. */
       group?: GroupId;
-      /** Of an account: the first block not seen yet, as for chain_subscribeBlocks. */
+      /** With account: the first block to send, as for chain_subscribeBlocks. */
       from?: number | Position[];
-      /** How keys and values of the transaction's reads are written; hex if absent. */
+      /** The encoding of keys and values in the transaction's reads. Default: hex. */
       encoding?: Encoding;
     };
     result: string;
@@ -1925,16 +1937,16 @@ export interface Methods {
     };
     result: boolean;
   };
-  /** Follows the keys that start with a prefix: one change a key and block, with the value that the block left. */
+  /** Streams changes to the keys with a prefix: one per key and block, with the value after that block. */
   state_subscribe: {
     params: {
-      /** What the keys start with; empty (0x in hex) for every key. */
+      /** The key prefix. An empty prefix (0x in hex) selects every key. */
       prefix: string;
-      /** One group; all groups of the network if absent, which the node then has to host. */
+      /** One group. Default: all groups of the network, which the node must then host. */
       group?: GroupId;
-      /** The first block not seen yet, as for chain_subscribeBlocks. */
+      /** The first block to send, as for chain_subscribeBlocks. */
       from?: number | Position[];
-      /** How prefix, keys and values are written; hex if absent. */
+      /** The encoding of the prefix, keys and values. Default: hex. */
       encoding?: Encoding;
     };
     result: string;
@@ -1948,12 +1960,11 @@ export interface Methods {
     result: boolean;
   };
   /**
-   * Follows how consensus stands. Looks now and then and tells what changed since: what came and went in between is not
-   * told.
+   * Streams changes of the consensus status. The status is sampled periodically, so short-lived states may be missed.
    */
   consensus_subscribe: {
     params: {
-      /** One group; all that the node hosts if absent. */
+      /** One group. Default: all hosted groups. */
       group?: GroupId;
     };
     result: string;

@@ -87,7 +87,7 @@ export async function submit(
 }
 
 function undecided({ txId }: Signed, last: Error): TransportError {
-  const next = "submit the same bytes again to learn its outcome, and sign nothing anew before";
+  const next = "submit the same bytes again to learn its outcome, and do not sign a replacement until then";
   const message = `transaction ${txId} may still commit: ${next}; the last error was: ${last.message}`;
   return new TransportError(message, { cause: last });
 }

@@ -141,7 +141,7 @@ export class Subscription<N> implements AsyncIterableIterator<N> {
     }
     if (this.#reader !== undefined) {
       return Promise.reject(
-        new TypeError("a subscription has one reader, which waits for its news before it asks for more"),
+        new TypeError("a subscription allows one reader, which must await each event before requesting the next"),
       );
     }
     return new Promise((resolve, reject) => (this.#reader = { resolve, reject }));
@@ -166,7 +166,7 @@ export class Subscription<N> implements AsyncIterableIterator<N> {
     }
     this.#seq += 1;
     if (told["seq"] !== this.#seq) {
-      this.fail("GAP", `number ${shown(told["seq"])} came where ${this.#seq} was due`);
+      this.fail("GAP", `expected notification ${this.#seq}, got ${shown(told["seq"])}`);
     } else if (told["type"] === "end") {
       this.stop(() => undefined);
     } else if (told["lagged"] === true || told["type"] === "error") {
@@ -177,7 +177,7 @@ export class Subscription<N> implements AsyncIterableIterator<N> {
       this.#read(told as N);
       resolve({ done: false, value: told as N });
     } else if (this.#waiting.length >= MAX_WAITING) {
-      this.fail("LAGGED", `${MAX_WAITING} news wait for their reader`);
+      this.fail("LAGGED", `${MAX_WAITING} notifications are queued and unread`);
     } else {
       this.#waiting.push(told as N);
     }
@@ -187,7 +187,7 @@ export class Subscription<N> implements AsyncIterableIterator<N> {
   #last({ error, resumeFrom }: Record<string, unknown>): void {
     const told = error === undefined ? undefined : WitanError.from(error);
     const places = Array.isArray(resumeFrom) ? (resumeFrom as Position[]) : undefined;
-    this.fail(told?.reason ?? "LAGGED", told?.message ?? "the node found the reader too slow", places);
+    this.fail(told?.reason ?? "LAGGED", told?.message ?? "the node ended the subscription because the client read too slowly", places);
   }
 
   /** @internal Ends it with an error, which comes after the news that wait. */
@@ -262,7 +262,7 @@ export class SubscriptionSocket {
   }
 
   async subscribe<N>(name: SubscriptionName, params: unknown): Promise<Subscription<N>> {
-    const timer = setTimeout(() => this.#lose(`no answer within ${this.#timeoutMs} ms`), this.#timeoutMs);
+    const timer = setTimeout(() => this.#lose(`no response within ${this.#timeoutMs} ms`), this.#timeoutMs);
     this.#asking += 1;
     try {
       await this.#opened;
@@ -314,7 +314,7 @@ export class SubscriptionSocket {
       return;
     }
     this.#silence = quietTimer(() => {
-      this.#silence = quietTimer(() => this.#lose(`no answer within ${this.#timeoutMs} ms`), this.#timeoutMs);
+      this.#silence = quietTimer(() => this.#lose(`no response within ${this.#timeoutMs} ms`), this.#timeoutMs);
       this.#send("node_version", {}, FORGOTTEN);
     }, SILENCE_MS);
   }
@@ -325,7 +325,7 @@ export class SubscriptionSocket {
     try {
       message = JSON.parse(String(data));
     } catch {
-      return this.#lose(`${shown(data)} is no JSON`);
+      return this.#lose(`${shown(data)} is not valid JSON`);
     }
     if (!isObject(message)) {
       return;

@@ -104,7 +104,7 @@ function buildCheck(input: CheckInput): Check {
     case "balance":
       return { check: input.check, account: input.account, atLeast: whole(input.atLeast, "atLeast") };
     default:
-      throw new TypeError(`there is no such check: ${shown(input)}`);
+      throw new TypeError(`unknown check: ${shown(input)}`);
   }
 }
 
@@ -123,7 +123,7 @@ function buildOp(input: OpInput): Op {
     case "approve":
       return input;
     default:
-      throw new TypeError(`there is no such op: ${shown(input)}`);
+      throw new TypeError(`unknown op: ${shown(input)}`);
   }
 }
 
@@ -131,7 +131,7 @@ function buildOp(input: OpInput): Op {
 function checkForm(built: Transaction): void {
   const { checks, ops, signer } = built;
   if (isOfSmallOrder(publicKeyOf(signer))) {
-    throw new TypeError(`account ${signer} has no secret key, so nobody can sign for it`);
+    throw new TypeError(`account ${signer} is a small-order key, which is not allowed to sign`);
   }
   if (ops.length < 1 || ops.length > MAX_OPS || checks.length > MAX_CHECKS) {
     throw new RangeError(
@@ -139,7 +139,7 @@ function checkForm(built: Transaction): void {
     );
   }
   if (ops.some(({ op }) => op === "approve") && ops.length + checks.length > 1) {
-    throw new RangeError("an approval of a change is the only op of its transaction, which has no checks");
+    throw new RangeError("an approve op must be the only op of its transaction, with no checks");
   }
   for (const part of [...checks, ...ops]) {
     if ("key" in part) {
@@ -169,7 +169,7 @@ function checkKey(key: Bytes): void {
     throw new RangeError(`a key is ${shown(key)}; keys have 1 to ${MAX_KEY_BYTES} bytes`);
   }
   if (key[0] === 0) {
-    throw new RangeError(`key ${toHex(key)} is reserved: no transaction uses keys that start with a zero byte`);
+    throw new RangeError(`key ${toHex(key)} is reserved because it starts with a zero byte`);
   }
 }
 
@@ -179,8 +179,8 @@ function checkWrite(key: Bytes, signer: string): void {
   const isOwn = equal(key.slice(0, own.length), own) && !equal(key, textBytes(`@${signer}/balance`));
   if (key[0] === 0x40 && !isOwn) {
     throw new RangeError(
-      `key ${shown(utf8(key) ?? toHex(key))} may not be written by ${signer}: keys under @<account>/ are written by that ` +
-        "account, balances by transfer",
+      `key ${shown(utf8(key) ?? toHex(key))} may not be written by ${signer}: keys under @<account>/ are writable only by that ` +
+        "account, and balances change only by transfer",
     );
   }
 }
@@ -211,7 +211,7 @@ export interface Signed {
 /** Signs a transaction. Throws a `TypeError` if the key is not the signer's. */
 export function sign(built: Transaction, key: SecretKey): Signed {
   if (key.address !== built.signer) {
-    throw new TypeError(`the transaction names ${built.signer} as its signer, and the key is ${key.address}'s`);
+    throw new TypeError(`the transaction names ${built.signer} as its signer, but the key belongs to ${key.address}`);
   }
   return signedWith(built, key.sign(transactionSigningBytes(built)));
 }
@@ -220,7 +220,7 @@ export function sign(built: Transaction, key: SecretKey): Signed {
 export function signedWith(built: Transaction, signature: Bytes): Signed {
   const message = transactionSigningBytes(built);
   if (!verifySignature(publicKeyOf(built.signer), message, fixedBytes(signature, 64, "signature"))) {
-    throw new TypeError(`the signature is not ${built.signer}'s`);
+    throw new TypeError(`the signature does not match the signer ${built.signer}`);
   }
   const tx = toHex(encode(signedTransaction, { transaction: built, signature }));
   return { txId: toHex(sha256(message)), tx, expiresAtMs: Number(built.expiresAtMs) };

@@ -169,7 +169,7 @@ export class Verifier {
     if (!isNamed || !equal(epochHash(record), fixedBytes(hash, 32, "hash"))) {
       refuse(
         "NOT_THE_CHECKPOINT",
-        `the record of epoch ${record.epoch} of group ${record.group} is not the one that the checkpoint names`,
+        `the record of epoch ${record.epoch} of group ${record.group} does not match the checkpoint`,
       );
     }
     // When an epoch closes is no part of the hash, so it is not believed.
@@ -192,7 +192,7 @@ export class Verifier {
     const { block, seal } = decode(sealedBlock, bytesOf(encoded, "sealed block"), LIMITS.sealedBlock);
     const verified = this.#header({ header: block.header, seal });
     if (!equal(payloadRoot(block.payload), block.header.payloadRoot)) {
-      refuse("PAYLOAD_OF_ANOTHER_BLOCK", "the payload is not the one the header names");
+      refuse("PAYLOAD_OF_ANOTHER_BLOCK", "the payload does not match the header");
     }
     return { ...verified, block };
   }
@@ -204,7 +204,7 @@ export class Verifier {
   verifyState(proof: ProofInput, key: Text): VerifiedEntry {
     const portable = decode(portableStateProof, proofBytes(proof, STATE_FORMAT), LIMITS.portableStateProof);
     if (!equal(portable.key, textBytes(key))) {
-      refuse("ANOTHER_SUBJECT", `it is about key ${shown(utf8(portable.key) ?? toHex(portable.key))}, not ${shown(key)}`);
+      refuse("ANOTHER_SUBJECT", `the proof is for key ${shown(utf8(portable.key) ?? toHex(portable.key))}, not ${shown(key)}`);
     }
     return this.#state(portable);
   }
@@ -216,7 +216,7 @@ export class Verifier {
   verifySlot(proof: ProofInput, slot: number): VerifiedSlot {
     const portable = decode(portableSlotProof, proofBytes(proof, SLOT_FORMAT), LIMITS.portableSlotProof);
     if (portable.slot !== slot) {
-      refuse("ANOTHER_SUBJECT", `it is about slot ${portable.slot}, not ${slot}`);
+      refuse("ANOTHER_SUBJECT", `the proof is for slot ${portable.slot}, not ${slot}`);
     }
     return this.#slot(portable);
   }
@@ -242,7 +242,7 @@ export class Verifier {
     const verified = this.#record(portable.record);
     const { group, epoch } = verified.record;
     if (group === ROOT_GROUP && epoch < this.#epochs.root.first) {
-      refuse("BEFORE_THE_START", `epoch ${epoch} of the root group is older than the one that is trusted here`);
+      refuse("BEFORE_THE_START", `epoch ${epoch} of the root group is older than the trusted starting epoch`);
     }
     this.#epochs.learn(verified.record);
     return verified;
@@ -272,7 +272,7 @@ export class Verifier {
   #seal(seal: Seal): Verified {
     const { outcome } = seal;
     if (!equal(outcome.chain, this.#chain)) {
-      refuse("WRONG_CHAIN", `it is about chain ${toHex(outcome.chain)}, and what is trusted is of chain ${this.chain}`);
+      refuse("WRONG_CHAIN", `the proof is for chain ${toHex(outcome.chain)}, but the trusted chain is ${this.chain}`);
     }
     const { engine, signers } = this.#epochs.verify(seal);
     return {
@@ -295,7 +295,7 @@ export class Verifier {
       outcome.epoch === header.epoch &&
       outcome.height === header.height;
     if (!same) {
-      refuse("SEAL_OF_ANOTHER_BLOCK", "the seal is about another block than the header");
+      refuse("SEAL_OF_ANOTHER_BLOCK", "the seal and the header are for different blocks");
     }
     return {
       ...this.#seal(seal),
@@ -308,7 +308,7 @@ export class Verifier {
   #state({ header, key, entry, proof }: PortableStateProof): VerifiedEntry {
     const name = shown(utf8(key) ?? toHex(key));
     if (header.header.group === ROOT_GROUP) {
-      refuse("ROOT_GROUP", "the root group holds no keys of users");
+      refuse("ROOT_GROUP", "the root group holds no user keys");
     }
     if (proof.marker === null) {
       refuse("SLOT_NOT_OWNED", `group ${header.header.group} does not own the slot of key ${name}`);
@@ -316,12 +316,12 @@ export class Verifier {
     // The path costs little, and signatures much: so a path that leads nowhere is refused first.
     const root = rootOfStateProof(proof, key, entry === null ? null : entryHash(entry));
     if (root === undefined || !equal(root, header.seal.outcome.stateRoot)) {
-      refuse("WRONG_PATH", `the proof does not lead from key ${name} to the sealed state root`);
+      refuse("WRONG_PATH", `the proof of key ${name} does not match the sealed state root`);
     }
     const verified = this.#header(header);
     // The marker is part of the path, so only now can it be believed.
     if (proof.marker.state === "frozen") {
-      refuse("SLOT_FROZEN", `the slot of key ${name} is frozen in group ${verified.group}: it moves to another group`);
+      refuse("SLOT_FROZEN", `the slot of key ${name} is frozen in group ${verified.group}: it is moving to another group`);
     }
     return { ...verified, key, entry };
   }
@@ -331,7 +331,7 @@ export class Verifier {
     if (root === undefined || !equal(root, header.seal.outcome.receiptsRoot)) {
       refuse(
         "WRONG_RECEIPT",
-        `the proof does not lead from the receipt of transaction ${toHex(receipt.id)} to the sealed receipts root`,
+        `the receipt proof of transaction ${toHex(receipt.id)} does not match the sealed receipts root`,
       );
     }
     return { ...this.#header(header), txId: toHex(receipt.id), receipt };
@@ -340,7 +340,7 @@ export class Verifier {
   #slot(portable: PortableSlotProof): VerifiedSlot {
     const { header, slot, entries, proof } = portable;
     if (header.header.group === ROOT_GROUP) {
-      refuse("ROOT_GROUP", "the root group holds no keys of users");
+      refuse("ROOT_GROUP", "the root group holds no user keys");
     }
     const root = rootOfSlot(
       portable,
@@ -349,12 +349,12 @@ export class Verifier {
     if (root === undefined || !equal(root, header.seal.outcome.stateRoot)) {
       refuse(
         "WRONG_SLOT",
-        `the entries shown of slot ${slot} do not lead to the sealed state root: one is missing, added or another`,
+        `the entries of slot ${slot} do not match the sealed state root: one is missing, added or altered`,
       );
     }
     const verified = this.#header(header);
     if (proof.marker.state === "frozen") {
-      refuse("WHOLE_SLOT_FROZEN", `slot ${slot} is frozen in group ${verified.group}: it moves to another group`);
+      refuse("WHOLE_SLOT_FROZEN", `slot ${slot} is frozen in group ${verified.group}: it is moving to another group`);
     }
     return { ...verified, slot, entries };
   }
@@ -368,7 +368,7 @@ export class Verifier {
     if (parts.length !== told.length || parts.some((part, at) => part.header.header.group !== told[at]?.group)) {
       refuse(
         "WRONG_PARTS",
-        `the receipt of transaction ${verified.txId} names other groups than those whose parts are shown`,
+        `the participants in the receipt of transaction ${verified.txId} do not match those in the proof`,
       );
     }
     const obeyed = parts.map((part, at) => this.#part(part, verified.group, told[at]?.place ?? 0n));
@@ -380,13 +380,13 @@ export class Verifier {
     const message = transactionSigningBytes(transaction);
     const id = toHex(sha256(message));
     if (id !== proved) {
-      refuse("ANOTHER_TRANSACTION", `the transaction shown is ${id}, and the receipt is of ${proved}`);
+      refuse("ANOTHER_TRANSACTION", `the transaction is ${id}, but the receipt is for ${proved}`);
     }
     if (!equal(transaction.chain, this.#chain)) {
       refuse("WRONG_CHAIN", `transaction ${id} is for chain ${toHex(transaction.chain)}`);
     }
     if (!verifySignature(publicKeyOf(transaction.signer), message, signature)) {
-      refuse("NOT_SIGNED", `transaction ${id} does not carry its signer's signature`);
+      refuse("NOT_SIGNED", `transaction ${id} has an invalid signature`);
     }
   }
 
@@ -394,11 +394,11 @@ export class Verifier {
   #part({ header, cursor, proof }: PortableOutcome["parts"][number], coordinator: number, place: bigint) {
     const root = rootOfReservedProof(proof, channelFrom(coordinator), entryHash(cursor));
     if (root === undefined || !equal(root, header.seal.outcome.stateRoot)) {
-      refuse("WRONG_PATH", `the proof does not lead from a cursor of group ${header.header.group} to its sealed state`);
+      refuse("WRONG_PATH", `the cursor proof of group ${header.header.group} does not match its sealed state root`);
     }
     const verified = this.#header(header);
     if (consumed(cursor) <= place) {
-      refuse("NOT_HEARD", `group ${verified.group} had not heard the decision after its block ${verified.height}`);
+      refuse("NOT_HEARD", `group ${verified.group} had not received the decision as of its block ${verified.height}`);
     }
     return verified;
   }
@@ -407,7 +407,7 @@ export class Verifier {
     const { header, seal } = closing;
     for (const group of [header.group, record.group]) {
       if (group !== ROOT_GROUP) {
-        refuse("NOT_THE_ROOT", `it is about group ${group}: only epochs of the root group follow from each other`);
+        refuse("NOT_THE_ROOT", `the proof is for group ${group}, but only epochs of the root group form a chain`);
       }
     }
     const { first, newest } = this.#epochs.root;
@@ -418,18 +418,18 @@ export class Verifier {
     if (header.epoch + 1n !== record.epoch || header.epoch < first || header.epoch > newest) {
       refuse(
         "EPOCH_SKIPPED",
-        `epoch ${record.epoch} of the root group does not follow: the newest one known is ${newest}`,
+        `epoch ${record.epoch} of the root group does not directly follow the latest known epoch, ${newest}`,
       );
     }
     this.#header(closing);
     const { height, blockId: id, nextEpoch } = seal.outcome;
     if (nextEpoch === null) {
-      refuse("NOT_THE_END", `block ${height} of the root group does not end its epoch: its seal names no next one`);
+      refuse("NOT_THE_END", `block ${height} of the root group does not end its epoch: its seal names no next epoch`);
     }
     if (!equal(nextEpoch, epochHash(record))) {
       refuse(
         "FORGED_EPOCH",
-        `the seal that ends the epoch before names the record ${toHex(nextEpoch)}, and this is another`,
+        `the previous epoch's last seal names the record ${toHex(nextEpoch)}, but this record differs`,
       );
     }
     this.#epochs.endRoot(header.epoch, { height, id });
@@ -441,13 +441,13 @@ export class Verifier {
   #record(portable: PortableStateProof): VerifiedEpoch {
     const { header, key, entry, proof } = portable;
     if (header.header.group !== ROOT_GROUP) {
-      refuse("NOT_THE_ROOT", `it is about group ${header.header.group}: records of epochs are the root group's`);
+      refuse("NOT_THE_ROOT", `the proof is for group ${header.header.group}, but epoch records belong to the root group`);
     }
     const at = this.#header(header);
     const record = provedRecord(portable, () => {
       const root = rootOfReservedProof(proof, key, entry === null ? null : entryHash(entry));
       if (root === undefined || !equal(root, header.seal.outcome.stateRoot)) {
-        refuse("WRONG_PATH", `the proof does not lead from key ${toHex(key)} to the sealed state root`);
+        refuse("WRONG_PATH", `the proof of key ${toHex(key)} does not match the sealed state root`);
       }
     });
     return { at, record };
@@ -472,7 +472,7 @@ function consumed({ value }: Entry): bigint {
 
 function checkAbout({ id }: Receipt, txId: string): void {
   if (!equal(id, fixedBytes(txId, 32, "txId"))) {
-    refuse("ANOTHER_SUBJECT", `it is about transaction ${toHex(id)}, not ${txId}`);
+    refuse("ANOTHER_SUBJECT", `the proof is for transaction ${toHex(id)}, not ${txId}`);
   }
 }
 
@@ -481,10 +481,10 @@ function proofBytes(proof: ProofInput, format: string): Bytes {
     return bytesOf(proof, "proof");
   }
   if (typeof proof !== "object" || proof === null) {
-    throw new MalformedError(`${shown(proof)} is no proof`);
+    throw new MalformedError(`${shown(proof)} is not a proof`);
   }
   if (proof.format !== format) {
-    refuse("FORMAT", `its format is ${shown(proof.format)}, and ${format} is read here`);
+    refuse("FORMAT", `its format is ${shown(proof.format)}; expected ${format}`);
   }
   return fromHex(proof.bytes, "proof.bytes");
 }

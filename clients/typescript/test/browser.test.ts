@@ -73,7 +73,7 @@ test("in a context with the web's globals alone it proves, signs and calls", asy
   assert.deepEqual(run("[witan.utf8(proved.entry.value.value), proved.height, proved.trust].join()"), "blue,1,quorum");
   const tampered =
     "new witan.Verifier(genesis).verifyState({ ...shown.proof, bytes: shown.proof.bytes.replace('626c7565', '626c7564') }, shown.key)";
-  assert.throws(() => run(tampered), /does not lead/);
+  assert.throws(() => run(tampered), /not match the sealed/);
 
   run("const key = witan.SecretKey.random()");
   run(

@@ -63,10 +63,10 @@ test("what is no answer is a transport error", async (context) => {
   });
   const client = new WitanClient(node.url);
   for (const why of [
-    /no answer to request/,
-    /status 502 with no JSON/,
-    /no answer to request/,
-    /no answer to request/,
+    /no response to request/,
+    /status 502 with a body that is not JSON/,
+    /no response to request/,
+    /no response to request/,
     /127\.0\.0\.1/,
   ]) {
     await assert.rejects(
@@ -79,7 +79,7 @@ test("what is no answer is a transport error", async (context) => {
 
 test("a call that takes too long, or is ended, is a transport error", async (context) => {
   const node = await fakeNode(context, () => "nothing");
-  await assert.rejects(new WitanClient(node.url, { timeoutMs: 20 }).call("node_status"), /no answer within 20 ms/);
+  await assert.rejects(new WitanClient(node.url, { timeoutMs: 20 }).call("node_status"), /no response within 20 ms/);
   const stop = new AbortController();
   const call = new WitanClient(node.url).call("node_status", {}, { signal: stop.signal });
   stop.abort(new Error("enough"));
@@ -239,14 +239,14 @@ test("what breaks a rule is refused before it is signed", () => {
     [() => build([put(`@${other}/notes`)]), /may not be written/],
     [() => build([put("@")]), /may not be written/],
     [() => build([put(`@${key.address}/balance`)]), /may not be written/],
-    [() => build([{ op: "transfer", to: "witan1nobody", amount: 1 }]), /no account address/],
+    [() => build([{ op: "transfer", to: "witan1nobody", amount: 1 }]), /not a valid account address/],
     [() => build([{ op: "transfer", to: other, amount: -1 }]), /unsigned/],
     [() => build([{ op: "transfer", to: other, amount: 1.5 }]), /whole number/],
     [() => build([{ op: "transfer", to: other, amount: 2 ** 60 }]), /whole number/],
-    [() => build([{ op: "steal", from: other }]), /no such op/],
-    [() => build([put("a")], [{ check: "feels right" }]), /no such check/],
+    [() => build([{ op: "steal", from: other }]), /unknown op/],
+    [() => build([put("a")], [{ check: "feels right" }]), /unknown check/],
     [() => build([put("a")], [], { chain: "0x00" }), /expected 32 bytes/],
-    [() => build([put("a")], [], { signer: "me" }), /no account address/],
+    [() => build([put("a")], [], { signer: "me" }), /not a valid account address/],
     [() => build([put("a")], [], { salt: 1n << 64n }), /unsigned/],
     [() => sign(build([put("a")]), SecretKey.random()), /names .* as its signer/],
   ];
@@ -277,7 +277,7 @@ test("only the one address of a key is taken", () => {
   for (const text of wrong) {
     assert.throws(
       () => transaction({ chain: new Uint8Array(32), signer: text, ops: [{ op: "get", key: "a" }] }),
-      /no account address/,
+      /not a valid account address/,
       text,
     );
   }

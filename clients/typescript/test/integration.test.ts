@@ -130,7 +130,7 @@ test("a value is written, and read with a proof that holds without any node", op
   assert.ok(proved.height >= (outcome.height ?? assert.fail()));
   assert.deepEqual([proved.group, proved.height, proved.blockId], [answer.group, answer.height, answer.blockId]);
   assert.equal((await node.call("shard_forKey", { key: hex(name) }))["slot"], slotOf(new TextEncoder().encode(name)));
-  assert.throws(() => verifier.verifyState(proof, none), /about key/);
+  assert.throws(() => verifier.verifyState(proof, none), /proof is for key/);
   const absent = await node.call("state_get", { key: hex(none), at: "sealed", prove: true });
   assert.equal(verifier.verifyState(absent.proof ?? assert.fail(), none).entry, null);
 });
@@ -201,7 +201,7 @@ test("a transaction is proved to have ended in all its groups, on the word of th
   assert.deepEqual([proved, ...proved.parts].map(({ group }) => group).sort(), groups.map(({ id }) => id));
   const isWeak = groups.some(({ engine }) => engine === "raft");
   assert.equal(proved.trust, isWeak ? "members" : "quorum");
-  assert.throws(() => verifier.verifyOutcome(proof, signed(...ops).txId), /about transaction/);
+  assert.throws(() => verifier.verifyOutcome(proof, signed(...ops).txId), /proof is for transaction/);
 });
 
 test("who runs a group is proved from genesis, and from a checkpoint without it", options, async () => {

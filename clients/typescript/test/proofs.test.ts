@@ -69,24 +69,24 @@ test("a proof that is cut short, or longer than one can be, is refused", () => {
 });
 
 test("the proof of one key is none of another", () => {
-  assert.throws(() => verifier.verifyState(json("bytes").proof, "list"), /about key "grün", not "list"/);
+  assert.throws(() => verifier.verifyState(json("bytes").proof, "list"), /proof is for key "grün", not "list"/);
   const [bytes, list] = [portable("bytes"), portable("list")];
   const swapped = encode(wire.portableStateProof, { ...bytes, proof: list.proof });
-  assert.throws(() => verifier.verifyState(swapped, "grün"), /does not lead/);
+  assert.throws(() => verifier.verifyState(swapped, "grün"), /not match the sealed/);
 });
 
 test("absence is proved by what stands there instead, and by nothing else", () => {
   const [absent, bytes] = [portable("absent"), portable("bytes")];
   const judge = (proof: typeof absent) => verifier.verifyState(encode(wire.portableStateProof, proof), proof.key);
   assert.equal(judge(absent).entry, null);
-  assert.throws(() => judge({ ...bytes, entry: null }), /does not lead/, "a key that is there");
+  assert.throws(() => judge({ ...bytes, entry: null }), /not match the sealed/, "a key that is there");
   const hash = sha256(bytes.key);
   const itself = {
     path: Buffer.concat([hash.slice(2), hash.slice(0, 2)]),
     entry: wire.entryHash(bytes.entry ?? assert.fail()),
   };
-  assert.throws(() => judge({ ...bytes, entry: null, proof: { ...bytes.proof, other: itself } }), /does not lead/);
-  assert.throws(() => judge({ ...absent, entry: bytes.entry }), /does not lead/, "a key that is not there");
+  assert.throws(() => judge({ ...bytes, entry: null, proof: { ...bytes.proof, other: itself } }), /not match the sealed/);
+  assert.throws(() => judge({ ...absent, entry: bytes.entry }), /not match the sealed/, "a key that is not there");
 });
 
 test("only a group that owns and serves the slot proves anything in it", () => {
@@ -94,8 +94,8 @@ test("only a group that owns and serves the slot proves anything in it", () => {
   const marked = (marker: typeof bytes.proof.marker) =>
     verifier.verifyState(encode(wire.portableStateProof, { ...bytes, proof: { ...bytes.proof, marker } }), bytes.key);
   assert.throws(() => marked(null), /does not own/);
-  assert.throws(() => marked({ incarnation: 1, state: "frozen" }), /does not lead/);
-  assert.throws(() => marked({ incarnation: 2, state: "serving" }), /does not lead/);
+  assert.throws(() => marked({ incarnation: 1, state: "frozen" }), /not match the sealed/);
+  assert.throws(() => marked({ incarnation: 2, state: "serving" }), /not match the sealed/);
 });
 
 test("another network's proof is refused, and so is a group that genesis does not name", () => {
@@ -107,7 +107,7 @@ test("another network's proof is refused, and so is a group that genesis does no
     const outcome = { ...bytes.header.seal.outcome, group, blockId: wire.blockId(header) };
     return encode(wire.portableStateProof, { ...bytes, header: { header, seal: { ...bytes.header.seal, outcome } } });
   };
-  assert.throws(() => verifier.verifyState(moved(2), key), /group 2 are known/);
+  assert.throws(() => verifier.verifyState(moved(2), key), /group 2 are unknown/);
   assert.throws(() => verifier.verifyState(moved(0), key), new RegExp("root group"));
 });
 
@@ -185,7 +185,7 @@ test("a quorum seals, fewer do not, under each engine, and it is said whose word
       assert.deepEqual([found.trust, found.engine, found.height], [trust, engine, 5]);
     }
     const few = encode(wire.seal, sealed(outcomeOf(judge), [1, 3]));
-    assert.throws(() => judge.verifySeal(few), new RegExp(`2 signers with 2 signatures, and a quorum is ${quorum}`));
+    assert.throws(() => judge.verifySeal(few), new RegExp(`2 signers with 2 signatures, but the quorum is ${quorum}`));
   }
 });
 
@@ -196,9 +196,9 @@ test("a seal with signatures that are missing, repeated, swapped, or of somebody
     judge.verifySeal(encode(wire.seal, { ...good, signatures: { ...good.signatures, ...change } }));
   const [first = assert.fail(), second = assert.fail(), third = assert.fail()] = good.signatures.signatures;
   assert.throws(() => forged({ signatures: [first, second] }), /3 signers with 2 signatures/);
-  assert.throws(() => forged({ signatures: [first, first, first] }), /signature of validator 1 is wrong/);
-  assert.throws(() => forged({ signatures: [second, first, third] }), /signature of validator 0 is wrong/);
-  assert.throws(() => forged({ signers: 0b1_0011n }), /validator 4 is no member/);
+  assert.throws(() => forged({ signatures: [first, first, first] }), /signature of validator 1 is invalid/);
+  assert.throws(() => forged({ signatures: [second, first, third] }), /signature of validator 0 is invalid/);
+  assert.throws(() => forged({ signers: 0b1_0011n }), /validator 4 is not a committee member/);
   const later = sealed({ ...outcomeOf(judge), epoch: 2n }, [0, 1, 2]);
   assert.throws(() => judge.verifySeal(encode(wire.seal, later)), /epoch 2/);
 });
@@ -213,7 +213,7 @@ test("a seal of one block does not prove the header of another", () => {
     { ...header, height: 6n },
     { ...header, tag: 4n },
   ]) {
-    assert.throws(() => judge.verifySealedHeader(encode(wire.sealedHeader, { header: other, seal })), /another block/);
+    assert.throws(() => judge.verifySealedHeader(encode(wire.sealedHeader, { header: other, seal })), /different blocks/);
   }
 });
 
@@ -304,7 +304,7 @@ test("a leaf that stands where it does not belong proves no absence", () => {
   };
   assert.throws(
     () => judge.verifyState(encode(wire.portableStateProof, { header, key, entry: null, proof }), key),
-    /does not lead/,
+    /not match the sealed/,
   );
 });
 
@@ -330,18 +330,18 @@ test("in a slot that many keys share each is proved, and what is not there too, 
     const { siblings, there } = proofIn(leaves, pathOf(key));
     if (place < 40) {
       assert.deepEqual(prove(key, entryOf(place), siblings, null).entry, entryOf(place));
-      assert.throws(() => prove(key, null, siblings, there), /does not lead/, "absence by its own leaf");
-      assert.throws(() => prove(key, null, siblings, null), /does not lead/, "absence of what is there");
-      assert.throws(() => prove(key, entryOf(place + 1), siblings, null), /does not lead/, "another entry");
+      assert.throws(() => prove(key, null, siblings, there), /not match the sealed/, "absence by its own leaf");
+      assert.throws(() => prove(key, null, siblings, null), /not match the sealed/, "absence of what is there");
+      assert.throws(() => prove(key, entryOf(place + 1), siblings, null), /not match the sealed/, "another entry");
     } else {
       ways[there === null ? "empty" : "other"] += 1;
       assert.equal(prove(key, null, siblings, there).entry, null);
-      assert.throws(() => prove(key, entryOf(place), siblings, there), /does not lead/, "an entry beside another leaf");
+      assert.throws(() => prove(key, entryOf(place), siblings, there), /not match the sealed/, "an entry beside another leaf");
       // A leaf from elsewhere in the slot proves nothing here, though its own way leads to the root.
       const far = leaves.find(({ path }) => bit(path, 0) !== bit(pathOf(key), 0)) ?? assert.fail();
       assert.throws(
         () => prove(key, null, proofIn(leaves, far.path).siblings, far),
-        /does not lead/,
+        /not match the sealed/,
         "a leaf elsewhere",
       );
     }
@@ -372,10 +372,10 @@ test("a receipt is proved in its block alone, and only for its transaction", () 
   const [one = assert.fail(), , three = assert.fail()] = all;
   const found = judge.verifyReceipt(document(three), toHex(three.id));
   assert.deepEqual(found.receipt.outcome, { status: "aborted", reason: "OVERFLOW" });
-  assert.throws(() => judge.verifyReceipt(document(three), toHex(one.id)), /about transaction/);
-  assert.throws(() => judge.verifyReceipt(document(one), toHex(one.id)), /does not lead/);
+  assert.throws(() => judge.verifyReceipt(document(three), toHex(one.id)), /proof is for transaction/);
+  assert.throws(() => judge.verifyReceipt(document(one), toHex(one.id)), /not match the sealed/);
   const altered = { ...three, outcome: { status: "applied" as const, reads: [] } };
-  assert.throws(() => judge.verifyReceipt(document(altered), toHex(three.id)), /does not lead/);
+  assert.throws(() => judge.verifyReceipt(document(altered), toHex(three.id)), /not match the sealed/);
 });
 
 /** What two leaves of a list come to. */

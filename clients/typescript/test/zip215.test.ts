@@ -80,7 +80,7 @@ test("a key that has no secret signs no transaction, and is no validator's, oper
   };
   for (const key of smallOrderEncodings()) {
     for (const [use, refusal] of uses(key)) {
-      assert.throws(use, (error) => error instanceof refusal && /no secret/.test(error.message), toHex(key));
+      assert.throws(use, (error) => error instanceof refusal && /small-order key/.test(error.message), toHex(key));
     }
   }
   // Whoever moved a key by such a point still has to know its secret.

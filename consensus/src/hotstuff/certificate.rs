@@ -58,7 +58,11 @@ impl QuorumCertificate {
     pub(super) fn verify(&self, verifier: &Verifier<'_>) -> Result<(), Rejected> {
         if self.round == 0 {
             let empty = self.signatures == QuorumSignatures::default();
-            return if empty { Ok(()) } else { Err(Rejected::Inconsistent("round 0 has no signatures")) };
+            return if empty {
+                Ok(())
+            } else {
+                Err(Rejected::Inconsistent("the certificate of round 0 carries signatures"))
+            };
         }
         let of = |round: Round| {
             let message = Kind::Vote.signing_bytes(verifier.instance, &(round, self.block));
@@ -87,7 +91,7 @@ pub struct OrderCertificate {
 impl OrderCertificate {
     pub(super) fn verify(&self, verifier: &Verifier<'_>) -> Result<(), Rejected> {
         if self.round == 0 {
-            return Err(Rejected::Inconsistent("round 0 is not voted on"));
+            return Err(Rejected::Inconsistent("a vote or certificate for round 0"));
         }
         let message = Kind::OrderVote.signing_bytes(verifier.instance, &(self.round, self.block));
         verifier.check_quorum(&self.signatures, &message, "an order certificate")
@@ -112,10 +116,12 @@ pub struct TimeoutCertificate {
 impl TimeoutCertificate {
     pub(super) fn verify(&self, verifier: &Verifier<'_>) -> Result<(), Rejected> {
         if self.high_rounds.len() != self.signatures.signers.count() {
-            return Err(Rejected::Inconsistent("a time-out certificate without a round for each signer"));
+            return Err(Rejected::Inconsistent("a timeout certificate without a round for each signer"));
         }
         if self.high_rounds.iter().max() != Some(&self.high_qc.round) || self.high_qc.round >= self.round {
-            return Err(Rejected::Inconsistent("a time-out certificate without its highest certificate"));
+            return Err(Rejected::Inconsistent(
+                "a timeout certificate without its highest quorum certificate",
+            ));
         }
         self.high_qc.verify_as_highest(verifier)?;
         let signers = self.signatures.signers.iter().zip(self.high_rounds.iter().copied());
@@ -125,6 +131,6 @@ impl TimeoutCertificate {
             Kind::Timeout.signing_bytes(verifier.instance, &(self.round, high))
         };
         let verdict = self.signatures.verify(verifier.committee, message);
-        verdict.map_err(|_| Rejected::BadSignature("a time-out certificate"))
+        verdict.map_err(|_| Rejected::BadSignature("a timeout certificate"))
     }
 }

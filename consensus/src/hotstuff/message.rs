@@ -85,7 +85,9 @@ impl Proposal {
         verify_block(verifier.instance, &self.block)?;
         if header.proposer != from || candidates(round, verifier.committee).all(|candidate| candidate != from)
         {
-            return Err(Rejected::Inconsistent("a proposal from a member that can't lead its round"));
+            return Err(Rejected::Inconsistent(
+                "a proposal from a member that is not a leader candidate for its round",
+            ));
         }
         if header.parent != self.justify.block || self.justify.round >= round {
             return Err(Rejected::Inconsistent("a proposal that its certificate does not justify"));
@@ -151,7 +153,7 @@ impl Timeout {
 
     fn verify(&self, verifier: &Verifier<'_>, from: ValidatorIndex) -> Result<(), Rejected> {
         if self.high_qc.round >= self.round {
-            return Err(Rejected::Inconsistent("a time-out of a round that is certified"));
+            return Err(Rejected::Inconsistent("a timeout for a round that is already certified"));
         }
         verify_grounds(verifier, self.round, &self.high_qc, self.tc.as_ref())?;
         let message = Kind::Timeout.signing_bytes(verifier.instance, &(self.round, self.high_qc.round));
@@ -230,7 +232,7 @@ impl Message {
 /// A block of this chain, in a round that has a leader.
 fn verify_block(instance: &Instance, block: &Block) -> Result<(), Rejected> {
     if block.header.tag == 0 {
-        return Err(Rejected::Inconsistent("a block in the base's place"));
+        return Err(Rejected::Inconsistent("a block at height 0"));
     }
     check_block(instance, block)
 }
@@ -249,7 +251,7 @@ fn verify_grounds(
     if proven || !verifier.rules.checks_grounds() {
         Ok(())
     } else {
-        Err(Rejected::Inconsistent("a round that its certificates do not open"))
+        Err(Rejected::Inconsistent("a round that its certificates do not justify"))
     }
 }
 
@@ -260,7 +262,7 @@ fn verify_vote(
     vote: &Vote,
 ) -> Result<(), Rejected> {
     if vote.round == 0 {
-        return Err(Rejected::Inconsistent("round 0 is not voted on"));
+        return Err(Rejected::Inconsistent("a vote or certificate for round 0"));
     }
     verifier.check_signature(from, &vote.signing_bytes(verifier.instance, kind), &vote.signature)
 }

@@ -110,7 +110,7 @@ impl FinalCertificate {
                 if (outcome.chain, outcome.group, outcome.epoch) != (chain, group, epoch)
                     || !sealed.is_consistent()
                 {
-                    return Err(Rejected::Inconsistent("another block's seal"));
+                    return Err(Rejected::Inconsistent("a seal for a different block"));
                 }
                 seal.verify(verifier.committee).map_err(|_| Rejected::BadSignature("a seal"))
             }

@@ -85,10 +85,12 @@ impl PrePrepare {
         if header.proposer != from
             || leader_of(prepare.view, header.height, verifier.committee.size()) != from
         {
-            return Err(Rejected::Inconsistent("a block from another than the height's leader"));
+            return Err(Rejected::Inconsistent(
+                "a block from a member that is not the leader for its height",
+            ));
         }
         if prepare.block != point(header) {
-            return Err(Rejected::Inconsistent("a leader's prepare for another block"));
+            return Err(Rejected::Inconsistent("a leader's prepare for a different block"));
         }
         prepare.verify(verifier, from, Kind::Prepare)
     }
@@ -185,7 +187,7 @@ impl Message {
 /// A block of this chain. Its tag is 0: a view in it would change its id with each view that proposes it again.
 fn verify_block(instance: &Instance, block: &Block) -> Result<(), Rejected> {
     if block.header.tag != 0 {
-        return Err(Rejected::Inconsistent("a block with a tag"));
+        return Err(Rejected::Inconsistent("a block with a non-zero tag"));
     }
     check_block(instance, block)
 }

@@ -123,10 +123,10 @@ fn verify_claims(
     signature: &Signature,
 ) -> Result<(), Rejected> {
     if view == 0 {
-        return Err(Rejected::Inconsistent("the first view follows no other"));
+        return Err(Rejected::Inconsistent("a view change to view 0"));
     }
     if !claims.ascend() {
-        return Err(Rejected::Inconsistent("claims that do not ascend"));
+        return Err(Rejected::Inconsistent("claims that are not in ascending order"));
     }
     verifier.check_signature(author, &signing_bytes(verifier.instance, view, claims), signature)
 }
@@ -233,7 +233,7 @@ impl NewView {
         }
         let start = rules::start(&self.reports());
         if start != Some(self.decided.point()) {
-            return Err(Rejected::Inconsistent("a new view that starts elsewhere"));
+            return Err(Rejected::Inconsistent("a new view with the wrong starting block"));
         }
         self.verify_claims_are_proven(verifier)?;
         for Signatory { author, claims, signature } in &self.signatories {

@@ -147,11 +147,7 @@ impl Message {
 /// No one leads term 0, and terms have no end that is ever reached: one so high is no term.
 fn check_term(term: Term) -> Result<(), Rejected> {
     const HIGHEST: Term = 1 << 62;
-    if (1..=HIGHEST).contains(&term) {
-        Ok(())
-    } else {
-        Err(Rejected::Inconsistent("a term that nobody leads"))
-    }
+    if (1..=HIGHEST).contains(&term) { Ok(()) } else { Err(Rejected::Inconsistent("an invalid term")) }
 }
 
 impl Append {
@@ -163,12 +159,12 @@ impl Append {
             let header = &block.header;
             let follows = below.height.checked_add(1) == Some(header.height) && header.parent == below.id;
             if !follows || header.tag < below.term {
-                return Err(Rejected::Inconsistent("entries that are no log"));
+                return Err(Rejected::Inconsistent("entries that do not form a contiguous log"));
             }
             below = Point { height: header.height, term: header.tag, id: block.id() };
         }
         if below.term > self.term || (!self.entries.is_empty() && below.term == 0) {
-            return Err(Rejected::Inconsistent("an entry of no term so far"));
+            return Err(Rejected::Inconsistent("an entry with term 0 or a future term"));
         }
         Ok(())
     }

@@ -62,13 +62,13 @@ pub enum UnsoundEpoch {
     #[error("it has no members")]
     NoMembers,
     /// Epochs count from 1.
-    #[error("epochs count from 1, and it is 0")]
+    #[error("its number is 0, but epochs start at 1")]
     EpochZero,
     /// Anybody could seal.
-    #[error("the key of a member has no secret, so anybody could sign under it")]
+    #[error("a member has a small-order key, whose signatures anyone can forge")]
     NobodysKey,
     /// One would count twice.
-    #[error("two members share a key or a place")]
+    #[error("two members share a key or an index")]
     SharedKey,
 }
 

@@ -21,7 +21,7 @@ struct Kept {
 
 impl Unflushed {
     pub(super) fn push(&mut self, commit: Arc<BlockCommit>) {
-        assert!(commit.changes.is_sorted_by_key(|(key, _)| key), "a block's changes ascend by key");
+        assert!(commit.changes.is_sorted_by_key(|(key, _)| key), "a block's changes must be sorted by key");
         self.blocks.insert(commit.block.header.height, Kept { commit, receipts: OnceLock::new() });
     }
 

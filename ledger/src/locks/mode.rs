@@ -66,7 +66,7 @@ impl Mode {
 
 /// The deltas on a key add up to more than any counter or balance can bear, whatever its value: the transaction fails.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("the transaction's deltas on key {key:?} add up to more than any value can bear")]
+#[error("the transaction's deltas on key {key:?} overflow")]
 pub struct DeltaOverflow {
     /// Which key.
     pub key: Key,

@@ -67,7 +67,7 @@ pub enum Outcome {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LockError {
     /// The holder has locks already.
-    #[error("attempt {} of transaction {} holds locks already", .0.attempt, .0.id)]
+    #[error("attempt {} of transaction {} already holds locks", .0.attempt, .0.id)]
     AlreadyHeld(Holder),
     /// More keys than a transaction may use.
     #[error("{0} keys, above the limit of {MAX_KEYS}")]

@@ -149,7 +149,7 @@ impl Node {
         }
         match self {
             Node::Page(page) => Arc::make_mut(page).refresh(hashing, depth, changes),
-            Node::Stored(_) => unreachable!("a page that has just changed is in memory"),
+            Node::Stored(_) => unreachable!("a page that has just changed must be in memory"),
             Node::Fork(fork) => Arc::make_mut(fork).refresh(hashing, depth, changes),
         }
     }

@@ -102,7 +102,7 @@ impl Hashing for Made {
     /// # Panics
     /// If it is not the same walk.
     fn pair(&mut self, _: u8, _: Hash, _: Hash) -> Hash {
-        self.0.next().expect("the second walk goes the way of the first")
+        self.0.next().expect("the second traversal must follow the same path as the first")
     }
 
     fn ready(hash: Hash) -> Option<Hash> {

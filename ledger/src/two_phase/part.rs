@@ -74,8 +74,10 @@ impl Executor<'_> {
     pub(super) fn apply_part(&mut self, transaction: &Transaction) -> Vec<Read> {
         match self.run_ops(transaction, Part::Mine, MAX_READ_BYTES) {
             Ok(reads) => reads,
-            Err(Stop::Failed(reason)) => panic!("a prepared transaction fails at its commit: {reason:?}"),
-            Err(Stop::Deferred) => panic!("a prepared transaction finds no room at its commit"),
+            Err(Stop::Failed(reason)) => {
+                panic!("a prepared transaction failed during its commit: {reason:?}")
+            }
+            Err(Stop::Deferred) => panic!("a prepared transaction ran out of capacity during its commit"),
         }
     }
 

@@ -28,23 +28,26 @@ impl AdminBackend for NodeAdmin {
         let peer = PeerAddress::read_text(peer).map_err(wrong)?;
         let node = peer.node;
         self.backend.network.add_peer(peer).map_err(|error| wrong(error.to_string()))?;
-        tracing::warn!(peer = %node, "the owner added a peer");
+        tracing::warn!(peer = %node, "added a peer on admin request");
         Ok(node)
     }
 
     async fn remove_peer(&self, node: NodeId) -> Result<(), RpcError> {
         self.backend.network.remove_peer(node);
-        tracing::warn!(peer = %node, "the owner removed a peer");
+        tracing::warn!(peer = %node, "removed a peer on admin request");
         Ok(())
     }
 
     async fn set_log_filter(&self, filter: &str) -> Result<(), RpcError> {
         let parsed = EnvFilter::try_new(filter)
-            .map_err(|error| RpcError::parameter("filter", format!("directives with commas: {error}")))?;
-        let log =
-            LOG_FILTER.get().ok_or_else(|| RpcError::internal("this process's log is not the node's"))?;
+            .map_err(|error| RpcError::parameter("filter", format!("comma-separated directives: {error}")))?;
+        let log = LOG_FILTER.get().ok_or_else(|| {
+            RpcError::internal(
+                "the log filter can't be changed because the node does not manage this process's logging",
+            )
+        })?;
         log.reload(parsed).map_err(|error| RpcError::internal(error.to_string()))?;
-        tracing::warn!(filter, "the owner set the log's filter");
+        tracing::warn!(filter, "set the log filter on admin request");
         Ok(())
     }
 
@@ -52,12 +55,12 @@ impl AdminBackend for NodeAdmin {
         let told = self.backend.commands.try_send(Command::PauseVoting(paused));
         told.map_err(|_| RpcError::internal("the node is too busy: try again"))?;
         self.backend.shared.pause_voting(paused);
-        tracing::warn!(paused, "the owner paused voting, or let it go on");
+        tracing::warn!(paused, "paused or resumed voting on admin request");
         Ok(())
     }
 
     async fn shut_down(&self) -> Result<(), RpcError> {
-        tracing::warn!("the owner stops the node");
+        tracing::warn!("stopping on admin request");
         kill(Pid::this(), Signal::SIGTERM).map_err(|error| RpcError::internal(error.to_string()))
     }
 

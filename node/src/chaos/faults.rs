@@ -88,7 +88,7 @@ impl Faults {
         }
         list.last_id = list.last_id.saturating_add(1);
         let id = list.last_id;
-        tracing::warn!(id, ?fault, ?lasts, "a fault is staged on this node");
+        tracing::warn!(id, ?fault, ?lasts, "injected a fault on this node");
         let until = lasts.map(|lasts| Instant::now() + lasts);
         list.items.push(Staged { id, fault, until });
         self.apply(&list);
@@ -118,7 +118,7 @@ impl Faults {
         let mut list = self.lock();
         let ended: Vec<u64> = list.items.iter().filter(|staged| ends(staged)).map(|it| it.id).collect();
         if !ended.is_empty() {
-            tracing::warn!(?ended, "staged faults end");
+            tracing::warn!(?ended, "cleared injected faults");
             list.items.retain(|staged| !ended.contains(&staged.id));
             self.apply(&list);
         }

@@ -32,7 +32,7 @@ pub(super) fn apply(path: &Path, config: &mut Config, findings: &mut Findings) {
     let broken_lines: BTreeSet<usize> =
         syntax_errors.iter().filter_map(|error| Some(error.position?.line)).collect();
     let mut found: Vec<(Option<Position>, Problem)> = (syntax_errors.iter())
-        .map(|error| (error.position, of_file(format!("{} is not TOML: {error}", path.display()))))
+        .map(|error| (error.position, of_file(format!("{} is not valid TOML: {error}", path.display()))))
         .collect();
     // Bound the work: this many entries include at least `MAX_PROBLEMS` unknown keys.
     for entry in entries(table.get_ref()).into_iter().take(settings::keys().count() + MAX_PROBLEMS) {
@@ -84,7 +84,7 @@ fn apply_entry(
     };
     let key = format!("{section}.{name}");
     let value = toml::Value::deserialize(ValueDeserializer::from(entry.value.clone()))
-        .map_err(|_| problems::wrong(&key, "out of range", "a number that fits 64 bits", source))?;
+        .map_err(|_| problems::wrong(&key, "out of range", "a number that fits in 64 bits", source))?;
     config
         .read(section, name, &value)
         .ok_or_else(|| problems::unknown(&key, &key, source))?

@@ -147,7 +147,7 @@ pub(super) fn check(config: &Config, sources: &BTreeMap<String, String>) -> Vec<
     require(
         p2p.peers.len() <= MAX_PEERS,
         "p2p.peers",
-        format!("lists {} peers, above {MAX_PEERS}", p2p.peers.len()),
+        format!("lists {} peers, above the limit of {MAX_PEERS}", p2p.peers.len()),
     );
     let mut seen = BTreeSet::new();
     for peer in &p2p.peers {
@@ -173,7 +173,7 @@ pub(super) fn check(config: &Config, sources: &BTreeMap<String, String>) -> Vec<
     require(
         rpc.max_pending_bytes >= call,
         "rpc.max_pending_bytes",
-        format!("must be at least {call}, four calls"),
+        format!("must be at least {call}, enough for four calls of maximum size"),
     );
     let pool = &config.mempool;
     require(pool.max_transactions >= 1, "mempool.max_transactions", "must be at least 1".into());
@@ -185,7 +185,7 @@ pub(super) fn check(config: &Config, sources: &BTreeMap<String, String>) -> Vec<
     );
     require(pool.max_per_signer >= 1, "mempool.max_per_signer", "must be at least 1".into());
     for (key, address) in listeners_on_taken_ports(config) {
-        require(false, key, format!("is {address}, a port that another listener has"));
+        require(false, key, format!("is {address}, but another listener uses that port"));
     }
     problems
 }

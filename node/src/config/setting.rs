@@ -40,7 +40,7 @@ fn text_of<'a>(value: &'a toml::Value, expected: &str) -> Result<&'a str, String
 
 impl Setting for String {
     fn read(value: &toml::Value) -> Result<String, String> {
-        text_of(value, "text in quotes").map(str::to_owned)
+        text_of(value, "a quoted string").map(str::to_owned)
     }
 
     fn show(&self) -> String {
@@ -50,8 +50,8 @@ impl Setting for String {
 
 impl Setting for PathBuf {
     fn read(value: &toml::Value) -> Result<PathBuf, String> {
-        let path = text_of(value, "a path in quotes")?;
-        if path.is_empty() { Err("a path in quotes".into()) } else { Ok(path.into()) }
+        let path = text_of(value, "a quoted path")?;
+        if path.is_empty() { Err("a quoted path".into()) } else { Ok(path.into()) }
     }
 
     fn show(&self) -> String {
@@ -108,7 +108,7 @@ number!(u32, u64);
 /// Durations: an integer and a unit, such as "500ms", "10s", "2m" or "1h".
 impl Setting for Duration {
     fn read(value: &toml::Value) -> Result<Duration, String> {
-        let expected = "a length of time such as \"500ms\", \"10s\", \"2m\" or \"1h\"";
+        let expected = "a duration such as \"500ms\", \"10s\", \"2m\" or \"1h\"";
         let text = text_of(value, expected)?;
         let split = text.find(|letter: char| !letter.is_ascii_digit()).ok_or(expected)?;
         let (number, unit) = text.split_at(split);
@@ -145,7 +145,9 @@ impl Setting for SocketAddr {
         let port: u16 = port.parse().map_err(|_| expected)?;
         let addresses =
             (host, port).to_socket_addrs().map_err(|error| format!("a host name that resolves ({error})"))?;
-        addresses.min_by_key(SocketAddr::is_ipv6).ok_or_else(|| "a host name that has an address".into())
+        addresses
+            .min_by_key(SocketAddr::is_ipv6)
+            .ok_or_else(|| "a host name that resolves to an address".into())
     }
 
     fn show(&self) -> String {
@@ -213,7 +215,7 @@ impl<T: Setting> Setting for Vec<T> {
         items
             .map(T::read_text)
             .collect::<Result<_, _>>()
-            .map_err(|expected| format!("items with commas, each {expected}"))
+            .map_err(|expected| format!("comma-separated items, each {expected}"))
     }
 
     fn show(&self) -> String {
@@ -277,7 +279,7 @@ impl Setting for Follow {
 }
 
 fn expected_groups() -> String {
-    "auto, all, or a list of groups by their numbers".into()
+    "auto, all, or a list of group numbers".into()
 }
 
 /// Defines an enum setting with named values.

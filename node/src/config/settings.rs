@@ -75,8 +75,8 @@ macro_rules! settings {
 }
 
 const HEADING: &str = "\
-# Configuration of a Witan node. What all validators must agree on stands in genesis.json, not here.
-# A flag wins over the environment (WITAN_RPC__LISTEN for listen in [rpc]), the environment over this file.
+# Configuration of a Witan node. Settings that all validators must agree on are in genesis.json.
+# Flags override environment variables (WITAN_RPC__LISTEN for listen in [rpc]), which override this file.
 ";
 
 fn comment(text: &mut String, line: &str) {
@@ -95,88 +95,94 @@ pub(super) fn has_section(section: &str) -> bool {
 }
 
 settings! {
-    /// The node itself.
+    /// General node settings.
     node: Node {
-        /// A name for people: in logs, metrics and `node_status`. Up to 64 characters.
+        /// The display name used in logs, metrics and `node_status`. At most 64 characters.
         name: String = "witan".into();
-        /// How long an orderly stop may take before the process ends anyway. At most 1 minute.
+        /// The time allowed for a graceful shutdown before the process exits anyway. At most 1 minute.
         shutdown_timeout: Duration = Duration::from_secs(10);
-        /// The groups of users' keys to follow beside those that the validator key is a member of: "auto" (all if the
-        /// node has no vote in any group, else none), "all", or a list of numbers. For others it asks their members.
+        /// The shards to host in addition to those in which this node votes: "auto" (all if the node votes in
+        /// no group, otherwise none), "all", or a list of group numbers. Requests for other shards are
+        /// forwarded to their members.
         follow: Follow = Follow::Auto;
-        /// Whether the group of a key file or of the token file may read it, as with mode 0440 on a secret mount.
+        /// Allows key files and the token file to be group-readable, as with mode 0440 on a secret mount.
         allow_group_readable_keys: bool = false;
     }
-    /// The network between nodes.
+    /// Peer-to-peer networking.
     p2p: P2p {
-        /// The address for other nodes: address:port or host:port.
+        /// The address to listen on for other nodes: address:port or host:port.
         listen: SocketAddr = SocketAddr::from(([0, 0, 0, 0], 27000));
         /// Nodes to stay connected to, each `"0x<node id>@host:port"`. At most 256.
         peers: Vec<PeerAddress> = Vec::new();
-        /// The most connections that others may open, all together.
+        /// The maximum number of inbound connections.
         max_inbound: u32 = 128;
-        /// The most connections that others may open from one address.
+        /// The maximum number of inbound connections from one address.
         max_inbound_per_address: u32 = 32;
     }
     /// JSON-RPC over HTTP and WebSocket.
     rpc: Rpc {
-        /// The address for clients: address:port or host:port. Only this machine by default.
+        /// The address to listen on for clients: address:port or host:port. The default accepts only local
+        /// clients.
         listen: SocketAddr = SocketAddr::from(([127, 0, 0, 1], 27001));
-        /// Host names by which clients may call this node, beside localhost and addresses. Web pages of these hosts may call it and read its answers; "*" for any.
+        /// Host names that clients may use for this node, in addition to localhost and IP addresses. Web pages
+        /// on these hosts may also make cross-origin calls (CORS). "*" allows any host.
         hosts: Vec<String> = Vec::new();
-        /// The most bytes of a request.
+        /// The maximum size of a request, in bytes.
         max_body_bytes: u32 = 1024 * 1024;
-        /// The most bytes of a response.
+        /// The maximum size of a response, in bytes.
         max_response_bytes: u32 = 10 * 1024 * 1024;
-        /// The most calls in a batch.
+        /// The maximum number of calls in a batch.
         max_batch: u32 = 100;
-        /// The most connections at once.
+        /// The maximum number of concurrent connections.
         max_connections: u32 = 512;
-        /// The most subscriptions of one connection.
+        /// The maximum number of subscriptions per connection.
         max_subscriptions: u32 = 64;
-        /// The most calls answered at a time, and beside them the most that wait for a transaction.
+        /// The maximum number of concurrent calls. Calls that wait for a transaction have a separate limit of
+        /// the same size.
         max_calls: u32 = 16_384;
-        /// The most bytes of requests that are being answered and of responses that have not left yet.
+        /// The maximum total size of requests in progress and unsent responses, in bytes.
         max_pending_bytes: u32 = 256 * 1024 * 1024;
-        /// The most requests a second from one address; 0 for no limit. Costly methods count as several (`x-cost` in
-        /// /openrpc.json). A devnet does not limit its own machine.
+        /// The rate limit per client address; 0 disables it. Expensive methods count as several requests
+        /// (`x-cost` in /openrpc.json). On a devnet, loopback clients are exempt.
         requests_per_second: u32 = 1000;
-        /// Whether a devnet limits its own machine all the same.
+        /// Applies the rate limit to loopback clients on a devnet too.
         limit_loopback: bool = false;
-        /// Reverse proxies whose forwarded client address the limits follow: addresses or networks, such as "10.0.0.0/8".
+        /// Reverse proxies whose forwarded client address is trusted for rate limits: IP addresses or networks,
+        /// such as "10.0.0.0/8".
         trusted_proxies: Vec<IpNet> = Vec::new();
-        /// A file, in the node's home unless the path is absolute, with the bearer token that every call must show; "off"
-        /// lets everyone call who can connect.
+        /// A file with the bearer token that every call must present, relative to the node's home unless the
+        /// path is absolute. "off" disables authentication.
         auth: Optional<PathBuf> = Optional(None);
     }
-    /// Figures for Prometheus.
+    /// Prometheus metrics.
     metrics: Metrics {
         /// The address of `/metrics`: address:port, host:port, or "off".
         listen: Optional<SocketAddr> = Optional(Some(SocketAddr::from(([127, 0, 0, 1], 27002))));
     }
-    /// What the node writes on stderr.
+    /// Logging to stderr.
     log: Log {
-        /// The least important lines to write: error, warn, info, debug or trace.
+        /// The minimum level to log: error, warn, info, debug or trace.
         level: LogLevel = LogLevel::Info;
         /// human, json, or auto: human on a terminal, json otherwise.
         format: LogFormat = LogFormat::Auto;
     }
-    /// Transactions that wait for a block.
+    /// The pool of transactions waiting for a block.
     mempool: Mempool {
-        /// The most transactions, all signers together.
+        /// The maximum number of transactions.
         max_transactions: u32 = 100_000;
-        /// The most bytes, all transactions together.
+        /// The maximum total size of transactions, in bytes.
         max_bytes: u64 = 128 * 1024 * 1024;
-        /// The most transactions of one signer.
+        /// The maximum number of transactions per signer.
         max_per_signer: u32 = 20_000;
     }
-    /// What is kept on disk.
+    /// On-disk storage.
     storage: Storage {
-        /// Bytes of memory for blocks of the database.
+        /// The size of the database's block cache, in bytes.
         cache_bytes: u64 = 32 * 1024 * 1024;
-        /// How many keys of each group's state tree stay in memory, at about 115 bytes each; the others are on disk.
+        /// The number of keys of each group's state tree to keep in memory, at about 115 bytes each. The rest
+        /// are on disk.
         resident_keys: u32 = witan_storage::DEFAULT_RESIDENT_KEYS;
-        /// The node stops when the disk has fewer free bytes than this, before a write is lost.
+        /// The node stops when free disk space falls below this many bytes, before a write can be lost.
         min_free_bytes: u64 = 256 * 1024 * 1024;
     }
 }

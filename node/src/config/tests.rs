@@ -115,7 +115,7 @@ fn values_that_do_not_fit_together_are_told_all() {
     let text = refusal(
         "[rpc]\nlisten = \"127.0.0.1:5\"\nmax_batch = 0\n[p2p]\nlisten = \"0.0.0.0:5\"\n[node]\nname = \"\"\n",
     );
-    assert!(text.contains("a port that another listener has"), "{text}");
+    assert!(text.contains("another listener uses that port"), "{text}");
     assert!(text.contains("`rpc.max_batch`") && text.contains("`node.name`"), "{text}");
 }
 
@@ -148,7 +148,7 @@ fn text_sources_give_lists_numbers_and_off() {
 #[test]
 fn a_file_that_is_not_toml_is_named_with_the_line() {
     let text = refusal("[rpc\n");
-    assert!(text.contains("config.toml is not TOML") && text.contains("line 1"), "{text}");
+    assert!(text.contains("config.toml is not valid TOML") && text.contains("line 1"), "{text}");
 }
 
 #[test]

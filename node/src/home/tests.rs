@@ -99,5 +99,5 @@ fn a_genesis_with_an_unknown_field_is_refused_with_its_file() {
     let (_folder, home) = home();
     std::fs::write(home.genesis_path(), r#"{"nmae":"x"}"#).unwrap();
     let text = home.genesis().unwrap_err().to_string();
-    assert!(text.contains("genesis.json is no genesis") && text.contains("nmae"), "{text}");
+    assert!(text.contains("genesis.json is not a valid genesis file") && text.contains("nmae"), "{text}");
 }

@@ -140,7 +140,7 @@ pub(crate) fn start(
                 _ => peers.put(event),
             };
             if !is_queued {
-                tracing::debug!("dropped a message: too many wait to be judged");
+                tracing::debug!("dropped a message: the verification queue is full");
             }
         }
     });
@@ -245,7 +245,7 @@ impl Judge {
             NetworkEvent::Request { from, token, bytes } if is_question(&bytes) => {
                 let bytes = wire::split(&bytes).map(|(_, question)| question.to_vec()).unwrap_or_default();
                 if self.asked.try_send(Asked { from, token, bytes }).is_err() {
-                    tracing::debug!(%from, "refused a question: too many wait");
+                    tracing::debug!(%from, "refused a request: the queue is full");
                 }
                 None
             }
@@ -290,7 +290,7 @@ impl Judge {
     }
 
     pub(crate) fn refuse(&self, from: NodeId, rejection: &Rejection) {
-        tracing::debug!(%from, %rejection, "refused a message");
+        tracing::debug!(%from, %rejection, "rejected a message");
         self.network.report(from, misbehaviour(rejection));
     }
 

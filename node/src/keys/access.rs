@@ -49,7 +49,7 @@ pub(crate) fn read_secret(path: &Path, access: Access) -> Result<Document, NodeE
     let file = File::open(path).map_err(NodeError::file("read", path))?;
     let metadata = file.metadata().map_err(NodeError::file("read", path))?;
     if metadata.is_dir() {
-        return Err(refuse(path, "is a folder, not a file"));
+        return Err(refuse(path, "it is a folder, not a file"));
     }
     let mode = metadata.permissions().mode() & 0o777;
     let chmod = format!("run `chmod 600 {}`", path.display());
@@ -61,13 +61,14 @@ pub(crate) fn read_secret(path: &Path, access: Access) -> Result<Document, NodeE
         (GROUP_READ, Access::Owner) => Err(refuse(
             path,
             format!(
-                "others may read it (mode {mode:04o}): {chmod}, or allow its group to read it with {VARIABLE}=true \
-                 (for a node also `allow_group_readable_keys = true` under [node] in config.toml)"
+                "other users can read it (mode {mode:04o}): {chmod}, or allow its group to read it with \
+                 {VARIABLE}=true (for a node also `allow_group_readable_keys = true` under [node] in \
+                 config.toml)"
             ),
         )),
         (granted, _) => {
             let verb = if granted & 0o022 == 0 { "read" } else { "change" };
-            Err(refuse(path, format!("others may {verb} it (mode {mode:04o}): {chmod}")))
+            Err(refuse(path, format!("other users can {verb} it (mode {mode:04o}): {chmod}")))
         }
     }
 }

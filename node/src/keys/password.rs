@@ -56,7 +56,7 @@ impl PasswordSource {
     pub fn ask(&self, key: &Path) -> Result<Password, NodeError> {
         match self {
             PasswordSource::File(path) => read_file(path)?.decoded,
-            PasswordSource::Prompt => prompt(&format!("Password of {}: ", key.display())),
+            PasswordSource::Prompt => prompt(&format!("Password for {}: ", key.display())),
         }
     }
 
@@ -80,16 +80,16 @@ impl PasswordSource {
             PasswordSource::File(path) => read_file(path)?.decoded?,
             PasswordSource::Prompt => {
                 let first = prompt("New password: ")?;
-                let second = prompt("The same again: ")?;
+                let second = prompt("Repeat the password: ")?;
                 if first.0 != second.0 {
-                    return Err(NodeError::Password("the two differ".into()));
+                    return Err(NodeError::Password("the two passwords differ".into()));
                 }
                 first
             }
         };
         if password.0.len() < MIN_PASSWORD_BYTES {
             return Err(NodeError::Password(format!(
-                "a new one must have at least {MIN_PASSWORD_BYTES} bytes"
+                "a new password must have at least {MIN_PASSWORD_BYTES} bytes"
             )));
         }
         Ok(password)
@@ -154,7 +154,7 @@ fn undecoded_password(bytes: &[u8]) -> std::io::Result<Password> {
 fn prompt(question: &str) -> Result<Password, NodeError> {
     let no_terminal = |_| {
         NodeError::Password(format!(
-            "there is no terminal to ask on: name a file in {PASSWORD_FILE_VARIABLE}"
+            "there is no terminal to prompt on: set {PASSWORD_FILE_VARIABLE} to a password file"
         ))
     };
     let mut terminal = File::options().read(true).write(true).open("/dev/tty").map_err(no_terminal)?;

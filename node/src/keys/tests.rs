@@ -59,7 +59,7 @@ fn an_encrypted_key_under_another_public_key_does_not_open() {
     let swapped = std::fs::read_to_string(&path).unwrap().replace(&shown(&secret), &shown(&generate()));
     std::fs::write(&path, swapped).unwrap();
     let source = password_file(&folder, PASSWORD);
-    assert!(why(load(&path, &source)).contains("the file was changed"));
+    assert!(why(load(&path, &source)).contains("the file was modified"));
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn a_file_that_asks_for_endless_work_is_refused_before_any_is_done() {
     assert_ne!(text, greedy);
     std::fs::write(&path, greedy).unwrap();
     let source = password_file(&folder, PASSWORD);
-    assert!(why(load(&path, &source)).contains("more work than allowed"));
+    assert!(why(load(&path, &source)).contains("exceed the limit of"));
 }
 
 #[test]

@@ -17,8 +17,9 @@ pub(crate) fn connections_of_users(config: &Config) -> u32 {
     let fitting = fitting(files, validators, wanted);
     if fitting < wanted {
         tracing::warn!(
-            "this process may open {} files, so it serves {fitting} connections of users and not rpc.max_connections, {wanted}: raise \
-             the limit (`ulimit -n`, or LimitNOFILE= of a systemd unit)",
+            "the open file limit is {}, so the node accepts {fitting} client connections instead of \
+             rpc.max_connections ({wanted}): raise the limit (`ulimit -n`, or LimitNOFILE= in a systemd \
+             unit)",
             files.unwrap_or(u64::MAX)
         );
     }

@@ -20,12 +20,12 @@ pub(crate) fn start_storage_threads() -> std::io::Result<()> {
         give_way(FILES);
         witan_storage::start_background_threads();
     })?;
-    starter.join().map_err(|_| std::io::Error::other("the storage's threads did not start"))
+    starter.join().map_err(|_| std::io::Error::other("the storage threads did not start"))
 }
 
 /// Sets the calling thread's nice value, which on Linux is per thread.
 pub(crate) fn give_way(priority: i32) {
     if let Err(error) = rustix::process::setpriority_process(None, priority) {
-        tracing::warn!(%error, priority, "a thread that lets consensus go first could not be given its priority");
+        tracing::warn!(%error, priority, "could not lower the priority of a background thread");
     }
 }

@@ -162,7 +162,7 @@ impl Lifecycle {
     fn watch(&self, timeout: Duration) {
         drop(self.changed.wait_while(self.phase(), |phase| matches!(phase, Phase::Serving)));
         if !self.leaves(|phase| matches!(phase, Phase::Stopping), timeout) {
-            tracing::error!("stopping took longer than {timeout:?}: ending now");
+            tracing::error!("shutdown took longer than {timeout:?}: exiting now");
             logging::exit(EXIT_STOP_TIMED_OUT);
         }
     }

@@ -36,7 +36,7 @@ impl Driver {
     /// Dials the addresses concurrently; the first completed handshake wins.
     pub(super) fn dial_sockets(&mut self, node: NodeId, sockets: Vec<SocketAddr>) {
         if sockets.is_empty() {
-            return self.on_unreached(node, &"its host name is not known");
+            return self.on_unreached(node, &"its host name does not resolve");
         }
         let sockets: Vec<SocketAddr> = sockets.into_iter().map(canonical).collect();
         let Some(peer) = peer_of(node) else { return self.dialer.remove(node) };
@@ -73,9 +73,9 @@ impl Driver {
     fn on_unreached(&mut self, node: NodeId, why: &dyn Display) {
         match self.dialer.failed(node, Instant::now()) {
             Some(PeerAddress { host, port, .. }) => {
-                tracing::warn!(%node, address = %format!("{host}:{port}"), %why, "a peer can't be reached; the node tries on");
+                tracing::warn!(%node, address = %format!("{host}:{port}"), %why, "can't reach a peer; retrying");
             }
-            None => tracing::debug!(%node, %why, "a peer was not reached"),
+            None => tracing::debug!(%node, %why, "dialing a peer failed"),
         }
     }
 
@@ -156,7 +156,7 @@ impl Driver {
             && let Some(peer) = peer_of(node)
         {
             self.shared.tally.bans.one();
-            tracing::warn!(%node, ?fault, "a peer misbehaved once too often and is refused for a time");
+            tracing::warn!(%node, ?fault, "temporarily banned a peer for repeated misbehaviour");
             self.swarm.behaviour_mut().admission.ban(peer, now);
             self.disconnect(node);
         }

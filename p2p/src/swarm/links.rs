@@ -121,7 +121,7 @@ impl Driver {
         let (shared, notices) = (Arc::clone(&self.shared), self.notices.clone());
         let reader = tokio::spawn(async move {
             let ended = read_frames(node, stream, &shared.events, &shared.tally).await;
-            tracing::debug!(%node, %ended, "a validator's stream has ended");
+            tracing::debug!(%node, %ended, "the stream from a validator closed");
             if ended.kind() == io::ErrorKind::InvalidData {
                 // An error means that the network has ended.
                 notices.send(Notice::Misbehaved(node, Misbehaviour::Oversized)).await.ok();
@@ -146,7 +146,7 @@ impl Driver {
         let (shared, notices) = (Arc::clone(&self.shared), self.notices.clone());
         let writer = tokio::spawn(async move {
             let ended = write_frames(queue, stream, &shared.tally).await;
-            tracing::debug!(%node, %ended, "the stream to a validator has ended");
+            tracing::debug!(%node, %ended, "the stream to a validator closed");
             // An error means that the network has ended.
             notices.send(Notice::WriterEnded(node, connection)).await.ok();
         });

@@ -51,7 +51,7 @@ impl Driver {
         for topic in self.own_headers.iter().map(|topic| topic_name(self.chain, *topic)) {
             let changed = if needed { gossip.subscribe(&topic).is_ok() } else { gossip.unsubscribe(&topic) };
             if !changed {
-                tracing::warn!(%topic, "gossip refused a topic");
+                tracing::warn!(%topic, "could not change a gossip subscription");
             }
         }
     }
@@ -204,7 +204,7 @@ impl Driver {
     /// Notes once that a peer is not of this chain, however often it says so.
     fn note_other_chain(&mut self, node: NodeId, speaks: &str) {
         let Some(peer) = self.peers.get_mut(&node).filter(|peer| peer.sent_away.is_none()) else { return };
-        tracing::warn!(%node, "a peer of another chain, or of another version of the protocol");
+        tracing::warn!(%node, "a peer uses a different chain or protocol version");
         peer.sent_away = Some(Instant::now() + SEND_AWAY_AFTER);
         if let Some(connection) = peer.connections.back() {
             self.shared.others.met(node, connection.address, chain_in(speaks), std::time::Instant::now());
@@ -234,7 +234,7 @@ impl Driver {
             // libp2p keeps a first failure to itself, and after it can fail to open a stream at all: a silent peer is seldom told as a
             // time-out.
             Err(failure @ (ping::Failure::Timeout | ping::Failure::Other { .. })) => {
-                tracing::debug!(peer = %event.peer, %failure, "pings stay unanswered");
+                tracing::debug!(peer = %event.peer, %failure, "a peer is not answering pings");
                 self.swarm.close_connection(event.connection);
             }
             Err(ping::Failure::Unsupported) => {}

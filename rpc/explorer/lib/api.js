@@ -74,7 +74,7 @@ export function told(error) {
     return { reason: error.reason || `code ${error.code}`, text: error.message, hint: error.hint };
   }
   if (error instanceof TransportError) {
-    return { reason: "NO ANSWER", text: "the node does not answer", hint: `it is asked again and again; ${error.message}` };
+    return { reason: "NO RESPONSE", text: "the node is not responding", hint: `retrying; ${error.message}` };
   }
   return { reason: error?.reason ?? error?.name ?? "ERROR", text: String(error?.message ?? error), hint: "" };
 }

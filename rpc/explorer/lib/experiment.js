@@ -139,7 +139,7 @@ async function compare(after) {
     findings.push(judgeGroup(wanted, made, to - from), judgeSelf(wanted, of(settled), of(atEnd), made));
     findings.push(await judgeAgreement(group, { height, blockId }, blocks, samples));
   }
-  if (!after.isBack) findings.push({ isRight: false, text: "This node has no block from after the end in every group: it did not come back in time." });
+  if (!after.isBack) findings.push({ isRight: false, text: "This node did not recover in time: at least one group has no block from after the fault." });
   return findings;
 }
 
@@ -147,23 +147,23 @@ async function compare(after) {
 function judgeGroup({ group, goesOn }, made, spanMs) {
   const { idleIntervalMs, baseTimeoutMs } = experiment.get().parameters;
   const about = { group, what: "group" };
-  const told = `${plural(made, "block")} in ${(Math.max(0, spanMs) / 1000).toFixed(1)} s of it`;
-  if (goesOn === undefined) return { ...about, isRight: true, text: `${told}; slow or halted, both were possible.` };
-  if (goesOn === made > 0) return { ...about, isRight: true, text: goesOn ? `It went on: ${told}.` : "It halted: no block was made." };
-  if (!goesOn) return { ...about, isRight: false, text: `It was to halt, and went on: ${told}.` };
+  const told = `${plural(made, "block")} in ${(Math.max(0, spanMs) / 1000).toFixed(1)} s of the fault`;
+  if (goesOn === undefined) return { ...about, isRight: true, text: `${told}; either a slowdown or a halt was allowed.` };
+  if (goesOn === made > 0) return { ...about, isRight: true, text: goesOn ? `It continued: ${told}.` : "It halted: no block was produced." };
+  if (!goesOn) return { ...about, isRight: false, text: `It was expected to halt, but continued: ${told}.` };
   const due = idleIntervalMs + 4 * baseTimeoutMs;
   return spanMs < due
-    ? { ...about, isRight: undefined, text: `No block was made, but none was due: an idle group makes one every ${idleIntervalMs / 1000} s. Let it last longer, or send transactions.` }
-    : { ...about, isRight: false, text: "It was to go on, and no block was made." };
+    ? { ...about, isRight: undefined, text: `No block was produced, but none was due: an idle group produces one every ${idleIntervalMs / 1000} s. Use a longer fault, or send transactions.` }
+    : { ...about, isRight: false, text: "It was expected to continue, but no block was produced." };
 }
 
 function judgeSelf({ group, self }, from, to, made) {
   const about = { group, what: "this node" };
   const rose = to - from;
-  const told = rose > 0 ? `It learned of ${plural(rose, "block")} meanwhile (${number(from)} to ${number(to)}).` : `It stayed at block ${number(to)}.`;
+  const told = rose > 0 ? `It received ${plural(rose, "block")} during the fault (${number(from)} to ${number(to)}).` : `It stayed at block ${number(to)}.`;
   if (self === "halts") return { ...about, isRight: rose === 0, text: told };
   if (self === "follows") return { ...about, isRight: rose > 0 || made === 0, text: told };
-  return { ...about, isRight: true, text: `${told} Both were possible.` };
+  return { ...about, isRight: true, text: `${told} Either outcome was allowed.` };
 }
 
 /** Whether what this node had before and during the fault is still so, and is what the quorum sealed afterwards. */
@@ -171,19 +171,19 @@ async function judgeAgreement(group, base, blocks, samples) {
   const about = { group, what: "agreement" };
   const ids = new Map([[base.height, base.blockId], ...blocks.map(({ height, blockId }) => [height, blockId])]);
   const changed = samples.flatMap((sample) => sample.groups).find((seen) => seen.group === group && ids.has(seen.height) && ids.get(seen.height) !== seen.blockId);
-  if (changed) return { ...about, isRight: false, text: `Block ${changed.height} was another one during the fault: FORK.` };
+  if (changed) return { ...about, isRight: false, text: `Block ${changed.height} had a different id during the fault: FORK.` };
   const torn = blocks.find(({ height, parent }) => ids.has(height - 1) && ids.get(height - 1) !== parent);
-  if (torn) return { ...about, isRight: false, text: `Block ${torn.height} does not follow from block ${torn.height - 1} as this node had it: FORK.` };
+  if (torn) return { ...about, isRight: false, text: `Block ${torn.height} does not extend this node's block ${torn.height - 1}: FORK.` };
   try {
     const { sealedHeight } = (await call("node_status")).groups.find((one) => one.group === group);
     const at = Math.min(sealedHeight, blocks.at(-1)?.height ?? base.height);
     const light = await call("chain_getLightBlock", { group, at });
     const { verified } = await judge((verifier) => verifier.verifyLightBlock(light));
-    if (at !== verified.height || !ids.has(at)) return { ...about, isRight: undefined, text: `No block that this node has had since is sealed yet; the newest sealed one is ${number(verified.height)}.` };
-    if (ids.get(at) !== verified.blockId) return { ...about, isRight: false, text: `The quorum sealed another block ${verified.height}: FORK.` };
-    return { ...about, isRight: true, text: `${plural(blocks.length + 1, "block")} from ${number(base.height)} on follow from each other, none changed, and block ${number(verified.height)} is sealed by ${verified.signers.map((index) => memberName(group, index)).join(", ")} (verified here).` };
+    if (at !== verified.height || !ids.has(at)) return { ...about, isRight: undefined, text: `None of the new blocks is sealed yet; the latest sealed block is ${number(verified.height)}.` };
+    if (ids.get(at) !== verified.blockId) return { ...about, isRight: false, text: `The quorum sealed a different block ${verified.height}: FORK.` };
+    return { ...about, isRight: true, text: `${plural(blocks.length + 1, "block")} from ${number(base.height)} on form a chain, none changed, and block ${number(verified.height)} is sealed by ${verified.signers.map((index) => memberName(group, index)).join(", ")} (verified here).` };
   } catch (error) {
     const isRefused = error instanceof ProofError;
-    return { ...about, isRight: isRefused ? false : undefined, text: `The newest seal ${isRefused ? "was refused" : "could not be looked at"}: ${error.message}` };
+    return { ...about, isRight: isRefused ? false : undefined, text: `The latest seal ${isRefused ? "is invalid" : "could not be checked"}: ${error.message}` };
   }
 }

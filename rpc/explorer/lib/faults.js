@@ -15,7 +15,7 @@ export const KINDS = [
   {
     id: "isolate",
     title: "Isolate this node",
-    does: "Nothing passes between this node and any other.",
+    does: "Blocks all traffic between this node and the others.",
     misses: "voice",
     self: "halts",
     fields: [],
@@ -23,8 +23,8 @@ export const KINDS = [
   },
   {
     id: "deaf",
-    title: "Let it hear nobody",
-    does: "What others send does not come here; what it sends still leaves.",
+    title: "Block incoming traffic",
+    does: "This node receives no messages, but can still send.",
     misses: "voice",
     self: "halts",
     fields: [],
@@ -32,18 +32,18 @@ export const KINDS = [
   },
   {
     id: "mute",
-    title: "Let nobody hear it",
-    does: "What it sends comes to nobody; what others send still comes here.",
+    title: "Block outgoing traffic",
+    does: "This node's messages are dropped, but it still receives.",
     misses: "voice",
     self: "either",
-    why: "it hears blocks and votes, and may follow until it has to ask for something",
+    why: "it receives blocks and votes, and may keep up until it has to request missing data",
     fields: [],
     stage: (_values, others) => ({ kind: "network", drop: others, direction: "out" }),
   },
   {
     id: "disk",
     title: "Slow its disk",
-    does: "Each sync to disk takes longer, and nothing is said before it is durable.",
+    does: "Each fsync takes longer, which delays votes because they must be durable before they are sent.",
     misses: "pace",
     self: "follows",
     fields: [{ name: "delayMs", label: "Delay", unit: "ms", value: 200, min: 1, max: 5000, step: 10 }],
@@ -52,7 +52,7 @@ export const KINDS = [
   {
     id: "clock",
     title: "Skew its clock",
-    does: "Its wall clock is wrong. It refuses blocks whose time it takes to be too far ahead, and proposes the median of all clocks.",
+    does: "Its wall clock is wrong. It rejects blocks whose time appears too far ahead, and proposes the median of all clocks.",
     misses: "pace",
     self: "either",
     why: "it votes late or not at all, and learns what the others decide",
@@ -61,11 +61,11 @@ export const KINDS = [
   },
   {
     id: "line",
-    title: "Make its lines bad",
-    does: "What it sends to the others comes late, and some of it is lost. What they send still comes here in time.",
+    title: "Degrade its links",
+    does: "Its outgoing messages are delayed, and some are lost. Incoming messages are unaffected.",
     misses: "pace",
     self: "either",
-    why: "what it asks for again arrives in the end",
+    why: "its retried requests eventually succeed",
     fields: [
       { name: "delayMs", label: "Delay", unit: "ms", value: 200, min: 1, max: 10000, step: 10 },
       { name: "lossPercent", label: "Lost", unit: "%", value: 10, min: 0, max: 90, step: 1 },
@@ -86,15 +86,15 @@ export function theory(kind, set, me) {
   const others = validators.filter(({ nodeId, runs }) => runs && nodeId !== me).length;
   const without = others >= quorum;
   const all = others + (isMember ? 1 : 0) >= quorum;
-  const size = `${others} of ${validators.length} members are left without this node, and ${quorum} decide`;
-  const alone = !isMember ? `this node is no member; ${others} of ${validators.length} members run, and ${quorum} decide` : size;
+  const size = `${others} of ${validators.length} members remain without this node, and the quorum is ${quorum}`;
+  const alone = !isMember ? `this node is not a member; ${others} of ${validators.length} members are running, and the quorum is ${quorum}` : size;
   // A group of this node alone goes on whatever happens to its links.
   const single = isMember && quorum === 1;
   const goesOn = without || (single && all) ? true : kind.misses === "pace" ? (all ? undefined : false) : false;
   const self = kind.self === "halts" && single ? "follows" : kind.self;
-  const withstood = `it withstands ${plural(maxFaulty, faults === "crash" ? "crash" : "liar", faults === "crash" ? "crashes" : "liars")}`;
-  return { group, goesOn, self, quorum, left: others, size: alone, fork: `No, as long as nobody lies: links, disks and clocks alone never make two blocks of one height. The group has ${validators.length} members, and ${withstood}.` };
+  const withstood = `it tolerates ${plural(maxFaulty, faults === "crash" ? "crash" : "Byzantine member", faults === "crash" ? "crashes" : "Byzantine members")}`;
+  return { group, goesOn, self, quorum, left: others, size: alone, fork: `No, unless members are Byzantine: network, disk and clock faults alone never cause a fork. The group has ${validators.length} members, and ${withstood}.` };
 }
 
-export const GOES_ON = { true: "goes on", false: "halts", undefined: "may be slow, or halt" };
-export const SELF = { halts: "stops until it is healed", follows: "goes on", either: "may follow or stop" };
+export const GOES_ON = { true: "continues", false: "halts", undefined: "may be slow, or halt" };
+export const SELF = { halts: "stops until it is healed", follows: "continues", either: "may keep up or stop" };

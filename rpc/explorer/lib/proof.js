@@ -12,10 +12,10 @@ let kept;
 /** A verifier that starts from the genesis that the node tells; its chain id is computed here. */
 export function verifier() {
   const known = network.get();
-  if (known === undefined) throw new Error("the genesis is not here yet");
+  if (known === undefined) throw new Error("the genesis has not loaded yet");
   if (kept?.chain !== known.chain) kept = { chain: known.chain, verifier: new Verifier(known.genesis) };
   if (kept.verifier.chain !== known.chain) {
-    throw new ProofError("WRONG_CHAIN", `the node says chain ${known.chain}, and its genesis hashes to ${kept.verifier.chain}`);
+    throw new ProofError("WRONG_CHAIN", `the node reports chain ${known.chain}, but its genesis hashes to ${kept.verifier.chain}`);
   }
   return kept.verifier;
 }
@@ -48,19 +48,19 @@ export function Judgement({ state, testid = "proof" }) {
     if (!isRefusal(state.error)) return html`<${Failure} error=${state.error} testid=${`${testid}-error`} />`;
     return html`<div class="verdict bad" role="alert" data-testid=${testid} data-verdict="refused">
       <strong>✗ refused</strong><p>${state.error.reason ? html`<code>${state.error.reason}</code> ` : ""}${state.error.message}</p>
-      <p class="faint">What the node answered is not what a quorum signed: don't believe it.</p></div>`;
+      <p class="faint">The node's response does not match what a quorum signed: do not trust it.</p></div>`;
   }
-  if (state.data === undefined) return html`<p class="empty loading">The proof is fetched and verified…</p>`;
+  if (state.data === undefined) return html`<p class="empty loading">Fetching and verifying the proof…</p>`;
   const { verified, tookMs } = state.data;
   const names = verified.signers.map((index) => memberName(verified.group, index));
   return html`<div class="verdict good" data-testid=${testid} data-verdict="verified">
     <strong>✓ verified in this browser</strong>
-    <p>True after block <${BlockRef} group=${verified.group} height=${verified.height} />, sealed by <b data-testid="seal-signers">${plural(verified.signers.length, "validator")}</b>${" "}
+    <p>Valid as of block <${BlockRef} group=${verified.group} height=${verified.height} />, sealed by <b data-testid="seal-signers">${plural(verified.signers.length, "validator")}</b>${" "}
       (${listed(names)}) at ${date(verified.timeMs)}. ${verified.trust === "members"
-        ? "This group runs Raft: it is so unless one of its members lied."
-        : "It is so unless more of them lie than the engine withstands."}</p>
-    <p class="faint">Checked in ${Math.max(1, Math.round(tookMs))} ms: ${number(verified.signers.length)} signatures, and the path of hashes from what is shown to the sealed root.
-      What is trusted: the genesis with chain id <span class="mono whole">${network.get().chain}</span>. This node told it, and the id was computed from it here:
-      compare the id with one from somebody you trust. The page itself comes from this node too; <code>witan verify</code> checks the same without it.</p>
+        ? "This group runs Raft, so this holds only if none of its members is Byzantine."
+        : "This holds unless more members are Byzantine than the engine tolerates."}</p>
+    <p class="faint">Checked in ${Math.max(1, Math.round(tookMs))} ms: ${number(verified.signers.length)} signatures, and the Merkle path from the data shown to the sealed root.
+      The trust anchor is the genesis with chain id <span class="mono whole">${network.get().chain}</span>. This node supplied it, and this browser computed its id:
+      compare the id with one from a trusted source. This page also comes from the node; <code>witan verify</code> makes the same check independently.</p>
   </div>`;
 }

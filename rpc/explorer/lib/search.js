@@ -35,7 +35,7 @@ export function meanings(text, groups) {
   if (HEIGHT.test(query)) {
     for (const group of groups) add("block", `block ${query} of ${group === 0 ? "the root group" : `group ${group}`}`, group, Number(query));
   }
-  if (HEX.test(query)) add("key", `key of the bytes ${query}`, query.toLowerCase());
+  if (HEX.test(query)) add("key", `key with the bytes ${query}`, query.toLowerCase());
   const hex = hexOf(query);
   if ((hex.length - 2) / 2 <= MAX_KEY) add("key", `key “${query}”`, hex);
   return found;

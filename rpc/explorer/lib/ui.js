@@ -50,7 +50,7 @@ export function Value({ type, value, most = 400 }) {
   if (value === null || value === undefined) return html`<span class="faint">nothing</span>`;
   if (Array.isArray(value)) {
     const before = Math.max(0, value.length - items);
-    return html`<span class="list">${before > 0 && html`<button type="button" onClick=${() => setItems(Infinity)}>show ${plural(before, "item")} before</button>`}
+    return html`<span class="list">${before > 0 && html`<button type="button" onClick=${() => setItems(Infinity)}>show ${plural(before, "earlier item")}</button>`}
       ${value.slice(before).map((item, at) => html`<${Long} key=${before + at} text=${textOf(item, true) ?? item} most=${most} />`)}</span>`;
   }
   const text = type === "bytes" ? textOf(value, true) : value;
@@ -67,7 +67,7 @@ export const Group = ({ id }) =>
 /** An engine with what its members may do wrong: whoever reads that a group runs it has to see what that trusts. */
 export const Engine = ({ engine, faults }) =>
   html`<span class="engine">${engine} <${Badge} kind=${faults === "crash" ? "warn" : "plain"}
-    title=${faults === "crash" ? "its members are trusted not to lie" : "withstands members that lie"}>${faults}</${Badge}></span>`;
+    title=${faults === "crash" ? "tolerates only crash faults" : "tolerates Byzantine members"}>${faults}</${Badge}></span>`;
 
 export function Card({ title, side, children, testid, wide = false }) {
   return html`<section class=${wide ? "card wide" : "card"} data-testid=${testid}>

@@ -26,7 +26,7 @@ function Missing({ covered }) {
   const groups = (useStore(network)?.groups ?? []).filter(({ group }) => !covered.some((at) => at.group === group));
   return groups.map(({ group }) => {
     const names = memberNames(group);
-    return html`<p class="faint" key=${group} data-testid="missing">Without what <${Group} id=${group} /> decided,
+    return html`<p class="faint" key=${group} data-testid="missing">This list omits transactions decided by <${Group} id=${group} />,
       which ${listed(names)} ${names.length === 1 ? "hosts" : "host"} and this node does not.</p>`;
   });
 }
@@ -44,14 +44,14 @@ export function Account({ about: [account] }) {
     <${Asked} state=${state}>${({ balance, list }) => html`
       <${Card}><div class="big"><span class="num" data-testid="balance">${decimal(balance.balance)}</span> <span class="faint">balance</span></div>
         <${Facts} rows=${[
-          ["Kept by", html`<${Group} id=${balance.group} />`],
+          ["Stored in", html`<${Group} id=${balance.group} />`],
           ["As of", html`<${BlockRef} group=${balance.group} height=${balance.height} />`],
         ]} />
       </${Card}>
-      <${Card} title="Transactions" side=${html`<span class="faint">signed by it, or paying it; newest first</span>`}>
+      <${Card} title="Transactions" side=${html`<span class="faint">signed by or paid to this account, newest first</span>`}>
         ${list instanceof Error ? html`<${Failure} error=${list} />` : html`<${Missing} covered=${list.at} />
           <${Table} head=${["Transaction", "Outcome", "Role", "Block", "Block time"]} rows=${transactionRows(list.items)}
-            keys=${list.items.map((tx) => tx.txId + tx.role)} empty="None that this node knows." testid="account-transactions" />
+            keys=${list.items.map((tx) => tx.txId + tx.role)} empty="No transactions found on this node." testid="account-transactions" />
           <p class="steps">${cursors.length > 1 && html`<button type="button" onClick=${() => setCursors(cursors.slice(0, -1))}>← newer</button>`}
             ${list.nextCursor && html`<button type="button" onClick=${() => setCursors([...cursors, list.nextCursor].slice(-100))}>older →</button>`}</p>`}
       </${Card}>`}</${Asked}>`;

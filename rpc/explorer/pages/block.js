@@ -24,9 +24,9 @@ function load(group, at, signal) {
 function Seal({ block, seal }) {
   const members = useStore(status).data?.groups.find(({ group }) => group === block.group)?.validators;
   if (seal === undefined) {
-    return html`<p class="empty">${block.height === 0 ? "The first block comes from genesis, and needs no seal." : "No seal is here yet: validators sign once they have executed the block."}</p>`;
+    return html`<p class="empty">${block.height === 0 ? "The first block comes from genesis, and needs no seal." : "This node has no seal for the block yet: validators sign once they have executed the block."}</p>`;
   }
-  return html`<p data-testid="signers">${plural(seal.signers.length, "validator")}${members ? ` of ${members}` : ""} signed what came out of this block:
+  return html`<p data-testid="signers">${plural(seal.signers.length, "validator")}${members ? ` of ${members}` : ""} signed this block's execution result:
       ${seal.signers.map((index) => html` <${Badge} kind="good" key=${index}>${memberName(block.group, index)}</${Badge}>`)}</p>
     <${Facts} rows=${[
       ["State root", html`<${Name} of=${seal.stateRoot} />`],
@@ -44,7 +44,7 @@ export function Block({ about: [group, height] }) {
   return html`<${Asked} state=${state}>${({ block, seal }) => {
     const txs = block.txs ?? [];
     return html`<div class="heading row"><div><h1>Block ${number(block.height)}</h1><p><${Group} id=${id} /></p></div>
-      <nav class="steps" aria-label="Blocks beside this one">
+      <nav class="steps" aria-label="Adjacent blocks">
         ${block.height > 0 && html`<a class="button" href=${`#/block/${id}/${block.height - 1}`}>← ${number(block.height - 1)}</a>`}
         ${newest !== undefined && block.height < newest && html`<a class="button" href=${`#/block/${id}/${block.height + 1}`}>${number(block.height + 1)} →</a>`}
       </nav></div>
@@ -64,7 +64,7 @@ export function Block({ about: [group, height] }) {
     </div>
     <${Card} title="Transactions" side=${html`<span class="num">${decimal(block.txCount)}</span>`}>
       <${Table} head=${["#", "Transaction"]} rows=${txs.slice(0, LISTED).map((tx, index) => [html`<span class="num">${index}</span>`, html`<${Tx} id=${tx} whole />`])}
-        empty="It carries none." testid="block-transactions" />
+        empty="This block has no transactions." testid="block-transactions" />
       ${txs.length > LISTED && html`<p class="faint">The first ${LISTED} of ${number(txs.length)} are listed.</p>`}
     </${Card}>`;
   }}</${Asked}>`;

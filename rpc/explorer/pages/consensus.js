@@ -11,7 +11,7 @@ const LOOK_MS = 1000;
 
 function Explained({ explanation }) {
   const { summary, progressing, findings } = explanation;
-  return html`<${Card} title="What this node says" side=${progressing ? html`<${Badge} kind="good">progressing</${Badge}>` : html`<${Badge} kind="bad">stalled</${Badge}>`} wide>
+  return html`<${Card} title="Diagnosis" side=${progressing ? html`<${Badge} kind="good">progressing</${Badge}>` : html`<${Badge} kind="bad">stalled</${Badge}>`} wide>
     <p class="summary" data-testid="explain">${summary}</p>
     ${findings.length > 0 && html`<ul class="findings">${findings.map(({ reason, group, text, fix }, at) => html`<li key=${at}><b>${reason}</b>
       ${group !== null && group !== undefined && html` <${Group} id=${group} />`} ${text}${fix && html`<p class="faint">${fix}</p>`}</li>`)}</ul>`}
@@ -33,10 +33,10 @@ function GroupConsensus({ one, explained }) {
       [one.engine === "raft" ? "Term" : "View", html`<span class="num">${number(one.view)}</span>`],
       ["Leader", one.leader === null ? html`<span class="bad-text">none</span>` : memberName(one.group, one.leader)],
       ["Timer", one.timerRunning ? html`<${Badge} kind="warn">running</${Badge}>` : html`<span class="faint">stopped: there is no work</span>`],
-      explained?.nextTimeoutMs !== null && explained?.nextTimeoutMs !== undefined && ["Next time-out in", html`<span class="num">${span(explained.nextTimeoutMs)}</span>`],
-      ["Time-outs in a row", html`<span class=${one.consecutiveTimeouts > 0 ? "num bad-text" : "num"}>${number(one.consecutiveTimeouts)}</span>`],
-      ["Gave up this view", one.timedOut.length === 0 ? html`<span class="faint">nobody</span>` : listed(one.timedOut.map((index) => memberName(one.group, index)))],
-      explained && ["Reached", html`<span class="num">${explained.reached}</span> <span class="faint">validators, and ${explained.quorum} decide${explained.missing.length > 0 ? `; not ${listed(explained.missing)}` : ""}</span>`],
+      explained?.nextTimeoutMs !== null && explained?.nextTimeoutMs !== undefined && ["Next timeout in", html`<span class="num">${span(explained.nextTimeoutMs)}</span>`],
+      ["Consecutive timeouts", html`<span class=${one.consecutiveTimeouts > 0 ? "num bad-text" : "num"}>${number(one.consecutiveTimeouts)}</span>`],
+      ["Timed out in this view", one.timedOut.length === 0 ? html`<span class="faint">none</span>` : listed(one.timedOut.map((index) => memberName(one.group, index)))],
+      explained && ["Reachable", html`<span class="num">${explained.reached}</span> <span class="faint">validators, quorum ${explained.quorum}${explained.missing.length > 0 ? `; missing ${listed(explained.missing)}` : ""}</span>`],
       ["Epoch", html`<span class="num">${number(one.epoch)}</span>`],
     ]} />
   </${Card}>`;

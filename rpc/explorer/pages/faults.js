@@ -14,7 +14,7 @@ const LOOK_MS = 1000;
 const SECONDS = { name: "seconds", label: "For", unit: "s", value: 15, min: 3, max: 300, step: 1 };
 
 function Expectation({ kind, sets, me }) {
-  return html`<${Table} head=${["Group", "Expected", "This node", "Because", "May it fork?"]} testid=${`expect-${kind.id}`} rows=${sets.map((set) => {
+  return html`<${Table} head=${["Group", "Expected", "This node", "Because", "Can it fork?"]} testid=${`expect-${kind.id}`} rows=${sets.map((set) => {
     const { group, goesOn, self, size, fork } = theory(kind, set, me);
     return [html`<${Group} id=${group} />`, html`<b class=${goesOn === false ? "bad-text" : goesOn ? "good-text" : ""}>${GOES_ON[goesOn]}</b>`, SELF[self], size, html`<span title=${fork}>No</span>`];
   })} />`;
@@ -36,9 +36,9 @@ function Kind({ kind, sets, me, busy, open }) {
   };
   return html`<details class="card kind" open=${open} name="kinds" data-testid=${`kind-${kind.id}`}>
     <summary><b>${kind.title}</b><span>${kind.does}</span></summary>
-    <h3>What theory expects</h3>
+    <h3>Expected outcome</h3>
     <${Expectation} kind=${kind} sets=${sets} me=${me} />
-    <p class="faint">May it fork? No, as long as nobody lies: links, disks and clocks alone never make two blocks of one height.${kind.why && ` This node: ${kind.why}.`}</p>
+    <p class="faint">Can it fork? No, unless members are Byzantine: network, disk and clock faults alone never cause a fork.${kind.why && ` This node: ${kind.why}.`}</p>
     <form onSubmit=${stage} class="stage">
       ${fields.map((field) => html`<label key=${field.name}>${field.label} <input type="number" inputmode="numeric" min=${field.min} max=${field.max} step=${field.step} required
         value=${texts[field.name]} onInput=${(event) => setTexts({ ...texts, [field.name]: event.target.value })} data-testid=${`${kind.id}-${field.name}`} /> ${field.unit}</label>`)}
@@ -47,7 +47,7 @@ function Kind({ kind, sets, me, busy, open }) {
   </details>`;
 }
 
-const PHASES = { staging: "is being staged", running: "is staged", healing: "is over; the node comes back", done: "is over", failed: "could not be carried out" };
+const PHASES = { staging: "injecting", running: "active", healing: "ended; recovering", done: "ended", failed: "failed to run" };
 
 function Progress({ now }) {
   const last = now.samples?.at(-1);
@@ -56,22 +56,22 @@ function Progress({ now }) {
       rows=${now.before.groups.map(({ group, height }) => [html`<${Group} id=${group} />`, html`<span class="num">${number(height)}</span>`,
         html`<span class="num">${number(last?.groups.find((one) => one.group === group)?.height ?? height)}</span>`])} />
     ${now.phase === "running" && html`<p class="stage"><button type="button" class="main" onClick=${() => heal()} disabled=${now.healing} data-testid="heal">Heal now</button>
-      <span class="faint">else it ends by itself in ${left} s</span></p>`}
-    ${now.phase === "healing" && html`<p class="faint loading">Healed at ${time(now.endMs)}; waiting for a block of every group from after that. An idle group makes one every ${
+      <span class="faint">otherwise it ends in ${left} s</span></p>`}
+    ${now.phase === "healing" && html`<p class="faint loading">Healed at ${time(now.endMs)}; waiting for a new block in every group. An idle group produces one every ${
       now.parameters.idleIntervalMs / 1000} s.</p>`}`;
 }
 
 const MARK = { true: ["✓", "good"], false: ["✗", "bad"], undefined: ["?", "warn"] };
-const VERDICTS = { good: ["AS EXPECTED", "What happened is what theory expects."], bad: ["NOT AS EXPECTED", "Something below is not what theory expects."], open: ["NOT TOLD", "Nothing contradicts theory, but too little happened to tell."] };
+const VERDICTS = { good: ["AS EXPECTED", "The outcome matches the fault model."], bad: ["NOT AS EXPECTED", "A finding below contradicts the fault model."], open: ["INCONCLUSIVE", "Nothing contradicts the fault model, but too little happened for a verdict."] };
 
 function Verdict({ one }) {
   const [word, text] = VERDICTS[one.verdict];
   return html`<div class=${`verdict ${one.verdict === "open" ? "open" : one.verdict}`} role="status" data-testid="verdict" data-verdict=${one.verdict}><strong>${word}</strong><p>${text}</p></div>
-    <${Table} head=${["", "Group", "About", "What happened"]} testid="findings" rows=${one.findings.map(({ isRight, group, what, text: told }) => {
+    <${Table} head=${["", "Group", "Subject", "Observation"]} testid="findings" rows=${one.findings.map(({ isRight, group, what, text: told }) => {
       const [mark, kind] = MARK[isRight];
       return [html`<span class=${`${kind}-text`} title=${kind}>${mark}</span>`, group === undefined ? "" : html`<${Group} id=${group} />`, what ?? "", told];
     })} />
-    <p class="faint">Seen through this node alone: from the times of the blocks that it learned of afterwards.</p>`;
+    <p class="faint">Observed from this node only, using the times of the blocks that it received afterwards.</p>`;
 }
 
 function Current() {
@@ -79,7 +79,7 @@ function Current() {
   if (now === undefined) return null;
   const kind = kindOf(now.kind);
   return html`<${Card} title=${html`${kind.title} <span class="faint">${PHASES[now.phase]}</span>`} testid="experiment" wide
-      side=${isBusy() ? html`<${Badge} kind="warn">under way</${Badge}>` : ""}>
+      side=${isBusy() ? html`<${Badge} kind="warn">in progress</${Badge}>` : ""}>
     ${now.phase === "failed" && html`<${Failure} error=${now.error} />`}
     ${now.before && now.phase !== "done" && now.phase !== "failed" && html`<${Progress} now=${now} />`}
     ${now.phase === "done" && html`<${Verdict} one=${now} />`}
@@ -87,8 +87,8 @@ function Current() {
 }
 
 const words = ({ kind, offsetMs, delayMs, drop, direction }) =>
-  kind === "network" ? `nothing passes ${{ both: "to or from", in: "from", out: "to" }[direction]} ${drop.join(", ")}`
-    : kind === "disk" ? `each sync takes ${delayMs} ms longer` : kind === "clock" ? `the clock is ${Math.abs(offsetMs)} ms ${offsetMs < 0 ? "behind" : "ahead"}` : kind;
+  kind === "network" ? `traffic is blocked ${{ both: "to or from", in: "from", out: "to" }[direction]} ${drop.join(", ")}`
+    : kind === "disk" ? `each fsync takes ${delayMs} ms longer` : kind === "clock" ? `the clock is ${Math.abs(offsetMs)} ms ${offsetMs < 0 ? "behind" : "ahead"}` : kind;
 
 function Staged() {
   const [count, setCount] = useState(0);
@@ -97,16 +97,16 @@ function Staged() {
     await call("fault_clear", params).catch(() => {});
     setCount((before) => before + 1);
   };
-  return html`<${Card} title="Staged on this node" side=${html`<button type="button" onClick=${() => end({})} data-testid="heal-all">End all</button>`}>
-    <${Asked} state=${state}>${({ items }) => html`<${Table} head=${["#", "What", "Ends in", ""]} empty="No fault." testid="staged" keys=${items.map(({ id }) => id)}
-      rows=${items.map((fault) => [html`<span class="num">${fault.id}</span>`, words(fault), fault.endsInMs === null || fault.endsInMs === undefined ? "never by itself" : html`<span class="num">${Math.ceil(fault.endsInMs / 1000)} s</span>`,
+  return html`<${Card} title="Active faults on this node" side=${html`<button type="button" onClick=${() => end({})} data-testid="heal-all">End all</button>`}>
+    <${Asked} state=${state}>${({ items }) => html`<${Table} head=${["#", "Fault", "Ends in", ""]} empty="No active faults." testid="staged" keys=${items.map(({ id }) => id)}
+      rows=${items.map((fault) => [html`<span class="num">${fault.id}</span>`, words(fault), fault.endsInMs === null || fault.endsInMs === undefined ? "when cleared" : html`<span class="num">${Math.ceil(fault.endsInMs / 1000)} s</span>`,
         html`<button type="button" onClick=${() => end({ id: fault.id })}>End</button>`])} />`}</${Asked}></${Card}>`;
 }
 
 function Past() {
   const list = useStore(past);
   if (list.length === 0) return null;
-  return html`<${Card} title="Before" side=${html`<span class="faint">the newest ${plural(list.length, "fault")}</span>`}><${Table} head=${["Fault", "Began", "Lasted", "Verdict"]}
+  return html`<${Card} title="History" side=${html`<span class="faint">the latest ${plural(list.length, "fault")}</span>`}><${Table} head=${["Fault", "Began", "Lasted", "Verdict"]}
     rows=${list.map((one) => [kindOf(one.kind).title, one.startMs ? time(one.startMs) : "–", one.endMs ? `${((one.endMs - one.startMs) / 1000).toFixed(1)} s` : "–",
       one.verdict ? html`<${Badge} kind=${one.verdict === "open" ? "warn" : one.verdict}>${VERDICTS[one.verdict][0].toLowerCase()}</${Badge}>` : html`<${Badge} kind="bad">failed</${Badge}>`])} /></${Card}>`;
 }
@@ -117,8 +117,8 @@ export function Faults() {
   useStore(experiment);
   const groups = data?.groups.map(({ group }) => group) ?? [];
   const sets = usePoll((signal) => (groups.length === 0 ? undefined : committees(groups, signal)), LOOK_MS, [groups.join()]);
-  if (known !== undefined && !known.genesis.devnet) return html`<p class="empty">Faults are staged on development networks alone, and genesis does not say devnet.</p>`;
-  return html`<${Heading} sub=${html`They are staged on <b>${data?.name ?? "this node"}</b>, which serves this page: on its links, its disk, its clock. Nothing else is touched, and each ends by itself.`}>Faults</${Heading}>
+  if (known !== undefined && !known.genesis.devnet) return html`<p class="empty">Fault injection is available only on a devnet, and this network is not one.</p>`;
+  return html`<${Heading} sub=${html`Faults are injected into the links, disk or clock of <b>${data?.name ?? "this node"}</b>, which serves this page. No other node is changed, and each fault ends automatically.`}>Faults</${Heading}>
     <div id="experiment"><${Current} /></div>
     <${Asked} state=${sets}>${(list) => html`${KINDS.map((kind, at) => html`<${Kind} key=${kind.id} kind=${kind} sets=${list} me=${data.nodeId} busy=${isBusy()} open=${at === 0} />`)}`}</${Asked}>
     <${Staged} /><${Past} />`;

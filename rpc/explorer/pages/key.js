@@ -42,10 +42,10 @@ function History({ hex }) {
   const state = usePoll((signal) => call("state_history", { key: hex, limit: PAGE, ...(cursor && { cursor }) }, { signal }), cursor ? 0 : LOOK_MS, [hex, cursor]);
   // Said of a group that this node does not host: who does.
   const { group, nodes } = state.error?.data ?? {};
-  if (nodes) return html`<${Card} title="History"><p class="empty" data-testid="elsewhere">This node does not host <${Group} id=${group} />. What the key held before, ${listed(nodes)} can tell.</p></${Card}>`;
+  if (nodes) return html`<${Card} title="History"><p class="empty" data-testid="elsewhere">This node does not host <${Group} id=${group} />. The key's history is available from ${listed(nodes)}.</p></${Card}>`;
   return html`<${Card} title="History" side=${html`<span class="faint">newest first</span>`}>
     <${Asked} state=${state}>${({ items, nextCursor, group }) => html`
-      <${Table} head=${["Value", "Type", "Version", "Block", "Block time"]} testid="history" empty="No block that is kept changed it."
+      <${Table} head=${["Value", "Type", "Version", "Block", "Block time"]} testid="history" empty="No stored block changed this key."
         keys=${items.map(({ version, height }) => `${version}/${height}`)}
         rows=${items.map((item) => [html`<${Value} ...${item} most=${120} />`, item.type ?? "deleted", html`<span class="num">${decimal(item.version)}</span>`,
           html`<${BlockRef} group=${group} height=${item.height} />`, html`<span class="num">${date(item.timeMs)}</span>`])} />
@@ -66,7 +66,7 @@ export function Key({ about: [hex = "0x"] }) {
       <${Card} title="Value">
         <${Asked} state=${state}>${({ entry, place }) => html`<p class="value-line" data-testid="value"><${Value} ...${entry} /></p>
           <${Facts} testid="key-facts" rows=${[
-            ["Type", entry.type ?? "nothing stands there"],
+            ["Type", entry.type ?? "absent"],
             ["Version", html`<span class="num">${decimal(entry.version)}</span>`],
             ["Group", html`<${Group} id=${entry.group} />`],
             !(place instanceof Error) && ["Slot", html`<span class="num">${place.slot}</span> <span class="faint">of 4,096</span>`],

@@ -49,9 +49,9 @@ export function Network() {
     if (refused) throw refused;
     return { peers: peers.items.map((peer) => ({ ...peer, roundTripMs: peer.roundTripUs && peer.roundTripUs / 1000 })), info, version, shards };
   }, LOOK_MS, [0]);
-  return html`<${Heading} sub="Links of this node; every other node has its own page.">Network</${Heading}>
+  return html`<${Heading} sub="This node's connections. Every node serves its own explorer.">Network</${Heading}>
     <${Asked} state=${state}>${({ peers, info, version, shards }) => html`<div class="columns two">
-      <${Card} title="This node" side=${html`<${Badge} kind="plain">${data?.validator === null ? "no vote" : "validator"}</${Badge}>`}>
+      <${Card} title="This node" side=${html`<${Badge} kind="plain">${data?.validator === null ? "follower" : "validator"}</${Badge}>`}>
         <${Star} name=${data?.name ?? "this"} peers=${peers} />
       </${Card}>
       <${Card} title="Identity"><${Facts} rows=${[
@@ -61,13 +61,13 @@ export function Network() {
         ["Release", version.version],
         ["Engines", version.engines.join(", ")],
         ["Peers", html`<span class="num" data-testid="peer-count">${info.peers}</span> <span class="faint">${info.validators} of them validators</span>`],
-        ["Admission", info.permissioned ? "only nodes that genesis lists" : "open to followers"],
+        ["Admission", info.permissioned ? "only nodes listed in genesis" : "open to followers"],
         known && ["Network", html`${known.genesis.name} <span class="faint">since ${date(known.genesis.timeMs)}</span>`],
         known && ["Chain", html`<${Name} of=${known.chain} />`],
       ]} /></${Card}></div>
       <${Card} title="Links" side=${html`<span class="num">${peers.length}</span>`}>
         <${Table} head=${["Peer", "Role", "Round trip", "Release", "Direction", "Address", "Node id"]} testid="peers" keys=${peers.map(({ nodeId }) => nodeId)}
-          empty="Nobody is connected." rows=${peers.slice(0, LISTED).map((peer) => [html`<b>${peer.name ?? "–"}</b>`, peer.validator === null ? "no vote" : "validator",
+          empty="No peers are connected." rows=${peers.slice(0, LISTED).map((peer) => [html`<b>${peer.name ?? "–"}</b>`, peer.validator === null ? "follower" : "validator",
             html`<${RoundTrip} ms=${peer.roundTripMs} />`, peer.version ?? "–", peer.direction ?? "–", html`<span class="mono">${peer.address ?? "–"}</span>`, html`<${Name} of=${peer.nodeId} />`])} />
       </${Card}>
       <${Card} title="Groups and their slots">${shards instanceof Error ? html`<${Failure} error=${shards} />` : html`<${Shards} shards=${shards} />`}</${Card}>`}</${Asked}>`;

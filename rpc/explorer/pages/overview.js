@@ -47,7 +47,7 @@ function Blocks({ id, blocks, sealedHeight, now }) {
     html`<span class="num" title=${time(block.timeMs)}>${age(block.timeMs, now)}</span>`,
   ]);
   return html`<${Card} title=${html`<${Group} id=${id} />`} side=${html`<span class="faint">newest blocks</span>`}>
-    <${Table} head=${["Height", "Block", "Txs", "Proposer", "State", "Made"]} rows=${rows} testid=${`blocks-${id}`}
+    <${Table} head=${["Height", "Block", "Txs", "Proposer", "State", "Age"]} rows=${rows} testid=${`blocks-${id}`}
       keys=${blocks.slice(0, LISTED).map(({ height }) => height)} empty="Waiting for the first block." />
   </${Card}>`;
 }
@@ -57,14 +57,14 @@ function Plots({ seconds, ids, now }) {
   const lines = ids.map((id) => ({ token: `--g${id % 8}`, label: id === 0 ? "root" : `group ${id}` }));
   const total = plotted.transactions.slice(1).reduce((sum, line) => sum + lately(line), 0);
   return html`<div class="columns three">
-    <${Card} title="Throughput" side=${html`<span class="num">${number(total)}</span> <span class="faint">transactions/s of late</span>`}>
-      <${Chart} data=${plotted.transactions} series=${lines} show=${number} bars label="Transactions a second of each group, over two minutes" testid="plot-throughput" />
+    <${Card} title="Throughput" side=${html`<span class="num">${number(total)}</span> <span class="faint">transactions/s recently</span>`}>
+      <${Chart} data=${plotted.transactions} series=${lines} show=${number} bars label="Transactions per second in each group, over two minutes" testid="plot-throughput" />
     </${Card}>
     <${Card} title="Block interval" side=${html`<span class="faint">ms between blocks</span>`}>
       <${Chart} data=${plotted.intervals} series=${lines} show=${number} label="Mean time between blocks of each group, over two minutes" testid="plot-interval" />
     </${Card}>
-    <${Card} title="Latency" side=${html`<span class="faint" title="The clocks of the validators and of this browser are compared, so their difference is part of it.">ms from proposal to final, here</span>`}>
-      <${Chart} data=${plotted.delays} series=${lines} show=${number} label="Mean time from a block's proposal until this page had it as final, over two minutes" testid="plot-latency" />
+    <${Card} title="Latency" side=${html`<span class="faint" title="This includes any clock skew between the validators and this browser.">ms from proposal to finality, as seen here</span>`}>
+      <${Chart} data=${plotted.delays} series=${lines} show=${number} label="Mean time from a block's proposal until this page saw it finalized, over two minutes" testid="plot-latency" />
     </${Card}>
   </div>`;
 }
@@ -74,10 +74,10 @@ export function Overview() {
   const { groups, seconds } = useStore(live);
   useStore(network);
   const now = useClock();
-  return html`<${Heading} sub="Every group has a chain of its own. Blocks come as this node executes them.">Overview</${Heading}>
+  return html`<${Heading} sub="Each group has its own chain. Blocks appear as this node executes them.">Overview</${Heading}>
     <${Asked} state=${state}>${(node) => {
       const ids = node.groups.map(({ group }) => group);
-      return html`${!node.ready && html`<div class="failure" role="status"><strong>${node.reasons.join(", ") || "NOT READY"}</strong> transactions may not commit here now; <a href="#/consensus">Consensus</a> says why.</div>`}
+      return html`${!node.ready && html`<div class="failure" role="status"><strong>${node.reasons.join(", ") || "NOT READY"}</strong> transactions may not commit here now; <a href="#/consensus">Consensus</a> explains why.</div>`}
         <div class="cards">${node.groups.map((group) => html`<${GroupCard} key=${group.group} group=${group} blocks=${groups.get(group.group) ?? []} />`)}</div>
         <${Plots} seconds=${seconds} ids=${ids} now=${now} />
         <div class="columns many">${node.groups.map(({ group, sealedHeight }) => html`<${Blocks} key=${group} id=${group}

@@ -9,9 +9,9 @@ import { Badge, Card, Heading } from "../lib/ui.js";
 export function Search({ about: [query = ""] }) {
   const { data } = useStore(status);
   const found = meanings(query, data?.groups.map(({ group }) => group) ?? []);
-  return html`<${Heading} sub="A transaction that this node does not know may be new, expired or of another network.">“${query}”</${Heading}>
-    <${Card} title="What it can mean">
-      ${found.length === 0 && html`<p class="empty">Nothing: a search is a transaction's id, a key of at most 256 bytes, an account, a height, or group:height.</p>`}
+  return html`<${Heading} sub="A transaction that this node does not know may be new, expired or from another network.">“${query}”</${Heading}>
+    <${Card} title="Possible matches">
+      ${found.length === 0 && html`<p class="empty">No matches. Search for a transaction id, a key of at most 256 bytes, an account, a height, or group:height.</p>`}
       <ul class="meanings" data-testid="meanings">${found.map(({ kind, label, href }) => html`<li key=${href}><${Badge}>${kind}</${Badge}> <a href=${href}>${label}</a></li>`)}</ul>
     </${Card}>`;
 }

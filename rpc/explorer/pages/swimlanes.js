@@ -14,8 +14,8 @@ function vote(tx, group, phase, seen) {
     const step = seen.get(`${group}/${name}`);
     if (step !== undefined) return { word, kind, height: step.height };
   }
-  if (phase === "applied") return { word: "yes", kind: "good", note: "block not kept" };
-  if (phase === "released") return { word: "voted or not", kind: "plain", note: "not kept" };
+  if (phase === "applied") return { word: "yes", kind: "good", note: "block not stored" };
+  if (phase === "released") return { word: "vote unknown", kind: "plain", note: "not stored" };
   return { word: "asked", kind: "warn", note: "no vote yet" };
 }
 
@@ -26,7 +26,7 @@ function boxes(tx, { group, phase }, isCoordinator, seen, taken) {
     const decision = { column: 2, word: phase === "pending" ? "waits for votes" : phase, kind: phase === "pending" ? "warn" : phase === "committed" ? "good" : "bad" };
     const height = phase === "pending" ? undefined : seen.get(`${group}/${phase}`)?.height;
     return [
-      { column: 0, word: "prepares", kind: begun === undefined ? "plain" : "good", height: begun, note: begun === undefined ? "block not kept" : undefined },
+      { column: 0, word: "prepares", kind: begun === undefined ? "plain" : "good", height: begun, note: begun === undefined ? "block not stored" : undefined },
       { ...decision, height, note: tx.result?.reason ?? undefined },
       ...(phase === "committed" ? [{ column: 3, word: "applied", kind: "good", height }] : []),
     ];
@@ -37,7 +37,7 @@ function boxes(tx, { group, phase }, isCoordinator, seen, taken) {
     { column: 1, ...vote(tx, group, phase, seen) },
     ended === undefined
       ? { column: 3, word: "waits", kind: "warn" }
-      : { column: 3, word: ended[0], kind: ended[1], height, note: height === undefined ? "block not kept" : undefined },
+      : { column: 3, word: ended[0], kind: ended[1], height, note: height === undefined ? "block not stored" : undefined },
   ];
 }
 
@@ -70,7 +70,7 @@ export function Swimlanes({ tx, seen, taken, times }) {
     <defs><marker id="tip" viewBox="0 0 8 8" refX="6" refY="4" markerWidth="7" markerHeight="7" orient="auto"><path d="M0 0 8 4 0 8z" /></marker></defs>
     ${COLUMNS.map((name, column) => html`<text key=${name} class="phase" x=${middle(column) - BOX / 2} y="20">${name}</text>`)}
     ${lanes.map(({ group }, lane) => html`<g key=${group}><rect class=${`lane ${lane % 2 ? "odd" : ""}`} x="0" y=${TOP + lane * LANE} width=${WIDTH} height=${LANE} />
-      <text class="who" x="12" y=${centre(lane) - 2}>group ${group}</text><text class="role" x="12" y=${centre(lane) + 14}>${lane === 0 ? "coordinator" : "takes part"}</text></g>`)}
+      <text class="who" x="12" y=${centre(lane) - 2}>group ${group}</text><text class="role" x="12" y=${centre(lane) + 14}>${lane === 0 ? "coordinator" : "participant"}</text></g>`)}
     ${lanes.slice(1).flatMap(({ phase, boxes: [voted] }, at) => [
       arrow(0, at + 1, [0, 1], "good"),
       arrow(at + 1, 0, [1, 2], voted.kind === "warn" ? "open" : voted.kind),

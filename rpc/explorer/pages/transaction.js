@@ -84,10 +84,10 @@ function Ladder({ tx }) {
   const decided = ENDED.includes(tx.status);
   const steps = [
     ["accepted", tx.status !== "unknown", "in a mempool"],
-    ...(across ? [["pending", true, "prepare is out"]] : []),
+    ...(across ? [["pending", true, "prepare sent"]] : []),
     [bad ? tx.status : "committed", decided, bad ? tx.result?.reason ?? "" : "decided and executed"],
     ["sealed", tx.sealed, "provable"],
-    [bad ? "over" : "applied", tx.applied && decided, bad ? "in every group, without effect" : "visible in every group"],
+    [bad ? "finished" : "applied", tx.applied && decided, bad ? "in every group, without effect" : "visible in every group"],
   ];
   const at = steps.findIndex(([, done]) => !done);
   return html`<ol class="ladder" data-testid="ladder" data-status=${tx.status} data-applied=${String(tx.applied && decided)}>
@@ -117,17 +117,17 @@ function checkRow(check) {
 
 function Contents({ found, tx }) {
   const signed = found?.signed;
-  if (signed === undefined) return html`<p class="empty">${tx.status === "accepted" ? "It waits in a mempool; what it says is told by the block that takes it in." : "The block that took it in is not kept here."}</p>`;
+  if (signed === undefined) return html`<p class="empty">${tx.status === "accepted" ? "The transaction is in a mempool. Its contents appear here once a block includes it." : "This node does not store the block that included it."}</p>`;
   return html`<${Facts} rows=${[
       ["Signer", html`<${AccountName} account=${signed.signer} />`],
-      ["Taken in by", html`<${BlockRef} group=${found.group} height=${found.height} /> <span class="faint num">${date(found.timeMs)}</span>`],
+      ["Included in", html`<${BlockRef} group=${found.group} height=${found.height} /> <span class="faint num">${date(found.timeMs)}</span>`],
       ["Expires", html`<span class="num">${date(signed.expiresAtMs)}</span>`],
       ["Salt", html`<span class="mono">${signed.salt}</span>`],
     ]} />
     <h3>Checks</h3>
-    <${Table} head=${["Check", "Of", "Value"]} rows=${(signed.checks ?? []).map(checkRow)} empty="None: it happens whatever stands there." />
+    <${Table} head=${["Check", "Target", "Value"]} rows=${(signed.checks ?? []).map(checkRow)} empty="No checks: the transaction is unconditional." />
     <h3>Operations</h3>
-    <${Table} head=${["Op", "Of", "Value"]} rows=${(signed.ops ?? []).map(opRow)} empty="None." testid="ops" />`;
+    <${Table} head=${["Op", "Target", "Value"]} rows=${(signed.ops ?? []).map(opRow)} empty="None." testid="ops" />`;
 }
 
 function Proof({ tx }) {
@@ -138,9 +138,9 @@ function Proof({ tx }) {
     const { proof } = await call("tx_get", { txId: tx.txId, prove: true }, { signal });
     return judge((verifier) => verifier.verifyOutcome(proof, tx.txId), signal);
   }, 0, [tx.txId, ready]);
-  if (!ready) return html`<p class="empty">${tx.status === "expired" ? "What never happened leaves no receipt to prove." : "It can be proved once it is over and sealed in every group."}</p>`;
+  if (!ready) return html`<p class="empty">${tx.status === "expired" ? "An expired transaction has no receipt to prove." : "It can be proved once it is finished and sealed in every group."}</p>`;
   return html`<${Judgement} state=${state} />${state.error === undefined && state.data && html`<p class="faint">Proved: it was <b>${state.data.verified.receipt.outcome.status}</b>${
-    state.data.verified.parts.length > 0 ? `, and ${plural(state.data.verified.parts.length, "other group")} obeyed` : ""}.</p>`}`;
+    state.data.verified.parts.length > 0 ? `, and ${plural(state.data.verified.parts.length, "other group")} applied the decision` : ""}.</p>`}`;
 }
 
 function Details({ tx, seen }) {
@@ -151,7 +151,7 @@ function Details({ tx, seen }) {
   const all = taken === undefined ? places : [...places, { group: taken.group, phase: "taken", height: taken.height }];
   const at = usePoll((signal) => times(all, signal), 0, [steps, taken?.height]);
   const across = (tx.phases?.length ?? 0) > 1;
-  return html`<${Card} title="Life" side=${html`<${Outcome} status=${tx.status} reason=${tx.result?.reason} />`}><${Ladder} tx=${tx} />
+  return html`<${Card} title="Lifecycle" side=${html`<${Outcome} status=${tx.status} reason=${tx.result?.reason} />`}><${Ladder} tx=${tx} />
       <${Facts} testid="tx-facts" rows=${[
         tx.group !== null && tx.group !== undefined && ["Decided by", html`<${Group} id=${tx.group} /> ${tx.height !== null && tx.height !== undefined && html`in block <${BlockRef} group=${tx.group} height=${tx.height} />`}`],
         tx.result?.reason && ["Reason", html`<code data-testid="reason">${tx.result.reason}</code>`],
@@ -159,9 +159,9 @@ function Details({ tx, seen }) {
     ${across && html`<${Card} title="Two-phase commit" side=${html`<span class="faint">${plural(tx.phases.length, "group")}, the coordinator first</span>`}>
       <${Swimlanes} tx=${tx} seen=${seen} taken=${taken} times=${at.data ?? new Map()} /></${Card}>`}
     <div class="columns two">
-      <${Card} title="What was signed">${found.error ? html`<${Failure} error=${found.error} />` : found.loading ? html`<p class="empty loading">Loading…</p>` : html`<${Contents} found=${taken} tx=${tx} />`}</${Card}>
+      <${Card} title="Signed contents">${found.error ? html`<${Failure} error=${found.error} />` : found.loading ? html`<p class="empty loading">Loading…</p>` : html`<${Contents} found=${taken} tx=${tx} />`}</${Card}>
       <div>
-        ${tx.result?.reads?.length > 0 && html`<${Card} title="What its reads returned"><${Table} head=${["Key", "Value", "Version"]}
+        ${tx.result?.reads?.length > 0 && html`<${Card} title="Read results"><${Table} head=${["Key", "Value", "Version"]}
           rows=${tx.result.reads.map((read) => [html`<${KeyName} hex=${read.key} />`, html`<${Value} ...${read} />`, html`<span class="num">${decimal(read.version)}</span>`])} /></${Card}>`}
         <${Card} title="Proof"><${Proof} tx=${tx} /></${Card}>
       </div>
@@ -172,6 +172,6 @@ export function Transaction({ about: [txId] }) {
   const { state, seen } = useTransaction(txId);
   return html`<${Heading} sub=${html`<span class="mono whole" data-testid="tx-id">${txId}<${Copy} text=${txId} /></span>`}>Transaction</${Heading}>
     <${Asked} state=${state}>${(tx) => tx.status === "unknown"
-      ? html`<${Card} testid="tx-unknown"><p class="empty">This node knows no such transaction. It may be new, have expired without being executed, or be of another network; it is looked for again and again.</p></${Card}>`
+      ? html`<${Card} testid="tx-unknown"><p class="empty">Transaction not found on this node. It may be new, have expired without being executed, or belong to another network. This page keeps checking.</p></${Card}>`
       : html`<${Details} tx=${tx} seen=${seen} />`}</${Asked}>`;
 }

@@ -45,7 +45,7 @@ function Grid({ group, validators, data, proposers }) {
   const height = rowAt(validators.length);
   // The newest block is at the right, however few there are.
   const left = (column) => WIDTH - (heights.length - column) * (CELL + GAP);
-  return html`<div class="scroll grid" ref=${place} tabindex="0" role="region" aria-label="Who signed which block">
+  return html`<div class="scroll grid" ref=${place} tabindex="0" role="region" aria-label="Seal signatures by block">
     <svg class="names" viewBox=${`0 0 ${NAME} ${height}`} aria-hidden="true">
       ${validators.map(({ index, name }, row) => html`<text key=${index} x="0" y=${rowAt(row) + CELL - 3}>${name.slice(0, 8)}</text>`)}</svg>
     <svg viewBox=${`0 0 ${WIDTH} ${height}`} role="img" data-testid="votes-grid"
@@ -61,8 +61,8 @@ function Grid({ group, validators, data, proposers }) {
             ${proposers.get(at) === index && html`<circle class="proposed" cx=${x + CELL / 2} cy=${y + CELL / 2} r="2.4" />`}</a>`;
         })}</g>`)}
     </svg></div>
-    <p class="legend"><i class="signed"></i> in the seal <i class="absent"></i> not in it <i class="dot"></i> proposed the block. A seal is made of the first quorum of signatures
-      that came: who is not in it may have signed a moment later.</p>`;
+    <p class="legend"><i class="signed"></i> in the seal <i class="absent"></i> not in it <i class="dot"></i> proposed the block. A seal contains the first quorum of signatures
+      to arrive, so a missing validator may have signed a moment later.</p>`;
 }
 
 function GroupValidators({ group }) {
@@ -82,8 +82,8 @@ function GroupValidators({ group }) {
       <${Asked} state=${seals}>${(found) => html`<${Grid} group=${group} validators=${set.validators} data=${found} proposers=${proposers} />`}</${Asked}></${Card}>
     <${Card} title="Members" side=${engine && html`<${Engine} engine=${engine} faults=${set.faults} />`}>
       <${Facts} rows=${[["Epoch", number(set.epoch)], ["Quorum", html`<span class="num" data-testid="quorum">${set.quorum} of ${set.validators.length}</span>`],
-        ["Withstands", plural(set.maxFaulty, set.faults === "crash" ? "crashed member" : "member that lies", set.faults === "crash" ? "crashed members" : "members that lie")]]} />
-      <${Table} head=${["Place", "Name", "Connected", "In seals", "Signs with", "Node id"]} testid="members"
+        ["Tolerates", plural(set.maxFaulty, set.faults === "crash" ? "crashed member" : "Byzantine member", set.faults === "crash" ? "crashed members" : "Byzantine members")]]} />
+      <${Table} head=${["Index", "Name", "Connected", "In seals", "Signing key", "Node id"]} testid="members"
         rows=${set.validators.map((one) => [html`<span class="num">${one.index}</span>`, html`<b>${one.name}</b>`,
           one.connected ? html`<${Badge} kind="good">yes</${Badge}>` : html`<${Badge} kind="bad">no</${Badge}>`,
           html`<span class="num">${counted(one.index)}</span>`, html`<${Name} of=${one.key} />`, html`<${Name} of=${one.nodeId} />`])} />
@@ -105,6 +105,6 @@ export function usePickedGroup() {
 export function Validators() {
   useStore(network);
   const { group, choice } = usePickedGroup();
-  return html`<div class="heading row"><div><h1>Validators</h1><p>Who decides, and who signed what came out.</p></div>${choice}</div>
+  return html`<div class="heading row"><div><h1>Validators</h1><p>Each group's members, and the seals that they signed.</p></div>${choice}</div>
     ${group === undefined ? html`<p class="empty loading">Loading…</p>` : html`<${GroupValidators} key=${group} group=${group} />`}`;
 }

@@ -67,12 +67,13 @@ fn explain_status(status: u16, is_tls: bool) -> String {
         300..400 => "a redirect, which is not followed: use the final URL, perhaps with https://".into(),
         400 if !is_tls => format!("bad request; {TRY_HTTPS}"),
         403 => {
-            "a proxy denies access, or the node serves no host of that name: use its address, or name the host in its rpc.hosts"
+            "a proxy denied access, or the node does not serve this host name: use its IP address, or add \
+             the name to its rpc.hosts"
                 .into()
         }
         404 | 405 => "there is no node at this path".into(),
         413 => "the request is above the size limit of the node (rpc.max_body_bytes) or of a proxy".into(),
-        502 | 503 => "a proxy answers, but the node behind it does not".into(),
+        502 | 503 => "the proxy can't reach the node behind it".into(),
         504 => "a proxy timed out waiting for the node".into(),
         _ => "the request was refused".into(),
     }
@@ -82,7 +83,7 @@ fn explain_connection(error: &(dyn Error + 'static), is_tls: bool) -> String {
     let error: &(dyn Error + 'static) = match error.downcast_ref() {
         Some(HttpError::Http(BodyError::Stream(inner))) => &**inner,
         Some(HttpError::Http(BodyError::Malformed)) => {
-            return "the answer is not JSON-RPC: there is no node at this path".into();
+            return "the response is not JSON-RPC: there is no node at this path".into();
         }
         _ => error,
     };

@@ -165,7 +165,7 @@ impl Subscriber {
             (Some(Since::Positions(positions)), _) => positions,
             (Some(Since::Height(height)), Some(group)) => vec![Position { group, height, index: 0 }],
             (Some(Since::Height(_)), None) => {
-                let expected = "positions for several groups, or a group beside a height";
+                let expected = "a list of positions, or a height together with `group`";
                 return Err(ClientError::Rpc(RpcError::parameter("from", expected)));
             }
         };

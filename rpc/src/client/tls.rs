@@ -37,7 +37,7 @@ impl TrustRoots {
             certificates.push(added.ok_or_else(damaged)?);
         }
         if certificates.is_empty() {
-            let why = "it holds no certificate: expected PEM, with a line -----BEGIN CERTIFICATE-----";
+            let why = "it contains no certificate: expected PEM, with a line -----BEGIN CERTIFICATE-----";
             return Err(TrustRootsError(why.into()));
         }
         Verifier::new(store, certificates)?.into_roots()

@@ -107,7 +107,7 @@ struct Front {
 impl Front {
     async fn answer(self, request: HttpRequest<Incoming>) -> Result<HttpAnswer, BoxError> {
         if request.method() != hyper::Method::POST {
-            return refuse(StatusCode::METHOD_NOT_ALLOWED, "POST / takes JSON-RPC");
+            return refuse(StatusCode::METHOD_NOT_ALLOWED, "POST / accepts JSON-RPC");
         }
         match receive(request, RpcConfig::MAX_BODY_BYTES as usize).await? {
             Received::Message(message) => reply(self.message(&message).await),

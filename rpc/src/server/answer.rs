@@ -113,7 +113,7 @@ impl Draft {
                 let limit = self.limit;
                 self.error(Fault::ResponseTooLarge { limit })
             }
-            Err(error) => self.error(RpcError::internal(format!("no JSON: {error}"))),
+            Err(error) => self.error(RpcError::internal(format!("can't encode as JSON: {error}"))),
         }
     }
 
@@ -123,7 +123,7 @@ impl Draft {
         self.limit = usize::MAX;
         self.text.extend_from_slice(br#""error":"#);
         if let Err(error) = serde_json::to_writer(&mut self, &error.into()) {
-            tracing::error!(%error, "an error that is no JSON");
+            tracing::error!(%error, "can't encode the error as JSON");
         }
         self.close()
     }

@@ -16,7 +16,7 @@ pub struct Token(Hash);
 
 /// Text that is no token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("a token has {MIN_CHARACTERS} to {MAX_CHARACTERS} visible ASCII characters and no space")]
+#[error("a token must have {MIN_CHARACTERS} to {MAX_CHARACTERS} visible ASCII characters and no spaces")]
 pub struct TokenError;
 
 impl Token {

@@ -111,7 +111,9 @@ impl Default for RpcConfig {
 #[derive(Debug, thiserror::Error)]
 pub enum RpcStartError {
     /// The address can't be listened on.
-    #[error("can't listen on {address}: {source}; choose another rpc.listen, or stop what holds the port")]
+    #[error(
+        "can't listen on {address}: {source}; choose another rpc.listen, or stop the process that uses the port"
+    )]
     Listen {
         /// Which address.
         address: SocketAddr,
@@ -119,6 +121,6 @@ pub enum RpcStartError {
         source: std::io::Error,
     },
     /// Two methods share a name: a fault of the table.
-    #[error("the table of methods: {0}")]
+    #[error("can't register the RPC methods: {0}")]
     Methods(#[from] jsonrpsee::core::RegisterMethodError),
 }

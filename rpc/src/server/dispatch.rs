@@ -145,7 +145,7 @@ impl Caller {
                 None => Some(draft.error(Fault::SubscriptionElsewhere { method: name.into() })),
             },
             MethodCallback::Sync(_) | MethodCallback::Async(_) => {
-                Some(draft.error(RpcError::internal("a method among the subscriptions")))
+                Some(draft.error(RpcError::internal("a plain method is registered as a subscription")))
             }
         }
     }

@@ -64,20 +64,20 @@ impl Fault {
 
     fn message(&self) -> String {
         match self {
-            Fault::Parse => "the message is no JSON in UTF-8".into(),
-            Fault::NoRequest => "the message is no JSON-RPC 2.0 request, nor an array of some".into(),
-            Fault::UnknownMethod { method } => format!("there is no method {method:?}"),
+            Fault::Parse => "the message is not valid UTF-8 JSON".into(),
+            Fault::NoRequest => "the message is neither a JSON-RPC 2.0 request nor a non-empty array of requests".into(),
+            Fault::UnknownMethod { method } => format!("unknown method {method:?}"),
             Fault::SubscriptionElsewhere { method } => {
-                format!("{method} is a subscription, which a WebSocket message of its own starts")
+                format!("{method} is a subscription, which must be sent as its own WebSocket message")
             }
             Fault::RequestTooLarge { limit } => format!("the message has more than {limit} bytes"),
-            Fault::ResponseTooLarge { limit } => format!("the answer has more than {limit} bytes"),
+            Fault::ResponseTooLarge { limit } => format!("the response has more than {limit} bytes"),
             Fault::ResponseDropped => {
-                "the call was done, and the node has no memory for its answer now".into()
+                "the call was executed, but its response was dropped because the node's response buffers are full".into()
             }
             Fault::BatchTooLarge { limit } => format!("the batch has more than {limit} requests"),
             Fault::BatchResponseTooLarge { limit } => {
-                format!("the answers to the batch have more than {limit} bytes; this one is left out")
+                format!("the batch's responses exceed {limit} bytes, so this one is omitted")
             }
         }
     }
@@ -86,17 +86,22 @@ impl Fault {
         match self {
             Fault::Parse => "send one JSON document in UTF-8, without a byte order mark",
             Fault::NoRequest => {
-                "a request is {\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"rpc.discover\",\"params\":{}}, each member once"
+                "a request looks like \
+                 {\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"rpc.discover\",\"params\":{}}, with no \
+                 duplicate members"
             }
             Fault::UnknownMethod { .. } => "rpc.discover lists every method",
             Fault::SubscriptionElsewhere { .. } => {
-                "connect to /ws, and call it outside a batch, with an id that is a whole number or text of at most 256 bytes"
+                "connect to /ws and call it outside a batch, with an id that is an integer or a string of \
+                 at most 256 bytes"
             }
-            Fault::RequestTooLarge { .. } | Fault::BatchTooLarge { .. } => "split it",
-            Fault::ResponseTooLarge { .. } => "ask for less: a smaller limit, or fewer keys",
-            Fault::ResponseDropped => "read again in a moment; what became of a transaction tells tx_get",
+            Fault::RequestTooLarge { .. } | Fault::BatchTooLarge { .. } => "split the request",
+            Fault::ResponseTooLarge { .. } => "request less data: use a smaller limit or fewer keys",
+            Fault::ResponseDropped => {
+                "retry a read shortly; for a transaction, call tx_get to learn its outcome"
+            }
             Fault::BatchResponseTooLarge { .. } => {
-                "it was done; ask for its outcome alone (tx_get), or split the batch"
+                "the call was executed; query its outcome separately (tx_get), or split the batch"
             }
         }
     }

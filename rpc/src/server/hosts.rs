@@ -10,11 +10,10 @@ use hyper::{Request, Uri, Version};
 use std::net::{IpAddr, SocketAddr};
 
 /// Why a page of another site gets no answer.
-pub(super) const FOREIGN: &str =
-    "pages of other sites are not served; name the site's host in rpc.hosts, without scheme and port";
+pub(super) const FOREIGN: &str = "cross-origin requests from this site are not allowed; add its host to rpc.hosts, without scheme and port";
 /// Why a page gets none that has no site: one opened from a file, say.
 const NO_SITE: &str =
-    "pages without a site are not served; open the page from a web server whose host rpc.hosts names";
+    "requests from an opaque origin are not allowed; serve the page from a host listed in rpc.hosts";
 
 /// Judges the `Host` and `Origin` of a request. An origin is returned if its pages may read the answer.
 pub(super) fn check(
@@ -31,12 +30,12 @@ pub(super) fn check(
     // An absolute request target overrides the header (RFC 9112, section 3.2.2).
     let host: Authority = match (uri.authority(), named) {
         (Some(authority), _) => authority.clone(),
-        (None, Some(host)) => host.parse().map_err(|_| "the Host header is no host")?,
-        (None, None) => return Err("a Host header is needed"),
+        (None, Some(host)) => host.parse().map_err(|_| "the Host header is invalid")?,
+        (None, None) => return Err("a Host header is required"),
     };
     let host_name = host.host();
     if !is_loopback(host_name) && !is_address(host_name) && !is_configured(host_name, configured) {
-        return Err("this Host is not served; name it in rpc.hosts, or use the node's address");
+        return Err("this Host is not allowed; add it to rpc.hosts, or use the node's IP address");
     }
     let Some(asking) = headers.get(ORIGIN) else { return Ok(None) };
     let origin: Option<Uri> = text(headers, ORIGIN).and_then(|origin| origin.parse().ok());

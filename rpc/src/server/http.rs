@@ -120,7 +120,8 @@ impl Front {
             (_, "" | "/ws" | "/livez" | "/readyz" | "/readyz/voting" | "/openrpc.json") => not_allowed(path),
             _ => refuse(
                 StatusCode::NOT_FOUND,
-                "there are / (JSON-RPC by POST), /ws (WebSocket), /ui (the explorer), /livez, /readyz, /readyz/voting and /openrpc.json",
+                "the available paths are / (JSON-RPC by POST), /ws (WebSocket), /ui (the explorer), /livez, \
+                 /readyz, /readyz/voting and /openrpc.json",
             ),
         }
     }
@@ -203,7 +204,7 @@ pub(super) enum Received {
 /// If the connection ends before it does.
 pub(super) async fn receive(request: Request<Incoming>, limit: usize) -> Result<Received, BoxError> {
     if !headers::is_json(request.headers()) {
-        let why = "JSON-RPC comes with the header Content-Type: application/json";
+        let why = "JSON-RPC requires the header Content-Type: application/json";
         return refuse(StatusCode::UNSUPPORTED_MEDIA_TYPE, why).map(Received::Refused);
     }
     if headers::is_compressed(request.headers()) {
@@ -261,7 +262,7 @@ fn unauthorized() -> Result<HttpAnswer, BoxError> {
 }
 
 fn not_allowed(path: &str) -> Result<HttpAnswer, BoxError> {
-    let why = "POST / takes JSON-RPC, GET /ws upgrades to WebSocket, GET /ui is the explorer";
+    let why = "POST / accepts JSON-RPC, GET /ws upgrades to WebSocket, GET /ui is the explorer";
     let mut response = refuse(StatusCode::METHOD_NOT_ALLOWED, why)?;
     let allowed = match path {
         "" => "POST, GET",

@@ -55,7 +55,7 @@ impl RpcServer {
         if self.handle.stop().is_ok()
             && let Err(error) = self.accepting.await
         {
-            tracing::warn!(%error, "the RPC server did not stop by itself");
+            tracing::warn!(%error, "the RPC server did not stop gracefully");
         }
     }
 }
@@ -151,7 +151,7 @@ impl Acceptor {
         drop(listener);
         self.open.close();
         if tokio::time::timeout(STOP_GRACE, self.open.wait()).await.is_err() {
-            tracing::info!("RPC connections were cut");
+            tracing::info!("RPC connections were closed forcibly");
         }
     }
 

@@ -46,7 +46,7 @@ async fn accept<F: Fn() -> String + Clone + Send + 'static>(listener: TcpListene
         let socket = match listener.accept().await {
             Ok((socket, _)) => socket,
             Err(error) => {
-                tracing::warn!(%error, "a connection for metrics could not be accepted");
+                tracing::warn!(%error, "a metrics connection could not be accepted");
                 sleep(ACCEPT_PAUSE).await;
                 continue;
             }
@@ -57,7 +57,7 @@ async fn accept<F: Fn() -> String + Clone + Send + 'static>(listener: TcpListene
             http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(socket), answer);
         tokio::spawn(async move {
             if !matches!(timeout(MAX_TIME, connection).await, Ok(Ok(()))) {
-                tracing::debug!("a connection for metrics ended early");
+                tracing::debug!("a metrics connection ended early");
             }
             drop(place);
         });

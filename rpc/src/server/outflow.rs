@@ -156,7 +156,7 @@ impl Patient {
 }
 
 fn takes_nothing() -> io::Error {
-    io::Error::new(io::ErrorKind::TimedOut, "the reader takes nothing")
+    io::Error::new(io::ErrorKind::TimedOut, "the client is not reading")
 }
 
 impl AsyncRead for Patient {

@@ -137,7 +137,8 @@ async fn open<S: Open>(
 ) -> Result<Opened, RpcError> {
     let request = S::read(&Arguments::split(params.as_str(), S::NAMES)?)?;
     let asked = extensions.get::<Asked>().cloned();
-    let Asked { source, outflow } = asked.ok_or_else(|| RpcError::internal("nobody asked"))?;
+    let Asked { source, outflow } =
+        asked.ok_or_else(|| RpcError::internal("the subscription request has no connection context"))?;
     let of_connection =
         outflow.places.take(source, 1).map_err(|full| too_many(full, RpcError::CONNECTION))?;
     let of_node = service.places.take(source, 1).map_err(|full| too_many(full, RpcError::NODE))?;
@@ -172,7 +173,7 @@ async fn serve<S: Open>(
     outlet.end_turn();
     drop(places);
     if matches!(end, End::Lagged) {
-        tracing::info!(method = S::NAME, "a subscription ended, because its reader takes nothing");
+        tracing::info!(method = S::NAME, "ended a subscription because its client is not reading");
     }
     match outlet.last(end, job.positions()) {
         // Sent as soon as the reader takes what is before it, unless the connection ends first.

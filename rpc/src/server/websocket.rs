@@ -39,7 +39,7 @@ pub(super) fn upgrade(
     request: Request<Incoming>,
 ) -> Result<HttpAnswer, BoxError> {
     match Handshake::new().receive_request(&request) {
-        Err(error) => refuse(StatusCode::BAD_REQUEST, &format!("no WebSocket handshake: {error}")),
+        Err(error) => refuse(StatusCode::BAD_REQUEST, &format!("invalid WebSocket handshake: {error}")),
         Ok(response) => {
             tokio::spawn(async move {
                 match hyper::upgrade::on(request).await {
@@ -48,7 +48,7 @@ pub(super) fn upgrade(
                             tracing::debug!(%error, "a WebSocket connection ended without a close handshake");
                         }
                     }
-                    Err(error) => tracing::debug!(%error, "a connection did not become a WebSocket"),
+                    Err(error) => tracing::debug!(%error, "a WebSocket upgrade failed"),
                 }
             });
             Ok(response.map(|()| Full::default()))

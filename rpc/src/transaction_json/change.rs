@@ -10,7 +10,7 @@ use witan_types::{Account, Change, ChangeKind, Operators};
 
 /// Reads the change that an approval names.
 pub(super) fn read_change(change: &Object<'_>) -> Result<Change> {
-    let version = change.number("version", "the version that the change makes, a number")?;
+    let version = change.number("version", "the configuration version that the change creates, a number")?;
     let kind = if change.has("operators") {
         change.only(&["version", "operators"])?;
         ChangeKind::Operators(read_operators(&change.object("operators")?)?)
@@ -30,7 +30,7 @@ fn read_operators(operators: &Object<'_>) -> Result<Operators> {
     let accounts = operators.array("accounts", MAX_OPERATORS)?;
     let accounts =
         accounts.iter().enumerate().map(|(place, value)| account(place, value)).collect::<Result<_>>()?;
-    let threshold = operators.number("threshold", "how many operators have to agree, a number")?;
+    let threshold = operators.number("threshold", "the number of approvals required")?;
     Ok(Operators { accounts, threshold })
 }
 
@@ -40,7 +40,7 @@ fn read_parameters(parameters: &Object<'_>) -> Result<Parameters> {
     parameters.only(&names)?;
     let mut read = Map::new();
     for name in names {
-        let value: u64 = parameters.number(name, "a number: a change names every parameter")?;
+        let value: u64 = parameters.number(name, "a number: a change must list every parameter")?;
         read.insert(name.to_owned(), value.into());
     }
     serde_json::from_value(Value::Object(read)).map_err(|error| TransactionJsonError {

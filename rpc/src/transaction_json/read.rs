@@ -56,7 +56,7 @@ pub fn unsigned_from_json(json: &Map<String, Value>, path: &str, encoding: Encod
 
 fn read_transaction(object: &Object<'_>) -> Result<Transaction> {
     Ok(Transaction {
-        chain: object.parsed("chain", "the chain's id, 0x and 64 hex digits")?,
+        chain: object.parsed("chain", "the chain id, 0x and 64 hex digits")?,
         signer: object.parsed("signer", "an account, witan1...")?,
         salt: object.number("salt", "a number below 2^64 as a decimal string")?,
         expires_at_ms: object.milliseconds("expiresAtMs")?,

@@ -11,22 +11,22 @@ use witan_types::{Account, ChainId, TxId};
 #[derive(Debug, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct UnsignedTransaction {
-    /// The network it is for.
+    /// The chain id.
     pub chain: ChainId,
-    /// Whose it is.
+    /// The signing account.
     pub signer: Account,
-    /// Any number below 2^64: what tells apart two transactions that are otherwise the same.
+    /// Any number below 2^64, to distinguish otherwise identical transactions.
     pub salt: Decimal,
-    /// When it expires, by block time.
+    /// The expiry, compared with block time.
     pub expires_at_ms: u64,
-    /// What must hold before, or nothing happens.
+    /// Preconditions. If one fails, the transaction has no effect.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub checks: Vec<TransactionCheck>,
-    /// What happens, in order.
+    /// The operations, in order.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub ops: Vec<TransactionOp>,
-    /// How its keys and values are written, where not as the request says: a node shows all in hex where one could not be written
-    /// as asked.
+    /// The encoding of its keys and values, overriding the request's. A node uses hex for all of them if any can't be
+    /// represented in the requested encoding.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub encoding: Option<Encoding>,
 }
@@ -52,88 +52,88 @@ pub struct BlockTransaction {
     pub tx_id: TxId,
 }
 
-/// What must hold before a transaction does anything.
+/// A precondition of a transaction.
 #[derive(Debug, JsonSchema)]
 #[serde(tag = "check", rename_all = "lowercase", rename_all_fields = "camelCase")]
 pub enum TransactionCheck {
-    /// The key holds nothing.
+    /// The key is absent.
     Absent {
-        /// Which key.
+        /// The key.
         key: Blob,
     },
-    /// The key holds something.
+    /// The key exists.
     Exists {
-        /// Which key.
+        /// The key.
         key: Blob,
     },
     /// The key holds these bytes.
     Value {
-        /// Which key.
+        /// The key.
         key: Blob,
         /// The bytes.
         value: Blob,
     },
-    /// The key was last written at this version; 0 if it holds nothing.
+    /// The key was last written at this version, or is absent if the version is 0.
     Version {
-        /// Which key.
+        /// The key.
         key: Blob,
         /// The version.
         version: Decimal,
     },
-    /// The account has at least so much.
+    /// The account has at least this balance.
     Balance {
-        /// Whose.
+        /// The account.
         account: Account,
-        /// How much, below 2^128.
+        /// The amount, below 2^128.
         at_least: Decimal,
     },
 }
 
-/// What a transaction does.
+/// An operation of a transaction.
 #[derive(Debug, JsonSchema)]
 #[serde(tag = "op", rename_all = "lowercase")]
 pub enum TransactionOp {
     /// Writes a value.
     Put {
-        /// Which key.
+        /// The key.
         key: Blob,
         /// The value.
         value: Blob,
     },
-    /// Removes what the key holds.
+    /// Deletes the key.
     Delete {
-        /// Which key.
+        /// The key.
         key: Blob,
     },
-    /// Adds an item to a list's end.
+    /// Appends an item to a list.
     Append {
-        /// Which key.
+        /// The key.
         key: Blob,
         /// The item.
         value: Blob,
     },
     /// Adds to a counter.
     Add {
-        /// Which key.
+        /// The key.
         key: Blob,
-        /// How much, from -2^127 to 2^127 - 1; below zero to take away.
+        /// The amount to add, from -2^127 to 2^127 - 1. A negative amount subtracts.
         delta: SignedDecimal,
     },
-    /// Moves some of the signer's balance.
+    /// Transfers an amount from the signer's balance.
     Transfer {
-        /// To whom.
+        /// The recipient.
         to: Account,
-        /// How much, below 2^128.
+        /// The amount, below 2^128.
         amount: Decimal,
     },
     /// Reads a key into the transaction's result.
     Get {
-        /// Which key.
+        /// The key.
         key: Blob,
     },
-    /// Approves a change of the configuration, as one of its operators.
+    /// Approves a configuration change as an operator.
     Approve {
-        /// The change, whole.
+        /// The complete change.
         change: ChangeView,
     },
 }

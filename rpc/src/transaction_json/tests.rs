@@ -203,7 +203,7 @@ fn a_change_that_leaves_a_parameter_out_is_refused_and_never_filled_up() {
     less.as_object_mut().unwrap().remove("idleIntervalMs");
     assert_eq!(
         approving(json!({"version": 2, "parameters": less})).unwrap_err(),
-        "tx.ops[0].change.parameters.idleIntervalMs: expected a number: a change names every parameter, got nothing"
+        "tx.ops[0].change.parameters.idleIntervalMs: expected a number: a change must list every parameter, got nothing"
     );
     let mut more = parameters;
     more["idleIntervall"] = json!(3);

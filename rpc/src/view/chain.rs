@@ -16,7 +16,7 @@ use witan_types::{
     ValidatorIndex,
 };
 
-/// The first agreement of the network: the answer of `chain_getGenesis`.
+/// The network's genesis: the result of `chain_getGenesis`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GenesisView {
@@ -24,21 +24,21 @@ pub struct GenesisView {
     #[serde(with = "text")]
     #[schemars(with = "ChainId")]
     pub chain: ChainId,
-    /// The document, as it stands in a genesis file.
+    /// The contents of the genesis file.
     pub genesis: Genesis,
-    /// The engine of each group in its first epoch, and what that trusts its members with.
+    /// Each group's engine and fault model in its first epoch.
     pub groups: Vec<GroupEngine>,
 }
 
-/// How a group decides.
+/// A group's engine and fault model.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GroupEngine {
-    /// Which group.
+    /// The group.
     pub group: GroupId,
     /// Its engine.
     pub engine: EngineKind,
-    /// What its members may do wrong.
+    /// The fault model.
     pub faults: FaultModel,
 }
 
@@ -53,11 +53,11 @@ impl From<Genesis> for GenesisView {
     }
 }
 
-/// A block: the answer of `chain_getBlock`.
+/// A block: the result of `chain_getBlock`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BlockView {
-    /// The group whose chain it is in.
+    /// The group that the block belongs to.
     pub group: GroupId,
     /// Its height.
     pub height: Height,
@@ -65,7 +65,7 @@ pub struct BlockView {
     #[serde(with = "text")]
     #[schemars(with = "BlockId")]
     pub block_id: BlockId,
-    /// The block before.
+    /// The parent block's id.
     #[serde(with = "text")]
     #[schemars(with = "BlockId")]
     pub parent: BlockId,
@@ -73,33 +73,33 @@ pub struct BlockView {
     pub tag: u64,
     /// The group's epoch.
     pub epoch: Epoch,
-    /// Who made it.
+    /// The proposer's index in the committee.
     pub proposer: ValidatorIndex,
     /// Its block time, Unix milliseconds.
     pub time_ms: u64,
-    /// What it commits to.
+    /// The Merkle root of the payload.
     #[serde(with = "text")]
     #[schemars(with = "Hash")]
     pub payload_root: Hash,
-    /// The state after it; null for a block before the oldest whose result is kept.
+    /// The state root after the block; null if its result is not stored.
     #[serde(with = "text::option")]
     #[schemars(with = "Option<Hash>")]
     pub state_root: Option<Hash>,
-    /// Its receipts; null like the state root.
+    /// The receipts root; null if the block's result is not stored.
     #[serde(with = "text::option")]
     #[schemars(with = "Option<Hash>")]
     pub receipts_root: Option<Hash>,
     /// Number of transactions.
     pub tx_count: usize,
-    /// How many of them stand in each batch of the payload, in order.
+    /// The number of transactions in each batch of the payload, in order.
     pub batches: Vec<usize>,
-    /// What other groups say in it; with the batches it makes up the payload root.
+    /// The root of the messages from other groups. Together with the batches, it determines the payload root.
     #[serde(with = "text")]
     #[schemars(with = "Hash")]
     pub envelopes_root: Hash,
-    /// Whether a seal for it is here.
+    /// Whether this node has the block's seal.
     pub sealed: bool,
-    /// The transactions, as far as `txs` asked for them.
+    /// The transactions, at the level of detail requested by `txs`.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub txs: Option<BlockTransactions>,
 }
@@ -110,7 +110,7 @@ pub struct BlockView {
 pub enum BlockTransactions {
     /// Their ids.
     Ids(Vec<TextId>),
-    /// Themselves.
+    /// Full transactions.
     Full(Vec<FullTransaction>),
 }
 
@@ -178,17 +178,17 @@ impl Encoded for BlockView {
     }
 }
 
-/// Blocks of one group: the answer of `chain_listBlocks`.
+/// Blocks of one group: the result of `chain_listBlocks`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BlockPage {
-    /// The blocks, in the order asked for, without their transactions.
+    /// The blocks in the requested order, without their transactions.
     pub items: Vec<BlockView>,
-    /// Where the next page begins; null on the last.
+    /// The cursor for the next page; null on the last page.
     pub next_cursor: Option<String>,
 }
 
-/// A quorum's signatures on a block's result: the answer of `chain_getSeal`.
+/// A quorum's signatures on a block's result: the result of `chain_getSeal`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SealView {
@@ -202,15 +202,15 @@ pub struct SealView {
     #[serde(with = "text")]
     #[schemars(with = "BlockId")]
     pub block_id: BlockId,
-    /// The state after it.
+    /// The state root after the block.
     #[serde(with = "text")]
     #[schemars(with = "Hash")]
     pub state_root: Hash,
-    /// Its receipts.
+    /// The receipts root.
     #[serde(with = "text")]
     #[schemars(with = "Hash")]
     pub receipts_root: Hash,
-    /// Its messages to other groups.
+    /// The root of the block's messages to other groups.
     #[serde(with = "text")]
     #[schemars(with = "Hash")]
     pub outbox_root: Hash,
@@ -218,11 +218,11 @@ pub struct SealView {
     #[serde(with = "text::option")]
     #[schemars(with = "Option<Hash>")]
     pub next_epoch: Option<Hash>,
-    /// Who signed, ascending.
+    /// The signers' committee indexes, in ascending order.
     pub signers: Vec<ValidatorIndex>,
     /// Their signatures, in the same order, `0x` hex.
     pub signatures: Vec<String>,
-    /// The whole seal in its wire format: what an offline check reads.
+    /// The seal in its wire format, for offline verification.
     #[serde(with = "text::hex_bytes")]
     #[schemars(with = "Hex")]
     pub encoded: Vec<u8>,

@@ -7,34 +7,34 @@ use serde::{Deserialize, Serialize};
 use witan_types::genesis::Parameters;
 use witan_types::{Account, Change, ChangeKind, Hash, Operators};
 
-/// What operators may change: the answer of `chain_getConfiguration`.
+/// The on-chain configuration: the result of `chain_getConfiguration`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ConfigurationView {
-    /// Ascends by one with each change; 1 is what genesis says.
+    /// The configuration version: 1 at genesis, incremented by each change.
     pub version: u64,
-    /// What all groups go by as soon as they have heard of it.
+    /// The parameters. Each group applies them as soon as it receives them.
     pub parameters: Parameters,
-    /// Who may change it, and how many have to agree.
+    /// The operators and their approval threshold.
     pub operators: Operators,
-    /// What operators approve that has not happened.
+    /// Approved changes that have not taken effect.
     pub approvals: Vec<ApprovalView>,
     /// Where the read stands in the root group.
     #[serde(flatten)]
     pub at: ReadPoint,
 }
 
-/// A change that operators approve and that has not happened.
+/// A change that has approvals but has not taken effect.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ApprovalView {
-    /// What it would change.
+    /// The proposed change.
     pub change: ChangeView,
-    /// Its short name.
+    /// The change's hash.
     #[serde(with = "text")]
     #[schemars(with = "Hash")]
     pub hash: Hash,
-    /// Who approves it.
+    /// The operators who have approved it.
     pub operators: Vec<TextAccount>,
 }
 
@@ -47,16 +47,16 @@ pub struct TextAccount(
     pub Account,
 );
 
-/// A change: one of `parameters` and `operators`, whole.
+/// A configuration change, which replaces either `parameters` or `operators` entirely.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ChangeView {
-    /// The version that it makes.
+    /// The configuration version that it creates.
     pub version: u64,
-    /// The parameters from then on, if it changes those.
+    /// The new parameters, if it changes them.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub parameters: Option<Parameters>,
-    /// The operators from then on, if it changes those.
+    /// The new operators, if it changes them.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub operators: Option<Operators>,
 }

@@ -4,65 +4,65 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use witan_types::{EngineKind, GroupId, Height};
 
-/// What the node does, or what keeps it from doing it: the answer of `node_explain`.
+/// A diagnosis of the node: the result of `node_explain`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Explanation {
-    /// One paragraph for people. Its first sentence names the nodes concerned.
+    /// A human-readable paragraph. Its first sentence names the affected nodes.
     pub summary: String,
-    /// Whether every group here makes blocks, or would if there was work.
+    /// Whether every hosted group produces blocks when it has work.
     pub progressing: bool,
     /// Whether transactions can be expected to commit here; as in `node_health`.
     pub ready: bool,
-    /// What is wrong, the most important first; nothing if all is well.
+    /// The problems found, most important first; empty if the node is healthy.
     pub findings: Vec<Finding>,
-    /// How each group stands that the node hosts.
+    /// The status of each hosted group.
     pub groups: Vec<ExplainedGroup>,
 }
 
-/// One thing that is wrong.
+/// One diagnosed problem.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Finding {
-    /// What it is, as a name: `NO_QUORUM`, `DEAD_LEADER`, ...
+    /// The problem's code: `NO_QUORUM`, `DEAD_LEADER`, ...
     pub reason: String,
-    /// The group it is about, if it is about one.
+    /// The affected group, if the problem is specific to one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<GroupId>,
-    /// The nodes concerned, by name; at most 8.
+    /// The names of the affected nodes, at most 8.
     pub nodes: Vec<String>,
-    /// What is wrong, for people.
+    /// A human-readable description.
     pub text: String,
-    /// What would fix it, for people.
+    /// A human-readable remedy.
     pub fix: String,
 }
 
-/// How one group stands on the node.
+/// The status of one group on the node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ExplainedGroup {
-    /// Which group.
+    /// The group.
     pub group: GroupId,
     /// Its engine.
     pub engine: EngineKind,
-    /// The last block executed here.
+    /// The height of the latest block executed on this node.
     pub height: Height,
-    /// The last block with a seal here.
+    /// The height of the latest block that is sealed on this node.
     pub sealed_height: Height,
-    /// Who leads, if the node votes and knows it.
+    /// The leader, if the node votes and knows it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<String>,
     /// The engine's round, view or term; 0 if the node does not vote.
     pub view: u64,
-    /// In how many milliseconds the view is given up, if its timer runs.
+    /// Milliseconds until the view times out, if its timer is running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_timeout_ms: Option<u64>,
     /// The members that can't be reached or don't vote.
     pub missing: Vec<String>,
     /// The number of members that can be reached and vote, the node itself included.
     pub reached: usize,
-    /// The number of members that a block needs.
+    /// The quorum size.
     pub quorum: usize,
-    /// Whether it makes blocks, or would if there was work.
+    /// Whether the group produces blocks when it has work.
     pub progressing: bool,
 }

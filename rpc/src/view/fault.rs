@@ -4,40 +4,40 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use witan_types::GroupId;
 
-/// A fault that was staged: the answer of `fault_set`.
+/// An injected fault: the result of `fault_set`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FaultStaged {
-    /// Its number.
+    /// The fault's id.
     pub id: u64,
 }
 
-/// The faults that are staged on the node: the answer of `fault_list`.
+/// The node's active injected faults: the result of `fault_list`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FaultList {
-    /// One a fault, oldest first.
+    /// The faults, oldest first.
     pub items: Vec<FaultView>,
 }
 
-/// Faults that ended: the answer of `fault_clear`.
+/// The cleared faults: the result of `fault_clear`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FaultsCleared {
-    /// Their numbers.
+    /// Their ids.
     pub cleared: Vec<u64>,
 }
 
-/// A staged fault.
+/// An injected fault.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct FaultView {
-    /// Its number.
+    /// The fault's id.
     pub id: u64,
-    /// What goes wrong.
+    /// The fault's kind and parameters.
     #[serde(flatten)]
     pub effect: FaultEffect,
-    /// In how many milliseconds it ends by itself, if it does.
+    /// Milliseconds until the fault ends, if it has a duration.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ends_in_ms: Option<u64>,
 }
@@ -46,51 +46,51 @@ pub struct FaultView {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "camelCase", rename_all_fields = "camelCase")]
 pub enum FaultEffect {
-    /// Its wall clock is wrong.
+    /// The node's wall clock is skewed.
     Clock {
-        /// So many milliseconds ahead; behind if negative.
+        /// The offset in milliseconds; negative if the clock is behind.
         offset_ms: i64,
     },
-    /// Its disk is slow.
+    /// The node's disk is slow.
     Disk {
-        /// Each sync takes so many milliseconds longer.
+        /// The extra time per fsync, in milliseconds.
         delay_ms: u64,
     },
-    /// Its disk has no room: the node ends before it loses a write.
+    /// The node's disk is full. The node exits before it loses a write.
     DiskFull,
-    /// Syncs of its disk fail: the node ends rather than say what is not durable.
+    /// The node's fsyncs fail. The node exits rather than send messages that are not durable.
     DiskFailSync,
-    /// Nothing passes between it and other nodes.
+    /// The node is partitioned from other nodes.
     Network {
-        /// Which, by name or node id.
+        /// The blocked nodes, by name or node id.
         drop: Vec<String>,
-        /// Which way nothing passes.
+        /// The blocked direction.
         direction: CutDirection,
     },
-    /// What it sends to other nodes meets a bad line.
+    /// The node's outgoing links are degraded.
     Line {
-        /// Which, by name or node id; null for all other validators.
+        /// The destination nodes, by name or node id; null for all other validators.
         nodes: Option<Vec<String>>,
-        /// What the line does.
+        /// The link's impairments.
         line: BadLine,
     },
-    /// As a validator it lies, in every group that it is a member of.
+    /// The node is Byzantine in every group that it is a member of.
     Byzantine {
-        /// How.
+        /// The Byzantine behaviour.
         behaviour: Lie,
     },
-    /// What it proposes in a group leaves late.
+    /// The node's proposals in a group are delayed.
     Proposals {
         /// The group.
         group: GroupId,
-        /// So many milliseconds late.
+        /// The delay in milliseconds.
         delay_ms: u64,
     },
-    /// What one group says to another does not leave it.
+    /// The node does not relay one group's messages to another.
     Channel {
-        /// The group that speaks.
+        /// The sending group.
         from_group: GroupId,
-        /// The group that should hear it.
+        /// The receiving group.
         to_group: GroupId,
     },
 }
@@ -99,75 +99,75 @@ pub enum FaultEffect {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum FaultKind {
-    /// The wall clock is wrong.
+    /// The wall clock is skewed.
     Clock,
     /// The disk is slow.
     Disk,
-    /// The disk has no room.
+    /// The disk is full.
     DiskFull,
-    /// Syncs of the disk fail.
+    /// Every fsync fails.
     DiskFailSync,
-    /// Nothing passes between the node and others.
+    /// The node is partitioned from other nodes.
     Network,
-    /// What the node sends to others meets a bad line.
+    /// The node's outgoing links are degraded.
     Line,
-    /// The node lies.
+    /// The node is Byzantine.
     Byzantine,
-    /// What the node proposes leaves late.
+    /// The node's proposals are delayed.
     Proposals,
-    /// What one group says to another does not leave the node.
+    /// The node does not relay one group's messages to another.
     Channel,
 }
 
-/// What a line does to what travels over it. What is absent or 0 does nothing.
+/// The impairments of a network link. A field that is absent or 0 has no effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct BadLine {
-    /// Everything takes so many milliseconds longer; at most 60000.
+    /// Added latency in milliseconds, at most 60000.
     pub delay_ms: u64,
-    /// And up to so many more, in order all the same; at most 60000.
+    /// Additional random latency in milliseconds, at most 60000. It preserves message order.
     pub jitter_ms: u64,
-    /// So many of 100 messages are lost.
+    /// The percentage of messages lost.
     pub loss_percent: u8,
-    /// So many of 100 arrive twice.
+    /// The percentage of messages duplicated.
     pub duplicate_percent: u8,
-    /// So many of 100 are overtaken by what is sent after them.
+    /// The percentage of messages reordered.
     pub reorder_percent: u8,
-    /// At most so many bytes a second pass.
+    /// The bandwidth limit, in bytes per second.
     pub bytes_per_second: u64,
 }
 
-/// How a validator lies.
+/// A Byzantine behaviour.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Lie {
-    /// It says nothing.
+    /// Sends no messages.
     Mute,
-    /// It tells some one thing and others another: two proposals, two votes.
+    /// Sends conflicting proposals and votes to different nodes.
     Equivocate,
-    /// It holds what it says back, often for longer than a time-out.
+    /// Holds messages back, often beyond a timeout.
     Delay,
-    /// It sends its proposals to some only.
+    /// Sends proposals to only some nodes.
     Withhold,
-    /// It sends old messages again.
+    /// Resends old messages.
     Replay,
-    /// It changes bytes of what it sends.
+    /// Alters the bytes of outgoing messages.
     Corrupt,
-    /// It answers whoever catches up with lies, and lies about how it stands.
+    /// Gives false status and data to nodes that are catching up.
     MisleadSync,
-    /// It signs results that nobody has.
+    /// Signs wrong execution results.
     FalseShares,
 }
 
-/// Which way nothing passes between two nodes.
+/// The direction in which traffic between two nodes is blocked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum CutDirection {
-    /// Neither way.
+    /// Both directions.
     #[default]
     Both,
-    /// Towards the node.
+    /// Incoming traffic.
     In,
-    /// Away from the node.
+    /// Outgoing traffic.
     Out,
 }

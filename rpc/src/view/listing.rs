@@ -9,13 +9,13 @@ use serde::{Deserialize, Serialize};
 use witan_types::schema::{Decimal, Hex};
 use witan_types::{Account, BlockId, Epoch, GroupId, Hash, Height, TxId, ValidatorIndex};
 
-/// What an account has to do with a transaction of its list.
+/// An account's role in a listed transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum AccountRole {
-    /// It signed it, and may be paid by it too.
+    /// The account signed the transaction, and may also be a recipient.
     Signer,
-    /// It is paid by it.
+    /// The account is the recipient of a transfer.
     Recipient,
 }
 
@@ -29,7 +29,7 @@ impl AccountRole {
     }
 }
 
-/// A transaction that has ended, in a list.
+/// A finished transaction in a list.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ListedTransaction {
@@ -37,39 +37,39 @@ pub struct ListedTransaction {
     #[serde(with = "text")]
     #[schemars(with = "TxId")]
     pub tx_id: TxId,
-    /// How it ended: committed, failed or aborted.
+    /// The outcome: committed, failed or aborted.
     pub status: TransactionState,
-    /// Why it failed or was given up.
+    /// The reason if it failed or was aborted.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub reason: Option<String>,
-    /// Who signed it.
+    /// The signing account.
     #[serde(with = "text")]
     #[schemars(with = "Account")]
     pub signer: Account,
-    /// The group whose block decided it: of several the coordinator's.
+    /// The group whose block decided it: the coordinator, for a cross-shard transaction.
     pub group: GroupId,
     /// That block's height.
     pub height: Height,
-    /// The place of its receipt among those of the block, from 0.
+    /// The index of its receipt in the block, from 0.
     pub index: u32,
     /// That block's time.
     pub time_ms: u64,
-    /// Whether that block has a seal here.
+    /// Whether this node has that block's seal.
     pub sealed: bool,
-    /// In a list of one account, what it has to do with the transaction.
+    /// The account's role, if the list is for one account.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub role: Option<AccountRole>,
 }
 
-/// Transactions, newest first: the answer of `tx_list`.
+/// Transactions, newest first: the result of `tx_list`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TransactionPage {
-    /// The transactions; those of several groups by the time of their blocks.
+    /// The transactions, merged by block time if they come from several groups.
     pub items: Vec<ListedTransaction>,
-    /// Where the next page begins; null on the last.
+    /// The cursor for the next page; null on the last page.
     pub next_cursor: Option<String>,
-    /// The newest block of each group that the list covers; the same on every page.
+    /// The latest block of each group that the list covers; the same on every page.
     pub at: Vec<ReadPoint>,
 }
 
@@ -81,11 +81,11 @@ pub struct HistoryItem {
     #[serde(flatten, with = "value_fields")]
     #[schemars(with = "ValueFields")]
     pub value: Option<ValueView>,
-    /// When it was written; 0 if it was deleted.
+    /// The version; 0 if the key was deleted.
     #[serde(with = "text")]
     #[schemars(with = "Decimal")]
     pub version: u128,
-    /// The height of the block that did it.
+    /// The height of the block that changed the key.
     pub height: Height,
     /// That block.
     #[serde(with = "text")]
@@ -93,18 +93,18 @@ pub struct HistoryItem {
     pub block_id: BlockId,
     /// Its time.
     pub time_ms: u64,
-    /// How the value is written here, where it could not be written as asked.
+    /// The value's encoding, if it could not be represented in the requested one.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub encoding: Option<Encoding>,
 }
 
-/// The versions of a key, newest first: the answer of `state_history`.
+/// The versions of a key, newest first: the result of `state_history`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct HistoryPage {
-    /// The versions: the newest of each block that changed the key.
+    /// The versions: the last write of each block that changed the key.
     pub items: Vec<HistoryItem>,
-    /// Where the next page begins; null on the last.
+    /// The cursor for the next page; null on the last page.
     pub next_cursor: Option<String>,
     /// Where the read stands; the same on every page.
     #[serde(flatten)]
@@ -119,19 +119,19 @@ impl Encoded for HistoryPage {
     }
 }
 
-/// What would become of a transaction.
+/// The predicted outcome of a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum SimulatedState {
-    /// It would be applied.
+    /// It would commit.
     Committed,
     /// It would fail, without effect.
     Failed,
-    /// It would be given up, since another group than its coordinator's would refuse it.
+    /// It would be aborted, because a participant would vote no.
     Aborted,
-    /// It would wait: for a key that is locked, or for room.
+    /// It would wait for a locked key or for capacity.
     Deferred,
-    /// It has executed before, or is pending across groups: nothing more would happen.
+    /// It has already executed, or is pending across shards, so submitting it would have no effect.
     Repeated,
 }
 
@@ -160,29 +160,29 @@ pub struct WriteView {
     pub value: Option<ValueView>,
     /// The group that owns it.
     pub group: GroupId,
-    /// How key and value are written here, where they could not be written as asked.
+    /// The encoding of the key and value, if they could not be represented in the requested one.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub encoding: Option<Encoding>,
 }
 
-/// A key that another transaction keeps it from.
+/// A key that another transaction has locked or claimed.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LockedKeyView {
     /// The key.
     pub key: Blob,
-    /// A transaction that holds it, or claims it since it has waited for longer.
+    /// The transaction that holds the lock, or that has claimed the key because it has waited longer.
     #[serde(with = "text")]
     #[schemars(with = "TxId")]
     pub tx_id: TxId,
     /// The group that owns the key.
     pub group: GroupId,
-    /// How the key is written here, where it could not be written as asked.
+    /// The key's encoding, if it could not be represented in the requested one.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub encoding: Option<Encoding>,
 }
 
-/// What would become of a transaction in the next blocks if nothing else happened: the answer of `tx_simulate`.
+/// A transaction's predicted outcome if nothing else executes first: the result of `tx_simulate`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SimulationView {
@@ -190,16 +190,17 @@ pub struct SimulationView {
     #[serde(with = "text")]
     #[schemars(with = "TxId")]
     pub tx_id: TxId,
-    /// What would become of it.
+    /// The predicted outcome.
     pub status: SimulatedState,
-    /// What would come out. One that waits says `LOCKED` or `NO_ROOM`. The versions of what it wrote itself are made up.
+    /// The predicted result. A deferred transaction reports `LOCKED` or `NO_ROOM`. The versions of its own writes are
+    /// placeholders.
     pub result: TransactionResult,
-    /// What it would change, group by group, ascending by key.
+    /// The predicted writes, by group and then in key order.
     pub writes: Vec<WriteView>,
-    /// The keys that others keep it from.
+    /// The keys that other transactions have locked or claimed.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub locked: Vec<LockedKeyView>,
-    /// The newest block of each of its groups, on whose state its part was tried. They are no snapshot of one moment.
+    /// The block of each group on whose state the simulation ran. These blocks are not a consistent snapshot.
     pub at: Vec<ReadPoint>,
 }
 
@@ -215,52 +216,52 @@ impl Encoded for SimulationView {
     }
 }
 
-/// A message with its signature, which anyone can check with the key.
+/// A signed message, which anyone can verify with the signer's key.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SignedMessageView {
-    /// The exact bytes that are signed, domain included.
+    /// The exact signed bytes, including the domain separator.
     #[serde(with = "text::hex_bytes")]
     #[schemars(with = "Hex")]
     pub message: Vec<u8>,
-    /// The signature, 64 bytes, by ed25519 under ZIP-215.
+    /// The 64-byte ed25519 signature, valid under ZIP-215.
     #[serde(with = "text::hex_bytes")]
     #[schemars(with = "Hex")]
     pub signature: Vec<u8>,
 }
 
-/// Two messages that no honest validator signs both of.
+/// Evidence of equivocation: two conflicting messages signed by one validator.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct EvidenceView {
-    /// In which group.
+    /// The group.
     pub group: GroupId,
-    /// In which epoch.
+    /// The epoch.
     pub epoch: Epoch,
-    /// Who signed both: its place in the group's committee.
+    /// The signer's index in the group's committee.
     pub validator: ValidatorIndex,
     /// Its name in genesis.
     pub name: String,
-    /// The key that it signs with.
+    /// Its signing key.
     #[serde(with = "text")]
     #[schemars(with = "Hash")]
     pub key: Hash,
-    /// What kind of conflict, such as "two votes in a round".
+    /// The kind of conflict, such as "two votes in a round".
     pub conflict: String,
     /// The first message.
     pub first: SignedMessageView,
-    /// The second.
+    /// The second message.
     pub second: SignedMessageView,
-    /// When this node saw the second, by its own clock.
+    /// The local time at which this node received the second message.
     pub seen_ms: u64,
 }
 
-/// What this node itself caught validators signing: the answer of `consensus_evidence`.
+/// The equivocations that this node has detected: the result of `consensus_evidence`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct EvidencePage {
-    /// By group, epoch, validator and kind of conflict.
+    /// The evidence, ordered by group, epoch, validator and kind of conflict.
     pub items: Vec<EvidenceView>,
-    /// Where the next page begins; null on the last.
+    /// The cursor for the next page; null on the last page.
     pub next_cursor: Option<String>,
 }

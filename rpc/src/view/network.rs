@@ -6,11 +6,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use witan_types::{EngineKind, Epoch, FaultModel, GroupId, Height, NodeId, ValidatorIndex};
 
-/// The mempools of this node: the answer of `mempool_status`.
+/// The mempools of this node: the result of `mempool_status`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MempoolStatus {
-    /// One a group, or the one asked for.
+    /// One item per group, or only the requested group.
     pub items: Vec<MempoolView>,
 }
 
@@ -20,17 +20,17 @@ pub struct MempoolStatus {
 pub struct MempoolView {
     /// The group.
     pub group: GroupId,
-    /// Transactions waiting.
+    /// The number of waiting transactions.
     pub transactions: usize,
-    /// Their bytes.
+    /// Their total size in bytes.
     pub bytes: usize,
-    /// The most transactions that may wait.
+    /// The maximum number of transactions.
     pub max_transactions: usize,
-    /// The most bytes that may wait.
+    /// The maximum total size in bytes.
     pub max_bytes: usize,
 }
 
-/// This node on the network: the answer of `net_info`.
+/// This node's network information: the result of `net_info`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct NetInfo {
@@ -38,25 +38,25 @@ pub struct NetInfo {
     #[serde(with = "text")]
     #[schemars(with = "NodeId")]
     pub node_id: NodeId,
-    /// Where it listens.
+    /// The listening addresses.
     pub listen: Vec<String>,
-    /// Connected peers.
+    /// The number of connected peers.
     pub peers: usize,
-    /// How many of them are validators.
+    /// The number of connected peers that are validators.
     pub validators: usize,
     /// Whether only listed nodes may connect.
     pub permissioned: bool,
 }
 
-/// Who is connected: the answer of `net_peers`.
+/// The connected peers: the result of `net_peers`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PeerList {
-    /// One a peer.
+    /// One item per peer.
     pub items: Vec<PeerView>,
 }
 
-/// Who opened a connection.
+/// The side that opened a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Direction {
@@ -77,21 +77,21 @@ pub struct PeerView {
     /// Its name, if genesis lists it.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub name: Option<String>,
-    /// Its place among the validators, if it is one.
+    /// Its index among the validators, if it is one.
     pub validator: Option<ValidatorIndex>,
-    /// Where it is; null while unknown.
+    /// Its address; null if unknown.
     pub address: Option<String>,
-    /// Who opened the connection; null while unknown.
+    /// The side that opened the connection; null if unknown.
     pub direction: Option<Direction>,
-    /// The last round trip, in microseconds.
+    /// The latest round-trip time, in microseconds.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub round_trip_us: Option<u64>,
-    /// What it says it runs, at most 64 printable characters.
+    /// The version that it reports, at most 64 printable characters.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub version: Option<String>,
 }
 
-/// How consensus stands in a group, as this node sees it: the answer of `consensus_status`.
+/// A group's consensus status, as seen by this node: the result of `consensus_status`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ConsensusStatusView {
@@ -99,31 +99,31 @@ pub struct ConsensusStatusView {
     pub group: GroupId,
     /// Its engine.
     pub engine: EngineKind,
-    /// What its members may do wrong.
+    /// The fault model.
     pub faults: FaultModel,
     /// The epoch.
     pub epoch: Epoch,
     /// The engine's round, view or term.
     pub view: u64,
-    /// Who leads it.
+    /// The view's leader.
     pub leader: Option<ValidatorIndex>,
-    /// Height of the newest decided block.
+    /// The height of the latest decided block.
     pub decided_height: Height,
-    /// Height of the newest certified block.
+    /// The height of the latest certified block.
     pub certified_height: Height,
-    /// Height of the newest executed block.
+    /// The height of the latest executed block.
     pub executed_height: Height,
-    /// Height of the newest sealed block.
+    /// The height of the latest sealed block.
     pub sealed_height: Height,
-    /// Views that ended by time-out since the last one that did not.
+    /// The number of consecutive views that timed out.
     pub consecutive_timeouts: u32,
-    /// Validators heard to have given up the current view.
+    /// The validators known to have timed out in the current view.
     pub timed_out: Vec<ValidatorIndex>,
-    /// Whether the view's timer runs; it does only while there is work.
+    /// Whether the view's timer is running. It runs only while work is pending.
     pub timer_running: bool,
 }
 
-/// Who decides in a group: the answer of `consensus_validators`.
+/// A group's validator set: the result of `consensus_validators`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ValidatorSetView {
@@ -132,13 +132,13 @@ pub struct ValidatorSetView {
     pub at: ReadPoint,
     /// The epoch.
     pub epoch: Epoch,
-    /// What its members may do wrong.
+    /// The fault model.
     pub faults: FaultModel,
-    /// The most faulty members that the group withstands.
+    /// The maximum number of faulty members that the group tolerates.
     pub max_faulty: usize,
-    /// How many members decide.
+    /// The quorum size.
     pub quorum: usize,
-    /// The members, in order of their places.
+    /// The members, in committee order.
     pub validators: Vec<ValidatorView>,
 }
 
@@ -146,11 +146,11 @@ pub struct ValidatorSetView {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ValidatorView {
-    /// Its place.
+    /// Its index in the committee.
     pub index: ValidatorIndex,
     /// Its name in genesis.
     pub name: String,
-    /// What it signs votes and seals with, `0x` hex.
+    /// Its key for signing votes and seals, as `0x` hex.
     #[serde(with = "text")]
     #[schemars(with = "witan_types::Hash")]
     pub key: witan_types::Hash,

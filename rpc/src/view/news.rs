@@ -14,7 +14,7 @@ use witan_types::{Account, BlockId, GroupId, Height, TxId};
 /// One notification of a subscription.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct Notification<T> {
-    /// Its number in the subscription: 1, 2, 3, ...
+    /// The sequence number within the subscription: 1, 2, 3, ...
     pub seq: u64,
     /// What it tells.
     #[serde(flatten)]
@@ -25,9 +25,9 @@ pub struct Notification<T> {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum Told<T> {
-    /// That nothing follows.
+    /// The final notification.
     Last(Last),
-    /// News.
+    /// An event.
     News(T),
 }
 
@@ -35,33 +35,33 @@ pub enum Told<T> {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "lowercase", rename_all_fields = "camelCase")]
 pub enum Last {
-    /// Everything was told: there can be no more news.
+    /// The subscription is complete: no further events are possible.
     End,
-    /// The reader took nothing for too long.
+    /// The client did not read for too long.
     Lagged {
         /// Always true.
         lagged: bool,
-        /// What `from` takes to go on after the last news sent.
+        /// The value of `from` that resumes after the last event sent.
         resume_from: Vec<Position>,
     },
-    /// The node can't go on.
+    /// The node can't continue the subscription.
     Error {
-        /// Why.
+        /// The error that ended it.
         error: ErrorView,
-        /// What `from` takes to go on after the last news sent.
+        /// The value of `from` that resumes after the last event sent.
         resume_from: Vec<Position>,
     },
 }
 
-/// A place in a chain: what comes next there.
+/// A position in a chain, from which a subscription can resume.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Position {
     /// The group.
     pub group: GroupId,
-    /// The first block that is not told to its end.
+    /// The first block whose events have not all been sent.
     pub height: Height,
-    /// How many news of that block were told already.
+    /// The number of that block's events already sent.
     #[serde(skip_serializing_if = "is_zero", default)]
     pub index: u32,
 }
@@ -71,7 +71,7 @@ fn is_zero(index: &u32) -> bool {
     *index == 0
 }
 
-/// The news of `chain_subscribeBlocks`.
+/// An event of `chain_subscribeBlocks`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "lowercase")]
 pub enum BlockNews {
@@ -79,13 +79,13 @@ pub enum BlockNews {
     Block(FollowedBlock),
 }
 
-/// A block, and where its reader then stands.
+/// A block and the position after it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 pub struct FollowedBlock {
     /// The block.
     #[serde(flatten)]
     pub block: BlockView,
-    /// What `from` takes to go on after it.
+    /// The value of `from` that resumes after this event.
     pub next: Position,
 }
 
@@ -96,11 +96,11 @@ impl Encoded for BlockNews {
     }
 }
 
-/// The news of `tx_subscribe`.
+/// An event of `tx_subscribe`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "lowercase")]
 pub enum TransactionNews {
-    /// How the transaction stands now.
+    /// The transaction's current status.
     Status(TxStatusView),
     /// A transaction of the account.
     Tx(AccountTransaction),
@@ -115,7 +115,7 @@ impl Encoded for TransactionNews {
     }
 }
 
-/// A transaction that an account signed, or that transfers to it, as a block decided it.
+/// A decided transaction that an account signed or was paid by.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AccountTransaction {
@@ -123,12 +123,12 @@ pub struct AccountTransaction {
     #[serde(with = "text")]
     #[schemars(with = "TxId")]
     pub tx_id: TxId,
-    /// How it ended: committed, failed or aborted.
+    /// The outcome: committed, failed or aborted.
     pub status: TransactionState,
-    /// Why it failed or was given up.
+    /// The reason if it failed or was aborted.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub reason: Option<String>,
-    /// Who signed it.
+    /// The signing account.
     #[serde(with = "text")]
     #[schemars(with = "Account")]
     pub signer: Account,
@@ -140,11 +140,11 @@ pub struct AccountTransaction {
     #[serde(with = "text")]
     #[schemars(with = "BlockId")]
     pub block_id: BlockId,
-    /// What `from` takes to go on after it.
+    /// The value of `from` that resumes after this event.
     pub next: Position,
 }
 
-/// The news of `state_subscribe`.
+/// An event of `state_subscribe`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "lowercase")]
 pub enum StateNews {
@@ -152,7 +152,7 @@ pub enum StateNews {
     Change(StateChange),
 }
 
-/// A key as a block left it. What several transactions of one block did to it is one change.
+/// A key's state after a block. Several writes in one block are reported as one change.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StateChange {
@@ -162,17 +162,17 @@ pub struct StateChange {
     #[serde(flatten, with = "changed_value")]
     #[schemars(with = "changed_value::Described")]
     pub value: Option<ValueView>,
-    /// The version it got; 0 if the block deleted it.
+    /// The new version; 0 if the block deleted the key.
     #[serde(with = "text")]
     #[schemars(with = "Decimal")]
     pub version: u128,
-    /// How key and value are written here, where they could not be written as asked.
+    /// The encoding of the key and value, if they could not be represented in the requested one.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub encoding: Option<Encoding>,
     /// After which block.
     #[serde(flatten)]
     pub at: ReadPoint,
-    /// What `from` takes to go on after it.
+    /// The value of `from` that resumes after this event.
     pub next: Position,
 }
 
@@ -195,10 +195,10 @@ mod changed_value {
     #[derive(JsonSchema)]
     #[serde(rename_all = "camelCase")]
     pub(super) struct Described {
-        /// What the key holds now; null if the block deleted it.
+        /// The new value; null if the block deleted the key.
         #[serde(rename = "value")]
         _value: Option<ValueForms>,
-        /// Which kind of value it is; null if the block deleted it.
+        /// The value's type; null if the block deleted the key.
         #[serde(rename = "valueType")]
         _value_type: Option<Kind>,
     }
@@ -226,19 +226,19 @@ mod changed_value {
     }
 }
 
-/// The news of `consensus_subscribe`: what is different from the look before, each with how consensus stands now.
+/// An event of `consensus_subscribe`: the kind of change since the previous sample, with the current consensus status.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "lowercase")]
 pub enum ConsensusNews {
-    /// Another view, or the first look.
+    /// The view changed, or this is the first sample.
     View(ConsensusStatusView),
-    /// Another leader in the same view.
+    /// The leader changed within the same view.
     Leader(ConsensusStatusView),
-    /// More blocks are decided.
+    /// More blocks were decided.
     Decided(ConsensusStatusView),
-    /// More blocks are sealed.
+    /// More blocks were sealed.
     Sealed(ConsensusStatusView),
-    /// Views end by time-out, or validators gave up on the view.
+    /// Views timed out, or validators timed out in the current view.
     Timeout(ConsensusStatusView),
 }
 

@@ -18,18 +18,18 @@ pub const OUTCOME_PROOF_FORMAT: &str = "witan-outcome-proof-1";
 /// The format of proofs of who runs a group in an epoch.
 pub const EPOCH_PROOF_FORMAT: &str = "witan-epoch-proof-1";
 
-/// All that a slot holds: the answer of `state_getSlot`.
+/// The contents of a slot: the result of `state_getSlot`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SlotView {
-    /// Which slot.
+    /// The slot.
     pub slot: u16,
-    /// Every key in it with its value, ascending.
+    /// Every key in the slot with its value, in ascending order.
     pub items: Vec<ScanItem>,
     /// Where the read stands.
     #[serde(flatten)]
     pub at: ReadPoint,
-    /// The proof, if asked for.
+    /// The proof, if requested.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub proof: Option<ProofView>,
 }
@@ -50,15 +50,15 @@ pub struct HexBytes(
     pub Vec<u8>,
 );
 
-/// A block without its payload, with all that is needed to judge it: the answer of `chain_getLightBlock`.
+/// A block header with the data needed to verify it: the result of `chain_getLightBlock`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LightBlockView {
-    /// The network.
+    /// The chain id.
     #[serde(with = "text")]
     #[schemars(with = "ChainId")]
     pub chain: ChainId,
-    /// The group whose chain it is in.
+    /// The group that the block belongs to.
     pub group: GroupId,
     /// Its height.
     pub height: Height,
@@ -66,7 +66,7 @@ pub struct LightBlockView {
     #[serde(with = "text")]
     #[schemars(with = "BlockId")]
     pub block_id: BlockId,
-    /// The block before.
+    /// The parent block's id.
     #[serde(with = "text")]
     #[schemars(with = "BlockId")]
     pub parent: BlockId,
@@ -74,23 +74,23 @@ pub struct LightBlockView {
     pub tag: u64,
     /// The group's epoch.
     pub epoch: Epoch,
-    /// Who made it.
+    /// The proposer's index in the committee.
     pub proposer: ValidatorIndex,
     /// Its block time, Unix milliseconds.
     pub time_ms: u64,
-    /// What it carries.
+    /// The Merkle root of the payload.
     #[serde(with = "text")]
     #[schemars(with = "Hash")]
     pub payload_root: Hash,
-    /// The state after it.
+    /// The state root after the block.
     #[serde(with = "text")]
     #[schemars(with = "Hash")]
     pub state_root: Hash,
-    /// Its receipts.
+    /// The receipts root.
     #[serde(with = "text")]
     #[schemars(with = "Hash")]
     pub receipts_root: Hash,
-    /// Its messages to other groups.
+    /// The root of the block's messages to other groups.
     #[serde(with = "text")]
     #[schemars(with = "Hash")]
     pub outbox_root: Hash,
@@ -98,14 +98,14 @@ pub struct LightBlockView {
     #[serde(with = "text::option")]
     #[schemars(with = "Option<Hash>")]
     pub next_epoch: Option<Hash>,
-    /// Who signed, ascending.
+    /// The signers' committee indexes, in ascending order.
     pub signers: Vec<ValidatorIndex>,
-    /// Header and seal in their wire format: what an offline check reads.
+    /// The header and seal in their wire format, for offline verification.
     #[serde(with = "text::hex_bytes")]
     #[schemars(with = "Hex")]
     pub encoded: Vec<u8>,
-    /// From each epoch of the root group so far to the next, oldest first, in their wire format: the last block of the one and the
-    /// record of the other. Empty while the root group is in its first epoch.
+    /// The root group's epoch changes in their wire format, oldest first. Each has the last block of one epoch and the
+    /// record of the next. Empty during the first epoch.
     pub epochs: Vec<HexBytes>,
 }
 
@@ -135,17 +135,17 @@ impl LightBlockView {
     }
 }
 
-/// A validator that runs a group in an epoch.
+/// A member of a group's committee in an epoch.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct EpochMemberView {
-    /// Its place in the group's committee: what seals and proposers name.
+    /// Its index in the group's committee, as used for signers and proposers.
     pub index: ValidatorIndex,
-    /// Its place among all validators.
+    /// Its index among all validators.
     pub place: ValidatorIndex,
     /// Its name.
     pub name: String,
-    /// The key that it signs votes and seals with.
+    /// Its key for signing votes and seals.
     #[serde(with = "text")]
     #[schemars(with = "Hash")]
     pub key: Hash,
@@ -155,47 +155,48 @@ pub struct EpochMemberView {
     pub node_id: NodeId,
 }
 
-/// Who runs a group in an epoch, and how: the answer of `chain_getEpoch`.
+/// A group's committee and engine in an epoch: the result of `chain_getEpoch`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct EpochView {
-    /// The network.
+    /// The chain id.
     #[serde(with = "text")]
     #[schemars(with = "ChainId")]
     pub chain: ChainId,
-    /// Which group.
+    /// The group.
     pub group: GroupId,
-    /// Which of its epochs, from 1.
+    /// The epoch, starting at 1.
     pub epoch: Epoch,
     /// Its engine.
     pub engine: EngineKind,
-    /// What its members may do wrong.
+    /// The fault model.
     pub faults: FaultModel,
-    /// How many faulty members it withstands.
+    /// The maximum number of faulty members tolerated.
     pub max_faulty: usize,
-    /// How many members decide.
+    /// The quorum size.
     pub quorum: usize,
-    /// Its members, in the order of the committee.
+    /// The members, in committee order.
     pub members: Vec<EpochMemberView>,
-    /// Whether it is over.
+    /// Whether the epoch has ended.
     pub closed: bool,
-    /// Its last block's height; null while it goes on.
+    /// The height of its last block; null while the epoch is active.
     pub last_height: Option<Height>,
-    /// Its last block; null while it goes on.
+    /// The id of its last block; null while the epoch is active.
     #[serde(with = "text::option")]
     #[schemars(with = "Option<BlockId>")]
     pub last_block_id: Option<BlockId>,
-    /// The hash of the record as the epoch opened: what the epoch before names in its last seal, and what a checkpoint names.
+    /// The hash of the record at the start of the epoch. The previous epoch's last seal and checkpoints refer to this
+    /// hash.
     #[serde(with = "text")]
     #[schemars(with = "Hash")]
     pub hash: Hash,
-    /// The record in its wire format: what an offline check reads.
+    /// The record in its wire format, for offline verification.
     #[serde(with = "text::hex_bytes")]
     #[schemars(with = "Hex")]
     pub record: Vec<u8>,
-    /// After which block of the root group it stood so.
+    /// The block of the root group at which the record was read.
     pub at: ReadPoint,
-    /// The proof, if asked for.
+    /// The proof, if requested.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub proof: Option<ProofView>,
 }

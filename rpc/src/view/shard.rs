@@ -8,15 +8,15 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use witan_types::{EngineKind, FaultModel, GroupId, Height, TxId};
 
-/// The groups that hold keys: the answer of `shard_list`.
+/// The shards: the result of `shard_list`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ShardList {
-    /// One a group, ascending.
+    /// One item per shard, in ascending order.
     pub items: Vec<ShardView>,
 }
 
-/// A group that holds keys.
+/// A shard: a group that owns keys.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ShardView {
@@ -24,45 +24,44 @@ pub struct ShardView {
     pub group: GroupId,
     /// Its engine.
     pub engine: EngineKind,
-    /// What its members may do wrong.
+    /// The fault model.
     pub faults: FaultModel,
     /// The slots it owns, as ranges in order.
     pub slots: Vec<SlotRange>,
-    /// The version of the configuration that made the parameters by which the group goes what they are; none if this node
-    /// does not host the group.
+    /// The configuration version that set the group's current parameters; absent if this node does not host the group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parameters_version: Option<u64>,
 }
 
-/// Slots next to each other.
+/// A contiguous range of slots.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SlotRange {
-    /// The first.
+    /// The first slot.
     pub first: u16,
-    /// The last, itself included.
+    /// The last slot, inclusive.
     pub last: u16,
 }
 
-/// Where a key lives: the answer of `shard_forKey`.
+/// A key's slot and shard: the result of `shard_forKey`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct KeyShardView {
-    /// Its slot, of 4,096.
+    /// The key's slot, one of 4,096.
     pub slot: u16,
     /// The group that owns the slot.
     pub group: GroupId,
 }
 
-/// What others may do with a locked key until the decision.
+/// A lock's mode, which determines the access that other transactions have until the decision.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum LockMode {
-    /// Read it.
+    /// Others may read the key.
     Read,
-    /// Nothing.
+    /// Others have no access to the key.
     Write,
-    /// Add to it.
+    /// Others may add to the key.
     Add,
 }
 
@@ -77,7 +76,7 @@ impl LockMode {
     }
 }
 
-/// A key that a transaction across groups has locked.
+/// A key locked by a cross-shard transaction.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LockView {
@@ -87,25 +86,25 @@ pub struct LockView {
     #[serde(with = "text")]
     #[schemars(with = "TxId")]
     pub tx_id: TxId,
-    /// How it is locked.
+    /// The lock's mode.
     pub mode: LockMode,
-    /// What an add reserves: a decimal number, below zero if it takes away.
+    /// The amount that an add reserves, as a decimal number; negative for a subtraction.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub delta: Option<String>,
-    /// The block of the group since which the transaction is under way there.
+    /// The height at which the transaction started in this group.
     pub since_height: Height,
-    /// How the key is written here, where it could not be written as asked.
+    /// The key's encoding, if it could not be represented in the requested one.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub encoding: Option<Encoding>,
 }
 
-/// The locks of a group, transaction by transaction: the answer of `shard_locks`.
+/// A group's locks, grouped by transaction: the result of `shard_locks`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LockPage {
-    /// One a transaction and key.
+    /// One item per transaction and key.
     pub items: Vec<LockView>,
-    /// Where the next page begins; null on the last. Locks come and go between pages.
+    /// The cursor for the next page; null on the last page. Locks may change between pages.
     pub next_cursor: Option<String>,
 }
 

@@ -74,22 +74,22 @@ pub(crate) enum Kind {
 /// How [`value_fields`] writes a value, for documents.
 #[derive(JsonSchema)]
 pub(crate) struct ValueFields {
-    /// What the key holds: bytes, a list of bytes, or a decimal string; null for nothing.
+    /// The value: bytes, a list of bytes, or a decimal string; null if the key is absent.
     #[serde(rename = "value")]
     _value: Option<ValueForms>,
-    /// Which of these it is; null for nothing.
+    /// The value's type; null if the key is absent.
     #[serde(rename = "type")]
     _kind: Option<Kind>,
 }
 
-/// A value as JSON has it.
+/// The JSON form of a value.
 #[derive(JsonSchema)]
 #[serde(untagged)]
 pub(crate) enum ValueForms {
-    /// What `put` wrote in the encoding asked for, or a counter or a balance as a decimal string.
+    /// Bytes written by `put`, in the requested encoding, or a counter or balance as a decimal string.
     #[expect(dead_code, reason = "it describes, and is never made")]
     Text(String),
-    /// What `append` built, oldest first, each in the encoding asked for.
+    /// Items written by `append`, oldest first, each in the requested encoding.
     #[expect(dead_code, reason = "it describes, and is never made")]
     List(Vec<Blob>),
 }
@@ -144,13 +144,13 @@ pub(crate) mod value_fields {
             (Some(Shape::Text(text)), Some(Kind::Balance)) => {
                 ValueView::Balance(text.parse().map_err(D::Error::custom)?)
             }
-            _ => return Err(D::Error::custom("a value that does not fit its type")),
+            _ => return Err(D::Error::custom("the value does not match its type")),
         };
         Ok(Some(value))
     }
 }
 
-/// Where a read stands: after which block of which group.
+/// The group and block at which a read was made.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReadPoint {
@@ -167,17 +167,17 @@ pub struct ReadPoint {
 /// The format of proofs that [`ProofView::new`] makes.
 pub const PROOF_FORMAT: &str = "witan-state-proof-1";
 
-/// A proof that an offline check judges by a genesis file alone.
+/// A proof that can be verified offline with only the genesis file.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ProofView {
-    /// How to read the bytes.
+    /// The format of the bytes.
     pub format: String,
     /// The proof.
     #[serde(with = "text::hex_bytes")]
     #[schemars(with = "Hex")]
     pub bytes: Vec<u8>,
-    /// How the keys and values are written that the answer shows beside the proof.
+    /// The encoding of the keys and values that accompany the proof.
     #[serde(default)]
     pub encoding: Encoding,
 }
@@ -200,27 +200,27 @@ impl Encoded for ProofView {
     }
 }
 
-/// The value at a key: the answer of `state_get`.
+/// The value at a key: the result of `state_get`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct StateValue {
-    /// The key asked for.
+    /// The requested key.
     pub key: Blob,
     /// The value; none if the key is absent.
     #[serde(flatten, with = "value_fields")]
     #[schemars(with = "ValueFields")]
     pub value: Option<ValueView>,
-    /// When it was written; 0 if the key is absent.
+    /// The version of the last write; 0 if the key is absent.
     #[serde(with = "text")]
     #[schemars(with = "Decimal")]
     pub version: u128,
-    /// How key and value are written here, where they could not be written as asked.
+    /// The encoding of the key and value, if they could not be represented in the requested one.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub encoding: Option<Encoding>,
     /// Where the read stands.
     #[serde(flatten)]
     pub at: ReadPoint,
-    /// The proof, if asked for.
+    /// The proof, if requested.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub proof: Option<ProofView>,
 }
@@ -243,11 +243,11 @@ pub struct ScanItem {
     #[serde(flatten, with = "value_fields")]
     #[schemars(with = "ValueFields")]
     pub value: Option<ValueView>,
-    /// When it was written; 0 if the key is absent.
+    /// The version of the last write; 0 if the key is absent.
     #[serde(with = "text")]
     #[schemars(with = "Decimal")]
     pub version: u128,
-    /// How key and value are written here, where they could not be written as asked.
+    /// The encoding of the key and value, if they could not be represented in the requested one.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub encoding: Option<Encoding>,
 }
@@ -258,13 +258,13 @@ impl Encoded for ScanItem {
     }
 }
 
-/// Values at several keys: the answer of `state_getMany`.
+/// Values at several keys: the result of `state_getMany`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ManyValues {
-    /// In the order of the keys asked for.
+    /// The values, in the order of the requested keys.
     pub items: Vec<ScanItem>,
-    /// Where the read stands in each group it touched.
+    /// The block read in each group.
     pub at: Vec<ReadPoint>,
 }
 
@@ -274,13 +274,13 @@ impl Encoded for ManyValues {
     }
 }
 
-/// A stretch of keys in order: the answer of `state_scan`.
+/// An ordered range of keys: the result of `state_scan`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ScanPage {
-    /// Keys with their values, ascending.
+    /// Keys and their values, in ascending order.
     pub items: Vec<ScanItem>,
-    /// Where the next page begins; null on the last.
+    /// The cursor for the next page; null on the last page.
     pub next_cursor: Option<String>,
     /// Where the read stands; the same on every page of a group.
     #[serde(flatten)]
@@ -293,19 +293,19 @@ impl Encoded for ScanPage {
     }
 }
 
-/// An account: the answer of `state_account`.
+/// An account: the result of `state_account`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct AccountView {
-    /// Whose.
+    /// The account.
     #[serde(with = "text")]
     #[schemars(with = "Account")]
     pub account: Account,
-    /// Its balance; 0 for an account never heard of.
+    /// The balance; 0 for an unknown account.
     #[serde(with = "text")]
     #[schemars(with = "Decimal")]
     pub balance: u128,
-    /// When the balance was last written; 0 if never.
+    /// The version of the balance's last write; 0 if it was never written.
     #[serde(with = "text")]
     #[schemars(with = "Decimal")]
     pub version: u128,

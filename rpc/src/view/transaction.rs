@@ -10,23 +10,23 @@ use serde::{Deserialize, Serialize};
 use witan_types::schema::{Decimal, Hex};
 use witan_types::{GroupId, Height, TxId};
 
-/// How far a transaction is.
+/// The stage or outcome of a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum TransactionState {
-    /// Never heard of here, or forgotten.
+    /// Never seen by this node, or already forgotten.
     Unknown,
     /// In a mempool. Not durable.
     Accepted,
-    /// Decided to be tried across groups; the outcome is open.
+    /// In two-phase commit across shards, and not decided yet.
     Pending,
     /// Executed, with effect.
     Committed,
-    /// Executed, without effect: a check did not hold, a balance was too low, ...
+    /// Executed without effect, for example because a check failed or a balance was too low.
     Failed,
-    /// A cross-group one that was given up.
+    /// Rolled back by two-phase commit.
     Aborted,
-    /// Its time passed, and it was not executed.
+    /// Expired without being executed.
     Expired,
 }
 
@@ -67,7 +67,7 @@ impl TransactionState {
     }
 }
 
-/// How a transaction stands: the answer of `tx_get` and `tx_submit`.
+/// A transaction's status: the result of `tx_get` and `tx_submit`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TxStatusView {
@@ -75,9 +75,9 @@ pub struct TxStatusView {
     #[serde(with = "text")]
     #[schemars(with = "TxId")]
     pub tx_id: TxId,
-    /// How far it is.
+    /// The transaction's status.
     pub status: TransactionState,
-    /// What came out, once executed or given up.
+    /// The result, once the transaction is executed or aborted.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub result: Option<TransactionResult>,
     /// The group whose block decided it.
@@ -86,14 +86,15 @@ pub struct TxStatusView {
     /// That block's height.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub height: Option<Height>,
-    /// Whether that block has a seal here: the outcome is provable.
+    /// Whether this node has that block's seal, which makes the outcome provable.
     pub sealed: bool,
-    /// Whether it is over in every group it touches, as this node has executed: an effect is visible in all of them.
+    /// Whether it has finished in every group that it touches, as executed by this node, so that any effect is visible
+    /// in all of them.
     pub applied: bool,
-    /// For a cross-group one, how it stands in each group, the coordinator first.
+    /// For a cross-shard transaction, its phase in each group, the coordinator first.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub phases: Vec<PhaseView>,
-    /// The proof of how it ended in every group it touches, if asked for.
+    /// The proof of its outcome in every group that it touches, if requested.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub proof: Option<ProofView>,
 }
@@ -130,19 +131,19 @@ impl Encoded for TransactionResult {
     }
 }
 
-/// What came out of a transaction.
+/// The result of a transaction.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TransactionResult {
-    /// Why it failed or was given up: `CHECK_FAILED`, `INSUFFICIENT_BALANCE`, `CONFLICT`, ...
+    /// The reason if it failed or was aborted: `CHECK_FAILED`, `INSUFFICIENT_BALANCE`, `CONFLICT`, ...
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub reason: Option<String>,
-    /// What its gets returned, in order.
+    /// The results of its gets, in order.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub reads: Vec<ReadView>,
 }
 
-/// What a get returned.
+/// The result of a get.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReadView {
@@ -152,48 +153,48 @@ pub struct ReadView {
     #[serde(flatten, with = "value_fields")]
     #[schemars(with = "ValueFields")]
     pub value: Option<ValueView>,
-    /// When it was written; 0 if the key was absent.
+    /// The version of the last write; 0 if the key was absent.
     #[serde(with = "text")]
     #[schemars(with = "Decimal")]
     pub version: u128,
-    /// How key and value are written here, where they could not be written as asked.
+    /// The encoding of the key and value, if they could not be represented in the requested one.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub encoding: Option<Encoding>,
 }
 
-/// How a transaction across groups stands in one of them.
+/// The phase of a cross-shard transaction in one group.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PhaseView {
     /// The group.
     pub group: GroupId,
-    /// Its newest step.
+    /// The latest phase.
     pub phase: Phase,
-    /// The height of the block that took it; none if there is none yet, or the group has forgotten it.
+    /// The height of the block that entered the phase; null if there is none yet, or if the group has forgotten it.
     pub height: Option<Height>,
 }
 
-/// A step of a transaction in one of its groups. The coordinator is the group of its first key.
+/// A phase of two-phase commit in one group. The coordinator is the group that owns the transaction's first key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
-    /// At the coordinator: the other groups are asked, and the outcome is open.
+    /// Coordinator: waiting for the participants' votes.
     Pending,
-    /// At the coordinator: decided, with effect.
+    /// Coordinator: committed.
     Committed,
-    /// At the coordinator: it failed there, without effect.
+    /// Coordinator: failed locally, without effect.
     Failed,
-    /// At the coordinator: given up, without effect.
+    /// Coordinator: aborted, without effect.
     Aborted,
-    /// At another group: it was asked, and has not answered.
+    /// Participant: was sent the prepare and has not voted yet.
     Asked,
-    /// At another group: its part can be applied, and its keys are locked until the decision.
+    /// Participant: voted yes, and holds its locks until the decision.
     Prepared,
-    /// At another group: its part can't be applied now, and nothing is locked.
+    /// Participant: voted no, and holds no locks.
     Refused,
-    /// At another group: its part is visible.
+    /// Participant: applied its part.
     Applied,
-    /// At another group: given up, and nothing is locked.
+    /// Participant: discarded its part and released its locks.
     Released,
 }
 
@@ -214,7 +215,7 @@ impl Phase {
     }
 }
 
-/// What to sign: the answer of `tx_prepare`.
+/// The bytes to sign: the result of `tx_prepare`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PreparedView {
@@ -228,31 +229,31 @@ pub struct PreparedView {
     pub tx_id: TxId,
 }
 
-/// The answer of `tx_submitBatch`.
+/// The result of `tx_submitBatch`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BatchAnswer {
-    /// One a transaction, in the order given.
+    /// One item per transaction, in request order.
     pub items: Vec<BatchItem>,
 }
 
-/// What became of one transaction of a batch.
+/// The result for one transaction of a batch.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum BatchItem {
-    /// It was taken.
+    /// The transaction was accepted.
     #[serde(rename_all = "camelCase")]
     Taken {
         /// Its id.
         #[serde(with = "text")]
         #[schemars(with = "TxId")]
         tx_id: TxId,
-        /// How far it is.
+        /// The transaction's status.
         status: TransactionState,
     },
-    /// It was refused; the others were not.
+    /// The transaction was rejected. This does not affect the others.
     Refused {
-        /// Why: what `tx_submit` would have answered.
+        /// The error that `tx_submit` would have returned.
         error: ErrorView,
     },
 }

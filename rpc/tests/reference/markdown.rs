@@ -66,7 +66,7 @@ fn plain(name: &str) -> &str {
 fn method(page: &mut String, described: &Value, schemas: &Value) {
     writeln!(page, "### `{}`\n\n{}\n", text(described, "name"), text(described, "summary")).unwrap();
     if described["params"].as_array().is_some_and(|parameters| !parameters.is_empty()) {
-        page.push_str("| parameter | kind | |\n|---|---|---|\n");
+        page.push_str("| parameter | type | description |\n|---|---|---|\n");
         for parameter in items(&described["params"]) {
             let optional = if parameter["required"] == true { "" } else { " Optional." };
             let about = format!("{}{optional}", text(parameter, "description"));
@@ -76,8 +76,8 @@ fn method(page: &mut String, described: &Value, schemas: &Value) {
         page.push('\n');
     }
     let result = &described["result"];
-    writeln!(page, "Answers: {}\n", text(result, "description")).unwrap();
-    fields(page, resolve(&result["schema"], schemas), "answer");
+    writeln!(page, "Returns: {}\n", text(result, "description")).unwrap();
+    fields(page, resolve(&result["schema"], schemas), "result field");
     let example =
         items(&described["examples"]).next().map(|example| request(text(described, "name"), example));
     writeln!(page, "```json\n{}\n```\n", example.unwrap_or_default()).unwrap();
@@ -102,7 +102,7 @@ fn resolve<'a>(schema: &'a Value, schemas: &'a Value) -> &'a Value {
 /// A table of an object's fields; nothing for what is no object.
 fn fields(page: &mut String, schema: &Value, title: &str) {
     let Some(properties) = schema["properties"].as_object() else { return };
-    writeln!(page, "| {title} | kind | |\n|---|---|---|").unwrap();
+    writeln!(page, "| {title} | type | description |\n|---|---|---|").unwrap();
     for (name, property) in properties {
         let required = items(&schema["required"]).any(|required| required == name);
         let optional = if required { "" } else { " May be absent." };
@@ -114,9 +114,9 @@ fn fields(page: &mut String, schema: &Value, title: &str) {
 
 fn errors(page: &mut String, examples: &Value) {
     page.push_str(
-        "## Errors\n\n`{code, message, data: {reason, retryable, hint, ...}}`; an example of each:\n\n",
+        "## Errors\n\nErrors have the form `{code, message, data: {reason, retryable, hint, ...}}`. The table shows an example of each.\n\n",
     );
-    page.push_str("| code | reason | more in `data` | retry | message |\n|---|---|---|---|---|\n");
+    page.push_str("| code | reason | other `data` fields | retryable | message |\n|---|---|---|---|---|\n");
     let mut errors: Vec<&Value> =
         examples.as_object().into_iter().flat_map(serde_json::Map::values).collect();
     errors.sort_by_key(|error| std::cmp::Reverse(error["code"].as_i64()));
@@ -136,7 +136,7 @@ fn errors(page: &mut String, examples: &Value) {
 
 /// Every named type that is an object, a choice or a name.
 fn types(page: &mut String, schemas: &Value) {
-    page.push_str("## Types\n\nThe types that answers and parameters name.\n\n");
+    page.push_str("## Types\n\nThe types used in parameters and results.\n\n");
     for (name, schema) in schemas.as_object().into_iter().flatten() {
         let about = text(schema, "description").replace('\n', " ");
         writeln!(page, "### {name}\n\n{about}\n").unwrap();

@@ -8,7 +8,7 @@ use witan_rpc::*;
 use witan_types::{GroupId, Wire};
 
 /// What is expected of whoever names a key that starts with a zero byte.
-const RESERVED: &str = "a key in hex; those that start with a zero byte are reserved";
+const RESERVED: &str = "a key in hex; keys that start with a zero byte are reserved";
 
 #[tokio::test]
 async fn an_unknown_method_is_answered_by_the_standard_code() {
@@ -22,7 +22,7 @@ async fn a_wrong_parameter_is_named_with_what_was_expected() {
     let cases = [
         ("state_get", json!({}), "key", "text, got nothing"),
         ("state_get", json!({"key": 7}), "key", "text, got 7"),
-        ("state_get", json!({"key": "zz"}), "key", "a key in hex, got hex without its leading 0x"),
+        ("state_get", json!({"key": "zz"}), "key", "a key in hex, got hex without the 0x prefix"),
         ("state_get", json!({"key": "0x"}), "key", "a key of 1 to 256 bytes, got none"),
         (
             "state_get",
@@ -48,17 +48,17 @@ async fn a_wrong_parameter_is_named_with_what_was_expected() {
             "encoding",
             r#""hex", "utf8" or "base64", got "rot13""#,
         ),
-        ("chain_getBlock", json!({"group": -1}), "group", "a group's number, got -1"),
+        ("chain_getBlock", json!({"group": -1}), "group", "a group number, got -1"),
         ("chain_listBlocks", json!({"group": 1, "limit": 0}), "limit", "1 to 1000, got 0"),
         (
             "state_scan",
             json!({}),
             "prefix",
-            "prefix, or start and end; an empty prefix (0x in hex) for every key",
+            "prefix, or start and end; an empty prefix (0x in hex) selects every key",
         ),
         ("state_account", json!(["witan1nobody"]), "account", r#"an account, witan1..., got "witan1nobody""#),
         ("tx_submit", json!({"tx": "0x00", "timeoutMs": 999_999}), "timeoutMs", "at most 120000, got 999999"),
-        ("tx_submit", json!({"tx": {"chain": 1}}), "tx.chain", "the chain's id, 0x and 64 hex digits, got 1"),
+        ("tx_submit", json!({"tx": {"chain": 1}}), "tx.chain", "the chain id, 0x and 64 hex digits, got 1"),
         ("node_status", json!({"x": 1}), "x", "no such parameter; the method takes no parameters"),
     ];
     all_refused(&cases).await;
@@ -101,13 +101,13 @@ async fn reserved_keys_and_strict_reads_at_other_blocks_are_refused() {
             "state_get",
             json!({"key": "0x61", "at": 3, "strict": true}),
             "at",
-            "none beside strict, which reads at a block of its own",
+            "no value together with strict, because a strict read chooses its own block",
         ),
         (
             "state_get",
             json!({"key": "0x61", "prove": true, "strict": true}),
             "prove",
-            "none beside strict: prove reads at the newest sealed block",
+            "no value together with strict, because a proof is for the latest sealed block",
         ),
         ("shard_locks", json!({"group": 1, "limit": 1001}), "limit", "1 to 1000, got 1001"),
     ];
@@ -151,7 +151,7 @@ async fn a_transaction_of_wrong_form_is_rejected_with_the_reason() {
 async fn a_transaction_with_a_reserved_key_is_told_that_it_is_reserved() {
     let network = devnet().await;
     let error = network.error("tx_submit", json!([write_hex(&put("\0a", b"v", 1).encode())])).await;
-    assert_eq!(error["data"]["detail"], "key 0x0061 starts with a zero byte, and those keys are reserved");
+    assert_eq!(error["data"]["detail"], "key 0x0061 is reserved because it starts with a zero byte");
 }
 
 #[tokio::test]

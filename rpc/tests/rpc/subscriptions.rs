@@ -301,26 +301,26 @@ async fn a_wrong_request_is_refused_like_any_other() {
     let client = connect(&network).await;
     let id = put("k", b"", 1).id().to_string();
     let account = Account(secret().public()).to_string();
-    let one_of_them = "txId, or account: one of them";
+    let one_of_them = "exactly one of txId and account";
     let cases = [
-        ("chain_subscribeBlocks", json!({"group": "one"}), "group", r#"a group's number, got "one""#),
+        ("chain_subscribeBlocks", json!({"group": "one"}), "group", r#"a group number, got "one""#),
         (
             "chain_subscribeBlocks",
             json!({"from": 3}),
             "from",
-            "an array of {group, height} for several groups, or group beside a height",
+            "an array of {group, height}, or a height together with `group`",
         ),
         (
             "chain_subscribeBlocks",
             json!({"from": [{"group": 7, "height": 3}]}),
             "from",
-            "groups that it follows (1), got 7",
+            "only groups that the subscription covers (1), got 7",
         ),
         (
             "chain_subscribeBlocks",
             json!({"from": [{"group": 1}]}),
             "from",
-            r#"a height beside group, or an array of {group, height}, got [{"group":1}]"#,
+            r#"a height together with `group`, or an array of {group, height}, got [{"group":1}]"#,
         ),
         (
             "chain_subscribeBlocks",
@@ -334,20 +334,20 @@ async fn a_wrong_request_is_refused_like_any_other() {
             "tx_subscribe",
             json!({"txId": id, "group": 1}),
             "group",
-            "none beside txId: a transaction is found in whichever group",
+            "no value together with txId, because the transaction is looked up in all groups",
         ),
         (
             "tx_subscribe",
             json!({"txId": id, "from": 1}),
             "from",
-            "none beside txId: how it stands is told at once",
+            "no value together with txId, because the current status is sent immediately",
         ),
         ("state_subscribe", json!({}), "prefix", "text, got nothing"),
         (
             "state_subscribe",
             json!({"prefix": "0x00"}),
             "prefix",
-            "a key in hex; those that start with a zero byte are reserved",
+            "a key in hex; keys that start with a zero byte are reserved",
         ),
     ];
     for (method, params, parameter, expected) in cases {

@@ -153,7 +153,7 @@ test("a search of each kind leads to what was meant, from any page", async () =>
   await at("meanings").getByText("block 999999999 of group 2").click();
   await shown("error");
   await search("x".repeat(257));
-  await page.getByText("Nothing: a search is").waitFor();
+  await page.getByText("No matches. Search for").waitFor();
 });
 
 test("a key that looks like something else is found, and its lines are shown", async () => {
@@ -182,7 +182,7 @@ test("where groups have members of their own, each is told by their names, and w
   await open({}, one);
   await page.goto(`${one.rpc}/ui#/key/0x${Buffer.from(elsewhere).toString("hex")}`);
   await page.locator('[data-testid="proof"][data-verdict="verified"]').getByText("(n1)").waitFor();
-  await at("elsewhere").getByText("n1 can tell").waitFor();
+  await at("elsewhere").getByText("history is available from n1").waitFor();
   await page.goto(`${one.rpc}/ui#/account/${keys[0].address}`);
   await at("missing").getByText("which n1 hosts and this node does not").waitFor();
   await context.close();
@@ -268,7 +268,7 @@ test("a genesis of another chain than the node says is refused", async () => {
 
 test("a fault is made and healed by button, and the verdict is as expected", async () => {
   await go("faults");
-  await at("expect-isolate").getByText("goes on").first().waitFor();
+  await at("expect-isolate").getByText("continues").first().waitFor();
   await at("isolate-seconds").fill("120");
   await at("stage-isolate").click();
   await shown("heal");
@@ -328,7 +328,7 @@ test("it is worked by keyboard alone, and remembers its colours", async () => {
   await go("");
   await shown("blocks-1");
   await page.keyboard.press("Tab");
-  assert.equal(await page.evaluate(() => document.activeElement.textContent), "To the content");
+  assert.equal(await page.evaluate(() => document.activeElement.textContent), "Skip to content");
   for (const tab of ["consensus", "network"]) {
     await at(`tab-${tab}`).focus();
     const outline = await at(`tab-${tab}`).evaluate((node) => getComputedStyle(node).outlineStyle);

@@ -129,12 +129,12 @@ impl LedgerStore {
 
     fn read_held(&self, version: &[u8], place: &[u8]) -> Result<(Key, Height, Held), StorageError> {
         let (key, height) = self.decode_history(version)?;
-        let place = Place::decode(place).ok_or_else(|| self.instance.malformed("place of a change"))?;
+        let place = Place::decode(place).ok_or_else(|| self.instance.malformed("change location"))?;
         let change: Change = self.read_item(CHANGES, height, place, |item| self.decode("change", item))?;
         if change.key != key {
-            return Err(self
-                .instance
-                .corrupt(format!("the change of {key:?} in block {height} is another's")));
+            return Err(self.instance.corrupt(format!(
+                "the history index for {key:?} in block {height} points to a different key"
+            )));
         }
         Ok((key, height, change.held))
     }
@@ -160,7 +160,9 @@ impl LedgerStore {
             iterator.next();
         }
         self.instance.finish(&iterator)?;
-        Err(self.instance.corrupt(format!("the list under {key:?} in block {height} lacks its beginning")))
+        Err(self
+            .instance
+            .corrupt(format!("the start of the list under {key:?} in block {height} is missing")))
     }
 
     /// Calls `visit` for every key in `range` with its entry as it was after the block at `at`, ascending, until it

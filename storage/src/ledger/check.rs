@@ -21,7 +21,7 @@ fn tips(instance: &Instance) -> Result<Vec<(GroupId, Height)>, StorageError> {
     iterator.seek(TIP);
     while let Some((key, value)) = iterator.item() {
         let Some(group) = key.strip_prefix(TIP) else { break };
-        let group = group.try_into().map_err(|_| instance.malformed("name of a tip"))?;
+        let group = group.try_into().map_err(|_| instance.malformed("tip key"))?;
         let tip = value.try_into().map_err(|_| instance.malformed("height"))?;
         tips.push((GroupId(u32::from_be_bytes(group)), Height::from_be_bytes(tip)));
         iterator.next();
@@ -36,7 +36,7 @@ fn refuse_gaps_of(instance: &Instance, group: GroupId, tip: Height) -> Result<()
     while let Some(key) = iterator.key() {
         let height = keys::decode_height(key).ok_or_else(|| instance.malformed("height"))?;
         if newest.is_some_and(|newest| newest.checked_add(1) != Some(height)) {
-            return Err(instance.corrupt(format!("group {group} lacks a block below height {height}")));
+            return Err(instance.corrupt(format!("group {group} is missing a block below height {height}")));
         }
         newest = Some(height);
         iterator.next();
@@ -45,5 +45,5 @@ fn refuse_gaps_of(instance: &Instance, group: GroupId, tip: Height) -> Result<()
     if newest == Some(tip) {
         return Ok(());
     }
-    Err(instance.corrupt(format!("group {group} has its tip at height {tip}, but not that block")))
+    Err(instance.corrupt(format!("group {group} has its tip at height {tip}, but that block is missing")))
 }

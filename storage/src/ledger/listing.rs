@@ -109,7 +109,7 @@ impl LedgerStore {
             && let Some((key, record)) = iterator.item()
         {
             let (height, first) =
-                keys::decode_item(key).ok_or_else(|| self.instance.malformed("place of receipts"))?;
+                keys::decode_item(key).ok_or_else(|| self.instance.malformed("receipt location"))?;
             let record = self.decompress(record)?;
             let all = (first..).zip(items_in(&record)).map(|(place, item)| {
                 let item = item.ok_or_else(|| self.instance.malformed("list of items"))?;
@@ -136,8 +136,7 @@ impl LedgerStore {
         while found.len() < limit
             && let Some((key, places)) = iterator.item()
         {
-            let height =
-                keys::decode_listed(key).ok_or_else(|| self.instance.malformed("place in a list"))?;
+            let height = keys::decode_listed(key).ok_or_else(|| self.instance.malformed("list position"))?;
             let places = self.decode_places(places)?;
             let newest_first = places.into_iter().rev();
             let up_to_from = newest_first.filter(|place| ListPlace { height, place: place.index() } <= from);
@@ -167,7 +166,7 @@ impl LedgerStore {
 
     fn decode_places(&self, places: &[u8]) -> Result<Vec<Place>, StorageError> {
         let places = places.chunks(Place::BYTES).map(Place::decode);
-        places.collect::<Option<_>>().ok_or_else(|| self.instance.malformed("list of places"))
+        places.collect::<Option<_>>().ok_or_else(|| self.instance.malformed("list of locations"))
     }
 
     fn read_listed(

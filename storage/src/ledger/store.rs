@@ -54,7 +54,7 @@ impl LedgerStore {
             return Ok(None);
         };
         let (height, place) =
-            decode_place(&bytes).ok_or_else(|| self.instance.malformed("place of a transaction"))?;
+            decode_place(&bytes).ok_or_else(|| self.instance.malformed("transaction location"))?;
         let (_, receipt) = self.read_item(RECEIPTS, height, place, |item| self.decode_receipt(item))?;
         Ok(Some((height, receipt)))
     }

@@ -288,7 +288,7 @@ fn a_cursor_that_matches_no_step_is_corruption() {
 
 #[test]
 fn a_refused_format_leaves_every_file_of_both_instances_as_it_was() {
-    for (format, advice) in [(2_u32, "move this folder away"), (8, "start that version")] {
+    for (format, advice) in [(2_u32, "move this folder away"), (8, "run that version")] {
         let dir = released();
         let (path, options) = (dir.path().join("ledger"), rocksdb::Options::default());
         let mut database = DB::open_cf(&options, &path, DB::list_cf(&options, &path).unwrap()).unwrap();

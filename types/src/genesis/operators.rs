@@ -15,12 +15,12 @@ pub const MAX_OPERATORS: usize = 64;
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Operators {
-    /// Who they are.
+    /// The operators' accounts.
     #[serde(with = "text_list")]
     #[cfg_attr(feature = "schema", schemars(with = "Vec<Account>"))]
     #[borsh(deserialize_with = "bounded::<MAX_OPERATORS, _, _>")]
     pub accounts: Vec<Account>,
-    /// How many of them have to approve the same change before it happens.
+    /// The number of operators who must approve the same change before it takes effect.
     pub threshold: u16,
 }
 
@@ -42,19 +42,19 @@ impl Operators {
     pub fn check(&self) -> Result<(), String> {
         let count = self.accounts.len();
         if count > MAX_OPERATORS {
-            return Err(format!("{count} are listed, at most {MAX_OPERATORS} are possible"));
+            return Err(format!("{count} are listed, but the limit is {MAX_OPERATORS}"));
         }
         let mut seen = BTreeSet::new();
         if let Some(twice) = self.accounts.iter().find(|account| !seen.insert(**account)) {
             return Err(format!("{twice} is listed twice"));
         }
         if let Some(nobody) = self.accounts.iter().find(|account| account.0.is_of_small_order()) {
-            return Err(format!("{nobody} has no secret key, so anybody could approve for it"));
+            return Err(format!("{nobody} is a small-order key, whose approvals anyone can forge"));
         }
         let least = usize::from(count > 0);
         if !(least..=count).contains(&usize::from(self.threshold)) {
             return Err(format!(
-                "the threshold of {count} must be {least} to {count}, not {}",
+                "the threshold for {count} operators must be {least} to {count}, not {}",
                 self.threshold
             ));
         }

@@ -4,29 +4,30 @@ use crate::block::MAX_PAYLOAD_BYTES;
 use borsh::{BorshDeserialize, BorshSerialize};
 use serde::{Deserialize, Serialize};
 
-/// Numbers that all validators share.
+/// Parameters shared by all validators.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Parameters {
-    /// Least milliseconds between blocks.
+    /// The minimum interval between blocks, in milliseconds.
     pub block_time_ms: u64,
-    /// How often a group without work makes an empty block, in milliseconds: at multiples of this by the clock.
+    /// The interval at which an idle group produces an empty block, in milliseconds, aligned to multiples of this
+    /// value.
     pub idle_interval_ms: u64,
-    /// Milliseconds before the first time-out of a view.
+    /// The initial view timeout, in milliseconds.
     pub base_timeout_ms: u64,
-    /// The longest time-out of a view, in milliseconds.
+    /// The maximum view timeout, in milliseconds.
     pub max_timeout_ms: u64,
-    /// How far ahead of block time a transaction may expire, in milliseconds.
+    /// The maximum time between block time and a transaction's expiry, in milliseconds.
     pub max_tx_lifetime_ms: u64,
-    /// How far a block's time may be ahead of a voter's clock, in milliseconds.
+    /// The maximum lead of a block's time over a voter's clock, in milliseconds.
     pub max_drift_ms: u64,
-    /// The most bytes of transactions in a block.
+    /// The maximum total size of a block's transactions, in bytes.
     pub max_block_bytes: u64,
-    /// After how many milliseconds of its coordinator's block time a transaction across groups is given up if not every
-    /// group has answered.
+    /// The time after which a cross-shard transaction is aborted if a participant has not voted, in milliseconds of the
+    /// coordinator's block time.
     pub prepare_timeout_ms: u64,
-    /// The same for a transaction that only reads.
+    /// The prepare timeout for read-only transactions, in milliseconds.
     pub read_timeout_ms: u64,
 }
 
@@ -93,7 +94,7 @@ impl Parameters {
             ("maxDriftMs", self.max_drift_ms, now.max_drift_ms),
         ];
         match lasting.iter().find(|(_, wanted, held)| wanted != held) {
-            Some((name, _, held)) => Err(format!("{name} is {held} and can't change while an epoch lasts")),
+            Some((name, _, held)) => Err(format!("{name} is {held} and can't change during an epoch")),
             None => Ok(()),
         }
     }

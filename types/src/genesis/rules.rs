@@ -62,14 +62,19 @@ impl Genesis {
 
     fn follower_errors(&self) -> impl Iterator<Item = Broken> {
         let count = self.followers.len();
-        let too_many = (count > MAX_FOLLOWERS)
-            .then(|| format!("{count} are listed, at most {MAX_FOLLOWERS} are possible"));
+        let too_many =
+            (count > MAX_FOLLOWERS).then(|| format!("{count} are listed, but the limit is {MAX_FOLLOWERS}"));
         let is_open = count > 0 && !self.permissioned;
-        let open = is_open.then(|| "anyone may follow unless genesis says \"permissioned\": true".to_owned());
+        let open = is_open.then(|| {
+            "the list requires \"permissioned\": true; an open network accepts any follower".to_owned()
+        });
         let mut seen: BTreeSet<NodeId> = self.validators.iter().map(|validator| validator.node).collect();
         let repeated = self.followers.iter().enumerate().filter(move |(_, node)| !seen.insert(**node)).map(
             |(index, node)| {
-                (format!("followers[{index}]"), format!("node {node} is listed twice, or is a validator's"))
+                (
+                    format!("followers[{index}]"),
+                    format!("node {node} is listed twice, or is also a validator"),
+                )
             },
         );
         let whole = too_many.into_iter().chain(open).map(|why| ("followers".to_owned(), why));
@@ -102,7 +107,7 @@ impl Genesis {
         self.balances.iter().enumerate().filter_map(move |(index, entry)| {
             let why = if seen.insert(entry.account) {
                 total = total?.checked_add(entry.balance);
-                total.is_none().then(|| "all balances together exceed 128 bits".to_owned())?
+                total.is_none().then(|| "the sum of all balances exceeds 128 bits".to_owned())?
             } else {
                 format!("account {} is listed twice", entry.account)
             };

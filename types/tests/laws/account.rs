@@ -52,8 +52,8 @@ fn what_is_wrong_with_an_address_is_said() {
     let text = account(1).to_string();
     assert_eq!(why(&text.to_uppercase()), "addresses are lowercase");
     assert_eq!(why(&with_prefix("other", &key.0)), "its prefix is other, not witan");
-    assert_eq!(why(&with_prefix("witan", &key.0[..31])), "it does not hold 32 bytes");
-    assert_eq!(why(&with_prefix("witan", &[&key.0[..], &[0]].concat())), "it does not hold 32 bytes");
+    assert_eq!(why(&with_prefix("witan", &key.0[..31])), "it does not encode 32 bytes");
+    assert_eq!(why(&with_prefix("witan", &[&key.0[..], &[0]].concat())), "it does not encode 32 bytes");
     let other_checksum = bech32::encode::<Bech32>(Hrp::parse("witan").unwrap(), &key.0).unwrap();
     for nearly in
         ["", "witan1", "witan", &text[..63], &format!("{text}q"), &format!(" {text}"), &other_checksum]

@@ -213,7 +213,7 @@ fn engines_are_known_by_name_and_by_whether_their_members_are_trusted() {
         assert_eq!(serde_json::to_value(engine).unwrap(), engine.to_string());
     }
     let why = "paxos".parse::<EngineKind>().unwrap_err().to_string();
-    assert_eq!(why, "there is no engine \"paxos\": expected hotstuff, pbft or raft");
+    assert_eq!(why, "unknown engine \"paxos\": expected hotstuff, pbft or raft");
     assert_eq!(EngineKind::ALL.map(EngineKind::label), ["hotstuff", "pbft", "raft (crash)"]);
     assert_eq!(serde_json::to_value(EngineKind::Raft.faults()).unwrap(), "crash");
     assert_eq!(serde_json::to_value(EngineKind::Pbft.faults()).unwrap(), "byzantine");

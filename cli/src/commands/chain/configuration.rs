@@ -15,14 +15,14 @@ pub(super) fn describe(configuration: &ConfigurationView) -> String {
     }
     text += &format!("{table}\n");
     if operators.is_empty() {
-        return text + "genesis names no operators: nothing can be changed";
+        return text + "genesis lists no operators, so the configuration can't be changed";
     }
-    text += &format!("{} of these operators have to agree on a change:\n", operators.threshold);
+    text += &format!("a change needs the approval of {} of these operators:\n", operators.threshold);
     for account in &operators.accounts {
         text += &format!("  {account}\n");
     }
     if approvals.is_empty() {
-        return text + "no change is approved by anyone";
+        return text + "no pending approvals";
     }
     let approved: Vec<String> = approvals.iter().map(|approval| approved(approval, parameters)).collect();
     text + &approved.join("\n")
@@ -45,7 +45,7 @@ fn approved(approval: &ApprovalView, now: &Parameters) -> String {
         }
         (None, Some(operators)) => {
             let accounts = operators.accounts.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
-            vec![format!("operators {accounts}, of whom {} agree", operators.threshold)]
+            vec![format!("operators {accounts} with threshold {}", operators.threshold)]
         }
         (None, None) => Vec::new(),
     };

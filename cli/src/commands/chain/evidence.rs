@@ -25,7 +25,7 @@ pub(super) async fn fetch(client: &Client) -> Result<EvidencePage, CliError> {
 /// For people.
 pub(super) fn describe(page: &EvidencePage) -> String {
     if page.items.is_empty() {
-        return "this node has caught nobody".to_owned();
+        return "this node has detected no equivocation".to_owned();
     }
     let mut table = Table::new(["GROUP", "VALIDATOR", "CONFLICT", "SEEN"]);
     for item in &page.items {

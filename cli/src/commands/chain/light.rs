@@ -19,9 +19,10 @@ pub(super) fn describe_block(block: &LightBlockView) -> String {
 }
 
 pub(super) fn describe_epoch(epoch: &EpochView) -> String {
-    let until = epoch.last_height.map_or("goes on".to_owned(), |height| format!("ended with block {height}"));
+    let until =
+        epoch.last_height.map_or("is active".to_owned(), |height| format!("ended with block {height}"));
     let mut text = format!(
-        "epoch {} of group {}: {} ({}), {} of {} members decide; it {until}\nhash  {}",
+        "epoch {} of group {}: {} ({}), quorum {} of {} members; it {until}\nhash  {}",
         epoch.epoch,
         epoch.group,
         epoch.engine,

@@ -51,7 +51,7 @@ fn a_question_about_another_group_goes_to_a_running_host_of_it() {
     let named = Contact::find(&context(folder.path(), Some(rpc), true)).unwrap();
     let (answered, asked) = ask(&network, &named, of_group_2);
     let error = answered.unwrap_err().to_string();
-    assert!(error.contains("group 2 is not hosted by this node, but by n2, n3"), "{error}");
+    assert!(error.contains("this node does not host group 2; it is hosted by n2, n3"), "{error}");
     assert_eq!(asked, ["n0"], "who names a node wants its answer");
 }
 

@@ -80,7 +80,7 @@ pub(super) fn of_named(answers: &[Answer]) -> String {
     let silent = answers.iter().filter(|answer| !answer.answers);
     let why = |answer: &Answer| answer.error.as_ref().map_or(String::new(), |error| format!(": {error}"));
     let mut sentences: Vec<String> =
-        silent.map(|answer| format!("{} tells nothing{}.", answer.name, why(answer))).collect();
+        silent.map(|answer| format!("{} did not respond{}.", answer.name, why(answer))).collect();
     let mut chains: BTreeMap<ChainId, Vec<Answer>> = BTreeMap::new();
     for answer in answers {
         if let Some(chain) = answer.chain {
@@ -89,7 +89,7 @@ pub(super) fn of_named(answers: &[Answer]) -> String {
     }
     for (chain, answers) in &chains {
         if chains.len() > 1 {
-            sentences.push(format!("Of chain {chain}:"));
+            sentences.push(format!("Chain {chain}:"));
         }
         sentences.extend(of_answering(answers, &[]));
     }
@@ -102,7 +102,7 @@ fn of_answering(answers: &[Answer], silent: &[&Answer]) -> Vec<String> {
     sentences.extend(of_findings(answers, silent, &told));
     if sentences.is_empty() && silent.is_empty() {
         let names: Vec<&str> = answers.iter().map(|answer| answer.name.as_str()).collect();
-        sentences.push(format!("All is well with {}.", listed(&names)));
+        sentences.push(format!("No problems found on {}.", listed(&names)));
     }
     sentences.extend(of_groups(answers));
     sentences
@@ -112,12 +112,12 @@ fn nobody(network: &Path, all: &[&str], silent: &[&Answer]) -> String {
     if silent.iter().all(|answer| !answer.runs) {
         let (names, up) = (listed(all), command(network, "testnet up"));
         let none =
-            format!("{names} don't run, so nothing happens: `{up}` starts them with their keys and data.");
+            format!("{names}: not running. Run `{up}` to start the network with its existing keys and data.");
         return [vec![none], errors(silent)].concat().join(" ");
     }
     let running: Vec<&str> = silent.iter().filter(|it| it.runs).map(|it| it.name.as_str()).collect();
     let logs = command(network, "testnet logs");
-    format!("{} don't answer, though {} runs: see `{logs}`.", listed(all), listed(&running))
+    format!("No response from {} (still running: {}): see `{logs}`.", listed(all), listed(&running))
 }
 
 /// Whether a node that answers is said not to vote, and is missed in this group: it may vote in others.
@@ -131,7 +131,7 @@ fn is_mute(answers: &[Answer], group: GroupId, name: &str) -> bool {
 /// Nodes that don't answer, and what comes of it where others answer without voting.
 fn of_silent(groups: &[GroupFacts], silent: &[&Answer], answers: &[Answer]) -> String {
     let names: Vec<&str> = silent.iter().map(|answer| answer.name.as_str()).collect();
-    let dont = if names.len() == 1 { "doesn't" } else { "don't" };
+    let verb = if names.len() == 1 { "is" } else { "are" };
     let left = |facts: &GroupFacts| {
         let votes = |name: &&String| !names.contains(&name.as_str()) && !is_mute(answers, facts.group, name);
         facts.members.iter().filter(votes).count()
@@ -144,9 +144,9 @@ fn of_silent(groups: &[GroupFacts], silent: &[&Answer], answers: &[Answer]) -> S
             let spare = groups.iter().filter(hit).map(|facts| left(facts) - facts.quorum).min();
             match spare {
                 Some(0) => {
-                    "; every group still has the votes it needs, and would stop with one fewer".to_owned()
+                    "; every group still has a quorum, but one more failure would halt a group".to_owned()
                 }
-                _ => "; every group still has the votes it needs".to_owned(),
+                _ => "; every group still has a quorum".to_owned(),
             }
         }
         dead => {
@@ -156,11 +156,13 @@ fn of_silent(groups: &[GroupFacts], silent: &[&Answer], answers: &[Answer]) -> S
             }
             let votes = |((left, quorum), groups): (&(usize, usize), &Vec<String>)| match groups.as_slice() {
                 [only] => {
-                    format!("group {only} has {left} of the {quorum} votes it needs and makes no block")
+                    format!(
+                        "group {only} has only {left} of the {quorum} votes it needs and produces no blocks"
+                    )
                 }
                 several => {
                     format!(
-                        "groups {} have {left} of the {quorum} votes they need and make no block",
+                        "groups {} have only {left} of the {quorum} votes they need and produce no blocks",
                         listed(several)
                     )
                 }
@@ -169,7 +171,7 @@ fn of_silent(groups: &[GroupFacts], silent: &[&Answer], answers: &[Answer]) -> S
             format!(", so {}", listed(&votes))
         }
     };
-    format!("{} {dont} answer{consequence}.", listed(&names))
+    format!("{} {verb} not responding{consequence}.", listed(&names))
 }
 
 /// What to do about nodes that don't answer.
@@ -178,18 +180,18 @@ fn mends(network: &Path, silent: &[&Answer]) -> Vec<String> {
     let (running, stopped): (Vec<&Answer>, Vec<&Answer>) = silent.iter().copied().partition(|it| it.runs);
     if !stopped.is_empty() {
         let names: Vec<&str> = stopped.iter().map(|answer| answer.name.as_str()).collect();
-        let verb = if names.len() == 1 { "does" } else { "do" };
+        let verb = if names.len() == 1 { "is" } else { "are" };
         let start = command(network, &format!("testnet start {}", names.join(" ")));
         let failed = errors(&stopped);
-        let when = if failed.is_empty() { "" } else { " once that is repaired" };
+        let when = if failed.is_empty() { "" } else { " after fixing the error" };
         sentences.extend(failed);
-        sentences.push(format!("{} {verb} not run: `{start}`{when}.", listed(&names)));
+        sentences.push(format!("{} {verb} not running: run `{start}`{when}.", listed(&names)));
     }
     if !running.is_empty() {
         let names: Vec<&str> = running.iter().map(|answer| answer.name.as_str()).collect();
-        let verb = if names.len() == 1 { "runs and says" } else { "run and say" };
+        let verb = if names.len() == 1 { "is" } else { "are" };
         let logs = command(network, &format!("testnet logs {}", names.join(" ")));
-        sentences.push(format!("{} {verb} nothing: see `{logs}`.", listed(&names)));
+        sentences.push(format!("{} {verb} running but unresponsive: see `{logs}`.", listed(&names)));
     }
     sentences
 }
@@ -198,7 +200,7 @@ fn mends(network: &Path, silent: &[&Answer]) -> Vec<String> {
 fn errors(stopped: &[&Answer]) -> Vec<String> {
     let said = |answer: &&Answer| {
         let error = answer.error.as_ref()?;
-        Some(format!("{} ended with an error: {}.", answer.name, error.trim_end_matches('.')))
+        Some(format!("{} exited with an error: {}.", answer.name, error.trim_end_matches('.')))
     };
     stopped.iter().filter_map(said).collect()
 }
@@ -233,9 +235,10 @@ fn of_apart(answers: &[Answer]) -> (Vec<String>, BTreeSet<String>) {
         }
         let others: Vec<&str> = cut.iter().copied().collect();
         sentences.push(format!(
-            "{name} answers but can't reach {}, though {} too: the network between them is cut, so repair it; whichever part has a quorum goes on alone.",
+            "{name} responds but can't reach {}, although {} too: the network is partitioned. Repair it; \
+             until then, only a side with a quorum makes progress.",
             listed(&others),
-            if others.len() == 1 { "that one answers" } else { "those answer" }
+            if others.len() == 1 { "that node responds" } else { "those nodes respond" }
         ));
         told.insert(name, cut);
     }

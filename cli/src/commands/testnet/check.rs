@@ -52,7 +52,7 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let client = context.client_options()?;
     let node = |node: &nodes::NamedNode| Node::with_options(&node.name, &node.rpc, &client);
     let nodes: Vec<Node> = nodes.iter().map(node).collect::<Result<_, _>>().map_err(CliError::failed)?;
-    let absent = stopped.into_iter().map(|name| (name, "it does not run".to_owned())).collect();
+    let absent = stopped.into_iter().map(|name| (name, "it is not running".to_owned())).collect();
     let options = Options {
         from: args.from,
         window: args.window,
@@ -89,7 +89,7 @@ fn shown(finding: &Finding, output: Output) -> String {
 /// Who was not asked, and what all of it comes to.
 fn summary(report: &CheckReport, output: Output) -> String {
     let silent = report.nodes.iter().filter_map(|node| Some((&node.name, node.not_asked.as_ref()?)));
-    let mut text: String = silent.map(|(name, why)| format!("{name} was not asked: {why}\n")).collect();
+    let mut text: String = silent.map(|(name, why)| format!("{name} was not queried: {why}\n")).collect();
     let shade = if report.outcome == Outcome::Kept { Shade::Green } else { Shade::Red };
     text.push_str(&output.shade(shade, report.outcome));
     text

@@ -150,7 +150,7 @@ async fn break_it(
     context.output.result(&document, || {
         let heal = command(stage.network().folder(), &format!("testnet fault heal {id}"));
         let watch = command(stage.network().folder(), "testnet status --watch");
-        format!("staged as fault {id}; `{heal}` ends it, `{watch}` shows what it does")
+        format!("injected as fault {id}; end it with `{heal}`, and watch its effect with `{watch}`")
     });
     Ok(())
 }
@@ -172,7 +172,7 @@ pub(super) async fn rejoin(network: &Network, names: &[String], context: &Contex
 
 /// What is broken, and what theory expects of it.
 fn expectation(fault: &Fault, theory: &Theory) -> String {
-    format!("{fault}\ntheory expects:\n{theory}")
+    format!("{fault}\nexpected outcome:\n{theory}")
 }
 
 async fn end(stage: &mut Stage, id: u64, context: &Context) -> Result<(), CliError> {
@@ -213,10 +213,10 @@ fn finish(verdict: &Verdict, context: &Context) -> Result<(), CliError> {
 
 fn list(staged: &[Staged]) -> String {
     if staged.is_empty() {
-        return "No fault is staged from the command line.".into();
+        return "No faults injected from the command line are active.".into();
     }
     let now_ms = unix_ms();
-    let mut table = Table::new(["ID", "FAULT", "SINCE", "LASTS"]);
+    let mut table = Table::new(["ID", "FAULT", "SINCE", "DURATION"]);
     for fault in staged {
         let since = Duration::from_millis(now_ms.saturating_sub(fault.begun_ms));
         let lasts = fault.lasts.map_or_else(|| "until healed".into(), |span| span.to_string());

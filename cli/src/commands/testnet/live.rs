@@ -36,7 +36,7 @@ impl Pace {
         let nodes = format!("{running}/{} nodes", reports.len());
         let highest = reports.iter().filter_map(|report| Some((report.height(GROUP)?, report)));
         let Some((height, report)) = highest.max_by_key(|(height, _)| *height) else {
-            return format!("{nodes}, none answers    Ctrl-C stops them");
+            return format!("{nodes}, none responding    Ctrl-C stops them");
         };
         let elapsed = self.at.elapsed();
         let transactions = match self.height.map(|before| height.saturating_sub(before)) {

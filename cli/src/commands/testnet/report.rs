@@ -35,7 +35,7 @@ pub(super) fn banner(network: &Network, output: Output) -> String {
     let heading = |text: String| output.shade(Shade::Bold, text);
     let mut text = format!("{}\n\n", heading(format!("Network {} is up.", description.name)));
     write!(text, "{}\n{}\n", heading("Nodes".into()), nodes(&description.nodes)).ok();
-    let funded = format!("Accounts, {BALANCE} each at genesis; for development only");
+    let funded = format!("Development accounts, each with a balance of {BALANCE} at genesis");
     write!(text, "{}\n{}\n", heading(funded), accounts(&description.accounts)).ok();
     let mut groups = Table::new(["GROUP", "ENGINE", "VALIDATORS"]);
     for group in &description.groups {
@@ -44,7 +44,7 @@ pub(super) fn banner(network: &Network, output: Output) -> String {
     }
     write!(text, "{}\n{groups}\n", heading("Groups".into())).ok();
     writeln!(text, "{} {}", heading("Explorer:".into()), description.explorer).ok();
-    let programs = format!("The same for programs: {}", shown(&network.description_path()));
+    let programs = format!("Machine-readable description: {}", shown(&network.description_path()));
     text + &output.shade(Shade::Dim, programs)
 }
 
@@ -58,7 +58,7 @@ pub(super) fn status(reports: &[NodeReport], description: &Description, output: 
         reports.iter().filter(|report| report.status.as_ref().is_some_and(|status| status.ready)).count();
     let shade = if ready == reports.len() { Shade::Green } else { Shade::Red };
     let engines = engines(reports);
-    let under = if engines.is_empty() { String::new() } else { format!(", under {engines}") };
+    let under = if engines.is_empty() { String::new() } else { format!(", running {engines}") };
     format!("{table}\n{}", output.shade(shade, format!("{ready} of {} nodes ready{under}", reports.len())))
 }
 
@@ -74,7 +74,7 @@ fn status_rows(report: &NodeReport, description: &Description) -> Vec<[String; 1
     let dash = || "-".to_owned();
     let pid = report.pid.map_or_else(dash, |pid| pid.to_string());
     let Some(status) = report.status.as_ref().filter(|status| !status.groups.is_empty()) else {
-        let state = if report.pid.is_some() { "does not answer" } else { "stopped" };
+        let state = if report.pid.is_some() { "not responding" } else { "stopped" };
         let [height, sealed, view, leader, peers, mempool, group] = std::array::from_fn(|_| dash());
         let state = state.to_owned();
         return vec![[report.name.clone(), pid, group, height, sealed, view, leader, peers, mempool, state]];

@@ -108,10 +108,12 @@ impl Standing {
     pub(super) fn describe(&self) -> String {
         let Standing { version, happened, approved_by, needed } = self;
         match approved_by.zip(*needed) {
-            _ if *happened => format!("the change happened: version {version}"),
-            Some((approved_by, needed)) => format!("approved by {approved_by} of {needed} needed"),
+            _ if *happened => format!("the change took effect: version {version}"),
+            Some((approved_by, needed)) => format!("{approved_by} of {needed} required approvals"),
             None => {
-                format!("another change has made version {version}, or the operator approves another by now")
+                format!(
+                    "a different change became version {version}, or the operator has since approved a different change"
+                )
             }
         }
     }

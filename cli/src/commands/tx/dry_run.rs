@@ -48,7 +48,7 @@ fn describe(simulated: &SimulationView, hex: bool) -> String {
         SimulatedState::Failed => "would fail",
         SimulatedState::Aborted => "would be aborted",
         SimulatedState::Deferred => "would have to wait",
-        SimulatedState::Repeated => "is executed or pending already",
+        SimulatedState::Repeated => "is already executed or pending",
     };
     let mut said = what.to_owned();
     if let Some(reason) = &simulated.result.reason {
@@ -56,14 +56,14 @@ fn describe(simulated: &SimulationView, hex: bool) -> String {
     }
     let places: Vec<String> =
         simulated.at.iter().map(|at| format!("{} of group {}", at.height, at.group)).collect();
-    said += &format!("; not submitted, tried after block {}", places.join(", "));
+    said += &format!("; not submitted, simulated after block {}", places.join(", "));
     said += &format!("\ntransaction {}", simulated.tx_id);
     for read in &simulated.result.reads {
         let value = read.value.as_ref().map_or("(absent)".to_owned(), |value| text::show_value(value, hex));
         said += &format!("\nreads {} = {value}", text::show(&read.key, hex));
     }
     for write in &simulated.writes {
-        let value = write.value.as_ref().map_or("(gone)".to_owned(), |value| text::show_value(value, hex));
+        let value = write.value.as_ref().map_or("(deleted)".to_owned(), |value| text::show_value(value, hex));
         said += &format!("\nwrites {} = {value}  (group {})", text::show(&write.key, hex), write.group);
     }
     for locked in &simulated.locked {

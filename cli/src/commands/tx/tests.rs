@@ -93,8 +93,8 @@ fn a_file_that_is_no_list_of_ops_is_refused_with_the_place() {
 fn acceptance_is_told_as_no_promise() {
     let id = TxId(witan_types::Hash([7; 32]));
     let told = |state| describe(&TxStatusView::outside_blocks(id, state), false);
-    assert!(told(TransactionState::Accepted).contains("no promise"));
-    assert!(!told(TransactionState::Committed).contains("no promise"));
+    assert!(told(TransactionState::Accepted).contains("not durable"));
+    assert!(!told(TransactionState::Committed).contains("not durable"));
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn a_transaction_across_groups_is_told_group_by_group_in_words() {
     };
     let told = describe(&status, false);
     let lines: Vec<&str> = told.lines().collect();
-    assert_eq!(lines[0], "committed in block 9 of group 1, sealed, and over in every group");
+    assert_eq!(lines[0], "committed in block 9 of group 1, sealed, and finished in every group");
     assert_eq!(lines[2], "  group 1: committed in block 9 (as the coordinator)");
     assert_eq!(lines[3], "  group 2: applied (visible)", "a height that is forgotten is left out");
 }

@@ -114,8 +114,8 @@ fn value_view(value: StoredValue) -> ValueView {
 fn describe_block(at: &VerifiedBlock) -> String {
     let VerifiedBlock { group, epoch, height, block_id, time_ms } = at;
     format!(
-        "block {height} of group {group} ({block_id}, block time {time_ms} ms), whose outcome a quorum of the group's \
-         validators of epoch {epoch} signed"
+        "block {height} of group {group} ({block_id}, block time {time_ms} ms), sealed by a quorum of the \
+         group's validators in epoch {epoch}"
     )
 }
 
@@ -126,7 +126,7 @@ fn compare(shown: &Map<String, Value>, proved: &Map<String, Value>, apart: &[&st
             Some(expected) if expected == value => {}
             Some(expected) => {
                 return Err(format!(
-                    "{name} is {} in the document, and {} is proved",
+                    "{name} is {} in the document, but {} in the proof",
                     cut(value),
                     cut(expected)
                 ));

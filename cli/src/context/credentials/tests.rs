@@ -43,7 +43,7 @@ fn a_file_is_read_only_once() {
 #[test]
 fn a_bad_ca_file_is_refused_with_its_cause() {
     for (result, cause) in [
-        (read(b"not a certificate", read_roots), "holds no certificate"),
+        (read(b"not a certificate", read_roots), "contains no certificate"),
         (read(b"\x30\x82\x01\x8f\x30\x82", read_roots), "PEM"),
         (read(&b"#".repeat(5 << 20), read_roots), "above the limit"),
         (read_roots(Path::new("missing.pem")), "missing.pem: can't read it"),

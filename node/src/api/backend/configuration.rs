@@ -29,6 +29,6 @@ impl NodeBackend {
                 });
             }
         }
-        Err(RpcError::internal("the configuration changes faster than it can be read"))
+        Err(RpcError::internal("the configuration changed repeatedly while it was being read"))
     }
 }

@@ -90,7 +90,7 @@ fn summary(situation: &Situation, found: &[Found]) -> String {
         sentences.push(finding.fix.clone());
     }
     if found.len() > MAX_TOLD {
-        sentences.push(format!("{} more things are wrong: see the findings.", found.len() - MAX_TOLD));
+        sentences.push(format!("There are {} more problems: see the findings.", found.len() - MAX_TOLD));
     }
     let keys: Vec<&GroupSituation> = situation.groups.iter().filter(|group| group.group.0 != 0).collect();
     let told = if keys.is_empty() { situation.groups.iter().collect() } else { keys };
@@ -100,7 +100,7 @@ fn summary(situation: &Situation, found: &[Found]) -> String {
         let more = told.len().saturating_sub(MAX_GROUPS_TOLD);
         let more = if more > 0 { format!("; and {more} more groups") } else { String::new() };
         let me = &situation.node;
-        let intro = if found.is_empty() { format!("{me} is well: ") } else { format!("{me} sees ") };
+        let intro = if found.is_empty() { format!("{me} is healthy: ") } else { format!("{me} sees ") };
         sentences.push(format!("{intro}{states}{more}."));
     }
     sentences.join(" ")
@@ -125,11 +125,11 @@ fn state_of(group: &GroupSituation) -> String {
         group.members.iter().filter(|it| it.reached).map(|it| it.name.as_str()).collect();
     text += &format!(", reaching {}", listed(&reached));
     text += &match group.is_told_of_quorum {
-        true => ", by whose word a quorum is there".to_owned(),
-        false => format!(" ({} of {} needed)", reached.len(), group.quorum),
+        true => ", which report that a quorum is available".to_owned(),
+        false => format!(" ({} reachable, quorum is {})", reached.len(), group.quorum),
     };
     if let Some(next) = group.next_timeout_ms {
-        text += &format!(", next time-out in {}", seconds(next));
+        text += &format!(", next timeout in {}", seconds(next));
     }
     text
 }

@@ -13,8 +13,7 @@ use witan_types::{GroupId, NodeId};
 impl NodeBackend {
     pub(super) fn stage_fault(&self, wanted: FaultWanted) -> Result<u64, RpcError> {
         let fault = self.fault_of(wanted.effect)?;
-        let too_many =
-            || RpcError::parameter("kind", "fewer faults at a time: fault_clear ends those staged");
+        let too_many = || RpcError::parameter("kind", "fewer active faults: clear some with fault_clear");
         self.faults.set(fault, wanted.lasts).ok_or_else(too_many)
     }
 
@@ -48,7 +47,7 @@ impl NodeBackend {
                 if !votes {
                     return Err(RpcError::parameter(
                         "kind",
-                        "another one: a node without a vote has nothing to lie about",
+                        "a different kind, because only a validator can be Byzantine",
                     ));
                 }
                 Fault::Byzantine(attack_of(behaviour))
@@ -67,7 +66,7 @@ impl NodeBackend {
 
     fn known_group(&self, parameter: &'static str, group: GroupId) -> Result<(), RpcError> {
         let known = self.directory.group(group).is_some();
-        known.then_some(()).ok_or_else(|| RpcError::parameter_got(parameter, "a group", group))
+        known.then_some(()).ok_or_else(|| RpcError::parameter_got(parameter, "an existing group", group))
     }
 
     /// Resolves a validator name or node id, and rejects this node's own.

@@ -58,7 +58,7 @@ fn not_yet(detail: String) -> RpcError {
 }
 
 fn disagree(what: &str) -> RpcError {
-    RpcError::internal(format!("the proof of {what} does not lead to the sealed root"))
+    RpcError::internal(format!("the proof of {what} does not match the sealed root"))
 }
 
 impl NodeBackend {
@@ -150,12 +150,12 @@ impl NodeBackend {
             drop(tokio::time::timeout(SEAL_WITHIN, reached).await);
         }
         if height == 0 || store.sealed_tip() < height {
-            return Err(not_yet(format!("block {height} of group {group} has no seal yet")));
+            return Err(not_yet(format!("block {height} of group {group} is not sealed yet")));
         }
         let header = self.sealed_header(group, height)?;
         let Some(proof) = self.view(group)?.proofs.prove(height, key) else {
             // After a restart, proofs are available only for states from then on.
-            return Err(not_yet(format!("no state of group {group} that proofs are kept of has a seal yet")));
+            return Err(not_yet(format!("no provable state of group {group} is sealed yet")));
         };
         if !proof.verify(&header.seal.outcome.state_root, key, Some(entry.hash())) {
             return Err(disagree("a record"));
@@ -170,7 +170,7 @@ impl NodeBackend {
             TransactionState::Unknown => return Err(RpcError::not_found(format!("transaction {id}"))),
             TransactionState::Expired => {
                 return Err(RpcError::not_found(format!(
-                    "a block with transaction {id}: it expired before any executed it, which nothing proves, so a proof is"
+                    "proof of transaction {id} (it expired before it was executed, which can't be proved)"
                 )));
             }
             TransactionState::Accepted | TransactionState::Pending => {
@@ -186,7 +186,7 @@ impl NodeBackend {
         let participants = receipt.participants.clone();
         let proved = self.costly.run(|| Ok(self.prove_receipt(group, height, receipt))).await?;
         let Some(proved) = proved else {
-            return Err(not_yet(format!("block {height} of group {group} has no seal yet")));
+            return Err(not_yet(format!("block {height} of group {group} is not sealed yet")));
         };
         let mut parts = Vec::with_capacity(participants.len());
         for participant in &participants {
@@ -296,8 +296,8 @@ fn too_large(slot: u16) -> RpcError {
     RpcError::parameter(
         "slot",
         format!(
-            "a slot of at most {MAX_SLOT_ENTRIES} keys and {MAX_SLOT_BYTES} bytes; slot {slot} holds more: read it with \
-             state_scan, or prove its keys one by one with state_get"
+            "a slot of at most {MAX_SLOT_ENTRIES} keys and {MAX_SLOT_BYTES} bytes; slot {slot} is larger: \
+             read it with state_scan, or prove its keys one by one with state_get"
         ),
     )
 }
@@ -307,8 +307,8 @@ fn too_long(slot: u16) -> RpcError {
     RpcError::parameter(
         "slot",
         format!(
-            "a slot of a group whose keys can be walked over within {within} s, and those around slot {slot} can't be: prove \
-             keys one by one with state_get"
+            "a slot whose group can be scanned within {within} s; the scan for slot {slot} timed out: prove \
+             its keys one by one with state_get"
         ),
     )
 }

@@ -231,7 +231,7 @@ impl NodeBackend {
     ) -> Result<(ReadPoint, PortableStateProof), RpcError> {
         let mut read = self.elsewhere.state(group, std::slice::from_ref(key), sealed_height(at)).await?;
         let point = read.point(group);
-        let proof = read.proofs.pop().ok_or_else(|| RpcError::internal("a read without a value"))?;
+        let proof = read.proofs.pop().ok_or_else(|| RpcError::internal("a remote read returned no value"))?;
         Ok((point, proof))
     }
 

@@ -100,7 +100,7 @@ fn try_in(
 ) -> Result<PartAt, RpcError> {
     let snapshot = store.snapshot();
     let tip = snapshot.tip().ok_or_else(not_started)?;
-    let tip = store.header(tip).ok_or_else(|| RpcError::internal("the newest block has no header"))?;
+    let tip = store.header(tip).ok_or_else(|| RpcError::internal("the latest block has no header"))?;
     let time_ms = clock.wall_ms().max(tip.time_ms.saturating_add(1));
     let part = try_part(&snapshot, genesis, &tip, time_ms, signed);
     let part = part.map_err(|error| RpcError::internal(error.to_string()))?;

@@ -44,7 +44,7 @@ pub(crate) async fn serve_strict_reads(backend: Arc<NodeBackend>, mut reads: mps
             },
             Some(ended) = under_way.join_next() => match ended {
                 Ok(groups) => gathering.ended(&groups),
-                Err(error) => tracing::error!(%error, "a strict read broke off"),
+                Err(error) => tracing::error!(%error, "a strict read task failed"),
             },
             () = reach(gathering.next_due()) => {}
         }
@@ -130,7 +130,7 @@ impl NodeBackend {
             Ok(found) => what_it_read(found),
             Err(RpcError::WaitTimeout { .. }) if self.shared.is_stopping() => Err(stopping()),
             Err(RpcError::WaitTimeout { .. }) if self.lacks_quorum(group) => {
-                let detail = format!("group {group} has no quorum, so nothing can be read from it in order");
+                let detail = format!("group {group} has no quorum, so it can't serve a strict read");
                 Err(RpcError::NotReady { reason: NotReady::NoQuorum, detail })
             }
             Err(RpcError::WaitTimeout { .. }) => Err(RpcError::ReadAborted { reason: NoSnapshot::Deadline }),
@@ -171,8 +171,11 @@ fn what_it_read(found: Found) -> Result<ManyValues, RpcError> {
     if state != TransactionState::Committed {
         return Err(no_snapshot(result.reason.as_deref()));
     }
-    let decided = group.zip(height).ok_or_else(|| RpcError::internal("a read in no block"))?;
-    let block_id = found.block_id.ok_or_else(|| RpcError::internal("a read in a block that is gone"))?;
+    let decided =
+        group.zip(height).ok_or_else(|| RpcError::internal("the strict read has no deciding block"))?;
+    let block_id = found
+        .block_id
+        .ok_or_else(|| RpcError::internal("the block that decided the strict read is missing"))?;
     let at = ReadPoint { group: decided.0, height: decided.1, block_id };
     let item = |ReadView { key, value, version, encoding }| ScanItem { key, value, version, encoding };
     Ok(ManyValues { items: result.reads.into_iter().map(item).collect(), at: vec![at] })
@@ -197,8 +200,7 @@ fn tell(answer: oneshot::Sender<Result<ManyValues, RpcError>>, read: Result<Many
 /// produced.
 fn no_snapshot(reason: Option<&str>) -> RpcError {
     if reason == Some(FailureReason::ReadTooLarge.name()) {
-        let expected =
-            format!("keys with values of at most {MAX_READ_BYTES} bytes together for a strict read");
+        let expected = format!("keys whose values total at most {MAX_READ_BYTES} bytes for a strict read");
         return RpcError::parameter("keys", expected);
     }
     let conflict = reason == Some(AbortReason::Conflict.name());

@@ -121,7 +121,7 @@ impl NodeBackend {
     /// Returns the group of a transaction's first key, which admits it and coordinates it if it is cross-shard.
     pub(super) fn coordinator_of(&self, pooled: &IdentifiedTransaction) -> Result<GroupId, RpcError> {
         let group = groups_of(&pooled.transaction, |key| self.group_of(key)).next();
-        group.ok_or_else(|| RpcError::internal("a transaction of no group"))
+        group.ok_or_else(|| RpcError::internal("the transaction touches no group"))
     }
 
     /// Passes verified transactions to the event loop. A full command queue is reported as a full mempool.
@@ -155,7 +155,7 @@ impl NodeBackend {
                 format!("expiresAtMs may be at most {latest} now (maxTxLifetimeMs of genesis)"),
             )),
             Admission::Elsewhere => {
-                Err(RpcError::internal("it was handed to another group than that of its first key"))
+                Err(RpcError::internal("it was submitted to a group that does not own its first key"))
             }
             Admission::MempoolFull | Admission::SignerFull => {
                 Err(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })
@@ -325,11 +325,12 @@ pub(super) fn too_late() -> RpcError {
 pub(super) fn refused(refused: Refused) -> RpcError {
     match refused {
         Refused::WrongChain => {
-            RpcError::rejected(Rejection::WrongChain, "it names another chain than this network's")
+            RpcError::rejected(Rejection::WrongChain, "its chain id does not match this network")
         }
-        Refused::BadSignature => {
-            RpcError::rejected(Rejection::BadSignature, "the signature is not the signer's on these bytes")
-        }
+        Refused::BadSignature => RpcError::rejected(
+            Rejection::BadSignature,
+            "the signature does not match the signer and the transaction",
+        ),
     }
 }
 

@@ -73,7 +73,7 @@ fn a_stop_that_hangs_ends_the_process() {
         signal_hook::low_level::raise(signal_hook::consts::SIGTERM).unwrap();
         thread::sleep(DEADLINE);
     };
-    exits("a_stop_that_hangs_ends_the_process", end, 1, "stopping took longer");
+    exits("a_stop_that_hangs_ends_the_process", end, 1, "shutdown took longer");
 }
 
 #[test]
@@ -84,5 +84,5 @@ fn a_stop_without_a_signal_is_bounded_too() {
         signals.wait_for_stop(|| true);
         thread::sleep(DEADLINE);
     };
-    exits("a_stop_without_a_signal_is_bounded_too", end, 1, "stopping took longer");
+    exits("a_stop_without_a_signal_is_bounded_too", end, 1, "shutdown took longer");
 }

@@ -33,7 +33,7 @@ fn a_bundle_may_hold_comments_but_no_damaged_certificate() {
     assert!(TrustRoots::from_pem(&format!("# first\n{SELF_SIGNED}\n# second\n{SAME_NAME}")).is_ok());
     let not_der = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
     for (pem, cause) in [
-        (String::new(), "holds no certificate"),
+        (String::new(), "contains no certificate"),
         (format!("{SELF_SIGNED}{not_der}"), "certificate 2 is damaged"),
         (SELF_SIGNED[..100].to_owned(), "certificate 1 is damaged"),
     ] {

@@ -48,16 +48,16 @@ fn effect(asked: SetFault) -> Result<FaultEffect, RpcError> {
         FaultKind::DiskFull => FaultEffect::DiskFull,
         FaultKind::DiskFailSync => FaultEffect::DiskFailSync,
         FaultKind::Network => {
-            let drop = nodes("drop", wanted("drop", "names or ids of nodes", asked.drop)?)?;
+            let drop = nodes("drop", wanted("drop", "node names or ids", asked.drop)?)?;
             FaultEffect::Network { drop, direction: asked.direction.unwrap_or_default() }
         }
         FaultKind::Line => FaultEffect::Line {
             nodes: asked.nodes.map(|named| nodes("nodes", named)).transpose()?,
-            line: line(wanted("line", "what it does", asked.line)?)?,
+            line: line(wanted("line", "the link's impairments", asked.line)?)?,
         },
-        FaultKind::Byzantine => {
-            FaultEffect::Byzantine { behaviour: wanted("behaviour", "how the node lies", asked.behaviour)? }
-        }
+        FaultKind::Byzantine => FaultEffect::Byzantine {
+            behaviour: wanted("behaviour", "a Byzantine behaviour", asked.behaviour)?,
+        },
         FaultKind::Proposals => {
             let delay_ms = wanted("delayMs", "milliseconds", asked.delay_ms)?;
             let delay_ms = within("delayMs", delay_ms, 1, MAX_FAULT_DELAY_MS)?;
@@ -87,9 +87,10 @@ fn only_its_own(asked: &SetFault) -> Result<(), RpcError> {
         (&[Channel], "toGroup", asked.to_group.is_some()),
     ];
     match given.into_iter().find(|(of, _, given)| *given && !of.contains(&kind)) {
-        Some((_, name, _)) => {
-            Err(RpcError::parameter(name, format!("nothing: it is no parameter of this kind, {kind:?}")))
-        }
+        Some((_, name, _)) => Err(RpcError::parameter(
+            name,
+            format!("no value, because the parameter does not apply to the fault kind {kind:?}"),
+        )),
         None => Ok(()),
     }
 }
@@ -100,7 +101,7 @@ fn wanted<T>(name: &'static str, what: &str, given: Option<T>) -> Result<T, RpcE
 
 fn nodes(name: &'static str, named: Vec<String>) -> Result<Vec<String>, RpcError> {
     if named.is_empty() || named.len() > MAX_FAULT_NODES {
-        let expected = format!("1 to {MAX_FAULT_NODES} names or ids of nodes");
+        let expected = format!("1 to {MAX_FAULT_NODES} node names or ids");
         return Err(RpcError::parameter_got(name, expected, named.len()));
     }
     Ok(named)

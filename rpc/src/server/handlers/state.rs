@@ -32,7 +32,7 @@ pub(in crate::server) fn read_prefix(
         return Err(RpcError::parameter_got(name, expected, bytes.len()));
     }
     if bytes.first() == Some(&0) {
-        let expected = format!("{expected}; those that start with a zero byte are reserved");
+        let expected = format!("{expected}; keys that start with a zero byte are reserved");
         return Err(RpcError::parameter(name, expected));
     }
     Ok(bytes)
@@ -49,12 +49,15 @@ pub(super) fn read_key(name: &str, text: &str, encoding: Encoding) -> Result<Key
 /// Refuses what a strict read can't be: it has a block of its own, so it stands at no other.
 fn only_strict(at: Option<At>, prove: Option<bool>) -> Result<(), RpcError> {
     if at.is_some_and(|at| at != At::Latest) {
-        return Err(RpcError::parameter("at", "none beside strict, which reads at a block of its own"));
+        return Err(RpcError::parameter(
+            "at",
+            "no value together with strict, because a strict read chooses its own block",
+        ));
     }
     if prove == Some(true) {
         return Err(RpcError::parameter(
             "prove",
-            "none beside strict: prove reads at the newest sealed block",
+            "no value together with strict, because a proof is for the latest sealed block",
         ));
     }
     Ok(())
@@ -69,7 +72,7 @@ async fn strict_state(service: &Service, key: Key) -> Result<view::StateValue, R
 }
 
 fn no_answer() -> RpcError {
-    RpcError::internal("the node gave fewer values than keys")
+    RpcError::internal("the backend returned fewer values than keys")
 }
 
 impl Handle for GetState {
@@ -98,7 +101,7 @@ impl Handle for GetSlot {
                 let key = read_key("key", text, self.encoding.unwrap_or_default())?;
                 service.backend.shard_of(&key).slot
             }
-            _ => return Err(RpcError::parameter("slot", "slot, or a key of it")),
+            _ => return Err(RpcError::parameter("slot", "exactly one of slot and key")),
         };
         let (at, prove) = (self.at.unwrap_or_default(), self.prove.unwrap_or_default());
         Ok(write_as(service.backend.slot(slot, at, prove).await?, self.encoding))
@@ -147,12 +150,10 @@ impl ScanState {
         match (prefix, start, end) {
             (Some(prefix), None, None) => Ok(ScanRange::prefix(prefix)),
             (None, Some(start), end) => Ok(ScanRange { start, end }),
-            (Some(_), _, _) => {
-                Err(RpcError::parameter("prefix", "prefix alone, or start and end without it"))
-            }
+            (Some(_), _, _) => Err(RpcError::parameter("prefix", "either prefix or start and end, not both")),
             (None, None, _) => Err(RpcError::parameter(
                 "prefix",
-                "prefix, or start and end; an empty prefix (0x in hex) for every key",
+                "prefix, or start and end; an empty prefix (0x in hex) selects every key",
             )),
         }
     }

@@ -85,7 +85,7 @@ impl HandleFrom for SubmitBatch {
             }
         }
         let mut answers = service.backend.submit_batch_from(source.address(), right).await.into_iter();
-        let missing = || Err(RpcError::internal("the node gave fewer answers than transactions"));
+        let missing = || Err(RpcError::internal("the backend returned fewer results than transactions"));
         let answer = |wrong: Option<RpcError>| match wrong {
             Some(error) => Err(error),
             None => answers.next().unwrap_or_else(missing),

@@ -143,7 +143,12 @@ impl Chains {
 
     /// Reads what comes next at a place. All subscriptions take turns here, so that they never take more than one core.
     async fn read(&self, place: Position) -> Result<Page, RpcError> {
-        let _turn = self.service.reading.acquire().await.map_err(|_| RpcError::internal("no more reads"))?;
+        let _turn = self
+            .service
+            .reading
+            .acquire()
+            .await
+            .map_err(|_| RpcError::internal("the read queue is closed"))?;
         let Position { group, height, index } = place;
         let backend = &self.service.backend;
         match &self.reading {
@@ -206,14 +211,14 @@ fn places(
         (Some(Since::Positions(positions)), _) => positions,
         (Some(Since::Height(height)), Some(group)) => vec![Position { group, height, index: 0 }],
         (Some(Since::Height(_)), None) => {
-            let expected = "an array of {group, height} for several groups, or group beside a height";
+            let expected = "an array of {group, height}, or a height together with `group`";
             return Err(RpcError::parameter("from", expected));
         }
     };
     for place in given {
         let (Some(slot), Some(tip)) = (places.get_mut(&place.group), heads.get(&place.group)) else {
             let known: Vec<String> = heads.keys().map(ToString::to_string).collect();
-            let expected = format!("groups that it follows ({})", known.join(", "));
+            let expected = format!("only groups that the subscription covers ({})", known.join(", "));
             return Err(RpcError::parameter_got("from", expected, place.group));
         };
         let is_begun = place.index > 0 && place.height > *tip;

@@ -105,12 +105,14 @@ impl Outlet {
 
     fn write<T: Serialize>(&self, told: Told<T>) -> Result<Box<RawValue>, End> {
         let json = to_raw_value(&Notification { seq: self.seq.saturating_add(1), told });
-        let json = json.map_err(|error| End::Failed(RpcError::internal(format!("no JSON: {error}"))))?;
+        let json =
+            json.map_err(|error| End::Failed(RpcError::internal(format!("can't encode as JSON: {error}"))))?;
         let bytes = json.get().len();
         if bytes > self.max_bytes {
             let most = self.max_bytes;
-            let why =
-                format!("one of the news has {bytes} bytes, above {most}: ask for less, such as txs: ids");
+            let why = format!(
+                "a notification has {bytes} bytes, above the limit of {most}: request less data, such as txs: ids"
+            );
             return Err(End::Failed(RpcError::internal(why)));
         }
         Ok(json)

@@ -38,11 +38,12 @@ impl Open for SubscribeTransactions {
             }
             (Some(_), None) if self.group.is_some() => Err(RpcError::parameter(
                 "group",
-                "none beside txId: a transaction is found in whichever group",
+                "no value together with txId, because the transaction is looked up in all groups",
             )),
-            (Some(_), None) if self.since.is_some() => {
-                Err(RpcError::parameter("from", "none beside txId: how it stands is told at once"))
-            }
+            (Some(_), None) if self.since.is_some() => Err(RpcError::parameter(
+                "from",
+                "no value together with txId, because the current status is sent immediately",
+            )),
             (Some(id), None) => Ok(Job::Transaction(Waiting {
                 service: Arc::clone(service),
                 id: id.0,
@@ -51,7 +52,7 @@ impl Open for SubscribeTransactions {
                 is_all_here: service.backend.hosts_all().is_ok(),
             })),
             (None, None) | (Some(_), Some(_)) => {
-                Err(RpcError::parameter("txId", "txId, or account: one of them"))
+                Err(RpcError::parameter("txId", "exactly one of txId and account"))
             }
         }
     }
@@ -100,7 +101,7 @@ impl Waiting {
     /// Looks into blocks alone, when it is its turn among the subscriptions.
     async fn look(&self) -> Result<Option<TxStatusView>, End> {
         let turn = self.service.reading.acquire().await;
-        let _turn = turn.map_err(|_| End::Failed(RpcError::internal("no more reads")))?;
+        let _turn = turn.map_err(|_| End::Failed(RpcError::internal("the read queue is closed")))?;
         Ok(self.service.backend.traced(&self.id))
     }
 

@@ -54,7 +54,7 @@ fn a_network_that_is_well_says_what_it_does() {
     let answers = ALL.map(|name| answer(name, &[], Vec::new()));
     assert_eq!(
         said(&answers),
-        "All is well with n0, n1, n2 and n3. Group 1 (hotstuff) is at block 12, led by n2."
+        "No problems found on n0, n1, n2 and n3. Group 1 (hotstuff) is at block 12, led by n2."
     );
 }
 
@@ -69,8 +69,9 @@ fn nodes_that_do_not_answer_come_first_with_what_they_cost_and_how_to_start_them
     ];
     assert_eq!(
         said(&answers),
-        "n2 and n3 don't answer, so groups 0 and 1 have 2 of the 3 votes they need and make no block. n2 does not run: `witan testnet start n2`. n3 runs and says nothing: see `witan testnet \
-         logs n3`. Group 1 (hotstuff) is at block 12, led by n2."
+        "n2 and n3 are not responding, so groups 0 and 1 have only 2 of the 3 votes they need and produce \
+         no blocks. n2 is not running: run `witan testnet start n2`. n3 is running but unresponsive: see \
+         `witan testnet logs n3`. Group 1 (hotstuff) is at block 12, led by n2."
     );
     let one = [
         answer("n0", &["n3"], Vec::new()),
@@ -80,8 +81,8 @@ fn nodes_that_do_not_answer_come_first_with_what_they_cost_and_how_to_start_them
     ];
     assert!(
         said(&one).starts_with(
-            "n3 doesn't answer; every group still has the votes it needs, and would stop with one fewer. n3 does not run: \
-             `witan testnet start n3`."
+            "n3 is not responding; every group still has a quorum, but one more failure would halt a group. \
+             n3 is not running: run `witan testnet start n3`."
         ),
         "{}",
         said(&one)
@@ -93,10 +94,11 @@ fn a_network_none_of_which_runs_is_explained_too() {
     let answers = ALL.map(|name| silent(name, false));
     assert_eq!(
         said(&answers),
-        "n0, n1, n2 and n3 don't run, so nothing happens: `witan testnet up` starts them with their keys and data."
+        "n0, n1, n2 and n3: not running. Run `witan testnet up` to start the network with its existing keys \
+         and data."
     );
     let hung = [silent("n0", true), silent("n1", false)];
-    assert_eq!(said(&hung), "n0 and n1 don't answer, though n0 runs: see `witan testnet logs`.");
+    assert_eq!(said(&hung), "No response from n0 and n1 (still running: n0): see `witan testnet logs`.");
     let of_another = summary(Path::new(".witan/two"), &groups(), &hung);
     assert!(of_another.ends_with("see `witan testnet logs --name two`."), "{of_another}");
 }
@@ -106,10 +108,11 @@ fn a_node_that_ended_by_itself_says_why() {
     let mut answers = ALL.map(|name| answer(name, &["n3"], Vec::new()));
     answers[3] = failed("n3", "the ledger is corrupt; move data/ledger away");
     let told = said(&answers);
-    let why = "n3 ended with an error: the ledger is corrupt; move data/ledger away. n3 does not run: `witan testnet start n3` once that is repaired.";
+    let why = "n3 exited with an error: the ledger is corrupt; move data/ledger away. n3 is not running: run `witan \
+     testnet start n3` after fixing the error.";
     assert!(told.contains(why), "{told}");
     let all = ALL.map(|name| failed(name, "the disk is full."));
-    assert!(said(&all).ends_with("n3 ended with an error: the disk is full."), "{}", said(&all));
+    assert!(said(&all).ends_with("n3 exited with an error: the disk is full."), "{}", said(&all));
 }
 
 #[test]
@@ -124,7 +127,9 @@ fn nodes_that_answer_and_do_not_reach_each_other_are_a_partition_told_once() {
     ];
     let text = said(&answers);
     assert!(
-        text.starts_with("n3 answers but can't reach n0, n1 and n2, though those answer too: the network"),
+        text.starts_with(
+            "n3 responds but can't reach n0, n1 and n2, although those nodes respond too: the network"
+        ),
         "{text}"
     );
     assert!(!text.contains("can't be reached"), "said before: {text}");
@@ -163,7 +168,7 @@ fn nodes_named_by_address_are_told_of_together() {
     let well = |name| answer(name, &[], Vec::new()).of_chain(here);
     assert_eq!(
         of_named(&[well("n0"), well("n1")]),
-        "All is well with n0 and n1. Group 1 (hotstuff) is at block 12, led by n2."
+        "No problems found on n0 and n1. Group 1 (hotstuff) is at block 12, led by n2."
     );
     let without = |name: &str, reason: &str| {
         let told = finding(reason, &["n3"], &format!("n3 can't be reached from {name}."));
@@ -176,21 +181,22 @@ fn nodes_named_by_address_are_told_of_together() {
     ]);
     assert_eq!(
         text,
-        "http://10.0.0.3:27001 tells nothing: refused. n3 can't be reached from n0. Do this. Group 1 (hotstuff) is at block 12, \
+        "http://10.0.0.3:27001 did not respond: refused. n3 can't be reached from n0. Do this. Group 1 (hotstuff) is at block 12, \
          led by n2."
     );
     let two = of_named(&[well("n0"), answer("n0", &[], Vec::new()).of_chain(elsewhere)]);
-    assert_eq!(two.matches("All is well with n0.").count(), 2, "{two}");
+    assert_eq!(two.matches("No problems found on n0.").count(), 2, "{two}");
     assert!(
-        two.starts_with(&format!("Of chain {here}: All")) && two.contains(&format!("Of chain {elsewhere}: "))
+        two.starts_with(&format!("Chain {here}: No problems"))
+            && two.contains(&format!("Chain {elsewhere}: "))
     );
 }
 
 #[test]
 fn one_node_speaks_for_itself() {
     let mut only = answer("n0", &[], Vec::new());
-    only.explanation.as_mut().unwrap().summary = "n0 is well.".into();
-    assert_eq!(of_named(&[only]), "n0 is well.");
+    only.explanation.as_mut().unwrap().summary = "n0 is healthy.".into();
+    assert_eq!(of_named(&[only]), "n0 is healthy.");
 }
 
 #[test]
@@ -218,18 +224,19 @@ fn who_answers_without_voting_is_no_vote_that_is_left() {
         silent("n3", false),
     ];
     let told = said(&answers);
-    let expected = "n3 doesn't answer, so group 1 has 2 of the 3 votes it needs and makes no block.";
+    let expected =
+        "n3 is not responding, so group 1 has only 2 of the 3 votes it needs and produces no blocks.";
     assert!(told.starts_with(expected), "{told}");
 }
 
 #[test]
 fn a_validator_that_does_not_vote_gives_the_cause_itself() {
-    let hearsay = || vec![finding("NOT_VOTING", &["n3"], "n3 does not vote, though it is up.")];
+    let hearsay = || vec![finding("NOT_VOTING", &["n3"], "n3 is running but not voting.")];
     let mut answers = ALL.map(|name| answer(name, &["n3"], hearsay()));
     answers[3] =
         answer("n3", &[], vec![finding("NOT_VOTING", &["n3"], "n3 does not vote: it lacks records.")]);
     let told = said(&answers);
     assert!(told.starts_with("n3 does not vote: it lacks records. Do this. Group 1"), "{told}");
     let told = said(&answers[..3]);
-    assert!(told.starts_with("n3 does not vote, though it is up."), "{told}");
+    assert!(told.starts_with("n3 is running but not voting."), "{told}");
 }

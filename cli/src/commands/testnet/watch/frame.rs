@@ -13,7 +13,7 @@ pub(super) fn frame(look: &Look, (width, height): (usize, usize), output: Output
     let ready = look.nodes.iter().filter(|node| node.ready).count();
     let pace = look.pace.last().copied().unwrap_or(0.0);
     let title =
-        format!("{}   {ready} of {} nodes ready   {pace:.0} tx/s   q leaves", look.network, look.nodes.len());
+        format!("{}   {ready} of {} nodes ready   {pace:.0} tx/s   q quits", look.network, look.nodes.len());
     let shade = if ready == look.nodes.len() { Shade::Green } else { Shade::Red };
     let mut lines = vec![
         (Some(shade), title),
@@ -53,7 +53,7 @@ fn add(lines: &mut Vec<(Option<Shade>, String)>, table: &Table, shade: impl Fn(u
 }
 
 fn groups(groups: &[GroupLook]) -> Table {
-    let headings = ["GROUP", "ENGINE", "HEIGHT", "SEALED", "BLOCKS/S", "TX/S", "VIEW", "LEADER", "TIME-OUTS"];
+    let headings = ["GROUP", "ENGINE", "HEIGHT", "SEALED", "BLOCKS/S", "TX/S", "VIEW", "LEADER", "TIMEOUTS"];
     let mut table = Table::new(headings);
     for group in groups {
         let dash = || "-".to_owned();

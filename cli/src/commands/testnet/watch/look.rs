@@ -45,7 +45,7 @@ pub(super) struct GroupLook {
 pub(super) struct NodeLook {
     /// Its name.
     pub(super) name: String,
-    /// `ready`, why it is not, `stopped`, or `does not answer`.
+    /// `ready`, why it is not, `stopped`, or `not responding`.
     pub(super) state: String,
     /// Whether it is ready.
     pub(super) ready: bool,
@@ -177,7 +177,7 @@ pub(in super::super) async fn transactions(
 async fn node(report: &NodeReport) -> NodeLook {
     let name = report.name.clone();
     let Some(status) = &report.status else {
-        let state = if report.pid.is_some() { "does not answer" } else { "stopped" };
+        let state = if report.pid.is_some() { "not responding" } else { "stopped" };
         let heights = BTreeMap::new();
         return NodeLook {
             name,

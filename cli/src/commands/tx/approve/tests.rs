@@ -44,12 +44,12 @@ fn a_name_that_no_parameter_has_is_answered_with_those_there_are() {
 fn a_change_has_happened_once_it_holds_and_else_is_approved_by_some() {
     let one = ApprovalView::new(change(2), vec![account(1)]);
     let waiting = Standing::read(&change(2), &configuration(1, Parameters::default(), vec![one]));
-    assert_eq!(waiting.describe(), "approved by 1 of 2 needed");
+    assert_eq!(waiting.describe(), "1 of 2 required approvals");
 
     let changed = set(&["idleIntervalMs=2000"]).unwrap();
     let happened = Standing::read(&change(2), &configuration(2, changed, vec![]));
-    assert_eq!(happened.describe(), "the change happened: version 2");
+    assert_eq!(happened.describe(), "the change took effect: version 2");
 
     let other = Standing::read(&change(2), &configuration(2, Parameters::default(), vec![]));
-    assert!(!other.happened && other.describe().starts_with("another change"), "{other:?}");
+    assert!(!other.happened && other.describe().starts_with("a different change"), "{other:?}");
 }

@@ -12,8 +12,8 @@ pub(super) fn verify_seal(document: &Map<String, Value>, verifier: &Verifier) ->
     compare(document, &object(&SealView::from(&seal))?, &[])?;
     let outcome = &seal.outcome;
     let statement = format!(
-        "block {} of group {} ({}) is final, and its execution led to the state root {}: {} of the \
-         group's validators of epoch {}, a quorum, signed that.",
+        "block {} of group {} ({}) is final, with state root {}: it is sealed by {} of the group's \
+         validators in epoch {}, a quorum.",
         outcome.height,
         outcome.group,
         outcome.block_id,
@@ -55,8 +55,8 @@ pub(super) fn verify(document: &Map<String, Value>, verifier: &Verifier) -> Resu
     compare(document, &object(&block)?, &["seal", "encoding", "txs"])?;
     verify_transactions(&block)?;
     let statement = format!(
-        "block {} of group {} ({}, block time {} ms) with exactly the {} transactions shown is final: {} of the \
-         group's validators of epoch {}, a quorum, signed its outcome, the state root {}.",
+        "block {} of group {} ({}, block time {} ms) is final and contains exactly the {} transactions \
+         shown: it is sealed by {} of the group's validators in epoch {}, a quorum, with state root {}.",
         block.height,
         block.group,
         block.block_id,

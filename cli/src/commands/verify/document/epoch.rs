@@ -53,12 +53,12 @@ pub(super) fn verify(
     compare(document, &object(&as_shown(&verified, verifier.chain()))?, &["proof"])?;
     let VerifiedEpoch { at, record } = &verified;
     let committee = record.committee();
-    let until = record.closed.map_or("it was not over then".to_owned(), |(height, id)| {
-        format!("it ended with block {height} ({id})")
+    let until = record.closed.map_or("the epoch was still active then".to_owned(), |(height, id)| {
+        format!("the epoch ended with block {height} ({id})")
     });
     let statement = format!(
-        "epoch {} of group {} is run by the {} members shown under {}, of whom {} decide: that stands in the state after {}; \
-         {until}.",
+        "epoch {} of group {} has the {} members shown, running {} with a quorum of {}, according to the \
+         state after {}; {until}.",
         record.epoch,
         record.group,
         committee.size(),
@@ -97,10 +97,10 @@ pub(super) fn verify_light(document: &Map<String, Value>, verifier: &mut Verifie
     let at = VerifiedBlock { group, epoch, height, block_id: outcome.block_id, time_ms };
     let steps = match taken {
         0 => String::new(),
-        count => format!(" {count} epochs of the root group lead there."),
+        count => format!(" The verification followed {count} epoch changes of the root group."),
     };
     let statement =
-        format!("{} is final, and led to the state root {}.{steps}", describe_block(&at), outcome.state_root);
+        format!("{} is final, with state root {}.{steps}", describe_block(&at), outcome.state_root);
     Ok(Proved::about("light", &at, statement))
 }
 

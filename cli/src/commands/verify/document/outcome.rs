@@ -42,14 +42,10 @@ fn describe(outcome: &VerifiedOutcome) -> String {
     let mut text = format!("transaction {}{ops} {how} in {}.", receipt.id, describe_block(at));
     let commits = matches!(receipt.outcome, TransactionOutcome::Applied { .. });
     for VerifiedBlock { group, epoch, height, block_id, .. } in parts {
-        let did = if commits {
-            "Its part is visible"
-        } else {
-            "Nothing of it was done, and nothing is locked for it,"
-        };
+        let did = if commits { "Its part is visible" } else { "It had no effect and held no locks" };
         text += &format!(
-            " {did} in group {group} after block {height} ({block_id}) at the latest, signed by a quorum of its validators of \
-             epoch {epoch}."
+            " {did} in group {group} as of block {height} ({block_id}), sealed by a quorum of its \
+             validators in epoch {epoch}."
         );
     }
     text

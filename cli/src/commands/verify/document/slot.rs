@@ -15,8 +15,8 @@ pub(super) fn verify(
     let VerifiedSlot { at, slot, entries } =
         verifier.verify_slot(&portable).map_err(|error| error.to_string())?;
     let statement = format!(
-        "after {}, slot {slot} held exactly the {} keys shown, and every other key of the slot was absent. It says nothing \
-         about later blocks.",
+        "after {}, slot {slot} held exactly the {} keys shown, and every other key of the slot was absent. \
+         The proof does not cover later blocks.",
         describe_block(&at),
         entries.len()
     );

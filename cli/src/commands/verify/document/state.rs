@@ -34,20 +34,17 @@ fn describe_entry(entry: &VerifiedEntry) -> String {
             format!("held a list of the {} items shown, at version {version}", items.len())
         }
         Some((StoredValue::Counter(count), version)) => {
-            format!("held the count {count}, at version {version}")
+            format!("held the counter value {count}, at version {version}")
         }
         Some((StoredValue::Balance(balance), version)) => {
             format!("held the balance {balance}, at version {version}")
         }
         Some((StoredValue::Record(bytes), version)) => {
-            format!(
-                "held a record of {} bytes about transactions with other groups, at version {version}",
-                bytes.len()
-            )
+            format!("held a cross-shard transaction record of {} bytes, at version {version}", bytes.len())
         }
     };
     let block = describe_block(&block_of(entry));
-    format!("after {block}, key {key:?} {held}. It says nothing about later blocks.")
+    format!("after {block}, key {key:?} {held}. The proof does not cover later blocks.")
 }
 
 /// The document that this entry would be shown as.

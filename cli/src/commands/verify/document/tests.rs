@@ -44,7 +44,7 @@ fn every_kind_of_value_and_absence_is_proved() {
     for (text, said) in [
         (BYTES, "the 4 bytes"),
         (LIST, "a list of the 2 items"),
-        (COUNTER, "the count -7"),
+        (COUNTER, "the counter value -7"),
         (ABSENT, "no value"),
     ] {
         let proved = judge(&parsed(text)).unwrap();

@@ -40,7 +40,7 @@ impl NodeBackend {
                 situation.accused = accused(&self.directory, evidence, self.shared.clock.wall_ms());
             }
             // Continue: the rest of the diagnosis matters most when the disk is failing.
-            Err(error) => tracing::error!(%error, "can't read the evidence against validators"),
+            Err(error) => tracing::error!(%error, "can't read the equivocation evidence"),
         }
         situation.locks = self.locks_seen.0.get(Instant::now(), || self.locks_held());
         explain(&situation)

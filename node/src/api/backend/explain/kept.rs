@@ -18,7 +18,7 @@ impl<T> Default for Kept<T> {
 
 impl<T> fmt::Debug for Kept<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("what was collected lately")
+        f.write_str("cached value")
     }
 }
 

@@ -108,7 +108,8 @@ fn check<const COUNT: usize>(cases: [Case; COUNT]) {
 fn a_node_that_is_well_says_what_it_does() {
     assert_eq!(
         explain(&well()).summary,
-        "n0 is well: group 1 (hotstuff) idle at block 12, led by n2 in view 14, reaching n0, n1, n2 and n3 (4 of 3 needed)."
+        "n0 is healthy: group 1 (hotstuff) idle at block 12, led by n2 in view 14, reaching n0, n1, n2 and \
+         n3 (4 reachable, quorum is 3)."
     );
     let mut busy = well();
     busy.groups[1].has_work = true;
@@ -117,8 +118,8 @@ fn a_node_that_is_well_says_what_it_does() {
     let explanation = explain(&busy);
     assert_eq!(
         explanation.summary,
-        "n0 is well: group 1 (hotstuff) committing at block 12, sealed up to 11, led by n2 in view 14, reaching n0, n1, n2 \
-         and n3 (4 of 3 needed), next time-out in 0.9 s."
+        "n0 is healthy: group 1 (hotstuff) committing at block 12, sealed up to 11, led by n2 in view 14, \
+         reaching n0, n1, n2 and n3 (4 reachable, quorum is 3), next timeout in 0.9 s."
     );
     assert!(explanation.ready && explanation.progressing);
     assert_eq!((explanation.groups[1].leader.as_deref(), explanation.groups[1].reached), (Some("n2"), 4));
@@ -143,21 +144,24 @@ fn a_member_that_is_connected_and_says_nothing_hangs_or_its_line_does() {
             connected(&["n1"], false),
             true,
             &["VALIDATOR_DOWN"],
-            "n1 says nothing to n0, though connected; group 1 goes on with 3 validators of the 3 that a block needs. See whether n1 is \
-             paused or hangs, or repair the network between n0 and it: one more failure stops the group.",
+            "n1 is connected to n0 but silent; group 1 continues with 3 validators (quorum is 3). Check \
+             whether n1 is paused or hung, or repair the network between n0 and it: one more failure will \
+             halt the group.",
         ),
         (
             connected(&["n2"], false),
             true,
             &["DEAD_LEADER"],
-            "n2 says nothing to n0, though connected, and leads group 1 in view 14: the next transaction waits",
+            "n2 is connected to n0 but silent, and is the leader of group 1 in view 14: the next \
+             transaction must wait",
         ),
         (
             connected(&["n1", "n3"], false),
             false,
             &["NO_QUORUM"],
-            "n1 and n3 say nothing to n0, though connected, so groups 0 and 1 have 2 of the 3 validators that a block needs, and make \
-             none. See whether n1 and n3 are paused or hang, or repair",
+            "n1 and n3 are connected to n0 but silent, so groups 0 and 1 have only 2 of the 3 validators \
+             needed for a quorum and produce no blocks. Check whether n1 and n3 are paused or hung, or \
+             repair",
         ),
     ]);
 }
@@ -174,33 +178,35 @@ fn members_that_run_without_voting_are_not_taken_for_dead() {
             mute(&["n1"]),
             true,
             &["NOT_VOTING"],
-            "n1 does not vote, though it is up: groups 0 and 1 go on without it. See what node_explain says at n1.",
+            "n1 is running but not voting: groups 0 and 1 continue without it. Call node_explain on n1.",
         ),
         (
             mute(&["n1", "n2"]),
             false,
             &["NO_QUORUM"],
-            "n1 and n2 do not vote, though they are up, so groups 0 and 1 have 2 of the 3 validators that a block needs, and make \
-             none. See what node_explain says at n1 and n2: 1 more is enough.",
+            "n1 and n2 are running but not voting, so groups 0 and 1 have only 2 of the 3 validators needed \
+             for a quorum and produce no blocks. Call node_explain on n1 and n2: 1 more is needed.",
         ),
         (
             paused,
             true,
             &["NOT_VOTING"],
-            "n0 does not vote: its owner paused that. admin_resumeVoting on n0's admin socket lets it vote again.",
+            "n0 is not voting: voting was paused through its admin socket. Call admin_resumeVoting on n0's \
+             admin socket to resume.",
         ),
         (
             slow,
             true,
             &["NOT_VOTING"],
-            "n0 does not vote: its disk is too slow for what the others decide. Look at what else writes to n0's disk",
+            "n0 is not voting: its disk can't keep up with the group. Check n0's disk and other processes \
+             that write to it",
         ),
         (
             one_dead,
             false,
             &["NO_QUORUM", "NOT_VOTING"],
-            "n2 can't be reached from n0, and n1 does not vote, though it is up, and n0 itself does not vote, so groups 0 and 1 have \
-             1 of the 3 validators",
+            "n2 can't be reached from n0, and n1 is running but not voting, and n0 itself is not voting, so \
+             groups 0 and 1 have only 1 of the 3 validators",
         ),
     ]);
 }
@@ -216,35 +222,37 @@ fn members_that_are_missing_are_named_with_what_they_cost() {
             missing(&["n2", "n3"]),
             false,
             &["NO_QUORUM"],
-            "n2 and n3 can't be reached from n0, so groups 0 and 1 have 2 of the 3 validators that a block needs, and make none. \
-             Start n2 and n3 (in a local network: `witan testnet start n2 n3`), or repair the network between n0 and them: 1 \
-             more is enough.",
+            "n2 and n3 can't be reached from n0, so groups 0 and 1 have only 2 of the 3 validators needed \
+             for a quorum and produce no blocks. Start n2 and n3 (on a local network: `witan testnet start \
+             n2 n3`), or repair the network between n0 and them: 1 more is needed.",
         ),
         (
             one_group,
             false,
             &["GROUP_WITHOUT_QUORUM"],
-            "n1 and n3 can't be reached from n0, so group 1 has 2 of the 3 validators",
+            "n1 and n3 can't be reached from n0, so group 1 has only 2 of the 3 validators",
         ),
         (
             missing(&["n2"]),
             true,
             &["DEAD_LEADER"],
-            "n2 can't be reached from n0, and leads group 1 in view 14: the next transaction waits until its turn has timed out, then \
-             another of the 3 validators reached leads. Start n2 (in a local network: `witan testnet start n2`)",
+            "n2 can't be reached from n0, and is the leader of group 1 in view 14: the next transaction \
+             must wait for its view to time out, and then one of the 3 reachable validators takes over. \
+             Start n2 (on a local network: `witan testnet start n2`)",
         ),
         (
             turn,
             true,
             &["DEAD_LEADER"],
-            "n2 can't be reached from n0, and leads group 1 in view 14: its turn ends in 0.4 s",
+            "n2 can't be reached from n0, and is the leader of group 1 in view 14: its view times out in 0.4 s",
         ),
         (
             missing(&["n1"]),
             true,
             &["VALIDATOR_DOWN"],
-            "n1 can't be reached from n0; group 1 goes on with 3 validators of the 3 that a block needs. Start n1 (in a local \
-             network: `witan testnet start n1`), or repair the network between n0 and it: one more failure stops the group.",
+            "n1 can't be reached from n0; group 1 continues with 3 validators (quorum is 3). Start n1 (on a \
+             local network: `witan testnet start n1`), or repair the network between n0 and it: one more \
+             failure will halt the group.",
         ),
     ]);
     assert!(!explain(&missing(&["n1", "n2"])).progressing);
@@ -260,8 +268,8 @@ fn a_group_that_stands_still_with_a_quorum_names_its_leader() {
         stuck.clone(),
         false,
         &["NO_PROGRESS"],
-        "n2 leads group 1, which has made no block for 42 s though work waits and n0 reaches 4 of the 3 validators needed: 5 \
-         views in a row were given up.",
+        "n2 leads group 1, which has produced no block for 42 s although work is pending and n0 reaches 4 \
+         validators (quorum is 3): 5 consecutive views timed out.",
     )]);
     assert!(!explain(&stuck).progressing);
     stuck.groups[1].stalled = Duration::from_secs(29);
@@ -276,18 +284,18 @@ fn a_clock_that_differs_is_whose_who_is_alone_with_it() {
     };
     let limit = 1_500;
     check([
-        (clocks(&[("n1", -limit), ("n2", 3), ("n3", limit)]), true, &[], "n0 is well"),
+        (clocks(&[("n1", -limit), ("n2", 3), ("n3", limit)]), true, &[], "n0 is healthy"),
         (
             clocks(&[("n1", -5_000), ("n2", -5_002), ("n3", -4_990)]),
             false,
             &["CLOCK_SKEW"],
-            "n0's clock is 5.0 s ahead of those of n1, n2 and n3. Synchronize n0's clock (NTP)",
+            "n0's clock is 5.0 s ahead of the clocks of n1, n2 and n3. Synchronize n0's clock (NTP)",
         ),
         (
             clocks(&[("n1", 9_000), ("n2", 9_000)]),
             false,
             &["CLOCK_SKEW"],
-            "n0's clock is 9.0 s behind those of n1 and n2.",
+            "n0's clock is 9.0 s behind the clocks of n1 and n2.",
         ),
         (
             clocks(&[("n1", 3_600_000), ("n2", 3), ("n3", 0)]),
@@ -313,14 +321,15 @@ fn block_time_that_is_ahead_of_the_clock_is_told_unless_a_clock_is_to_blame() {
     };
     let behind = vec![("n1".to_owned(), 9_000), ("n2".to_owned(), 9_000)];
     check([
-        (ahead(1_500, Vec::new()), true, &[], "n0 is well"),
+        (ahead(1_500, Vec::new()), true, &[], "n0 is healthy"),
         (
             ahead(60_000, Vec::new()),
             true,
             &["CLOCK_SKEW"],
-            "The newest block of group 1 is 60 s ahead of n0's clock: transactions that expire before it are refused.",
+            "The latest block of group 1 is 60 s ahead of n0's clock: transactions that expire before its \
+             time are rejected.",
         ),
-        (ahead(9_000, behind), false, &["CLOCK_SKEW"], "n0's clock is 9.0 s behind those of n1 and n2."),
+        (ahead(9_000, behind), false, &["CLOCK_SKEW"], "n0's clock is 9.0 s behind the clocks of n1 and n2."),
     ]);
 }
 
@@ -335,19 +344,20 @@ fn a_slow_disk_is_told_and_leaves_the_node_ready() {
         }
     };
     check([
-        (disk(9, 499, Some(1_999)), true, &[], "n0 is well"),
-        (disk(2, 900, None), true, &[], "n0 is well"),
+        (disk(9, 499, Some(1_999)), true, &[], "n0 is healthy"),
+        (disk(2, 900, None), true, &[], "n0 is healthy"),
         (
             disk(9, 1_500, None),
             true,
             &["SLOW_DISK"],
-            "n0's disk is slow: of the last 9 syncs of its consensus log half took 1.5 s or more, the longest 3.0 s. Look at",
+            "n0's disk is slow: the last 9 fsyncs of its consensus log took a median of 1.5 s and a maximum \
+             of 3.0 s. Check",
         ),
         (
             disk(0, 0, Some(4_000)),
             true,
             &["SLOW_DISK"],
-            "n0's disk is slow: a sync of its consensus log is under way for 4.0 s.",
+            "n0's disk is slow: an fsync of its consensus log has been running for 4.0 s.",
         ),
     ]);
 }
@@ -359,7 +369,8 @@ fn a_full_mempool_counts_against_the_node_only_while_nothing_empties_it() {
         situation.groups[1].stalled = Duration::from_secs(stalled);
         situation
     };
-    let text = "n0's mempool of group 1 is full: 100 of 100 transactions wait, 0 of 1000 bytes, and new ones are refused.";
+    let text = "n0's mempool for group 1 is full (100 of 100 transactions, 0 of 1000 bytes), so new transactions are \
+     rejected.";
     check([
         (full(well(), 4), true, &["MEMPOOL_FULL"], text),
         (full(well(), 5), false, &["MEMPOOL_FULL"], text),
@@ -367,7 +378,7 @@ fn a_full_mempool_counts_against_the_node_only_while_nothing_empties_it() {
     let stands = explain(&full(missing(&["n2", "n3"]), 0));
     let reasons: Vec<&str> = stands.findings.iter().map(|it| it.reason.as_str()).collect();
     assert_eq!(reasons, ["NO_QUORUM", "MEMPOOL_FULL"]);
-    assert_eq!(stands.findings[1].fix, "It empties once group 1 makes blocks again.");
+    assert_eq!(stands.findings[1].fix, "It will drain once group 1 produces blocks again.");
     let mut bytes = well();
     bytes.groups[1].mempool.bytes = 950;
     assert_eq!(explain(&bytes).findings[0].reason, "MEMPOOL_FULL");
@@ -382,13 +393,14 @@ fn a_node_that_catches_up_says_how_far_it_is_and_how_fast() {
         situation
     };
     check([
-        (behind(16, None), true, &[], "n0 is well"),
+        (behind(16, None), true, &[], "n0 is healthy"),
         (
             behind(300, Some(100)),
             false,
             &["SYNCING"],
-            "n0 is catching up: it has sealed block 12 of 312 in group 1, and fetches the other 300 from n1, n2 and n3. Wait: at \
-             100 blocks a second, as lately, that takes 3.0 s and what comes meanwhile",
+            "n0 is catching up: it has sealed block 12 of 312 in group 1, and is fetching the remaining 300 \
+             from n1, n2 and n3. Wait: at the recent rate of 100 blocks per second this takes 3.0 s, plus \
+             the time for new blocks",
         ),
         (
             behind(17, Some(0)),
@@ -409,16 +421,17 @@ fn a_locked_key_names_the_members_of_the_group_that_must_decide() {
             apart,
             true,
             &["LOCKED_KEY", "GROUP_WITHOUT_QUORUM"],
-            "n2 and n3 can't be reached from n0, and group 2 without them can't decide: so transaction 0x5678… keeps \"account\" \
-             and 1 more keys of group 1 locked since block 7, 8.0 s ago. Start n2 and n3",
+            "n2 and n3 can't be reached from n0, and group 2 can't decide without them, so transaction \
+             0x5678… has kept \"account\" and 1 more keys of group 1 locked since block 7, 8.0 s ago. Start \
+             n2 and n3",
         ),
         (
             Situation { locks: vec![lock(2)], ..well() },
             true,
             &["LOCKED_KEY"],
-            "n0 waits for group 2: so transaction 0x5678…",
+            "n0 is waiting for group 2, so transaction 0x5678…",
         ),
-        (young, true, &[], "n0 is well"),
+        (young, true, &[], "n0 is healthy"),
     ]);
 }
 
@@ -426,18 +439,19 @@ fn a_locked_key_names_the_members_of_the_group_that_must_decide() {
 fn starting_stopping_hanging_and_staged_faults_are_told() {
     check([
         (Situation { groups: Vec::new(), ..well() }, false, &["STARTING"], "n0 is starting"),
-        (Situation { stopping: true, ..well() }, false, &["STOPPING"], "n0 is stopping"),
+        (Situation { stopping: true, ..well() }, false, &["STOPPING"], "n0 is shutting down"),
         (
             Situation { live: false, ..well() },
             false,
             &["STALLED"],
-            "n0's event loop has not turned for 5 seconds.",
+            "n0's event loop has been stalled for 5 seconds.",
         ),
         (
             Situation { faults: vec!["it is cut off from n1".into()], ..well() },
             true,
             &["FAULT"],
-            "n0 has 1 fault staged: it is cut off from n1. `witan testnet fault heal` ends it, as does fault_clear on n0.",
+            "n0 has 1 injected fault: it is cut off from n1. Clear it with `witan testnet fault heal`, or \
+             call fault_clear on n0.",
         ),
     ]);
     assert!(!explain(&Situation { live: false, ..well() }).progressing);
@@ -482,13 +496,13 @@ fn a_staged_fault_says_which_way_it_goes() {
     }
     for (cut, expected) in [
         (Cut::Both, "it is cut off from n1 and n2"),
-        (Cut::In, "it does not hear from n1 and n2"),
-        (Cut::Out, "it does not reach n1 and n2"),
+        (Cut::In, "it receives nothing from n1 and n2"),
+        (Cut::Out, "it can't send to n1 and n2"),
     ] {
         assert_eq!(words(&Fault::Network { nodes: nodes.clone(), cut }), expected);
     }
     let delay = std::time::Duration::from_millis(40);
     let line = witan_p2p::Line { delay, loss_percent: 30, ..witan_p2p::Line::default() };
     let told = words(&Fault::Line { nodes: nodes.clone(), line });
-    assert!(told.ends_with("is bad: 40 ms later, 30% lost"), "{told}");
+    assert!(told.ends_with("is degraded: 40 ms of delay, 30% lost"), "{told}");
 }

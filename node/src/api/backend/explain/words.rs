@@ -16,7 +16,7 @@ pub(super) fn listed<T: AsRef<str>>(names: &[T]) -> String {
         shown.push(format!("{more} more"));
     }
     match shown.split_last() {
-        None => "nobody".to_owned(),
+        None => "no validators".to_owned(),
         Some((only, [])) => only.clone(),
         Some((last, others)) => format!("{} and {last}", others.join(", ")),
     }
@@ -52,37 +52,37 @@ pub(super) fn fault_in_words(fault: &Fault, name_of: impl Fn(&NodeId) -> String)
             let way = if *offset_ms < 0 { "behind" } else { "ahead" };
             format!("its clock is set {} ms {way}", offset_ms.unsigned_abs())
         }
-        Fault::Disk { delay_ms } => format!("each sync of its disk takes {delay_ms} ms longer"),
+        Fault::Disk { delay_ms } => format!("each fsync takes {delay_ms} ms longer"),
         Fault::Network { nodes, cut } => {
             let how = match cut {
                 Cut::Both => "is cut off from",
-                Cut::In => "does not hear from",
-                Cut::Out => "does not reach",
+                Cut::In => "receives nothing from",
+                Cut::Out => "can't send to",
             };
             format!("it {how} {}", names(nodes))
         }
         Fault::DiskFull => "its disk is full".into(),
-        Fault::DiskFailSync => "syncs of its disk fail".into(),
+        Fault::DiskFailSync => "its fsyncs fail".into(),
         Fault::Line { nodes, line } => {
-            format!("its line to {} is bad: {}", names(nodes), line_in_words(line))
+            format!("its link to {} is degraded: {}", names(nodes), line_in_words(line))
         }
-        Fault::Byzantine(attack) => format!("it lies ({attack})"),
+        Fault::Byzantine(attack) => format!("it is Byzantine ({attack})"),
         Fault::Proposals { group, delay_ms } => {
-            format!("what it proposes in group {group} leaves {delay_ms} ms late")
+            format!("its proposals in group {group} are delayed by {delay_ms} ms")
         }
-        Fault::Channel { from, to } => format!("it keeps from group {to} what group {from} says to it"),
+        Fault::Channel { from, to } => format!("it withholds group {from}'s messages to group {to}"),
     }
 }
 
 fn line_in_words(line: &Line) -> String {
     let Line { delay, jitter, loss_percent, duplicate_percent, reorder_percent, bytes_per_second } = line;
     let facts = [
-        (delay.as_millis(), " ms later"),
+        (delay.as_millis(), " ms of delay"),
         (jitter.as_millis(), " ms of jitter"),
         (u128::from(*loss_percent), "% lost"),
-        (u128::from(*duplicate_percent), "% twice"),
-        (u128::from(*reorder_percent), "% overtaken"),
-        (u128::from(*bytes_per_second), " bytes a second"),
+        (u128::from(*duplicate_percent), "% duplicated"),
+        (u128::from(*reorder_percent), "% reordered"),
+        (u128::from(*bytes_per_second), " bytes per second"),
     ];
     let told = facts.iter().filter(|(amount, _)| *amount > 0).map(|(amount, unit)| format!("{amount}{unit}"));
     told.collect::<Vec<_>>().join(", ")

@@ -42,7 +42,7 @@ fn everything_that_a_user_looks_for_is_there() {
         "12.5",
         "480",
         "n2",
-        "TIME-OUTS",
+        "TIMEOUTS",
         "7 / 120",
         "NO_QUORUM",
         "25",

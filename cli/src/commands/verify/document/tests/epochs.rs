@@ -134,7 +134,7 @@ fn an_epoch_is_proved_with_its_members() {
     let first = epoch_document(&record(1, 1), 1, 5);
     let proved = judged(&first).unwrap();
     assert_eq!((proved.kind, proved.group, proved.height), ("epoch", GroupId(0), 5));
-    for said in ["epoch 1 of group 1", "4 members", "3 decide", "not over then"] {
+    for said in ["epoch 1 of group 1", "4 members", "a quorum of 3", "still active then"] {
         assert!(proved.statement.contains(said), "{}", proved.statement);
     }
     every_shown_field_counts(&first, judged);
@@ -148,27 +148,27 @@ fn a_light_block_is_proved_over_the_epochs_that_lead_to_it() {
     let document = light_document(0, 3, 25, 2);
     let proved = judged(&document).unwrap();
     assert_eq!((proved.kind, proved.group, proved.epoch, proved.height), ("light", GroupId(0), Epoch(3), 25));
-    assert!(proved.statement.contains("2 epochs of the root group lead there"), "{}", proved.statement);
+    assert!(proved.statement.contains("followed 2 epoch changes of the root group"), "{}", proved.statement);
     every_shown_field_counts(&document, judged);
     every_shown_field_counts(&light_document(1, 1, 7, 0), |document| {
         // An empty list of steps may grow by nothing that is no step.
         judged(document)
     });
     let why = judged(&light_document(0, 3, 25, 1)).unwrap_err();
-    assert!(why.contains("epoch 3 of group 0 are not known"), "{why}");
+    assert!(why.contains("epoch 3 of group 0 are unknown"), "{why}");
 }
 
 #[test]
 fn from_a_checkpoint_a_group_s_epoch_has_to_be_learned_before_its_blocks_count() {
     let block = light_document(1, 1, 7, 0).to_string();
     let why = verify(&block, &mut from_checkpoint()).unwrap_err();
-    assert!(why.contains("no validators of group 1 are known"), "{why}");
+    assert!(why.contains("the validators of group 1 are unknown"), "{why}");
     let mut verifier = from_checkpoint();
     learn(&epoch_document(&record(1, 1), 3, 25).to_string(), &mut verifier).unwrap();
     assert_eq!(verify(&block, &mut verifier).unwrap().kind, "light");
     // The keys of genesis count for nothing here.
     let old = verify(&light_document(0, 1, 5, 0).to_string(), &mut verifier).unwrap_err();
-    assert!(old.contains("epoch 1 of group 0 are not known"), "{old}");
+    assert!(old.contains("epoch 1 of group 0 are unknown"), "{old}");
     let no_epoch = learn(&block, &mut verifier).unwrap_err();
     assert!(no_epoch.starts_with("proof"), "{no_epoch}");
 }

@@ -273,7 +273,7 @@ fn a_committed_transaction_is_proved_in_all_its_groups() {
     let proved = judged(&committed()).unwrap();
     assert_eq!((proved.kind, proved.group, proved.height), ("outcome", GroupId(1), 6));
     assert_eq!(proved.others, [(GroupId(2), Epoch(1))]);
-    for said in ["committed in block 6 of group 1", "visible in group 2 after block 9", "with 3 ops"] {
+    for said in ["committed in block 6 of group 1", "visible in group 2 as of block 9", "with 3 ops"] {
         assert!(proved.statement.contains(said), "{}", proved.statement);
     }
     assert_eq!(proved.transaction.unwrap()["ops"][0]["value"], json!("0x31"));
@@ -292,7 +292,7 @@ fn an_aborted_transaction_is_proved_to_have_had_no_effect() {
 #[test]
 fn a_transaction_that_a_group_has_not_heard_of_is_not_proved() {
     let why = judged(&outcome_document(TransactionOutcome::Applied { reads: Vec::new() }, 4)).unwrap_err();
-    assert!(why.contains("group 2 had not heard"), "{why}");
+    assert!(why.contains("group 2 had not received"), "{why}");
 }
 
 #[test]

@@ -27,15 +27,16 @@ pub(super) fn wrong_genesis(situation: &Situation, found: &mut Vec<Found>) {
     let others = quorum_elsewhere(situation);
     let Some(first) = others.first() else { return };
     let me = situation.node.as_str();
-    let theirs = first.chain.as_deref().unwrap_or("of another version");
+    let theirs = first.chain.as_deref().unwrap_or("unknown (different protocol version)");
     let names: Vec<&str> = others.iter().map(|stranger| stranger.name.as_str()).collect();
     let text = format!(
-        "{me} runs another genesis than {}: its chain is {}, theirs {theirs}, and so they refuse each other.",
+        "{me} has a different genesis from {}, so they refuse to connect: its chain is {}, and theirs is {theirs}.",
         listed(&names),
         situation.chain
     );
     let fix = format!(
-        "Stop {me}, put their genesis.json into its home, move its data folder and signed/ of this chain away, and start it."
+        "Stop {me}, copy their genesis.json into its home, move its data folder and this chain's signed/ \
+         records away, and start it."
     );
     found.push(grave("WRONG_GENESIS", None, &[me], text, fix));
 }
@@ -60,18 +61,20 @@ pub(super) fn strangers(situation: &Situation, found: &mut Vec<Found>) {
     for stranger in situation.strangers.iter().filter(|stranger| stranger.validator) {
         let Stranger { name, id, address, chain, .. } = stranger;
         let chain =
-            chain.as_deref().map_or("another version of the protocol".to_owned(), |it| format!("chain {it}"));
+            chain.as_deref().map_or("a different protocol version".to_owned(), |it| format!("chain {it}"));
         let text = format!(
-            "{name} ({id} at {address}) runs another genesis than {me}: {chain} instead of {}, and so they refuse each other.",
+            "{name} ({id} at {address}) has a different genesis from {me}, so they refuse to connect: it \
+             uses {chain} instead of {}.",
             situation.chain
         );
         let fix = if is_ours {
             format!(
-                "Stop {name}, put {me}'s genesis.json into its home, move its data folder away, and start it."
+                "Stop {name}, copy {me}'s genesis.json into its home, move its data folder away, and start it."
             )
         } else {
             format!(
-                "Compare the genesis.json of {me} and {name} with those of the other validators: what a quorum has is the network's."
+                "Compare the genesis.json of {me} and {name} with those of the other validators: the \
+                 correct one is the one that a quorum has."
             )
         };
         found.push(noted("WRONG_GENESIS", None, &[name], text, fix));
@@ -87,14 +90,14 @@ pub(super) fn passers_by(situation: &Situation, found: &mut Vec<Found>) {
     let names: Vec<&str> = others.iter().map(|stranger| stranger.name.as_str()).collect();
     let addresses: Vec<&str> = others.iter().map(|stranger| stranger.address.as_str()).collect();
     let text = format!(
-        "{} {} another genesis than {}, and {} refused.",
+        "{} {} a different genesis from {}, and {} refused.",
         listed(&names),
-        by_count(names.len(), "runs", "run"),
+        by_count(names.len(), "has", "have"),
         situation.node,
         by_count(names.len(), "is", "are")
     );
     let fix = format!(
-        "Nothing has to be done, unless {} to this network: then give the network's genesis.json to what runs at {}.",
+        "No action is needed unless {} to this network; in that case, install the network's genesis.json at {}.",
         by_count(names.len(), "it belongs", "they belong"),
         listed(&addresses)
     );
@@ -113,10 +116,10 @@ fn is_lost(situation: &Situation) -> bool {
 pub(super) fn lost(situation: &Situation, found: &mut Vec<Found>) {
     if is_lost(situation) {
         let me = situation.node.as_str();
-        let text = format!("{me} reaches no validator, so it does not know how its groups stand.");
+        let text = format!("{me} can't reach any validator, so the status of its groups is unknown.");
         let fix = format!(
-            "See `peers` under [p2p] in {me}'s config.toml: it has to name a validator that runs, as 0x<node id>@host:port, by its right \
-             id."
+            "Check `peers` under [p2p] in {me}'s config.toml: it must list a running validator, with its \
+             correct id, as 0x<node id>@host:port."
         );
         found.push(grave("NO_QUORUM", None, &[me], text, fix));
     }
@@ -142,14 +145,14 @@ pub(super) fn no_quorum(situation: &Situation, found: &mut Vec<Found>) {
     }
     for (Shortfall { absent, lacks_own, reached, quorum }, groups) in alike {
         let text = format!(
-            "{}, so {} {} {reached} of the {quorum} validators that a block needs, and {} none.",
+            "{}, so {} {} only {reached} of the {quorum} validators needed for a quorum and {} no blocks.",
             absent.told_by(me, lacks_own),
             groups_named(&groups),
             by_count(groups.len(), "has", "have"),
-            by_count(groups.len(), "makes", "make")
+            by_count(groups.len(), "produces", "produce")
         );
         let needed = quorum.saturating_sub(reached);
-        let fix = format!("{}: {needed} more {} enough.", absent.remedy(me), by_count(needed, "is", "are"));
+        let fix = format!("{}: {needed} more {} needed.", absent.remedy(me), by_count(needed, "is", "are"));
         let group = if let [only] = groups.as_slice() { Some(*only) } else { None };
         found.push(grave(reason, group, &absent.all(), text, fix));
     }
@@ -204,20 +207,20 @@ impl<'a> Absent<'a> {
             (!self.away.is_empty()).then(|| format!("{} can't be reached from {me}", listed(&self.away)));
         let silent = (!self.silent.is_empty()).then(|| {
             format!(
-                "{} {} nothing to {me}, though connected",
+                "{} {} connected to {me} but silent",
                 listed(&self.silent),
-                by_count(self.silent.len(), "says", "say")
+                by_count(self.silent.len(), "is", "are")
             )
         });
         let mute = (!self.mute.is_empty()).then(|| run_without_voting(&self.mute));
         let astray = (!self.astray.is_empty()).then(|| {
             format!(
-                "{} {} another genesis than {me}",
+                "{} {} a different genesis from {me}",
                 listed(&self.astray),
-                by_count(self.astray.len(), "runs", "run")
+                by_count(self.astray.len(), "has", "have")
             )
         });
-        let own = lacks_own.then(|| format!("{me} itself does not vote"));
+        let own = lacks_own.then(|| format!("{me} itself is not voting"));
         let told: Vec<String> = [away, silent, mute, astray, own].into_iter().flatten().collect();
         told.join(", and ")
     }
@@ -231,28 +234,23 @@ impl<'a> Absent<'a> {
             format!("Start {names} ({start}), {}", network(&self.away))
         });
         let silent = (!self.silent.is_empty()).then(|| {
-            let hang = by_count(self.silent.len(), "is paused or hangs", "are paused or hang");
-            format!("See whether {} {hang}, {}", listed(&self.silent), network(&self.silent))
+            let hang = by_count(self.silent.len(), "is paused or hung", "are paused or hung");
+            format!("Check whether {} {hang}, {}", listed(&self.silent), network(&self.silent))
         });
         let mute = (!self.mute.is_empty()).then(|| ask_why(&self.mute));
         let astray = (!self.astray.is_empty())
-            .then(|| format!("Give {} one genesis", listed(&[&[me], self.astray.as_slice()].concat())));
+            .then(|| format!("Give {} the same genesis", listed(&[&[me], self.astray.as_slice()].concat())));
         let ways: Vec<String> = [away, silent, mute, astray].into_iter().flatten().collect();
-        if ways.is_empty() { format!("See what {me} says of itself") } else { ways.join(". ") }
+        if ways.is_empty() { format!("See {me}'s other findings") } else { ways.join(". ") }
     }
 }
 
 fn run_without_voting(names: &[&str]) -> String {
-    format!(
-        "{} {} not vote, though {} up",
-        listed(names),
-        by_count(names.len(), "does", "do"),
-        by_count(names.len(), "it is", "they are")
-    )
+    format!("{} {} running but not voting", listed(names), by_count(names.len(), "is", "are"))
 }
 
 fn ask_why(names: &[&str]) -> String {
-    format!("See what node_explain says at {}", listed(names))
+    format!("Call node_explain on {}", listed(names))
 }
 
 /// Reports members that run without voting, in groups that still have a quorum.
@@ -273,11 +271,11 @@ pub(super) fn mute(situation: &Situation, found: &mut Vec<Found>) {
 }
 
 fn groups_go_on(groups: &[GroupId]) -> String {
-    format!("{} {} on", groups_named(groups), by_count(groups.len(), "goes", "go"))
+    format!("{} {}", groups_named(groups), by_count(groups.len(), "continues", "continue"))
 }
 
 fn start_command(names: &[&str]) -> String {
-    format!("in a local network: `witan testnet start {}`", names.join(" "))
+    format!("on a local network: `witan testnet start {}`", names.join(" "))
 }
 
 /// Reports groups that commit no block despite a quorum and pending work.
@@ -285,9 +283,10 @@ pub(super) fn stuck(situation: &Situation, found: &mut Vec<Found>) {
     // A fork already explains the stall.
     let stuck = |group: &&GroupSituation| group.has_quorum() && group.is_stuck() && !group.contradicted;
     for group in situation.groups.iter().filter(stuck) {
-        let leader = group.leader_name().unwrap_or("nobody");
+        let leader = group.leader_name().unwrap_or("No validator");
         let text = format!(
-            "{leader} leads group {}, which has made no block for {} though work waits and {} reaches {} of the {} validators needed: {} views in a row were given up.",
+            "{leader} leads group {}, which has produced no block for {} although work is pending and {} \
+             reaches {} validators (quorum is {}): {} consecutive views timed out.",
             group.group,
             node::waited(group),
             situation.node,
@@ -296,7 +295,8 @@ pub(super) fn stuck(situation: &Situation, found: &mut Vec<Found>) {
             group.timeouts
         );
         let fix =
-            "Compare node_explain and the logs of all members: clocks, disks, and who gives up which view."
+            "Compare node_explain and the logs on all members: check clocks, disks, and which validators \
+             time out in which view."
                 .to_owned();
         found.push(grave("NO_PROGRESS", Some(group.group), &[leader], text, fix));
     }
@@ -323,13 +323,14 @@ pub(super) fn absent(situation: &Situation, found: &mut Vec<Found>) {
             continue;
         }
         let text = format!(
-            "{}; group {} goes on with {} validators of the {} that a block needs.",
+            "{}; group {} continues with {} validators (quorum is {}).",
             others.told_by(me, false),
             group.group,
             group.reached(),
             group.quorum
         );
-        let warning = if group.reached() == group.quorum { ": one more failure stops the group" } else { "" };
+        let warning =
+            if group.reached() == group.quorum { ": one more failure will halt the group" } else { "" };
         let fix = format!("{}{warning}.", others.remedy(me));
         found.push(noted("VALIDATOR_DOWN", Some(group.group), &others.all(), text, fix));
         told.extend(others.all());
@@ -338,17 +339,18 @@ pub(super) fn absent(situation: &Situation, found: &mut Vec<Found>) {
 
 fn dead_leader(me: &str, group: &GroupSituation, leader: &Absent<'_>) -> Found {
     let when = match group.next_timeout_ms {
-        Some(next) => format!("its turn ends in {}", seconds(next)),
-        None => "the next transaction waits until its turn has timed out".to_owned(),
+        Some(next) => format!("its view times out in {}", seconds(next)),
+        None => "the next transaction must wait for its view to time out".to_owned(),
     };
     let text = format!(
-        "{}, and leads group {} in view {}: {when}, then another of the {} validators reached leads.",
+        "{}, and is the leader of group {} in view {}: {when}, and then one of the {} reachable validators \
+         takes over.",
         leader.told_by(me, false),
         group.group,
         group.view,
         group.reached()
     );
-    let fix = format!("{}: until then every turn that it is given costs a time-out.", leader.remedy(me));
+    let fix = format!("{}: until then, every view that it leads costs a timeout.", leader.remedy(me));
     noted("DEAD_LEADER", Some(group.group), &leader.all(), text, fix)
 }
 
@@ -361,12 +363,12 @@ pub(super) fn elsewhere(situation: &Situation, found: &mut Vec<Found>) {
     for group in situation.elsewhere.iter().filter(|group| !group.has_quorum()) {
         let missing = names(&group.missing());
         let text = format!(
-            "{} can't be reached from {me}, so group {}, which {me} does not host, has too few validators for a block as far as {me} sees.",
+            "{} can't be reached from {me}, so group {}, which {me} does not host, appears to have no quorum.",
             listed(&missing),
             group.group
         );
         let fix = format!(
-            "Start {} ({}); transactions with keys of that group wait.",
+            "Start {} ({}); until then, transactions on that group's keys must wait.",
             listed(&missing),
             start_command(&missing)
         );
@@ -378,13 +380,11 @@ pub(super) fn elsewhere(situation: &Situation, found: &mut Vec<Found>) {
 pub(super) fn accused(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     for Accused { name, group, conflict, age } in &situation.accused {
-        let text = format!(
-            "{name} signed what no honest validator signs: {conflict}, in group {group}, {}.",
-            ago(*age)
-        );
+        let text = format!("{name} equivocated: it signed {conflict} in group {group}, {}.", ago(*age));
         let fix = format!(
-            "`witan chain evidence`, asked of {me}, shows both messages. The key of {name} runs in two places, its data/consensus was \
-             an old copy, or it lies: end that, or stop {name}."
+            "Run `witan chain evidence` against {me} to see both messages. Either {name}'s key is in use on \
+             two nodes, its data/consensus was restored from an old copy, or it is Byzantine: fix the \
+             cause, or stop {name}."
         );
         // Omit the group, so that reports from several nodes deduplicate.
         found.push(noted("ACCUSED", None, &[name], text, fix));
@@ -398,10 +398,10 @@ pub(super) fn locks(situation: &Situation, found: &mut Vec<Found>) {
         let missing = missing_of(situation, awaits);
         let awaited = groups_named(awaits);
         let why = if missing.is_empty() {
-            format!("{} waits for {awaited}", situation.node)
+            format!("{} is waiting for {awaited}", situation.node)
         } else {
             format!(
-                "{} can't be reached from {}, and {awaited} without {} can't decide",
+                "{} can't be reached from {}, and {awaited} can't decide without {}",
                 listed(&missing),
                 situation.node,
                 by_count(missing.len(), "it", "them")
@@ -410,15 +410,18 @@ pub(super) fn locks(situation: &Situation, found: &mut Vec<Found>) {
         let keys = if *more > 0 { format!("{key} and {more} more keys") } else { key.clone() };
         let age = seconds(u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
         let text = format!(
-            "{why}: so transaction {transaction} keeps {keys} of group {group} locked since block {since_height}, {age} ago."
+            "{why}, so transaction {transaction} has kept {keys} of group {group} locked since block \
+             {since_height}, {age} ago."
         );
         let fix = if missing.is_empty() {
             format!(
-                "See node_explain at the members of {awaited}: the keys are free once it has decided; transactions that want them wait."
+                "Call node_explain on the members of {awaited}. The keys are released after the decision; \
+                 until then, transactions that need them must wait."
             )
         } else {
             format!(
-                "Start {} ({}): the keys are free once {awaited} has decided; transactions that want them wait.",
+                "Start {} ({}). The keys are released after {awaited} can decide; until then, transactions \
+                 that need them must wait.",
                 listed(&missing),
                 start_command(&missing)
             )

@@ -20,18 +20,18 @@ const FULL_FOR: Duration = Duration::from_secs(5);
 pub(super) fn life(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     if !situation.live {
-        let text = format!("{me}'s event loop has not turned for 5 seconds.");
+        let text = format!("{me}'s event loop has been stalled for 5 seconds.");
         found.push(grave(
             "STALLED",
             None,
             &[me],
             text,
-            format!("Look at {me}'s disk and processor, then restart it."),
+            format!("Check {me}'s disk and CPU, then restart it."),
         ));
     }
     if situation.stopping {
-        let text = format!("{me} is stopping: it was told to.");
-        found.push(grave("STOPPING", None, &[me], text, "Start it again when it is wanted.".to_owned()));
+        let text = format!("{me} is shutting down on request.");
+        found.push(grave("STOPPING", None, &[me], text, "Start it again when you need it.".to_owned()));
     } else if situation.groups.is_empty() {
         let text = format!("{me} is starting: no group is open yet.");
         found.push(grave("STARTING", None, &[me], text, "Wait a moment.".to_owned()));
@@ -43,11 +43,13 @@ pub(super) fn forked(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     for group in situation.groups.iter().filter(|group| group.contradicted) {
         let text = format!(
-            "{me} stands at block {} of group {}, and a quorum has sealed a block that does not follow it: two chains were sealed.",
+            "{me} is at block {} of group {}, but a quorum has sealed a block that does not extend it: the \
+             chain has forked.",
             group.height, group.group
         );
-        let fix = "Stop writing, and compare the members with `witan testnet check`: some forgot their votes, as after a restored \
-                   data/consensus, or lie. \"A forked chain\" in docs/operating.md tells what can be saved."
+        let fix = "Stop writing, and compare the members with `witan testnet check`: some are Byzantine or have lost \
+         their voting records, for example by restoring data/consensus. See \"A forked chain\" in \
+         docs/operating.md for recovery."
             .to_owned();
         found.push(grave("FORKED", Some(group.group), &[me], text, fix));
     }
@@ -61,23 +63,22 @@ pub(super) fn vote(situation: &Situation, found: &mut Vec<Found>) {
     }
     let (text, fix) = if situation.voting_paused {
         (
-            format!("{me} does not vote: its owner paused that."),
-            format!("admin_resumeVoting on {me}'s admin socket lets it vote again."),
+            format!("{me} is not voting: voting was paused through its admin socket."),
+            format!("Call admin_resumeVoting on {me}'s admin socket to resume."),
         )
     } else if situation.groups.iter().any(|group| group.waits_for_disk) {
         (
-            format!("{me} does not vote: its disk is too slow for what the others decide."),
+            format!("{me} is not voting: its disk can't keep up with the group."),
             format!(
-                "Look at what else writes to {me}'s disk, and at the disk itself: it votes again once that has caught up."
+                "Check {me}'s disk and other processes that write to it. Voting resumes once the disk has caught up."
             ),
         )
     } else {
         (
+            format!("{me} is not voting: it has lost its voting records, or blocks from its ledger."),
             format!(
-                "{me} does not vote: it lacks what it needs to know of its own votes, or blocks that its ledger had."
-            ),
-            format!(
-                "{me}'s log says at its start which, and when it votes again; docs/operating.md tells what leads there."
+                "{me}'s startup log says which was lost and when voting resumes. See docs/operating.md for \
+                 the causes."
             ),
         )
     };
@@ -92,15 +93,19 @@ pub(super) fn clock(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     let fix = |who: &str| {
         format!(
-            "Synchronize {who}'s clock (NTP): a voter holds its vote back while its clock is over {} ms behind a block's time.",
+            "Synchronize {who}'s clock (NTP): a validator delays its vote while its clock is more than {} \
+             ms behind a block's time.",
             situation.max_drift_ms
         )
     };
     if median.unsigned_abs() > limit {
         let others: Vec<&str> = situation.clocks.iter().map(|(name, _)| name.as_str()).collect();
         let way = if median < 0 { "ahead of" } else { "behind" };
-        let text =
-            format!("{me}'s clock is {} {way} those of {}.", seconds(median.unsigned_abs()), listed(&others));
+        let text = format!(
+            "{me}'s clock is {} {way} the clocks of {}.",
+            seconds(median.unsigned_abs()),
+            listed(&others)
+        );
         found.push(grave("CLOCK_SKEW", None, &[me], text, fix(me)));
         return;
     }
@@ -126,14 +131,15 @@ pub(super) fn block_time(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     if let Some(group) = expires_everything(situation) {
         let text = format!(
-            "The newest block of group {} is {} ahead of {me}'s clock, and a transaction lives for at most {}: every new one is \
-             refused as expired.",
+            "The latest block of group {} is {} ahead of {me}'s clock, and the maximum transaction lifetime \
+             is {}: every new transaction is rejected as expired.",
             group.group,
             seconds(group.ahead_ms),
             seconds(situation.max_tx_lifetime_ms)
         );
-        let fix = "Synchronize the clocks (NTP). If they are right now, most of them were ahead before, or the timeMs of genesis is in \
-                   the future: block time never goes back, so wait until the clocks have caught up with it."
+        let fix = "Synchronize the clocks (NTP). If they are already correct, then most of them were ahead earlier, \
+         or the genesis timeMs is in the future. Block time never decreases, so wait until the clocks have \
+         caught up with it."
             .to_owned();
         return found.push(grave("CLOCK_SKEW", Some(group.group), &[me], text, fix));
     }
@@ -144,12 +150,13 @@ pub(super) fn block_time(situation: &Situation, found: &mut Vec<Found>) {
         return;
     }
     let text = format!(
-        "The newest block of group {} is {} ahead of {me}'s clock: transactions that expire before it are refused.",
+        "The latest block of group {} is {} ahead of {me}'s clock: transactions that expire before its time \
+         are rejected.",
         group.group,
         seconds(group.ahead_ms)
     );
-    let fix = "Synchronize the clocks (NTP). If they are right now, most of them were ahead before, or the timeMs of genesis is in the \
-               future: transactions with a later expiry commit."
+    let fix = "Synchronize the clocks (NTP). If they are already correct, then most of them were ahead earlier, or \
+     the genesis timeMs is in the future. Transactions with a later expiry still commit."
         .to_owned();
     found.push(noted("CLOCK_SKEW", Some(group.group), &[me], text, fix));
 }
@@ -171,7 +178,8 @@ pub(super) fn syncing(situation: &Situation, found: &mut Vec<Found>) {
         let sources = group.members.iter().filter(|member| member.reached && !member.is_me);
         let sources: Vec<&str> = sources.map(|member| member.name.as_str()).collect();
         let text = format!(
-            "{me} is catching up: it has sealed block {} of {} in group {}, and fetches the other {behind} from {}.",
+            "{me} is catching up: it has sealed block {} of {} in group {}, and is fetching the remaining \
+             {behind} from {}.",
             group.sealed,
             group.sealed_elsewhere,
             group.group,
@@ -179,10 +187,11 @@ pub(super) fn syncing(situation: &Situation, found: &mut Vec<Found>) {
         );
         let fix = match group.sealed_a_second.filter(|speed| *speed > 0) {
             Some(speed) => format!(
-                "Wait: at {speed} blocks a second, as lately, that takes {} and what comes meanwhile; reads answer with the height they were made at.",
+                "Wait: at the recent rate of {speed} blocks per second this takes {}, plus the time for new \
+                 blocks. Reads may be stale, and report their height.",
                 seconds(behind.saturating_mul(1000) / speed)
             ),
-            None => "Wait; reads answer with the height they were made at.".to_owned(),
+            None => "Wait until it has caught up. Reads may be stale, and report their height.".to_owned(),
         };
         found.push(grave("SYNCING", Some(group.group), &[me], text, fix));
     }
@@ -194,16 +203,17 @@ pub(super) fn mempool(situation: &Situation, found: &mut Vec<Found>) {
     for group in situation.groups.iter().filter(|group| group.mempool.is_full()) {
         let fill = group.mempool;
         let text = format!(
-            "{me}'s mempool of group {} is full: {} of {} transactions wait, {} of {} bytes, and new ones are refused.",
+            "{me}'s mempool for group {} is full ({} of {} transactions, {} of {} bytes), so new \
+             transactions are rejected.",
             group.group, fill.transactions, fill.max_transactions, fill.bytes, fill.max_bytes
         );
         let (name, group_id) = ("MEMPOOL_FULL", Some(group.group));
         found.push(if !group.has_quorum() || group.stalled >= FULL_FOR {
-            let fix = format!("It empties once group {} makes blocks again.", group.group);
+            let fix = format!("It will drain once group {} produces blocks again.", group.group);
             grave(name, group_id, &[me], text, fix)
         } else {
             let fix = format!(
-                "Send less, or raise mempool.max_transactions and mempool.max_bytes in {me}'s config.toml."
+                "Reduce the load, or raise mempool.max_transactions and mempool.max_bytes in {me}'s config.toml."
             );
             noted(name, group_id, &[me], text, fix)
         });
@@ -218,19 +228,18 @@ pub(super) fn disk(situation: &Situation, found: &mut Vec<Found>) {
     let hangs = disk.under_way.filter(|since| *since >= HUNG_SYNC);
     let text = match hangs {
         Some(since) => {
-            format!("{me}'s disk is slow: a sync of its consensus log is under way for {}.", ms(since))
+            format!("{me}'s disk is slow: an fsync of its consensus log has been running for {}.", ms(since))
         }
         None if is_slow => format!(
-            "{me}'s disk is slow: of the last {} syncs of its consensus log half took {} or more, the longest {}.",
+            "{me}'s disk is slow: the last {} fsyncs of its consensus log took a median of {} and a maximum of {}.",
             disk.syncs,
             ms(disk.median),
             ms(disk.longest)
         ),
         None => return,
     };
-    let fix = format!(
-        "Look at what else writes to {me}'s disk, and at the disk itself: no vote leaves before it is synced."
-    );
+    let fix =
+        format!("Check {me}'s disk and other processes that write to it: every vote waits for an fsync.");
     found.push(noted("SLOW_DISK", None, &[me], text, fix));
 }
 
@@ -242,7 +251,7 @@ pub(super) fn faults(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     let count = situation.faults.len();
     let text = format!(
-        "{me} has {count} {} staged: {}.",
+        "{me} has {count} injected {}: {}.",
         by_count(count, "fault", "faults"),
         situation.faults.join("; ")
     );
@@ -252,7 +261,7 @@ pub(super) fn faults(situation: &Situation, found: &mut Vec<Found>) {
         &[me],
         text,
         format!(
-            "`witan testnet fault heal` ends {}, as does fault_clear on {me}.",
+            "Clear {} with `witan testnet fault heal`, or call fault_clear on {me}.",
             by_count(count, "it", "them")
         ),
     ));

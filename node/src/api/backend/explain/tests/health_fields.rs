@@ -43,7 +43,8 @@ fn block_time_a_whole_lifetime_ahead_makes_the_node_unready() {
     let almost = health(&ahead(119_999, &[]));
     assert_eq!((almost.ready, almost.clock_rejects_transactions), (true, None));
     assert_eq!(warnings(&almost), ["CLOCK_SKEW"]);
-    let text = "The newest block of group 1 is 120 s ahead of n0's clock, and a transaction lives for at most 120 s: every new one";
+    let text = "The latest block of group 1 is 120 s ahead of n0's clock, and the maximum transaction lifetime is 120 \
+     s: every new transaction";
     check([(ahead(120_000, &[]), false, &["CLOCK_SKEW"], text)]);
     let beside_a_wrong_clock = health(&ahead(120_000, &[9_000, 0, 0]));
     assert_eq!(

@@ -20,8 +20,8 @@ fn a_validator_that_was_caught_is_named_with_its_newest_lie_and_the_node_stays_r
         caught.clone(),
         true,
         &["ACCUSED", "ACCUSED"],
-        "n2 signed what no honest validator signs: two proposals in a round, in group 1, 3 hours ago. `witan chain evidence`, \
-         asked of n0, shows both messages.",
+        "n2 equivocated: it signed two proposals in a round in group 1, 3 hours ago. Run `witan chain \
+         evidence` against n0 to see both messages.",
     )]);
     let named: Vec<Vec<String>> = explain(&caught).findings.into_iter().map(|found| found.nodes).collect();
     assert_eq!(named, [["n2"], ["n3"]]);
@@ -36,6 +36,7 @@ fn a_node_whose_chain_a_quorum_contradicts_is_not_ready() {
         forked,
         false,
         &["FORKED"],
-        "n0 stands at block 12 of group 1, and a quorum has sealed a block that does not follow it: two chains were sealed.",
+        "n0 is at block 12 of group 1, but a quorum has sealed a block that does not extend it: the chain \
+         has forked.",
     )]);
 }

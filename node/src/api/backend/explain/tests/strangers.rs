@@ -13,21 +13,22 @@ fn the_node_that_is_alone_with_its_genesis_is_the_one_that_went_astray() {
             strangers(&["n3"], &["n3"]),
             true,
             &["WRONG_GENESIS"],
-            "n3 (0x1234… at 127.0.0.1:27030) runs another genesis than n0: chain 0xbbbb… instead of 0xaaaa…, and so they refuse \
-             each other. Stop n3, put n0's genesis.json into its home",
+            "n3 (0x1234… at 127.0.0.1:27030) has a different genesis from n0, so they refuse to connect: it \
+             uses chain 0xbbbb… instead of 0xaaaa…. Stop n3, copy n0's genesis.json into its home",
         ),
         (
             strangers(&["n1", "n2", "n3"], &["n1", "n2", "n3"]),
             false,
             &["WRONG_GENESIS", "NO_QUORUM"],
-            "n0 runs another genesis than n1, n2 and n3: its chain is 0xaaaa…, theirs 0xbbbb…, and so they refuse each other. \
-             Stop n0, put their genesis.json into its home",
+            "n0 has a different genesis from n1, n2 and n3, so they refuse to connect: its chain is \
+             0xaaaa…, and theirs is 0xbbbb…. Stop n0, copy their genesis.json into its home",
         ),
         (
             strangers(&["n1", "n2", "n3"], &["n3"]),
             false,
             &["NO_QUORUM", "WRONG_GENESIS"],
-            "n1 and n2 can't be reached from n0, and n3 runs another genesis than n0, so groups 0 and 1 have 1 of the 3 validators",
+            "n1 and n2 can't be reached from n0, and n3 has a different genesis from n0, so groups 0 and 1 \
+             have only 1 of the 3 validators",
         ),
     ]);
     let two = explain(&strangers(&["n1", "n2", "n3"], &["n3"])).findings.pop().unwrap();
@@ -39,7 +40,7 @@ fn the_node_that_is_alone_with_its_genesis_is_the_one_that_went_astray() {
     let findings = explain(&strangers(&["n1", "n2", "n3"], &["n1", "n2"])).findings;
     let quorum = findings.iter().find(|finding| finding.reason == "NO_QUORUM").unwrap();
     assert!(quorum.fix.starts_with("Start n3 "), "those of another chain run: {}", quorum.fix);
-    assert!(quorum.fix.contains("Give n0, n1 and n2 one genesis"), "{}", quorum.fix);
+    assert!(quorum.fix.contains("Give n0, n1 and n2 the same genesis"), "{}", quorum.fix);
 }
 
 #[test]
@@ -49,7 +50,7 @@ fn nodes_of_other_chains_that_are_no_validators_are_told_of_last_and_together() 
     let findings = explain(&situation).findings;
     let texts: Vec<&str> = findings.iter().map(|it| it.text.as_str()).collect();
     assert!(texts[0].starts_with("n1 can't be reached"), "{texts:?}");
-    assert_eq!(texts[1..], ["0x77… and 0x88… run another genesis than n0, and are refused."]);
+    assert_eq!(texts[1..], ["0x77… and 0x88… have a different genesis from n0, and are refused."]);
 }
 
 /// A node without a vote, from where those are missing.
@@ -70,13 +71,15 @@ fn a_follower_that_reaches_few_validators_takes_their_word_and_one_that_reaches_
             told,
             true,
             &[],
-            "f is well: group 1 (hotstuff) idle at block 12, led by n2 in view 14, reaching n0, by whose word a quorum is there.",
+            "f is healthy: group 1 (hotstuff) idle at block 12, led by n2 in view 14, reaching n0, which \
+             report that a quorum is available.",
         ),
         (
             Situation { elsewhere: vec![apart], ..follower(&ALL) },
             false,
             &["NO_QUORUM"],
-            "f reaches no validator, so it does not know how its groups stand. See `peers` under [p2p] in f's config.toml",
+            "f can't reach any validator, so the status of its groups is unknown. Check `peers` under [p2p] \
+             in f's config.toml",
         ),
     ]);
 }
