@@ -4,18 +4,18 @@
 //! outcomes are accepted only with a proof against a sealed block. Claims that cannot be proved need matching answers
 //! from f + 1 members; anything else is only a hint.
 
-mod heard;
 pub(crate) mod message;
 pub(crate) mod outbox;
-mod questions;
+mod queries;
+mod responses;
 
-pub(crate) use questions::{Asked, Questions};
+pub(crate) use queries::{IncomingQuery, PendingQueries};
 
 use crate::os::clock::Clock;
 use crate::wire;
-use heard::{Heard, is_refusal};
-use message::{Answer, HANDED_BYTES, MAX_HANDED, MAX_KEYS, PartStep, Question, Standing, What};
+use message::{Answer, FORWARDED_BYTES, MAX_FORWARDED, MAX_KEYS, PartStep, Query, QueryKind, TxStatus};
 use outbox::Outbox;
+use responses::{Responses, is_refusal};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -30,15 +30,15 @@ use witan_rpc::{NotReady, RpcError};
 use witan_types::{BlockId, Genesis, GroupId, Height, IdentifiedTransaction, Key, NodeId, TxId, Wire as _};
 
 /// The timeout before trying the next member.
-const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The interval between outbox retry scans.
-const LOOK_INTERVAL: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The time for which a read is retried while members are behind the latest sealed height known here.
-const READ_WITHIN: Duration = Duration::from_secs(3);
+const READ_TIMEOUT: Duration = Duration::from_secs(3);
 /// The delay between those retries.
-const READ_AGAIN: Duration = Duration::from_millis(50);
+const READ_RETRY: Duration = Duration::from_millis(50);
 /// The maximum number of concurrent requests per member. It is below the network's limit, which replicas share.
-const MAX_ASKED: usize = 24;
+const MAX_IN_FLIGHT: usize = 24;
 
 /// The members of a remote group.
 #[derive(Debug)]
@@ -51,14 +51,14 @@ struct Members {
 
 /// The remote groups, with this node's outstanding requests and transactions for them.
 #[derive(Debug)]
-pub(crate) struct Elsewhere {
+pub(crate) struct RemoteGroups {
     groups: BTreeMap<GroupId, Members>,
     verifier: Verifier,
     network: Network,
     clock: Clock,
     started: Instant,
     next_member: AtomicUsize,
-    questions: Arc<Questions>,
+    queries: Arc<PendingQueries>,
     /// Limits concurrent requests to each member.
     places: BTreeMap<NodeId, Semaphore>,
     /// The maximum distance from the local clock to a transaction's expiry.
@@ -70,7 +70,7 @@ pub(crate) struct Elsewhere {
 
 /// Proved values at one sealed block, in request order.
 #[derive(Debug)]
-pub(crate) struct ReadElsewhere {
+pub(crate) struct RemoteRead {
     pub(crate) height: Height,
     pub(crate) block_id: BlockId,
     pub(crate) proofs: Vec<PortableStateProof>,
@@ -79,7 +79,7 @@ pub(crate) struct ReadElsewhere {
 /// The status of a transaction that a remote group coordinates.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "made and consumed one by one")]
-pub(crate) enum StandsElsewhere {
+pub(crate) enum RemoteStatus {
     /// No member responded.
     Unheard,
     /// Members responded, but none knows the transaction.
@@ -99,7 +99,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Elsewhere {
+impl RemoteGroups {
     /// Creates the client for all shards that are not in `hosted`.
     ///
     /// # Errors
@@ -110,9 +110,9 @@ impl Elsewhere {
         hosted: &[GroupId],
         limits: Limits,
         network: Network,
-        questions: Arc<Questions>,
+        queries: Arc<PendingQueries>,
         clock: Clock,
-    ) -> Result<Elsewhere, LightError> {
+    ) -> Result<RemoteGroups, LightError> {
         let members = |group: GroupId| {
             let members = directory.members(group);
             let max_faulty = directory.group(group).map_or(0, |entry| entry.committee.max_faulty());
@@ -126,8 +126,8 @@ impl Elsewhere {
         let groups: BTreeMap<GroupId, Members> = others.map(|group| (group, members(group))).collect();
         let nodes = groups.values().flat_map(|members| members.nodes.iter().copied());
         let parameters = &genesis.parameters;
-        Ok(Elsewhere {
-            places: nodes.map(|node| (node, Semaphore::new(MAX_ASKED))).collect(),
+        Ok(RemoteGroups {
+            places: nodes.map(|node| (node, Semaphore::new(MAX_IN_FLIGHT))).collect(),
             longest_ms: parameters.max_tx_lifetime_ms.saturating_add(parameters.max_drift_ms),
             groups,
             verifier: Verifier::new(genesis)?,
@@ -135,7 +135,7 @@ impl Elsewhere {
             started: Instant::now(),
             clock,
             next_member: AtomicUsize::new(0),
-            questions,
+            queries,
             kept: Mutex::new(Outbox::new(limits)),
             newest: Mutex::default(),
         })
@@ -183,14 +183,14 @@ impl Elsewhere {
     }
 
     /// Queries one member; `None` on a timeout, a failure or a malformed response.
-    async fn ask(&self, node: NodeId, group: GroupId, what: What) -> Option<Answer> {
-        let place = tokio::time::timeout(ANSWER_WITHIN, self.places.get(&node)?.acquire()).await;
+    async fn ask(&self, node: NodeId, group: GroupId, what: QueryKind) -> Option<Answer> {
+        let place = tokio::time::timeout(RESPONSE_TIMEOUT, self.places.get(&node)?.acquire()).await;
         let _place = place.ok()?.ok()?;
-        let (id, receiver) = self.questions.open();
-        let question = Question { group, what };
-        self.network.request(node, id, wire::frame(wire::QUESTIONS, &question.encode()));
-        let answer = tokio::time::timeout(ANSWER_WITHIN, receiver).await;
-        self.questions.close(id);
+        let (id, receiver) = self.queries.open();
+        let query = Query { group, what };
+        self.network.request(node, id, wire::frame(wire::QUERIES, &query.encode()));
+        let answer = tokio::time::timeout(RESPONSE_TIMEOUT, receiver).await;
+        self.queries.close(id);
         let bytes = answer.ok()?.ok().flatten()?;
         match wire::split(&bytes).map(|(_, answer)| Answer::decode(answer)) {
             Some(Ok(answer)) => Some(answer),
@@ -222,7 +222,7 @@ impl Elsewhere {
             let rest = kept.split_off(fitting(kept.iter().map(|((pooled, _), _)| pooled.size())));
             let part: Vec<IdentifiedTransaction> =
                 kept.iter().map(|((pooled, _), _)| (*pooled).clone()).collect();
-            let heard = self.hand_over(group, &part).await;
+            let heard = self.enqueue(group, &part).await;
             for (((pooled, is_new), admission), heard) in kept.into_iter().zip(heard) {
                 *admission = heard;
                 // Keep a resubmitted transaction, because its earlier submission may still be in progress.
@@ -237,9 +237,9 @@ impl Elsewhere {
 
     /// Offers transactions to members until each is admitted by one or rejected by f + 1. Unresolved ones are reported
     /// as pending.
-    async fn hand_over(&self, group: GroupId, part: &[IdentifiedTransaction]) -> Vec<Admission> {
+    async fn enqueue(&self, group: GroupId, part: &[IdentifiedTransaction]) -> Vec<Admission> {
         let enough = self.enough(group);
-        let mut heard: Vec<Heard> = part.iter().map(|_| Heard::default()).collect();
+        let mut heard: Vec<Responses> = part.iter().map(|_| Responses::default()).collect();
         for node in self.in_turn(group) {
             let open = heard.iter().zip(part).filter(|(heard, _)| heard.settled(enough).is_none());
             let asked: Vec<IdentifiedTransaction> = open.map(|(_, pooled)| pooled.clone()).collect();
@@ -262,7 +262,7 @@ impl Elsewhere {
         list: &[IdentifiedTransaction],
     ) -> BTreeMap<TxId, Admission> {
         let transactions = list.to_vec();
-        let Some(Answer::Admitted(admissions)) = self.ask(node, group, What::Submit(transactions)).await
+        let Some(Answer::Admitted(admissions)) = self.ask(node, group, QueryKind::Submit(transactions)).await
         else {
             return BTreeMap::new();
         };
@@ -278,9 +278,9 @@ impl Elsewhere {
     }
 
     /// Resubmits unfinished outbox transactions for the node's lifetime.
-    pub(crate) async fn see_through(&self) {
+    pub(crate) async fn run_retries(&self) {
         loop {
-            tokio::time::sleep(LOOK_INTERVAL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             let due = {
                 let mut kept = lock(&self.kept);
                 kept.expire(self.clock.wall_ms());
@@ -300,42 +300,43 @@ impl Elsewhere {
     }
 
     /// Queries the coordinator's members for a transaction's status.
-    pub(crate) async fn standing(&self, group: GroupId, id: TxId) -> StandsElsewhere {
+    pub(crate) async fn standing(&self, group: GroupId, id: TxId) -> RemoteStatus {
         let is_kept = self.keeps(&id).is_some();
-        let known = if is_kept { StandsElsewhere::Accepted } else { StandsElsewhere::Unheard };
+        let known = if is_kept { RemoteStatus::Accepted } else { RemoteStatus::Unheard };
         let (mut best, mut expired, mut heard) = (known, 0, 0);
         for node in self.in_turn(group) {
             if heard >= self.enough(group) {
                 break;
             }
-            let Some(Answer::Stands(standing)) = self.ask(node, group, What::Transaction(id)).await else {
+            let Some(Answer::Stands(standing)) = self.ask(node, group, QueryKind::Transaction(id)).await
+            else {
                 continue;
             };
-            heard += usize::from(!matches!(standing, Standing::Ended(_)));
+            heard += usize::from(!matches!(standing, TxStatus::Ended(_)));
             match standing {
-                Standing::Unknown if is_kept => {}
-                Standing::Unknown => best = StandsElsewhere::Unknown,
-                Standing::Accepted => return StandsElsewhere::Accepted,
-                Standing::Pending { since, mut participants } => {
+                TxStatus::Unknown if is_kept => {}
+                TxStatus::Unknown => best = RemoteStatus::Unknown,
+                TxStatus::Accepted => return RemoteStatus::Accepted,
+                TxStatus::Pending { since, mut participants } => {
                     participants.sort_unstable();
                     participants.dedup();
-                    best = StandsElsewhere::Pending(since, participants);
+                    best = RemoteStatus::Pending(since, participants);
                     break;
                 }
-                Standing::Expired => {
+                TxStatus::Expired => {
                     expired += 1;
                     if expired >= self.enough(group) {
-                        return StandsElsewhere::Expired;
+                        return RemoteStatus::Expired;
                     }
                     if !is_kept {
-                        best = StandsElsewhere::Unknown;
+                        best = RemoteStatus::Unknown;
                     }
                 }
-                Standing::Ended(proved) if self.proves(node, group, &id, &proved) => {
+                TxStatus::Ended(proved) if self.proves(node, group, &id, &proved) => {
                     lock(&self.kept).end(&id);
-                    return StandsElsewhere::Ended(proved);
+                    return RemoteStatus::Ended(proved);
                 }
-                Standing::Ended(_) => {}
+                TxStatus::Ended(_) => {}
             }
         }
         best
@@ -374,7 +375,7 @@ impl Elsewhere {
         let (mut heard, mut newest) = (0, PartStep::Asked);
         let enough = self.enough(group);
         for node in self.in_turn(group) {
-            let what = What::Part { coordinator, id, decision };
+            let what = QueryKind::Part { coordinator, id, decision };
             let Some(Answer::Part { heard: has_heard, step }) = self.ask(node, group, what).await else {
                 continue;
             };
@@ -396,8 +397,8 @@ impl Elsewhere {
         group: GroupId,
         keys: &[Key],
         at: Option<Height>,
-    ) -> Result<ReadElsewhere, RpcError> {
-        let deadline = Instant::now() + READ_WITHIN;
+    ) -> Result<RemoteRead, RpcError> {
+        let deadline = Instant::now() + READ_TIMEOUT;
         loop {
             let mut found = None;
             for node in self.in_turn(group) {
@@ -412,7 +413,7 @@ impl Elsewhere {
             if !may_come || Instant::now() >= deadline {
                 return Err(found.unwrap_or_else(|| self.unreachable(group)));
             }
-            tokio::time::sleep(READ_AGAIN).await;
+            tokio::time::sleep(READ_RETRY).await;
         }
     }
 
@@ -423,14 +424,14 @@ impl Elsewhere {
         group: GroupId,
         keys: &[Key],
         at: Option<Height>,
-    ) -> Result<ReadElsewhere, Option<RpcError>> {
+    ) -> Result<RemoteRead, Option<RpcError>> {
         let at_least = lock(&self.newest).get(&group).copied().filter(|_| at.is_none()).unwrap_or(0);
-        let mut read: Option<ReadElsewhere> = None;
+        let mut read: Option<RemoteRead> = None;
         let mut left = keys;
         while !left.is_empty() {
             let at = read.as_ref().map(|read| read.height).or(at);
             let asked = left.iter().take(MAX_KEYS).cloned().collect();
-            let answer = self.ask(node, group, What::State { keys: asked, at, at_least }).await;
+            let answer = self.ask(node, group, QueryKind::State { keys: asked, at, at_least }).await;
             let proofs = match answer {
                 Some(Answer::State(proofs)) => proofs,
                 Some(Answer::Pruned(oldest_height)) => return Err(Some(RpcError::Pruned { oldest_height })),
@@ -445,7 +446,7 @@ impl Elsewhere {
                 return Err(Some(RpcError::FutureHeight { height }));
             }
             left = left.get(proofs.len()..).unwrap_or_default();
-            let read = read.get_or_insert_with(|| ReadElsewhere { height, block_id, proofs: Vec::new() });
+            let read = read.get_or_insert_with(|| RemoteRead { height, block_id, proofs: Vec::new() });
             read.proofs.extend(proofs);
         }
         if let Some(read) = &read {
@@ -483,7 +484,7 @@ fn fitting(sizes: impl Iterator<Item = usize>) -> usize {
     let mut bytes = 0_usize;
     let fits = |(place, size): &(usize, usize)| {
         bytes = bytes.saturating_add(*size);
-        *place == 0 || (*place < MAX_HANDED && bytes <= HANDED_BYTES)
+        *place == 0 || (*place < MAX_FORWARDED && bytes <= FORWARDED_BYTES)
     };
     sizes.enumerate().take_while(fits).count()
 }

@@ -2,7 +2,7 @@
 
 use crate::api::admin::NodeAdmin;
 use crate::api::backend::{
-    CostlyReads, LocksSeen, MAX_STRICT_READS, NodeBackend, StrictRead, serve_strict_reads, trials,
+    ExpensiveReads, LockCache, MAX_STRICT_READS, NodeBackend, StrictRead, serve_strict_reads, trials,
 };
 use crate::api::peer_queries;
 use crate::api::readiness_log;
@@ -13,15 +13,15 @@ use crate::error::NodeError;
 use crate::health::disk::DiskWatch;
 use crate::health::metrics::{self, accused};
 use crate::home::{DataLock, Home, Keys};
-use crate::ingress::client_signatures::{self, ClientJudge};
-use crate::ingress::inbound::{self, Judge};
+use crate::ingress::client_signatures::{self, ClientVerifier};
+use crate::ingress::inbound::{self, PeerVerifier};
 use crate::ingress::signatures::Signatures;
 use crate::keys::{Access, PasswordSource};
-use crate::os::limits::connections_of_users;
+use crate::os::limits::max_client_connections;
 use crate::os::logging;
-use crate::os::priority::{self, give_way};
+use crate::os::priority::{self, lower_priority};
 use crate::os::signals::Signals;
-use crate::remote::Elsewhere;
+use crate::remote::RemoteGroups;
 use crate::runtime::Command;
 use crate::runtime::event_loop::EventLoop;
 use crate::runtime::groups::{self, Opening, mempool_limits};
@@ -45,13 +45,13 @@ use witan_types::{Genesis, GroupId, NodeId, SecretKey, ValidatorIndex};
 /// The capacity of the event loop's command queue.
 const COMMANDS: usize = 8192;
 /// The timeout for sending queued validator messages at shutdown.
-const FLUSH_WITHIN: Duration = Duration::from_millis(500);
+const FLUSH_TIMEOUT: Duration = Duration::from_millis(500);
 /// The usual upper bound on one network write.
 const LAST_WRITE: Duration = Duration::from_millis(20);
 /// The shutdown timeout for tasks that hold stores.
-const CLOSE_WITHIN: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The number of threads that verify small messages; as many again verify large ones.
-const JUDGES: usize = 2;
+const VERIFIER_THREADS: usize = 2;
 /// The number of RPC threads, and the maximum number of network threads.
 const RUNTIME_THREADS: usize = 2;
 
@@ -91,7 +91,7 @@ fn start_and_serve(
 }
 
 /// Exits after a failed ledger read, since the node cannot continue safely with unknown state.
-pub(crate) fn end_for_disk(error: StorageError) {
+pub(crate) fn exit_on_disk_failure(error: StorageError) {
     tracing::error!(%error, "stopping the node: its disk failed");
     // The same last line as the command line prints for any other error.
     logging::plain(&format!("error: {error}"));
@@ -109,8 +109,8 @@ struct Starting<'a> {
 }
 
 /// The entry points of the queues for client requests.
-struct Doors {
-    client_judge: ClientJudge,
+struct ClientQueues {
+    client_verifier: ClientVerifier,
     strict_reads: tokio::sync::mpsc::Sender<StrictRead>,
 }
 
@@ -129,13 +129,13 @@ struct Running {
 impl Starting<'_> {
     fn start(&self, lock: DataLock) -> Result<Running, NodeError> {
         let rpc_config = self.rpc_config()?;
-        let network_runtime = runtime("network", half_of_the_cores().min(RUNTIME_THREADS), || {})?;
+        let network_runtime = runtime("network", half_the_cores().min(RUNTIME_THREADS), || {})?;
         priority::start_storage_threads().map_err(NodeError::Thread)?;
         let storage = self.open_storage()?;
         if self.keys.are_of_validator(self.genesis)? {
             storage.require_original()?;
         }
-        let rpc_runtime = runtime("rpc", RUNTIME_THREADS, || give_way(priority::USERS))?;
+        let rpc_runtime = runtime("rpc", RUNTIME_THREADS, || lower_priority(priority::USERS))?;
         let (network, events) = network_runtime.block_on(async { self.start_network() })?;
         if let Some(address) = self.config.metrics.listen.0 {
             network_runtime.block_on(metrics::serve(address))?;
@@ -151,8 +151,8 @@ impl Starting<'_> {
         let outbound = Outbound::new(self.members(), network.clone(), injector);
         let host = Host::new(self.keys.node_id(), Arc::clone(&self.directory), 0);
         let event_loop = EventLoop::new(host, outbound, writers, Arc::clone(&shared));
-        let (asked, questions) = tokio::sync::mpsc::channel(peer_queries::MAX_WAITING);
-        let mut judge = Judge {
+        let (asked, queries) = tokio::sync::mpsc::channel(peer_queries::MAX_WAITING);
+        let mut peer_verifier = PeerVerifier {
             verifiers: Arc::default(),
             signatures: Arc::clone(&signatures),
             network: network.clone(),
@@ -160,26 +160,32 @@ impl Starting<'_> {
             groups: self.groups().into_iter().collect(),
             own_groups: self.own_groups(),
             commands: commands.clone(),
-            questions: Arc::default(),
+            queries: Arc::default(),
             asked,
         };
-        let event_loop = self.start_loop(event_loop, inbox, &storage, &mut judge)?;
-        let (load, client_judge) =
-            client_signatures::start(&judge, self.genesis.chain(), half_of_the_cores())
+        let event_loop = self.start_loop(event_loop, inbox, &storage, &mut peer_verifier)?;
+        let (load, client_verifier) =
+            client_signatures::start(&peer_verifier, self.genesis.chain(), half_the_cores())
                 .map_err(NodeError::Thread)?;
-        inbound::start(&judge, JUDGES, load, events, network_runtime.handle()).map_err(NodeError::Thread)?;
+        inbound::start(&peer_verifier, VERIFIER_THREADS, load, events, network_runtime.handle())
+            .map_err(NodeError::Thread)?;
         let (strict_reads, strict) = tokio::sync::mpsc::channel(MAX_STRICT_READS);
-        let backend =
-            Arc::new(self.backend(&storage, &shared, &judge, Doors { client_judge, strict_reads }, disk)?);
+        let backend = Arc::new(self.backend(
+            &storage,
+            &shared,
+            &peer_verifier,
+            ClientQueues { client_verifier, strict_reads },
+            disk,
+        )?);
         if self.genesis.devnet {
             let faults = Arc::clone(&backend.faults);
-            rpc_runtime.spawn(async move { faults.end_in_time().await });
+            rpc_runtime.spawn(async move { faults.expire_faults().await });
         }
         rpc_runtime.spawn(serve_strict_reads(Arc::clone(&backend), strict));
-        let elsewhere = Arc::clone(&backend.elsewhere);
-        rpc_runtime.spawn(async move { elsewhere.see_through().await });
-        rpc_runtime.spawn(peer_queries::serve(Arc::clone(&backend), network.clone(), questions));
-        rpc_runtime.spawn(readiness_log::tell_changes(Arc::clone(&backend)));
+        let elsewhere = Arc::clone(&backend.remote);
+        rpc_runtime.spawn(async move { elsewhere.run_retries().await });
+        rpc_runtime.spawn(peer_queries::serve(Arc::clone(&backend), network.clone(), queries));
+        rpc_runtime.spawn(readiness_log::log_changes(Arc::clone(&backend)));
         self.start_admin(&rpc_runtime, &backend);
         let proxies = self.config.rpc.trusted_proxies.clone();
         let rpc = rpc_runtime.block_on(witan_rpc::start_behind_proxies(rpc_config, proxies, backend))?;
@@ -198,7 +204,7 @@ impl Starting<'_> {
         let resident_keys = usize::try_from(self.config.storage.resident_keys).unwrap_or(usize::MAX);
         let storage = Storage::open(
             &self.home.data_path(),
-            Options { cache_bytes, resident_keys, on_failure: Arc::new(end_for_disk) },
+            Options { cache_bytes, resident_keys, on_failure: Arc::new(exit_on_disk_failure) },
         )?;
         storage.set_identity(self.genesis.chain())?;
         Ok(storage)
@@ -281,7 +287,7 @@ impl Starting<'_> {
         mut event_loop: EventLoop,
         inbox: Receiver<Command>,
         storage: &Storage,
-        judge: &mut Judge,
+        peer_verifier: &mut PeerVerifier,
     ) -> Result<JoinHandle<Result<(), StorageError>>, NodeError> {
         let opening = Opening {
             genesis: self.genesis,
@@ -299,8 +305,8 @@ impl Starting<'_> {
             verifiers.insert(id, open.verifier);
             event_loop.add_group(id, open.group, open.effects);
         }
-        judge.verifiers = Arc::new(verifiers);
-        self.signals.stop_in_order(self.config.node.shutdown_timeout).map_err(NodeError::Thread)?;
+        peer_verifier.verifiers = Arc::new(verifiers);
+        self.signals.enable_graceful_stop(self.config.node.shutdown_timeout).map_err(NodeError::Thread)?;
         let builder = thread::Builder::new().name("event-loop".into());
         builder.spawn(move || event_loop.run(inbox)).map_err(NodeError::Thread)
     }
@@ -309,23 +315,23 @@ impl Starting<'_> {
         &self,
         storage: &Storage,
         shared: &Arc<Shared>,
-        judge: &Judge,
-        doors: Doors,
+        peer_verifier: &PeerVerifier,
+        queues: ClientQueues,
         disk: Arc<DiskWatch>,
     ) -> Result<NodeBackend, NodeError> {
         let (hosted, limits) = (self.hosted()?, mempool_limits(self.config));
-        let (network, questions) = (judge.network.clone(), Arc::clone(&judge.questions));
-        let elsewhere = Elsewhere::new(
+        let (network, queries) = (peer_verifier.network.clone(), Arc::clone(&peer_verifier.queries));
+        let elsewhere = RemoteGroups::new(
             self.genesis,
             &self.directory,
             &hosted,
             limits,
             network,
-            questions,
+            queries,
             shared.clock.clone(),
         )?;
         Ok(NodeBackend {
-            elsewhere: Arc::new(elsewhere),
+            remote: Arc::new(elsewhere),
             name: self.config.node.name.clone(),
             node: self.keys.node_id(),
             reader: self.keys.node.clone(),
@@ -336,20 +342,20 @@ impl Starting<'_> {
             mempool: limits,
             shared: Arc::clone(shared),
             stores: hosted.into_iter().map(|group| (group, storage.ledger(group))).collect(),
-            network: judge.network.clone(),
-            signatures: Arc::clone(&judge.signatures),
-            client_judge: doors.client_judge,
-            commands: judge.commands.clone(),
-            strict_reads: doors.strict_reads,
+            network: peer_verifier.network.clone(),
+            signatures: Arc::clone(&peer_verifier.signatures),
+            client_verifier: queues.client_verifier,
+            commands: peer_verifier.commands.clone(),
+            strict_reads: queues.strict_reads,
             log: storage.consensus_log(),
-            costly: CostlyReads::new(),
-            locks_seen: LocksSeen::default(),
+            expensive: ExpensiveReads::new(),
+            lock_cache: LockCache::default(),
             trials: trials(),
             faults: Arc::new(Faults::new(
                 shared.clock.clone(),
                 Arc::clone(&shared.script),
                 Arc::clone(&disk),
-                judge.network.clone(),
+                peer_verifier.network.clone(),
             )),
             disk,
         })
@@ -374,7 +380,7 @@ impl Starting<'_> {
             max_body_bytes: rpc.max_body_bytes,
             max_response_bytes: rpc.max_response_bytes,
             max_batch: rpc.max_batch,
-            max_connections: connections_of_users(self.config),
+            max_connections: max_client_connections(self.config),
             max_subscriptions: rpc.max_subscriptions,
             max_calls: rpc.max_calls,
             max_pending_bytes: rpc.max_pending_bytes,
@@ -388,7 +394,7 @@ impl Starting<'_> {
 
 /// Returns the thread count for signature verification and networking. More threads would shrink verification batches
 /// and add wake-ups, raising the cost per message.
-fn half_of_the_cores() -> usize {
+fn half_the_cores() -> usize {
     thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2))
 }
 
@@ -416,7 +422,7 @@ impl Running {
         self.network_runtime.block_on(flush(&self.network));
         self.network_runtime.block_on(self.network.shutdown());
         // Remaining tasks hold the stores; wait for them, so that the stores close before the process exits.
-        self.rpc_runtime.shutdown_timeout(CLOSE_WITHIN);
+        self.rpc_runtime.shutdown_timeout(CLOSE_TIMEOUT);
         self.network_runtime.shutdown_background();
         match &end {
             Ok(()) => tracing::info!("stopped"),
@@ -426,7 +432,7 @@ impl Running {
     }
 }
 
-/// Waits until the queued validator messages are sent, or for at most [`FLUSH_WITHIN`].
+/// Waits until the queued validator messages are sent, or for at most [`FLUSH_TIMEOUT`].
 pub(crate) async fn flush(network: &Network) {
     let empty = async {
         while network.peers().iter().any(|peer| peer.queued_frames > 0) {
@@ -435,7 +441,7 @@ pub(crate) async fn flush(network: &Network) {
         // The last dequeued frames may still be being written.
         tokio::time::sleep(LAST_WRITE).await;
     };
-    if tokio::time::timeout(FLUSH_WITHIN, empty).await.is_err() {
+    if tokio::time::timeout(FLUSH_TIMEOUT, empty).await.is_err() {
         tracing::debug!("some messages were not sent before shutdown");
     }
 }

@@ -5,9 +5,9 @@
 use witan_types::GroupId;
 
 /// The reserved group id for remote queries and their responses.
-pub(crate) const QUESTIONS: GroupId = GroupId(u32::MAX);
+pub(crate) const QUERIES: GroupId = GroupId(u32::MAX);
 /// The request id bit that distinguishes remote queries from the replicas' requests.
-pub(crate) const OWN_QUESTIONS: u64 = 1 << 63;
+pub(crate) const OWN_QUERIES: u64 = 1 << 63;
 
 /// Prefixes a message with its group id.
 pub(crate) fn frame(group: GroupId, message: &[u8]) -> Vec<u8> {

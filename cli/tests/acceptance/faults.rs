@@ -97,7 +97,7 @@ async fn bad_lines_slow_it_down(testnet: &mut Testnet) {
 async fn a_full_disk_ends_a_node_before_it_loses_a_write(testnet: &mut Testnet) {
     assert!(moved(&rehearsed(testnet, "disk n1 --full").await));
     let log = std::fs::read_to_string(testnet.network.log_path("n1").unwrap()).unwrap();
-    assert!(log.contains("a staged fault takes its room"), "it said why it ended");
+    assert!(log.contains("an injected fault simulates a full disk"), "it said why it ended");
 }
 
 async fn a_node_that_was_stopped_counts_as_killed_until_it_is_started(testnet: &mut Testnet) {

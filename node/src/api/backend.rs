@@ -1,11 +1,11 @@
 //! The RPC backend.
 //!
-//! Reads use the latest flushed state and run on the RPC threads, except expensive ones, which go through [`costly`].
+//! Reads use the latest flushed state and run on the RPC threads, except expensive ones, which go through [`expensive`].
 //! The event loop is queried only for state that it alone holds, and never waits for a client.
 
 mod chain;
 mod configuration;
-mod costly;
+mod expensive;
 mod explain;
 mod faults;
 #[cfg(test)]
@@ -24,16 +24,16 @@ mod status;
 mod strict;
 mod transactions;
 
-pub(crate) use costly::CostlyReads;
-pub(crate) use explain::LocksSeen;
+pub(crate) use expensive::ExpensiveReads;
+pub(crate) use explain::LockCache;
 pub(crate) use simulate::trials;
 pub(crate) use strict::{MAX_STRICT_READS, StrictRead, serve_strict_reads};
 
 use crate::chaos::faults::Faults;
 use crate::health::disk::DiskWatch;
-use crate::ingress::client_signatures::ClientJudge;
+use crate::ingress::client_signatures::ClientVerifier;
 use crate::ingress::signatures::Signatures;
-use crate::remote::Elsewhere;
+use crate::remote::RemoteGroups;
 use crate::runtime::Command;
 use crate::runtime::shared::{Shared, View};
 use jsonrpsee::core::async_trait;
@@ -82,19 +82,19 @@ pub(crate) struct NodeBackend {
     pub(crate) shared: Arc<Shared>,
     pub(crate) stores: BTreeMap<GroupId, LedgerStore>,
     /// The groups that this node does not host.
-    pub(crate) elsewhere: Arc<Elsewhere>,
+    pub(crate) remote: Arc<RemoteGroups>,
     pub(crate) network: Network,
     pub(crate) signatures: Arc<Signatures>,
     /// The queue for verifying client submissions.
-    pub(crate) client_judge: ClientJudge,
+    pub(crate) client_verifier: ClientVerifier,
     pub(crate) commands: SyncSender<Command>,
     /// The channel to the task that serves strict reads.
     pub(crate) strict_reads: mpsc::Sender<StrictRead>,
     /// The source of equivocation evidence.
     pub(crate) log: ConsensusLog,
-    pub(crate) costly: CostlyReads,
+    pub(crate) expensive: ExpensiveReads,
     /// The cached lock list for explanations.
-    pub(crate) locks_seen: LocksSeen,
+    pub(crate) lock_cache: LockCache,
     /// Limits concurrent transaction simulations.
     pub(crate) trials: Arc<Semaphore>,
     pub(crate) disk: Arc<DiskWatch>,
@@ -103,12 +103,12 @@ pub(crate) struct NodeBackend {
 
 impl NodeBackend {
     fn store(&self, group: GroupId) -> Result<&LedgerStore, RpcError> {
-        self.stores.get(&group).ok_or_else(|| self.elsewhere.not_hosted(group))
+        self.stores.get(&group).ok_or_else(|| self.remote.not_hosted(group))
     }
 
     fn view(&self, group: GroupId) -> Result<Arc<View>, RpcError> {
-        if self.elsewhere.has(group) {
-            return Err(self.elsewhere.not_hosted(group));
+        if self.remote.has(group) {
+            return Err(self.remote.not_hosted(group));
         }
         let view = self.shared.view(group);
         view.ok_or_else(|| RpcError::not_found(format!("group {group} on this node")))
@@ -158,11 +158,11 @@ impl Backend for NodeBackend {
     }
 
     async fn explanation(&self) -> Result<Explanation, RpcError> {
-        self.costly.run(|| Ok(self.explain())).await
+        self.expensive.run(|| Ok(self.explain())).await
     }
 
     async fn set_fault(&self, wanted: FaultWanted) -> Result<u64, RpcError> {
-        self.stage_fault(wanted)
+        self.inject_fault(wanted)
     }
 
     async fn faults(&self) -> Result<Vec<FaultView>, RpcError> {
@@ -196,7 +196,7 @@ impl Backend for NodeBackend {
         order: Order,
         limit: usize,
     ) -> Result<BlockSlice, RpcError> {
-        self.costly.run(|| self.read_blocks(group, from, order, limit)).await
+        self.expensive.run(|| self.read_blocks(group, from, order, limit)).await
     }
 
     async fn seal(&self, group: GroupId, height: Height) -> Result<SealView, RpcError> {
@@ -204,7 +204,7 @@ impl Backend for NodeBackend {
     }
 
     async fn light_block(&self, group: GroupId, at: At) -> Result<LightBlockView, RpcError> {
-        self.costly.run(|| self.read_light_block(group, at)).await
+        self.expensive.run(|| self.read_light_block(group, at)).await
     }
 
     async fn epoch(&self, group: GroupId, epoch: Option<Epoch>, prove: bool) -> Result<EpochView, RpcError> {
@@ -253,7 +253,7 @@ impl Backend for NodeBackend {
         from: Option<Vec<ListFrom>>,
         limit: usize,
     ) -> Result<TransactionSlice, RpcError> {
-        self.costly.run(|| self.list_transactions(account, group, from, limit)).await
+        self.expensive.run(|| self.list_transactions(account, group, from, limit)).await
     }
 
     async fn simulate(&self, trial: Trial) -> Result<SimulationView, RpcError> {
@@ -266,11 +266,11 @@ impl Backend for NodeBackend {
         from: Option<HistoryFrom>,
         limit: usize,
     ) -> Result<HistorySlice, RpcError> {
-        self.costly.run(|| self.read_history(&key, from, limit)).await
+        self.expensive.run(|| self.read_history(&key, from, limit)).await
     }
 
     async fn evidence(&self, from: Option<EvidenceFrom>, limit: usize) -> Result<EvidenceSlice, RpcError> {
-        self.costly.run(|| self.read_evidence(from, limit)).await
+        self.expensive.run(|| self.read_evidence(from, limit)).await
     }
 
     async fn proved_transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
@@ -280,7 +280,7 @@ impl Backend for NodeBackend {
     async fn state(&self, key: Key, at: At, prove: bool) -> Result<StateValue, RpcError> {
         let group = self.group_of(&key);
         match prove {
-            _ if self.elsewhere.has(group) => self.read_state_elsewhere(group, &key, at, prove).await,
+            _ if self.remote.has(group) => self.read_state_remote(group, &key, at, prove).await,
             true => self.read_proved(&key, at).await,
             false => self.read_state(&key, at),
         }
@@ -305,7 +305,7 @@ impl Backend for NodeBackend {
         limit: usize,
         at: At,
     ) -> Result<ScanSlice, RpcError> {
-        self.costly.run(|| self.read_scan(from, &range, limit, at)).await
+        self.expensive.run(|| self.read_scan(from, &range, limit, at)).await
     }
 
     fn shards(&self) -> Vec<ShardView> {
@@ -322,7 +322,7 @@ impl Backend for NodeBackend {
         from: Option<LockNext>,
         limit: usize,
     ) -> Result<LockSlice, RpcError> {
-        self.costly.run(|| self.read_locks(group, from, limit)).await
+        self.expensive.run(|| self.read_locks(group, from, limit)).await
     }
 
     async fn account(&self, account: Account, at: At) -> Result<AccountView, RpcError> {

@@ -3,8 +3,8 @@
 //! Request size, per-peer request rate and concurrency are all bounded.
 
 use crate::api::backend::NodeBackend;
-use crate::remote::Asked;
-use crate::remote::message::{ANSWER_BYTES, Answer, PartStep, Question, Standing, What};
+use crate::remote::IncomingQuery;
+use crate::remote::message::{Answer, PartStep, Query, QueryKind, RESPONSE_BYTES, TxStatus};
 use crate::wire;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,18 +22,18 @@ use witan_types::{
 /// The capacity of the request queue.
 pub(crate) const MAX_WAITING: usize = 256;
 /// The maximum number of requests served concurrently.
-const MAX_AT_ONCE: usize = 64;
+const MAX_CONCURRENT: usize = 64;
 /// The per-peer limit of requests per second; excess requests get `Busy`.
-const MAX_A_SECOND: u32 = 2_000;
+const MAX_PER_SECOND: u32 = 2_000;
 
 /// A fixed-window rate limiter, with one counter per peer.
 #[derive(Debug)]
-struct Rations {
+struct RateLimits {
     since: Instant,
     asked: BTreeMap<NodeId, u32>,
 }
 
-impl Rations {
+impl RateLimits {
     fn take(&mut self, node: NodeId, now: Instant) -> bool {
         if now.saturating_duration_since(self.since) >= Duration::from_secs(1) {
             self.asked.clear();
@@ -41,51 +41,57 @@ impl Rations {
         }
         let asked = self.asked.entry(node).or_default();
         *asked = asked.saturating_add(1);
-        *asked <= MAX_A_SECOND
+        *asked <= MAX_PER_SECOND
     }
 }
 
 /// Serves peer queries until the channel closes.
-pub(crate) async fn serve(backend: Arc<NodeBackend>, network: Network, mut asked: mpsc::Receiver<Asked>) {
-    let places = Arc::new(Semaphore::new(MAX_AT_ONCE));
-    let mut rations = Rations { since: Instant::now(), asked: BTreeMap::new() };
-    while let Some(Asked { from, token, bytes }) = asked.recv().await {
+pub(crate) async fn serve(
+    backend: Arc<NodeBackend>,
+    network: Network,
+    mut asked: mpsc::Receiver<IncomingQuery>,
+) {
+    let places = Arc::new(Semaphore::new(MAX_CONCURRENT));
+    let mut rations = RateLimits { since: Instant::now(), asked: BTreeMap::new() };
+    while let Some(IncomingQuery { from, token, bytes }) = asked.recv().await {
         if !rations.take(from, Instant::now()) {
             // An honest node's clients can cause this rate, so signal overload without penalizing the peer.
-            network.respond(token, wire::frame(wire::QUESTIONS, &Answer::Busy.encode()));
+            network.respond(token, wire::frame(wire::QUERIES, &Answer::Busy.encode()));
             continue;
         }
-        let Ok(question) = Question::decode(&bytes) else {
+        let Ok(query) = Query::decode(&bytes) else {
             network.report(from, Misbehaviour::Malformed);
             continue;
         };
         let Ok(place) = Arc::clone(&places).acquire_owned().await else { return };
         let (backend, network) = (Arc::clone(&backend), network.clone());
         tokio::spawn(async move {
-            let answer = backend.answer(from, question).await;
-            network.respond(token, wire::frame(wire::QUESTIONS, &answer.encode()));
+            let answer = backend.answer(from, query).await;
+            network.respond(token, wire::frame(wire::QUERIES, &answer.encode()));
             drop(place);
         });
     }
 }
 
 impl NodeBackend {
-    async fn answer(&self, from: NodeId, question: Question) -> Answer {
-        let Question { group, what } = question;
+    async fn answer(&self, from: NodeId, query: Query) -> Answer {
+        let Query { group, what } = query;
         if !self.stores.contains_key(&group) {
             return Answer::Busy;
         }
         match what {
-            What::Submit(list) => self.take_in(from, group, list).await,
-            What::Transaction(id) => self.stands(group, id).await.map_or(Answer::Busy, Answer::Stands),
-            What::Part { coordinator, id, decision } => self.part_of(group, coordinator, &id, decision),
-            What::State { keys, at, at_least } => self.prove_state(group, &keys, at, at_least),
+            QueryKind::Submit(list) => self.admit_list(from, group, list).await,
+            QueryKind::Transaction(id) => {
+                self.tx_status(group, id).await.map_or(Answer::Busy, Answer::Stands)
+            }
+            QueryKind::Part { coordinator, id, decision } => self.part_of(group, coordinator, &id, decision),
+            QueryKind::State { keys, at, at_least } => self.prove_state(group, &keys, at, at_least),
         }
     }
 
     /// Verifies and admits forwarded transactions. The peer should have verified them, so an invalid one counts as its
     /// misbehavior.
-    async fn take_in(&self, from: NodeId, group: GroupId, list: Vec<IdentifiedTransaction>) -> Answer {
+    async fn admit_list(&self, from: NodeId, group: GroupId, list: Vec<IdentifiedTransaction>) -> Answer {
         let (signatures, chain, count) = (Arc::clone(&self.signatures), self.chain, list.len());
         let judged = tokio::task::spawn_blocking(move || {
             let is_good = |known: &IdentifiedTransaction| {
@@ -107,31 +113,31 @@ impl NodeBackend {
 
     /// Returns a transaction's status, or `None` under overload. The read is expensive because a proof needs all
     /// receipts of the block.
-    async fn stands(&self, group: GroupId, id: TxId) -> Option<Standing> {
+    async fn tx_status(&self, group: GroupId, id: TxId) -> Option<TxStatus> {
         let traced = || Ok(self.traced_in(group, &id));
-        if let Some(standing) = self.costly.run(traced).await.ok()? {
+        if let Some(standing) = self.expensive.run(traced).await.ok()? {
             return Some(standing);
         }
         let pending = self.is_pending(id).await;
         // It may have been executed during the query.
-        Some(match self.costly.run(traced).await.ok()? {
+        Some(match self.expensive.run(traced).await.ok()? {
             Some(standing) => standing,
-            None if pending => Standing::Accepted,
-            None if self.shared.has_expired(&id) => Standing::Expired,
-            None => Standing::Unknown,
+            None if pending => TxStatus::Accepted,
+            None if self.shared.has_expired(&id) => TxStatus::Expired,
+            None => TxStatus::Unknown,
         })
     }
 
     /// Returns the stored status of a transaction that `group` coordinates.
-    fn traced_in(&self, group: GroupId, id: &TxId) -> Option<Standing> {
+    fn traced_in(&self, group: GroupId, id: &TxId) -> Option<TxStatus> {
         let store = self.stores.get(&group)?;
         if let Some((height, receipt)) = store.find_transaction(id) {
             let proved = self.prove_receipt(group, height, receipt);
-            return Some(proved.map_or(Standing::Accepted, Standing::Ended));
+            return Some(proved.map_or(TxStatus::Accepted, TxStatus::Ended));
         }
         let known = reading::coordinator_record(store, id)?;
         let participants = known.participants.to_vec();
-        Some(Standing::Pending { since: known.since_height, participants })
+        Some(TxStatus::Pending { since: known.since_height, participants })
     }
 
     /// Returns the receipt with its proof; `None` until its block is sealed.
@@ -183,7 +189,7 @@ impl NodeBackend {
             let entry = store.entry_at(key, height);
             let portable = PortableStateProof { header: header.clone(), key: key.clone(), entry, proof };
             bytes += encode(&portable).len();
-            if !answer.is_empty() && bytes > ANSWER_BYTES {
+            if !answer.is_empty() && bytes > RESPONSE_BYTES {
                 break;
             }
             answer.push(portable);

@@ -6,19 +6,19 @@ use std::time::Duration;
 use witan_rpc::server::Backend as _;
 
 /// The interval between health checks.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of consecutive checks before a change is logged, which filters out startup and single failed views.
-const LASTS: u32 = 4;
+const MIN_DURATION: u32 = 4;
 
 /// Logs readiness changes for the node's lifetime.
-pub(crate) async fn tell_changes(backend: Arc<NodeBackend>) {
+pub(crate) async fn log_changes(backend: Arc<NodeBackend>) {
     let (mut told, mut seen, mut times) = (Vec::new(), Vec::new(), 0);
     loop {
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         let health = backend.health();
         times = if health.reasons == seen { times + 1 } else { 1 };
         seen = health.reasons;
-        if times != LASTS || seen == told {
+        if times != MIN_DURATION || seen == told {
             continue;
         }
         if seen.is_empty() {

@@ -13,7 +13,7 @@ use witan_types::{GroupId, NodeId};
 /// The maximum number of active faults.
 const MAX_FAULTS: usize = 16;
 /// The interval between checks for expired faults.
-const LOOK_INTERVAL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// An injectable fault.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -40,7 +40,7 @@ pub(crate) enum Fault {
 
 /// An active fault.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Staged {
+pub(crate) struct ActiveFault {
     pub(crate) id: u64,
     pub(crate) fault: Fault,
     /// The expiry time, if any.
@@ -72,7 +72,7 @@ pub(crate) struct Faults {
 #[derive(Debug, Default)]
 struct List {
     last_id: u64,
-    items: Vec<Staged>,
+    items: Vec<ActiveFault>,
 }
 
 impl Faults {
@@ -90,7 +90,7 @@ impl Faults {
         let id = list.last_id;
         tracing::warn!(id, ?fault, ?lasts, "injected a fault on this node");
         let until = lasts.map(|lasts| Instant::now() + lasts);
-        list.items.push(Staged { id, fault, until });
+        list.items.push(ActiveFault { id, fault, until });
         self.apply(&list);
         Some(id)
     }
@@ -101,20 +101,20 @@ impl Faults {
     }
 
     /// Returns the active faults, oldest first.
-    pub(crate) fn list(&self) -> Vec<Staged> {
+    pub(crate) fn list(&self) -> Vec<ActiveFault> {
         self.lock().items.clone()
     }
 
     /// Clears expired faults for the node's lifetime.
-    pub(crate) async fn end_in_time(&self) {
+    pub(crate) async fn expire_faults(&self) {
         loop {
-            tokio::time::sleep(LOOK_INTERVAL).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             let now = Instant::now();
             self.end(|staged| staged.until.is_some_and(|until| until <= now));
         }
     }
 
-    fn end(&self, ends: impl Fn(&Staged) -> bool) -> Vec<u64> {
+    fn end(&self, ends: impl Fn(&ActiveFault) -> bool) -> Vec<u64> {
         let mut list = self.lock();
         let ended: Vec<u64> = list.items.iter().filter(|staged| ends(staged)).map(|it| it.id).collect();
         if !ended.is_empty() {
@@ -129,7 +129,7 @@ impl Faults {
         let Effect { offset_ms, delay_ms, full, fails, cuts, lines, part } = effect(&list.items);
         self.clock.set_offset_ms(offset_ms);
         self.disk.set_delay_ms(delay_ms);
-        self.disk.break_down(full, fails);
+        self.disk.inject_failure(full, fails);
         self.network.set_cuts(cuts);
         self.network.set_lines(lines);
         self.script.set(part);
@@ -142,9 +142,9 @@ impl Faults {
 
 /// Combines faults: clock offsets add up, the longest disk delay wins, and cuts in opposite directions block both.
 /// Among link faults for one node, and among Byzantine behaviors, the last wins.
-fn effect(staged: &[Staged]) -> Effect {
+fn effect(staged: &[ActiveFault]) -> Effect {
     let mut effect = Effect::default();
-    for Staged { fault, .. } in staged {
+    for ActiveFault { fault, .. } in staged {
         match fault {
             Fault::Clock { offset_ms } => effect.offset_ms = effect.offset_ms.saturating_add(*offset_ms),
             Fault::Disk { delay_ms } => effect.delay_ms = effect.delay_ms.max(*delay_ms),
@@ -188,7 +188,7 @@ mod tests {
             Fault::Network { nodes: vec![one], cut: Cut::Out },
             Fault::Network { nodes: vec![other], cut: Cut::In },
         ]
-        .map(|fault| Staged { id: 1, fault, until: None });
+        .map(|fault| ActiveFault { id: 1, fault, until: None });
         let cuts = BTreeMap::from([(one, Cut::Both), (other, Cut::In)]);
         let expected = Effect { offset_ms: 500, delay_ms: 30, cuts, ..Effect::default() };
         assert_eq!(effect(&staged), expected);
@@ -208,7 +208,7 @@ mod tests {
             Fault::Channel { from: GroupId(2), to: GroupId(1) },
             Fault::DiskFull,
         ]
-        .map(|fault| Staged { id: 1, fault, until: None });
+        .map(|fault| ActiveFault { id: 1, fault, until: None });
         let channels = [(GroupId(1), GroupId(2)), (GroupId(2), GroupId(1))].into();
         let part = Part { attack: Some(Attack::Equivocate), channels, ..Part::default() };
         let lines = BTreeMap::from([(node, line(2))]);

@@ -55,7 +55,7 @@ impl Injector {
             };
             return Some(to.iter().flat_map(forge).collect());
         }
-        let delay = self.script.proposes_late(group).filter(|_| validator.proposes(group, bytes))?;
+        let delay = self.script.proposal_delay(group).filter(|_| validator.proposes(group, bytes))?;
         Some(to.iter().map(|to| Delivery { to: *to, bytes: Arc::clone(bytes), delay }).collect())
     }
 
@@ -76,7 +76,7 @@ impl Injector {
 
     /// Whether envelopes from one group to another are dropped.
     pub(crate) fn blocks_channel(&self, from: GroupId, to: GroupId) -> bool {
-        self.script.silences(from, to)
+        self.script.blocks_channel(from, to)
     }
 }
 
@@ -116,12 +116,12 @@ impl Script {
     }
 
     /// Whether envelopes from one group to another are dropped.
-    fn silences(&self, from: GroupId, to: GroupId) -> bool {
+    fn blocks_channel(&self, from: GroupId, to: GroupId) -> bool {
         self.any.load(Ordering::Acquire) && self.lock().channels.contains(&(from, to))
     }
 
     /// Returns the proposal delay for a group, if any.
-    fn proposes_late(&self, group: GroupId) -> Option<Duration> {
+    fn proposal_delay(&self, group: GroupId) -> Option<Duration> {
         self.any.load(Ordering::Acquire).then(|| self.lock().proposals.get(&group).copied()).flatten()
     }
 
@@ -157,7 +157,7 @@ impl ByzantineValidator {
             self.attackers.insert(group, attacker);
         }
         let attacker = self.attackers.get_mut(&group);
-        attacker.map_or_else(Vec::new, |attacker| attacker.say(&letter, &mut Machine))
+        attacker.map_or_else(Vec::new, |attacker| attacker.say(&letter, &mut SystemRandom))
     }
 
     fn attacker(&self, attack: Attack, group: GroupId) -> Option<Attacker> {
@@ -180,9 +180,9 @@ impl ByzantineValidator {
 }
 
 /// Unseeded randomness: runs with real processes are not reproducible anyway.
-struct Machine;
+struct SystemRandom;
 
-impl Chance for Machine {
+impl Chance for SystemRandom {
     fn number(&mut self) -> u64 {
         rand::random()
     }
@@ -197,18 +197,18 @@ mod tests {
     fn a_script_says_what_is_rehearsed_until_it_is_over() {
         let script = Script::default();
         let (one, other) = (GroupId(1), GroupId(2));
-        assert_eq!((script.attack(), script.silences(one, other)), (None, false));
+        assert_eq!((script.attack(), script.blocks_channel(one, other)), (None, false));
         script.set(Part {
             attack: Some(Attack::Mute),
             proposals: BTreeMap::from([(one, Duration::from_secs(3))]),
             channels: BTreeSet::from([(one, other)]),
         });
-        assert_eq!(script.proposes_late(one), Some(Duration::from_secs(3)));
-        assert_eq!(script.proposes_late(other), None);
-        assert_eq!((script.attack(), script.silences(one, other)), (Some(Attack::Mute), true));
-        assert!(!script.silences(other, one), "one way alone");
+        assert_eq!(script.proposal_delay(one), Some(Duration::from_secs(3)));
+        assert_eq!(script.proposal_delay(other), None);
+        assert_eq!((script.attack(), script.blocks_channel(one, other)), (Some(Attack::Mute), true));
+        assert!(!script.blocks_channel(other, one), "one way alone");
         script.set(Part::default());
-        assert_eq!((script.attack(), script.silences(one, other)), (None, false));
+        assert_eq!((script.attack(), script.blocks_channel(one, other)), (None, false));
     }
 
     #[test]
@@ -227,9 +227,9 @@ mod tests {
     #[test]
     fn a_node_lies_in_the_groups_that_it_is_a_member_of() {
         let bytes: Arc<[u8]> = vec![1, 2, 3].into();
-        let mut liar = ByzantineValidator::new(&genesis(), &directory(), key(0)).unwrap();
-        assert_eq!(liar.forge(Attack::Mute, GroupId(1), 1, &bytes), []);
-        let says = liar.forge(Attack::Mute, GroupId(2), 0, &bytes);
+        let mut byzantine = ByzantineValidator::new(&genesis(), &directory(), key(0)).unwrap();
+        assert_eq!(byzantine.forge(Attack::Mute, GroupId(1), 1, &bytes), []);
+        let says = byzantine.forge(Attack::Mute, GroupId(2), 0, &bytes);
         assert_eq!(says.len(), 1, "where it has no vote it has nothing to lie about");
         let of_no_devnet = Genesis { devnet: false, ..genesis() };
         assert!(ByzantineValidator::new(&of_no_devnet, &directory(), key(0)).is_none());

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 /// The number of fsyncs sampled: small, so that recovery shows quickly.
 const MAX_SYNCS: usize = 16;
 /// The age after which a sample is ignored.
-const LATELY: Duration = Duration::from_secs(60);
+const RECENT: Duration = Duration::from_secs(60);
 
 /// The fsync latency monitor and fault switches, shared by the disk writers.
 #[derive(Debug, Default)]
@@ -48,7 +48,7 @@ impl DiskWatch {
     pub(crate) fn sync<T>(&self, sync: impl FnOnce() -> T) -> T {
         let start = Instant::now();
         self.lock().under_way = Some(start);
-        self.hold_up();
+        self.inject_delay();
         let done = sync();
         let mut syncs = self.lock();
         syncs.under_way = None;
@@ -60,7 +60,7 @@ impl DiskWatch {
     }
 
     /// Sleeps for the injected fsync delay, if any.
-    pub(crate) fn hold_up(&self) {
+    pub(crate) fn inject_delay(&self) {
         let delay = Duration::from_millis(self.delay_ms.load(Ordering::Relaxed));
         if !delay.is_zero() {
             thread::sleep(delay);
@@ -73,7 +73,7 @@ impl DiskWatch {
     }
 
     /// Sets the injected disk-full and fsync-failure faults.
-    pub(crate) fn break_down(&self, full: bool, fails: bool) {
+    pub(crate) fn inject_failure(&self, full: bool, fails: bool) {
         self.full.store(full, Ordering::Relaxed);
         self.fails.store(fails, Ordering::Relaxed);
     }
@@ -90,7 +90,7 @@ impl DiskWatch {
 
     pub(crate) fn figures(&self, now: Instant) -> DiskFigures {
         let syncs = self.lock();
-        let lately = |at: &Instant| now.saturating_duration_since(*at) < LATELY;
+        let lately = |at: &Instant| now.saturating_duration_since(*at) < RECENT;
         let took: Vec<Duration> =
             syncs.ended.iter().filter(|(at, _)| lately(at)).map(|(_, took)| *took).collect();
         let mut sorted = took.clone();
@@ -128,6 +128,6 @@ mod tests {
         let figures = watch.figures(start);
         let (median, last) = (Duration::from_millis(13), Duration::from_millis(20));
         assert_eq!(figures, DiskFigures { syncs: 16, median, longest: last, last, under_way: None });
-        assert_eq!(watch.figures(start + LATELY).syncs, 0, "long ago");
+        assert_eq!(watch.figures(start + RECENT).syncs, 0, "long ago");
     }
 }

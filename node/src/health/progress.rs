@@ -51,7 +51,7 @@ impl Progress {
     }
 
     /// Returns the recent rate of sealed blocks per second; `None` with fewer than two samples.
-    pub(crate) fn sealed_a_second(&self) -> Option<u64> {
+    pub(crate) fn seal_rate(&self) -> Option<u64> {
         let ((first, from), (last, to)) = (self.samples.front()?, self.samples.back()?);
         let seconds = last.duration_since(*first).as_secs();
         to.checked_sub(*from)?.checked_div(seconds)
@@ -82,9 +82,9 @@ mod tests {
     fn speed_is_told_of_the_last_seconds_alone() {
         let start = Instant::now();
         let mut progress = Progress::new(0, start);
-        assert_eq!(progress.sealed_a_second(), None);
+        assert_eq!(progress.seal_rate(), None);
         progress.note(0, 0, false, start);
-        assert_eq!(progress.sealed_a_second(), None, "one look is no speed");
+        assert_eq!(progress.seal_rate(), None, "one look is no speed");
         for second in 1..=60 {
             progress.note(
                 0,
@@ -93,6 +93,6 @@ mod tests {
                 start + Duration::from_secs(second),
             );
         }
-        assert_eq!(progress.sealed_a_second(), Some(5));
+        assert_eq!(progress.seal_rate(), Some(5));
     }
 }

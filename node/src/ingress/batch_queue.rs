@@ -15,15 +15,15 @@ use witan_types::NodeId;
 const FULL: usize = 32;
 /// The size at which a batch stops growing. It is large because only a CPU-bound node has such a backlog, and there
 /// every saving counts.
-const MOST: usize = 4_096;
+const MAX_WEIGHT: usize = 4_096;
 /// The maximum time to wait for a batch to fill.
-const PATIENCE: Duration = Duration::from_millis(50);
+const MAX_WAIT: Duration = Duration::from_millis(50);
 /// The sleep between polls for more items.
-const NAP: Duration = Duration::from_micros(500);
+const SLEEP: Duration = Duration::from_micros(500);
 /// A sleep that returns within this time is punctual, which indicates an idle CPU.
-const ON_TIME: Duration = Duration::from_micros(750);
+const PUNCTUAL: Duration = Duration::from_micros(750);
 /// The number of punctual wake-ups that ends the wait; a single one may be chance.
-const ENOUGH_ON_TIME: u32 = 2;
+const ENOUGH_PUNCTUAL: u32 = 2;
 
 /// The source of an item.
 ///
@@ -43,17 +43,17 @@ pub(crate) struct BatchQueue<T> {
     waiting: Mutex<Waiting<T>>,
     came: Condvar,
     /// Held while a reader assembles a batch, so that other readers wait.
-    gathering: Mutex<()>,
+    batcher: Mutex<()>,
     /// Returns an item's weight in transactions.
     weigh: fn(&T) -> usize,
     /// Returns the validator that sent an item, if any.
     sender: fn(&T) -> Option<NodeId>,
-    room: Room,
+    room: Capacity,
 }
 
 /// The queue's capacities, in items.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Room {
+pub(crate) struct Capacity {
     /// The capacity of the client lane.
     pub(crate) clients: usize,
     /// The capacity for each validator.
@@ -74,7 +74,7 @@ struct Waiting<T> {
 
 /// The state of a reader's wait for a full batch.
 #[derive(Debug)]
-struct Patience {
+struct BatchWait {
     since: Instant,
     on_time: u32,
 }
@@ -88,7 +88,7 @@ pub(crate) struct Reader<T> {
 
 /// A producer handle. After the last one is dropped, readers drain the queue and then get `None`.
 #[derive(Debug)]
-pub(crate) struct Entrance<T> {
+pub(crate) struct Producer<T> {
     queue: Arc<BatchQueue<T>>,
     lane: Lane,
 }
@@ -104,7 +104,7 @@ struct Taken<T> {
 
 impl<T> BatchQueue<T> {
     pub(crate) fn new(
-        room: Room,
+        room: Capacity,
         weigh: fn(&T) -> usize,
         sender: fn(&T) -> Option<NodeId>,
     ) -> Arc<BatchQueue<T>> {
@@ -115,14 +115,14 @@ impl<T> BatchQueue<T> {
             entrances: 0,
             readers: 0,
         };
-        let (waiting, came, gathering) = (Mutex::new(waiting), Condvar::new(), Mutex::new(()));
-        Arc::new(BatchQueue { waiting, came, gathering, weigh, sender, room })
+        let (waiting, came, batcher) = (Mutex::new(waiting), Condvar::new(), Mutex::new(()));
+        Arc::new(BatchQueue { waiting, came, batcher, weigh, sender, room })
     }
 
     /// Creates a producer for `lane`.
-    pub(crate) fn entrance(self: &Arc<BatchQueue<T>>, lane: Lane) -> Entrance<T> {
+    pub(crate) fn producer(self: &Arc<BatchQueue<T>>, lane: Lane) -> Producer<T> {
         self.lock().entrances += 1;
-        Entrance { queue: Arc::clone(self), lane }
+        Producer { queue: Arc::clone(self), lane }
     }
 
     /// Creates a consumer for one thread.
@@ -132,7 +132,7 @@ impl<T> BatchQueue<T> {
     }
 
     fn next(&self) -> Option<(Vec<T>, Duration)> {
-        let _turn = self.gathering.lock().unwrap_or_else(PoisonError::into_inner);
+        let _turn = self.batcher.lock().unwrap_or_else(PoisonError::into_inner);
         let mut waiting = self.lock();
         while waiting.is_empty() {
             if waiting.entrances == 0 {
@@ -141,15 +141,15 @@ impl<T> BatchQueue<T> {
             waiting = self.came.wait(waiting).unwrap_or_else(PoisonError::into_inner);
         }
         let since = Instant::now();
-        let mut patience = Patience { since, on_time: 0 };
+        let mut patience = BatchWait { since, on_time: 0 };
         let mut taken = Taken { things: Vec::new(), since, of_clients: 0, of_validators: 0 };
         loop {
-            while taken.weight() < MOST && waiting.give(&mut taken, self) {}
+            while taken.weight() < MAX_WEIGHT && waiting.give(&mut taken, self) {}
             if waiting.entrances == 0 || patience.is_over(taken.weight(), Instant::now()) {
                 break;
             }
             drop(waiting);
-            patience.nap();
+            patience.sleep_once();
             waiting = self.lock();
         }
         Some((taken.things, taken.since.elapsed()))
@@ -223,7 +223,7 @@ impl<T> Waiting<T> {
     }
 
     /// Whether the source has capacity for another item.
-    fn fits(&self, lane: Lane, sender: Option<NodeId>, room: Room) -> bool {
+    fn fits(&self, lane: Lane, sender: Option<NodeId>, room: Capacity) -> bool {
         let of_sender = sender.and_then(|sender| self.validators.get(&sender)).map_or(0, VecDeque::len);
         match lane {
             Lane::Clients => self.clients.len() < room.clients,
@@ -238,7 +238,7 @@ impl<T> Taken<T> {
     }
 }
 
-impl<T> Entrance<T> {
+impl<T> Producer<T> {
     /// Enqueues an item; false if its source is at capacity or no readers remain.
     pub(crate) fn offer(&self, thing: T) -> bool {
         let mut waiting = self.queue.lock();
@@ -256,25 +256,25 @@ impl<T> Entrance<T> {
     }
 }
 
-impl<T> Drop for Entrance<T> {
+impl<T> Drop for Producer<T> {
     fn drop(&mut self) {
         self.queue.lock().entrances -= 1;
         self.queue.came.notify_all();
     }
 }
 
-impl Patience {
+impl BatchWait {
     /// Whether a batch of this weight should be released now.
     fn is_over(&self, weight: usize, now: Instant) -> bool {
         let waited = now.saturating_duration_since(self.since);
-        weight >= FULL || waited >= PATIENCE || self.on_time >= ENOUGH_ON_TIME
+        weight >= FULL || waited >= MAX_WAIT || self.on_time >= ENOUGH_PUNCTUAL
     }
 
     /// Sleeps briefly and records whether the wake-up was punctual.
-    fn nap(&mut self) {
+    fn sleep_once(&mut self) {
         let began = Instant::now();
-        thread::sleep(NAP);
-        self.on_time += u32::from(began.elapsed() < ON_TIME);
+        thread::sleep(SLEEP);
+        self.on_time += u32::from(began.elapsed() < PUNCTUAL);
     }
 }
 
@@ -285,7 +285,7 @@ mod tests {
 
     /// Creates a queue with equal capacity for the clients and for a single validator.
     fn queue<T>(room: usize, weigh: fn(&T) -> usize) -> Arc<BatchQueue<T>> {
-        BatchQueue::new(Room { clients: room, each_validator: room }, weigh, |_| Some(validator(0)))
+        BatchQueue::new(Capacity { clients: room, each_validator: room }, weigh, |_| Some(validator(0)))
     }
 
     fn validator(place: u8) -> NodeId {
@@ -295,21 +295,21 @@ mod tests {
     #[test]
     fn what_waits_comes_together_until_it_is_much() {
         let queue = queue(8, |weight: &usize| *weight);
-        let (entrance, queue) = (queue.entrance(Lane::Validators), queue.reader());
-        assert!([MOST / 2; 5].into_iter().all(|weight| entrance.offer(weight)));
-        drop(entrance);
+        let (producer, queue) = (queue.producer(Lane::Validators), queue.reader());
+        assert!([MAX_WEIGHT / 2; 5].into_iter().all(|weight| producer.offer(weight)));
+        drop(producer);
         let lengths: Vec<usize> = std::iter::from_fn(|| queue.next()).map(|(taken, _)| taken.len()).collect();
         assert_eq!(lengths, [2, 2, 1]);
     }
 
     #[test]
     fn neither_lane_keeps_the_other_out() {
-        let queue = queue(6, |_: &(Lane, usize)| MOST / 4);
-        let both = [Lane::Clients, Lane::Validators].map(|lane| (lane, queue.entrance(lane)));
+        let queue = queue(6, |_: &(Lane, usize)| MAX_WEIGHT / 4);
+        let both = [Lane::Clients, Lane::Validators].map(|lane| (lane, queue.producer(lane)));
         let queue = queue.reader();
         let offered = |count| {
-            let offer = |(lane, entrance): &(Lane, Entrance<_>)| {
-                (0..count).filter(|number| entrance.offer((*lane, *number))).count()
+            let offer = |(lane, producer): &(Lane, Producer<_>)| {
+                (0..count).filter(|number| producer.offer((*lane, *number))).count()
             };
             both.iter().map(offer).collect::<Vec<usize>>()
         };
@@ -327,10 +327,10 @@ mod tests {
 
     #[test]
     fn a_validator_that_sends_too_much_loses_its_own_alone() {
-        let room = Room { clients: 1, each_validator: 4 };
+        let room = Capacity { clients: 1, each_validator: 4 };
         let queue = BatchQueue::new(room, |_: &(u8, usize)| 1, |(from, _)| Some(validator(*from)));
-        let (entrance, queue) = (queue.entrance(Lane::Validators), queue.reader());
-        let offered = |from: u8, count| (0..count).filter(|number| entrance.offer((from, *number))).count();
+        let (producer, queue) = (queue.producer(Lane::Validators), queue.reader());
+        let offered = |from: u8, count| (0..count).filter(|number| producer.offer((from, *number))).count();
         assert_eq!([offered(1, 1_000), offered(2, 3), offered(3, 4)], [4, 3, 4]);
         let (taken, _) = queue.next().unwrap();
         let of = |from: u8| taken.iter().filter(|(sender, _)| *sender == from).count();
@@ -340,33 +340,33 @@ mod tests {
 
     #[test]
     fn the_backlog_of_one_validator_does_not_delay_another() {
-        let room = Room { clients: 1, each_validator: 64 };
+        let room = Capacity { clients: 1, each_validator: 64 };
         let queue =
             BatchQueue::new(room, |(_, weight): &(u8, usize)| *weight, |(from, _)| Some(validator(*from)));
-        let (entrance, queue) = (queue.entrance(Lane::Validators), queue.reader());
-        let (heavy, light) = ((1, MOST / 2), (2, 10));
-        assert!([heavy; 64].into_iter().chain([light; 3]).all(|frame| entrance.offer(frame)));
+        let (producer, queue) = (queue.producer(Lane::Validators), queue.reader());
+        let (heavy, light) = ((1, MAX_WEIGHT / 2), (2, 10));
+        assert!([heavy; 64].into_iter().chain([light; 3]).all(|frame| producer.offer(frame)));
         assert_eq!(queue.next().unwrap().0, [heavy, light, light, light, heavy]);
     }
 
     #[test]
     fn a_batch_goes_once_it_is_full_or_the_processor_has_time_or_it_waited_long() {
         let since = Instant::now();
-        let is_over = |weight, waited, on_time| Patience { since, on_time }.is_over(weight, since + waited);
-        let (moment, long) = (PATIENCE - Duration::from_millis(1), PATIENCE);
-        assert!(!is_over(FULL - 1, moment, ENOUGH_ON_TIME - 1));
-        assert!(is_over(FULL, moment, 0) && is_over(1, moment, ENOUGH_ON_TIME) && is_over(1, long, 0));
+        let is_over = |weight, waited, on_time| BatchWait { since, on_time }.is_over(weight, since + waited);
+        let (moment, long) = (MAX_WAIT - Duration::from_millis(1), MAX_WAIT);
+        assert!(!is_over(FULL - 1, moment, ENOUGH_PUNCTUAL - 1));
+        assert!(is_over(FULL, moment, 0) && is_over(1, moment, ENOUGH_PUNCTUAL) && is_over(1, long, 0));
     }
 
     #[test]
     fn what_is_taken_has_waited_as_long_as_the_first_of_it() {
         let queue = queue(8, |_: &u8| 1);
-        let (entrance, reader, long) =
-            (queue.entrance(Lane::Clients), queue.reader(), Duration::from_secs(9));
+        let (producer, reader, long) =
+            (queue.producer(Lane::Clients), queue.reader(), Duration::from_secs(9));
         let long_ago = Instant::now().checked_sub(long).unwrap();
         queue.lock().clients.push_back((long_ago, 1));
-        assert!(entrance.offer(2));
-        drop(entrance);
+        assert!(producer.offer(2));
+        drop(producer);
         let (taken, waited) = reader.next().unwrap();
         assert!(taken == [1, 2] && waited >= long, "{taken:?} waited for {waited:?}");
     }
@@ -374,22 +374,22 @@ mod tests {
     #[test]
     fn nothing_waits_for_readers_that_are_gone() {
         let queue = queue(8, |_: &Arc<()>| 1);
-        let (entrance, readers, thing) =
-            (queue.entrance(Lane::Clients), [queue.reader(), queue.reader()], Arc::new(()));
-        assert!(entrance.offer(Arc::clone(&thing)));
+        let (producer, readers, thing) =
+            (queue.producer(Lane::Clients), [queue.reader(), queue.reader()], Arc::new(()));
+        assert!(producer.offer(Arc::clone(&thing)));
         drop(readers);
         assert_eq!(Arc::strong_count(&thing), 1);
-        assert!(!entrance.offer(thing));
+        assert!(!producer.offer(thing));
     }
 
     #[test]
     fn one_alone_waits_for_nobody_where_the_processor_has_time() {
         let queue = queue(8, |_: &u8| 1);
-        let (entrance, queue) = (queue.entrance(Lane::Clients), queue.reader());
-        assert!(entrance.offer(1));
+        let (producer, queue) = (queue.producer(Lane::Clients), queue.reader());
+        assert!(producer.offer(1));
         assert_eq!(queue.next().unwrap().0, [1]);
         std::thread::scope(|scope| {
-            scope.spawn(|| assert!(entrance.offer(2)));
+            scope.spawn(|| assert!(producer.offer(2)));
             assert_eq!(queue.next().unwrap().0, [2]);
         });
     }

@@ -3,10 +3,10 @@
 //! It runs on dedicated threads, so votes never queue behind it. Pending signatures are verified as one batch,
 //! regardless of group and source.
 
-use crate::ingress::batch_queue::{BatchQueue, Entrance, Lane, Room};
-use crate::ingress::inbound::Judge;
-use crate::os::priority::{self, give_way};
-use crate::os::shortage::Shortage;
+use crate::ingress::batch_queue::{BatchQueue, Capacity, Lane, Producer};
+use crate::ingress::inbound::PeerVerifier;
+use crate::os::priority::{self, lower_priority};
+use crate::os::shortage::CpuPressure;
 use crate::runtime::Command;
 use crate::runtime::submission::{Refused, Routed, Submission, Submitted};
 use crate::wire;
@@ -22,11 +22,11 @@ use witan_types::{ChainId, IdentifiedTransaction, NodeId, Scheme};
 
 /// The queue capacity for client submissions, and the total for validator frames. Frames beyond a validator's share are
 /// dropped; the validator retransmits transactions that it admitted.
-const ROOM: usize = 1_024;
+const CAPACITY: usize = 1_024;
 /// The maximum number of unanswered client transactions: queued, being verified, or waiting for the event loop.
 const MAX_UNANSWERED: u16 = 32_768;
 /// The minimum frame capacity per validator, however many validators there are.
-const LEAST_SHARE: usize = 64;
+const MIN_SHARE: usize = 64;
 /// The maximum depth to which a batch with invalid signatures is bisected.
 const HALVINGS: u32 = 3;
 /// The approximate size of a simple transaction.
@@ -49,13 +49,13 @@ enum Read<'a> {
 
 /// The entry point for client submissions.
 #[derive(Debug)]
-pub(crate) struct ClientJudge {
+pub(crate) struct ClientVerifier {
     chain: ChainId,
-    lists: Entrance<Load>,
+    lists: Producer<Load>,
     room: Arc<Semaphore>,
 }
 
-impl ClientJudge {
+impl ClientVerifier {
     /// Queues transactions for verification; those validly signed for this chain proceed to their groups. Returns
     /// `None` under overload.
     pub(crate) fn submit(
@@ -78,26 +78,26 @@ impl ClientJudge {
 /// Starts the verification threads, and returns the entry points for validator frames and client submissions. A thread
 /// exits when no producers remain or the event loop has stopped.
 pub(crate) fn start(
-    judge: &Judge,
+    peer_verifier: &PeerVerifier,
     chain: ChainId,
     threads: usize,
-) -> io::Result<(Entrance<Load>, ClientJudge)> {
-    let share = ROOM.checked_div(judge.validators.len()).unwrap_or(ROOM).max(LEAST_SHARE);
-    let queue = BatchQueue::new(Room { clients: ROOM, each_validator: share }, weigh, Load::sender);
-    let (frames, lists) = (queue.entrance(Lane::Validators), queue.entrance(Lane::Clients));
+) -> io::Result<(Producer<Load>, ClientVerifier)> {
+    let share = CAPACITY.checked_div(peer_verifier.validators.len()).unwrap_or(CAPACITY).max(MIN_SHARE);
+    let queue = BatchQueue::new(Capacity { clients: CAPACITY, each_validator: share }, weigh, Load::sender);
+    let (frames, lists) = (queue.producer(Lane::Validators), queue.producer(Lane::Clients));
     for number in 0..threads.max(1) {
-        let (judge, queue) = (judge.clone(), queue.reader());
-        thread::Builder::new().name(format!("judge-load-{number}")).spawn(move || {
-            give_way(priority::SIGNATURES);
-            let mut shortage = Shortage::default();
+        let (peer_verifier, queue) = (peer_verifier.clone(), queue.reader());
+        thread::Builder::new().name(format!("verify-load-{number}")).spawn(move || {
+            lower_priority(priority::SIGNATURES);
+            let mut shortage = CpuPressure::default();
             while let Some(taken) = queue.next() {
-                if judge_together(&judge, &mut shortage, taken).is_none() {
+                if verify_batch(&peer_verifier, &mut shortage, taken).is_none() {
                     return;
                 }
             }
         })?;
     }
-    Ok((frames, ClientJudge { chain, lists, room: Arc::new(Semaphore::new(MAX_UNANSWERED.into())) }))
+    Ok((frames, ClientVerifier { chain, lists, room: Arc::new(Semaphore::new(MAX_UNANSWERED.into())) }))
 }
 
 impl Load {
@@ -118,24 +118,24 @@ fn weigh(load: &Load) -> usize {
 }
 
 /// Verifies a batch and passes it to the event loop; `None` once the loop has stopped.
-fn judge_together(
-    judge: &Judge,
-    shortage: &mut Shortage,
+fn verify_batch(
+    peer_verifier: &PeerVerifier,
+    shortage: &mut CpuPressure,
     (taken, waited): (Vec<Load>, Duration),
 ) -> Option<()> {
-    let read: Vec<Read<'_>> = taken.into_iter().filter_map(|load| read(judge, load)).collect();
-    if shortage.watched(|| learn(judge.signatures.as_ref(), &read, HALVINGS)) {
+    let read: Vec<Read<'_>> = taken.into_iter().filter_map(|load| read(peer_verifier, load)).collect();
+    if shortage.watched(|| learn(peer_verifier.signatures.as_ref(), &read, HALVINGS)) {
         // If the loop's queue is full, a later batch will report the contention.
-        drop(judge.commands.try_send(Command::ProcessorShort { waited }));
+        drop(peer_verifier.commands.try_send(Command::CpuPressure { waited }));
     }
     let mut lists = Vec::new();
     for read in read {
         match read {
-            Read::List(list) => lists.push(without_forgeries(judge.signatures.as_ref(), list)),
-            Read::Frame { verifier, message } => pass_on(judge, verifier, *message)?,
+            Read::List(list) => lists.push(drop_invalid(peer_verifier.signatures.as_ref(), list)),
+            Read::Frame { verifier, message } => pass_on(peer_verifier, verifier, *message)?,
         }
     }
-    if lists.is_empty() { Some(()) } else { judge.commands.send(Command::Submit(lists)).ok() }
+    if lists.is_empty() { Some(()) } else { peer_verifier.commands.send(Command::Submit(lists)).ok() }
 }
 
 /// Batch-verifies signatures into the cache and bisects on failure, so that an invalid signature adds cost for few
@@ -152,24 +152,25 @@ fn learn(signatures: &dyn SignatureCache, read: &[Read<'_>], halvings: u32) {
     }
 }
 
-fn read(judge: &Judge, load: Load) -> Option<Read<'_>> {
+fn read(peer_verifier: &PeerVerifier, load: Load) -> Option<Read<'_>> {
     match load {
         Load::List(list) => Some(Read::List(list)),
         Load::Frame { from, bytes } => {
             let (group, message) = wire::split(&bytes)?;
-            let Some(verifier) = judge.verifiers.get(&group) else {
-                judge.refuse_group(from, &bytes);
+            let Some(verifier) = peer_verifier.verifiers.get(&group) else {
+                peer_verifier.refuse_group(from, &bytes);
                 return None;
             };
-            let read = verifier.read(from, message).map_err(|rejection| judge.refuse(from, &rejection));
+            let read =
+                verifier.read(from, message).map_err(|rejection| peer_verifier.refuse(from, &rejection));
             Some(Read::Frame { verifier, message: Box::new(read.ok()?) })
         }
     }
 }
 
 /// Marks the transactions with invalid signatures as refused. Uncached signatures are verified as one batch.
-fn without_forgeries(cache: &dyn SignatureCache, mut list: Submission) -> Submission {
-    let wrong = wrong_signatures(Scheme::Ed25519, cache, &unrefused(&list));
+fn drop_invalid(cache: &dyn SignatureCache, mut list: Submission) -> Submission {
+    let wrong = wrong_signatures(Scheme::Ed25519, cache, &accepted_transactions(&list));
     for (place, routed) in list.transactions.iter_mut().filter(|routed| routed.is_ok()).enumerate() {
         if wrong.binary_search(&place).is_ok() {
             *routed = Err(Refused::BadSignature);
@@ -178,18 +179,19 @@ fn without_forgeries(cache: &dyn SignatureCache, mut list: Submission) -> Submis
     list
 }
 
-fn unrefused(list: &Submission) -> Vec<&IdentifiedTransaction> {
+fn accepted_transactions(list: &Submission) -> Vec<&IdentifiedTransaction> {
     list.transactions.iter().flatten().map(|(_, known)| known).collect()
 }
 
 /// Verifies a validator's message and, if valid, passes it to the event loop; `None` once the loop has stopped.
-fn pass_on(judge: &Judge, verifier: &MessageVerifier, message: ReadMessage) -> Option<()> {
+fn pass_on(peer_verifier: &PeerVerifier, verifier: &MessageVerifier, message: ReadMessage) -> Option<()> {
     let from = message.from();
-    match verifier.verify_read(judge.signatures.as_ref(), message) {
-        Ok(message) => {
-            judge.commands.send(Command::Message(Source::Node(from), message, LinkRoom::default())).ok()?
-        }
-        Err(rejection) => judge.refuse(from, &rejection),
+    match verifier.verify_read(peer_verifier.signatures.as_ref(), message) {
+        Ok(message) => peer_verifier
+            .commands
+            .send(Command::Message(Source::Node(from), message, LinkRoom::default()))
+            .ok()?,
+        Err(rejection) => peer_verifier.refuse(from, &rejection),
     }
     Some(())
 }
@@ -198,7 +200,7 @@ impl Read<'_> {
     fn to_verify(&self) -> Vec<&IdentifiedTransaction> {
         match self {
             Read::Frame { message, .. } => message.to_verify().iter().collect(),
-            Read::List(list) => unrefused(list),
+            Read::List(list) => accepted_transactions(list),
         }
     }
 }

@@ -7,12 +7,12 @@
 pub(crate) mod fair_order;
 mod schedule;
 
-use crate::ingress::batch_queue::Entrance;
+use crate::ingress::batch_queue::Producer;
 use crate::ingress::client_signatures::Load;
 use crate::ingress::signatures::Signatures;
-use crate::os::priority::{self, give_way};
-use crate::remote::Asked;
-use crate::remote::Questions;
+use crate::os::priority::{self, lower_priority};
+use crate::remote::IncomingQuery;
+use crate::remote::PendingQueries;
 use crate::runtime::Command;
 use crate::wire;
 use schedule::{Schedule, Size, Turn};
@@ -29,15 +29,15 @@ use witan_types::{GroupId, NodeId};
 /// The byte budget of one queue: all gossip, all non-validator requests, or one validator's frames or requests.
 const QUEUE_BYTES: usize = 16 << 20;
 /// The minimum charge for a gossip message or a request, however short it is.
-const LEAST_BYTES: usize = QUEUE_BYTES / 64;
+const MIN_BYTES: usize = QUEUE_BYTES / 64;
 /// The maximum number of events in a batch, which bounds the delay of the first one.
-const TOGETHER: usize = 32;
+const MAX_BATCH: usize = 32;
 /// The size at which a batch stops growing, so that a vote does not wait for a large block's transactions.
-const TOGETHER_BYTES: usize = 32 << 10;
+const MAX_BATCH_BYTES: usize = 32 << 10;
 
 /// The context shared by the verification workers.
 #[derive(Clone)]
-pub(crate) struct Judge {
+pub(crate) struct PeerVerifier {
     pub(crate) verifiers: Arc<BTreeMap<GroupId, MessageVerifier>>,
     pub(crate) signatures: Arc<Signatures>,
     pub(crate) network: Network,
@@ -48,9 +48,9 @@ pub(crate) struct Judge {
     pub(crate) own_groups: BTreeSet<GroupId>,
     pub(crate) commands: SyncSender<Command>,
     /// This node's outstanding queries to remote groups.
-    pub(crate) questions: Arc<Questions>,
+    pub(crate) queries: Arc<PendingQueries>,
     /// The channel for peers' queries about hosted groups.
-    pub(crate) asked: mpsc::Sender<Asked>,
+    pub(crate) asked: mpsc::Sender<IncomingQuery>,
 }
 
 /// One worker's input queue, with a byte budget for droppable events.
@@ -75,7 +75,7 @@ impl Queue {
             | NetworkEvent::Response { .. } => None,
             NetworkEvent::Gossip { .. } | NetworkEvent::Request { .. } => {
                 // Cap the charge, so that an oversized event still fits an empty queue.
-                let bytes = event.size().clamp(LEAST_BYTES, QUEUE_BYTES);
+                let bytes = event.size().clamp(MIN_BYTES, QUEUE_BYTES);
                 let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
                 Some(Arc::clone(&self.room).try_acquire_many_owned(bytes).ok()?)
             }
@@ -102,29 +102,31 @@ impl Drop for Dispatch {
 /// Starts `workers` threads for small messages, as many for large ones, and the task that dispatches network events to
 /// them.
 pub(crate) fn start(
-    judge: &Judge,
+    peer_verifier: &PeerVerifier,
     workers: usize,
-    load: Entrance<Load>,
+    load: Producer<Load>,
     mut events: mpsc::Receiver<NetworkEvent>,
     runtime: &tokio::runtime::Handle,
 ) -> io::Result<()> {
     let peers = Dispatch(Arc::default());
     for number in 0..workers.max(1) {
         for (size, name) in
-            [(Size::Small, format!("judge-{number}")), (Size::Large, format!("judge-large-{number}"))]
+            [(Size::Small, format!("verify-{number}")), (Size::Large, format!("verify-large-{number}"))]
         {
-            let (judge, schedule) = (judge.clone(), Arc::clone(&peers.0));
-            thread::Builder::new().name(name).spawn(move || judge.serve(&schedule, size))?;
+            let (peer_verifier, schedule) = (peer_verifier.clone(), Arc::clone(&peers.0));
+            thread::Builder::new().name(name).spawn(move || peer_verifier.serve(&schedule, size))?;
         }
     }
     // Separate workers keep a request flood from delaying gossip.
-    let (gossip, requests) = (judge.start("judge-gossip")?, judge.start("judge-strangers")?);
-    let (validators, verifiers) = (Arc::clone(&judge.validators), Arc::clone(&judge.verifiers));
-    let network = judge.network.clone();
+    let (gossip, requests) =
+        (peer_verifier.start("verify-gossip")?, peer_verifier.start("verify-strangers")?);
+    let (validators, verifiers) =
+        (Arc::clone(&peer_verifier.validators), Arc::clone(&peer_verifier.verifiers));
+    let network = peer_verifier.network.clone();
     runtime.spawn(async move {
         while let Some(event) = events.recv().await {
             let is_queued = match event {
-                NetworkEvent::Frame { from, bytes, .. } if brings_signatures(&verifiers, &from, &bytes) => {
+                NetworkEvent::Frame { from, bytes, .. } if has_signatures(&verifiers, &from, &bytes) => {
                     load.offer(Load::Frame { from, bytes })
                 }
                 NetworkEvent::Gossip { .. } => {
@@ -149,13 +151,13 @@ pub(crate) fn start(
 
 /// Whether a frame carries transactions whose signatures need verification. Frames from trusted members bypass the
 /// signature queue.
-fn brings_signatures(verifiers: &BTreeMap<GroupId, MessageVerifier>, from: &NodeId, bytes: &[u8]) -> bool {
+fn has_signatures(verifiers: &BTreeMap<GroupId, MessageVerifier>, from: &NodeId, bytes: &[u8]) -> bool {
     let Some((group, message)) = wire::split(bytes) else { return false };
     Message::brings_transactions(message)
         && !verifiers.get(&group).is_some_and(|verifier| verifier.trusts(from))
 }
 
-impl Judge {
+impl PeerVerifier {
     /// Verifies the schedule's messages of one size until it closes or the event loop stops.
     fn serve(self, schedule: &Schedule, size: Size) {
         let mut turn = Turn::default();
@@ -170,16 +172,16 @@ impl Judge {
 
     /// Verifies events and passes them to the event loop; false once the loop has stopped.
     fn deliver(&self, events: Vec<NetworkEvent>) -> bool {
-        self.judge_all(events).all(|command| self.commands.send(command).is_ok())
+        self.handle_all(events).all(|command| self.commands.send(command).is_ok())
     }
 
     /// Starts a low-priority thread with one queue for all senders.
     fn start(&self, name: &str) -> io::Result<Queue> {
         let (sender, jobs) = mpsc::unbounded_channel();
-        let judge = self.clone();
+        let peer_verifier = self.clone();
         thread::Builder::new().name(name.to_owned()).spawn(move || {
-            give_way(priority::SIGNATURES);
-            judge.run(jobs);
+            lower_priority(priority::SIGNATURES);
+            peer_verifier.run(jobs);
         })?;
         Ok(Queue { jobs: sender, room: Arc::new(Semaphore::new(QUEUE_BYTES)) })
     }
@@ -187,8 +189,8 @@ impl Judge {
     fn run(self, mut jobs: mpsc::UnboundedReceiver<Job>) {
         while let Some(first) = jobs.blocking_recv() {
             let (mut bytes, mut waiting) = (first.0.size(), vec![first]);
-            while bytes < TOGETHER_BYTES
-                && waiting.len() < TOGETHER
+            while bytes < MAX_BATCH_BYTES
+                && waiting.len() < MAX_BATCH
                 && let Ok(next) = jobs.try_recv()
             {
                 bytes = bytes.saturating_add(next.0.size());
@@ -202,9 +204,9 @@ impl Judge {
     }
 
     /// Verifies a batch of events and converts them to commands, in order.
-    fn judge_all(&self, events: Vec<NetworkEvent>) -> impl Iterator<Item = Command> {
+    fn handle_all(&self, events: Vec<NetworkEvent>) -> impl Iterator<Item = Command> {
         let verdicts = self.verify_all(&events);
-        events.into_iter().zip(verdicts).filter_map(|(event, verdict)| self.judge(event, verdict))
+        events.into_iter().zip(verdicts).filter_map(|(event, verdict)| self.to_command(event, verdict))
     }
 
     /// Batch-verifies the events' messages. The result is `None` for gossip, for groups that are not hosted, and for
@@ -227,7 +229,7 @@ impl Judge {
         Some(Sent { verifier: self.verifiers.get(&group)?, from: *from, bytes })
     }
 
-    fn judge(&self, event: NetworkEvent, verdict: Option<Verdict>) -> Option<Command> {
+    fn to_command(&self, event: NetworkEvent, verdict: Option<Verdict>) -> Option<Command> {
         match event {
             NetworkEvent::Connected(node) => Some(Command::PeerUp(node)),
             NetworkEvent::Disconnected(node) => Some(Command::PeerDown(node)),
@@ -242,9 +244,9 @@ impl Judge {
                     matches!(topic, Topic::SealedHeaders(_)) && self.own_groups.contains(&message.group());
                 (!is_known).then(|| Command::Message(Source::Gossip(from), message, LinkRoom::default()))
             }
-            NetworkEvent::Request { from, token, bytes } if is_question(&bytes) => {
-                let bytes = wire::split(&bytes).map(|(_, question)| question.to_vec()).unwrap_or_default();
-                if self.asked.try_send(Asked { from, token, bytes }).is_err() {
+            NetworkEvent::Request { from, token, bytes } if is_query(&bytes) => {
+                let bytes = wire::split(&bytes).map(|(_, query)| query.to_vec()).unwrap_or_default();
+                if self.asked.try_send(IncomingQuery { from, token, bytes }).is_err() {
                     tracing::debug!(%from, "refused a request: the queue is full");
                 }
                 None
@@ -252,8 +254,8 @@ impl Judge {
             NetworkEvent::Request { from, token, bytes } => {
                 self.accept(from, &bytes, verdict).map(|message| Command::Request(from, token, message))
             }
-            NetworkEvent::Response { id, result, .. } if id & wire::OWN_QUESTIONS != 0 => {
-                self.questions.answered(id, result);
+            NetworkEvent::Response { id, result, .. } if id & wire::OWN_QUERIES != 0 => {
+                self.queries.answered(id, result);
                 None
             }
             NetworkEvent::Response { from, id, result } => {
@@ -304,8 +306,8 @@ impl Judge {
     }
 }
 
-fn is_question(bytes: &[u8]) -> bool {
-    wire::split(bytes).is_some_and(|(group, _)| group == wire::QUESTIONS)
+fn is_query(bytes: &[u8]) -> bool {
+    wire::split(bytes).is_some_and(|(group, _)| group == wire::QUERIES)
 }
 
 fn misbehaviour(rejection: &Rejection) -> Misbehaviour {

@@ -151,7 +151,7 @@ fn undecoded_password(bytes: &[u8]) -> std::io::Result<Password> {
 }
 
 /// Prompts on the terminal with echo disabled.
-fn prompt(question: &str) -> Result<Password, NodeError> {
+fn prompt(query: &str) -> Result<Password, NodeError> {
     let no_terminal = |_| {
         NodeError::Password(format!(
             "there is no terminal to prompt on: set {PASSWORD_FILE_VARIABLE} to a password file"
@@ -162,7 +162,7 @@ fn prompt(question: &str) -> Result<Password, NodeError> {
     let before = tcgetattr(&terminal).map_err(|error| failed(error.into()))?;
     let mut silent = before.clone();
     silent.local_flags.remove(LocalFlags::ECHO);
-    terminal.write_all(question.as_bytes()).map_err(failed)?;
+    terminal.write_all(query.as_bytes()).map_err(failed)?;
     tcsetattr(&terminal, SetArg::TCSAFLUSH, &silent).map_err(|error| failed(error.into()))?;
     let answer = read_head(&terminal).and_then(|head| undecoded_password(&head));
     tcsetattr(&terminal, SetArg::TCSAFLUSH, &before).map_err(|error| failed(error.into()))?;

@@ -9,7 +9,7 @@ const OTHER_FILES: u64 = 128;
 
 /// Raises the open file limit to its maximum and returns the number of RPC connections that fit, so that clients can
 /// never exhaust the descriptors that storage needs.
-pub(crate) fn connections_of_users(config: &Config) -> u32 {
+pub(crate) fn max_client_connections(config: &Config) -> u32 {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let raised = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
     let files = if raised.is_ok() { maximum } else { current };

@@ -118,7 +118,7 @@ fn on_panic(panic: &PanicHookInfo<'_>) {
     if backtrace.status() == BacktraceStatus::Captured {
         plain(&format!("stack backtrace:\n{backtrace}"));
     }
-    if name.starts_with("judge-") || name.ends_with("-writer") {
+    if name.starts_with("verify-") || name.ends_with("-writer") {
         exit(EXIT_PANICKED);
     }
     // The process ends when its main thread has unwound.

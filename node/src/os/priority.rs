@@ -17,14 +17,14 @@ const FILES: i32 = 13;
 /// opening the storage.
 pub(crate) fn start_storage_threads() -> std::io::Result<()> {
     let starter = std::thread::Builder::new().spawn(|| {
-        give_way(FILES);
+        lower_priority(FILES);
         witan_storage::start_background_threads();
     })?;
     starter.join().map_err(|_| std::io::Error::other("the storage threads did not start"))
 }
 
 /// Sets the calling thread's nice value, which on Linux is per thread.
-pub(crate) fn give_way(priority: i32) {
+pub(crate) fn lower_priority(priority: i32) {
     if let Err(error) = rustix::process::setpriority_process(None, priority) {
         tracing::warn!(%error, priority, "could not lower the priority of a background thread");
     }

@@ -4,37 +4,37 @@ use rustix::time::{ClockId, clock_gettime};
 use std::time::{Duration, Instant};
 
 /// The CPU time accumulated for each measurement.
-const WATCHED_FOR: Duration = Duration::from_millis(5);
+const SAMPLE_WINDOW: Duration = Duration::from_millis(5);
 
 /// One thread's elapsed and CPU time since the last measurement.
 #[derive(Debug, Default)]
-pub(crate) struct Shortage {
+pub(crate) struct CpuPressure {
     worked: Duration,
     processor: Duration,
 }
 
-impl Shortage {
+impl CpuPressure {
     /// Runs CPU-bound `work`, and returns whether it completed a measurement that shows contention.
     pub(crate) fn watched(&mut self, work: impl FnOnce()) -> bool {
-        let (began, processor) = (Instant::now(), processor_time());
+        let (began, processor) = (Instant::now(), cpu_time());
         work();
-        self.watch(began.elapsed(), processor_time().saturating_sub(processor))
+        self.watch(began.elapsed(), cpu_time().saturating_sub(processor))
     }
 
     fn watch(&mut self, worked: Duration, processor: Duration) -> bool {
         self.worked = self.worked.saturating_add(worked);
         self.processor = self.processor.saturating_add(processor);
-        if self.processor < WATCHED_FOR {
+        if self.processor < SAMPLE_WINDOW {
             return false;
         }
-        let Shortage { worked, processor } = std::mem::take(self);
+        let CpuPressure { worked, processor } = std::mem::take(self);
         // The thread was descheduled for at least two thirds of the time.
         worked >= processor.saturating_mul(3)
     }
 }
 
 /// Returns the calling thread's CPU time.
-fn processor_time() -> Duration {
+fn cpu_time() -> Duration {
     Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default()
 }
 
@@ -44,7 +44,7 @@ mod tests {
 
     #[test]
     fn the_processor_is_short_if_two_thirds_of_the_time_were_others() {
-        let mut shortage = Shortage::default();
+        let mut shortage = CpuPressure::default();
         let mut watch = |worked: u64, processor: u64| {
             shortage.watch(Duration::from_millis(worked), Duration::from_millis(processor))
         };

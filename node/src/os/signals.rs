@@ -90,7 +90,7 @@ impl Signals {
     ///
     /// # Errors
     /// If the watchdog thread cannot be started.
-    pub(crate) fn stop_in_order(&self, timeout: Duration) -> io::Result<()> {
+    pub(crate) fn enable_graceful_stop(&self, timeout: Duration) -> io::Result<()> {
         self.lifecycle.enter(Phase::Serving);
         let lifecycle = Arc::clone(&self.lifecycle);
         thread::Builder::new().name("stop-watch".into()).spawn(move || lifecycle.watch(timeout)).map(drop)

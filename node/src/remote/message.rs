@@ -10,28 +10,28 @@ use witan_types::codec::bounded;
 use witan_types::{GroupId, Height, IdentifiedTransaction, Key, TxId, Wire};
 
 /// The maximum number of transactions in a request.
-pub(crate) const MAX_HANDED: usize = 256;
+pub(crate) const MAX_FORWARDED: usize = 256;
 /// The maximum transaction bytes in a request, unless a single transaction is larger.
-pub(crate) const HANDED_BYTES: usize = 128 * 1024;
+pub(crate) const FORWARDED_BYTES: usize = 128 * 1024;
 /// The maximum number of keys in a request.
 pub(crate) const MAX_KEYS: usize = 128;
 /// The maximum number of participants in a transaction.
 const MAX_PARTICIPANTS: usize = witan_types::genesis::MAX_GROUPS;
 /// The maximum size of a state response, unless a single proof is larger.
-pub(crate) const ANSWER_BYTES: usize = 2 * 1024 * 1024;
+pub(crate) const RESPONSE_BYTES: usize = 2 * 1024 * 1024;
 
 /// A request to a member of a group.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
-pub(crate) struct Question {
+pub(crate) struct Query {
     pub(crate) group: GroupId,
-    pub(crate) what: What,
+    pub(crate) what: QueryKind,
 }
 
 /// The body of a request.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
-pub(crate) enum What {
+pub(crate) enum QueryKind {
     /// Admits these transactions as if from a client.
-    Submit(#[borsh(deserialize_with = "bounded::<MAX_HANDED, _, _>")] Vec<IdentifiedTransaction>),
+    Submit(#[borsh(deserialize_with = "bounded::<MAX_FORWARDED, _, _>")] Vec<IdentifiedTransaction>),
     /// Queries the status of a transaction that the group coordinates.
     Transaction(TxId),
     /// Queries the group's progress as a participant in a transaction.
@@ -60,9 +60,9 @@ pub(crate) enum What {
 #[expect(clippy::large_enum_variant, reason = "answers are made and consumed one by one")]
 pub(crate) enum Answer {
     /// The admission result of each transaction, in request order.
-    Admitted(#[borsh(deserialize_with = "bounded::<MAX_HANDED, _, _>")] Vec<Admission>),
+    Admitted(#[borsh(deserialize_with = "bounded::<MAX_FORWARDED, _, _>")] Vec<Admission>),
     /// The transaction's status.
-    Stands(Standing),
+    Stands(TxStatus),
     /// The participant's progress.
     Part {
         /// Whether it has applied the decision.
@@ -83,7 +83,7 @@ pub(crate) enum Answer {
 /// A transaction's status at a member of its coordinator.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 #[expect(clippy::large_enum_variant, reason = "answers are made and consumed one by one")]
-pub(crate) enum Standing {
+pub(crate) enum TxStatus {
     /// Unknown to the member.
     Unknown,
     /// In the mempool, or in a block that is not sealed yet.
@@ -117,7 +117,7 @@ pub(crate) enum PartStep {
     Released(Option<Height>),
 }
 
-impl Wire for Question {
+impl Wire for Query {
     const MAX_BYTES: usize = witan_p2p::MAX_REQUEST_BYTES;
 }
 

@@ -10,12 +10,12 @@ use witan_ledger::{Limits, Mempool, Origin, Refusal};
 use witan_replica::Admission;
 use witan_types::{GroupId, IdentifiedTransaction, NodeId, TxId};
 
-use super::message::{HANDED_BYTES, MAX_HANDED};
+use super::message::{FORWARDED_BYTES, MAX_FORWARDED};
 
 /// The retry delay for a transaction that no member has admitted.
-pub(crate) const OFFER_AGAIN: Duration = Duration::from_secs(1);
+pub(crate) const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The resubmission delay for a transaction that a member has admitted.
-pub(crate) const HAND_AGAIN: Duration = Duration::from_secs(3);
+pub(crate) const FORWARD_AGAIN: Duration = Duration::from_secs(3);
 
 /// The stored transactions, bounded by mempool limits.
 #[derive(Debug)]
@@ -53,7 +53,7 @@ impl Outbox {
         let (id, cost) = (pooled.id(), Cost::minimum(&pooled));
         match self.pool.admit(pooled, Origin::Local, cost) {
             Ok(()) => {
-                let due = now.saturating_add(OFFER_AGAIN);
+                let due = now.saturating_add(RETRY_DELAY);
                 self.waiting.insert(id, Waiting { group, due, ended: BTreeSet::new() });
                 Ok(true)
             }
@@ -76,13 +76,13 @@ impl Outbox {
         match admission {
             Admission::Final(_) | Admission::Expired | Admission::ExpiryTooFar(_) | Admission::Elsewhere => {
                 waiting.ended.insert(member);
-                waiting.due = now.saturating_add(OFFER_AGAIN);
+                waiting.due = now.saturating_add(RETRY_DELAY);
                 if waiting.ended.len() >= enough {
                     self.end(id);
                 }
             }
-            Admission::Pending | Admission::Started => waiting.due = now.saturating_add(HAND_AGAIN),
-            Admission::MempoolFull | Admission::SignerFull => waiting.due = now.saturating_add(OFFER_AGAIN),
+            Admission::Pending | Admission::Started => waiting.due = now.saturating_add(FORWARD_AGAIN),
+            Admission::MempoolFull | Admission::SignerFull => waiting.due = now.saturating_add(RETRY_DELAY),
         }
     }
 
@@ -105,10 +105,10 @@ impl Outbox {
         for (id, waiting) in self.waiting.iter_mut().filter(|(_, waiting)| waiting.due <= now) {
             let Some(pooled) = self.pool.get(id) else { continue };
             let (bytes, list) = due.entry(waiting.group).or_default();
-            if list.len() < MAX_HANDED && (list.is_empty() || *bytes + pooled.size() <= HANDED_BYTES) {
+            if list.len() < MAX_FORWARDED && (list.is_empty() || *bytes + pooled.size() <= FORWARDED_BYTES) {
                 *bytes += pooled.size();
                 list.push(pooled.clone());
-                waiting.due = now.saturating_add(OFFER_AGAIN);
+                waiting.due = now.saturating_add(RETRY_DELAY);
             }
         }
         due.into_iter().map(|(group, (_, list))| (group, list)).collect()

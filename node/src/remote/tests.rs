@@ -69,12 +69,12 @@ fn network(
 }
 
 /// What one member answers.
-type Says = fn(&What) -> Answer;
+type Says = fn(&QueryKind) -> Answer;
 
 /// A node that asks members which say this, once it is connected to all of them.
 struct Stage {
     runtime: Runtime,
-    elsewhere: Arc<Elsewhere>,
+    elsewhere: Arc<RemoteGroups>,
 }
 
 impl Stage {
@@ -91,27 +91,27 @@ impl Stage {
             runtime.spawn(async move {
                 while let Some(event) = events.recv().await {
                     let NetworkEvent::Request { token, bytes, .. } = event else { continue };
-                    let question = Question::decode(wire::split(&bytes).unwrap().1).unwrap();
-                    assert_eq!(question.group, GROUP);
-                    member.respond(token, wire::frame(wire::QUESTIONS, &says(&question.what).encode()));
+                    let query = Query::decode(wire::split(&bytes).unwrap().1).unwrap();
+                    assert_eq!(query.group, GROUP);
+                    member.respond(token, wire::frame(wire::QUERIES, &says(&query.what).encode()));
                 }
             });
         }
         let (own, mut events) = network(&runtime, ASKER, peers);
-        let questions = Arc::new(Questions::default());
-        let elsewhere = Elsewhere::new(
+        let queries = Arc::new(PendingQueries::default());
+        let elsewhere = RemoteGroups::new(
             &genesis(),
             &Directory::first(&genesis()),
             &[GroupId(1)],
             Limits::default(),
             own.clone(),
-            Arc::clone(&questions),
+            Arc::clone(&queries),
             Clock::default(),
         );
         runtime.spawn(async move {
             while let Some(event) = events.recv().await {
                 if let NetworkEvent::Response { id, result, .. } = event {
-                    questions.answered(id, result);
+                    queries.answered(id, result);
                 }
             }
         });
@@ -121,11 +121,11 @@ impl Stage {
         Stage { runtime, elsewhere: Arc::new(elsewhere.unwrap()) }
     }
 
-    fn read(&self, at: Option<Height>) -> Result<ReadElsewhere, RpcError> {
+    fn read(&self, at: Option<Height>) -> Result<RemoteRead, RpcError> {
         self.runtime.block_on(self.elsewhere.state(GROUP, &keys(), at))
     }
 
-    fn standing(&self) -> StandsElsewhere {
+    fn standing(&self) -> RemoteStatus {
         self.runtime.block_on(self.elsewhere.standing(GROUP, id()))
     }
 }
@@ -194,41 +194,41 @@ fn receipt(id: TxId) -> PortableReceipt {
     PortableReceipt { header, receipt, proof: merkle_list::prove(&hashes, 0).unwrap() }
 }
 
-fn honest(what: &What) -> Answer {
+fn honest(what: &QueryKind) -> Answer {
     match what {
-        What::State { keys: asked, at, .. } => {
+        QueryKind::State { keys: asked, at, .. } => {
             let all = proofs(at.unwrap_or(7));
             // One key an answer: the rest is asked for again.
             Answer::State(all.into_iter().filter(|proof| asked.contains(&proof.key)).take(1).collect())
         }
-        What::Transaction(id) => Answer::Stands(Standing::Ended(receipt(*id))),
-        What::Part { .. } => Answer::Part { heard: true, step: PartStep::Applied(Some(5)) },
-        What::Submit(list) => Answer::Admitted(vec![Admission::Pending; list.len()]),
+        QueryKind::Transaction(id) => Answer::Stands(TxStatus::Ended(receipt(*id))),
+        QueryKind::Part { .. } => Answer::Part { heard: true, step: PartStep::Applied(Some(5)) },
+        QueryKind::Submit(list) => Answer::Admitted(vec![Admission::Pending; list.len()]),
     }
 }
 
-fn forged_value(_: &What) -> Answer {
+fn forged_value(_: &QueryKind) -> Answer {
     let mut proofs = proofs(7);
     proofs[0].entry = Some(entry("false"));
     Answer::State(proofs)
 }
 
-fn other_keys(_: &What) -> Answer {
+fn other_keys(_: &QueryKind) -> Answer {
     let mut proofs = proofs(7);
     proofs.reverse();
     Answer::State(proofs)
 }
 
-fn nothing(_: &What) -> Answer {
+fn nothing(_: &QueryKind) -> Answer {
     Answer::State(Vec::new())
 }
 
-fn old(what: &What) -> Answer {
-    let What::State { keys: asked, .. } = what else { return Answer::Busy };
+fn old(what: &QueryKind) -> Answer {
+    let QueryKind::State { keys: asked, .. } = what else { return Answer::Busy };
     Answer::State(proofs(3).into_iter().filter(|proof| asked.contains(&proof.key)).collect())
 }
 
-fn reads_true(read: &ReadElsewhere, height: Height) {
+fn reads_true(read: &RemoteRead, height: Height) {
     assert_eq!(read.height, height);
     let entries: Vec<_> = read.proofs.iter().map(|proof| proof.entry.clone()).collect();
     assert_eq!(entries, [Some(entry("true")), Some(entry("true"))]);
@@ -267,36 +267,36 @@ fn pruned_and_future_heights_are_told_as_the_members_tell_them() {
 
 #[test]
 fn the_end_of_a_transaction_is_believed_for_its_receipt() {
-    let of_another = |_: &What| Answer::Stands(Standing::Ended(receipt(TxId(Hash([8; 32])))));
-    let changed = |what: &What| {
-        let What::Transaction(id) = what else { return Answer::Busy };
+    let of_another = |_: &QueryKind| Answer::Stands(TxStatus::Ended(receipt(TxId(Hash([8; 32])))));
+    let changed = |what: &QueryKind| {
+        let QueryKind::Transaction(id) = what else { return Answer::Busy };
         let mut proved = receipt(*id);
         proved.receipt.outcome = TransactionOutcome::Aborted { reason: witan_ledger::AbortReason::Deadline };
-        Answer::Stands(Standing::Ended(proved))
+        Answer::Stands(TxStatus::Ended(proved))
     };
     let stage = Stage::new([of_another, changed, of_another, changed]);
     for _ in 0..4 {
-        assert!(matches!(stage.standing(), StandsElsewhere::Unheard), "who proves nothing has said nothing");
+        assert!(matches!(stage.standing(), RemoteStatus::Unheard), "who proves nothing has said nothing");
     }
     let stage = Stage::new([honest; 4]);
-    let StandsElsewhere::Ended(proved) = stage.standing() else { panic!("it ended") };
+    let RemoteStatus::Ended(proved) = stage.standing() else { panic!("it ended") };
     assert_eq!((proved.header.header.height, proved.receipt.id), (7, id()));
 }
 
 #[test]
 fn what_has_no_proof_counts_once_more_members_say_it_than_may_lie() {
-    let expired = |_: &What| Answer::Stands(Standing::Expired);
-    let unknown = |_: &What| Answer::Stands(Standing::Unknown);
+    let expired = |_: &QueryKind| Answer::Stands(TxStatus::Expired);
+    let unknown = |_: &QueryKind| Answer::Stands(TxStatus::Unknown);
     let one = Stage::new([expired, unknown, unknown, unknown]);
     for _ in 0..4 {
-        assert!(matches!(one.standing(), StandsElsewhere::Unknown), "one of four may lie");
+        assert!(matches!(one.standing(), RemoteStatus::Unknown), "one of four may lie");
     }
-    assert!(matches!(Stage::new([expired; 4]).standing(), StandsElsewhere::Expired));
+    assert!(matches!(Stage::new([expired; 4]).standing(), RemoteStatus::Expired));
 
     let decided = Some(SentDecision { to: Participant { group: GROUP, place: 0 }, commits: true });
     let part =
         |stage: &Stage| stage.runtime.block_on(stage.elsewhere.part(GROUP, GroupId(1), id(), decided)).0;
-    let behind = |_: &What| Answer::Part { heard: false, step: PartStep::Asked };
+    let behind = |_: &QueryKind| Answer::Part { heard: false, step: PartStep::Asked };
     let one = Stage::new([honest, behind, behind, behind]);
     assert!((0..4).all(|_| !part(&one)));
     assert!(part(&Stage::new([honest; 4])));
@@ -314,8 +314,8 @@ fn a_transaction_is_refused_once_more_members_refuse_it_than_may_lie_and_is_kept
         let admissions = stage.runtime.block_on(stage.elsewhere.submit(GROUP, vec![pooled.clone()]));
         (admissions, stage.elsewhere.keeps(&pooled.id()))
     };
-    let refuses = |_: &What| Answer::Admitted(vec![Admission::Expired]);
-    let busy = |_: &What| Answer::Busy;
+    let refuses = |_: &QueryKind| Answer::Admitted(vec![Admission::Expired]);
+    let busy = |_: &QueryKind| Answer::Busy;
     assert_eq!(submit(&Stage::new([refuses; 4])), (vec![Admission::Expired], None));
     assert_eq!(submit(&Stage::new([refuses, busy, honest, honest])), (vec![Admission::Pending], Some(GROUP)));
     assert_eq!(submit(&Stage::new([busy; 4])), (vec![Admission::Pending], Some(GROUP)), "nobody took it yet");

@@ -38,7 +38,7 @@ pub(crate) enum Command {
     /// Each group's ledger writes are durable up to its sequence number.
     LedgerDurable(BTreeMap<GroupId, WriteSeq>),
     /// CPU contention was detected; `waited` is the queueing delay of client signatures.
-    ProcessorShort { waited: Duration },
+    CpuPressure { waited: Duration },
     /// The disk failed.
     DiskFailed(StorageError),
     /// Starts a graceful shutdown. Every group is notified first, and its final messages are still sent.

@@ -184,7 +184,7 @@ impl EventLoop {
                     .for_each(|(group, number)| self.step(group, Event::BatchesDurable(number)));
             }
             Command::PauseVoting(paused) => host.step_all(now, || Event::PauseVoting(paused)),
-            Command::ProcessorShort { waited } => host.on_cpu_pressure(now.tick, waited),
+            Command::CpuPressure { waited } => host.on_cpu_pressure(now.tick, waited),
             Command::Written(group, seq) => host.step(now, group, Event::Written(seq)),
             Command::LedgerDurable(writes) => {
                 writes.into_iter().for_each(|(group, seq)| self.step(group, Event::LedgerDurable(seq)));
@@ -238,7 +238,7 @@ impl EventLoop {
                 Action::Notify(notice) => {
                     self.changed = true;
                     self.meter.notice(&notice);
-                    self.shared.tell(group, &notice);
+                    self.shared.notify(group, &notice);
                 }
             }
         }

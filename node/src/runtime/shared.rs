@@ -20,7 +20,7 @@ const DEAD_AFTER: Duration = Duration::from_secs(5);
 /// The number of expired transaction ids remembered.
 const MAX_EXPIRED: usize = 100_000;
 /// The maximum number of transactions with waiting clients.
-pub(crate) const MAX_WAITED_FOR: usize = 100_000;
+pub(crate) const MAX_AWAITED: usize = 100_000;
 
 /// A published snapshot of a group.
 #[derive(Debug)]
@@ -137,7 +137,7 @@ impl Shared {
     }
 
     /// Publishes a replica's notice and wakes the affected waiters.
-    pub(crate) fn tell(&self, group: GroupId, notice: &Notice) {
+    pub(crate) fn notify(&self, group: GroupId, notice: &Notice) {
         match notice {
             Notice::Committed(commit) => {
                 let (height, block_id) = (commit.outcome.height, commit.outcome.block_id);
@@ -179,7 +179,7 @@ impl Shared {
     /// immediately.
     pub(crate) fn wait_for(self: &Arc<Self>, id: TxId) -> Option<Waiter> {
         let mut waiting = lock(&self.waiting);
-        if waiting.len() >= MAX_WAITED_FOR {
+        if waiting.len() >= MAX_AWAITED {
             return None;
         }
         let (sender, receiver) = oneshot::channel();
@@ -192,7 +192,7 @@ impl Shared {
     }
 
     /// Removes a transaction's closed waiters.
-    fn give_up(&self, id: &TxId) {
+    fn cancel_wait(&self, id: &TxId) {
         let mut waiting = lock(&self.waiting);
         if let Some(waiters) = waiting.get_mut(id) {
             waiters.retain(|waiter| !waiter.is_closed());
@@ -241,7 +241,7 @@ impl Waiter {
 impl Drop for Waiter {
     fn drop(&mut self) {
         self.told.close();
-        self.shared.give_up(&self.id);
+        self.shared.cancel_wait(&self.id);
     }
 }
 

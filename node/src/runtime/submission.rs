@@ -85,11 +85,11 @@ impl Submitted {
     }
 }
 
-/// Admits the submissions with one call per group, and answers each. `take_in` returns one admission per transaction,
+/// Admits the submissions with one call per group, and answers each. `admit_list` returns one admission per transaction,
 /// in order, or none for a group that is not hosted.
 pub(crate) fn admit(
     submissions: Vec<Submission>,
-    mut take_in: impl FnMut(GroupId, Vec<(Origin, IdentifiedTransaction)>) -> Vec<Admission>,
+    mut admit_list: impl FnMut(GroupId, Vec<(Origin, IdentifiedTransaction)>) -> Vec<Admission>,
 ) {
     let mut lists: BTreeMap<GroupId, Vec<(Origin, IdentifiedTransaction)>> = BTreeMap::new();
     for submission in &submissions {
@@ -98,7 +98,7 @@ pub(crate) fn admit(
         }
     }
     let mut admissions: BTreeMap<GroupId, _> =
-        lists.into_iter().map(|(group, list)| (group, take_in(group, list).into_iter())).collect();
+        lists.into_iter().map(|(group, list)| (group, admit_list(group, list).into_iter())).collect();
     for submission in submissions {
         submission.answer(|group| {
             admissions.get_mut(&group).and_then(Iterator::next).unwrap_or(Admission::Elsewhere)

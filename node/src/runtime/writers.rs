@@ -320,7 +320,7 @@ impl LedgerWriter {
         if newest.is_empty() {
             return Ok(());
         }
-        self.disk.hold_up();
+        self.disk.inject_delay();
         let recorded = mem::take(&mut *self.recorded.lock().unwrap_or_else(PoisonError::into_inner));
         for (group, seq) in recorded {
             self.stores.get(&group).map_or(Ok(()), |store| store.note_recorded(FIRST_EPOCH, seq))?;

@@ -3,33 +3,33 @@
 //! [`collect`] gathers the facts, [`findings`] derives problems from them, and this module writes the summary. Only
 //! collection performs I/O.
 
+mod cache;
 mod collect;
 mod findings;
-mod kept;
 mod situation;
 mod words;
 
+use cache::Cached;
 use findings::Found;
-use kept::Kept;
 use situation::{GroupSituation, Lock, Situation};
 use std::time::Duration;
 use witan_rpc::view::{ExplainedGroup, Explanation, Health};
 use words::{listed, seconds};
 
 /// The maximum number of findings in the summary; the list of findings is complete.
-const MAX_TOLD: usize = 4;
+const MAX_FINDINGS: usize = 4;
 /// The maximum number of groups in the summary.
-const MAX_GROUPS_TOLD: usize = 4;
+const MAX_GROUPS_LISTED: usize = 4;
 /// The time without a block after which a group with no pending work is reported as idle.
 const IDLE_AFTER: Duration = Duration::from_secs(2);
 
 /// A short-lived cache of the held locks.
 #[derive(Debug, Default)]
-pub(crate) struct LocksSeen(Kept<Vec<Lock>>);
+pub(crate) struct LockCache(Cached<Vec<Lock>>);
 
 /// Builds the explanation: findings, per-group state and a summary.
 fn explain(situation: &Situation) -> Explanation {
-    let found = findings::judge(situation);
+    let found = findings::diagnose(situation);
     let groups: Vec<ExplainedGroup> =
         situation.groups.iter().map(|group| describe(situation, group)).collect();
     let ready = found.iter().all(|found| found.ready);
@@ -45,9 +45,9 @@ fn explain(situation: &Situation) -> Explanation {
 
 /// Derives liveness and readiness, with the reasons for not being ready.
 fn health(situation: &Situation) -> Health {
-    let (noted, found): (Vec<Found>, Vec<Found>) =
-        findings::judge(situation).into_iter().partition(|found| found.ready);
-    let noted = noted.into_iter().map(|found| found.finding);
+    let (info, found): (Vec<Found>, Vec<Found>) =
+        findings::diagnose(situation).into_iter().partition(|found| found.ready);
+    let info = info.into_iter().map(|found| found.finding);
     let mut reasons: Vec<String> = Vec::new();
     for Found { finding, .. } in &found {
         if !reasons.contains(&finding.reason) {
@@ -62,7 +62,7 @@ fn health(situation: &Situation) -> Health {
         details,
         voting: situation.is_voting(),
         clock_rejects_transactions: findings::expires_everything(situation).map(|_| true),
-        warnings: noted.filter(|finding| finding.nodes == [situation.node.as_str()]).collect(),
+        warnings: info.filter(|finding| finding.nodes == [situation.node.as_str()]).collect(),
     }
 }
 
@@ -85,19 +85,19 @@ fn describe(situation: &Situation, group: &GroupSituation) -> ExplainedGroup {
 
 fn summary(situation: &Situation, found: &[Found]) -> String {
     let mut sentences: Vec<String> = Vec::new();
-    for Found { finding, .. } in found.iter().take(MAX_TOLD) {
+    for Found { finding, .. } in found.iter().take(MAX_FINDINGS) {
         sentences.push(finding.text.clone());
         sentences.push(finding.fix.clone());
     }
-    if found.len() > MAX_TOLD {
-        sentences.push(format!("There are {} more problems: see the findings.", found.len() - MAX_TOLD));
+    if found.len() > MAX_FINDINGS {
+        sentences.push(format!("There are {} more problems: see the findings.", found.len() - MAX_FINDINGS));
     }
     let keys: Vec<&GroupSituation> = situation.groups.iter().filter(|group| group.group.0 != 0).collect();
     let told = if keys.is_empty() { situation.groups.iter().collect() } else { keys };
-    let states: Vec<String> = told.iter().take(MAX_GROUPS_TOLD).map(|group| state_of(group)).collect();
+    let states: Vec<String> = told.iter().take(MAX_GROUPS_LISTED).map(|group| state_of(group)).collect();
     if !states.is_empty() {
         let states = states.join("; ");
-        let more = told.len().saturating_sub(MAX_GROUPS_TOLD);
+        let more = told.len().saturating_sub(MAX_GROUPS_LISTED);
         let more = if more > 0 { format!("; and {more} more groups") } else { String::new() };
         let me = &situation.node;
         let intro = if found.is_empty() { format!("{me} is healthy: ") } else { format!("{me} sees ") };
@@ -124,7 +124,7 @@ fn state_of(group: &GroupSituation) -> String {
     let reached: Vec<&str> =
         group.members.iter().filter(|it| it.reached).map(|it| it.name.as_str()).collect();
     text += &format!(", reaching {}", listed(&reached));
-    text += &match group.is_told_of_quorum {
+    text += &match group.quorum_reported {
         true => ", which report that a quorum is available".to_owned(),
         false => format!(" ({} reachable, quorum is {})", reached.len(), group.quorum),
     };

@@ -1,7 +1,7 @@
 //! The fault injection methods of a devnet.
 
 use super::NodeBackend;
-use crate::chaos::faults::{Fault, Staged};
+use crate::chaos::faults::{ActiveFault, Fault};
 use std::time::{Duration, Instant};
 use witan_p2p::{Cut, Line};
 use witan_replica::attack::Attack;
@@ -11,7 +11,7 @@ use witan_rpc::view::{BadLine, CutDirection, FaultEffect, FaultView, Lie};
 use witan_types::{GroupId, NodeId};
 
 impl NodeBackend {
-    pub(super) fn stage_fault(&self, wanted: FaultWanted) -> Result<u64, RpcError> {
+    pub(super) fn inject_fault(&self, wanted: FaultWanted) -> Result<u64, RpcError> {
         let fault = self.fault_of(wanted.effect)?;
         let too_many = || RpcError::parameter("kind", "fewer active faults: clear some with fault_clear");
         self.faults.set(fault, wanted.lasts).ok_or_else(too_many)
@@ -86,7 +86,7 @@ impl NodeBackend {
 
     pub(super) fn list_faults(&self) -> Vec<FaultView> {
         let now = Instant::now();
-        let view = |Staged { id, fault, until }: Staged| FaultView {
+        let view = |ActiveFault { id, fault, until }: ActiveFault| FaultView {
             id,
             effect: self.effect_of(fault),
             ends_in_ms: until.map(|until| {

@@ -1,6 +1,6 @@
 //! Data sources for subscriptions: chain heads, and each block's transactions and state changes.
 
-use super::listing::how;
+use super::listing::outcome_of;
 use super::state::scan_item;
 use super::{NodeBackend, not_started};
 use std::ops::ControlFlow;
@@ -29,7 +29,7 @@ impl Followed for NodeBackend {
     }
 
     fn hosts_all(&self) -> Result<(), RpcError> {
-        self.elsewhere.groups().next().map_or(Ok(()), |group| Err(self.elsewhere.not_hosted(group)))
+        self.remote.groups().next().map_or(Ok(()), |group| Err(self.remote.not_hosted(group)))
     }
 
     fn committed(&self) -> watch::Receiver<Heights> {
@@ -54,7 +54,7 @@ impl Followed for NodeBackend {
         let at = self.point(group, At::Height(height))?;
         let store = self.store(group)?;
         let decided = store.transactions_at(account, height).into_iter().map(|listed| {
-            let (status, reason) = how(listed.ended);
+            let (status, reason) = outcome_of(listed.ended);
             AccountTransaction {
                 tx_id: listed.id,
                 status,

@@ -181,7 +181,7 @@ fn list_of(
             _ => store.header(height).map_or(0, |header| header.time_ms),
         };
         block = Some((height, time_ms));
-        let (status, reason) = how(listed.ended);
+        let (status, reason) = outcome_of(listed.ended);
         ListedTransaction {
             tx_id: listed.id,
             status,
@@ -201,7 +201,7 @@ fn list_of(
     listed.map(item).collect()
 }
 
-pub(super) fn how(ended: Ended) -> (TransactionState, Option<&'static str>) {
+pub(super) fn outcome_of(ended: Ended) -> (TransactionState, Option<&'static str>) {
     match ended {
         Ended::Applied => (TransactionState::Committed, None),
         Ended::Failed(reason) => (TransactionState::Failed, Some(FailureReason::name(reason))),

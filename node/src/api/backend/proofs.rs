@@ -31,11 +31,11 @@ static WALKS: Semaphore = Semaphore::const_new(1);
 /// The timeout for waiting behind other slot scans.
 const WALK_AFTER: Duration = Duration::from_secs(20);
 /// The timeout of a slot scan.
-const WALK_WITHIN: Duration = Duration::from_secs(60);
+const WALK_TIMEOUT: Duration = Duration::from_secs(60);
 /// The number of history entries scanned between deadline checks, including those of deleted or later keys.
 const WALK_STEPS: usize = 4_096;
 /// The timeout for sealing the block that last wrote the record to be proved.
-const SEAL_WITHIN: Duration = Duration::from_secs(3);
+const SEAL_TIMEOUT: Duration = Duration::from_secs(3);
 /// The number of blocks below a receipt that are searched for the transaction's body.
 const MAX_SEARCHED: u64 = 4_096;
 
@@ -129,7 +129,7 @@ impl NodeBackend {
         let (height, block_id) = (header.header.height, header.header.id());
         let at = ReadPoint { group: GroupId::ROOT, height, block_id };
         let root_epoch = header.header.epoch;
-        let links = self.costly.run(|| self.root_links()).await?;
+        let links = self.expensive.run(|| self.root_links()).await?;
         let links = links.into_iter().filter(|link| link.record.epoch <= root_epoch).collect();
         let record_proof = PortableStateProof { header, key, entry: Some(entry), proof };
         let portable = PortableEpoch { links, record: record_proof };
@@ -147,7 +147,7 @@ impl NodeBackend {
         let height = entry.version.height().max(sealed);
         if height > sealed {
             let reached = seals.wait_for(|heights| heights.get(&group).is_some_and(|it| *it >= height));
-            drop(tokio::time::timeout(SEAL_WITHIN, reached).await);
+            drop(tokio::time::timeout(SEAL_TIMEOUT, reached).await);
         }
         if height == 0 || store.sealed_tip() < height {
             return Err(not_yet(format!("block {height} of group {group} is not sealed yet")));
@@ -181,10 +181,10 @@ impl NodeBackend {
         }
         let Some(Executed { group, height, receipt, .. }) = self.find(&id) else {
             let group = status.group.ok_or_else(|| RpcError::not_found(format!("transaction {id}")))?;
-            return Err(self.elsewhere.not_hosted(group));
+            return Err(self.remote.not_hosted(group));
         };
         let participants = receipt.participants.clone();
-        let proved = self.costly.run(|| Ok(self.prove_receipt(group, height, receipt))).await?;
+        let proved = self.expensive.run(|| Ok(self.prove_receipt(group, height, receipt))).await?;
         let Some(proved) = proved else {
             return Err(not_yet(format!("block {height} of group {group} is not sealed yet")));
         };
@@ -242,7 +242,7 @@ impl NodeBackend {
                     .map(|known| SignedTransaction::clone(known))
             })
         };
-        self.costly.run(|| Ok(search())).await
+        self.expensive.run(|| Ok(search())).await
     }
 
     /// Returns all entries of a slot, optionally with a proof.
@@ -267,7 +267,7 @@ impl NodeBackend {
         let turn = tokio::time::timeout(WALK_AFTER, WALKS.acquire()).await;
         let Ok(Ok(turn)) = turn else { return Err(RpcError::RateLimited { retry_after_ms: 1_000 }) };
         let walked = tokio::task::spawn_blocking(move || {
-            let found = walk(&store, slot, at.height, count, Instant::now() + WALK_WITHIN);
+            let found = walk(&store, slot, at.height, count, Instant::now() + WALK_TIMEOUT);
             drop(turn);
             found
         })
@@ -303,7 +303,7 @@ fn too_large(slot: u16) -> RpcError {
 }
 
 fn too_long(slot: u16) -> RpcError {
-    let within = WALK_WITHIN.as_secs();
+    let within = WALK_TIMEOUT.as_secs();
     RpcError::parameter(
         "slot",
         format!(

@@ -5,7 +5,7 @@ use super::state::state_value;
 use super::status::{Executed, Parts};
 use super::transactions::{accepted, too_late};
 use crate::remote::message::PartStep;
-use crate::remote::{ReadElsewhere, StandsElsewhere};
+use crate::remote::{RemoteRead, RemoteStatus};
 use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use witan_types::{BlockId, GroupId, Height, IdentifiedTransaction, Key, TxId, Wi
 /// The initial delay between polls of a transaction's status; it doubles each time.
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
 /// The maximum delay between polls.
-const LONGEST_PAUSE: Duration = Duration::from_millis(250);
+const MAX_PAUSE: Duration = Duration::from_millis(250);
 
 /// A transaction's status, and the block that decided it.
 #[derive(Debug)]
@@ -39,18 +39,18 @@ impl Found {
 }
 
 /// Exponential backoff.
-struct Pauses(Duration);
+struct Backoff(Duration);
 
-impl Pauses {
-    fn new() -> Pauses {
-        Pauses(FIRST_PAUSE)
+impl Backoff {
+    fn new() -> Backoff {
+        Backoff(FIRST_PAUSE)
     }
 
     /// Sleeps for the next delay; returns false once the deadline has passed.
     async fn next(&mut self, deadline: Instant) -> bool {
         let until = (Instant::now() + self.0).min(deadline);
         tokio::time::sleep_until(until).await;
-        self.0 = self.0.saturating_mul(2).min(LONGEST_PAUSE);
+        self.0 = self.0.saturating_mul(2).min(MAX_PAUSE);
         Instant::now() < deadline
     }
 }
@@ -58,7 +58,7 @@ impl Pauses {
 impl NodeBackend {
     /// Forwards a transaction to its coordinator and waits as `wait` specifies. An outcome is accepted only with a
     /// proof, so committed implies sealed.
-    pub(super) async fn submit_elsewhere(
+    pub(super) async fn submit_remote(
         &self,
         group: GroupId,
         pooled: IdentifiedTransaction,
@@ -66,66 +66,66 @@ impl NodeBackend {
         deadline: Instant,
     ) -> Result<Found, RpcError> {
         let id = pooled.id();
-        let submitted = tokio::time::timeout_at(deadline, self.elsewhere.submit(group, vec![pooled])).await;
+        let submitted = tokio::time::timeout_at(deadline, self.remote.submit(group, vec![pooled])).await;
         // On a timeout the transaction stays in the outbox, which retries until a member responds.
         let admission =
             submitted.ok().and_then(|mut admissions| admissions.pop()).unwrap_or(Admission::Pending);
         let is_final = matches!(admission, Admission::Final(_));
         if matches!(admission, Admission::Expired) {
             // Members may have an earlier outcome; return it, as `tx_get` would.
-            let known = self.find_elsewhere(group, id).await.ok().flatten();
+            let known = self.find_remote(group, id).await.ok().flatten();
             return known.filter(|found| found.status.status.is_final()).ok_or_else(too_late);
         }
         let status = self.admitted(id, admission)?;
         match wait {
             Wait::Accepted if !is_final => Ok(Found::outside_blocks(status)),
             Wait::Accepted => {
-                let found = self.find_elsewhere(group, id).await.ok().flatten();
+                let found = self.find_remote(group, id).await.ok().flatten();
                 Ok(found.unwrap_or(Found::outside_blocks(status)))
             }
-            Wait::Committed | Wait::Sealed => self.wait_elsewhere(group, id, deadline).await.map(|it| it.0),
+            Wait::Committed | Wait::Sealed => self.wait_remote(group, id, deadline).await.map(|it| it.0),
             Wait::Applied => {
-                let (found, executed) = self.wait_elsewhere(group, id, deadline).await?;
+                let (found, executed) = self.wait_remote(group, id, deadline).await?;
                 let Some(executed) = executed else { return Ok(found) };
-                let status = self.wait_applied_elsewhere(&executed, deadline).await?;
+                let status = self.wait_applied_remote(&executed, deadline).await?;
                 Ok(Found { status, ..found })
             }
         }
     }
 
     /// Polls until a member of the coordinator proves the transaction's outcome, or the transaction expires.
-    async fn wait_elsewhere(
+    async fn wait_remote(
         &self,
         group: GroupId,
         id: TxId,
         deadline: Instant,
     ) -> Result<(Found, Option<Executed>), RpcError> {
-        let (mut pauses, mut newest) = (Pauses::new(), TransactionState::Accepted);
+        let (mut pauses, mut newest) = (Backoff::new(), TransactionState::Accepted);
         while pauses.next(deadline).await {
-            match self.elsewhere.standing(group, id).await {
-                StandsElsewhere::Ended(proved) => {
+            match self.remote.standing(group, id).await {
+                RemoteStatus::Ended(proved) => {
                     let (executed, block_id) = ended(group, proved);
                     let status = self.status_of(&executed, &Parts::new());
                     return Ok((Found { status, block_id: Some(block_id) }, Some(executed)));
                 }
-                StandsElsewhere::Expired => {
+                RemoteStatus::Expired => {
                     let status = TxStatusView::outside_blocks(id, TransactionState::Expired);
                     return Ok((Found::outside_blocks(status), None));
                 }
-                StandsElsewhere::Pending(..) => newest = TransactionState::Pending,
-                StandsElsewhere::Accepted | StandsElsewhere::Unknown | StandsElsewhere::Unheard => {}
+                RemoteStatus::Pending(..) => newest = TransactionState::Pending,
+                RemoteStatus::Accepted | RemoteStatus::Unknown | RemoteStatus::Unheard => {}
             }
         }
         Err(RpcError::WaitTimeout { tx_id: id, status: newest })
     }
 
     /// Polls until every participant has applied the decision.
-    pub(super) async fn wait_applied_elsewhere(
+    pub(super) async fn wait_applied_remote(
         &self,
         executed: &Executed,
         deadline: Instant,
     ) -> Result<TxStatusView, RpcError> {
-        let mut pauses = Pauses::new();
+        let mut pauses = Backoff::new();
         loop {
             let status = self.status_of(executed, &self.parts_of(executed).await);
             if status.applied || !status.status.is_executed() {
@@ -138,8 +138,8 @@ impl NodeBackend {
     }
 
     /// Whether any participant is a remote group.
-    pub(super) fn is_partly_elsewhere(&self, receipt: &Receipt) -> bool {
-        receipt.participants.iter().any(|participant| self.elsewhere.has(participant.group))
+    pub(super) fn is_partly_remote(&self, receipt: &Receipt) -> bool {
+        receipt.participants.iter().any(|participant| self.remote.has(participant.group))
     }
 
     /// Queries the remote participants' progress on a decided transaction.
@@ -149,24 +149,24 @@ impl NodeBackend {
         let participants = executed.receipt.participants.iter();
         let ask = |to: &Participant| {
             let (group, decision) = (to.group, Some(SentDecision { to: *to, commits }));
-            async move { (group, self.elsewhere.part(group, executed.group, id, decision).await) }
+            async move { (group, self.remote.part(group, executed.group, id, decision).await) }
         };
-        let asked = participants.filter(|participant| self.elsewhere.has(participant.group));
+        let asked = participants.filter(|participant| self.remote.has(participant.group));
         let parts = join_all(asked.map(ask)).await.into_iter();
         parts.map(|(group, (heard, step))| (group, (heard, off_wire(step)))).collect()
     }
 
     /// Queries the remote participants' progress on an undecided transaction.
     async fn undecided_parts(&self, coordinator: GroupId, id: TxId, participants: &[GroupId]) -> Parts {
-        let asked = participants.iter().copied().filter(|group| self.elsewhere.has(*group));
-        let ask = |group| async move { (group, self.elsewhere.part(group, coordinator, id, None).await) };
+        let asked = participants.iter().copied().filter(|group| self.remote.has(*group));
+        let ask = |group| async move { (group, self.remote.part(group, coordinator, id, None).await) };
         let parts = join_all(asked.map(ask)).await.into_iter();
         parts.map(|(group, (heard, step))| (group, (heard, off_wire(step)))).collect()
     }
 
     /// Returns the status of a transaction recorded in a local block, including its remote participants' progress.
     pub(super) async fn traced_everywhere(&self, id: &TxId) -> Option<TxStatusView> {
-        if let Some(executed) = self.find(id).filter(|executed| self.is_partly_elsewhere(&executed.receipt)) {
+        if let Some(executed) = self.find(id).filter(|executed| self.is_partly_remote(&executed.receipt)) {
             return Some(self.status_of(&executed, &self.parts_of(&executed).await));
         }
         self.traced(id)
@@ -176,12 +176,12 @@ impl NodeBackend {
     ///
     /// # Errors
     /// If no group knows it and at least one is unreachable.
-    pub(super) async fn look_elsewhere(&self, id: TxId) -> Result<TxStatusView, RpcError> {
-        let groups: Vec<GroupId> = match self.elsewhere.keeps(&id) {
+    pub(super) async fn query_remote(&self, id: TxId) -> Result<TxStatusView, RpcError> {
+        let groups: Vec<GroupId> = match self.remote.keeps(&id) {
             Some(group) => vec![group],
-            None => self.elsewhere.groups().collect(),
+            None => self.remote.groups().collect(),
         };
-        let found = join_all(groups.into_iter().map(|group| self.find_elsewhere(group, id))).await;
+        let found = join_all(groups.into_iter().map(|group| self.find_remote(group, id))).await;
         let (found, unheard): (Vec<_>, Vec<_>) = found.into_iter().partition(Result::is_ok);
         let status = found.into_iter().flatten().flatten().map(|found| found.status).next();
         match (status, unheard.into_iter().find_map(Result::err)) {
@@ -192,20 +192,20 @@ impl NodeBackend {
     }
 
     /// Looks up a transaction in one remote group; `None` if the queried members do not know it.
-    async fn find_elsewhere(&self, group: GroupId, id: TxId) -> Result<Option<Found>, RpcError> {
-        Ok(match self.elsewhere.standing(group, id).await {
-            StandsElsewhere::Unheard => return Err(self.elsewhere.unreachable(group)),
-            StandsElsewhere::Unknown => None,
-            StandsElsewhere::Accepted => Some(Found::outside_blocks(accepted(id))),
-            StandsElsewhere::Expired => {
+    async fn find_remote(&self, group: GroupId, id: TxId) -> Result<Option<Found>, RpcError> {
+        Ok(match self.remote.standing(group, id).await {
+            RemoteStatus::Unheard => return Err(self.remote.unreachable(group)),
+            RemoteStatus::Unknown => None,
+            RemoteStatus::Accepted => Some(Found::outside_blocks(accepted(id))),
+            RemoteStatus::Expired => {
                 Some(Found::outside_blocks(TxStatusView::outside_blocks(id, TransactionState::Expired)))
             }
-            StandsElsewhere::Pending(since, participants) => {
+            RemoteStatus::Pending(since, participants) => {
                 let parts = self.undecided_parts(group, id, &participants).await;
                 let status = self.pending_since(&id, group, since, &participants, &parts);
                 Some(Found::outside_blocks(status))
             }
-            StandsElsewhere::Ended(proved) => {
+            RemoteStatus::Ended(proved) => {
                 let (executed, block_id) = ended(group, proved);
                 let status = self.status_of(&executed, &self.parts_of(&executed).await);
                 Some(Found { status, block_id: Some(block_id) })
@@ -213,63 +213,63 @@ impl NodeBackend {
         })
     }
 
-    pub(super) async fn read_entry_elsewhere(
+    pub(super) async fn read_entry_remote(
         &self,
         group: GroupId,
         key: &Key,
         at: At,
     ) -> Result<(ReadPoint, Option<Entry>), RpcError> {
-        let (point, proof) = self.prove_elsewhere(group, key, at).await?;
+        let (point, proof) = self.prove_remote(group, key, at).await?;
         Ok((point, proof.entry))
     }
 
-    async fn prove_elsewhere(
+    async fn prove_remote(
         &self,
         group: GroupId,
         key: &Key,
         at: At,
     ) -> Result<(ReadPoint, PortableStateProof), RpcError> {
-        let mut read = self.elsewhere.state(group, std::slice::from_ref(key), sealed_height(at)).await?;
+        let mut read = self.remote.state(group, std::slice::from_ref(key), sealed_height(at)).await?;
         let point = read.point(group);
         let proof = read.proofs.pop().ok_or_else(|| RpcError::internal("a remote read returned no value"))?;
         Ok((point, proof))
     }
 
     /// Reads a key of a remote group at its latest sealed block, or at a height within its proof window.
-    pub(super) async fn read_state_elsewhere(
+    pub(super) async fn read_state_remote(
         &self,
         group: GroupId,
         key: &Key,
         at: At,
         prove: bool,
     ) -> Result<StateValue, RpcError> {
-        let (point, portable) = self.prove_elsewhere(group, key, at).await?;
+        let (point, portable) = self.prove_remote(group, key, at).await?;
         let mut value = state_value(key, portable.entry.as_ref(), point);
         value.proof = prove.then(|| ProofView::new(portable.encode()));
         Ok(value)
     }
 
     /// Reads those `keys` that belong to remote groups, in their given order and at one block per group.
-    pub(super) async fn read_all_elsewhere(
+    pub(super) async fn read_all_remote(
         &self,
         keys: &[Key],
         at: At,
-    ) -> Result<BTreeMap<GroupId, ReadElsewhere>, RpcError> {
+    ) -> Result<BTreeMap<GroupId, RemoteRead>, RpcError> {
         let mut by_group: BTreeMap<GroupId, Vec<Key>> = BTreeMap::new();
         for key in keys {
             let group = self.group_of(key);
-            if self.elsewhere.has(group) {
+            if self.remote.has(group) {
                 by_group.entry(group).or_default().push(key.clone());
             }
         }
         let read = |(group, keys): (GroupId, Vec<Key>)| async move {
-            self.elsewhere.state(group, &keys, sealed_height(at)).await.map(|read| (group, read))
+            self.remote.state(group, &keys, sealed_height(at)).await.map(|read| (group, read))
         };
         join_all(by_group.into_iter().map(read)).await.into_iter().collect()
     }
 }
 
-impl ReadElsewhere {
+impl RemoteRead {
     pub(super) fn point(&self, group: GroupId) -> ReadPoint {
         ReadPoint { group, height: self.height, block_id: self.block_id }
     }

@@ -34,7 +34,7 @@ impl NodeBackend {
     ) -> Result<ScanSlice, RpcError> {
         let (group, key) = from.map_or((FIRST_WITH_KEYS, None), |from| (from.group, from.key));
         let hosted = self.stores.keys().copied();
-        let all: BTreeSet<GroupId> = hosted.chain(self.elsewhere.groups()).collect();
+        let all: BTreeSet<GroupId> = hosted.chain(self.remote.groups()).collect();
         if group < FIRST_WITH_KEYS || !all.contains(&group) {
             return Err(RpcError::CursorInvalid);
         }
@@ -48,7 +48,7 @@ impl NodeBackend {
             let Some(other) = groups.peek().filter(|_| slice.next.is_none()) else {
                 return Ok(slice);
             };
-            if key.is_some() || !slice.items.is_empty() || steps == 0 || self.elsewhere.has(*other) {
+            if key.is_some() || !slice.items.is_empty() || steps == 0 || self.remote.has(*other) {
                 slice.next = Some(ScanNext { group: *other, key: None });
                 return Ok(slice);
             }

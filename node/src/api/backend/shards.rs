@@ -21,7 +21,7 @@ impl NodeBackend {
     pub(super) fn read_shards(&self) -> Vec<ShardView> {
         // The root group has no slots.
         let is_listed =
-            |id: GroupId| id != GroupId::ROOT && (self.stores.contains_key(&id) || self.elsewhere.has(id));
+            |id: GroupId| id != GroupId::ROOT && (self.stores.contains_key(&id) || self.remote.has(id));
         let version = |store| reading::parameters(store).map_or(FIRST_VERSION, |record| record.version);
         let shard = |(group, entry): (GroupId, &GroupEntry)| ShardView {
             group,

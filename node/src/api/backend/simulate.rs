@@ -22,11 +22,11 @@ use witan_storage::LedgerStore;
 use witan_types::{Genesis, GroupId, Key, Scheme, Signature, SignedTransaction, TxId};
 
 /// The maximum number of concurrent simulations; further ones wait.
-const MAX_TRIALS: usize = 2;
+const MAX_SIMULATIONS: usize = 2;
 
 /// Creates the semaphore that limits concurrent simulations.
 pub(crate) fn trials() -> Arc<Semaphore> {
-    Arc::new(Semaphore::new(MAX_TRIALS))
+    Arc::new(Semaphore::new(MAX_SIMULATIONS))
 }
 
 /// One group's simulation result, with the block it is based on.
@@ -34,7 +34,7 @@ type PartAt = (GroupId, ReadPoint, TriedPart);
 
 impl NodeBackend {
     pub(super) async fn simulate_trial(&self, trial: Trial) -> Result<SimulationView, RpcError> {
-        let signed = Arc::new(self.judge_trial(trial)?);
+        let signed = Arc::new(self.check_trial(trial)?);
         let groups: BTreeSet<GroupId> = groups_of(&signed.transaction, |key| self.group_of(key)).collect();
         let stores = groups.into_iter().map(|group| Ok((group, self.store(group)?.clone())));
         let stores: Vec<(GroupId, LedgerStore)> = stores.collect::<Result<_, RpcError>>()?;
@@ -50,7 +50,7 @@ impl NodeBackend {
     }
 
     /// Applies the stateless checks of a submission: the chain id and, if present, the signature.
-    fn judge_trial(&self, trial: Trial) -> Result<SignedTransaction, RpcError> {
+    fn check_trial(&self, trial: Trial) -> Result<SignedTransaction, RpcError> {
         match trial {
             Trial::Unsigned(transaction) if transaction.chain != self.chain => {
                 Err(refused(Refused::WrongChain))
@@ -82,7 +82,7 @@ impl NodeBackend {
             outcomes.insert(group, part.outcome);
         }
         let simulated = put_together(&signed.transaction, |key| self.group_of(key), outcomes);
-        let (status, result) = said(simulated)?;
+        let (status, result) = outcome_view(simulated)?;
         if status != SimulatedState::Committed {
             writes.clear();
         }
@@ -107,7 +107,7 @@ fn try_in(
     Ok((group, ReadPoint { group, height: tip.height, block_id: tip.id() }, part))
 }
 
-fn said(simulated: Simulated) -> Result<(SimulatedState, TransactionResult), RpcError> {
+fn outcome_view(simulated: Simulated) -> Result<(SimulatedState, TransactionResult), RpcError> {
     let because = |reason: &str| TransactionResult { reason: Some(reason.into()), reads: Vec::new() };
     match simulated {
         Simulated::Ends(TransactionOutcome::Applied { reads }) => {

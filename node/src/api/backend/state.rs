@@ -13,7 +13,7 @@ use witan_rpc::view::{AccountView, ManyValues, ProofView, ReadPoint, ScanItem, S
 use witan_types::{Account, GroupId, Key, SealedHeader, Wire};
 
 /// The time that a proved read waits for the latest block's seal.
-const SEALED_WITHIN: Duration = Duration::from_secs(1);
+const SEAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl NodeBackend {
     fn read_entry(&self, key: &Key, at: At) -> Result<(ReadPoint, Option<Entry>), RpcError> {
@@ -46,7 +46,7 @@ impl NodeBackend {
     pub(super) async fn read_proved(&self, key: &Key, at: At) -> Result<StateValue, RpcError> {
         let at = if at == At::Latest {
             let newest = self.point(self.group_of(key), at)?;
-            self.is_sealed_by(newest.group, newest.height, Instant::now() + SEALED_WITHIN).await?;
+            self.is_sealed_by(newest.group, newest.height, Instant::now() + SEAL_TIMEOUT).await?;
             At::Sealed
         } else {
             at
@@ -70,7 +70,7 @@ impl NodeBackend {
     }
 
     pub(super) async fn read_states(&self, keys: &[Key], at: At) -> Result<ManyValues, RpcError> {
-        let found = self.read_all_elsewhere(keys, at).await?;
+        let found = self.read_all_remote(keys, at).await?;
         // Read all keys of a group at one height, so that the values are consistent.
         let mut points: BTreeMap<GroupId, ReadPoint> =
             found.iter().map(|(group, read)| (*group, read.point(*group))).collect();
@@ -97,8 +97,8 @@ impl NodeBackend {
     pub(super) async fn read_account(&self, account: Account, at: At) -> Result<AccountView, RpcError> {
         let key = Key::balance_of(&account);
         let group = self.group_of(&key);
-        let (at, entry) = if self.elsewhere.has(group) {
-            self.read_entry_elsewhere(group, &key, at).await?
+        let (at, entry) = if self.remote.has(group) {
+            self.read_entry_remote(group, &key, at).await?
         } else {
             self.read_entry(&key, at)?
         };

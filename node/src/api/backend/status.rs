@@ -56,8 +56,10 @@ impl NodeBackend {
     /// Builds a status from a receipt and the known progress of remote participants.
     pub(super) fn status_of(&self, executed: &Executed, parts: &Parts) -> TxStatusView {
         let Executed { group, height, sealed, receipt } = executed;
-        let applied =
-            receipt.participants.iter().all(|participant| self.has_obeyed(*group, participant, parts));
+        let applied = receipt
+            .participants
+            .iter()
+            .all(|participant| self.has_applied_decision(*group, participant, parts));
         let phases = self.phases_of(*group, *height, receipt, parts);
         let (status, result) = ended(receipt.outcome.clone());
         let (result, group, height, sealed) = (Some(result), Some(*group), Some(*height), *sealed);
@@ -101,7 +103,7 @@ impl NodeBackend {
     }
 
     /// Whether a participant has applied the coordinator's decision.
-    fn has_obeyed(&self, coordinator: GroupId, participant: &Participant, parts: &Parts) -> bool {
+    fn has_applied_decision(&self, coordinator: GroupId, participant: &Participant, parts: &Parts) -> bool {
         match self.stores.get(&participant.group) {
             Some(store) => reading::has_heard(store, coordinator, participant),
             None => parts.get(&participant.group).is_some_and(|(heard, _)| *heard),

@@ -3,14 +3,14 @@
 //! The node signs a transaction of gets and orders it like any other, so the result is a snapshot across groups that
 //! includes every earlier commit. Concurrent reads of the same groups share one transaction.
 
-mod gathering;
+mod batcher;
 
-pub(crate) use gathering::StrictRead;
+pub(crate) use batcher::StrictRead;
 
 use super::remote_groups::Found;
 use super::{NodeBackend, RETRY_AFTER_MS, stopping};
+use batcher::{Batcher, Groups, ReadBatch};
 use futures::future::join_all;
-use gathering::{Gathering, Groups, ReadBatch};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,27 +34,27 @@ pub(crate) const MAX_STRICT_READS: usize = 4_096;
 
 /// Batches incoming strict reads into transactions until the channel closes.
 pub(crate) async fn serve_strict_reads(backend: Arc<NodeBackend>, mut reads: mpsc::Receiver<StrictRead>) {
-    let (mut gathering, mut under_way) = (Gathering::default(), JoinSet::<Groups>::new());
+    let (mut batcher, mut under_way) = (Batcher::default(), JoinSet::<Groups>::new());
     loop {
-        let has_room = gathering.waiting() + under_way.len() < MAX_STRICT_READS;
+        let has_room = batcher.waiting() + under_way.len() < MAX_STRICT_READS;
         tokio::select! {
             read = reads.recv(), if has_room => match read {
-                Some(read) => gathering.add(Instant::now(), backend.groups_of(&read.keys), read),
+                Some(read) => batcher.add(Instant::now(), backend.groups_of(&read.keys), read),
                 None => return,
             },
             Some(ended) = under_way.join_next() => match ended {
-                Ok(groups) => gathering.ended(&groups),
+                Ok(groups) => batcher.ended(&groups),
                 Err(error) => tracing::error!(%error, "a strict read task failed"),
             },
-            () = reach(gathering.next_due()) => {}
+            () = shards_read(batcher.next_due()) => {}
         }
         // Drain the channel, so that simultaneous reads share a batch.
-        while gathering.waiting() < MAX_STRICT_READS
+        while batcher.waiting() < MAX_STRICT_READS
             && let Ok(read) = reads.try_recv()
         {
-            gathering.add(Instant::now(), backend.groups_of(&read.keys), read);
+            batcher.add(Instant::now(), backend.groups_of(&read.keys), read);
         }
-        for together in gathering.ready(Instant::now()) {
+        for together in batcher.ready(Instant::now()) {
             let backend = Arc::clone(&backend);
             under_way.spawn(async move { backend.read_together(together).await });
         }
@@ -62,7 +62,7 @@ pub(crate) async fn serve_strict_reads(backend: Arc<NodeBackend>, mut reads: mps
 }
 
 /// Sleeps until `instant`, or forever if it is `None`.
-async fn reach(instant: Option<Instant>) {
+async fn shards_read(instant: Option<Instant>) {
     match instant {
         Some(instant) => sleep_until(instant).await,
         None => std::future::pending().await,
@@ -94,14 +94,14 @@ impl NodeBackend {
             Ok(read) => {
                 let values = by_key(&read);
                 for StrictRead { keys, answer } in reads {
-                    tell(answer, Ok(part_of(&values, read.at.clone(), &keys)));
+                    respond(answer, Ok(part_of(&values, read.at.clone(), &keys)));
                 }
             }
             Err(_) if reads.len() > 1 => {
                 let alone = reads.into_iter().filter(|read| !read.answer.is_closed());
                 join_all(alone.map(|read| self.read_alone(read))).await;
             }
-            Err(unread) => reads.into_iter().for_each(|read| tell(read.answer, Err(unread.clone()))),
+            Err(unread) => reads.into_iter().for_each(|read| respond(read.answer, Err(unread.clone()))),
         }
         groups
     }
@@ -109,7 +109,7 @@ impl NodeBackend {
     async fn read_alone(&self, read: StrictRead) {
         let StrictRead { keys, answer } = read;
         let read = self.read_once(keys.clone()).await;
-        tell(answer, read.map(|read| part_of(&by_key(&read), read.at.clone(), &keys)));
+        respond(answer, read.map(|read| part_of(&by_key(&read), read.at.clone(), &keys)));
     }
 
     async fn read_once(&self, keys: Vec<Key>) -> Result<ManyValues, RpcError> {
@@ -117,8 +117,8 @@ impl NodeBackend {
         let timeout = LIFETIME.saturating_add(GRACE);
         let pooled = IdentifiedTransaction::from(transaction);
         let group = self.coordinator_of(&pooled)?;
-        let found = if self.elsewhere.has(group) {
-            self.submit_elsewhere(group, pooled, Wait::Committed, Instant::now() + timeout).await
+        let found = if self.remote.has(group) {
+            self.submit_remote(group, pooled, Wait::Committed, Instant::now() + timeout).await
         } else {
             let transaction = SignedTransaction::clone(&pooled);
             self.submit_and_wait(Origin::Local, transaction, Wait::Committed, timeout).await.map(|status| {
@@ -127,7 +127,7 @@ impl NodeBackend {
             })
         };
         match found {
-            Ok(found) => what_it_read(found),
+            Ok(found) => reads_of(found),
             Err(RpcError::WaitTimeout { .. }) if self.shared.is_stopping() => Err(stopping()),
             Err(RpcError::WaitTimeout { .. }) if self.lacks_quorum(group) => {
                 let detail = format!("group {group} has no quorum, so it can't serve a strict read");
@@ -165,7 +165,7 @@ impl NodeBackend {
     }
 }
 
-fn what_it_read(found: Found) -> Result<ManyValues, RpcError> {
+fn reads_of(found: Found) -> Result<ManyValues, RpcError> {
     let TxStatusView { status: state, result, group, height, .. } = found.status;
     let result = result.unwrap_or_default();
     if state != TransactionState::Committed {
@@ -192,7 +192,7 @@ fn part_of(values: &BTreeMap<&[u8], &ScanItem>, at: Vec<ReadPoint>, keys: &[Key]
 }
 
 /// Sends a result, ignoring clients that have disconnected.
-fn tell(answer: oneshot::Sender<Result<ManyValues, RpcError>>, read: Result<ManyValues, RpcError>) {
+fn respond(answer: oneshot::Sender<Result<ManyValues, RpcError>>, read: Result<ManyValues, RpcError>) {
     drop(answer.send(read));
 }
 

@@ -20,7 +20,7 @@ use witan_rpc::{Rejection, RpcError};
 use witan_types::{GroupId, Height, IdentifiedTransaction, SignedTransaction, TxId};
 
 /// The timeout for a remote group to admit a batch.
-const SUBMIT_WITHIN: Duration = Duration::from_secs(3);
+const SUBMIT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A submitted transaction's admission result, or the error that prevented it.
 type Admitted = Result<Admission, RpcError>;
@@ -40,12 +40,12 @@ impl NodeBackend {
     ) -> Result<TxStatusView, RpcError> {
         let deadline = Instant::now() + timeout;
         let (group, pooled) = self.route(tx.into())?;
-        if self.elsewhere.has(group) {
-            admission_in(self.send_off(origin, [(group, pooled.clone())])?.answers().await.pop())?;
-            return Ok(Box::pin(self.submit_elsewhere(group, pooled, wait, deadline)).await?.status);
+        if self.remote.has(group) {
+            admission_in(self.dispatch(origin, [(group, pooled.clone())])?.answers().await.pop())?;
+            return Ok(Box::pin(self.submit_remote(group, pooled, wait, deadline)).await?.status);
         }
         if wait == Wait::Accepted {
-            return self.status_after(pooled.id(), self.send_off(origin, [(group, pooled)])?).await;
+            return self.status_after(pooled.id(), self.dispatch(origin, [(group, pooled)])?).await;
         }
         let status = self.submit_until_final(origin, (group, pooled), deadline).await?;
         match wait {
@@ -76,12 +76,12 @@ impl NodeBackend {
     }
 
     /// Queues transactions for verification. A full queue is reported as a full mempool.
-    fn send_off(
+    fn dispatch(
         &self,
         origin: Origin,
         transactions: impl IntoIterator<Item = Routed>,
     ) -> Result<Submitted, RpcError> {
-        self.client_judge
+        self.client_verifier
             .submit(origin, transactions)
             .ok_or(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })
     }
@@ -93,11 +93,11 @@ impl NodeBackend {
 
     /// Submits transactions to their hosted or remote groups. Returns one result per transaction, in order.
     async fn admit(&self, origin: Origin, transactions: &[Routed]) -> Result<Vec<Admitted>, RpcError> {
-        let mut here = self.send_off(origin, transactions.iter().cloned())?.answers().await.into_iter();
+        let mut here = self.dispatch(origin, transactions.iter().cloned())?.answers().await.into_iter();
         let (mut elsewhere, mut answers) = (ByGroup::new(), BTreeMap::new());
         for (place, (group, pooled)) in transactions.iter().enumerate() {
             match admission_in(here.next()) {
-                Ok(_) if self.elsewhere.has(*group) => {
+                Ok(_) if self.remote.has(*group) => {
                     elsewhere.entry(*group).or_default().push((place, pooled.clone()))
                 }
                 admitted => answers.extend([(place, admitted)]),
@@ -106,11 +106,11 @@ impl NodeBackend {
         let submit = |group: GroupId, list: Vec<IdentifiedTransaction>| async move {
             let count = list.len();
             // The outbox retries them, so the client need not wait for unresponsive members.
-            let submit = self.elsewhere.submit(group, list);
-            let admitted = tokio::time::timeout(SUBMIT_WITHIN, submit).await.unwrap_or_default();
+            let submit = self.remote.submit(group, list);
+            let admitted = tokio::time::timeout(SUBMIT_TIMEOUT, submit).await.unwrap_or_default();
             Ok(admitted.into_iter().chain(std::iter::repeat(Admission::Pending)).take(count).collect())
         };
-        answers.extend(hand_over(elsewhere, submit).await);
+        answers.extend(enqueue(elsewhere, submit).await);
         Ok(answers.into_values().collect())
     }
 
@@ -149,7 +149,7 @@ impl NodeBackend {
             Admission::Pending => Ok(accepted(id)),
             // Its block may not be flushed yet; in that case report it as accepted.
             Admission::Started | Admission::Final(_) => Ok(self.traced(&id).unwrap_or_else(|| accepted(id))),
-            Admission::Expired => after_its_time(id, self.shared.has_expired(&id)),
+            Admission::Expired => is_past_expiry(id, self.shared.has_expired(&id)),
             Admission::ExpiryTooFar(latest) => Err(RpcError::rejected(
                 Rejection::ExpiryTooFar,
                 format!("expiresAtMs may be at most {latest} now (maxTxLifetimeMs of genesis)"),
@@ -174,7 +174,7 @@ impl NodeBackend {
         let id = pooled.id();
         let mut waiter =
             self.shared.wait_for(id).ok_or(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })?;
-        let submitted = self.send_off(origin, [(group, pooled)])?;
+        let submitted = self.dispatch(origin, [(group, pooled)])?;
         let mut told = pin!(maybe_done(tokio::time::timeout_at(deadline, waiter.wait())));
         select(told.as_mut(), pin!(submitted.objection())).await;
         // Check the admission even after a notification: a forgery has the same id as the transaction it copies.
@@ -238,8 +238,8 @@ impl NodeBackend {
         let mut newest = self.executed(&id).unwrap_or(status);
         while !newest.applied && newest.status.is_executed() {
             let Some(executed) = self.find(&id) else { return Ok(newest) };
-            if self.is_partly_elsewhere(&executed.receipt) {
-                return self.wait_applied_elsewhere(&executed, deadline).await;
+            if self.is_partly_remote(&executed.receipt) {
+                return self.wait_applied_remote(&executed, deadline).await;
             }
             if !matches!(tokio::time::timeout_at(deadline, blocks.changed()).await, Ok(Ok(()))) {
                 return Err(RpcError::WaitTimeout { tx_id: id, status: newest.status });
@@ -261,7 +261,7 @@ impl NodeBackend {
         let state = match (pending, self.shared.has_expired(&id)) {
             (true, _) => TransactionState::Accepted,
             (false, true) => TransactionState::Expired,
-            (false, false) => return self.look_elsewhere(id).await,
+            (false, false) => return self.query_remote(id).await,
         };
         Ok(TxStatusView::outside_blocks(id, state))
     }
@@ -276,7 +276,7 @@ impl NodeBackend {
 
 /// Submits to all groups concurrently and pairs each result with its request index. One group's failure does not affect
 /// the others.
-async fn hand_over<F>(
+async fn enqueue<F>(
     by_group: ByGroup,
     admit: impl Fn(GroupId, Vec<IdentifiedTransaction>) -> F,
 ) -> impl Iterator<Item = (usize, Admitted)>
@@ -310,7 +310,7 @@ pub(super) fn accepted(id: TxId) -> TxStatusView {
 
 /// Returns the response to an expired submission. One that expired in a local mempool gets the same status as from
 /// `tx_get`; any other is rejected.
-fn after_its_time(id: TxId, waited_here: bool) -> Result<TxStatusView, RpcError> {
+fn is_past_expiry(id: TxId, waited_here: bool) -> Result<TxStatusView, RpcError> {
     if waited_here {
         Ok(TxStatusView::outside_blocks(id, TransactionState::Expired))
     } else {

@@ -1,5 +1,5 @@
 use super::*;
-use crate::ingress::inbound::tests::{CHAIN, GROUP, judge, transaction, transaction_with};
+use crate::ingress::inbound::tests::{CHAIN, GROUP, peer_verifier, transaction, transaction_with};
 use crate::runtime::submission::admit;
 use std::sync::mpsc::{TryRecvError, sync_channel};
 use tokio::runtime::{Builder, Runtime};
@@ -27,7 +27,7 @@ fn routed(signed: SignedTransaction) -> Routed {
 }
 
 /// As a loop whose groups take everything; says how many lists that were.
-fn take_in(command: Command) -> usize {
+fn admit_list(command: Command) -> usize {
     let Command::Submit(lists) = command else { panic!("{command:?}") };
     let count = lists.len();
     admit(lists, |_, list| vec![Admission::Pending; list.len()]);
@@ -38,8 +38,8 @@ fn take_in(command: Command) -> usize {
 fn what_is_judged_together_is_accepted_or_refused_alone() {
     let runtime = runtime();
     let (commands, inbox) = sync_channel(8);
-    let judge = Judge { commands, ..judge(&runtime) };
-    let from = *judge.validators.first().unwrap();
+    let peer_verifier = PeerVerifier { commands, ..peer_verifier(&runtime) };
+    let from = *peer_verifier.validators.first().unwrap();
     let bytes = |transactions: Vec<SignedTransaction>| {
         let list = transactions.into_iter().map(Into::into).collect();
         wire::frame(GROUP, &Message::Batch(list).bytes())
@@ -62,16 +62,20 @@ fn what_is_judged_together_is_accepted_or_refused_alone() {
         second,
         frame(vec![good(), good()]),
     ];
-    assert!(judge_together(&judge, &mut Shortage::default(), (mixed, Duration::ZERO)).is_some());
+    assert!(verify_batch(&peer_verifier, &mut CpuPressure::default(), (mixed, Duration::ZERO)).is_some());
     let mut passed_on: Vec<Command> = inbox.try_iter().collect();
-    assert_eq!(take_in(passed_on.pop().unwrap()), 2, "lists reach the loop together");
+    assert_eq!(admit_list(passed_on.pop().unwrap()), 2, "lists reach the loop together");
     assert_eq!(passed_on.len(), 2);
     let verdicts = runtime.block_on(first_verdicts.answers());
     assert_eq!(verdicts, [Err(Refused::WrongChain), Err(Refused::BadSignature), Ok(Admission::Pending)]);
     drop(inbox);
     assert!(
-        judge_together(&judge, &mut Shortage::default(), (vec![frame(vec![good()])], Duration::ZERO))
-            .is_none(),
+        verify_batch(
+            &peer_verifier,
+            &mut CpuPressure::default(),
+            (vec![frame(vec![good()])], Duration::ZERO)
+        )
+        .is_none(),
         "nobody listens any more"
     );
 }
@@ -79,7 +83,7 @@ fn what_is_judged_together_is_accepted_or_refused_alone() {
 #[test]
 fn one_wrong_signature_spoils_the_batch_for_few_others() {
     let runtime = runtime();
-    let judge = judge(&runtime);
+    let peer_verifier = peer_verifier(&runtime);
     let transactions: Vec<SignedTransaction> = (0..16).map(|salt| transaction_with(CHAIN, salt)).collect();
     let lists: Vec<Read<'_>> = (0..16)
         .map(|place| {
@@ -89,22 +93,22 @@ fn one_wrong_signature_spoils_the_batch_for_few_others() {
             Read::List(Submission::new(transactions, None).0)
         })
         .collect();
-    learn(judge.signatures.as_ref(), &lists, HALVINGS);
+    learn(peer_verifier.signatures.as_ref(), &lists, HALVINGS);
     let all: Vec<&IdentifiedTransaction> = lists.iter().flat_map(Read::to_verify).collect();
-    assert_eq!(judge.signatures.unknown(&all), [4, 5], "its neighbour is judged alone");
+    assert_eq!(peer_verifier.signatures.unknown(&all), [4, 5], "its neighbour is judged alone");
 }
 
 #[test]
 fn lists_that_are_judged_together_keep_their_own_verdicts() {
     let runtime = runtime();
     let (commands, inbox) = sync_channel(8);
-    let (frames, clients) = start(&Judge { commands, ..judge(&runtime) }, CHAIN, 2).unwrap();
+    let (frames, clients) = start(&PeerVerifier { commands, ..peer_verifier(&runtime) }, CHAIN, 2).unwrap();
     let list = |number| if number % 2 == 0 { [good(), forged()] } else { [forged(), foreign()] };
     let submitted: Vec<Submitted> =
         (0..40).map(|number| clients.submit(Origin::Local, list(number).map(routed)).unwrap()).collect();
     let mut answered = 0;
     while answered < submitted.len() {
-        answered += take_in(inbox.recv().unwrap());
+        answered += admit_list(inbox.recv().unwrap());
     }
     for (number, submitted) in (0..).zip(submitted) {
         let expected = match number % 2 {
@@ -120,11 +124,11 @@ fn lists_that_are_judged_together_keep_their_own_verdicts() {
 fn a_loop_that_is_behind_leaves_no_room_for_more_until_it_answers() {
     let runtime = runtime();
     let (commands, inbox) = sync_channel(8);
-    let (_frames, clients) = start(&Judge { commands, ..judge(&runtime) }, CHAIN, 1).unwrap();
+    let (_frames, clients) = start(&PeerVerifier { commands, ..peer_verifier(&runtime) }, CHAIN, 1).unwrap();
     assert!(clients.submit(Origin::Local, vec![routed(foreign()); MAX_UNANSWERED.into()]).is_some());
     let waiting = inbox.recv().unwrap();
     assert!(clients.submit(Origin::Local, [routed(good())]).is_none());
-    take_in(waiting);
+    admit_list(waiting);
     assert!(clients.submit(Origin::Local, [routed(good())]).is_some());
 }
 
@@ -132,7 +136,7 @@ fn a_loop_that_is_behind_leaves_no_room_for_more_until_it_answers() {
 fn threads_end_when_nothing_can_come_any_more() {
     let runtime = runtime();
     let (commands, inbox) = sync_channel(8);
-    let (frames, clients) = start(&Judge { commands, ..judge(&runtime) }, CHAIN, 2).unwrap();
+    let (frames, clients) = start(&PeerVerifier { commands, ..peer_verifier(&runtime) }, CHAIN, 2).unwrap();
     assert_eq!(inbox.try_recv().unwrap_err(), TryRecvError::Empty);
     drop((frames, clients));
     // The threads held the last ways to the loop.

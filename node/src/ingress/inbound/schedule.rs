@@ -5,7 +5,7 @@
 //! its messages keep their order and an expensive one delays only that peer's later messages.
 
 use super::fair_order::FairOrder;
-use super::{LEAST_BYTES, QUEUE_BYTES, TOGETHER, TOGETHER_BYTES};
+use super::{MAX_BATCH, MAX_BATCH_BYTES, MIN_BYTES, QUEUE_BYTES};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use witan_p2p::NetworkEvent;
@@ -128,8 +128,8 @@ impl State {
     /// Takes one large event, or the small events of several peers; empty if none is ready.
     fn take(&mut self, size: Size) -> Turn {
         let (mut turn, mut total) = (Turn::default(), 0);
-        while turn.events.len() < TOGETHER
-            && total < TOGETHER_BYTES
+        while turn.events.len() < MAX_BATCH
+            && total < MAX_BATCH_BYTES
             && let Some(peer) = self.order(size).pop()
         {
             let spent = self.peers.get_mut(&peer).map_or(0, |backlog| backlog.give(&mut turn.events));
@@ -167,7 +167,7 @@ impl Backlog {
     /// Moves the first event to `batch`, and those after it that fit in [`SMALL_BYTES`] with it. Returns their cost.
     fn give(&mut self, batch: &mut Vec<NetworkEvent>) -> usize {
         let mut spent = 0;
-        while batch.len() < TOGETHER
+        while batch.len() < MAX_BATCH
             && let Some(event) =
                 self.events.pop_front_if(|event| spent == 0 || spent + cost(event) <= SMALL_BYTES)
         {
@@ -186,7 +186,7 @@ impl Backlog {
             // Backpressure keeps a link far below this budget, unless its peer keeps opening new streams.
             NetworkEvent::Frame { .. } => Some((&mut self.frame_bytes, cost(event))),
             NetworkEvent::Request { .. } | NetworkEvent::Gossip { .. } => {
-                Some((&mut self.request_bytes, event.size().max(LEAST_BYTES)))
+                Some((&mut self.request_bytes, event.size().max(MIN_BYTES)))
             }
             // These must not be lost. Responses are bounded by this node's own requests.
             NetworkEvent::Connected(_) | NetworkEvent::Disconnected(_) | NetworkEvent::Response { .. } => {

@@ -62,14 +62,14 @@ pub(crate) fn requests(
     runtime.block_on(async { tokio::time::timeout(DEADLINE, receive).await }).unwrap()
 }
 
-pub(crate) fn judge(runtime: &tokio::runtime::Runtime) -> Judge {
+pub(crate) fn peer_verifier(runtime: &tokio::runtime::Runtime) -> PeerVerifier {
     let key = SecretKey::from_seed([1; 32]).public();
     let node = witan_p2p::node_id([2; 32]).unwrap();
     let (network, _) = witan_p2p::start(network_config(2), runtime.handle()).unwrap();
     let committee = Committee::new(vec![key], FaultModel::Byzantine);
     let instance = Instance { chain: CHAIN, group: GROUP, epoch: Epoch(1) };
     let verifier = MessageVerifier::new::<HotStuff>(instance, committee, &[node], BTreeMap::new());
-    Judge {
+    PeerVerifier {
         verifiers: Arc::new(BTreeMap::from([(GROUP, verifier)])),
         signatures: Arc::default(),
         network,
@@ -77,7 +77,7 @@ pub(crate) fn judge(runtime: &tokio::runtime::Runtime) -> Judge {
         groups: BTreeSet::from([GROUP, GroupId(2)]),
         own_groups: BTreeSet::new(),
         commands: sync_channel(1).0,
-        questions: Arc::default(),
+        queries: Arc::default(),
         asked: mpsc::channel(1).0,
     }
 }
@@ -101,30 +101,33 @@ fn gossip(topic: Topic, message: &Message) -> NetworkEvent {
     gossip_of(topic, wire::frame(GROUP, &message.bytes()))
 }
 
-fn judged(judge: &Judge, event: NetworkEvent) -> Option<Command> {
-    judge.judge_all(vec![event]).next()
+fn judged(peer_verifier: &PeerVerifier, event: NetworkEvent) -> Option<Command> {
+    peer_verifier.handle_all(vec![event]).next()
 }
 
 #[test]
 fn gossip_brings_what_proves_itself_in_its_topic() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-    let judge = judge(&runtime);
+    let peer_verifier = peer_verifier(&runtime);
     let good = Message::Transactions(vec![transaction(CHAIN).into()]);
     assert!(matches!(
-        judged(&judge, gossip(TRANSACTIONS, &good)),
+        judged(&peer_verifier, gossip(TRANSACTIONS, &good)),
         Some(Command::Message(Source::Gossip(_), ..))
     ));
-    assert!(judged(&judge, gossip(Topic::SealedHeaders(GROUP), &good)).is_none(), "in the wrong topic");
+    assert!(
+        judged(&peer_verifier, gossip(Topic::SealedHeaders(GROUP), &good)).is_none(),
+        "in the wrong topic"
+    );
     let forged =
         Heartbeat { wall_ms: u64::MAX, executed: 0, sealed: u64::MAX, votes: false, reaches_quorum: false };
     let other_chain = Message::Transactions(vec![transaction(ChainId(Hash([8; 32]))).into()]);
     let refused = [Message::Heartbeat(forged), other_chain, Message::Engine(vec![1]), Message::Accepted];
     for message in refused {
-        assert!(judged(&judge, gossip(TRANSACTIONS, &message)).is_none(), "{message:?}");
+        assert!(judged(&peer_verifier, gossip(TRANSACTIONS, &message)).is_none(), "{message:?}");
     }
-    assert!(judged(&judge, gossip_of(TRANSACTIONS, vec![0xff; 99])).is_none());
+    assert!(judged(&peer_verifier, gossip_of(TRANSACTIONS, vec![0xff; 99])).is_none());
     // The network hears of it on another thread: without an end of this loop, never.
-    while judge.network.counters().misbehaviours == 0 {
+    while peer_verifier.network.counters().misbehaviours == 0 {
         std::thread::yield_now();
     }
 }
@@ -132,7 +135,7 @@ fn gossip_brings_what_proves_itself_in_its_topic() {
 #[test]
 fn members_learn_nothing_from_what_their_group_tells_others() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-    let follower = judge(&runtime);
+    let follower = peer_verifier(&runtime);
     let (chain, group, epoch, height) = (CHAIN, GROUP, Epoch(1), 1);
     let (parent, proposer, payload_root) = (BlockId::default(), ValidatorIndex(0), Hash::ZERO);
     let header = Header { chain, group, epoch, height, tag: 1, parent, proposer, time_ms: 1, payload_root };
@@ -154,25 +157,25 @@ fn members_learn_nothing_from_what_their_group_tells_others() {
     let sealed = Message::SealedHeader(SealedHeader { header, seal: Seal { outcome, signatures } });
     let told = || gossip(Topic::SealedHeaders(GROUP), &sealed);
     assert!(matches!(judged(&follower, told()), Some(Command::Message(Source::Gossip(_), ..))));
-    let member = Judge { own_groups: BTreeSet::from([GROUP]), ..follower };
+    let member = PeerVerifier { own_groups: BTreeSet::from([GROUP]), ..follower };
     assert!(judged(&member, told()).is_none());
 }
 
 #[test]
 fn a_message_for_a_group_that_is_hosted_elsewhere_is_held_against_nobody() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-    let judge = judge(&runtime);
+    let peer_verifier = peer_verifier(&runtime);
     let from = NodeId(Hash([3; 32]));
     let frame = |group: u32| NetworkEvent::Frame {
         from,
         bytes: wire::frame(GroupId(group), &Message::Accepted.bytes()),
         room: LinkRoom::default(),
     };
-    assert!(judged(&judge, frame(2)).is_none());
-    assert!(matches!(judged(&judge, frame(1)), Some(Command::Message(..))));
+    assert!(judged(&peer_verifier, frame(2)).is_none());
+    assert!(matches!(judged(&peer_verifier, frame(1)), Some(Command::Message(..))));
     // Reports are counted in their order, so once this one is, all are.
-    assert!(judged(&judge, frame(3)).is_none(), "there is no such group");
-    let counted = || judge.network.counters().misbehaviours;
+    assert!(judged(&peer_verifier, frame(3)).is_none(), "there is no such group");
+    let counted = || peer_verifier.network.counters().misbehaviours;
     while counted() == 0 {
         thread::yield_now();
     }
@@ -191,7 +194,7 @@ fn what_brings_transactions_is_known_by_its_first_byte_and_is_no_longer_than_mem
         reaches_quorum: true,
     });
     let brings = |message: &Message| {
-        brings_signatures(
+        has_signatures(
             &BTreeMap::new(),
             &NodeId(witan_types::Hash::ZERO),
             &wire::frame(GROUP, &message.bytes()),
@@ -210,7 +213,7 @@ fn only_what_a_trusted_member_passes_on_does_not_wait_for_verification() {
         let committee = Committee::new(vec![SecretKey::from_seed([1; 32]).public()], faults);
         let instance = Instance { chain: CHAIN, group: GROUP, epoch: Epoch(1) };
         let verifier = MessageVerifier::new::<HotStuff>(instance, committee, &[member], BTreeMap::new());
-        brings_signatures(&BTreeMap::from([(GROUP, verifier)]), &from, &frame)
+        has_signatures(&BTreeMap::from([(GROUP, verifier)]), &from, &frame)
     };
     assert!(!waits(FaultModel::Crash, member));
     assert!(waits(FaultModel::Crash, stranger) && waits(FaultModel::Byzantine, member));
@@ -228,7 +231,7 @@ fn gossip_that_waits_is_bounded_by_its_bytes_and_however_large_one_is_it_goes() 
         "what has bounds elsewhere goes"
     );
     drop(jobs.try_recv().unwrap());
-    for _ in 0..QUEUE_BYTES / LEAST_BYTES {
+    for _ in 0..QUEUE_BYTES / MIN_BYTES {
         assert!(queue.put(gossip(1)).is_some());
     }
     assert!(queue.put(gossip(1)).is_none());
@@ -237,7 +240,7 @@ fn gossip_that_waits_is_bounded_by_its_bytes_and_however_large_one_is_it_goes() 
 /// A node's inbound workers, whose verification of client signatures the test can stall.
 struct Workers {
     runtime: tokio::runtime::Runtime,
-    judge: Judge,
+    peer_verifier: PeerVerifier,
     events: mpsc::Sender<NetworkEvent>,
     inbox: std::sync::mpsc::Receiver<Command>,
 }
@@ -250,13 +253,13 @@ impl Workers {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let (commands, inbox) = sync_channel(1_024);
-        let judge = judge(&runtime);
-        let validators = Arc::new(BTreeSet::from([judge.network.node(), BYZANTINE]));
-        let judge = Judge { commands, validators, ..judge };
-        let (load, _) = crate::ingress::client_signatures::start(&judge, CHAIN, 1).unwrap();
+        let peer_verifier = peer_verifier(&runtime);
+        let validators = Arc::new(BTreeSet::from([peer_verifier.network.node(), BYZANTINE]));
+        let peer_verifier = PeerVerifier { commands, validators, ..peer_verifier };
+        let (load, _) = crate::ingress::client_signatures::start(&peer_verifier, CHAIN, 1).unwrap();
         let (events, received) = mpsc::channel(1_024);
-        start(&judge, workers, load, received, runtime.handle()).unwrap();
-        Workers { runtime, judge, events, inbox }
+        start(&peer_verifier, workers, load, received, runtime.handle()).unwrap();
+        Workers { runtime, peer_verifier, events, inbox }
     }
 
     fn receive(&self, event: NetworkEvent) {
@@ -303,7 +306,7 @@ fn transactions(count: usize) -> Message {
 #[test]
 fn votes_reach_the_loop_while_an_expensive_message_of_another_validator_is_being_verified() {
     let workers = Workers::start(1);
-    let honest = workers.judge.network.node();
+    let honest = workers.peer_verifier.network.node();
     // Too long for the queue of client signatures.
     let bytes = wire::frame(GROUP, &transactions(1_800).bytes());
     let expensive = [
@@ -312,7 +315,7 @@ fn votes_reach_the_loop_while_an_expensive_message_of_another_validator_is_being
         NetworkEvent::Response { from: BYZANTINE, id: 1, result: Ok(bytes) },
     ];
     for event in expensive {
-        let stalled = workers.judge.signatures.stall();
+        let stalled = workers.peer_verifier.signatures.stall();
         workers.receive(event);
         workers.receive_frame(BYZANTINE, &Message::Accepted);
         (0..100).for_each(|_| workers.receive_frame(honest, &shares(1)));
@@ -325,8 +328,8 @@ fn votes_reach_the_loop_while_an_expensive_message_of_another_validator_is_being
 #[test]
 fn one_validator_occupies_only_one_worker_for_large_messages() {
     let workers = Workers::start(2);
-    let honest = workers.judge.network.node();
-    let stalled = workers.judge.signatures.stall();
+    let honest = workers.peer_verifier.network.node();
+    let stalled = workers.peer_verifier.signatures.stall();
     let bytes = wire::frame(GROUP, &transactions(100).bytes());
     requests(&workers.runtime, BYZANTINE, &bytes, 8).into_iter().for_each(|event| workers.receive(event));
     for count in [64, 1, 64, 1] {
@@ -340,12 +343,12 @@ fn one_validator_occupies_only_one_worker_for_large_messages() {
 #[test]
 fn gossip_that_finds_its_queue_full_is_counted_as_dropped() {
     let workers = Workers::start(1);
-    let _stalled = workers.judge.signatures.stall();
-    for _ in 0..QUEUE_BYTES / LEAST_BYTES + 7 {
+    let _stalled = workers.peer_verifier.signatures.stall();
+    for _ in 0..QUEUE_BYTES / MIN_BYTES + 7 {
         workers.receive(gossip(TRANSACTIONS, &transactions(1)));
     }
     // Events are dispatched in order, so all gossip is queued or dropped once this is delivered.
     workers.receive_frame(BYZANTINE, &Message::Accepted);
     workers.delivered();
-    assert_eq!(workers.judge.network.counters().gossip_dropped, 7);
+    assert_eq!(workers.peer_verifier.network.counters().gossip_dropped, 7);
 }

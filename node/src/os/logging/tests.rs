@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::os::signals::Signals;
-use crate::run::end_for_disk;
+use crate::run::exit_on_disk_failure;
 use std::io::Read as _;
 use std::process::{Child, Command, Stdio};
 use std::time::Instant;
@@ -61,7 +61,7 @@ fn a_worker_that_panics_ends_the_process() {
 
 #[test]
 fn a_failed_disk_ends_the_process() {
-    let end = || end_for_disk(StorageError::Full { path: "ledger".into(), reason: "planted".into() });
+    let end = || exit_on_disk_failure(StorageError::Full { path: "ledger".into(), reason: "planted".into() });
     exits("a_failed_disk_ends_the_process", end, EXIT_DISK_FAILED, "\nerror: the disk of ledger is full");
 }
 
@@ -69,7 +69,7 @@ fn a_failed_disk_ends_the_process() {
 fn a_stop_that_hangs_ends_the_process() {
     let end = || {
         let signals = Signals::install().unwrap();
-        signals.stop_in_order(Duration::from_millis(10)).unwrap();
+        signals.enable_graceful_stop(Duration::from_millis(10)).unwrap();
         signal_hook::low_level::raise(signal_hook::consts::SIGTERM).unwrap();
         thread::sleep(DEADLINE);
     };
@@ -80,7 +80,7 @@ fn a_stop_that_hangs_ends_the_process() {
 fn a_stop_without_a_signal_is_bounded_too() {
     let end = || {
         let signals = Signals::install().unwrap();
-        signals.stop_in_order(Duration::from_millis(10)).unwrap();
+        signals.enable_graceful_stop(Duration::from_millis(10)).unwrap();
         signals.wait_for_stop(|| true);
         thread::sleep(DEADLINE);
     };

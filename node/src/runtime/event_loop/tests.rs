@@ -23,12 +23,12 @@ const GROUP: GroupId = GroupId(1);
 const OTHER: GroupId = GroupId(2);
 
 /// What a group's host told it.
-type Heard = Arc<Mutex<Vec<&'static str>>>;
+type Responses = Arc<Mutex<Vec<&'static str>>>;
 
 /// A group that says one thing when it leaves, which rests on a record.
 #[derive(Debug, Default)]
 struct Leader {
-    heard: Heard,
+    heard: Responses,
     holds_back: bool,
     /// It waits for a record that never gets durable.
     for_ever: bool,
@@ -75,7 +75,7 @@ impl Group for Leader {
 /// A group that answers whatever another one says.
 #[derive(Debug)]
 struct Talker {
-    heard: Heard,
+    heard: Responses,
     other: GroupId,
 }
 
@@ -182,7 +182,7 @@ fn what_a_group_says_when_its_node_stops_is_durable_and_arrives() {
     let (own, _own_events) = network(&runtime, 2, vec![address]);
     let folder = tempfile::tempdir().unwrap();
     let (mut looping, commands, inbox) = event_loop(&own, folder.path());
-    let heard = Heard::default();
+    let heard = Responses::default();
     add(&mut looping, GROUP, Leader { heard: Arc::clone(&heard), ..Leader::default() }, Effects::default());
     runtime.block_on(async {
         while !own.send(other.node(), Priority::Vote, Arc::from(&b"hello"[..])) {
@@ -262,9 +262,9 @@ fn groups_that_answer_each_other_for_ever_are_heard_once_a_turn_each() {
     let (own, _events) = network(&runtime, 2, Vec::new());
     let folder = tempfile::tempdir().unwrap();
     let (mut looping, _commands, _inbox) = event_loop(&own, folder.path());
-    let heard = [Heard::default(), Heard::default()];
+    let heard = [Responses::default(), Responses::default()];
     add(&mut looping, OTHER, Talker { heard: Arc::clone(&heard[1]), other: GROUP }, Effects::default());
-    let count = |heard: &Heard| heard.lock().unwrap().len();
+    let count = |heard: &Responses| heard.lock().unwrap().len();
     let relays = vec![Relay { to: OTHER, envelope: envelope(), nodes: Vec::new() }];
     add(
         &mut looping,

@@ -1,10 +1,10 @@
 //! Collection of diagnostic facts from the event loop's published state, the disk, the network and injected faults.
 
 use super::situation::{Accused, Fill, GroupSituation, Lock, Member, RemoteGroup, Situation, Stranger};
-use super::words::fault_in_words;
+use super::words::describe_fault;
 use super::{explain, health};
 use crate::api::backend::NodeBackend;
-use crate::chaos::faults::Staged;
+use crate::chaos::faults::ActiveFault;
 use crate::runtime::shared::View;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -42,18 +42,18 @@ impl NodeBackend {
             // Continue: the rest of the diagnosis matters most when the disk is failing.
             Err(error) => tracing::error!(%error, "can't read the equivocation evidence"),
         }
-        situation.locks = self.locks_seen.0.get(Instant::now(), || self.locks_held());
+        situation.locks = self.lock_cache.0.get(Instant::now(), || self.locks_held());
         explain(&situation)
     }
 
     fn situation(&self) -> Situation {
         let views = self.shared.views();
         let others = self.network.other_chains();
-        let astray: BTreeSet<NodeId> = others.iter().map(|other| other.node).collect();
+        let on_other_chain: BTreeSet<NodeId> = others.iter().map(|other| other.node).collect();
         let connected: BTreeSet<NodeId> = self.network.peers().into_iter().map(|peer| peer.node).collect();
         let now = Instant::now();
         let groups: Vec<GroupSituation> =
-            views.iter().map(|view| self.group_situation(view, &connected, &astray, now)).collect();
+            views.iter().map(|view| self.group_situation(view, &connected, &on_other_chain, now)).collect();
         Situation {
             node: self.own_name(),
             live: self.shared.is_live(),
@@ -61,7 +61,7 @@ impl NodeBackend {
             is_validator: self.validator.is_some(),
             clocks: self.clocks(&views),
             groups,
-            elsewhere: self.groups_elsewhere(&connected, &astray),
+            elsewhere: self.remote_groups(&connected, &on_other_chain),
             max_drift_ms: self.genesis.parameters.max_drift_ms,
             max_tx_lifetime_ms: self.genesis.parameters.max_tx_lifetime_ms,
             disk: self.disk.figures(now),
@@ -69,7 +69,7 @@ impl NodeBackend {
             accused: Vec::new(),
             chain: short_chain(&self.chain),
             strangers: others.into_iter().map(|other| self.stranger(other)).collect(),
-            faults: self.faults_in_words(),
+            faults: self.describe_faults(),
             voting_paused: self.shared.is_voting_paused(),
         }
     }
@@ -87,19 +87,20 @@ impl NodeBackend {
         &self,
         view: &View,
         connected: &BTreeSet<NodeId>,
-        astray: &BTreeSet<NodeId>,
+        on_other_chain: &BTreeSet<NodeId>,
         now: Instant,
     ) -> GroupSituation {
         let (status, progress) = (&view.status, &view.progress);
         let reached = &status.connected_validators;
         let members = self.directory.members(status.group).iter().zip(0_u16..);
         // Every responsive member reports its clock, so a clock sample shows that it is sending.
-        let is_heard = |place| status.clocks_ahead_ms.iter().any(|(told, _)| *told == ValidatorIndex(place));
+        let is_sending =
+            |place| status.clocks_ahead_ms.iter().any(|(told, _)| *told == ValidatorIndex(place));
         let members = members.map(|(entry, place)| Member {
             name: entry.name.clone(),
-            reached: reached.contains(&ValidatorIndex(place)) && !astray.contains(&entry.node),
-            connected: connected.contains(&entry.node) && !astray.contains(&entry.node),
-            heard: is_heard(place),
+            reached: reached.contains(&ValidatorIndex(place)) && !on_other_chain.contains(&entry.node),
+            connected: connected.contains(&entry.node) && !on_other_chain.contains(&entry.node),
+            heard: is_sending(place),
             is_me: entry.node == self.node && self.validator.is_some(),
         });
         let consensus = status.consensus.as_ref();
@@ -109,12 +110,12 @@ impl NodeBackend {
             engine: status.engine,
             members: members.collect(),
             quorum: status.quorum,
-            is_told_of_quorum: status.has_quorum && reached.len() < status.quorum,
+            quorum_reported: status.has_quorum && reached.len() < status.quorum,
             height: status.tip.height,
             ahead_ms: status.tip.time_ms.saturating_sub(self.shared.clock.wall_ms()),
             sealed: status.sealed,
             sealed_elsewhere: status.sealed_elsewhere,
-            sealed_a_second: progress.sealed_a_second(),
+            seal_rate: progress.seal_rate(),
             view: consensus.map_or(0, |consensus| consensus.view),
             leader: consensus.and_then(|consensus| consensus.leader).map(|place| usize::from(place.0)),
             timeouts: consensus.map_or(0, |consensus| consensus.consecutive_timeouts),
@@ -134,10 +135,14 @@ impl NodeBackend {
     }
 
     /// Describes the remote groups, using only the connection state of their members.
-    fn groups_elsewhere(&self, connected: &BTreeSet<NodeId>, astray: &BTreeSet<NodeId>) -> Vec<RemoteGroup> {
+    fn remote_groups(
+        &self,
+        connected: &BTreeSet<NodeId>,
+        on_other_chain: &BTreeSet<NodeId>,
+    ) -> Vec<RemoteGroup> {
         let remote = |group: GroupId| {
             let members = self.directory.members(group).iter().map(|entry| {
-                let connected = connected.contains(&entry.node) && !astray.contains(&entry.node);
+                let connected = connected.contains(&entry.node) && !on_other_chain.contains(&entry.node);
                 Member {
                     name: entry.name.clone(),
                     reached: connected,
@@ -149,7 +154,7 @@ impl NodeBackend {
             let quorum = self.directory.group(group)?.committee.quorum();
             Some(RemoteGroup { group, members: members.collect(), quorum })
         };
-        self.directory.shards().filter(|group| self.elsewhere.has(*group)).filter_map(remote).collect()
+        self.directory.shards().filter(|group| self.remote.has(*group)).filter_map(remote).collect()
     }
 
     /// Returns the clock offset of each other validator, once per validator; positive means ahead of this node.
@@ -201,8 +206,8 @@ impl NodeBackend {
         }
     }
 
-    fn faults_in_words(&self) -> Vec<String> {
-        let words = |staged: &Staged| fault_in_words(&staged.fault, |node| self.name_of(node));
+    fn describe_faults(&self) -> Vec<String> {
+        let words = |staged: &ActiveFault| describe_fault(&staged.fault, |node| self.name_of(node));
         self.faults.list().iter().map(words).collect()
     }
 }

@@ -18,9 +18,9 @@ pub(super) struct Found {
 }
 
 /// Runs all rules and returns their findings, most important first.
-pub(super) fn judge(situation: &Situation) -> Vec<Found> {
+pub(super) fn diagnose(situation: &Situation) -> Vec<Found> {
     let mut found = Vec::new();
-    node::life(situation, &mut found);
+    node::liveness(situation, &mut found);
     node::forked(situation, &mut found);
     network::wrong_genesis(situation, &mut found);
     network::lost(situation, &mut found);
@@ -39,17 +39,17 @@ pub(super) fn judge(situation: &Situation) -> Vec<Found> {
     network::mute(situation, &mut found);
     network::absent(situation, &mut found);
     node::faults(situation, &mut found);
-    network::passers_by(situation, &mut found);
+    network::foreign_peers(situation, &mut found);
     found
 }
 
 /// Creates a finding that does not affect readiness.
-fn noted(reason: &str, group: Option<GroupId>, nodes: &[&str], text: String, fix: String) -> Found {
+fn info(reason: &str, group: Option<GroupId>, nodes: &[&str], text: String, fix: String) -> Found {
     let nodes = nodes.iter().take(MAX_NAMED).map(|name| (*name).to_owned()).collect();
     Found { finding: Finding { reason: reason.to_owned(), group, nodes, text, fix }, ready: true }
 }
 
 /// Creates a finding that makes the node not ready.
-fn grave(reason: &str, group: Option<GroupId>, nodes: &[&str], text: String, fix: String) -> Found {
-    Found { ready: false, ..noted(reason, group, nodes, text, fix) }
+fn critical(reason: &str, group: Option<GroupId>, nodes: &[&str], text: String, fix: String) -> Found {
+    Found { ready: false, ..info(reason, group, nodes, text, fix) }
 }

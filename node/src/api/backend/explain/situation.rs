@@ -52,14 +52,14 @@ pub(super) struct GroupSituation {
     pub(super) members: Vec<Member>,
     pub(super) quorum: usize,
     /// Whether members report a quorum that this node, as a follower, does not reach directly.
-    pub(super) is_told_of_quorum: bool,
+    pub(super) quorum_reported: bool,
     pub(super) height: Height,
     /// The lead of the latest block's time over this node's clock.
     pub(super) ahead_ms: u64,
     pub(super) sealed: Height,
     pub(super) sealed_elsewhere: Height,
     /// The recent rate of sealed blocks per second.
-    pub(super) sealed_a_second: Option<u64>,
+    pub(super) seal_rate: Option<u64>,
     pub(super) view: u64,
     /// The leader's index in `members`.
     pub(super) leader: Option<usize>,
@@ -180,7 +180,7 @@ impl GroupSituation {
     }
 
     pub(super) fn has_quorum(&self) -> bool {
-        self.reaches_quorum() || self.is_told_of_quorum
+        self.reaches_quorum() || self.quorum_reported
     }
 
     pub(super) fn is_stuck(&self) -> bool {

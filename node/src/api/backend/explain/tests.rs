@@ -24,12 +24,12 @@ fn group(number: u32, missing: &[&str]) -> GroupSituation {
         engine: EngineKind::HotStuff,
         members: members(missing),
         quorum: 3,
-        is_told_of_quorum: false,
+        quorum_reported: false,
         height: 12,
         ahead_ms: 0,
         sealed: 12,
         sealed_elsewhere: 12,
-        sealed_a_second: None,
+        seal_rate: None,
         view: 14,
         leader: Some(2),
         timeouts: 0,
@@ -389,7 +389,7 @@ fn a_node_that_catches_up_says_how_far_it_is_and_how_fast() {
     let behind = |blocks: u64, speed| {
         let mut situation = well();
         situation.groups[1].sealed_elsewhere = 12 + blocks;
-        situation.groups[1].sealed_a_second = speed;
+        situation.groups[1].seal_rate = speed;
         situation
     };
     check([
@@ -488,7 +488,7 @@ fn a_staged_fault_says_which_way_it_goes() {
     use crate::chaos::faults::Fault;
     use witan_p2p::Cut;
     let nodes: Vec<_> = [1, 2].map(|byte| witan_types::NodeId(witan_types::Hash([byte; 32]))).to_vec();
-    let words = |fault: &Fault| words::fault_in_words(fault, |node| format!("n{}", node.0.0[0]));
+    let words = |fault: &Fault| words::describe_fault(fault, |node| format!("n{}", node.0.0[0]));
     for (offset_ms, expected) in
         [(500, "its clock is set 500 ms ahead"), (-500, "its clock is set 500 ms behind")]
     {

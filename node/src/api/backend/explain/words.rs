@@ -45,7 +45,7 @@ pub(super) fn by_count<'a>(count: usize, one: &'a str, many: &'a str) -> &'a str
 }
 
 /// Describes an injected fault, with the affected node as the subject.
-pub(super) fn fault_in_words(fault: &Fault, name_of: impl Fn(&NodeId) -> String) -> String {
+pub(super) fn describe_fault(fault: &Fault, name_of: impl Fn(&NodeId) -> String) -> String {
     let names = |nodes: &[NodeId]| listed(&nodes.iter().map(&name_of).collect::<Vec<String>>());
     match fault {
         Fault::Clock { offset_ms } => {
@@ -64,7 +64,7 @@ pub(super) fn fault_in_words(fault: &Fault, name_of: impl Fn(&NodeId) -> String)
         Fault::DiskFull => "its disk is full".into(),
         Fault::DiskFailSync => "its fsyncs fail".into(),
         Fault::Line { nodes, line } => {
-            format!("its link to {} is degraded: {}", names(nodes), line_in_words(line))
+            format!("its link to {} is degraded: {}", names(nodes), describe_link(line))
         }
         Fault::Byzantine(attack) => format!("it is Byzantine ({attack})"),
         Fault::Proposals { group, delay_ms } => {
@@ -74,7 +74,7 @@ pub(super) fn fault_in_words(fault: &Fault, name_of: impl Fn(&NodeId) -> String)
     }
 }
 
-fn line_in_words(line: &Line) -> String {
+fn describe_link(line: &Line) -> String {
     let Line { delay, jitter, loss_percent, duplicate_percent, reorder_percent, bytes_per_second } = line;
     let facts = [
         (delay.as_millis(), " ms of delay"),

@@ -18,7 +18,7 @@ fn street() -> u16 {
 
 /// No walk here takes so long.
 fn later() -> Instant {
-    Instant::now() + WALK_WITHIN
+    Instant::now() + WALK_TIMEOUT
 }
 
 fn keys(found: Result<Vec<SlotEntry>, Walked>) -> Vec<Key> {

@@ -14,8 +14,8 @@ fn pooled(salt: u64) -> IdentifiedTransaction {
 fn one_that_expired_here_is_told_so_again_and_one_that_comes_too_late_is_refused() {
     let id = pooled(1).id();
     let expired = TxStatusView::outside_blocks(id, TransactionState::Expired);
-    assert_eq!(after_its_time(id, true), Ok(expired));
-    assert_eq!(after_its_time(id, false).unwrap_err().reason(), "EXPIRED");
+    assert_eq!(is_past_expiry(id, true), Ok(expired));
+    assert_eq!(is_past_expiry(id, false).unwrap_err().reason(), "EXPIRED");
 }
 
 #[tokio::test]
@@ -26,7 +26,7 @@ async fn each_transaction_of_a_batch_gets_the_answer_of_its_own_group() {
         by_group.entry(group).or_default().push((place, pooled(place as u64)));
     }
     let is_full = RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS };
-    let answers = hand_over(by_group, |group, list| {
+    let answers = enqueue(by_group, |group, list| {
         let answers: Vec<Admission> = list.iter().map(|_| Admission::Pending).collect();
         ready(match group {
             _ if group == full => Err(is_full.clone()),

@@ -66,7 +66,7 @@ fn a_flood_of_small_messages_puts_one_share_ahead_of_a_vote() {
 fn a_vote_is_in_the_next_batch_however_many_peers_flood() {
     let schedule = schedule_of((1..=16).flat_map(|from| [(from, SMALL_BYTES); 10]));
     for _ in 0..2 {
-        assert_eq!(serve(&schedule, Size::Small).len(), TOGETHER_BYTES / SMALL_BYTES);
+        assert_eq!(serve(&schedule, Size::Small).len(), MAX_BATCH_BYTES / SMALL_BYTES);
     }
     assert!(schedule.put(frame(99, VOTE)));
     assert_eq!(serve(&schedule, Size::Small)[0], (99, VOTE));
@@ -93,7 +93,7 @@ fn a_peer_gains_nothing_by_sending_one_message_at_a_time() {
 #[test]
 fn a_peer_over_its_budget_loses_only_its_own_messages_of_that_kind() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-    let (schedule, most) = (Schedule::default(), QUEUE_BYTES / LEAST_BYTES);
+    let (schedule, most) = (Schedule::default(), QUEUE_BYTES / MIN_BYTES);
     let queued = |from, count| {
         let events = requests(&runtime, peer(from), &[0], count).into_iter();
         events.map(|event| usize::from(schedule.put(event))).sum::<usize>()
@@ -102,8 +102,8 @@ fn a_peer_over_its_budget_loses_only_its_own_messages_of_that_kind() {
     let frames = (0..6).filter(|_| schedule.put(frame(1, MAX_FRAME_BYTES))).count();
     assert_eq!(frames, QUEUE_BYTES / MAX_FRAME_BYTES);
     assert!(schedule.put(NetworkEvent::Disconnected(peer(1))) && schedule.put(frame(2, VOTE)));
-    assert_eq!(serve(&schedule, Size::Small).len(), TOGETHER);
-    assert_eq!(queued(1, TOGETHER + 5), TOGETHER, "verified requests free their budget");
+    assert_eq!(serve(&schedule, Size::Small).len(), MAX_BATCH);
+    assert_eq!(queued(1, MAX_BATCH + 5), MAX_BATCH, "verified requests free their budget");
 }
 
 #[test]

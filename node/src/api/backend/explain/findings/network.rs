@@ -2,7 +2,7 @@
 
 use super::super::situation::{Accused, GroupSituation, Lock, Member, Situation, Stranger};
 use super::super::words::{ago, by_count, listed, seconds};
-use super::{Found, grave, node, noted};
+use super::{Found, critical, info, node};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_types::GroupId;
@@ -24,7 +24,7 @@ fn groups_named(groups: &[GroupId]) -> String {
 
 /// Reports this node's genesis as wrong if a quorum of validators runs another chain.
 pub(super) fn wrong_genesis(situation: &Situation, found: &mut Vec<Found>) {
-    let others = quorum_elsewhere(situation);
+    let others = other_chain_has_quorum(situation);
     let Some(first) = others.first() else { return };
     let me = situation.node.as_str();
     let theirs = first.chain.as_deref().unwrap_or("unknown (different protocol version)");
@@ -38,11 +38,11 @@ pub(super) fn wrong_genesis(situation: &Situation, found: &mut Vec<Found>) {
         "Stop {me}, copy their genesis.json into its home, move its data folder and this chain's signed/ \
          records away, and start it."
     );
-    found.push(grave("WRONG_GENESIS", None, &[me], text, fix));
+    found.push(critical("WRONG_GENESIS", None, &[me], text, fix));
 }
 
 /// Returns the validators that share one other chain, if they form a quorum of all validators.
-fn quorum_elsewhere(situation: &Situation) -> Vec<&Stranger> {
+fn other_chain_has_quorum(situation: &Situation) -> Vec<&Stranger> {
     let Some(root) = situation.groups.first() else { return Vec::new() };
     let mut chains: BTreeMap<Option<&str>, Vec<&Stranger>> = BTreeMap::new();
     for stranger in situation.strangers.iter().filter(|stranger| stranger.validator) {
@@ -53,7 +53,7 @@ fn quorum_elsewhere(situation: &Situation) -> Vec<&Stranger> {
 
 /// Reports validators on another chain. The chain that a quorum runs is the correct one.
 pub(super) fn strangers(situation: &Situation, found: &mut Vec<Found>) {
-    if !quorum_elsewhere(situation).is_empty() {
+    if !other_chain_has_quorum(situation).is_empty() {
         return;
     }
     let me = situation.node.as_str();
@@ -77,12 +77,12 @@ pub(super) fn strangers(situation: &Situation, found: &mut Vec<Found>) {
                  correct one is the one that a quorum has."
             )
         };
-        found.push(noted("WRONG_GENESIS", None, &[name], text, fix));
+        found.push(info("WRONG_GENESIS", None, &[name], text, fix));
     }
 }
 
 /// Reports all non-validators on other chains in a single finding.
-pub(super) fn passers_by(situation: &Situation, found: &mut Vec<Found>) {
+pub(super) fn foreign_peers(situation: &Situation, found: &mut Vec<Found>) {
     let others: Vec<&Stranger> = situation.strangers.iter().filter(|stranger| !stranger.validator).collect();
     if others.is_empty() {
         return;
@@ -101,7 +101,7 @@ pub(super) fn passers_by(situation: &Situation, found: &mut Vec<Found>) {
         by_count(names.len(), "it belongs", "they belong"),
         listed(&addresses)
     );
-    found.push(noted("WRONG_GENESIS", None, &names, text, fix));
+    found.push(info("WRONG_GENESIS", None, &names, text, fix));
 }
 
 /// Whether this node is a follower with no validator connection, and so cannot know the state of its groups.
@@ -121,7 +121,7 @@ pub(super) fn lost(situation: &Situation, found: &mut Vec<Found>) {
             "Check `peers` under [p2p] in {me}'s config.toml: it must list a running validator, with its \
              correct id, as 0x<node id>@host:port."
         );
-        found.push(grave("NO_QUORUM", None, &[me], text, fix));
+        found.push(critical("NO_QUORUM", None, &[me], text, fix));
     }
 }
 
@@ -146,7 +146,7 @@ pub(super) fn no_quorum(situation: &Situation, found: &mut Vec<Found>) {
     for (Shortfall { absent, lacks_own, reached, quorum }, groups) in alike {
         let text = format!(
             "{}, so {} {} only {reached} of the {quorum} validators needed for a quorum and {} no blocks.",
-            absent.told_by(me, lacks_own),
+            absent.reported_by(me, lacks_own),
             groups_named(&groups),
             by_count(groups.len(), "has", "have"),
             by_count(groups.len(), "produces", "produce")
@@ -154,7 +154,7 @@ pub(super) fn no_quorum(situation: &Situation, found: &mut Vec<Found>) {
         let needed = quorum.saturating_sub(reached);
         let fix = format!("{}: {needed} more {} needed.", absent.remedy(me), by_count(needed, "is", "are"));
         let group = if let [only] = groups.as_slice() { Some(*only) } else { None };
-        found.push(grave(reason, group, &absent.all(), text, fix));
+        found.push(critical(reason, group, &absent.all(), text, fix));
     }
 }
 
@@ -178,7 +178,7 @@ struct Absent<'a> {
     /// Running, but not voting.
     mute: Vec<&'a str>,
     /// Running another chain.
-    astray: Vec<&'a str>,
+    on_other_chain: Vec<&'a str>,
 }
 
 impl<'a> Absent<'a> {
@@ -187,22 +187,27 @@ impl<'a> Absent<'a> {
         let (connected, apart): (Vec<&Member>, Vec<&Member>) =
             group.missing().into_iter().partition(|member| member.connected);
         let (mute, silent): (Vec<&Member>, Vec<&Member>) = connected.into_iter().partition(|it| it.heard);
-        let (astray, away): (Vec<&Member>, Vec<&Member>) = apart.into_iter().partition(is_stranger);
-        Absent { away: names(&away), silent: names(&silent), mute: names(&mute), astray: names(&astray) }
+        let (on_other_chain, away): (Vec<&Member>, Vec<&Member>) = apart.into_iter().partition(is_stranger);
+        Absent {
+            away: names(&away),
+            silent: names(&silent),
+            mute: names(&mute),
+            on_other_chain: names(&on_other_chain),
+        }
     }
 
     /// Returns the disconnected or silent members that satisfy `holds`.
     fn down(&self, holds: impl Fn(&str) -> bool) -> Absent<'a> {
         let those = |names: &[&'a str]| names.iter().copied().filter(|name| holds(name)).collect();
         let (away, silent) = (those(&self.away), those(&self.silent));
-        Absent { away, silent, mute: Vec::new(), astray: Vec::new() }
+        Absent { away, silent, mute: Vec::new(), on_other_chain: Vec::new() }
     }
 
     fn all(&self) -> Vec<&'a str> {
-        [self.away.as_slice(), &self.silent, &self.mute, &self.astray].concat()
+        [self.away.as_slice(), &self.silent, &self.mute, &self.on_other_chain].concat()
     }
 
-    fn told_by(&self, me: &str, lacks_own: bool) -> String {
+    fn reported_by(&self, me: &str, lacks_own: bool) -> String {
         let away =
             (!self.away.is_empty()).then(|| format!("{} can't be reached from {me}", listed(&self.away)));
         let silent = (!self.silent.is_empty()).then(|| {
@@ -213,15 +218,15 @@ impl<'a> Absent<'a> {
             )
         });
         let mute = (!self.mute.is_empty()).then(|| run_without_voting(&self.mute));
-        let astray = (!self.astray.is_empty()).then(|| {
+        let on_other_chain = (!self.on_other_chain.is_empty()).then(|| {
             format!(
                 "{} {} a different genesis from {me}",
-                listed(&self.astray),
-                by_count(self.astray.len(), "has", "have")
+                listed(&self.on_other_chain),
+                by_count(self.on_other_chain.len(), "has", "have")
             )
         });
         let own = lacks_own.then(|| format!("{me} itself is not voting"));
-        let told: Vec<String> = [away, silent, mute, astray, own].into_iter().flatten().collect();
+        let told: Vec<String> = [away, silent, mute, on_other_chain, own].into_iter().flatten().collect();
         told.join(", and ")
     }
 
@@ -238,9 +243,10 @@ impl<'a> Absent<'a> {
             format!("Check whether {} {hang}, {}", listed(&self.silent), network(&self.silent))
         });
         let mute = (!self.mute.is_empty()).then(|| ask_why(&self.mute));
-        let astray = (!self.astray.is_empty())
-            .then(|| format!("Give {} the same genesis", listed(&[&[me], self.astray.as_slice()].concat())));
-        let ways: Vec<String> = [away, silent, mute, astray].into_iter().flatten().collect();
+        let on_other_chain = (!self.on_other_chain.is_empty()).then(|| {
+            format!("Give {} the same genesis", listed(&[&[me], self.on_other_chain.as_slice()].concat()))
+        });
+        let ways: Vec<String> = [away, silent, mute, on_other_chain].into_iter().flatten().collect();
         if ways.is_empty() { format!("See {me}'s other findings") } else { ways.join(". ") }
     }
 }
@@ -263,14 +269,14 @@ pub(super) fn mute(situation: &Situation, found: &mut Vec<Found>) {
         let text = format!(
             "{}: {} without {}.",
             run_without_voting(&mute),
-            groups_go_on(&groups),
+            other_groups_note(&groups),
             by_count(mute.len(), "it", "them")
         );
-        found.push(noted("NOT_VOTING", None, &mute, text, format!("{}.", ask_why(&mute))));
+        found.push(info("NOT_VOTING", None, &mute, text, format!("{}.", ask_why(&mute))));
     }
 }
 
-fn groups_go_on(groups: &[GroupId]) -> String {
+fn other_groups_note(groups: &[GroupId]) -> String {
     format!("{} {}", groups_named(groups), by_count(groups.len(), "continues", "continue"))
 }
 
@@ -298,7 +304,7 @@ pub(super) fn stuck(situation: &Situation, found: &mut Vec<Found>) {
             "Compare node_explain and the logs on all members: check clocks, disks, and which validators \
              time out in which view."
                 .to_owned();
-        found.push(grave("NO_PROGRESS", Some(group.group), &[leader], text, fix));
+        found.push(critical("NO_PROGRESS", Some(group.group), &[leader], text, fix));
     }
 }
 
@@ -324,7 +330,7 @@ pub(super) fn absent(situation: &Situation, found: &mut Vec<Found>) {
         }
         let text = format!(
             "{}; group {} continues with {} validators (quorum is {}).",
-            others.told_by(me, false),
+            others.reported_by(me, false),
             group.group,
             group.reached(),
             group.quorum
@@ -332,7 +338,7 @@ pub(super) fn absent(situation: &Situation, found: &mut Vec<Found>) {
         let warning =
             if group.reached() == group.quorum { ": one more failure will halt the group" } else { "" };
         let fix = format!("{}{warning}.", others.remedy(me));
-        found.push(noted("VALIDATOR_DOWN", Some(group.group), &others.all(), text, fix));
+        found.push(info("VALIDATOR_DOWN", Some(group.group), &others.all(), text, fix));
         told.extend(others.all());
     }
 }
@@ -345,13 +351,13 @@ fn dead_leader(me: &str, group: &GroupSituation, leader: &Absent<'_>) -> Found {
     let text = format!(
         "{}, and is the leader of group {} in view {}: {when}, and then one of the {} reachable validators \
          takes over.",
-        leader.told_by(me, false),
+        leader.reported_by(me, false),
         group.group,
         group.view,
         group.reached()
     );
     let fix = format!("{}: until then, every view that it leads costs a timeout.", leader.remedy(me));
-    noted("DEAD_LEADER", Some(group.group), &leader.all(), text, fix)
+    info("DEAD_LEADER", Some(group.group), &leader.all(), text, fix)
 }
 
 /// Reports remote groups with less than a quorum of members connected to this node.
@@ -372,7 +378,7 @@ pub(super) fn elsewhere(situation: &Situation, found: &mut Vec<Found>) {
             listed(&missing),
             start_command(&missing)
         );
-        found.push(noted("GROUP_WITHOUT_QUORUM", Some(group.group), &missing, text, fix));
+        found.push(info("GROUP_WITHOUT_QUORUM", Some(group.group), &missing, text, fix));
     }
 }
 
@@ -387,7 +393,7 @@ pub(super) fn accused(situation: &Situation, found: &mut Vec<Found>) {
              cause, or stop {name}."
         );
         // Omit the group, so that reports from several nodes deduplicate.
-        found.push(noted("ACCUSED", None, &[name], text, fix));
+        found.push(info("ACCUSED", None, &[name], text, fix));
     }
 }
 
@@ -427,7 +433,7 @@ pub(super) fn locks(situation: &Situation, found: &mut Vec<Found>) {
             )
         };
         let nodes = if missing.is_empty() { vec![situation.node.as_str()] } else { missing };
-        found.push(noted("LOCKED_KEY", Some(*group), &nodes, text, fix));
+        found.push(info("LOCKED_KEY", Some(*group), &nodes, text, fix));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::super::situation::{GroupSituation, Situation};
 use super::super::words::{by_count, listed, seconds};
-use super::{Found, grave, noted};
+use super::{Found, critical, info};
 use std::time::Duration;
 
 /// The allowance for message latency, added to the clock drift that genesis permits.
@@ -17,11 +17,11 @@ const HUNG_SYNC: Duration = Duration::from_secs(2);
 const FULL_FOR: Duration = Duration::from_secs(5);
 
 /// Reports that the node is starting or stopping, or that its event loop has stalled.
-pub(super) fn life(situation: &Situation, found: &mut Vec<Found>) {
+pub(super) fn liveness(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     if !situation.live {
         let text = format!("{me}'s event loop has been stalled for 5 seconds.");
-        found.push(grave(
+        found.push(critical(
             "STALLED",
             None,
             &[me],
@@ -31,10 +31,10 @@ pub(super) fn life(situation: &Situation, found: &mut Vec<Found>) {
     }
     if situation.stopping {
         let text = format!("{me} is shutting down on request.");
-        found.push(grave("STOPPING", None, &[me], text, "Start it again when you need it.".to_owned()));
+        found.push(critical("STOPPING", None, &[me], text, "Start it again when you need it.".to_owned()));
     } else if situation.groups.is_empty() {
         let text = format!("{me} is starting: no group is open yet.");
-        found.push(grave("STARTING", None, &[me], text, "Wait a moment.".to_owned()));
+        found.push(critical("STARTING", None, &[me], text, "Wait a moment.".to_owned()));
     }
 }
 
@@ -51,7 +51,7 @@ pub(super) fn forked(situation: &Situation, found: &mut Vec<Found>) {
          their voting records, for example by restoring data/consensus. See \"A forked chain\" in \
          docs/operating.md for recovery."
             .to_owned();
-        found.push(grave("FORKED", Some(group.group), &[me], text, fix));
+        found.push(critical("FORKED", Some(group.group), &[me], text, fix));
     }
 }
 
@@ -83,7 +83,7 @@ pub(super) fn vote(situation: &Situation, found: &mut Vec<Found>) {
         )
     };
     // The node stays ready: it still serves reads and accepts transactions.
-    found.push(noted("NOT_VOTING", None, &[me], text, fix));
+    found.push(info("NOT_VOTING", None, &[me], text, fix));
 }
 
 /// Reports clock skew: this node's if it deviates from the median, otherwise that of each deviating validator.
@@ -106,13 +106,13 @@ pub(super) fn clock(situation: &Situation, found: &mut Vec<Found>) {
             seconds(median.unsigned_abs()),
             listed(&others)
         );
-        found.push(grave("CLOCK_SKEW", None, &[me], text, fix(me)));
+        found.push(critical("CLOCK_SKEW", None, &[me], text, fix(me)));
         return;
     }
     for (name, ahead) in situation.clocks.iter().filter(|(_, ahead)| ahead.unsigned_abs() > limit) {
         let way = if *ahead < 0 { "behind" } else { "ahead of" };
         let text = format!("{name}'s clock is {} {way} {me}'s.", seconds(ahead.unsigned_abs()));
-        found.push(noted("CLOCK_SKEW", None, &[name], text, fix(name)));
+        found.push(info("CLOCK_SKEW", None, &[name], text, fix(name)));
     }
 }
 
@@ -141,7 +141,7 @@ pub(super) fn block_time(situation: &Situation, found: &mut Vec<Found>) {
          or the genesis timeMs is in the future. Block time never decreases, so wait until the clocks have \
          caught up with it."
             .to_owned();
-        return found.push(grave("CLOCK_SKEW", Some(group.group), &[me], text, fix));
+        return found.push(critical("CLOCK_SKEW", Some(group.group), &[me], text, fix));
     }
     let limit = situation.max_drift_ms.saturating_add(CLOCK_NOISE_MS);
     let ahead = situation.groups.iter().max_by_key(|group| group.ahead_ms);
@@ -158,7 +158,7 @@ pub(super) fn block_time(situation: &Situation, found: &mut Vec<Found>) {
     let fix = "Synchronize the clocks (NTP). If they are already correct, then most of them were ahead earlier, or \
      the genesis timeMs is in the future. Transactions with a later expiry still commit."
         .to_owned();
-    found.push(noted("CLOCK_SKEW", Some(group.group), &[me], text, fix));
+    found.push(info("CLOCK_SKEW", Some(group.group), &[me], text, fix));
 }
 
 /// Returns a group whose block time leads the validators' median clock by a transaction's whole lifetime, so that no
@@ -185,7 +185,7 @@ pub(super) fn syncing(situation: &Situation, found: &mut Vec<Found>) {
             group.group,
             listed(&sources)
         );
-        let fix = match group.sealed_a_second.filter(|speed| *speed > 0) {
+        let fix = match group.seal_rate.filter(|speed| *speed > 0) {
             Some(speed) => format!(
                 "Wait: at the recent rate of {speed} blocks per second this takes {}, plus the time for new \
                  blocks. Reads may be stale, and report their height.",
@@ -193,7 +193,7 @@ pub(super) fn syncing(situation: &Situation, found: &mut Vec<Found>) {
             ),
             None => "Wait until it has caught up. Reads may be stale, and report their height.".to_owned(),
         };
-        found.push(grave("SYNCING", Some(group.group), &[me], text, fix));
+        found.push(critical("SYNCING", Some(group.group), &[me], text, fix));
     }
 }
 
@@ -210,12 +210,12 @@ pub(super) fn mempool(situation: &Situation, found: &mut Vec<Found>) {
         let (name, group_id) = ("MEMPOOL_FULL", Some(group.group));
         found.push(if !group.has_quorum() || group.stalled >= FULL_FOR {
             let fix = format!("It will drain once group {} produces blocks again.", group.group);
-            grave(name, group_id, &[me], text, fix)
+            critical(name, group_id, &[me], text, fix)
         } else {
             let fix = format!(
                 "Reduce the load, or raise mempool.max_transactions and mempool.max_bytes in {me}'s config.toml."
             );
-            noted(name, group_id, &[me], text, fix)
+            info(name, group_id, &[me], text, fix)
         });
     }
 }
@@ -240,7 +240,7 @@ pub(super) fn disk(situation: &Situation, found: &mut Vec<Found>) {
     };
     let fix =
         format!("Check {me}'s disk and other processes that write to it: every vote waits for an fsync.");
-    found.push(noted("SLOW_DISK", None, &[me], text, fix));
+    found.push(info("SLOW_DISK", None, &[me], text, fix));
 }
 
 /// Reports active injected faults.
@@ -255,7 +255,7 @@ pub(super) fn faults(situation: &Situation, found: &mut Vec<Found>) {
         by_count(count, "fault", "faults"),
         situation.faults.join("; ")
     );
-    found.push(noted(
+    found.push(info(
         "FAULT",
         None,
         &[me],

@@ -64,7 +64,7 @@ fn follower(gone: &[&str]) -> Situation {
 #[test]
 fn a_follower_that_reaches_few_validators_takes_their_word_and_one_that_reaches_none_is_sent_to_its_peers() {
     let mut told = follower(&["n1", "n2", "n3"]);
-    told.groups.iter_mut().for_each(|group| group.is_told_of_quorum = true);
+    told.groups.iter_mut().for_each(|group| group.quorum_reported = true);
     let apart = RemoteGroup { group: GroupId(2), members: members(&ALL), quorum: 3 };
     check([
         (

@@ -11,7 +11,7 @@ use witan_types::NodeId;
 
 /// A peer's query about a group that this node hosts.
 #[derive(Debug)]
-pub(crate) struct Asked {
+pub(crate) struct IncomingQuery {
     pub(crate) from: NodeId,
     pub(crate) token: ResponseToken,
     pub(crate) bytes: Vec<u8>,
@@ -19,15 +19,15 @@ pub(crate) struct Asked {
 
 /// This node's outstanding requests.
 #[derive(Debug, Default)]
-pub(crate) struct Questions {
+pub(crate) struct PendingQueries {
     next: AtomicU64,
     open: Mutex<HashMap<u64, oneshot::Sender<Option<Vec<u8>>>>>,
 }
 
-impl Questions {
+impl PendingQueries {
     /// Registers a request, and returns its id and the receiver for its response.
     pub(super) fn open(&self) -> (u64, oneshot::Receiver<Option<Vec<u8>>>) {
-        let id = wire::OWN_QUESTIONS | self.next.fetch_add(1, Ordering::Relaxed);
+        let id = wire::OWN_QUERIES | self.next.fetch_add(1, Ordering::Relaxed);
         let (sender, receiver) = oneshot::channel();
         lock(&self.open).insert(id, sender);
         (id, receiver)

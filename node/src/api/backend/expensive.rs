@@ -7,19 +7,19 @@ use tokio::sync::Semaphore;
 use witan_rpc::RpcError;
 
 /// The maximum number of concurrent expensive reads; further ones wait.
-const MAX_COSTLY: usize = 2;
+const MAX_EXPENSIVE: usize = 2;
 /// The timeout for acquiring a permit.
-const TURN_WITHIN: Duration = Duration::from_secs(20);
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(20);
 /// The retry delay suggested to a client after that timeout.
 const RETRY_AFTER_MS: u64 = 1_000;
 
 /// A semaphore that limits expensive reads.
 #[derive(Debug)]
-pub(crate) struct CostlyReads(Semaphore);
+pub(crate) struct ExpensiveReads(Semaphore);
 
-impl CostlyReads {
-    pub(crate) fn new() -> CostlyReads {
-        CostlyReads(Semaphore::new(MAX_COSTLY))
+impl ExpensiveReads {
+    pub(crate) fn new() -> ExpensiveReads {
+        ExpensiveReads(Semaphore::new(MAX_EXPENSIVE))
     }
 
     /// Acquires a permit and runs `read`, while the runtime moves this thread's other tasks to another thread.
@@ -27,7 +27,7 @@ impl CostlyReads {
         &self,
         read: impl FnOnce() -> Result<T, RpcError> + Send,
     ) -> Result<T, RpcError> {
-        let turn = tokio::time::timeout(TURN_WITHIN, self.0.acquire()).await;
+        let turn = tokio::time::timeout(PERMIT_TIMEOUT, self.0.acquire()).await;
         let Ok(Ok(_turn)) = turn else {
             return Err(RpcError::RateLimited { retry_after_ms: RETRY_AFTER_MS });
         };

@@ -4,9 +4,9 @@ use witan_replica::Admission;
 
 /// The members' admission results for one transaction.
 #[derive(Debug, Default)]
-pub(super) struct Heard(Vec<Admission>);
+pub(super) struct Responses(Vec<Admission>);
 
-impl Heard {
+impl Responses {
     pub(super) fn add(&mut self, said: Option<Admission>) {
         self.0.extend(said);
     }
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     fn settled<const COUNT: usize>(said: [&Admission; COUNT]) -> Option<Admission> {
-        Heard(said.map(Clone::clone).to_vec()).settled(2)
+        Responses(said.map(Clone::clone).to_vec()).settled(2)
     }
 
     #[test]

@@ -13,7 +13,7 @@ use witan_types::transaction::MAX_OPS;
 use witan_types::{GroupId, Key};
 
 /// The maximum time that a read waits for in-flight reads of the same groups.
-const GATHER: Duration = Duration::from_millis(50);
+const BATCH_DELAY: Duration = Duration::from_millis(50);
 
 /// The groups that own a read's keys.
 pub(super) type Groups = BTreeSet<GroupId>;
@@ -53,7 +53,7 @@ struct Lane {
 impl Lane {
     /// Returns the time at which the oldest read starts even if others are in flight.
     fn due(&self) -> Option<Instant> {
-        self.waiting.front().map(|(since, _)| *since + GATHER)
+        self.waiting.front().map(|(since, _)| *since + BATCH_DELAY)
     }
 
     fn is_ready(&self, now: Instant) -> bool {
@@ -79,11 +79,11 @@ impl Lane {
 
 /// The strict reads that are not yet part of a transaction.
 #[derive(Debug, Default)]
-pub(super) struct Gathering {
+pub(super) struct Batcher {
     lanes: BTreeMap<Groups, Lane>,
 }
 
-impl Gathering {
+impl Batcher {
     pub(super) fn add(&mut self, now: Instant, groups: Groups, read: StrictRead) {
         self.lanes.entry(groups).or_default().waiting.push_back((now, read));
     }

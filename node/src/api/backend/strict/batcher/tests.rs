@@ -21,78 +21,78 @@ fn sizes(ready: &[ReadBatch]) -> Vec<usize> {
 
 #[test]
 fn a_read_alone_goes_at_once() {
-    let (mut gathering, now) = (Gathering::default(), Instant::now());
+    let (mut batcher, now) = (Batcher::default(), Instant::now());
     let (first, _waiter) = read(0..2);
-    gathering.add(now, groups(&[1]), first);
-    assert_eq!(sizes(&gathering.ready(now)), [1]);
-    assert_eq!(gathering.next_due(), None);
+    batcher.add(now, groups(&[1]), first);
+    assert_eq!(sizes(&batcher.ready(now)), [1]);
+    assert_eq!(batcher.next_due(), None);
 }
 
 #[test]
 fn those_that_come_while_one_is_under_way_go_together_when_it_ends_and_each_key_once() {
-    let (mut gathering, now) = (Gathering::default(), Instant::now());
+    let (mut batcher, now) = (Batcher::default(), Instant::now());
     let (first, _one) = read(0..2);
-    gathering.add(now, groups(&[1, 2]), first);
-    gathering.ready(now);
+    batcher.add(now, groups(&[1, 2]), first);
+    batcher.ready(now);
     let ((second, _two), (third, _three)) = (read(0..3), read(2..4));
-    gathering.add(now, groups(&[1, 2]), second);
-    gathering.add(now, groups(&[1, 2]), third);
-    assert_eq!(sizes(&gathering.ready(now)), [0; 0]);
-    gathering.ended(&groups(&[1, 2]));
-    let ready = gathering.ready(now);
+    batcher.add(now, groups(&[1, 2]), second);
+    batcher.add(now, groups(&[1, 2]), third);
+    assert_eq!(sizes(&batcher.ready(now)), [0; 0]);
+    batcher.ended(&groups(&[1, 2]));
+    let ready = batcher.ready(now);
     assert_eq!((sizes(&ready), ready[0].keys().len()), (vec![2], 4));
 }
 
 #[test]
 fn one_that_is_held_up_holds_the_others_up_for_a_short_time_only() {
-    let (mut gathering, now) = (Gathering::default(), Instant::now());
+    let (mut batcher, now) = (Batcher::default(), Instant::now());
     let ((slow, _one), (next, _two)) = (read(0..1), read(1..2));
-    gathering.add(now, groups(&[1]), slow);
-    gathering.ready(now);
-    gathering.add(now, groups(&[1]), next);
-    assert_eq!(gathering.next_due(), Some(now + GATHER));
-    assert_eq!(sizes(&gathering.ready(now + GATHER / 2)), [0; 0]);
-    assert_eq!(sizes(&gathering.ready(now + GATHER)), [1]);
+    batcher.add(now, groups(&[1]), slow);
+    batcher.ready(now);
+    batcher.add(now, groups(&[1]), next);
+    assert_eq!(batcher.next_due(), Some(now + BATCH_DELAY));
+    assert_eq!(sizes(&batcher.ready(now + BATCH_DELAY / 2)), [0; 0]);
+    assert_eq!(sizes(&batcher.ready(now + BATCH_DELAY)), [1]);
 }
 
 #[test]
 fn reads_of_other_groups_wait_for_nobody() {
-    let (mut gathering, now) = (Gathering::default(), Instant::now());
+    let (mut batcher, now) = (Batcher::default(), Instant::now());
     let ((one, _one), (other, _other)) = (read(0..1), read(1..2));
-    gathering.add(now, groups(&[1]), one);
-    gathering.ready(now);
-    gathering.add(now, groups(&[1, 2]), other);
-    assert_eq!(sizes(&gathering.ready(now)), [1]);
+    batcher.add(now, groups(&[1]), one);
+    batcher.ready(now);
+    batcher.add(now, groups(&[1, 2]), other);
+    assert_eq!(sizes(&batcher.ready(now)), [1]);
 }
 
 #[test]
 fn more_keys_than_a_transaction_holds_go_in_several() {
-    let (mut gathering, now) = (Gathering::default(), Instant::now());
+    let (mut batcher, now) = (Batcher::default(), Instant::now());
     let (first, _first) = read(0..1);
-    gathering.add(now, groups(&[1]), first);
-    gathering.ready(now);
+    batcher.add(now, groups(&[1]), first);
+    batcher.ready(now);
     let mut waiters = Vec::new();
     for start in [0, MAX_OPS / 2, MAX_OPS] {
         let (next, waiter) = read(start..start + MAX_OPS / 2);
-        gathering.add(now, groups(&[1]), next);
+        batcher.add(now, groups(&[1]), next);
         waiters.push(waiter);
     }
-    let ready = gathering.ready(now + GATHER);
+    let ready = batcher.ready(now + BATCH_DELAY);
     assert_eq!(sizes(&ready), [2, 1]);
     assert!(ready.iter().all(|together| together.keys().len() <= MAX_OPS));
 }
 
 #[test]
 fn whoever_hung_up_is_not_read_for_and_nothing_is_remembered_of_what_ended() {
-    let (mut gathering, now) = (Gathering::default(), Instant::now());
+    let (mut batcher, now) = (Batcher::default(), Instant::now());
     let (gone, waiter) = read(0..1);
-    gathering.add(now, groups(&[1]), gone);
+    batcher.add(now, groups(&[1]), gone);
     drop(waiter);
-    assert_eq!(sizes(&gathering.ready(now)), [0; 0]);
-    assert!(gathering.lanes.is_empty());
+    assert_eq!(sizes(&batcher.ready(now)), [0; 0]);
+    assert!(batcher.lanes.is_empty());
     let (kept, _waiter) = read(0..1);
-    gathering.add(now, groups(&[1]), kept);
-    gathering.ready(now);
-    gathering.ended(&groups(&[1]));
-    assert!(gathering.lanes.is_empty());
+    batcher.add(now, groups(&[1]), kept);
+    batcher.ready(now);
+    batcher.ended(&groups(&[1]));
+    assert!(batcher.lanes.is_empty());
 }

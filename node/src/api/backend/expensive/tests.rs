@@ -14,9 +14,9 @@ fn wait(end: &Receiver<()>) -> Result<(), RpcError> {
 fn others_are_answered_while_reads_take_their_time_and_only_so_many_do() {
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     runtime.block_on(async {
-        let reads = Arc::new(CostlyReads::new());
+        let reads = Arc::new(ExpensiveReads::new());
         let (begun, begins) = channel();
-        let (ends, tasks): (Vec<Sender<()>>, Vec<_>) = (0..=MAX_COSTLY)
+        let (ends, tasks): (Vec<Sender<()>>, Vec<_>) = (0..=MAX_EXPENSIVE)
             .map(|number| {
                 let (end, ended) = channel();
                 let (reads, begun) = (Arc::clone(&reads), begun.clone());
@@ -27,7 +27,7 @@ fn others_are_answered_while_reads_take_their_time_and_only_so_many_do() {
                 (end, tokio::spawn(async move { reads.run(read).await }))
             })
             .unzip();
-        let first: Vec<usize> = (0..MAX_COSTLY).map(|_| begins.recv_timeout(DEADLINE).unwrap()).collect();
+        let first: Vec<usize> = (0..MAX_EXPENSIVE).map(|_| begins.recv_timeout(DEADLINE).unwrap()).collect();
         // The only worker of the runtime answers this, though every read still waits.
         let answered = tokio::spawn(async { 7 });
         assert_eq!(tokio::time::timeout(DEADLINE, answered).await.unwrap().unwrap(), 7);
