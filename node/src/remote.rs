@@ -105,8 +105,7 @@ impl RemoteGroups {
     /// # Errors
     /// If the genesis is invalid.
     pub(crate) fn new(
-        genesis: &Genesis,
-        directory: &Directory,
+        (genesis, directory): (&Genesis, &Directory),
         hosted: &[GroupId],
         limits: Limits,
         network: Network,

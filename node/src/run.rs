@@ -322,8 +322,7 @@ impl Starting<'_> {
         let (hosted, limits) = (self.hosted()?, mempool_limits(self.config));
         let (network, queries) = (peer_verifier.network.clone(), Arc::clone(&peer_verifier.queries));
         let elsewhere = RemoteGroups::new(
-            self.genesis,
-            &self.directory,
+            (self.genesis, &self.directory),
             &hosted,
             limits,
             network,

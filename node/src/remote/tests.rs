@@ -100,8 +100,7 @@ impl Stage {
         let (own, mut events) = network(&runtime, ASKER, peers);
         let queries = Arc::new(PendingQueries::default());
         let elsewhere = RemoteGroups::new(
-            &genesis(),
-            &Directory::first(&genesis()),
+            (&genesis(), &Directory::first(&genesis())),
             &[GroupId(1)],
             Limits::default(),
             own.clone(),
