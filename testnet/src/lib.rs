@@ -18,13 +18,14 @@
 //!
 //! These modules generate traffic:
 //!
-//! - [`workload`] has the self-checking bank and list-append workloads, and a client with failover.
+//! - [`workload`] has the self-checking bank and list-append workloads.
+//! - [`failover`] moves a client to the next node when one fails.
 //! - [`load`] sends transactions to a running network and reports throughput and latency.
 //! - [`mod@bench`] runs the benchmarks.
 //!
 //! This crate only re-exports `witan-checks`, `witan-sim`, `witan-localnet` and `witan-loadgen`.
 
-pub use witan_checks::{check, history, unix_ms, workload};
+pub use witan_checks::{check, failover, history, unix_ms, workload};
 pub use witan_loadgen::{bench, load};
 pub use witan_localnet::{local, scenario};
 /// The JSON-RPC types and client that this crate uses to call nodes.

@@ -4,4 +4,6 @@
 //! - [`mod@bench`] runs the benchmarks.
 
 pub mod bench;
+mod latency;
 pub mod load;
+mod open_loop;

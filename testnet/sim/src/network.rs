@@ -1,10 +1,11 @@
 //! The simulated network: connections between nodes and message delivery.
 
-use crate::faults::active::{Sent, micros};
+use crate::faults::active::Sent;
 use crate::report::trace::TraceEvent;
 use crate::world::{Delivery, NodeEvent, Packet, ReplicaEvent, World};
 use std::sync::Arc;
 use witan_checks::faults::Line;
+use witan_checks::micros;
 use witan_replica::attack::Letter;
 use witan_replica::{Event, Message};
 use witan_types::{GroupId, NodeId};

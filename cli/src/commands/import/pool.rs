@@ -1,4 +1,4 @@
-//! The nodes of a network as one: talks to one of them until it fails to answer, then to the next.
+//! The import's connection to a network, with failover between its nodes.
 
 use super::pipeline::{Answer, Fate, Network};
 use crate::commands::remote::failed;
@@ -10,6 +10,7 @@ use witan_rpc::{
     At, Client, ClientError, GenesisView, Rejection, RpcError, TransactionDetail, TransactionState,
     TxStatusView,
 };
+use witan_testnet::failover::Failover;
 use witan_types::{BlockId, GroupId, TxId};
 
 /// How long a node may take to answer before the next one is asked.
@@ -19,11 +20,8 @@ const NOT_READY_MS: u64 = 500;
 /// How long a node that has only just started may take to have its first block.
 const FIRST_BLOCK_WITHIN: Duration = Duration::from_secs(30);
 
-/// Clients of the nodes, the one in use named by its place.
-pub(super) struct Pool {
-    clients: Vec<Client>,
-    current: usize,
-}
+/// Clients of the nodes, at least one.
+pub(super) struct Pool(Failover<Vec<Client>>);
 
 impl Pool {
     /// The node that the command line means, and after it the others of the local network.
@@ -42,7 +40,7 @@ impl Pool {
         }
         let options = context.client_options()?.timeout(ANSWER_WITHIN);
         let clients = urls.iter().map(|url| Client::with_options(url, &options));
-        Ok(Pool { clients: clients.collect::<Result<_, _>>().map_err(failed)?, current: 0 })
+        Ok(Pool(Failover::new(clients.collect::<Result<_, _>>().map_err(failed)?, 0)))
     }
 
     pub(super) async fn genesis(&self) -> Result<GenesisView, ClientError> {
@@ -62,53 +60,27 @@ impl Pool {
         }
     }
 
-    #[expect(clippy::indexing_slicing, reason = "`current` is a place in the list, which is never empty")]
     fn client(&self) -> &Client {
-        &self.clients[self.current]
-    }
-
-    /// Goes on to the next node after one that did not answer.
-    fn next(&mut self) {
-        self.current = (self.current + 1) % self.clients.len();
+        self.0.node().expect("`find` adds at least one client")
     }
 }
 
 impl Network for Pool {
     async fn submit(&mut self, transactions: &[&[u8]]) -> Result<Vec<Answer>, String> {
-        let mut last = String::new();
-        for _ in 0..self.clients.len() {
-            let bytes = transactions.iter().map(|bytes| bytes.to_vec()).collect();
-            match self.client().submit_batch(bytes).await {
-                Ok(items) if items.len() == transactions.len() => {
-                    return Ok(items
-                        .into_iter()
-                        .map(|item| item.map_or_else(refusal, |_| Answer::Taken))
-                        .collect());
-                }
-                Ok(items) => last = format!("{} answers to {} transactions", items.len(), transactions.len()),
-                Err(error) if error.rpc().is_some_and(RpcError::retryable) => {
-                    let answer = refusal(error);
-                    return Ok(transactions.iter().map(|_| answer.clone()).collect());
-                }
-                Err(error) => last = error.to_string(),
-            }
-            self.next();
-        }
-        Err(last)
+        self.0.call(|client| submit(client, transactions)).await
     }
 
     async fn fates(&mut self, ids: &[TxId]) -> Result<Vec<Fate>, String> {
-        let mut last = String::new();
-        for _ in 0..self.clients.len() {
-            let client = self.client();
-            let statuses = join_all(ids.iter().map(|id| client.transaction(*id))).await;
-            match statuses.into_iter().collect::<Result<Vec<_>, _>>() {
-                Ok(statuses) => return Ok(statuses.into_iter().map(fate).collect()),
-                Err(error) => last = error.to_string(),
-            }
-            self.next();
-        }
-        Err(last)
+        let statuses = |client| join_all(ids.iter().map(move |id| Client::transaction(client, *id)));
+        let fates = |client| async move {
+            statuses(client)
+                .await
+                .into_iter()
+                .map(|status| status.map(fate))
+                .collect::<Result<_, _>>()
+                .map_err(|error| error.to_string())
+        };
+        self.0.call(fates).await
     }
 
     fn now_ms(&self) -> u64 {
@@ -117,6 +89,22 @@ impl Network for Pool {
 
     async fn pause(&mut self, time: Duration) {
         tokio::time::sleep(time).await;
+    }
+}
+
+/// Submits a batch to one node. An error means that the next node should be tried.
+async fn submit(client: &Client, transactions: &[&[u8]]) -> Result<Vec<Answer>, String> {
+    match client.submit_batch(transactions.iter().map(|bytes| bytes.to_vec()).collect()).await {
+        Ok(items) if items.len() == transactions.len() => {
+            Ok(items.into_iter().map(|item| item.map_or_else(refusal, |_| Answer::Taken)).collect())
+        }
+        Ok(items) => {
+            Err(format!("the node returned {} results for {} transactions", items.len(), transactions.len()))
+        }
+        Err(error) if error.rpc().is_some_and(RpcError::retryable) => {
+            Ok(vec![refusal(error); transactions.len()])
+        }
+        Err(error) => Err(error.to_string()),
     }
 }
 

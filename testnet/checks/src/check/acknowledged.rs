@@ -47,7 +47,7 @@ const COMMITTED: &str = "committed";
 /// # Errors
 /// Fails if the file cannot be written.
 pub fn append(path: &Path, chain: ChainId, entries: &[Acknowledged]) -> Result<(), CheckError> {
-    let refuse = |source| CheckError::File { path: path.to_owned(), why: error_text(&source) };
+    let refuse = |error: std::io::Error| CheckError::File { path: path.to_owned(), why: error.to_string() };
     if std::fs::metadata(path).is_ok_and(|data| data.len() > MAX_FILE_BYTES) {
         std::fs::rename(path, old(path)).map_err(refuse)?;
     }
@@ -58,10 +58,8 @@ pub fn append(path: &Path, chain: ChainId, entries: &[Acknowledged]) -> Result<(
     for Acknowledged { id, group, height } in entries {
         let (chain, tx_id, status) = (chain.to_string(), id.to_string(), COMMITTED.to_owned());
         let line = Line { chain, tx_id, status, group: *group, height: *height };
-        let mut text = serde_json::to_vec(&line)
-            .map_err(|error| CheckError::File { path: path.to_owned(), why: error.to_string() })?;
-        text.push(b'\n');
-        file.write_all(&text).map_err(refuse)?;
+        writeln!(file, "{}", serde_json::to_string(&line).map_err(|error| refuse(error.into()))?)
+            .map_err(refuse)?;
     }
     file.flush().map_err(refuse)
 }
@@ -77,10 +75,6 @@ fn old(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".old");
     PathBuf::from(name)
-}
-
-fn error_text(error: &std::io::Error) -> String {
-    error.to_string()
 }
 
 /// The contents of a journal file.
@@ -104,12 +98,12 @@ pub fn read(path: &Path, chain: ChainId) -> Result<Journal, CheckError> {
     let file = match File::open(path) {
         Ok(file) => file,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Journal::default()),
-        Err(error) => return Err(refuse(error_text(&error))),
+        Err(error) => return Err(refuse(error.to_string())),
     };
     let (mut journal, mut newest) = (Journal::default(), VecDeque::new());
     let mut lines = BufReader::new(file).lines().enumerate().peekable();
     while let Some((number, line)) = lines.next() {
-        let line = line.map_err(|error| refuse(error_text(&error)))?;
+        let line = line.map_err(|error| refuse(error.to_string()))?;
         let entry = match parse(&line) {
             Ok(entry) => entry,
             Err(_) if lines.peek().is_none() => break,

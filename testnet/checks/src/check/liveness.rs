@@ -5,15 +5,14 @@
 use super::evidence::Evidence;
 use super::report::Finding;
 use super::{NO_WRITE, Network, Source, Witness};
-use crate::Promise;
-use crate::unix_ms;
+use crate::{Promise, sign, unix_ms};
 use futures::future::join_all;
 use rand::RngExt;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use witan_ledger::{first_owner, slot_of};
 use witan_rpc::{RpcError, TransactionState, Wait};
-use witan_types::{Account, GroupId, Key, Op, SecretKey, Transaction, Wire as _};
+use witan_types::{GroupId, Key, Op, SecretKey, Wire as _};
 
 /// Extra time for the response to arrive after the commit timeout.
 const GRACE: Duration = Duration::from_secs(2);
@@ -70,15 +69,9 @@ async fn submit<S: Source>(
     // A put needs no balance, so a throwaway key can sign it.
     let secret = SecretKey::from_seed(rand::rng().random());
     let lifetime_ms = network.genesis.parameters.max_tx_lifetime_ms / 2;
-    let transaction = Transaction {
-        chain: network.chain,
-        signer: Account(secret.public()),
-        salt: rand::rng().random(),
-        expires_at_ms: unix_ms().saturating_add(lifetime_ms),
-        checks: Vec::new(),
-        ops: vec![Op::Put { key, value: b"witan testnet check".to_vec() }],
-    };
-    let bytes = transaction.sign(&secret).encode();
+    let ops = vec![Op::Put { key, value: b"witan testnet check".to_vec() }];
+    let bytes =
+        sign(network.chain, &secret, rand::random(), unix_ms().saturating_add(lifetime_ms), ops).encode();
     let until = Instant::now() + network.waits.commit;
     loop {
         let left = until.saturating_duration_since(Instant::now());

@@ -81,16 +81,6 @@ pub fn is_about_liveness(promise: Promise) -> bool {
     matches!(promise, Promise::Liveness | Promise::NoOrphans)
 }
 
-/// Returns an invariant's display name. Two differ from the simulator's, since a checked network
-/// need not be recovering from a fault.
-fn name(promise: Promise) -> String {
-    match promise {
-        Promise::Liveness => "liveness".to_owned(),
-        Promise::NoOrphans => "no orphan locks".to_owned(),
-        promise => promise.to_string(),
-    }
-}
-
 /// The overall result, ordered by severity: a safety failure outranks a liveness failure.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -142,13 +132,8 @@ impl CheckReport {
     /// Creates a report whose outcome is that of the most severe finding.
     pub(super) fn new(chain: String, nodes: Vec<Asked>, findings: Vec<Finding>) -> CheckReport {
         let broken = findings.iter().filter(|finding| finding.verdict == Verdict::Broken);
-        let each =
-            broken.map(
-                |finding| {
-                    if is_about_liveness(finding.promise) { Outcome::Liveness } else { Outcome::Safety }
-                },
-            );
-        let outcome = each.max().unwrap_or(Outcome::Kept);
+        let severity = |promise| if is_about_liveness(promise) { Outcome::Liveness } else { Outcome::Safety };
+        let outcome = broken.map(|finding| severity(finding.promise)).max().unwrap_or(Outcome::Kept);
         CheckReport { chain, outcome, nodes, findings }
     }
 
@@ -165,7 +150,10 @@ impl fmt::Display for Finding {
             Verdict::Broken => "✗",
             Verdict::NotJudged => "-",
         };
-        write!(f, "{sign} {:<22} {}", name(self.promise), self.covered)?;
+        // Unlike a simulated network, a checked one need not be recovering from a fault.
+        let name =
+            if self.promise == Promise::Liveness { "liveness".into() } else { self.promise.to_string() };
+        write!(f, "{sign} {:<22} {}", name, self.covered)?;
         for evidence in self.evidence.iter().take(SHOWN) {
             for line in evidence.to_string().lines() {
                 write!(f, "\n    {line}")?;

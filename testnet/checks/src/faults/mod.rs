@@ -120,7 +120,7 @@ pub struct Line {
     #[serde(skip_serializing_if = "is_zero")]
     pub reorder_percent: u8,
     /// The bandwidth limit from one node to another; 0 means unlimited.
-    #[serde(skip_serializing_if = "is_unlimited")]
+    #[serde(skip_serializing_if = "is_zero")]
     pub kilobytes_per_second: u32,
 }
 
@@ -137,14 +137,8 @@ pub enum DiskTrouble {
     FailSync,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde hands out references")]
-fn is_zero(percent: &u8) -> bool {
-    *percent == 0
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde hands out references")]
-fn is_unlimited(rate: &u32) -> bool {
-    *rate == 0
+fn is_zero<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 impl Fault {

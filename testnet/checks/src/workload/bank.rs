@@ -2,7 +2,7 @@
 //! Every snapshot of the balances must have the same total.
 
 use super::submit::{Fate, Patience, look_up, see_through};
-use crate::unix_ms;
+use crate::{millis, sign, unix_ms};
 use rand::RngExt;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -10,7 +10,7 @@ use std::sync::PoisonError;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use witan_rpc::{Client, ClientError, TransactionState, ValueView};
-use witan_types::{Account, ChainId, GroupId, Key, Op, SecretKey, SignedTransaction, Transaction};
+use witan_types::{Account, ChainId, GroupId, Key, Op, SecretKey, SignedTransaction};
 
 /// The time that a client keeps retrying after its transaction expires.
 const GRACE: Duration = Duration::from_secs(5);
@@ -172,15 +172,8 @@ impl Bank {
         let fits = |holder: &&Holder| (holder.home != from.home) == across && holder.account != from.account;
         let others: Vec<&Holder> = self.holders.iter().filter(fits).collect();
         let to = others.get(rng.random_range(0..others.len().max(1)))?;
-        let transaction = Transaction {
-            chain: self.chain,
-            signer: from.account,
-            salt: rng.random(),
-            expires_at_ms: unix_ms() + u64::try_from(plan.lifetime.as_millis()).unwrap_or(u64::MAX),
-            checks: Vec::new(),
-            ops: vec![Op::Transfer { to: to.account, amount: rng.random_range(1..=MAX_AMOUNT) }],
-        };
-        Some(transaction.sign(&from.key))
+        let ops = vec![Op::Transfer { to: to.account, amount: rng.random_range(1..=MAX_AMOUNT) }];
+        Some(sign(self.chain, &from.key, rng.random(), unix_ms() + millis(plan.lifetime), ops))
     }
 
     async fn look_until(&self, client: &Client, start: Instant, end: Instant) {

@@ -3,15 +3,16 @@
 
 use super::submit::{Fate, Patience, Reach, see_through};
 use crate::history::{History, MicroOperation, Outcome, Summary, Transaction as Recorded, Violation, check};
-use crate::unix_ms;
+use crate::list_append::{fill_reads, value_of};
+use crate::{micros, millis, sign, unix_ms};
 use rand::RngExt;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
-use witan_rpc::{TransactionState, TxStatusView, ValueView};
-use witan_types::{Account, ChainId, Key, Op, SecretKey, SignedTransaction, Transaction};
+use witan_rpc::{TransactionState, ValueView};
+use witan_types::{ChainId, Key, Op, SecretKey, SignedTransaction};
 
 /// The time that a client keeps retrying after its transaction expires.
 const GRACE: Duration = Duration::from_secs(5);
@@ -108,7 +109,7 @@ impl<R: Reach> Run<'_, R> {
 
     async fn transact(&self, client: u64) -> Recorded {
         let (signed, mut operations) = self.draw();
-        let invoked_us = self.micros();
+        let invoked_us = micros(self.start.elapsed());
         let first = rand::rng().random_range(0..self.nodes.len().max(1));
         let patience = Patience { first, until: Instant::now() + self.plan.lifetime + GRACE };
         let fate = see_through(self.nodes, &signed, patience).await.fate;
@@ -124,9 +125,9 @@ impl<R: Reach> Run<'_, R> {
             .collect();
         let keys: Vec<Vec<u8>> = lists.iter().map(|list| self.key_of(*list).0).collect();
         let node = self.nodes.get(rand::rng().random_range(0..self.nodes.len().max(1)))?;
-        let invoked_us = self.micros();
+        let invoked_us = micros(self.start.elapsed());
         let values = timeout(READ_WITHIN, node.strict_read(&keys)).await.ok()?.ok()?;
-        let completed_us = Some(self.micros());
+        let completed_us = Some(micros(self.start.elapsed()));
         let read = |(list, value): (&u64, &Option<ValueView>)| MicroOperation::Read {
             key: *list,
             values: Some(items_of(value.as_ref())),
@@ -151,10 +152,6 @@ impl<R: Reach> Run<'_, R> {
         Key(format!("list/{:016x}/{list}", self.tag).into_bytes())
     }
 
-    fn micros(&self) -> u64 {
-        u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX)
-    }
-
     /// Generates a transaction of two to four appends and reads. Key hashing spreads the lists over
     /// all shards.
     fn draw(&self) -> (SignedTransaction, Vec<MicroOperation>) {
@@ -172,15 +169,7 @@ impl<R: Reach> Run<'_, R> {
                 operations.push(MicroOperation::Read { key: list, values: None });
             }
         }
-        let transaction = Transaction {
-            chain: self.chain,
-            signer: Account(self.key.public()),
-            salt: rng.random(),
-            expires_at_ms: unix_ms() + u64::try_from(self.plan.lifetime.as_millis()).unwrap_or(u64::MAX),
-            checks: Vec::new(),
-            ops,
-        };
-        (transaction.sign(self.key), operations)
+        (sign(self.chain, self.key, rng.random(), unix_ms() + millis(self.plan.lifetime), ops), operations)
     }
 
     fn judge(&self, fate: &Fate, operations: &mut [MicroOperation]) -> (Outcome, Option<u64>) {
@@ -188,10 +177,13 @@ impl<R: Reach> Run<'_, R> {
         match status.status {
             TransactionState::Committed => {
                 self.across.fetch_add(u64::from(!status.phases.is_empty()), Ordering::Relaxed);
-                fill(operations, status);
-                (Outcome::Committed, Some(self.micros()))
+                let reads = status.result.iter().flat_map(|result| &result.reads);
+                fill_reads(operations, reads.map(|read| items_of(read.value.as_ref())));
+                (Outcome::Committed, Some(micros(self.start.elapsed())))
             }
-            TransactionState::Failed | TransactionState::Aborted => (Outcome::Aborted, Some(self.micros())),
+            TransactionState::Failed | TransactionState::Aborted => {
+                (Outcome::Aborted, Some(micros(self.start.elapsed())))
+            }
             // A node that reports expiry may never have seen the transaction, so the outcome is
             // unknown.
             TransactionState::Expired
@@ -202,26 +194,10 @@ impl<R: Reach> Run<'_, R> {
     }
 }
 
-/// Copies the transaction's read results into its read operations, in order.
-fn fill(operations: &mut [MicroOperation], status: &TxStatusView) {
-    let reads = status.result.iter().flat_map(|result| &result.reads);
-    let gets = operations.iter_mut().filter_map(|operation| match operation {
-        MicroOperation::Read { values, .. } => Some(values),
-        MicroOperation::Append { .. } => None,
-    });
-    for (values, read) in gets.zip(reads) {
-        *values = Some(items_of(read.value.as_ref()));
-    }
-}
-
 /// Decodes a list's values, oldest first.
 fn items_of(value: Option<&ValueView>) -> Vec<u64> {
     match value {
         Some(ValueView::List(items)) => items.iter().filter_map(|item| value_of(item.as_ref())).collect(),
         _ => Vec::new(),
     }
-}
-
-fn value_of(item: &[u8]) -> Option<u64> {
-    item.try_into().ok().map(u64::from_le_bytes)
 }

@@ -1,7 +1,8 @@
 //! Transaction submission with failover: if a node does not respond, the same bytes go to the next
 //! node.
 
-use std::future::Future;
+use crate::failover::{Failover, retry_after};
+use crate::millis;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 use witan_rpc::methods::SubmitTransaction;
@@ -20,6 +21,8 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// The maximum retry delay, which also caps a delay that a node suggests.
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
+type Answer<T> = Result<T, ClientError>;
+
 /// The RPC calls that a workload client makes to a node.
 pub trait Reach {
     /// Calls `tx_submit` with a signed, encoded transaction.
@@ -28,58 +31,45 @@ pub trait Reach {
         bytes: Vec<u8>,
         wait: Wait,
         within: Duration,
-    ) -> impl Future<Output = Result<TxStatusView, ClientError>> + Send;
+    ) -> impl Future<Output = Answer<TxStatusView>> + Send;
 
     /// Calls `tx_get`.
-    fn transaction(&self, id: TxId) -> impl Future<Output = Result<TxStatusView, ClientError>> + Send;
+    fn transaction(&self, id: TxId) -> impl Future<Output = Answer<TxStatusView>> + Send;
 
     /// Calls `state_getMany` as a strict read and returns the values in the order of `keys`.
-    fn strict_read(
-        &self,
-        keys: &[Vec<u8>],
-    ) -> impl Future<Output = Result<Vec<Option<ValueView>>, ClientError>> + Send;
+    fn strict_read(&self, keys: &[Vec<u8>]) -> impl Future<Output = Answer<Vec<Option<ValueView>>>> + Send;
 }
 
 impl<R: Reach + Sync> Reach for &R {
-    async fn submit(
-        &self,
-        bytes: Vec<u8>,
-        wait: Wait,
-        within: Duration,
-    ) -> Result<TxStatusView, ClientError> {
+    async fn submit(&self, bytes: Vec<u8>, wait: Wait, within: Duration) -> Answer<TxStatusView> {
         R::submit(self, bytes, wait, within).await
     }
 
-    async fn transaction(&self, id: TxId) -> Result<TxStatusView, ClientError> {
+    async fn transaction(&self, id: TxId) -> Answer<TxStatusView> {
         R::transaction(self, id).await
     }
 
-    async fn strict_read(&self, keys: &[Vec<u8>]) -> Result<Vec<Option<ValueView>>, ClientError> {
+    async fn strict_read(&self, keys: &[Vec<u8>]) -> Answer<Vec<Option<ValueView>>> {
         R::strict_read(self, keys).await
     }
 }
 
 /// Builds a `tx_submit` request.
 fn submission(bytes: Vec<u8>, wait: Wait, within: Duration) -> SubmitTransaction {
-    let timeout_ms = Some(u64::try_from(within.as_millis()).unwrap_or(u64::MAX));
+    let timeout_ms = Some(millis(within));
     SubmitTransaction { tx: TxInput::Bytes(bytes), wait: Some(wait), timeout_ms, encoding: None }
 }
 
 impl Reach for Client {
-    async fn submit(
-        &self,
-        bytes: Vec<u8>,
-        wait: Wait,
-        within: Duration,
-    ) -> Result<TxStatusView, ClientError> {
+    async fn submit(&self, bytes: Vec<u8>, wait: Wait, within: Duration) -> Answer<TxStatusView> {
         self.call(&submission(bytes, wait, within)).await
     }
 
-    async fn transaction(&self, id: TxId) -> Result<TxStatusView, ClientError> {
+    async fn transaction(&self, id: TxId) -> Answer<TxStatusView> {
         Client::transaction(self, id).await
     }
 
-    async fn strict_read(&self, keys: &[Vec<u8>]) -> Result<Vec<Option<ValueView>>, ClientError> {
+    async fn strict_read(&self, keys: &[Vec<u8>]) -> Answer<Vec<Option<ValueView>>> {
         let read = self.strict_states(keys).await?;
         Ok(read.items.into_iter().map(|item| item.value).collect())
     }
@@ -87,21 +77,16 @@ impl Reach for Client {
 
 /// Multiplexes concurrent calls over one WebSocket.
 impl Reach for Subscriber {
-    async fn submit(
-        &self,
-        bytes: Vec<u8>,
-        wait: Wait,
-        within: Duration,
-    ) -> Result<TxStatusView, ClientError> {
+    async fn submit(&self, bytes: Vec<u8>, wait: Wait, within: Duration) -> Answer<TxStatusView> {
         self.call(&submission(bytes, wait, within)).await
     }
 
-    async fn transaction(&self, id: TxId) -> Result<TxStatusView, ClientError> {
+    async fn transaction(&self, id: TxId) -> Answer<TxStatusView> {
         let tx_id = witan_rpc::parameter::IdText(id);
         self.call(&witan_rpc::methods::GetTransaction { tx_id, encoding: None, prove: None }).await
     }
 
-    async fn strict_read(&self, keys: &[Vec<u8>]) -> Result<Vec<Option<ValueView>>, ClientError> {
+    async fn strict_read(&self, keys: &[Vec<u8>]) -> Answer<Vec<Option<ValueView>>> {
         let keys = keys.iter().map(|key| witan_rpc::encoding::write_hex(key)).collect();
         let request =
             witan_rpc::methods::GetManyStates { keys, at: None::<At>, encoding: None, strict: Some(true) };
@@ -170,20 +155,20 @@ pub async fn see_through<R: Reach>(nodes: &[R], signed: &SignedTransaction, pati
 /// Like [`see_through`], for a transaction that is already encoded.
 pub async fn see_bytes_through<R: Reach>(nodes: &[R], id: TxId, bytes: &[u8], patience: Patience) -> Journey {
     let (mut moves, mut may_be_taken, mut refused) = (0_u32, false, None);
+    let mut failover = Failover::new(nodes, patience.first);
     loop {
-        let turn = patience.first.wrapping_add(usize::try_from(moves).unwrap_or(usize::MAX));
-        let place = turn.checked_rem(nodes.len()).unwrap_or(0);
-        let Some(node) = nodes.get(place).filter(|_| Instant::now() < patience.until) else {
+        let told_by = failover.index();
+        let Some(node) = failover.node().filter(|_| Instant::now() < patience.until) else {
             let fate = match refused {
                 Some((reason, detail)) if !may_be_taken => Fate::Refused { reason, detail },
                 _ => Fate::Unknown,
             };
-            return Journey { fate, told_by: place, moves };
+            return Journey { fate, told_by, moves };
         };
         let submitted = node.submit(bytes.to_vec(), Wait::Committed, ONE_NODE);
         let answer = timeout(ONE_NODE + ANSWER_GRACE, submitted).await;
         match answer.map_or(Err(Setback::Unclear), outcome) {
-            Ok(status) => return Journey { fate: Fate::Ended(status), told_by: place, moves },
+            Ok(status) => return Journey { fate: Fate::Ended(status), told_by, moves },
             Err(Setback::Unclear) => {
                 may_be_taken = true;
                 // Back off linearly with each full round over the nodes.
@@ -196,15 +181,16 @@ pub async fn see_bytes_through<R: Reach>(nodes: &[R], id: TxId, bytes: &[u8], pa
             }
             Err(Setback::Rejected { reason, detail }) => {
                 let fate = judge_refusal(nodes, id, reason, detail).await;
-                return Journey { fate, told_by: place, moves };
+                return Journey { fate, told_by, moves };
             }
         }
+        failover.advance();
         moves = moves.saturating_add(1);
     }
 }
 
 /// Classifies a response as a final status or a failed attempt.
-fn outcome(answer: Result<TxStatusView, ClientError>) -> Result<Box<TxStatusView>, Setback> {
+fn outcome(answer: Answer<TxStatusView>) -> Result<Box<TxStatusView>, Setback> {
     let error = match answer {
         Ok(status) if status.status.is_final() => return Ok(Box::new(status)),
         Ok(_) => return Err(Setback::Unclear),
@@ -213,12 +199,10 @@ fn outcome(answer: Result<TxStatusView, ClientError>) -> Result<Box<TxStatusView
     let detail = error.to_string();
     let Some(known) = error.rpc() else { return Err(Setback::Unclear) };
     let reason = known.reason().to_owned();
-    Err(match known {
-        RpcError::Rejected { .. } => Setback::Rejected { reason, detail },
-        RpcError::MempoolFull { retry_after_ms } | RpcError::RateLimited { retry_after_ms } => {
-            Setback::NotTaken { reason, detail, pause: Duration::from_millis(*retry_after_ms) }
-        }
-        RpcError::NotReady { .. } => Setback::NotTaken { reason, detail, pause: PAUSE },
+    Err(match (known, retry_after(&error)) {
+        (RpcError::Rejected { .. }, _) => Setback::Rejected { reason, detail },
+        (_, Some(pause)) => Setback::NotTaken { reason, detail, pause },
+        (RpcError::NotReady { .. }, _) => Setback::NotTaken { reason, detail, pause: PAUSE },
         _ => Setback::Unclear,
     })
 }

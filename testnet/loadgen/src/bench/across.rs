@@ -1,17 +1,17 @@
 //! The sharding benchmark: the latency of single-shard and cross-shard transactions, and CPU time
 //! per transaction for a given shard count and cross-shard percentage.
 
-use super::{BATCH, BenchError, BenchNode, process};
+use super::driver::usage;
+use super::{BATCH, BenchError, BenchNode};
 use crate::load::GroupKeys;
 use serde::Serialize;
 use std::fmt;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
-use witan_checks::unix_ms;
+use witan_checks::{sign, unix_ms};
 use witan_rpc::{At, Client, ClientError, Order, RpcError, TransactionDetail, TransactionState, Wait};
 use witan_types::{
-    Account, ChainId, EngineKind, Genesis, GroupId, Key, Op, SecretKey, SignedTransaction, Transaction, TxId,
-    Wire as _, sha256,
+    ChainId, EngineKind, Genesis, GroupId, Key, Op, SecretKey, SignedTransaction, TxId, Wire as _, sha256,
 };
 
 /// The number of signing accounts.
@@ -108,11 +108,11 @@ pub async fn run_across(plan: &AcrossPlan) -> Result<AcrossReport, BenchError> {
     };
     let signed: Vec<SignedTransaction> =
         (0..plan.transactions as u64).map(|number| load.transaction(number, plan.share)).collect();
-    let before = processor(plan)?;
+    let before = usage(&plan.nodes)?.nodes;
     let started = Instant::now();
     submit_all(&clients, plan.clients, &signed).await?;
-    wait_until_over(&clients, groups).await?;
-    let (took, used) = (started.elapsed(), processor(plan)?.saturating_sub(before));
+    wait_until_drained(&clients, groups, DRAIN).await?;
+    let (took, used) = (started.elapsed(), usage(&plan.nodes)?.nodes.saturating_sub(before));
     let committed = count_committed(first, &signed).await?;
     #[expect(clippy::cast_precision_loss, reason = "counts far below 2^52")]
     let (count, nodes) = (signed.len().max(1) as f64, plan.nodes.len().max(1) as f64);
@@ -127,15 +127,6 @@ pub async fn run_across(plan: &AcrossPlan) -> Result<AcrossReport, BenchError> {
         cpu_us_per_tx_per_node: used.as_secs_f64() * 1e6 / count / nodes,
         latencies,
     })
-}
-
-fn processor(plan: &AcrossPlan) -> Result<Duration, BenchError> {
-    let mut sum = Duration::ZERO;
-    for node in &plan.nodes {
-        let used = process::cpu_time(node.pid);
-        sum += used.map_err(|why| BenchError::Process { node: node.name.clone(), why })?;
-    }
-    Ok(sum)
 }
 
 /// The transaction generator.
@@ -166,15 +157,8 @@ impl Load {
         let put = |key: &Key| Op::Put { key: key.clone(), value: value.clone() };
         let place = usize::try_from(number % SIGNERS).unwrap_or(0);
         let signer = self.signers.get(place).cloned().unwrap_or_else(|| SecretKey::from_seed([0; 32]));
-        let transaction = Transaction {
-            chain: self.chain,
-            signer: Account(signer.public()),
-            salt: self.seed.wrapping_add(number),
-            expires_at_ms: unix_ms() + 90_000,
-            checks: Vec::new(),
-            ops: groups.iter().filter_map(|group| self.keys.key(*group, number)).map(put).collect(),
-        };
-        transaction.sign(&signer)
+        let ops = groups.iter().filter_map(|group| self.keys.key(*group, number)).map(put).collect();
+        sign(self.chain, &signer, self.seed.wrapping_add(number), unix_ms() + 90_000, ops)
     }
 }
 
@@ -257,9 +241,9 @@ async fn waiting(client: &Client) -> Result<usize, BenchError> {
     Ok(client.mempools(None).await?.iter().map(|mempool| mempool.transactions).sum())
 }
 
-/// Waits up to `DRAIN` until no node has a queued transaction or a locked key.
-async fn wait_until_over(clients: &[Client], groups: usize) -> Result<(), BenchError> {
-    let deadline = Instant::now() + DRAIN;
+/// Waits until no node has a queued transaction or a locked key.
+async fn wait_until_drained(clients: &[Client], groups: usize, within: Duration) -> Result<(), BenchError> {
+    let deadline = Instant::now() + within;
     for client in clients {
         while Instant::now() < deadline {
             let mut open = waiting(client).await?;

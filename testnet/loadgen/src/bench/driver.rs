@@ -1,24 +1,24 @@
-//! The benchmark's load driver, which submits batches and tracks their commits.
+//! The benchmark's batched load, which submits batches and tracks their commits.
 
 use super::stalls::Stalls;
-use super::submission::submit;
+use super::submission::{Following, submit};
 use super::{BenchError, BenchNode, process};
-use crate::load::{Pace, Prepared, Schedule};
+use crate::latency::{histogram, micros};
+use crate::load::{Pace, Prepared};
+use crate::open_loop::Submitter;
 use hdrhistogram::Histogram;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
-use tokio::task::JoinHandle;
-use tokio::time::timeout;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::time::timeout_at;
+use witan_checks::failover::Failover;
 use witan_rpc::Client;
 use witan_types::TxId;
 
 /// The time allowed for in-flight transactions to commit after the window.
 pub(super) const DRAIN: Duration = Duration::from_secs(15);
-/// The histogram's upper bound, in microseconds. Longer latencies are clamped.
-const LONGEST_US: u64 = 300_000_000;
 
 /// An event from a submission or subscription task.
 pub(super) enum Event {
@@ -50,8 +50,10 @@ pub(super) struct Usage {
 /// The state of a run.
 pub(super) struct Driver<'a> {
     /// The running nodes.
-    nodes: &'a [BenchNode],
+    pub(super) nodes: &'a [BenchNode],
     clients: Vec<Client>,
+    events: UnboundedSender<Event>,
+    inbox: UnboundedReceiver<Event>,
     load: Vec<Prepared>,
     batch: usize,
     batch_of: HashMap<TxId, usize>,
@@ -65,8 +67,6 @@ pub(super) struct Driver<'a> {
     /// The number of transactions committed so far.
     pub(super) commits: u64,
     pub(super) stalls: Stalls,
-    /// The longest delay between a batch's scheduled time and its submission.
-    pub(super) late: Duration,
     /// The CPU time used by nodes that were killed.
     used_by_killed: Duration,
     pub(super) mempool_full: u64,
@@ -82,7 +82,10 @@ impl<'a> Driver<'a> {
         pace: Pace,
     ) -> Driver<'a> {
         let batch = batch.max(1);
+        let (events, inbox) = unbounded_channel();
         Driver {
+            events,
+            inbox,
             nodes,
             clients,
             batches: load.chunks(batch).map(|part| Batch { since: None, open: part.len() }).collect(),
@@ -92,11 +95,10 @@ impl<'a> Driver<'a> {
             next: 0,
             under_way: 0,
             pace,
-            latencies_us: latencies(),
+            latencies_us: histogram(),
             counted_from: 0,
             commits: 0,
             stalls: Stalls::new(),
-            late: Duration::ZERO,
             used_by_killed: Duration::ZERO,
             mempool_full: 0,
             failed: 0,
@@ -104,91 +106,41 @@ impl<'a> Driver<'a> {
         }
     }
 
-    /// Runs the closed loop: keeps batches in flight until `end` or until the last batch has been
-    /// submitted.
-    pub(super) async fn load_until(
-        &mut self,
-        end: Instant,
-        events: &UnboundedSender<Event>,
-        inbox: &mut UnboundedReceiver<Event>,
-    ) {
-        while Instant::now() < end && self.next < self.batches.len() {
-            while self.under_way < self.pace.limit() && self.submit_next(Instant::now(), events).is_some() {}
-            self.learn_until(end, inbox).await;
-        }
+    /// Subscribes to the first node's blocks, which report the commits.
+    pub(super) async fn follow_blocks(&self) -> Result<Following, BenchError> {
+        Ok(Following::start(&self.nodes.first().ok_or(BenchError::NoNodes)?.rpc, &self.events).await?)
     }
 
-    /// Runs the open loop until `end`: submits each batch at its scheduled time, regardless of
-    /// earlier responses.
-    pub(super) async fn offer_until(
-        &mut self,
-        end: Instant,
-        (start, schedule): (Instant, Schedule),
-        events: &UnboundedSender<Event>,
-        inbox: &mut UnboundedReceiver<Event>,
-    ) {
-        loop {
-            let due = start + schedule.due((self.next * self.batch) as u64);
-            let now = Instant::now();
-            if due <= now && due < end && self.submit_next(due, events).is_some() {
-                self.late = self.late.max(now.saturating_duration_since(due));
-            } else if now >= end {
-                return;
-            } else {
-                let wake = if self.next < self.batches.len() { due.min(end) } else { end };
-                self.learn_until(wake, inbox).await;
+    /// Runs the closed loop: keeps batches in flight until `end` or until the last batch has been submitted.
+    pub(super) async fn load_until(&mut self, end: Instant) {
+        while Instant::now() < end && self.next_unsent().is_some() {
+            while self.under_way < self.pace.limit() && self.next_unsent().is_some() {
+                self.send_next(Instant::now()).await;
             }
+            timeout_at(end.into(), self.receive()).await.ok();
         }
     }
 
-    /// Handles the next event, if one arrives before `end`.
-    async fn learn_until(&mut self, end: Instant, inbox: &mut UnboundedReceiver<Event>) {
-        let left = end.saturating_duration_since(Instant::now());
-        if let Ok(Some(event)) = timeout(left, inbox.recv()).await {
-            self.learn(event);
-        }
-    }
-
-    pub(super) async fn drain(
-        &mut self,
-        events: &UnboundedSender<Event>,
-        inbox: &mut UnboundedReceiver<Event>,
-    ) {
+    /// Waits up to `DRAIN` for the batches in flight.
+    pub(super) async fn drain(&mut self) {
         let end = Instant::now() + DRAIN;
-        while self.under_way > 0 && !events.is_closed() && Instant::now() < end {
-            self.learn_until(end, inbox).await;
+        while self.under_way > 0 && Instant::now() < end {
+            timeout_at(end.into(), self.receive()).await.ok();
         }
-    }
-
-    /// Submits the next batch. Returns `None` if none remain.
-    fn submit_next(&mut self, since: Instant, events: &UnboundedSender<Event>) -> Option<JoinHandle<()>> {
-        let number = self.next;
-        self.batches.get_mut(number)?.since = Some(since);
-        let task = self.send(number, events)?;
-        self.next += 1;
-        self.under_way += 1;
-        self.stalls.due(since);
-        Some(task)
     }
 
     /// Sends a batch to a node chosen round-robin, with the others as fallbacks.
-    fn send(&self, number: usize, events: &UnboundedSender<Event>) -> Option<JoinHandle<()>> {
-        let turn = number.checked_rem(self.clients.len())?;
-        let mut nodes = self.clients.clone();
-        nodes.rotate_left(turn);
-        let transactions =
-            self.load.chunks(self.batch).nth(number)?.iter().map(|one| one.bytes.clone()).collect();
-        Some(tokio::spawn(submit(nodes, number, transactions, events.clone())))
+    fn send(&self, number: usize) {
+        let batch = self.load.chunks(self.batch).nth(number).unwrap_or_default();
+        let transactions = batch.iter().map(|one| one.bytes.clone()).collect();
+        let nodes = Failover::new(self.clients.clone(), number);
+        tokio::spawn(submit(nodes, number, transactions, self.events.clone()));
     }
 
     /// Kills all but the first `live` nodes and resubmits their uncommitted batches to the rest. A
     /// real client would do the same, since an accepted transaction is not durable until it
     /// commits.
-    pub(super) fn kill_all_but(
-        &mut self,
-        live: usize,
-        events: &UnboundedSender<Event>,
-    ) -> Result<(), BenchError> {
+    pub(super) fn kill_all_but(&mut self, live: usize) -> Result<(), BenchError> {
         let (all, killed) = (self.nodes.len(), self.nodes.get(live..).unwrap_or_default());
         for node in killed {
             self.used_by_killed += process::cpu_time(node.pid).map_err(|why| gone(node, why))?;
@@ -200,10 +152,7 @@ impl<'a> Driver<'a> {
         let open = |(number, batch): (usize, &Batch)| {
             (number % all >= live && batch.since.is_some() && batch.open > 0).then_some(number)
         };
-        let open: Vec<usize> = self.batches.iter().enumerate().filter_map(open).collect();
-        for number in open {
-            drop(self.send(number, events));
-        }
+        self.batches.iter().enumerate().filter_map(open).for_each(|number| self.send(number));
         Ok(())
     }
 
@@ -248,8 +197,7 @@ impl<'a> Driver<'a> {
 
     fn took(&mut self, number: usize, after: Duration, count: u64) {
         if number >= self.counted_from {
-            let microseconds = u64::try_from(after.as_micros()).unwrap_or(LONGEST_US).max(1);
-            self.latencies_us.saturating_record_n(microseconds, count);
+            self.latencies_us.saturating_record_n(micros(after), count);
         }
     }
 
@@ -281,9 +229,26 @@ impl<'a> Driver<'a> {
         let usage = usage(self.nodes)?;
         Ok(Usage { nodes: usage.nodes + self.used_by_killed, ..usage })
     }
+}
 
-    pub(super) fn resident_bytes(&self) -> Result<Vec<u64>, BenchError> {
-        resident_bytes(self.nodes)
+impl Submitter for Driver<'_> {
+    fn next_unsent(&self) -> Option<u64> {
+        (self.next < self.batches.len()).then(|| (self.next * self.batch) as u64)
+    }
+
+    async fn send_next(&mut self, due: Instant) {
+        let Some(batch) = self.batches.get_mut(self.next) else { return };
+        batch.since = Some(due);
+        self.send(self.next);
+        self.next += 1;
+        self.under_way += 1;
+        self.stalls.due(due);
+    }
+
+    async fn receive(&mut self) {
+        if let Some(event) = self.inbox.recv().await {
+            self.learn(event);
+        }
     }
 }
 
@@ -305,14 +270,6 @@ pub(super) fn resident_bytes(nodes: &[BenchNode]) -> Result<Vec<u64>, BenchError
 
 fn gone(node: &BenchNode, why: std::io::Error) -> BenchError {
     BenchError::Process { node: node.name.clone(), why }
-}
-
-/// Creates an empty latency histogram, in microseconds.
-pub(super) fn latencies() -> Histogram<u64> {
-    match Histogram::new_with_bounds(1, LONGEST_US, 3) {
-        Ok(histogram) => histogram,
-        Err(error) => panic!("constant bounds: {error}"),
-    }
 }
 
 #[cfg(test)]

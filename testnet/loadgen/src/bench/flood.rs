@@ -3,7 +3,8 @@
 //! rate limit.
 
 use super::BenchError;
-use super::calls::{Connection, Transport};
+use super::connection::{Connection, Transport, contains, submission};
+use crate::latency::histogram;
 use crate::load::{LoadPlan, Prepared, Schedule, presign};
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
@@ -13,7 +14,6 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 use tokio::time::Instant;
 use witan_checks::unix_ms;
-use witan_rpc::encoding::write_hex;
 use witan_rpc::{At, Client, Order, TransactionDetail};
 use witan_types::{ChainId, GroupId, Height};
 
@@ -28,8 +28,6 @@ const LOAD_BYTES: usize = 256;
 const LIFETIME_MS: u64 = 90_000;
 /// The number of blocks read per request.
 const PAGE: u32 = 1_000;
-/// The histogram's upper bound for block intervals, in milliseconds.
-const LONGEST_MS: u64 = 600_000;
 /// The number of flood connections per node.
 const FLOOD_CONNECTIONS: usize = 16;
 
@@ -99,7 +97,7 @@ pub async fn run_flood(
     let first = plan.nodes.first().ok_or(BenchError::NoNodes)?;
     let client = Client::new(&format!("http://{first}"))?;
     let mut load = Load { chain: client.genesis().await?.chain, seed: plan.seed, signed: 0, failed: 0 };
-    let (mut rest, mut flooded) = (Intervals::new()?, Intervals::new()?);
+    let (mut rest, mut flooded) = (histogram(), histogram());
     let mut total = Flooded::default();
     for _ in 0..plan.rounds {
         let from = tip(&client, plan.group).await?;
@@ -112,10 +110,10 @@ pub async fn run_flood(
         // The flood drained this address's rate-limit tokens, which refill within a second.
         tokio::time::sleep(Duration::from_secs(1)).await;
         let to = tip(&client, plan.group).await?;
-        rest.add(&client, plan.group, from, between).await?;
-        flooded.add(&client, plan.group, between, to).await?;
+        add_intervals(&mut rest, &client, plan.group, from, between).await?;
+        add_intervals(&mut flooded, &client, plan.group, between, to).await?;
     }
-    Ok(report(plan, &rest.0, &flooded.0, total, load.failed))
+    Ok(report(plan, &rest, &flooded, total, load.failed))
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it stands in map_err")]
@@ -127,38 +125,29 @@ async fn tip(client: &Client, group: GroupId) -> Result<Height, BenchError> {
     Ok(client.block(group, At::Latest, TransactionDetail::None).await?.height)
 }
 
-/// A histogram of block intervals, in milliseconds.
-struct Intervals(Histogram<u64>);
-
-impl Intervals {
-    fn new() -> Result<Intervals, BenchError> {
-        Histogram::new_with_max(LONGEST_MS, 3).map(Intervals).map_err(failed)
-    }
-
-    /// Records the intervals between the blocks from `from` to `to`.
-    async fn add(
-        &mut self,
-        client: &Client,
-        group: GroupId,
-        from: Height,
-        to: Height,
-    ) -> Result<(), BenchError> {
-        let (mut next, mut before): (Height, Option<u64>) = (from, None);
-        while next <= to {
-            let page = client.blocks(group, Some(next), Order::Asc, PAGE, None).await?;
-            for block in page.items.iter().filter(|block| block.height <= to) {
-                if let Some(before) = before {
-                    self.0.saturating_record(block.time_ms.saturating_sub(before));
-                }
-                before = Some(block.time_ms);
+/// Records the intervals between the blocks from `from` to `to`, in milliseconds.
+async fn add_intervals(
+    intervals: &mut Histogram<u64>,
+    client: &Client,
+    group: GroupId,
+    from: Height,
+    to: Height,
+) -> Result<(), BenchError> {
+    let (mut next, mut before): (Height, Option<u64>) = (from, None);
+    while next <= to {
+        let page = client.blocks(group, Some(next), Order::Asc, PAGE, None).await?;
+        for block in page.items.iter().filter(|block| block.height <= to) {
+            if let Some(before) = before {
+                intervals.saturating_record(block.time_ms.saturating_sub(before));
             }
-            match page.items.last() {
-                Some(last) => next = last.height.saturating_add(1),
-                None => break,
-            }
+            before = Some(block.time_ms);
         }
-        Ok(())
+        match page.items.last() {
+            Some(last) => next = last.height.saturating_add(1),
+            None => break,
+        }
     }
+    Ok(())
 }
 
 /// The generator of the steady load.
@@ -182,7 +171,7 @@ impl Load {
             let connection =
                 Connection::open(Transport::Http, *node, Some(LOADED_FROM)).await.map_err(failed)?;
             let due = (0_u64..).zip(&prepared).skip(lane).step_by(lanes);
-            let due = due.map(|(place, one)| (schedule.due(place), body(one))).collect();
+            let due = due.map(|(place, one)| (schedule.due(place), submission(one, "accepted"))).collect();
             senders.push(tokio::spawn(send_when_due(connection, due, started)));
         }
         for sender in senders {
@@ -200,12 +189,6 @@ impl Load {
     }
 }
 
-fn body(one: &Prepared) -> Vec<u8> {
-    let tx = write_hex(&one.bytes);
-    format!("{{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"tx_submit\",\"params\":[\"{tx}\",\"accepted\"]}}")
-        .into_bytes()
-}
-
 /// Sends each request at its scheduled time and returns the number rejected.
 async fn send_when_due(
     mut connection: Connection,
@@ -216,13 +199,9 @@ async fn send_when_due(
     for (at, body) in due {
         tokio::time::sleep_until(started + at).await;
         let answer = connection.call(&body).await?;
-        failed += u64::from(contains(answer, b"\"error\""));
+        failed += u64::from(contains(answer, "\"error\""));
     }
     Ok(failed)
-}
-
-fn contains(answer: &[u8], wanted: &[u8]) -> bool {
-    answer.windows(wanted.len()).any(|part| part == wanted)
 }
 
 /// Floods the nodes for `window` with a mix of cheap and expensive calls, as fast as they respond.
@@ -266,7 +245,7 @@ async fn call_on(mut connection: Connection, number: usize, until: Instant) -> i
         }
         let answer = connection.call(body.as_bytes()).await?;
         told.calls += 1;
-        told.refused += u64::from(contains(answer, b"\"RATE_LIMITED\""));
+        told.refused += u64::from(contains(answer, "\"RATE_LIMITED\""));
     }
     Ok(told)
 }

@@ -15,6 +15,7 @@
 
 mod across;
 mod calls;
+mod connection;
 mod driver;
 mod flood;
 mod preload;

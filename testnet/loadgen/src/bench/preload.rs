@@ -1,18 +1,16 @@
 //! Bulk preloading of keys, so that a benchmark runs against a state of a given size.
 
 use super::driver::Driver;
-use super::submission::Following;
 use super::{BenchError, BenchPlan};
 use crate::load::presign::{MIN_LOAD_BYTES, PUT_BYTES};
 use crate::load::{Pace, Prepared, load_key};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::{Duration, Instant};
-use tokio::sync::mpsc::unbounded_channel;
 use witan_checks::unix_ms;
 use witan_ledger::SlotMap;
 use witan_rpc::{Client, GenesisView};
-use witan_types::{Account, ChainId, GroupId, Op, SecretKey, Transaction, Wire as _, sha256};
+use witan_types::{ChainId, GroupId, Op, SecretKey, Wire as _, sha256};
 
 /// The maximum number of puts per transaction, and their approximate maximum total size.
 const PUTS: usize = 100;
@@ -39,27 +37,16 @@ pub(super) async fn write(
     let slots = SlotMap::first(genesis);
     for from in (0..keys).step_by(STEP) {
         let step = from..keys.min(from + STEP as u64);
-        write_step(plan, clients, (step.end - from, sign(plan, *chain, &slots, step))).await?;
+        let (keys, load) = (step.end - from, sign(plan, *chain, &slots, step));
+        let mut driver = Driver::new(&plan.nodes, clients.to_vec(), (load, BATCH), Pace::aiming_for(TARGET));
+        let _following = driver.follow_blocks().await?;
+        driver.load_until(Instant::now() + WITHIN).await;
+        driver.drain().await;
+        if driver.failed > 0 || driver.batches.iter().any(|batch| batch.open > 0) {
+            return Err(BenchError::Preload { keys, within: WITHIN, last: driver.last_failure });
+        }
     }
     Ok(())
-}
-
-async fn write_step(
-    plan: &BenchPlan,
-    clients: &[Client],
-    (keys, load): (u64, Vec<Prepared>),
-) -> Result<(), BenchError> {
-    let first = plan.nodes.first().ok_or(BenchError::NoNodes)?;
-    let (events, mut inbox) = unbounded_channel();
-    let _following = Following::start(&first.rpc, &events).await?;
-    let mut driver = Driver::new(&plan.nodes, clients.to_vec(), (load, BATCH), Pace::aiming_for(TARGET));
-    driver.load_until(Instant::now() + WITHIN, &events, &mut inbox).await;
-    driver.drain(&events, &mut inbox).await;
-    let left = driver.batches.iter().filter(|batch| batch.open > 0).count();
-    match (left, driver.failed) {
-        (0, 0) => Ok(()),
-        _ => Err(BenchError::Preload { keys, within: WITHIN, last: driver.last_failure }),
-    }
 }
 
 /// Signs single-shard transactions that write these keys.
@@ -72,21 +59,16 @@ fn sign(plan: &BenchPlan, chain: ChainId, slots: &SlotMap, keys: Range<u64>) -> 
         let filler = sha256(&[b"preload", &seed, &number.to_le_bytes()]).0;
         Op::Put { key: load_key(*number), value: filler.iter().copied().cycle().take(value_bytes).collect() }
     };
-    let transaction = |part: &[u64]| Transaction {
-        chain,
-        signer: Account(signer.public()),
-        salt: part.first().copied().unwrap_or_default(),
-        expires_at_ms: unix_ms() + LIFETIME_MS,
-        checks: Vec::new(),
-        ops: part.iter().map(put).collect(),
+    let sign = |part: &[u64]| {
+        let salt = part.first().copied().unwrap_or_default();
+        witan_checks::sign(chain, &signer, salt, unix_ms() + LIFETIME_MS, part.iter().map(put).collect())
     };
     let mut of_groups: BTreeMap<GroupId, Vec<u64>> = BTreeMap::new();
     for number in keys {
         of_groups.entry(slots.owner(&load_key(number))).or_default().push(number);
     }
     let parts = of_groups.values().flat_map(|of_group| of_group.chunks(puts));
-    let signed = parts.map(|part| transaction(part).sign(&signer));
-    signed.map(|signed| Prepared { id: signed.id(), bytes: signed.encode() }).collect()
+    parts.map(sign).map(|signed| Prepared { id: signed.id(), bytes: signed.encode() }).collect()
 }
 
 #[cfg(test)]

@@ -1,16 +1,16 @@
 //! The main benchmark run: sign, warm up, measure and drain.
 
-use super::driver::{DRAIN, Driver, Event, Usage, latencies};
+use super::driver::{DRAIN, Driver, Usage, resident_bytes};
 use super::report::{AfterKill, BenchReport, Offered, limit_tx_per_s};
-use super::submission::Following;
 use super::verify_cost::{self, cheapest_verify_us};
 use super::{BATCH, BenchError, preload, singles};
-use crate::load::{Layout, LoadPlan, Pace, Prepared, Schedule, presign};
+use crate::latency::histogram;
+use crate::load::{Layout, LoadPlan, Pace, Schedule, presign};
+use crate::open_loop::{OpenLoop, Submitter as _};
 use hdrhistogram::Histogram;
 use std::num::NonZeroUsize;
 use std::time::{Duration, Instant};
-use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use witan_checks::unix_ms;
+use witan_checks::{millis, unix_ms};
 use witan_rpc::Client;
 use witan_types::{EngineKind, GroupId};
 
@@ -147,15 +147,18 @@ pub async fn run(plan: &BenchPlan, tell: &mut dyn FnMut(&str)) -> Result<BenchRe
         load.layout = Layout::Scattered(keys);
     }
     // Stay below the lifetime limit, since block time may lag behind this clock.
-    load.expires_at_ms = unix_ms() + u64::try_from(lifetime.as_millis()).unwrap_or(u64::MAX) * 9 / 10;
+    load.expires_at_ms = unix_ms() + millis(lifetime) * 9 / 10;
     tell(&format!("signing {} transactions", load.count));
     let prepared = presign(&load);
 
     tell(&format!("loading for {:?} after {:?} of warm-up", plan.window, plan.warm_up));
+    let batched = |load, pace| Driver::new(&plan.nodes, clients, (load, plan.batch()), pace);
     let measured = match plan.offer {
         Offer::Clients(clients) if plan.batch() == 1 => singles::measure(plan, clients, prepared).await?,
-        Offer::Target(_) | Offer::Clients(_) | Offer::Rate { .. } => {
-            measure(plan, (clients, prepared), first).await?
+        Offer::Clients(clients) => closed_loop(plan, batched(prepared, Pace::fixed(clients))).await?,
+        Offer::Target(target) => closed_loop(plan, batched(prepared, Pace::aiming_for(target))).await?,
+        Offer::Rate { per_second, kill } => {
+            open_loop(plan, batched(prepared, Pace::fixed(usize::MAX)), per_second, kill).await?
         }
     };
     let after_us = cheapest_verify_us(&sample).unwrap_or(before_us);
@@ -181,108 +184,70 @@ pub(super) struct Measured {
     pub(super) offered: Option<Offered>,
 }
 
-/// Runs a batched load and measures it.
-async fn measure(
-    plan: &BenchPlan,
-    (clients, load): (Vec<Client>, Vec<Prepared>),
-    followed: &BenchNode,
-) -> Result<Measured, BenchError> {
-    let pace = match plan.offer {
-        Offer::Target(target) => Pace::aiming_for(target),
-        Offer::Clients(clients) => Pace::fixed(clients),
-        Offer::Rate { .. } => Pace::fixed(usize::MAX),
-    };
-    let driver = Driver::new(&plan.nodes, clients, (load, plan.batch()), pace);
-    let (events, inbox) = unbounded_channel();
-    let _following = Following::start(&followed.rpc, &events).await?;
-    match plan.offer {
-        Offer::Rate { per_second, kill } => {
-            let schedule = Schedule::per_second(per_second);
-            OpenLoop { plan, schedule, kill, start: Instant::now(), events, inbox }.measure(driver).await
-        }
-        Offer::Target(_) | Offer::Clients(_) => closed_loop(plan, driver, (events, inbox)).await,
-    }
-}
-
-type Events = UnboundedSender<Event>;
-type Inbox = UnboundedReceiver<Event>;
-
-async fn closed_loop(
-    plan: &BenchPlan,
-    mut driver: Driver<'_>,
-    (events, mut inbox): (Events, Inbox),
-) -> Result<Measured, BenchError> {
-    driver.load_until(Instant::now() + plan.warm_up, &events, &mut inbox).await;
+async fn closed_loop(plan: &BenchPlan, mut driver: Driver<'_>) -> Result<Measured, BenchError> {
+    let _following = driver.follow_blocks().await?;
+    driver.load_until(Instant::now() + plan.warm_up).await;
     driver.latencies_us.reset();
     let from = driver.usage()?;
-    driver.load_until(from.at + plan.window, &events, &mut inbox).await;
+    driver.load_until(from.at + plan.window).await;
     let to = driver.usage()?;
-    let (latencies_us, in_flight) =
-        (std::mem::replace(&mut driver.latencies_us, latencies()), driver.under_way);
-    let load_ran_out = driver.next >= driver.batches.len();
-    driver.drain(&events, &mut inbox).await;
-    let committed = latencies_us.len();
-    let measured = Measured { load_ran_out, in_flight, ..Measured::of(driver, (from, to), committed)? };
-    Ok(Measured { latencies_us, ..measured })
+    let latencies_us = std::mem::replace(&mut driver.latencies_us, histogram());
+    let (in_flight, load_ran_out) = (driver.under_way, driver.next_unsent().is_none());
+    driver.drain().await;
+    let measured = Measured::of(driver, (from, to), latencies_us.len())?;
+    Ok(Measured { latencies_us, load_ran_out, in_flight, ..measured })
 }
 
-/// The state of an open-loop run.
-struct OpenLoop<'a> {
-    plan: &'a BenchPlan,
-    schedule: Schedule,
+/// Offers `rate` transactions per second, and kills `kill` nodes in the middle of the window.
+async fn open_loop(
+    plan: &BenchPlan,
+    mut driver: Driver<'_>,
+    rate: u64,
     kill: usize,
-    start: Instant,
-    events: Events,
-    inbox: Inbox,
-}
-
-impl OpenLoop<'_> {
-    async fn measure(mut self, mut driver: Driver<'_>) -> Result<Measured, BenchError> {
-        let begin = self.start + self.plan.warm_up;
-        driver.counted_from = usize::MAX;
-        self.offer_until(begin, &mut driver).await;
-        driver.counted_from = driver.next;
+) -> Result<Measured, BenchError> {
+    let _following = driver.follow_blocks().await?;
+    let schedule = Schedule::per_second(rate);
+    let mut open_loop = OpenLoop::new(Instant::now(), schedule);
+    let begin = open_loop.start + plan.warm_up;
+    driver.counted_from = usize::MAX;
+    open_loop.run_until(&mut driver, begin).await;
+    driver.counted_from = driver.next;
+    driver.stalls.next_phase();
+    let (from, before) = (driver.usage()?, driver.commits);
+    let end = begin + plan.window;
+    if kill > 0 {
+        let middle = begin + plan.window / 2;
+        open_loop.run_until(&mut driver, middle).await;
+        driver.kill_all_but(plan.nodes.len().saturating_sub(kill))?;
         driver.stalls.next_phase();
-        let (from, before) = (driver.usage()?, driver.commits);
-        let end = begin + self.plan.window;
-        if self.kill > 0 {
-            let middle = begin + self.plan.window / 2;
-            self.offer_until(middle, &mut driver).await;
-            driver.kill_all_but(self.plan.nodes.len().saturating_sub(self.kill), &self.events)?;
-            driver.stalls.next_phase();
-            self.offer_until((middle + FIRST_VIEW_CHANGES).min(end), &mut driver).await;
-            driver.stalls.next_phase();
-        }
-        self.offer_until(end, &mut driver).await;
-        let (to, committed) = (driver.usage()?, driver.commits.saturating_sub(before));
-        let in_flight = driver.under_way;
-        driver.drain(&self.events, &mut self.inbox).await;
-        driver.count_lost();
-        let (late, stalls) = (driver.late, driver.stalls.over(Instant::now()));
-        let measured = Measured { in_flight, ..Measured::of(driver, (from, to), committed)? };
-        // Count by the schedule, so that rejected and unsent transactions are included.
-        let transactions = self.schedule.count(self.plan.window);
-        #[expect(clippy::cast_precision_loss, reason = "figures for people")]
-        let held = (committed as f64 + self.plan.batch() as f64) >= transactions as f64 * HELD_SHARE;
-        let stall_ms = |phase: usize| stalls.get(phase).map_or(0.0, |stall| stall.as_secs_f64() * 1e3);
-        let offered = Offered {
-            rate: self.schedule.count(Duration::from_secs(1)),
-            transactions,
-            held,
-            sent_late_ms: late.as_secs_f64() * 1e3,
-            stall_ms: stall_ms(1),
-            killed: (self.kill > 0).then(|| AfterKill {
-                nodes: self.kill,
-                stall_ms: stall_ms(2),
-                stall_later_ms: stall_ms(3),
-            }),
-        };
-        Ok(Measured { offered: Some(offered), ..measured })
+        open_loop.run_until(&mut driver, (middle + FIRST_VIEW_CHANGES).min(end)).await;
+        driver.stalls.next_phase();
     }
-
-    async fn offer_until(&mut self, end: Instant, driver: &mut Driver<'_>) {
-        driver.offer_until(end, (self.start, self.schedule), &self.events, &mut self.inbox).await;
-    }
+    open_loop.run_until(&mut driver, end).await;
+    let (to, committed) = (driver.usage()?, driver.commits.saturating_sub(before));
+    let in_flight = driver.under_way;
+    driver.drain().await;
+    driver.count_lost();
+    let (late, stalls) = (open_loop.late, driver.stalls.over(Instant::now()));
+    let measured = Measured { in_flight, ..Measured::of(driver, (from, to), committed)? };
+    // Count by the schedule, so that rejected and unsent transactions are included.
+    let transactions = schedule.count(plan.window);
+    #[expect(clippy::cast_precision_loss, reason = "figures for people")]
+    let held = (committed as f64 + plan.batch() as f64) >= transactions as f64 * HELD_SHARE;
+    let stall_ms = |phase: usize| stalls.get(phase).map_or(0.0, |stall| stall.as_secs_f64() * 1e3);
+    let offered = Offered {
+        rate: schedule.count(Duration::from_secs(1)),
+        transactions,
+        held,
+        sent_late_ms: late.as_secs_f64() * 1e3,
+        stall_ms: stall_ms(1),
+        killed: (kill > 0).then(|| AfterKill {
+            nodes: kill,
+            stall_ms: stall_ms(2),
+            stall_later_ms: stall_ms(3),
+        }),
+    };
+    Ok(Measured { offered: Some(offered), ..measured })
 }
 
 impl Measured {
@@ -292,7 +257,7 @@ impl Measured {
             from,
             to,
             committed,
-            resident_bytes: driver.resident_bytes()?,
+            resident_bytes: resident_bytes(driver.nodes)?,
             in_flight: driver.under_way,
             mempool_full: driver.mempool_full,
             failed: driver.failed,

@@ -1,17 +1,16 @@
 //! The unbatched closed loop: each client has its own connection and waits for one transaction to
 //! commit before it submits the next.
 
-use super::calls::{Connection, Transport};
-use super::driver::{latencies, resident_bytes, usage};
+use super::connection::{Connection, Requests, Transport, contains, submission};
+use super::driver::{resident_bytes, usage};
 use super::run::Measured;
 use super::{BenchError, BenchPlan};
+use crate::latency::{histogram, micros};
 use crate::load::Prepared;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
-use witan_rpc::encoding::write_hex;
 
 /// The substrings that identify a commit, a full mempool and an error in a response.
 const COMMITTED: &str = "\"status\":\"committed\"";
@@ -30,29 +29,8 @@ struct Seen {
     last_failure: Option<String>,
 }
 
-/// The queue of requests that all clients share.
-struct Requests {
-    bodies: Vec<Vec<u8>>,
-    taken: AtomicUsize,
-}
-
-impl Requests {
-    fn new(load: &[Prepared]) -> Requests {
-        let body = |one: &Prepared| {
-            let tx = write_hex(&one.bytes);
-            format!("{{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"tx_submit\",\"params\":[\"{tx}\",\"committed\"]}}")
-                .into_bytes()
-        };
-        Requests { bodies: load.iter().map(body).collect(), taken: AtomicUsize::new(0) }
-    }
-
-    fn next(&self) -> Option<&[u8]> {
-        self.bodies.get(self.taken.fetch_add(1, Ordering::Relaxed)).map(Vec::as_slice)
-    }
-
-    fn ran_out(&self) -> bool {
-        self.taken.load(Ordering::Relaxed) >= self.bodies.len()
-    }
+fn requests(load: &[Prepared]) -> Requests {
+    Requests::each(load.iter().map(|one| submission(one, "committed")).collect())
 }
 
 /// Runs `clients` clients, assigned to nodes round-robin, and measures the responses within the
@@ -62,14 +40,13 @@ pub(super) async fn measure(
     clients: usize,
     load: Vec<Prepared>,
 ) -> Result<Measured, BenchError> {
-    let requests = Arc::new(Requests::new(&load));
+    let requests = Arc::new(requests(&load));
     drop(load);
     let addresses: Vec<&str> = plan.nodes.iter().map(|node| node.rpc.trim_start_matches("http://")).collect();
     let mut connections = Vec::with_capacity(clients);
     for address in addresses.iter().cycle().take(clients) {
-        let address = address.parse().map_err(|error: std::net::AddrParseError| failed(&error))?;
-        connections
-            .push(Connection::open(Transport::Http, address, None).await.map_err(|error| failed(&error))?);
+        let address = address.parse().map_err(failed)?;
+        connections.push(Connection::open(Transport::Http, address, None).await.map_err(failed)?);
     }
     let begin = Instant::now() + plan.warm_up;
     let end = begin + plan.window;
@@ -85,7 +62,7 @@ pub(super) async fn measure(
         from,
         to,
         committed: 0,
-        latencies_us: latencies(),
+        latencies_us: histogram(),
         resident_bytes: resident_bytes(&plan.nodes)?,
         in_flight: clients,
         mempool_full: 0,
@@ -96,7 +73,7 @@ pub(super) async fn measure(
         offered: None,
     };
     for caller in callers {
-        let seen = caller.await.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
+        let seen = caller.await.map_err(failed)?.map_err(failed)?;
         seen.latencies_us.into_iter().for_each(|latency| measured.latencies_us.saturating_record(latency));
         measured.mempool_full += seen.mempool_full;
         measured.failed += seen.failed;
@@ -105,7 +82,7 @@ pub(super) async fn measure(
     Ok(Measured { committed: measured.latencies_us.len(), ..measured })
 }
 
-fn failed(error: &dyn std::error::Error) -> BenchError {
+fn failed(error: impl std::error::Error) -> BenchError {
     BenchError::Calls { method: "tx_submit", why: error.to_string() }
 }
 
@@ -123,14 +100,13 @@ async fn one_after_another(
         loop {
             let answer = connection.call(body).await?;
             let now = Instant::now();
-            if holds(answer, COMMITTED) {
+            if contains(answer, COMMITTED) {
                 if (begin..end).contains(&now) {
-                    let microseconds = u64::try_from((now - sent).as_micros()).unwrap_or(u64::MAX);
-                    seen.latencies_us.push(microseconds.max(1));
+                    seen.latencies_us.push(micros(now - sent));
                 }
                 break;
             }
-            if holds(answer, ERROR) && holds(answer, FULL) && now < end {
+            if contains(answer, ERROR) && contains(answer, FULL) && now < end {
                 seen.mempool_full += 1;
                 sleep(RETRY_AFTER).await;
                 continue;
@@ -143,21 +119,18 @@ async fn one_after_another(
     Ok(seen)
 }
 
-fn holds(answer: &[u8], wanted: &str) -> bool {
-    std::str::from_utf8(answer).is_ok_and(|answer| answer.contains(wanted))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::load::{LoadPlan, presign};
     use serde_json::Value;
+    use witan_rpc::encoding::write_hex;
     use witan_types::ChainId;
 
     #[test]
     fn every_request_is_taken_once_and_submits_one_transaction_of_the_load() {
         let load = presign(&LoadPlan::scattered(ChainId::default(), 1, 3, 256, 1));
-        let requests = Requests::new(&load);
+        let requests = requests(&load);
         for one in &load {
             assert!(!requests.ran_out());
             let request: Value = serde_json::from_slice(requests.next().unwrap()).unwrap();

@@ -5,12 +5,11 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
-use witan_rpc::methods::SubmitTransaction;
-use witan_rpc::parameter::TxInput;
+use witan_checks::failover::{Failover, retry_after};
+use witan_checks::workload::Reach;
 use witan_rpc::subscriptions::SubscribeBlocks;
 use witan_rpc::{
-    BlockNews, BlockTransactions, Client, ClientError, RpcError, Subscriber, TransactionDetail,
-    TransactionState, Wait,
+    BlockNews, BlockTransactions, Client, ClientError, Subscriber, TransactionDetail, TransactionState, Wait,
 };
 use witan_types::TxId;
 
@@ -25,37 +24,26 @@ type Items = Vec<Result<(TxId, TransactionState), ClientError>>;
 /// unchanged after the suggested delay. A single transaction uses `tx_submit`, whose response
 /// reports the commit.
 pub(super) async fn submit(
-    mut nodes: Vec<Client>,
+    mut nodes: Failover<Vec<Client>>,
     batch: usize,
     mut rest: Vec<Vec<u8>>,
     events: UnboundedSender<Event>,
 ) {
+    let give_up = |refused, why| drop(events.send(Event::GaveUp { batch, refused, why }));
     while !rest.is_empty() {
-        let Some(client) = nodes.first() else { return };
-        let answered = match rest.as_slice() {
-            [alone] => submit_alone(client, alone, &events).await,
-            _ => client.submit_batch(rest.clone()).await,
-        };
+        let answered = nodes.call(|client| submit_to(client, &rest, &events)).await;
         let retry_after = match answered {
-            Ok(items) => {
+            Ok(Ok(items)) => {
                 let (full, after, failure) = sort_out(&rest, items);
                 if let Some((refused, why)) = failure {
-                    events.send(Event::GaveUp { batch, refused, why }).ok();
+                    give_up(refused, why);
                 }
                 rest = full;
                 after
             }
-            Err(ClientError::Transport { .. }) if nodes.len() > 1 => {
-                nodes.remove(0);
-                continue;
-            }
-            Err(error) => match full_for(&error) {
-                Some(after) => after,
-                None => {
-                    events.send(Event::GaveUp { batch, refused: rest.len(), why: error.to_string() }).ok();
-                    return;
-                }
-            },
+            Ok(Err(error)) if let Some(after) = full_for(&error) => after,
+            Ok(Err(error)) => return give_up(rest.len(), error.to_string()),
+            Err(why) => return give_up(rest.len(), why),
         };
         if !rest.is_empty() {
             events.send(Event::Full).ok();
@@ -64,22 +52,25 @@ pub(super) async fn submit(
     }
 }
 
-async fn submit_alone(
+/// Submits to one node. The outer error is a transport failure, which causes a failover.
+async fn submit_to(
     client: &Client,
-    bytes: &[u8],
+    batch: &[Vec<u8>],
     events: &UnboundedSender<Event>,
-) -> Result<Items, ClientError> {
-    let request = SubmitTransaction {
-        tx: TxInput::Bytes(bytes.to_vec()),
-        wait: Some(Wait::Committed),
-        timeout_ms: Some(u64::try_from(ALONE_WITHIN.as_millis()).unwrap_or(u64::MAX)),
-        encoding: None,
+) -> Result<Result<Items, ClientError>, String> {
+    let answer = match batch {
+        [alone] => Reach::submit(client, alone.clone(), Wait::Committed, ALONE_WITHIN).await.map(|status| {
+            if status.status == TransactionState::Committed {
+                events.send(Event::Committed { ids: vec![status.tx_id], seen: Instant::now() }).ok();
+            }
+            vec![Ok((status.tx_id, status.status))]
+        }),
+        _ => client.submit_batch(batch.to_vec()).await,
     };
-    let status = client.call(&request).await?;
-    if status.status == TransactionState::Committed {
-        events.send(Event::Committed { ids: vec![status.tx_id], seen: Instant::now() }).ok();
+    match answer {
+        Err(error @ ClientError::Transport { .. }) => Err(error.to_string()),
+        answer => Ok(answer),
     }
-    Ok(vec![Ok((status.tx_id, status.status))])
 }
 
 /// Returns the transactions to retry, the retry delay, and the number rejected with the last
@@ -106,12 +97,7 @@ fn sort_out(batch: &[Vec<u8>], items: Items) -> (Vec<Vec<u8>>, Duration, Option<
 
 /// Returns the retry delay if the error signals backpressure.
 fn full_for(error: &ClientError) -> Option<Duration> {
-    match error.rpc() {
-        Some(RpcError::MempoolFull { retry_after_ms } | RpcError::RateLimited { retry_after_ms }) => {
-            Some(Duration::from_millis((*retry_after_ms).clamp(1, 1_000)))
-        }
-        _ => None,
-    }
+    retry_after(error).map(|delay| delay.clamp(Duration::from_millis(1), Duration::from_secs(1)))
 }
 
 /// A block subscription that reports committed transactions until it is dropped.
@@ -150,7 +136,7 @@ async fn follow(mut blocks: witan_rpc::Following<SubscribeBlocks>, events: Unbou
 #[cfg(test)]
 mod tests {
     use super::*;
-    use witan_rpc::Rejection;
+    use witan_rpc::{Rejection, RpcError};
 
     #[test]
     fn what_finds_no_room_is_kept_with_the_longest_wait_and_what_is_refused_is_counted() {

@@ -1,23 +1,21 @@
-//! The open-loop load driver.
-//!
-//! Each transaction is sent at its scheduled time, regardless of earlier responses, and its latency
-//! is measured from that time. A stall therefore shows in the latency of every transaction that it
-//! delays (no coordinated omission).
+//! A load run: signs ahead of the schedule, submits each transaction with failover and collects the outcomes.
 
 use super::outcome::Outcomes;
 use super::report::LoadReport;
 use super::series::Series;
 use super::{GroupKeys, Layout, LoadError, LoadPlan, Prepared, Schedule, found, presign};
+use crate::open_loop::{OpenLoop, Submitter};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
-use tokio::sync::mpsc::{Receiver, UnboundedReceiver, UnboundedSender, channel, unbounded_channel};
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
+use tokio::sync::mpsc::{Receiver, channel};
+use tokio::task::JoinSet;
+use tokio::time::{Interval, MissedTickBehavior, interval};
 use witan_checks::check::acknowledged::Acknowledged;
-use witan_checks::unix_ms;
 use witan_checks::workload::{Fate, Journey, Patience, see_bytes_through};
+use witan_checks::{millis, unix_ms};
 use witan_rpc::{ClientOptions, Subscriber, TransactionState, TrustRoots};
-use witan_types::{ChainId, Genesis};
+use witan_types::Genesis;
 
 /// The maximum number of transactions in one run.
 pub const MAX_TRANSACTIONS: u64 = 2_000_000;
@@ -139,29 +137,34 @@ pub async fn drive_with_roots(
     let clients: Arc<[Subscriber]> = clients.into();
     let lifetime = LIFETIME.min(Duration::from_millis(genesis.parameters.max_tx_lifetime_ms / 2));
     let start = Instant::now() + LEAD;
-    let signing = Signing {
-        chain: genesis.chain(),
-        seed: plan.seed,
-        bytes: plan.bytes,
+    let transactions = LoadPlan {
         layout: Layout::Spread(Arc::new(GroupKeys::new(genesis)), plan.across),
-        schedule,
-        count,
-        // The lifetime is at most half the limit, because block time may differ slightly from this
-        // clock.
-        starts_at_ms: unix_ms().saturating_add(millis(LEAD + lifetime)),
+        // The lifetime is at most half the limit, because block time may differ slightly from this clock.
+        ..LoadPlan::scattered(genesis.chain(), plan.seed, 0, plan.bytes, unix_ms() + millis(LEAD + lifetime))
     };
-    let signed = signing.begin();
-    let run = Run {
+    let mut run = Run {
+        signed: sign_ahead(transactions, schedule, count),
+        slice: Vec::new().into_iter(),
+        count,
         clients: Arc::clone(&clients),
-        schedule,
+        permits: Arc::new(Semaphore::new(CALLS_OF_CLIENT.saturating_mul(clients.len()))),
         start,
         patience: lifetime + GRACE,
-        places: Arc::new(Semaphore::new(CALLS_OF_CLIENT.saturating_mul(clients.len()))),
+        in_flight: JoinSet::new(),
+        ticks: interval(TELL_EVERY),
+        tell,
         collected: Collected::new(plan.window),
     };
-    let mut collected = run.run(signed, count, tell).await;
-    let acknowledged = std::mem::take(&mut collected.acknowledged);
-    let mut progress = collected.progress;
+    run.ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    let after_last = start + schedule.due(count - 1) + Duration::from_nanos(1);
+    OpenLoop::new(start, schedule).run_until(&mut run, after_last).await;
+    while !run.in_flight.is_empty() {
+        run.receive().await;
+    }
+    let Run { mut collected, tell, .. } = run;
+    let mut progress = *collected.look(start.elapsed());
+    tell(&progress);
+    let acknowledged = collected.acknowledged;
     let mut show = |verified, lost| {
         (progress.verified, progress.lost) = (Some((verified, acknowledged.len() as u64)), lost);
         tell(&progress);
@@ -187,58 +190,25 @@ async fn connect(plan: &DrivePlan, roots: Option<TrustRoots>) -> Result<(Vec<Sub
     for node in reached.iter().cycle().take(plan.clients.clamp(1, MAX_CLIENTS)) {
         clients.push(Subscriber::connect_with_options(&node.rpc, &options).await?);
     }
-    match (clients.is_empty(), last) {
-        (false, _) => {
-            let nodes = reached.len().min(clients.len());
-            Ok((clients, nodes))
-        }
-        (true, Some(error)) => Err(error.into()),
-        (true, None) => Err(LoadError::NoNodes),
+    match reached.len().min(clients.len()) {
+        0 => Err(last.map_or(LoadError::NoNodes, LoadError::from)),
+        nodes => Ok((clients, nodes)),
     }
 }
 
-fn millis(time: Duration) -> u64 {
-    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
-}
-
-/// A background signer that stays slightly ahead of the schedule.
-struct Signing {
-    chain: ChainId,
-    seed: u64,
-    bytes: usize,
-    layout: Layout,
-    schedule: Schedule,
-    count: u64,
-    /// The expiry of the first transaction, in Unix milliseconds.
-    starts_at_ms: u64,
-}
-
-impl Signing {
-    fn begin(self) -> Receiver<Vec<Prepared>> {
-        let (parts, signed) = channel(SLICES_AHEAD);
-        tokio::task::spawn_blocking(move || {
-            let mut first = 0;
-            let slice = self.schedule.count(SLICE).max(1);
-            while first < self.count {
-                let count = slice.min(self.count - first);
-                let due_ms = millis(self.schedule.due(first));
-                let part = presign(&LoadPlan {
-                    chain: self.chain,
-                    seed: self.seed,
-                    first,
-                    count: usize::try_from(count).unwrap_or(0),
-                    bytes: self.bytes,
-                    expires_at_ms: self.starts_at_ms.saturating_add(due_ms),
-                    layout: self.layout.clone(),
-                });
-                if parts.blocking_send(part).is_err() {
-                    break;
-                }
-                first += count;
-            }
-        });
-        signed
-    }
+/// Signs `count` transactions in the background, in slices, slightly ahead of the schedule. Each slice expires later
+/// than `plan` by its scheduled time.
+fn sign_ahead(plan: LoadPlan, schedule: Schedule, count: u64) -> Receiver<Vec<Prepared>> {
+    let (slices, signed) = channel(SLICES_AHEAD);
+    tokio::task::spawn_blocking(move || {
+        let length = usize::try_from(schedule.count(SLICE)).unwrap_or(usize::MAX).max(1);
+        (0..count).step_by(length).try_for_each(|first| {
+            let count = usize::try_from(count - first).map_or(length, |left| left.min(length));
+            let expires_at_ms = plan.expires_at_ms.saturating_add(millis(schedule.due(first)));
+            slices.blocking_send(presign(&LoadPlan { first, count, expires_at_ms, ..plan.clone() }))
+        })
+    });
+    signed
 }
 
 /// The results collected so far.
@@ -294,95 +264,50 @@ impl Collected {
 }
 
 /// The state of a running load.
-struct Run {
+struct Run<'a> {
+    signed: Receiver<Vec<Prepared>>,
+    /// The unsent rest of the current slice.
+    slice: std::vec::IntoIter<Prepared>,
+    count: u64,
     clients: Arc<[Subscriber]>,
-    schedule: Schedule,
+    /// The limit on concurrent calls.
+    permits: Arc<Semaphore>,
     start: Instant,
     patience: Duration,
-    /// The permits that limit concurrent calls.
-    places: Arc<Semaphore>,
+    in_flight: JoinSet<Ended>,
+    ticks: Interval,
+    tell: &'a mut dyn FnMut(&Progress),
     collected: Collected,
 }
 
-impl Run {
-    async fn run(
-        mut self,
-        mut signed: Receiver<Vec<Prepared>>,
-        count: u64,
-        tell: &mut dyn FnMut(&Progress),
-    ) -> Collected {
-        let (ends, mut ended) = unbounded_channel();
-        let mut number = 0;
-        let mut ticks = interval(TELL_EVERY);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
-        let mut part = Vec::new().into_iter();
-        while number < count {
-            let Some(next) = part.next() else {
-                match signed.recv().await {
-                    Some(more) => part = more.into_iter(),
-                    None => break,
-                }
-                continue;
-            };
-            let due = self.schedule.due(number);
-            self.wait_until(due, &mut ended, &mut ticks, tell).await;
-            self.send(number, due, next, ends.clone());
-            self.collected.series.due(due);
-            number += 1;
-            self.collected.progress.due = number;
-        }
-        drop(ends);
-        while let Some(end) = self.next_end(&mut ended, &mut ticks, tell).await {
-            self.collected.ended(end);
-        }
-        tell(self.collected.look(self.start.elapsed()));
-        self.collected
+impl Submitter for Run<'_> {
+    fn next_unsent(&self) -> Option<u64> {
+        Some(self.collected.progress.due).filter(|sent| *sent < self.count)
     }
 
-    /// Collects results and reports progress until the next transaction is due.
-    async fn wait_until(
-        &mut self,
-        due: Duration,
-        ended: &mut UnboundedReceiver<Ended>,
-        ticks: &mut tokio::time::Interval,
-        tell: &mut dyn FnMut(&Progress),
-    ) {
-        loop {
-            tokio::select! {
-                biased;
-                () = sleep_until(self.start + due) => return,
-                _ = ticks.tick() => tell(self.collected.look(self.start.elapsed())),
-                Some(end) = ended.recv() => self.collected.ended(end),
-            }
+    async fn send_next(&mut self, due: Instant) {
+        if self.slice.as_slice().is_empty() {
+            self.slice = self.signed.recv().await.unwrap_or_default().into_iter();
         }
-    }
-
-    /// Waits for the next result after all transactions have been sent.
-    async fn next_end(
-        &mut self,
-        ended: &mut UnboundedReceiver<Ended>,
-        ticks: &mut tokio::time::Interval,
-        tell: &mut dyn FnMut(&Progress),
-    ) -> Option<Ended> {
-        loop {
-            tokio::select! {
-                end = ended.recv() => return end,
-                _ = ticks.tick() => tell(self.collected.look(self.start.elapsed())),
-            }
-        }
-    }
-
-    fn send(&self, number: u64, due: Duration, next: Prepared, ends: UnboundedSender<Ended>) {
-        let (clients, places) = (Arc::clone(&self.clients), Arc::clone(&self.places));
-        let (start, patience) = (self.start, self.patience);
-        tokio::spawn(async move {
+        let Some(next) = self.slice.next() else { return self.count = 0 };
+        let first = usize::try_from(self.collected.progress.due).unwrap_or(0);
+        let patience = Patience { first, until: (due + self.patience).into() };
+        let (clients, permits) = (Arc::clone(&self.clients), Arc::clone(&self.permits));
+        let (start, due) = (self.start, due - self.start);
+        self.collected.series.due(due);
+        self.collected.progress.due += 1;
+        self.in_flight.spawn(async move {
             // The semaphore is never closed. Time spent waiting for a permit counts as latency.
-            let _place = places.acquire().await;
-            let first = usize::try_from(number % clients.len().max(1) as u64).unwrap_or(0);
-            let patience = Patience { first, until: start + due + patience };
+            let _permit = permits.acquire().await;
             let journey = see_bytes_through(&clients, next.id, &next.bytes, patience).await;
-            // The receiver is gone only if the run was aborted.
-            ends.send(Ended { due, at: start.elapsed(), journey }).ok();
+            Ended { due, at: start.elapsed(), journey }
         });
+    }
+
+    async fn receive(&mut self) {
+        tokio::select! {
+            _ = self.ticks.tick() => (self.tell)(self.collected.look(self.start.elapsed())),
+            Some(ended) = self.in_flight.join_next() => ended.into_iter().for_each(|ended| self.collected.ended(ended)),
+        }
     }
 }

@@ -1,14 +1,12 @@
 //! Transaction counts and latencies by outcome.
 
+use crate::latency::{histogram, micros};
 use hdrhistogram::Histogram;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_checks::workload::{Fate, Journey};
 use witan_rpc::TransactionState;
-
-/// The histogram's upper bound, in microseconds. Longer latencies are clamped.
-pub(super) const LONGEST_US: u64 = 600_000_000;
 
 /// Transaction counts by outcome.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -38,22 +36,9 @@ pub(super) struct Outcomes {
     pub(super) across: u64,
 }
 
-/// Creates an empty latency histogram, in microseconds.
-pub(super) fn latencies() -> Histogram<u64> {
-    match Histogram::new_with_bounds(1, LONGEST_US, 3) {
-        Ok(histogram) => histogram,
-        Err(error) => panic!("constant bounds: {error}"),
-    }
-}
-
-/// Converts a latency to microseconds, with the histogram's minimum of 1.
-pub(super) fn micros(latency: Duration) -> u64 {
-    u64::try_from(latency.as_micros()).unwrap_or(LONGEST_US).max(1)
-}
-
 impl Outcomes {
     pub(super) fn new() -> Outcomes {
-        Outcomes { counts: Counts::default(), latency_us: latencies(), resubmitted: 0, across: 0 }
+        Outcomes { counts: Counts::default(), latency_us: histogram(), resubmitted: 0, across: 0 }
     }
 
     pub(super) fn add(&mut self, journey: &Journey, latency: Duration) {

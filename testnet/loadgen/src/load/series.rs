@@ -1,6 +1,6 @@
 //! A time series of offered load, throughput and latency, in buckets of one second or more.
 
-use super::outcome::micros;
+use crate::latency::micros;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 use std::time::Duration;

@@ -5,10 +5,10 @@ use crate::local::Network;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::task::JoinSet;
-use witan_checks::unix_ms;
+use witan_checks::{sign, unix_ms};
 use witan_ledger::{first_owner, slot_of};
 use witan_rpc::{Client, Wait};
-use witan_types::{Account, Genesis, GroupId, Hash, Key, Op, SecretKey, SignedTransaction, Transaction};
+use witan_types::{ChainId, Genesis, GroupId, Hash, Key, Op, SecretKey, SignedTransaction};
 
 /// The timeout for a node to accept a probe.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
@@ -23,7 +23,7 @@ const MAX_TRIES: u32 = 100_000;
 #[derive(Debug)]
 pub struct Probe {
     signer: SecretKey,
-    genesis: Genesis,
+    chain: ChainId,
     keys: BTreeMap<GroupId, Key>,
     under_way: JoinSet<()>,
 }
@@ -44,7 +44,7 @@ impl Probe {
         }
         Some(Probe {
             signer: SecretKey::from_seed(secret.0),
-            genesis: genesis.clone(),
+            chain: genesis.chain(),
             keys,
             under_way: JoinSet::new(),
         })
@@ -53,19 +53,14 @@ impl Probe {
     /// Submits one transaction per shard to every running node, without waiting for responses.
     pub fn send(&mut self, network: &Network) {
         while self.under_way.try_join_next().is_some() {}
-        let running: Vec<String> =
-            network.node_names().into_iter().filter(|name| network.is_running(name)).collect();
+        let description = network.description();
+        let running = description.nodes.iter().filter(|node| network.is_running(&node.name));
         // The port of a stopped twin may belong to a copy of the network.
-        let twins = network.description().twins.iter().filter(|twin| twin.pid.is_some());
-        let twins = twins.map(|twin| twin.name.clone());
-        let nodes: Vec<String> = running.into_iter().chain(twins).collect();
+        let twins = description.twins.iter().filter(|twin| twin.pid.is_some());
+        let urls: Vec<String> = running.chain(twins).map(|node| node.rpc.clone()).collect();
         for key in self.keys.values() {
             let signed = self.put(key.clone());
-            for url in nodes
-                .iter()
-                .filter_map(|name| network.client(name).ok())
-                .map(|client| client.url().to_owned())
-            {
+            for url in urls.iter().cloned() {
                 if self.under_way.len() >= MAX_UNDER_WAY {
                     return;
                 }
@@ -82,14 +77,7 @@ impl Probe {
 
     fn put(&self, key: Key) -> SignedTransaction {
         let now_ms = unix_ms();
-        let transaction = Transaction {
-            chain: self.genesis.chain(),
-            signer: Account(self.signer.public()),
-            salt: rand::random(),
-            expires_at_ms: now_ms.saturating_add(LIFETIME_MS),
-            checks: Vec::new(),
-            ops: vec![Op::Put { key, value: now_ms.to_string().into_bytes() }],
-        };
-        transaction.sign(&self.signer)
+        let ops = vec![Op::Put { key, value: now_ms.to_string().into_bytes() }];
+        sign(self.chain, &self.signer, rand::random(), now_ms.saturating_add(LIFETIME_MS), ops)
     }
 }

@@ -120,20 +120,9 @@ pub async fn rehearse(
     stage.end(id).await?;
     tell("healed");
     let (from, to) = during?;
-    let recovery = recover(stage, &mut watch, &mut probe, tell).await;
     let groups = seen(&theory, &from, &to, lasts, probe.is_some());
-    let outcome = judge(&theory, &groups, watch.conflicts(), &recovery);
-    Ok(Verdict {
-        faults: vec![fault.clone()],
-        theory: Some(theory),
-        lasted: Some(Span(lasts)),
-        groups,
-        conflicts: watch.conflicts().to_vec(),
-        compared: watch.compared(),
-        recovery,
-        outcome,
-        check: command(stage.network().folder(), "testnet check --no-write"),
-    })
+    let verdict = conclude(stage, watch, probe, (theory, groups), tell).await;
+    Ok(Verdict { faults: vec![fault.clone()], lasted: Some(Span(lasts)), ..verdict })
 }
 
 /// Predicts the combined effect of `fault` and the active faults.
@@ -141,7 +130,7 @@ pub async fn rehearse(
 /// # Errors
 /// Fails if the fault is invalid for this network.
 pub async fn expects(stage: &Stage, fault: &Fault) -> Result<Theory, StageError> {
-    let mut all: Vec<Fault> = stage.staged().iter().map(|staged| staged.now.clone()).collect();
+    let mut all = active(stage);
     all.push(stage.resolve(fault).await?);
     Ok(Theory::of(&stage.setting(), &all))
 }
@@ -151,26 +140,40 @@ pub async fn expects(stage: &Stage, fault: &Fault) -> Result<Theory, StageError>
 /// # Errors
 /// Fails if a fault cannot be healed.
 pub async fn heal(stage: &mut Stage, tell: &mut (dyn FnMut(&str) + Send)) -> Result<Verdict, StageError> {
-    let mut probe = Probe::of(stage.network(), &stage.network().genesis()?);
-    let faults: Vec<Fault> = stage.staged().iter().map(|staged| staged.now.clone()).collect();
+    let probe = Probe::of(stage.network(), &stage.network().genesis()?);
+    let faults = active(stage);
     let theory = Theory::of(&stage.setting(), &faults);
     let mut watch = Watch::begin(stage.network()).await;
     watch.look(stage.network()).await;
     stage.heal().await?;
     tell("healed");
+    Ok(Verdict { faults, ..conclude(stage, watch, probe, (theory, Vec::new()), tell).await })
+}
+
+/// Waits for recovery after a heal, and compares everything observed with the prediction.
+async fn conclude(
+    stage: &Stage,
+    mut watch: Watch,
+    mut probe: Option<Probe>,
+    (theory, groups): (Theory, Vec<GroupSeen>),
+    tell: &mut (dyn FnMut(&str) + Send),
+) -> Verdict {
     let recovery = recover(stage, &mut watch, &mut probe, tell).await;
-    let outcome = judge(&theory, &[], watch.conflicts(), &recovery);
-    Ok(Verdict {
-        faults,
+    Verdict {
+        faults: Vec::new(),
+        outcome: judge(&theory, &groups, watch.conflicts(), &recovery),
         theory: Some(theory),
         lasted: None,
-        groups: Vec::new(),
+        groups,
         conflicts: watch.conflicts().to_vec(),
         compared: watch.compared(),
         recovery,
-        outcome,
         check: command(stage.network().folder(), "testnet check --no-write"),
-    })
+    }
+}
+
+fn active(stage: &Stage) -> Vec<Fault> {
+    stage.staged().iter().map(|staged| staged.now.clone()).collect()
 }
 
 /// Polls until the fault's time is up. Returns the heights after the settling delay and at the end.
@@ -213,7 +216,7 @@ async fn recover(
     probe: &mut Option<Probe>,
     tell: &mut (dyn FnMut(&str) + Send),
 ) -> Recovery {
-    let left: Vec<Fault> = stage.staged().iter().map(|staged| staged.now.clone()).collect();
+    let left = active(stage);
     let goals = goals(&Theory::of(&stage.setting(), &left), &watch.highest());
     if goals.is_empty() {
         return Recovery::NotJudged;
@@ -343,25 +346,14 @@ impl fmt::Display for Verdict {
             writeln!(f, "  ✓ no two nodes differ at any of {} heights", self.compared)?;
             match &self.recovery {
                 Recovery::After(after) => {
-                    writeln!(
-                        f,
-                        "  ✓ {} s after the heal every node that could had gone on",
-                        after.0.as_secs()
-                    )?;
+                    writeln!(f, "  ✓ recovered {} s after the heal", after.0.as_secs())?
                 }
                 Recovery::Never { late } => {
-                    writeln!(
-                        f,
-                        "  ✗ {} did not go on within {} s of the heal",
-                        late.join(", "),
-                        RECOVERY.as_secs()
-                    )?;
+                    let (late, limit) = (late.join(", "), RECOVERY.as_secs());
+                    writeln!(f, "  ✗ {late} did not recover within {limit} s of the heal")?;
                 }
                 Recovery::NotJudged => {
-                    writeln!(
-                        f,
-                        "  - what is still staged keeps every group from going on, so no recovery is judged"
-                    )?;
+                    writeln!(f, "  - recovery not checked: active faults halt every shard")?
                 }
             }
         }

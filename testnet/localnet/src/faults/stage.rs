@@ -16,7 +16,8 @@ use effects::{OnNode, on_nodes};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use witan_checks::faults::theory::{Members, Setting};
-use witan_checks::faults::{DiskTrouble, Fault, Who};
+use witan_checks::faults::{DiskTrouble, Fault, Span, Who};
+use witan_checks::unix_ms;
 use witan_rpc::{Client, ClientError, RpcError};
 use witan_types::{Genesis, GroupId};
 
@@ -198,7 +199,17 @@ impl Stage {
         self.keep(|kept| {
             if kept.len() < MAX_STAGED {
                 let next = kept.iter().map(|staged| staged.id).max().unwrap_or(0).saturating_add(1);
-                kept.push(Staged { killed, ..Staged::new(next, fault.clone(), now.clone(), lasts) });
+                let (fault, now, lasts, begun_ms) = (fault.clone(), now.clone(), lasts.map(Span), unix_ms());
+                kept.push(Staged {
+                    id: next,
+                    fault,
+                    now,
+                    begun_ms,
+                    lasts,
+                    on_nodes: vec![],
+                    twin: None,
+                    killed,
+                });
                 id = Some(next);
             }
         })?;
@@ -430,11 +441,8 @@ impl Stage {
     }
 
     fn client(&self, name: &str) -> Result<Client, StageError> {
-        let known =
-            |nodes: &[NodeEntry]| nodes.iter().find(|node| node.name == name).map(|node| node.rpc.clone());
-        let description = self.network.description();
-        let url = known(&description.nodes).or_else(|| known(&description.twins)).unwrap_or_default();
-        Client::with_timeout(&url, ANSWER_WITHIN).map_err(|error| self.refused(name, &error))
+        let url = &self.network.node_or_twin(name)?.rpc;
+        Client::with_timeout(url, ANSWER_WITHIN).map_err(|error| self.refused(name, &error))
     }
 
     fn refused(&self, node: &str, error: &ClientError) -> StageError {

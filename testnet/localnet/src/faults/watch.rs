@@ -65,7 +65,10 @@ impl Watch {
             for (node, height) in nodes {
                 let read = self.read.entry((node.clone(), *group)).or_insert(first.saturating_sub(1));
                 let from = *read;
-                if let Some(client) = network.client(node).ok().and_then(|it| impatient(&it)) {
+                // A short timeout keeps a paused node from blocking the monitor.
+                if let Ok(Ok(client)) =
+                    network.node_or_twin(node).map(|node| Client::with_timeout(&node.rpc, READ_WITHIN))
+                {
                     self.read_chain(&client, node, *group, from, *height).await;
                 }
             }
@@ -121,11 +124,6 @@ impl Watch {
     pub fn compared(&self) -> usize {
         self.chains.values().map(BTreeMap::len).sum()
     }
-}
-
-/// Returns a client with a short timeout, so that a paused node cannot block the monitor.
-fn impatient(client: &Client) -> Option<Client> {
-    Client::with_timeout(client.url(), READ_WITHIN).ok()
 }
 
 /// Returns the heights of all responsive nodes and twins.

@@ -219,44 +219,31 @@ fn follower_key(folder: &Path, place: usize, genesis: &Genesis) -> Result<Secret
 
 /// Validates a specification without consulting the disk or ports.
 pub(super) fn check(spec: &Spec) -> Result<(), LocalError> {
-    if !is_plain_name(&spec.name) {
-        let rule = format!("1 to {MAX_NAME} letters, digits, - and _");
-        return Err(LocalError::Spec(format!("{:?} is no name of a network: {rule}", spec.name)));
-    }
-    if !(1..=MAX_VALIDATORS).contains(&spec.validators) {
-        return Err(LocalError::Spec(format!(
-            "{} validators: 1 to {MAX_VALIDATORS} are possible",
-            spec.validators
-        )));
-    }
-    if spec.accounts > MAX_ACCOUNTS {
-        return Err(LocalError::Spec(format!(
-            "{} accounts: at most {MAX_ACCOUNTS} are possible",
-            spec.accounts
-        )));
-    }
-    if spec.block_time > MAX_BLOCK_TIME {
-        return Err(LocalError::Spec(format!(
-            "a block time of {} s: at most {} s are possible, which is --block-time {}m",
-            spec.block_time.as_secs(),
-            MAX_BLOCK_TIME.as_secs(),
-            MAX_BLOCK_TIME.as_secs() / 60
-        )));
-    }
-    check_groups(spec)
+    let Spec { name, validators, accounts, shards, .. } = spec;
+    let (block_s, max_s) = (spec.block_time.as_secs(), MAX_BLOCK_TIME.as_secs());
+    let named = spec.group_engines.keys().chain(spec.group_nodes.keys());
+    let problem = if !is_plain_name(name) {
+        format!("invalid network name {name:?}: use 1 to {MAX_NAME} letters, digits, - and _")
+    } else if !(1..=MAX_VALIDATORS).contains(validators) {
+        format!("{validators} validators is out of range: use 1 to {MAX_VALIDATORS}")
+    } else if *accounts > MAX_ACCOUNTS {
+        format!("{accounts} accounts is out of range: use at most {MAX_ACCOUNTS}")
+    } else if spec.block_time > MAX_BLOCK_TIME {
+        format!(
+            "a block time of {block_s} s is too long: use at most {max_s} s (--block-time {}m)",
+            max_s / 60
+        )
+    } else if !usize::try_from(*shards).is_ok_and(|shards| (1..=MAX_SHARDS).contains(&shards)) {
+        format!("{shards} shards is out of range: use 1 to {MAX_SHARDS}")
+    } else if let Some(group) = named.filter(|group| group.0 > *shards).min() {
+        format!("there is no group {group}: the groups are 0 (root) to {shards}")
+    } else {
+        return check_groups(spec);
+    };
+    Err(LocalError::Spec(problem))
 }
 
 fn check_groups(spec: &Spec) -> Result<(), LocalError> {
-    if !usize::try_from(spec.shards).is_ok_and(|shards| (1..=MAX_SHARDS).contains(&shards)) {
-        return Err(LocalError::Spec(format!("{} groups: 1 to {MAX_SHARDS} are possible", spec.shards)));
-    }
-    let named = spec.group_engines.keys().chain(spec.group_nodes.keys());
-    if let Some(group) = named.filter(|group| group.0 > spec.shards).min() {
-        return Err(LocalError::Spec(format!(
-            "there is no group {group}: they are 0 (root) to {}",
-            spec.shards
-        )));
-    }
     spec.group_nodes.iter().try_for_each(|(group, places)| check_members(spec, *group, places))?;
     let trusting = groups(spec).into_iter().find(|group| group.engine.faults() == FaultModel::Crash);
     match trusting.filter(|_| !spec.permissioned) {
@@ -330,14 +317,14 @@ fn groups(spec: &Spec) -> Vec<GenesisGroup> {
 
 fn parameters_of(spec: &Spec) -> Parameters {
     let usual = parameters(spec.block_time);
-    let lifetime_ms = spec.max_tx_lifetime.map(|time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
+    let lifetime_ms = spec.max_tx_lifetime.map(witan_checks::millis);
     Parameters { max_tx_lifetime_ms: lifetime_ms.unwrap_or(usual.max_tx_lifetime_ms), ..usual }
 }
 
 /// Returns the default parameters with this block time, and timeouts scaled to match.
 pub(crate) fn parameters(block_time: Duration) -> Parameters {
     let defaults = Parameters::default();
-    let block_time_ms = u64::try_from(block_time.as_millis()).unwrap_or(u64::MAX);
+    let block_time_ms = witan_checks::millis(block_time);
     let base_timeout_ms = defaults.base_timeout_ms.max(block_time_ms.saturating_mul(BLOCKS_PER_TIMEOUT));
     let max_timeout_ms = defaults.max_timeout_ms.max(base_timeout_ms);
     Parameters { block_time_ms, base_timeout_ms, max_timeout_ms, ..defaults }

@@ -11,22 +11,18 @@ use std::path::Path;
 impl Network {
     /// Whether the node's process is running. Returns false for an unknown node.
     pub fn is_running(&self, name: &str) -> bool {
-        self.node(name).ok().and_then(Process::recorded).is_some_and(Process::is_running)
+        self.pid(name).is_some()
     }
 
     /// Returns the node's process id, if it is running.
     pub fn pid(&self, name: &str) -> Option<u32> {
-        self.node(name)
-            .ok()
-            .and_then(Process::recorded)
-            .filter(|process| process.is_running())
-            .map(|process| process.pid)
+        Some(Process::running(self.node(name).ok()?)?.pid)
     }
 
     /// Returns the ports of all running nodes and twins.
     pub(super) fn held_ports(&self) -> Vec<u16> {
         let nodes = self.description.nodes.iter().chain(&self.description.twins);
-        let running = nodes.filter(|node| Process::recorded(node).is_some_and(Process::is_running));
+        let running = nodes.filter(|node| Process::running(node).is_some());
         running.flat_map(|node| node.ports).collect()
     }
 
@@ -41,7 +37,7 @@ impl Network {
         self.change(|root, description| {
             let own_peers = conflicts::require_own_peers(root, description);
             let node = find(description, name)?;
-            if Process::recorded(node).is_some_and(Process::is_running) {
+            if Process::running(node).is_some() {
                 return Ok(());
             }
             if let Some(port) = node.ports.into_iter().find(|port| !ports::is_free(*port)) {
@@ -70,8 +66,7 @@ impl Network {
     /// # Errors
     /// Fails if the node is unknown or its process does not exit.
     pub async fn stop(&mut self, name: &str) -> Result<(), LocalError> {
-        let process = Process::recorded(self.node(name)?);
-        if let Some(process) = process
+        if let Some(process) = Process::recorded(self.node(name)?)
             && !process.stop().await
         {
             return Err(unstoppable(name, process));
@@ -84,8 +79,7 @@ impl Network {
     /// # Errors
     /// Fails if the node is unknown or its process does not exit.
     pub async fn kill(&mut self, name: &str) -> Result<(), LocalError> {
-        let process = Process::recorded(self.node(name)?);
-        if let Some(process) = process
+        if let Some(process) = Process::recorded(self.node(name)?)
             && !process.end().await
         {
             return Err(unstoppable(name, process));
@@ -149,8 +143,7 @@ impl Network {
             self.stop_twin(&twin.name).await?;
         }
         let running: Vec<(String, Process, [u16; 3])> = (self.description.nodes.iter())
-            .filter_map(|node| Some((node.name.clone(), Process::recorded(node)?, node.ports)))
-            .filter(|(_, process, _)| process.is_running())
+            .filter_map(|node| Some((node.name.clone(), Process::running(node)?, node.ports)))
             .collect();
         let ended = join_all(running.iter().map(|(_, process, _)| process.stop())).await;
         if let Some(((name, process, _), _)) = running.iter().zip(ended).find(|(_, ended)| !ended) {
@@ -249,7 +242,7 @@ impl Network {
             for name in names {
                 let node = find(description, name)?;
                 // Another command may have restarted the node.
-                if !Process::recorded(node).is_some_and(Process::is_running) {
+                if Process::running(node).is_none() {
                     record(node, None);
                 }
             }

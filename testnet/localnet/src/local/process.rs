@@ -35,6 +35,11 @@ impl Process {
         Some(Process { pid: node.pid?, start_time: node.start_time? })
     }
 
+    /// Returns the process recorded for a node, if it is still running.
+    pub(super) fn running(node: &NodeEntry) -> Option<Process> {
+        Process::recorded(node).filter(|process| process.is_running())
+    }
+
     pub(super) fn is_running(self) -> bool {
         start_time(self.pid) == Some(self.start_time)
     }

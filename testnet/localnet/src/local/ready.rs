@@ -57,7 +57,7 @@ impl Network {
         Client::new(&self.node_or_twin(name)?.rpc).map_err(refuse)
     }
 
-    fn node_or_twin(&self, name: &str) -> Result<&NodeEntry, LocalError> {
+    pub(crate) fn node_or_twin(&self, name: &str) -> Result<&NodeEntry, LocalError> {
         match self.description.twins.iter().find(|twin| twin.name == name) {
             Some(twin) => Ok(twin),
             None => self.node(name),
@@ -75,7 +75,7 @@ impl Network {
     }
 
     async fn report(&self, node: &NodeEntry) -> NodeReport {
-        let pid = Process::recorded(node).filter(|process| process.is_running()).map(|process| process.pid);
+        let pid = Process::running(node).map(|process| process.pid);
         let status = match (pid, Client::with_timeout(&node.rpc, ANSWER_TIMEOUT)) {
             (Some(_), Ok(client)) => client.status().await.ok(),
             _ => None,

@@ -262,22 +262,6 @@ fn sense(network: &Network, fault: &Fault) -> Result<(), String> {
     fault.sense(&network.setting(true))
 }
 
-fn known(network: &Network, whos: &[Who]) -> Result<(), String> {
-    let (nodes, shards) = (network.nodes, network.shards);
-    for who in whos {
-        match who {
-            Who::Node(place) if *place >= nodes => {
-                return Err(format!("there is no {who}: they are n0 to n{}", nodes.saturating_sub(1)));
-            }
-            Who::Leader(group) if group.0 > shards => {
-                return Err(format!("there is no group {group}: they are 0 (root) to {shards}"));
-            }
-            _ => {}
-        }
-    }
-    Ok(())
-}
-
 fn one_liar_in_one_way(faults: &[Timed]) -> Result<(), String> {
     let mut twins = BTreeSet::new();
     let mut liars = BTreeSet::new();
@@ -330,7 +314,12 @@ fn check_observers(network: &Network, Expectation { group, nodes, .. }: &Expecta
     if group.0 > network.shards {
         return Err(format!("there is no group {group}: they are 0 (root) to {}", network.shards));
     }
-    known(network, nodes)?;
+    if let Some(unknown) = nodes.iter().find(|who| who.place().is_some_and(|place| place >= network.nodes)) {
+        return Err(format!(
+            "there is no node {unknown}: the nodes are n0 to n{}",
+            network.nodes.saturating_sub(1)
+        ));
+    }
     let members = network.members_of(*group);
     match nodes.iter().find(|who| who.place().is_none_or(|place| !members.contains(&place))) {
         Some(outside) => Err(format!("{outside} is no node of group {group}: expected its members, by name")),

@@ -5,6 +5,7 @@ use super::{CheckResult, Promise, ensure};
 use crate::report::Across;
 use std::collections::{BTreeMap, BTreeSet};
 use witan_checks::history::{History, MicroOperation, Outcome, Transaction, check};
+use witan_checks::list_append::{fill_reads, value_of};
 use witan_ledger::{AbortReason, Read, Receipt, TransactionOutcome, Value};
 use witan_types::{Key, Op, SignedTransaction, TxId};
 
@@ -78,7 +79,7 @@ impl Recorder {
             match &receipt.outcome {
                 TransactionOutcome::Applied { reads } => {
                     transaction.outcome = Outcome::Committed;
-                    fill(&mut transaction.operations, reads);
+                    fill_reads(&mut transaction.operations, reads.iter().map(items_of));
                 }
                 TransactionOutcome::Failed { .. } | TransactionOutcome::Aborted { .. } => {
                     transaction.outcome = Outcome::Aborted;
@@ -123,23 +124,11 @@ impl Recorder {
     }
 }
 
-/// Copies the results of a transaction's gets into its read operations, in order.
-fn fill(operations: &mut [MicroOperation], reads: &[Read]) {
-    let gets = operations.iter_mut().filter_map(|operation| match operation {
-        MicroOperation::Read { values, .. } => Some(values),
-        MicroOperation::Append { .. } => None,
-    });
-    for (values, read) in gets.zip(reads) {
-        let items = match read.entry.as_ref().map(|entry| &entry.value) {
-            Some(Value::List(items)) => items.iter().filter_map(|item| value_of(item)).collect(),
-            _ => Vec::new(),
-        };
-        *values = Some(items);
+fn items_of(read: &Read) -> Vec<u64> {
+    match read.entry.as_ref().map(|entry| &entry.value) {
+        Some(Value::List(items)) => items.iter().filter_map(|item| value_of(item)).collect(),
+        _ => Vec::new(),
     }
-}
-
-fn value_of(item: &[u8]) -> Option<u64> {
-    item.try_into().ok().map(u64::from_le_bytes)
 }
 
 fn balance(read: &Read) -> u128 {

@@ -6,8 +6,8 @@
 
 use super::{FaultKind, SimFault};
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 use witan_checks::faults::{DiskTrouble, Fault, Line, Reach, Span, Who};
+pub(crate) use witan_checks::micros;
 use witan_types::GroupId;
 
 /// Extra delay of a reordered message, in microseconds.
@@ -256,11 +256,6 @@ pub(crate) struct Sent {
 /// Returns the lower of two rate limits, where 0 means unlimited.
 fn min_rate(one: u32, other: u32) -> u32 {
     if one == 0 || other == 0 { one.max(other) } else { one.min(other) }
-}
-
-/// Converts a duration to microseconds, saturating.
-pub(crate) fn micros(time: Duration) -> u64 {
-    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

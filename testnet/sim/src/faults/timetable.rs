@@ -1,7 +1,6 @@
 //! Timetables: the fault schedule of a scenario file, and the observations collected for its verdict.
 
 use super::SimFault;
-use super::active::micros;
 use super::byzantine::Rewriters;
 use crate::report::trace::TraceEvent;
 use crate::scenario::plan::Plan;
@@ -11,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use witan_checks::faults::{Fault, Span};
+use witan_checks::micros;
 use witan_checks::timeline::{Load, Note, Sample, Standing, Timed};
 use witan_consensus::engine::Tick;
 use witan_replica::attack::Attack;

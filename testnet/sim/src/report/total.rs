@@ -52,7 +52,7 @@ impl Total {
 
     /// Sets the elapsed real time.
     pub fn took(&mut self, wall: Duration) {
-        self.wall_ms = u64::try_from(wall.as_millis()).unwrap_or(u64::MAX);
+        self.wall_ms = witan_checks::millis(wall);
     }
 
     /// Whether every run was meaningful and none violated an invariant.

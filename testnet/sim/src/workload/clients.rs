@@ -3,6 +3,7 @@
 use crate::random::Random;
 use crate::scenario::{LIFETIME_MS, LONG_LIFETIME_MS, Scenario};
 use std::collections::BTreeMap;
+use witan_checks::sign;
 use witan_ledger::{first_owner, slot_of};
 use witan_types::{
     Account, ChainId, Check, Genesis, GroupId, Key, Op, SecretKey, SignedTransaction, Transaction,
@@ -201,15 +202,7 @@ impl Clients {
         let append =
             |shards: &ShardKeys| Some(Op::Append { key: shards.lists.first()?.clone(), item: item.clone() });
         let ops: Option<Vec<Op>> = self.shards.values().map(append).collect();
-        let transaction = Transaction {
-            chain: self.chain,
-            signer: Account(signer.public()),
-            salt: self.salt,
-            expires_at_ms: wall_ms.saturating_add(LIFETIME_MS),
-            checks: vec![],
-            ops: ops?,
-        };
-        Some(transaction.sign(&signer))
+        Some(sign(self.chain, &signer, self.salt, wall_ms.saturating_add(LIFETIME_MS), ops?))
     }
 
     /// Picks a random shard. With a single shard, it consumes no randomness.

@@ -3,8 +3,9 @@
 
 use crate::scenario::GROUP;
 use crate::world::{ReplicaEvent, SimEvent, World};
+use witan_checks::sign;
 use witan_ledger::Limits;
-use witan_types::{Account, IdentifiedTransaction, Key, Op, SecretKey, Transaction, sha256};
+use witan_types::{IdentifiedTransaction, Key, Op, SecretKey, sha256};
 
 /// The schedule in microseconds: write the large values, start the flood, then start the usual liveness check.
 pub(crate) const PREPARES_AT: u64 = 1_000_000;
@@ -102,14 +103,7 @@ impl World {
     fn flood_transaction(&mut self, signer: usize, ops: Vec<Op>) -> IdentifiedTransaction {
         let seed = sha256(&[b"witan simulation flood", &(signer as u64).to_le_bytes()]);
         let key = SecretKey::from_seed(seed.0).under(self.scenario.scheme);
-        let transaction = Transaction {
-            chain: self.genesis.chain(),
-            signer: Account(key.public()),
-            salt: self.next_id(),
-            expires_at_ms: self.wall_ms().saturating_add(LIFETIME_MS),
-            checks: Vec::new(),
-            ops,
-        };
-        transaction.sign(&key).into()
+        sign(self.genesis.chain(), &key, self.next_id(), self.wall_ms().saturating_add(LIFETIME_MS), ops)
+            .into()
     }
 }

@@ -5,12 +5,11 @@
 use crate::checkers::{Failure, Promise};
 use crate::scenario::{LIFETIME_MS, Scenario};
 use crate::world::{ReplicaEvent, SimEvent, World};
+use witan_checks::sign;
 use witan_ledger::Store;
 use witan_ledger::configuration::{Configuration, reading};
 use witan_types::genesis::Parameters;
-use witan_types::{
-    Account, Change, ChangeKind, Genesis, GroupId, Op, SecretKey, SignedTransaction, Transaction,
-};
+use witan_types::{Change, ChangeKind, Genesis, GroupId, Op, SecretKey, SignedTransaction};
 
 /// Time of the first approval, and (`PAUSE`) the interval between approvals, in microseconds.
 pub(crate) const FIRST: u64 = 1_200_000;
@@ -45,15 +44,8 @@ impl SimOperators {
     fn approval(&mut self, place: usize, change: Change, wall_ms: u64) -> Option<SignedTransaction> {
         let key = self.keys.get(place)?.clone();
         self.salt += 1;
-        let transaction = Transaction {
-            chain: self.genesis.chain(),
-            signer: Account(key.public()),
-            salt: self.salt,
-            expires_at_ms: wall_ms.saturating_add(LIFETIME_MS),
-            checks: Vec::new(),
-            ops: vec![Op::Approve { change }],
-        };
-        Some(transaction.sign(&key))
+        let ops = vec![Op::Approve { change }];
+        Some(sign(self.genesis.chain(), &key, self.salt, wall_ms.saturating_add(LIFETIME_MS), ops))
     }
 }
 

@@ -1,7 +1,6 @@
 //! Performance prediction: a fault-free run under client load on modelled hardware. The result is only as accurate as
 //! the CPU costs that it is given.
 
-use crate::faults::active::micros;
 use crate::host::hardware::{Hardware, Usage};
 use crate::scenario::Scenario;
 use crate::scenario::plan::Plan;
@@ -11,6 +10,7 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
+use witan_checks::micros;
 use witan_ledger::BlockCommit;
 use witan_types::{GroupId, Height, IdentifiedTransaction, Scheme, TxId};
 

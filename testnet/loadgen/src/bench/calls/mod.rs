@@ -11,26 +11,25 @@
 //! [`CallsReport`] gives each method's median rate over the rounds, its ratio to the baseline and
 //! its latency percentiles.
 
-mod connection;
 pub mod no_op;
 mod report;
 
 pub use report::{CallsReport, MethodFigures};
 
 use super::BenchError;
+use super::connection::{Connection, Requests, Transport, request};
+use crate::latency::histogram;
 use crate::load::presign::{LoadPlan, Prepared, presign};
-pub(super) use connection::{Connection, Transport};
 use hdrhistogram::Histogram;
 use report::Round;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
-use witan_checks::unix_ms;
+use witan_checks::{micros, sign, unix_ms};
 use witan_rpc::encoding::write_hex;
 use witan_rpc::{Client, Wait};
-use witan_types::{Account, ChainId, Key, Op, SecretKey, Transaction, sha256};
+use witan_types::{ChainId, Key, Op, SecretKey, sha256};
 
 /// The keys to read, each with its value size.
 const SHORT: (&str, usize) = ("bench/short", 32);
@@ -46,8 +45,6 @@ const BATCHES: usize = 300;
 const LIFETIME_MS: u64 = 90_000;
 /// The polling interval while mempools drain.
 const SETTLE_INTERVAL: Duration = Duration::from_millis(20);
-/// The histogram's upper bound, in microseconds.
-const SLOWEST_US: u64 = 60_000_000;
 
 /// The parameters of the RPC benchmark.
 #[derive(Clone, Debug)]
@@ -128,15 +125,9 @@ async fn settle(client: &Client) -> Result<(), BenchError> {
 /// Writes the values that the read methods fetch.
 async fn write_values(client: &Client, chain: ChainId, seed: u64) -> Result<(), BenchError> {
     let key = SecretKey::from_seed(sha256(&[b"witan calls", &seed.to_le_bytes()]).0);
-    let transaction = Transaction {
-        chain,
-        signer: Account(key.public()),
-        salt: seed,
-        expires_at_ms: unix_ms() + LIFETIME_MS,
-        checks: Vec::new(),
-        ops: [SHORT, LONG].map(|(key, bytes)| Op::Put { key: Key::from(key), value: vec![7; bytes] }).into(),
-    };
-    client.submit(&transaction.sign(&key), Wait::Applied, Duration::from_secs(10)).await?;
+    let ops = [SHORT, LONG].map(|(key, bytes)| Op::Put { key: Key::from(key), value: vec![7; bytes] });
+    let signed = sign(chain, &key, seed, unix_ms() + LIFETIME_MS, ops.into());
+    client.submit(&signed, Wait::Applied, Duration::from_secs(10)).await?;
     Ok(())
 }
 
@@ -155,54 +146,26 @@ impl Bodies<'_> {
         presign(&LoadPlan::scattered(self.chain, seed, count, BYTES, unix_ms() + LIFETIME_MS))
     }
 
-    fn of(&mut self, method: Method) -> Calls {
-        let request = |method: &str, params: String| {
-            format!("{{\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"{method}\",\"params\":{params}}}")
-                .into_bytes()
-        };
+    fn of(&mut self, method: Method) -> Requests {
         let key = |(key, _): (&str, usize)| format!("{{\"key\":\"{}\"}}", write_hex(key.as_bytes()));
         let quoted = |one: &Prepared| format!("\"{}\"", write_hex(&one.bytes));
         match method {
-            Method::NoOp => Calls::again(request("no_op", key(SHORT))),
-            Method::StateGet => Calls::again(request("state_get", key(SHORT))),
-            Method::StateGetLong => Calls::again(request("state_get", key(LONG))),
+            Method::NoOp => Requests::again(request("no_op", &key(SHORT))),
+            Method::StateGet => Requests::again(request("state_get", &key(SHORT))),
+            Method::StateGetLong => Requests::again(request("state_get", &key(LONG))),
             Method::Submit => {
-                let one = |one: &Prepared| request("tx_submit", format!("[{}]", quoted(one)));
-                Calls::each(self.sign(SUBMISSIONS).iter().map(one).collect())
+                let one = |one: &Prepared| request("tx_submit", &format!("[{}]", quoted(one)));
+                Requests::each(self.sign(SUBMISSIONS).iter().map(one).collect())
             }
             Method::SubmitBatch => {
                 let signed = self.sign(BATCHES * BATCH);
                 let batch = |batch: &[Prepared]| {
                     let all = batch.iter().map(quoted).collect::<Vec<_>>().join(",");
-                    request("tx_submitBatch", format!("[[{all}]]"))
+                    request("tx_submitBatch", &format!("[[{all}]]"))
                 };
-                Calls::each(signed.chunks(BATCH).map(batch).collect())
+                Requests::each(signed.chunks(BATCH).map(batch).collect())
             }
         }
-    }
-}
-
-/// The requests of one measurement, shared by its connections.
-struct Calls {
-    bodies: Vec<Vec<u8>>,
-    /// The number of requests handed out.
-    taken: AtomicUsize,
-    /// Whether to repeat the first request indefinitely.
-    again: bool,
-}
-
-impl Calls {
-    fn again(body: Vec<u8>) -> Calls {
-        Calls { bodies: vec![body], taken: AtomicUsize::new(0), again: true }
-    }
-
-    fn each(bodies: Vec<Vec<u8>>) -> Calls {
-        Calls { bodies, taken: AtomicUsize::new(0), again: false }
-    }
-
-    fn next(&self) -> Option<&[u8]> {
-        let place = if self.again { 0 } else { self.taken.fetch_add(1, Ordering::Relaxed) };
-        self.bodies.get(place).map(Vec::as_slice)
     }
 }
 
@@ -211,7 +174,7 @@ async fn measure(
     plan: &CallsPlan,
     transport: Transport,
     address: SocketAddr,
-    calls: Calls,
+    calls: Requests,
 ) -> io::Result<Round> {
     let calls = Arc::new(calls);
     let mut connections = Vec::with_capacity(plan.connections);
@@ -223,7 +186,7 @@ async fn measure(
     let callers = connections
         .into_iter()
         .map(|connection| tokio::spawn(call_until(connection, Arc::clone(&calls), until)));
-    let mut times = Histogram::new_with_max(SLOWEST_US, 3).map_err(io::Error::other)?;
+    let mut times = histogram();
     for caller in callers.collect::<Vec<_>>() {
         times.add(caller.await.map_err(io::Error::other)??).map_err(io::Error::other)?;
     }
@@ -233,15 +196,15 @@ async fn measure(
 /// Makes sequential calls on one connection and returns their latencies in microseconds.
 async fn call_until(
     mut connection: Connection,
-    calls: Arc<Calls>,
+    calls: Arc<Requests>,
     until: Instant,
 ) -> io::Result<Histogram<u64>> {
-    let mut times = Histogram::new_with_max(SLOWEST_US, 3).map_err(io::Error::other)?;
+    let mut times = histogram();
     while Instant::now() < until {
         let Some(body) = calls.next() else { break };
         let sent = Instant::now();
         let answer = connection.call(body).await?;
-        let took = u64::try_from(sent.elapsed().as_micros()).unwrap_or(SLOWEST_US);
+        let took = micros(sent.elapsed());
         if !answer.windows(RESULT.len()).any(|part| part == RESULT) {
             return Err(io::Error::other(String::from_utf8_lossy(answer).into_owned()));
         }

@@ -67,48 +67,29 @@ impl CallsReport {
         let plain =
             plain.filter(|known| known.method != method).and_then(|known| known.rates.last().copied());
         let ratio = plain.map_or(1.0, |plain| rate / plain);
-        let place =
-            self.methods.iter().position(|known| (known.method, known.transport) == (method, transport));
-        let figures = match place.and_then(|place| self.methods.get_mut(place)) {
-            Some(figures) => figures,
-            None => {
-                self.methods.push(MethodFigures::new(method, transport, &round));
-                match self.methods.last_mut() {
-                    Some(figures) => figures,
-                    None => return,
-                }
-            }
-        };
-        figures.take(rate, ratio, &round);
-    }
-}
-
-impl MethodFigures {
-    fn new(method: &'static str, transport: &'static str, round: &Round) -> MethodFigures {
-        let times = Histogram::new_from(&round.times);
-        let (rates, ratios) = (Vec::new(), Vec::new());
-        MethodFigures {
-            method,
-            transport,
-            calls_per_s: 0.0,
-            p50_us: 0,
-            p99_us: 0,
-            of_no_op: 0.0,
-            rates,
-            ratios,
-            times,
+        let is_same = |known: &&mut MethodFigures| (known.method, known.transport) == (method, transport);
+        if !self.methods.iter_mut().any(|known| is_same(&known)) {
+            self.methods.push(MethodFigures {
+                method,
+                transport,
+                calls_per_s: 0.0,
+                p50_us: 0,
+                p99_us: 0,
+                of_no_op: 0.0,
+                rates: Vec::new(),
+                ratios: Vec::new(),
+                times: Histogram::new_from(&round.times),
+            });
         }
-    }
-
-    fn take(&mut self, rate: f64, ratio: f64, round: &Round) {
-        self.rates.push(rate);
-        self.ratios.push(ratio);
+        let Some(figures) = self.methods.iter_mut().find(is_same) else { return };
+        figures.rates.push(rate);
+        figures.ratios.push(ratio);
         // Adding cannot fail, since both histograms have the same bounds.
-        self.times.add(&round.times).unwrap_or_default();
-        self.calls_per_s = median(&self.rates);
-        self.of_no_op = median(&self.ratios);
-        self.p50_us = self.times.value_at_quantile(0.5);
-        self.p99_us = self.times.value_at_quantile(0.99);
+        figures.times.add(&round.times).unwrap_or_default();
+        figures.calls_per_s = median(&figures.rates);
+        figures.of_no_op = median(&figures.ratios);
+        figures.p50_us = figures.times.value_at_quantile(0.5);
+        figures.p99_us = figures.times.value_at_quantile(0.99);
     }
 }
 

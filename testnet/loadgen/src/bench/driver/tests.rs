@@ -1,7 +1,8 @@
 //! The book-keeping of a run: each transaction counts once, and what is due counts from then.
 
 use super::*;
-use crate::load::{LoadPlan, presign};
+use crate::load::{LoadPlan, Schedule, presign};
+use crate::open_loop::OpenLoop;
 use witan_types::{ChainId, Hash};
 
 fn load(count: usize) -> Vec<Prepared> {
@@ -93,13 +94,14 @@ fn what_is_lost_counts_as_having_taken_until_the_end() {
 
 #[tokio::test]
 async fn an_open_loop_submits_all_that_is_due_and_counts_from_when_it_was() {
-    let nobody = Client::new("http://127.0.0.1:1").unwrap();
-    let mut driver = Driver::new(&[], vec![nobody], (load(10 * BATCH), BATCH), Pace::fixed(usize::MAX));
-    let (events, mut inbox) = tokio::sync::mpsc::unbounded_channel();
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let client = Client::new(&format!("http://{}", silent.local_addr().unwrap())).unwrap();
+    let mut driver = Driver::new(&[], vec![client], (load(10 * BATCH), BATCH), Pace::fixed(usize::MAX));
     let second = Duration::from_secs(1);
     let start = Instant::now().checked_sub(second).unwrap();
     // Half of the load is due by now, though no submission was answered.
-    driver.offer_until(start + second, (start, Schedule::per_second(500)), &events, &mut inbox).await;
+    let mut open_loop = OpenLoop::new(start, Schedule::per_second(500));
+    open_loop.run_until(&mut driver, start + second).await;
     let due: Vec<Duration> =
         driver.batches.iter().filter_map(|batch| batch.since).map(|since| since - start).collect();
     assert_eq!(due, [0, 200, 400, 600, 800].map(Duration::from_millis));

@@ -37,18 +37,8 @@ pub(super) struct Plot {
 
 /// Escapes text for HTML.
 pub(super) fn escape(text: &str) -> String {
-    let mut safe = String::with_capacity(text.len());
-    for letter in text.chars() {
-        match letter {
-            '&' => safe.push_str("&amp;"),
-            '<' => safe.push_str("&lt;"),
-            '>' => safe.push_str("&gt;"),
-            '"' => safe.push_str("&quot;"),
-            '\'' => safe.push_str("&#39;"),
-            letter => safe.push(letter),
-        }
-    }
-    safe
+    let entities = [('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('"', "&quot;"), ('\'', "&#39;")];
+    entities.into_iter().fold(text.to_owned(), |text, (letter, entity)| text.replace(letter, entity))
 }
 
 /// Returns a tick spacing of 1, 2 or 5 times a power of ten that yields about `TICKS` ticks.
@@ -101,29 +91,13 @@ impl Plot {
             escape(self.title)
         );
         for tick in &ups {
-            let (at, right) = (y(*tick), WIDTH - RIGHT);
-            write!(svg, "<line class=\"grid\" x1=\"{LEFT}\" x2=\"{right}\" y1=\"{at:.1}\" y2=\"{at:.1}\"/>")
-                .ok();
-            write!(
-                svg,
-                "<text class=\"tick up\" x=\"{:.1}\" y=\"{:.1}\">{}</text>",
-                LEFT - 8.0,
-                at + 4.0,
-                number(*tick)
-            )
-            .ok();
+            let at = y(*tick);
+            svg += &grid_line((LEFT, at), (WIDTH - RIGHT, at));
+            svg += &text("class=\"tick up\"", LEFT - 8.0, at + 4.0, &number(*tick));
         }
         for (tick, name) in self.across_ticks(furthest) {
-            let (at, base) = (x(tick), HEIGHT - BOTTOM);
-            write!(svg, "<line class=\"grid\" x1=\"{at:.1}\" x2=\"{at:.1}\" y1=\"{TOP}\" y2=\"{base}\"/>")
-                .ok();
-            write!(
-                svg,
-                "<text class=\"tick\" x=\"{at:.1}\" y=\"{:.1}\">{}</text>",
-                base + 16.0,
-                escape(&name)
-            )
-            .ok();
+            svg += &grid_line((x(tick), TOP), (x(tick), HEIGHT - BOTTOM));
+            svg += &text("class=\"tick\"", x(tick), HEIGHT - BOTTOM + 16.0, &name);
         }
         for line in &self.lines {
             write!(svg, "<path class=\"line c{}\" d=\"{}\"/>", line.colour, path(line, &x, &y)).ok();
@@ -133,22 +107,10 @@ impl Plot {
                 write!(svg, "<circle class=\"dot c{}\" cx=\"{cx:.1}\" cy=\"{cy:.1}\" r=\"2\"><title>{}</title></circle>", line.colour, escape(&tip)).ok();
             }
         }
-        let middle = (LEFT + WIDTH - RIGHT) / 2.0;
-        write!(
-            svg,
-            "<text class=\"axis\" x=\"{middle}\" y=\"{}\">{}</text>",
-            HEIGHT - 6.0,
-            escape(self.across)
-        )
-        .ok();
-        let centre = (HEIGHT - BOTTOM + TOP) / 2.0;
-        write!(
-            svg,
-            "<text class=\"axis\" transform=\"rotate(-90)\" x=\"-{centre}\" y=\"14\">{}</text></svg>",
-            escape(self.up)
-        )
-        .ok();
-        svg.push_str("<p class=\"legend\">");
+        svg += &text("class=\"axis\"", (LEFT + WIDTH - RIGHT) / 2.0, HEIGHT - 6.0, self.across);
+        svg +=
+            &text("class=\"axis\" transform=\"rotate(-90)\"", -(HEIGHT - BOTTOM + TOP) / 2.0, 14.0, self.up);
+        svg += "</svg><p class=\"legend\">";
         for line in &self.lines {
             write!(svg, "<span class=\"c{}\">{}</span> ", line.colour, escape(line.name)).ok();
         }
@@ -162,6 +124,14 @@ impl Plot {
         let within = round_ticks(furthest).into_iter().filter(|tick| *tick <= furthest);
         within.map(|tick| (tick, number(tick))).collect()
     }
+}
+
+fn text(attributes: &str, x: f64, y: f64, content: &str) -> String {
+    format!("<text {attributes} x=\"{x:.1}\" y=\"{y:.1}\">{}</text>", escape(content))
+}
+
+fn grid_line((x1, y1): (f64, f64), (x2, y2): (f64, f64)) -> String {
+    format!("<line class=\"grid\" x1=\"{x1:.1}\" x2=\"{x2:.1}\" y1=\"{y1:.1}\" y2=\"{y2:.1}\"/>")
 }
 
 /// Returns a line's SVG path data, starting a new subpath after each gap.

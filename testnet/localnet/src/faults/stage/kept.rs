@@ -3,9 +3,7 @@
 use crate::local::{LocalError, Network, read_json, write_json};
 use serde::{Deserialize, Serialize};
 use std::path::Path;
-use std::time::Duration;
 use witan_checks::faults::{Fault, Span};
-use witan_checks::unix_ms;
 
 /// The file name within the network's folder.
 const FILE: &str = "faults.json";
@@ -32,21 +30,6 @@ pub struct Staged {
     /// The pids that a kill fault terminated. A node running under another pid has been restarted.
     #[serde(default)]
     pub(super) killed: Vec<u32>,
-}
-
-impl Staged {
-    pub(super) fn new(id: u64, fault: Fault, now: Fault, lasts: Option<Duration>) -> Staged {
-        Staged {
-            id,
-            fault,
-            now,
-            begun_ms: unix_ms(),
-            lasts: lasts.map(Span),
-            on_nodes: Vec::new(),
-            twin: None,
-            killed: Vec::new(),
-        }
-    }
 }
 
 /// Reads the active faults of the network in `folder`.

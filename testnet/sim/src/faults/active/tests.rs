@@ -1,6 +1,7 @@
 //! The combined effect of active faults.
 
 use super::*;
+use std::time::Duration;
 
 fn nodes(places: &[u16]) -> Vec<Who> {
     places.iter().copied().map(Who::Node).collect()

@@ -1,20 +1,66 @@
 //! A minimal RPC client, so that measurements reflect the server's cost rather than the client's.
 
+use crate::load::Prepared;
 use soketto::handshake::{Client as Handshake, ServerResponse};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
 use tokio_util::compat::{Compat, TokioAsyncReadCompatExt as _};
+use witan_rpc::encoding::write_hex;
 
 /// The maximum response size.
 const MAX_ANSWER: usize = 16 * 1024 * 1024;
 /// The header that precedes an HTTP response's length.
 const CONTENT_LENGTH: &[u8] = b"content-length:";
 
+/// The requests of one measurement, shared by its connections.
+pub(super) struct Requests {
+    bodies: Vec<Vec<u8>>,
+    /// The number of requests handed out.
+    taken: AtomicUsize,
+    /// Whether to repeat the first request indefinitely.
+    again: bool,
+}
+
+impl Requests {
+    pub(super) fn again(body: Vec<u8>) -> Requests {
+        Requests { bodies: vec![body], taken: AtomicUsize::new(0), again: true }
+    }
+
+    pub(super) fn each(bodies: Vec<Vec<u8>>) -> Requests {
+        Requests { bodies, taken: AtomicUsize::new(0), again: false }
+    }
+
+    pub(super) fn next(&self) -> Option<&[u8]> {
+        let place = if self.again { 0 } else { self.taken.fetch_add(1, Ordering::Relaxed) };
+        self.bodies.get(place).map(Vec::as_slice)
+    }
+
+    pub(super) fn ran_out(&self) -> bool {
+        self.taken.load(Ordering::Relaxed) >= self.bodies.len()
+    }
+}
+
+/// Returns the body of a JSON-RPC request.
+pub(super) fn request(method: &str, params: &str) -> Vec<u8> {
+    format!(r#"{{"jsonrpc":"2.0","id":1,"method":"{method}","params":{params}}}"#).into_bytes()
+}
+
+/// Returns a `tx_submit` request that waits for the status `wait`.
+pub(super) fn submission(transaction: &Prepared, wait: &str) -> Vec<u8> {
+    request("tx_submit", &format!(r#"["{}","{wait}"]"#, write_hex(&transaction.bytes)))
+}
+
+/// Searches a response without parsing it.
+pub(super) fn contains(answer: &[u8], wanted: &str) -> bool {
+    std::str::from_utf8(answer).is_ok_and(|answer| answer.contains(wanted))
+}
+
 /// An RPC transport.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(in crate::bench) enum Transport {
+pub(super) enum Transport {
     /// HTTP with keep-alive.
     Http,
     WebSocket,
@@ -32,14 +78,14 @@ impl Transport {
 }
 
 /// An open connection with one call in flight at a time.
-pub(in crate::bench) enum Connection {
+pub(super) enum Connection {
     Http(Http),
     WebSocket(Box<WebSocket>),
 }
 
 impl Connection {
     /// Connects to `address`, binding to the source address `from` if given.
-    pub(in crate::bench) async fn open(
+    pub(super) async fn open(
         transport: Transport,
         address: SocketAddr,
         from: Option<IpAddr>,
@@ -57,7 +103,7 @@ impl Connection {
     }
 
     /// Sends a request body and returns the response body.
-    pub(in crate::bench) async fn call(&mut self, body: &[u8]) -> io::Result<&[u8]> {
+    pub(super) async fn call(&mut self, body: &[u8]) -> io::Result<&[u8]> {
         match self {
             Connection::Http(http) => http.call(body).await,
             Connection::WebSocket(socket) => socket.call(body).await,
@@ -65,7 +111,7 @@ impl Connection {
     }
 }
 
-pub(in crate::bench) struct Http {
+pub(super) struct Http {
     stream: TcpStream,
     head: String,
     request: Vec<u8>,
@@ -125,7 +171,7 @@ fn content_length(head: &[u8]) -> io::Result<usize> {
     length.ok_or_else(|| io::Error::other("an answer of unknown length"))
 }
 
-pub(in crate::bench) struct WebSocket {
+pub(super) struct WebSocket {
     sender: soketto::Sender<Compat<TcpStream>>,
     receiver: soketto::Receiver<Compat<TcpStream>>,
     answer: Vec<u8>,
