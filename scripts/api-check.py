@@ -9,6 +9,7 @@ caches the released side, and accepts the additions that CONTRIBUTING.md allows.
 """
 
 import hashlib
+import json
 import re
 import shutil
 import subprocess
@@ -16,10 +17,13 @@ import sys
 from pathlib import Path
 
 from released import CHECKOUT, COMMIT, cargo, config, export, locked
+from rustdoc_merge import merge
 
 # Must read the JSON format of the workspace's Rust version.
 TOOL_VERSION = "0.51.0"
 CRATES = ["types", "consensus", "ledger", "replica", "light", "storage", "p2p", "rpc", "node", "testnet"]
+# The crates inside `testnet/`, whose items `witan-testnet` re-exports.
+TESTNET_PARTS = ["checks", "sim", "localnet", "loadgen"]
 PROGRAM = Path("compat/released-program")
 EXTENSIBLE = Path("compat/extensible-structs.txt")
 # JSON output is unstable, hence RUSTC_BOOTSTRAP. The lints need private items to see private fields.
@@ -43,6 +47,11 @@ def install_tool(folder: Path) -> Path:
     return tool
 
 
+def parts(workspace: Path) -> list[str]:
+    """Returns the parts of `witan-testnet` that this workspace has. The released one has none."""
+    return [part for part in TESTNET_PARTS if (workspace / "testnet" / part).is_dir()]
+
+
 def profile(workspace: Path) -> list[str]:
     """Returns a profile under which workspaces share dependencies in one target directory, but not their crates.
 
@@ -53,15 +62,19 @@ def profile(workspace: Path) -> list[str]:
     settings = ['inherits="release"', "opt-level=0", f"codegen-units={units}"]
     settings += ['package."*".codegen-units=16', "build-override.codegen-units=16"]
     # Named per crate, since the release profile overrides some of them.
-    settings += [f"package.witan-{crate}.codegen-units={units}" for crate in CRATES]
+    settings += [f"package.witan-{crate}.codegen-units={units}" for crate in CRATES + parts(workspace)]
     return ["--profile=api", *config([f"profile.api.{setting}" for setting in settings])]
 
 
 def document(workspace: Path, target: Path, output: Path) -> None:
     """Writes rustdoc's JSON of every crate into `output`, which appears as a whole or not at all."""
     shutil.rmtree(target / "doc", ignore_errors=True)
-    packages = [f"--package=witan-{crate}" for crate in CRATES]
+    packages = [f"--package=witan-{crate}" for crate in CRATES + parts(workspace)]
     cargo(["doc", "--locked", "--no-deps", "--lib", *packages, *profile(workspace)], workspace, target, RUSTDOC)
+    if parts(workspace):
+        files = [target / "doc" / f"witan_{crate}.json" for crate in ["testnet", *parts(workspace)]]
+        facade, *documents = (json.loads(file.read_text()) for file in files)
+        files[0].write_text(json.dumps(merge(facade, documents)))
     shutil.rmtree(output, ignore_errors=True)
     (target / "doc").rename(output)
 
