@@ -60,14 +60,14 @@ fn figures(name: &str) -> String {
 fn what_scenarios_are_about_happens_in_them() {
     let stalls = figures("participant-stalls");
     assert!(
-        !stalls.contains(" 0 late") && !stalls.contains(" 0 applied"),
+        !stalls.contains(" 0 timed out") && !stalls.contains(" 0 applied"),
         "some are given up in time: {stalls}"
     );
     let crash = figures("coordinator-crash");
     assert!(!crash.contains(" 0 applied"), "{crash}");
     let is_found_out = |seed: u64| {
         let twin = turned("twin-pbft", &[("nodes = 4", &format!("nodes = 4\nseed = {seed}"))]);
-        !twin.timeline.last().unwrap().text.contains("nobody was accused")
+        !twin.timeline.last().unwrap().text.contains("no equivocation reports")
     };
     assert!((1..=10).any(is_found_out), "somebody hears both of who contradicts itself, sooner or later");
 }
@@ -88,7 +88,7 @@ fn progress_that_is_expected_where_there_is_none_fails() {
     let verdict = turned("cap", &[("progress = false", "progress = true")]);
     assert_eq!(verdict.outcome, Outcome::Fail);
     assert_eq!(verdict.reasons.len(), 2, "{verdict}");
-    assert!(verdict.reasons[0].contains("not seen: group 1 makes progress from 4s to 10s"), "{verdict}");
+    assert!(verdict.reasons[0].contains("not met: group 1 makes progress from 4s to 10s"), "{verdict}");
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn a_fork_that_is_expected_and_does_not_come_fails() {
     let pbft = ("[[fault]]", "[verdict]\nsafety = 'broken'\nliveness = 'lost'\n[[fault]]");
     let verdict = turned("twin-pbft", &[pbft]);
     assert_eq!(verdict.outcome, Outcome::Fail);
-    assert!(verdict.reasons[0].contains("no checker found that"), "{verdict}");
+    assert!(verdict.reasons[0].contains("no checker found one"), "{verdict}");
     let alone =
         turned("twin-raft", &[("sides = [[\"n0\"], [\"n1\"]]", "sides = [[\"n0\"], [\"n1\", \"n2\"]]")]);
     assert_eq!(alone.outcome, Outcome::Fail, "one side has no majority: {alone}");
@@ -113,7 +113,7 @@ fn a_fork_that_is_expected_and_does_not_come_fails() {
 fn a_fork_that_is_not_expected_is_a_matter_of_safety() {
     let verdict = turned("twin-raft", &[("safety = \"broken\"", "safety = \"holds\"")]);
     assert_eq!((verdict.outcome, verdict.outcome.exit_code()), (Outcome::Safety, 4));
-    assert!(verdict.reasons[0].contains("agreement is broken"), "{verdict}");
+    assert!(verdict.reasons[0].contains("agreement violated"), "{verdict}");
 }
 
 #[test]
@@ -122,7 +122,7 @@ fn a_fork_is_shown_with_both_blocks() {
     assert_eq!(verdict.outcome, Outcome::Pass, "{verdict}");
     let text = verdict.to_string();
     assert!(
-        text.contains("BROKEN: agreement") && text.contains("SAFETY is broken, as theory says"),
+        text.contains("VIOLATED: agreement") && text.contains("the expected SAFETY violation was detected"),
         "{text}"
     );
     assert_eq!(text.matches("(state ").count(), 2, "{text}");

@@ -119,7 +119,7 @@ fn a_network_without_a_quorum_fails_for_liveness_and_one_that_is_down_can_not_be
         assert_eq!(finding(&report, "agreement")["verdict"], "kept", "two nodes still agree");
         testnet.network.down().await.unwrap();
         let said = testnet.run(&["testnet", "check"]).await;
-        assert!(said.code == Some(1) && said.stderr.contains("no node answers"), "{said:?}");
+        assert!(said.code == Some(1) && said.stderr.contains("no node responds"), "{said:?}");
     });
 }
 

@@ -58,7 +58,7 @@ fn moved(verdict: &Value) -> bool {
 
 async fn a_partition_into_halves_halts_both(testnet: &mut Testnet) {
     let told = fault(testnet, "partition n0,n1 n2,n3 --dry-run").await;
-    assert!(told.stdout.contains("halts: 2 members hear each other, 3 are needed"), "{told:?}");
+    assert!(told.stdout.contains("halts: only 2 members are connected, and 3 are needed"), "{told:?}");
     assert!(
         testnet.run(&["testnet", "fault", "list"]).await.stdout.contains("No fault"),
         "a dry run does nothing"
@@ -103,11 +103,11 @@ async fn a_full_disk_ends_a_node_before_it_loses_a_write(testnet: &mut Testnet) 
 async fn a_node_that_was_stopped_counts_as_killed_until_it_is_started(testnet: &mut Testnet) {
     assert_eq!(testnet.run(&["testnet", "stop", "n3"]).await.code, Some(0));
     let told = fault(testnet, "kill n2 --dry-run").await;
-    assert!(told.stdout.contains("halts: 2 members hear each other, 3 are needed"), "{told:?}");
+    assert!(told.stdout.contains("halts: only 2 members are connected, and 3 are needed"), "{told:?}");
     assert!(!moved(&rehearsed(testnet, "kill n2").await));
     assert_eq!(testnet.run(&["testnet", "start", "n3"]).await.code, Some(0));
     let told = fault(testnet, "kill n2 --dry-run").await;
-    assert!(told.stdout.contains("3 of 4 members hear each other"), "{told:?}");
+    assert!(told.stdout.contains("3 of 4 members are connected"), "{told:?}");
     assert_eq!(fault(testnet, "list --json").await.json(), serde_json::json!([]));
 }
 
@@ -131,10 +131,10 @@ async fn a_node_that_is_started_again_stays_as_isolated_as_it_was(testnet: &mut 
 
 async fn what_makes_no_sense_is_refused_and_nothing_is_left(testnet: &mut Testnet) {
     for (line, why) in [
-        ("kill n9", "there is no node n9: they are n0 to n3"),
-        ("partition n0,n1 n1,n2", "each node is on one of them"),
-        ("two-phase --from 1 --to 7", "two of this network's"),
-        ("link --from n0", "the line does nothing"),
+        ("kill n9", "there is no node n9: the nodes are n0 to n3"),
+        ("partition n0,n1 n1,n2", "no node in common"),
+        ("two-phase --from 1 --to 7", "two different groups of this network"),
+        ("link --from n0", "the link fault has no effect"),
         ("heal 7", "there is no fault 7"),
     ] {
         let said = fault(testnet, line).await;

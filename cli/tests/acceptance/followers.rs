@@ -84,7 +84,7 @@ async fn a_permissioned_network_takes_in_the_followers_that_its_genesis_lists(en
     testnet.goes_on("the newcomer").await;
     testnet.same_chain(&testnet.names()).await;
     let voter = testnet.run(&["testnet", "remove", "n3"]).await;
-    assert!(voter.code == Some(1) && voter.stderr.contains("has a vote"), "{voter:?}");
+    assert!(voter.code == Some(1) && voter.stderr.contains("is a validator"), "{voter:?}");
     assert_eq!(testnet.run(&["testnet", "remove", "n4", "--json"]).await.json()["removed"], "n4");
     assert!(!testnet.network.folder().join("n4").exists(), "nothing of it is left");
     assert_eq!(

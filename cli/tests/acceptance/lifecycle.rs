@@ -137,7 +137,10 @@ fn an_engine_that_trusts_its_members_says_which_flag_it_needs() {
         .unwrap();
     let said = String::from_utf8(up.stderr).unwrap();
     assert_eq!(up.status.code(), Some(2), "{said}");
-    assert!(said.contains("raft trusts its members") && said.contains("add --permissioned"), "{said}");
+    assert!(
+        said.contains("raft does not tolerate Byzantine nodes") && said.contains("add --permissioned"),
+        "{said}"
+    );
     assert!(!folder.path().join("local").exists(), "nothing was made");
 }
 

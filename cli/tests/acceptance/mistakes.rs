@@ -59,7 +59,7 @@ fn a_network_that_is_named_goes_before_an_address_in_the_environment() {
     let up = format!("`witan testnet up --dir {} --name two`", folder.path().display());
     assert!(named.stderr.contains(&up), "{named:?}");
     let check = said(witan(&["testnet", "check"]).args(there).env("WITAN_RPC", NOBODY));
-    assert!(check.stderr.contains("no node answers"), "it needs no --genesis: {check:?}");
+    assert!(check.stderr.contains("no node responds"), "it needs no --genesis: {check:?}");
 
     let addressed = said(witan(&get).args(there).args(["--rpc", NOBODY]));
     assert!(addressed.stderr.contains(NOBODY), "an explicit address goes first: {addressed:?}");

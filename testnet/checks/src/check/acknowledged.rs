@@ -128,8 +128,8 @@ fn parse(line: &str) -> Result<(ChainId, Acknowledged), String> {
     if line.status != COMMITTED {
         return Err(format!("status {:?}: expected {COMMITTED:?}", line.status));
     }
-    let chain = line.chain.parse().map_err(|_| format!("chain {:?} is none", line.chain))?;
-    let id = line.tx_id.parse().map_err(|_| format!("txId {:?} is none", line.tx_id))?;
+    let chain = line.chain.parse().map_err(|_| format!("invalid chain {:?}", line.chain))?;
+    let id = line.tx_id.parse().map_err(|_| format!("invalid txId {:?}", line.tx_id))?;
     Ok((chain, Acknowledged { id, group: line.group, height: line.height }))
 }
 
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read_and_other_chains_are_told_apart() {
+    fn entries_round_trip_and_other_chains_are_skipped() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join(FILE_NAME);
         let (ours, theirs) = (ChainId::default(), ChainId(Hash([7; 32])));

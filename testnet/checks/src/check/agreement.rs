@@ -3,7 +3,7 @@
 
 use super::evidence::{Evidence, HeldBlock};
 use super::report::{Finding, MAX_EVIDENCE};
-use super::{Network, Source, Witness};
+use super::{LiveNode, Network, Source};
 use crate::Promise;
 use futures::future::join_all;
 use std::collections::BTreeMap;
@@ -27,17 +27,17 @@ struct Comparison {
     chain: BTreeMap<Height, BlockId>,
     /// The number of heights that at least two nodes returned.
     compared: usize,
-    forks: Vec<(Height, Vec<Held>)>,
+    forks: Vec<(Height, Vec<Variant>)>,
 }
 
 /// A block and the nodes that have it.
 #[derive(Clone)]
-struct Held {
+struct Variant {
     block: BlockView,
     nodes: Vec<String>,
 }
 
-impl Held {
+impl Variant {
     /// Whether `block` has the same id and execution roots. A root that either side lacks is not
     /// compared.
     fn is(&self, block: &BlockView) -> bool {
@@ -52,14 +52,14 @@ impl Held {
 impl Comparison {
     /// Compares one page of blocks across nodes.
     fn page(&mut self, group: GroupId, pages: Vec<(String, Vec<BlockView>)>, finding: &mut Finding) {
-        let mut held: BTreeMap<Height, Vec<Held>> = BTreeMap::new();
+        let mut held: BTreeMap<Height, Vec<Variant>> = BTreeMap::new();
         for (node, blocks) in pages {
             for block in blocks {
-                self.hangs_together(group, &node, &block, finding);
+                self.check_parent(group, &node, &block, finding);
                 let at = held.entry(block.height).or_default();
                 match at.iter_mut().find(|held| held.is(&block)) {
                     Some(held) => held.nodes.push(node.clone()),
-                    None => at.push(Held { block, nodes: vec![node.clone()] }),
+                    None => at.push(Variant { block, nodes: vec![node.clone()] }),
                 }
             }
         }
@@ -77,11 +77,11 @@ impl Comparison {
 
     /// Records a violation if a node's block does not name that node's previous block as its
     /// parent.
-    fn hangs_together(&mut self, group: GroupId, node: &str, block: &BlockView, finding: &mut Finding) {
+    fn check_parent(&mut self, group: GroupId, node: &str, block: &BlockView, finding: &mut Finding) {
         let before = self.below.insert(node.to_owned(), (block.height, block.block_id));
         let Some((height, below)) = before else { return };
         if height.checked_add(1) == Some(block.height) && below != block.parent {
-            finding.broken_by(Evidence::Torn {
+            finding.add_violation(Evidence::Torn {
                 node: node.to_owned(),
                 group,
                 height: block.height,
@@ -99,37 +99,36 @@ pub(super) async fn check<S: Source>(network: &Network<'_, S>, from: Option<Heig
         let hosts = network.hosts(group);
         let tip = hosts.iter().filter_map(|host| host.group(group)).map(|status| status.height).max();
         let Some(tip) = tip else {
-            finding.leaves_out(format!("group {group}, which no node that answers hosts"));
+            finding.add_gap(format!("group {group}: no responsive node hosts it"));
             continue;
         };
         let newest = tip.saturating_sub(MAX_HEIGHTS).saturating_add(1);
         let first = from.unwrap_or(1).max(newest);
         if first > 1 {
-            finding.leaves_out(format!("heights below {first} of group {group}: they follow from parents"));
+            finding.add_gap(format!("heights below {first} of group {group}: implied by parent hashes"));
         }
         let comparison = compare(group, &hosts, (first, tip), &mut finding).await;
-        covered.push(format!("group {group} {}", comparison.compared));
+        covered.push(format!("group {group}: {}", comparison.compared));
         for (height, held) in &comparison.forks {
             let wanted = finding.evidence.len() < MAX_EVIDENCE;
-            let blocks = if wanted { shown(network, group, *height, held).await } else { Vec::new() };
-            finding.broken_by(Evidence::Fork { group, height: *height, blocks });
+            let blocks = if wanted { fork_evidence(network, group, *height, held).await } else { Vec::new() };
+            finding.add_violation(Evidence::Fork { group, height: *height, blocks });
         }
         total = total.saturating_add(comparison.compared);
         chains.insert(group, comparison.chain);
     }
-    finding.covered =
-        format!("heights that several nodes hold: {}; by {}", covered.join(", "), network.names());
+    finding.covered = format!("heights compared: {}; nodes {}", covered.join(", "), network.names());
     if total == 0 && finding.violations == 0 {
         let left = std::mem::take(&mut finding.left);
-        let why = format!("no height that two nodes show; {} answers", network.names());
-        finding = Finding { left, ..Finding::not_judged(Promise::Agreement, why) };
+        let why = format!("no height is available on two nodes; responsive nodes: {}", network.names());
+        finding = Finding { left, ..Finding::skipped(Promise::Agreement, why) };
     }
     (finding, chains)
 }
 
 async fn compare<S: Source>(
     group: GroupId,
-    hosts: &[&Witness<'_, S>],
+    hosts: &[&LiveNode<'_, S>],
     (first, tip): (Height, Height),
     finding: &mut Finding,
 ) -> Comparison {
@@ -147,7 +146,7 @@ async fn compare<S: Source>(
                 }
                 Err(error) => {
                     let name = host.name();
-                    finding.leaves_out(format!("group {group} at {name} from height {next} on: {error}"));
+                    finding.add_gap(format!("group {group} on {name} from height {next}: {error}"));
                 }
             }
         }
@@ -158,15 +157,15 @@ async fn compare<S: Source>(
 }
 
 /// Builds the evidence for a fork: each conflicting block, with its seal if available.
-async fn shown<S: Source>(
+async fn fork_evidence<S: Source>(
     network: &Network<'_, S>,
     group: GroupId,
     height: Height,
-    held: &[Held],
+    held: &[Variant],
 ) -> Vec<HeldBlock> {
     let mut shown = Vec::new();
-    for Held { block, nodes } in held {
-        let holder = network.witnesses.iter().find(|witness| nodes.iter().any(|node| node == witness.name()));
+    for Variant { block, nodes } in held {
+        let holder = network.live_nodes.iter().find(|live| nodes.iter().any(|node| node == live.name()));
         let seal = match holder {
             Some(holder) => holder.source.seal(group, height).await.ok(),
             None => None,

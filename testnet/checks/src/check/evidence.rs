@@ -120,27 +120,27 @@ impl fmt::Display for Evidence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Evidence::Fork { group, height, blocks } => {
-                write!(f, "group {group}, height {height}: {} different blocks or results", blocks.len())?;
+                write!(f, "group {group}, height {height}: {} conflicting blocks or results", blocks.len())?;
                 blocks.iter().try_for_each(|block| write!(f, "\n  {block}"))
             }
             Evidence::Torn { node, group, height, parent, below } => write!(
                 f,
-                "group {group}, height {height}: the block at {node} names the parent {parent}, and below it {node} holds {below}"
+                "group {group}, height {height}: the block on {node} has parent {parent}, but the previous block is {below}"
             ),
             Evidence::Seal { node, group, height, why } => {
-                write!(f, "group {group}, height {height}: the seal at {node}: {why}")
+                write!(f, "group {group}, height {height}: invalid seal on {node}: {why}")
             }
             Evidence::Acknowledged { tx_id, acknowledged, node, says } => {
-                write!(f, "{tx_id} was acknowledged as {acknowledged}; {node} says {says}")
+                write!(f, "{tx_id} was acknowledged as {acknowledged}, but {node} reports {says}")
             }
             Evidence::Balance { node, total, issued, accounts, how } => write!(
                 f,
-                "{accounts} accounts hold {total} together by the word of {node} ({how}); genesis issued {issued}"
+                "{node} reports {total} in {accounts} accounts ({how}), but genesis issued {issued}"
             ),
             Evidence::History { violation } => f.write_str(violation),
             Evidence::Lock { node, group, key, tx_id, since_height, why } => write!(
                 f,
-                "group {group} at {node}: {tx_id} has {key} locked since block {since_height}: {why}"
+                "group {group} on {node}: {tx_id} has locked {key} since block {since_height}: {why}"
             ),
             Evidence::Stalled { group, node, why, explanation } => {
                 write!(f, "group {group} through {node}: {why}\n  {}", first_sentence(explanation))
@@ -152,8 +152,8 @@ impl fmt::Display for Evidence {
 impl fmt::Display for HeldBlock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let HeldBlock { block_id, state_root, proposer, nodes, seal, .. } = self;
-        write!(f, "{block_id} by {proposer}, state {}", state_root.as_deref().unwrap_or("not kept"))?;
-        let sealed = if seal.is_some() { "sealed" } else { "without a seal" };
+        write!(f, "{block_id} by {proposer}, state {}", state_root.as_deref().unwrap_or("unknown"))?;
+        let sealed = if seal.is_some() { "sealed" } else { "not sealed" };
         write!(f, ", {sealed}, held by {}", nodes.join(" "))
     }
 }

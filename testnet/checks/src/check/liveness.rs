@@ -4,7 +4,7 @@
 
 use super::evidence::Evidence;
 use super::report::Finding;
-use super::{NO_WRITE, Network, Source, Witness};
+use super::{LiveNode, NO_WRITE, Network, Source};
 use crate::{Promise, sign, unix_ms};
 use futures::future::join_all;
 use rand::RngExt;
@@ -24,31 +24,30 @@ const MAX_NAMES: u64 = 4_096;
 
 pub(super) async fn check<S: Source>(network: &Network<'_, S>, write: bool) -> Finding {
     if !write {
-        return Finding::not_judged(Promise::Liveness, NO_WRITE);
+        return Finding::skipped(Promise::Liveness, NO_WRITE);
     }
     let mut finding = Finding::of(Promise::Liveness);
     let tag: u64 = rand::rng().random();
     let mut tried = Vec::new();
     for group in network.user_groups() {
-        for witness in &network.witnesses {
-            tried.push(async move { (group, witness, submit(network, group, witness, tag).await) });
+        for live in &network.live_nodes {
+            tried.push(async move { (group, live, submit(network, group, live, tag).await) });
         }
     }
     let outcomes = join_all(tried).await;
     let count = outcomes.len();
-    for (group, witness, outcome) in outcomes {
+    for (group, live, outcome) in outcomes {
         if let Err(why) = outcome {
-            let node = witness.name().to_owned();
-            finding.broken_by(Evidence::Stalled { group, node, why, explanation: explain(witness).await });
+            let node = live.name().to_owned();
+            finding.add_violation(Evidence::Stalled { group, node, why, explanation: explain(live).await });
         }
     }
-    for witness in network.hosts(GroupId::ROOT) {
-        root_goes_on(witness, &mut finding).await;
+    for live in network.hosts(GroupId::ROOT) {
+        check_root_progress(live, &mut finding).await;
     }
     let names = network.names();
     finding.covered = format!(
-        "{count} transactions, one of each user group through each of {names}, committed within {} s; the root group by \
-         what they say of it",
+        "{count} transactions (one per shard through each of {names}), timeout {} s; root group as reported by the nodes",
         network.waits.commit.as_secs()
     );
     finding
@@ -59,13 +58,13 @@ pub(super) async fn check<S: Source>(network: &Network<'_, S>, write: bool) -> F
 async fn submit<S: Source>(
     network: &Network<'_, S>,
     group: GroupId,
-    witness: &Witness<'_, S>,
+    live: &LiveNode<'_, S>,
     tag: u64,
 ) -> Result<(), String> {
-    let names = (0..MAX_NAMES)
-        .map(|number| Key(format!("check/{tag:016x}/{}/{number}", witness.name()).into_bytes()));
+    let names =
+        (0..MAX_NAMES).map(|number| Key(format!("check/{tag:016x}/{}/{number}", live.name()).into_bytes()));
     let key = names.into_iter().find(|key| first_owner(network.genesis, slot_of(key)) == group);
-    let key = key.ok_or("no key of the group was found")?;
+    let key = key.ok_or("cannot find a key that the group owns")?;
     // A put needs no balance, so a throwaway key can sign it.
     let secret = SecretKey::from_seed(rand::rng().random());
     let lifetime_ms = network.genesis.parameters.max_tx_lifetime_ms / 2;
@@ -75,9 +74,9 @@ async fn submit<S: Source>(
     let until = Instant::now() + network.waits.commit;
     loop {
         let left = until.saturating_duration_since(Instant::now());
-        let answer = timeout(left + GRACE, witness.source.submit(bytes.clone(), Wait::Committed, left)).await;
+        let answer = timeout(left + GRACE, live.source.submit(bytes.clone(), Wait::Committed, left)).await;
         let Ok(answer) = answer else {
-            return Err(format!("no answer within {} s", (network.waits.commit + GRACE).as_secs()));
+            return Err(format!("no response within {} s", (network.waits.commit + GRACE).as_secs()));
         };
         match answer {
             Ok(status) if status.status == TransactionState::Committed => return Ok(()),
@@ -95,25 +94,25 @@ async fn submit<S: Source>(
 }
 
 /// Returns the summary of a node's self-diagnosis.
-async fn explain<S: Source>(witness: &Witness<'_, S>) -> String {
-    match witness.source.explain().await {
+async fn explain<S: Source>(live: &LiveNode<'_, S>) -> String {
+    match live.source.explain().await {
         Ok(explanation) => explanation.summary,
-        Err(error) => format!("it does not explain itself: {error}"),
+        Err(error) => format!("node_explain failed: {error}"),
     }
 }
 
 /// Records a violation if the node reports that the root group is not progressing.
-async fn root_goes_on<S: Source>(witness: &Witness<'_, S>, finding: &mut Finding) {
-    let explanation = match witness.source.explain().await {
+async fn check_root_progress<S: Source>(live: &LiveNode<'_, S>, finding: &mut Finding) {
+    let explanation = match live.source.explain().await {
         Ok(explanation) => explanation,
-        Err(error) => return finding.leaves_out(format!("the root group at {}: {error}", witness.name())),
+        Err(error) => return finding.add_gap(format!("the root group on {}: {error}", live.name())),
     };
     let stands = explanation.groups.iter().find(|group| group.group == GroupId::ROOT && !group.progressing);
     if stands.is_some() {
-        finding.broken_by(Evidence::Stalled {
+        finding.add_violation(Evidence::Stalled {
             group: GroupId::ROOT,
-            node: witness.name().to_owned(),
-            why: "it says that the group makes no blocks".into(),
+            node: live.name().to_owned(),
+            why: "the node reports no progress".into(),
             explanation: explanation.summary,
         });
     }

@@ -61,14 +61,14 @@ pub const PROMISES: [Promise; 7] = [
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CheckError {
     /// No node responds.
-    #[error("no node answers: {why}; start the network, or name running nodes with --rpc")]
+    #[error("no node responds: {why}; start the network, or specify running nodes with --rpc")]
     NobodyAnswers {
         /// The failure of each node.
         why: String,
     },
     /// A node belongs to a different chain.
     #[error(
-        "{node} is a node of chain {found}, and the genesis is that of chain {expected}: name the right --genesis"
+        "{node} belongs to chain {found}, but the genesis is for chain {expected}; pass the matching --genesis"
     )]
     OtherChain {
         /// The node's name.
@@ -79,7 +79,7 @@ pub enum CheckError {
         expected: ChainId,
     },
     /// The genesis cannot serve as a root of trust.
-    #[error("the genesis proves nothing: {0}")]
+    #[error("invalid genesis: {0}")]
     Genesis(#[from] LightError),
     /// A node's address or client settings are invalid.
     #[error("{name}: {why}")]
@@ -159,12 +159,12 @@ impl Default for Options {
 }
 
 /// A responsive node and its latest status.
-struct Witness<'a, S> {
+struct LiveNode<'a, S> {
     source: &'a S,
     status: NodeStatus,
 }
 
-impl<S: Source> Witness<'_, S> {
+impl<S: Source> LiveNode<'_, S> {
     fn name(&self) -> &str {
         self.source.name()
     }
@@ -180,15 +180,18 @@ struct Network<'a, S> {
     genesis: &'a Genesis,
     chain: ChainId,
     waits: Waits,
-    witnesses: Vec<Witness<'a, S>>,
+    live_nodes: Vec<LiveNode<'a, S>>,
 }
 
 impl<'a, S: Source> Network<'a, S> {
     /// Queries every node's status and keeps the nodes that respond.
-    async fn meet(subject: &'a Subject<S>, waits: Waits) -> Result<(Network<'a, S>, Vec<Asked>), CheckError> {
+    async fn connect(
+        subject: &'a Subject<S>,
+        waits: Waits,
+    ) -> Result<(Network<'a, S>, Vec<Asked>), CheckError> {
         let chain = subject.genesis.chain();
         let answers = join_all(subject.nodes.iter().map(Source::status)).await;
-        let (mut witnesses, mut asked) = (Vec::new(), Vec::new());
+        let (mut live_nodes, mut asked) = (Vec::new(), Vec::new());
         for (source, answer) in subject.nodes.iter().zip(answers) {
             let name = source.name().to_owned();
             match answer {
@@ -198,33 +201,33 @@ impl<'a, S: Source> Network<'a, S> {
                 }
                 Ok(status) => {
                     asked.push(Asked { name, not_asked: None });
-                    witnesses.push(Witness { source, status });
+                    live_nodes.push(LiveNode { source, status });
                 }
                 Err(error) => {
-                    asked.push(Asked { name, not_asked: Some(format!("it does not answer ({error})")) });
+                    asked.push(Asked { name, not_asked: Some(format!("no response ({error})")) });
                 }
             }
         }
         let absent = subject.absent.iter();
         asked.extend(absent.map(|(name, why)| Asked { name: name.clone(), not_asked: Some(why.clone()) }));
-        if witnesses.is_empty() {
+        if live_nodes.is_empty() {
             let whys = asked
                 .iter()
                 .map(|node| format!("{}: {}", node.name, node.not_asked.as_deref().unwrap_or("")));
             return Err(CheckError::NobodyAnswers { why: whys.collect::<Vec<_>>().join("; ") });
         }
-        Ok((Network { genesis: &subject.genesis, chain, waits, witnesses }, asked))
+        Ok((Network { genesis: &subject.genesis, chain, waits, live_nodes }, asked))
     }
 
     /// Refreshes each node's status and returns the names of unresponsive nodes, which keep their
     /// previous status.
-    async fn look_again(&mut self) -> Vec<String> {
-        let answers = join_all(self.witnesses.iter().map(|witness| witness.source.status())).await;
+    async fn refresh(&mut self) -> Vec<String> {
+        let answers = join_all(self.live_nodes.iter().map(|live| live.source.status())).await;
         let mut silent = Vec::new();
-        for (witness, answer) in self.witnesses.iter_mut().zip(answers) {
+        for (live, answer) in self.live_nodes.iter_mut().zip(answers) {
             match answer {
-                Ok(status) => witness.status = status,
-                Err(_) => silent.push(witness.name().to_owned()),
+                Ok(status) => live.status = status,
+                Err(_) => silent.push(live.name().to_owned()),
             }
         }
         silent
@@ -241,27 +244,27 @@ impl<'a, S: Source> Network<'a, S> {
     }
 
     /// Returns the nodes that host `group`.
-    fn hosts(&self, group: GroupId) -> Vec<&Witness<'a, S>> {
-        self.witnesses.iter().filter(|witness| witness.group(group).is_some()).collect()
+    fn hosts(&self, group: GroupId) -> Vec<&LiveNode<'a, S>> {
+        self.live_nodes.iter().filter(|live| live.group(group).is_some()).collect()
     }
 
     /// Returns the name of the validator at a committee index of `group`.
-    fn member(&self, group: GroupId, place: ValidatorIndex) -> String {
+    fn member(&self, group: GroupId, index: ValidatorIndex) -> String {
         let members = self.genesis.groups.iter().find(|entry| entry.id == group);
-        let place = match members.and_then(|entry| entry.members.as_ref()) {
-            None => Some(usize::from(place.0)),
-            Some(members) => members.get(usize::from(place.0)).copied().map(usize::from),
+        let index = match members.and_then(|entry| entry.members.as_ref()) {
+            None => Some(usize::from(index.0)),
+            Some(members) => members.get(usize::from(index.0)).copied().map(usize::from),
         };
-        let validator = place.and_then(|place| self.genesis.validators.get(place));
-        validator.map_or_else(|| "nobody known".to_owned(), |validator| validator.name.clone())
+        let validator = index.and_then(|index| self.genesis.validators.get(index));
+        validator.map_or_else(|| "unknown".to_owned(), |validator| validator.name.clone())
     }
 
     fn names(&self) -> String {
-        self.witnesses.iter().map(Witness::name).collect::<Vec<_>>().join(" ")
+        self.live_nodes.iter().map(LiveNode::name).collect::<Vec<_>>().join(" ")
     }
 }
 
-/// Checks every invariant, passing each finding to `tell` as soon as it is ready.
+/// Checks every invariant, passing each finding to `notify` as soon as it is ready.
 ///
 /// # Errors
 /// Fails if the genesis is unusable, no node responds, a node belongs to another chain, or the
@@ -269,41 +272,41 @@ impl<'a, S: Source> Network<'a, S> {
 pub async fn run<S: Source + Sync>(
     subject: &Subject<S>,
     options: &Options,
-    tell: &mut dyn FnMut(&Finding),
+    notify: &mut dyn FnMut(&Finding),
 ) -> Result<CheckReport, CheckError> {
     let verifier = Verifier::new(&subject.genesis)?;
     let journal = match &options.acknowledged {
         Some(path) => acknowledged::read(path, subject.genesis.chain())?,
         None => Journal::default(),
     };
-    let (mut network, asked) = Network::meet(subject, options.waits).await?;
+    let (mut network, asked) = Network::connect(subject, options.waits).await?;
     let mut findings = Vec::new();
     let mut found = |finding: Finding, findings: &mut Vec<Finding>| {
-        tell(&finding);
+        notify(&finding);
         findings.push(finding);
     };
     let live = liveness::check(&network, options.write).await;
     let works = live.verdict == Verdict::Kept;
     found(live, &mut findings);
     let history = if !options.write {
-        Finding::not_judged(Promise::Serializability, NO_WRITE)
+        Finding::skipped(Promise::Serializability, NO_WRITE)
     } else if works {
         serializability::check(&network, options.window).await
     } else {
-        Finding::not_judged(Promise::Serializability, "not every transaction comes through: see liveness")
+        Finding::skipped(Promise::Serializability, "skipped because the liveness check failed")
     };
     found(history, &mut findings);
-    let silent = network.look_again().await;
+    let silent = network.refresh().await;
     found(durability::check(&mut network, &journal).await, &mut findings);
     found(locks::check(&mut network).await, &mut findings);
     found(conservation::check(&mut network, options.write && works).await, &mut findings);
-    network.look_again().await;
+    network.refresh().await;
     let (mut agreement, chains) = agreement::check(&network, options.from).await;
-    silent.iter().for_each(|name| agreement.leaves_out(format!("{name} stopped answering")));
+    silent.iter().for_each(|name| agreement.add_gap(format!("{name}: stopped responding")));
     found(agreement, &mut findings);
     found(seals::check(&network, verifier, options.from, &chains).await, &mut findings);
     Ok(CheckReport::new(subject.genesis.chain().to_string(), asked, findings))
 }
 
 /// The reason reported for checks that `--no-write` skips.
-const NO_WRITE: &str = "left out, since nothing is to be written (--no-write)";
+const NO_WRITE: &str = "skipped because of --no-write";

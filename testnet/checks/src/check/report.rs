@@ -54,12 +54,12 @@ impl Finding {
     }
 
     /// Creates the finding of a skipped or inconclusive check.
-    pub(super) fn not_judged(promise: Promise, why: impl Into<String>) -> Finding {
+    pub(super) fn skipped(promise: Promise, why: impl Into<String>) -> Finding {
         Finding { verdict: Verdict::NotJudged, covered: why.into(), ..Finding::of(promise) }
     }
 
     /// Records a violation.
-    pub(super) fn broken_by(&mut self, evidence: Evidence) {
+    pub(super) fn add_violation(&mut self, evidence: Evidence) {
         self.verdict = Verdict::Broken;
         self.violations = self.violations.saturating_add(1);
         if self.evidence.len() < MAX_EVIDENCE {
@@ -68,7 +68,7 @@ impl Finding {
     }
 
     /// Records a gap in coverage.
-    pub(super) fn leaves_out(&mut self, what: impl Into<String>) {
+    pub(super) fn add_gap(&mut self, what: impl Into<String>) {
         let what = what.into();
         if !self.left.contains(&what) && self.left.len() < MAX_EVIDENCE {
             self.left.push(what);
@@ -163,16 +163,16 @@ impl fmt::Display for Finding {
             0 => {}
             more => write!(f, "\n    and {more} more")?,
         }
-        self.left.iter().try_for_each(|left| write!(f, "\n    not looked at: {left}"))
+        self.left.iter().try_for_each(|left| write!(f, "\n    not checked: {left}"))
     }
 }
 
 impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Outcome::Kept => "every promise that was looked at holds",
-            Outcome::Liveness => "LIVENESS: the network does not go on where it should",
-            Outcome::Safety => "SAFETY: the network says what is not so",
+            Outcome::Kept => "all checked invariants hold",
+            Outcome::Liveness => "LIVENESS: the network is not making progress",
+            Outcome::Safety => "SAFETY: a safety invariant is violated",
         })
     }
 }

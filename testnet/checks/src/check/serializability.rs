@@ -22,7 +22,7 @@ const LIFETIME: Duration = Duration::from_secs(10);
 
 pub(super) async fn check<S: Source + Sync>(network: &Network<'_, S>, window: Duration) -> Finding {
     let mut finding = Finding::of(Promise::Serializability);
-    let nodes: Vec<&S> = network.witnesses.iter().map(|witness| witness.source).collect();
+    let nodes: Vec<&S> = network.live_nodes.iter().map(|live| live.source).collect();
     let longest = Duration::from_millis(network.genesis.parameters.max_tx_lifetime_ms / 2);
     let plan = ListsPlan {
         clients: CLIENTS,
@@ -37,8 +37,7 @@ pub(super) async fn check<S: Source + Sync>(network: &Network<'_, S>, window: Du
         Ok(report) => {
             let (summary, strict) = (report.summary, report.strict_reads);
             finding.covered = format!(
-                "a history of {} transactions and strict reads ({} committed, {} across groups, {strict} strict reads), \
-                 {} lists, {:.0} s",
+                "{} transactions and strict reads ({} committed, {} cross-shard, {strict} strict reads) on {} lists in {:.0} s",
                 summary.transactions,
                 summary.committed,
                 report.across,
@@ -50,11 +49,14 @@ pub(super) async fn check<S: Source + Sync>(network: &Network<'_, S>, window: Du
             }
         }
         Err(Violation::Malformed(why)) => {
-            finding = Finding::not_judged(Promise::Serializability, format!("this check misrecorded: {why}"));
+            finding = Finding::skipped(
+                Promise::Serializability,
+                format!("the recorded history is malformed: {why}"),
+            );
         }
         Err(violation) => {
             finding.covered = format!("{CLIENTS} clients for {:.0} s", window.as_secs_f64());
-            finding.broken_by(Evidence::History { violation: violation.to_string() });
+            finding.add_violation(Evidence::History { violation: violation.to_string() });
         }
     }
     finding

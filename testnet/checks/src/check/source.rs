@@ -14,11 +14,11 @@ use witan_rpc::{
 use witan_types::{Epoch, GroupId, Height, TxId};
 
 /// The timeout for a read, or for the start of the response to a submission.
-const ANSWER_WITHIN: Duration = Duration::from_secs(20);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The timeout for `node_status`. A node that misses it at the start is excluded from the check.
-const STATUS_WITHIN: Duration = Duration::from_secs(5);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of retries of a rate-limited call.
-const MAX_TRIES: u32 = 50;
+const MAX_RETRIES: u32 = 50;
 /// The maximum number of pages read from a scan or a lock list.
 const MAX_PAGES: usize = 200;
 
@@ -82,15 +82,15 @@ impl Node {
     /// # Errors
     /// As [`Node::new`].
     pub fn with_options(name: &str, url: &str, options: &ClientOptions) -> Result<Node, CheckError> {
-        let client = Client::with_options(url, &options.clone().timeout(ANSWER_WITHIN));
+        let client = Client::with_options(url, &options.clone().timeout(RESPONSE_TIMEOUT));
         let refuse = |error: ClientError| CheckError::Address { name: name.into(), why: error.to_string() };
         Ok(Node { name: name.into(), client: client.map_err(refuse)? })
     }
 }
 
 /// Retries a rate-limited call after the delay that the node suggests.
-async fn patiently<T, F: Future<Output = Answer<T>>>(mut call: impl FnMut() -> F) -> Answer<T> {
-    for _ in 0..MAX_TRIES {
+async fn with_retries<T, F: Future<Output = Answer<T>>>(mut call: impl FnMut() -> F) -> Answer<T> {
+    for _ in 0..MAX_RETRIES {
         match call().await {
             Err(ClientError::Rpc(RpcError::RateLimited { retry_after_ms })) => {
                 sleep(Duration::from_millis(retry_after_ms.clamp(1, 1_000))).await;
@@ -103,15 +103,15 @@ async fn patiently<T, F: Future<Output = Answer<T>>>(mut call: impl FnMut() -> F
 
 impl Reach for Node {
     async fn submit(&self, bytes: Vec<u8>, wait: Wait, within: Duration) -> Answer<TxStatusView> {
-        patiently(|| Reach::submit(&self.client, bytes.clone(), wait, within)).await
+        with_retries(|| Reach::submit(&self.client, bytes.clone(), wait, within)).await
     }
 
     async fn transaction(&self, id: TxId) -> Answer<TxStatusView> {
-        patiently(|| Reach::transaction(&self.client, id)).await
+        with_retries(|| Reach::transaction(&self.client, id)).await
     }
 
     async fn strict_read(&self, keys: &[Vec<u8>]) -> Answer<Vec<Option<ValueView>>> {
-        patiently(|| Reach::strict_read(&self.client, keys)).await
+        with_retries(|| Reach::strict_read(&self.client, keys)).await
     }
 }
 
@@ -122,33 +122,33 @@ impl Source for Node {
 
     async fn status(&self) -> Answer<NodeStatus> {
         let silent = || {
-            let why = format!("it says nothing for {} s", STATUS_WITHIN.as_secs());
+            let why = format!("no response within {} s", STATUS_TIMEOUT.as_secs());
             Err(ClientError::Transport { url: redact_url(self.client.url()), why })
         };
-        timeout(STATUS_WITHIN, patiently(|| self.client.status())).await.unwrap_or_else(|_| silent())
+        timeout(STATUS_TIMEOUT, with_retries(|| self.client.status())).await.unwrap_or_else(|_| silent())
     }
 
     async fn explain(&self) -> Answer<Explanation> {
-        patiently(|| self.client.explain()).await
+        with_retries(|| self.client.explain()).await
     }
 
     async fn blocks(&self, group: GroupId, from: Height, limit: u32) -> Answer<Vec<BlockView>> {
         let page = || self.client.blocks(group, Some(from), Order::Asc, limit, None);
-        Ok(patiently(page).await?.items)
+        Ok(with_retries(page).await?.items)
     }
 
     async fn seal(&self, group: GroupId, height: Height) -> Answer<SealView> {
-        patiently(|| self.client.seal(group, height)).await
+        with_retries(|| self.client.seal(group, height)).await
     }
 
     async fn epoch(&self, group: GroupId, epoch: Epoch) -> Answer<EpochView> {
-        patiently(|| self.client.epoch(group, Some(epoch), true)).await
+        with_retries(|| self.client.epoch(group, Some(epoch), true)).await
     }
 
     async fn locks(&self, group: GroupId) -> Answer<Vec<LockView>> {
         let (mut all, mut cursor) = (Vec::new(), None);
         for _ in 0..MAX_PAGES {
-            let page = patiently(|| self.client.locks(group, MAX_PAGE, cursor.clone())).await?;
+            let page = with_retries(|| self.client.locks(group, MAX_PAGE, cursor.clone())).await?;
             all.extend(page.items);
             cursor = page.next_cursor;
             if cursor.is_none() {
@@ -163,7 +163,7 @@ impl Source for Node {
         let (mut found, mut cursor) = (Balances::default(), None);
         for _ in 0..MAX_PAGES {
             let page = || self.client.scan(&range, MAX_PAGE, cursor.clone(), At::Latest);
-            let page = patiently(page).await?;
+            let page = with_retries(page).await?;
             found.items.extend(page.items.into_iter().filter_map(|item| match item.value {
                 Some(ValueView::Balance(balance)) => {
                     let key: &[u8] = item.key.as_ref();

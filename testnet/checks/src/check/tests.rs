@@ -1,5 +1,4 @@
-//! A check that can't fail is no check: each finds what is planted for it in the answers of one node, and nothing where nothing
-//! is.
+//! Each check detects falsified responses from one node, and passes on a correct network.
 
 mod fake;
 
@@ -39,7 +38,7 @@ fn only(report: &CheckReport, promise: Promise) -> &[Evidence] {
 }
 
 #[tokio::test]
-async fn a_network_that_keeps_its_word_passes_and_what_nobody_acknowledged_is_not_judged() {
+async fn a_correct_network_passes_and_durability_needs_a_journal() {
     let report = with(Plant::None).await;
     assert_eq!((report.outcome, report.outcome.exit_code()), (Outcome::Kept, 0));
     for finding in &report.findings {
@@ -48,13 +47,13 @@ async fn a_network_that_keeps_its_word_passes_and_what_nobody_acknowledged_is_no
         assert_eq!(finding.verdict, expected, "{finding:#?}");
     }
     let heights = &report.finding(Promise::Agreement).unwrap().covered;
-    assert!(heights.contains("group 0 10"), "{heights}");
+    assert!(heights.contains("group 0: 10"), "{heights}");
     let history = &report.finding(Promise::Serializability).unwrap().covered;
     assert!(!history.contains("(0 committed"), "{history}");
 }
 
 #[tokio::test]
-async fn two_blocks_at_a_height_break_agreement_and_show_who_holds_which_and_the_seal() {
+async fn a_fork_is_reported_with_holders_and_seals() {
     let report = with(Plant::OtherBlock(5)).await;
     let found = only(&report, Promise::Agreement);
     let fork = found.iter().find_map(|evidence| match evidence {
@@ -81,7 +80,7 @@ async fn two_results_of_one_block_break_agreement() {
 }
 
 #[tokio::test]
-async fn a_seal_of_too_few_of_another_block_or_of_nobody_breaks_validity() {
+async fn invalid_and_missing_seals_are_reported() {
     // Heights that n1 is asked for in its turn.
     for (plant, why) in [
         (Plant::ForgedSeal(5), "quorum"),
@@ -143,11 +142,17 @@ async fn a_transfer_to_a_new_account_conserves() {
     world.lock().unwrap().transfer(400);
     let report = checked(&subject, &options).await;
     assert_eq!(report.outcome, Outcome::Kept, "{report:#?}");
-    assert!(report.finding(Promise::Conservation).unwrap().covered.starts_with("4 accounts hold the 3000"));
+    assert!(
+        report
+            .finding(Promise::Conservation)
+            .unwrap()
+            .covered
+            .starts_with("4 balances sum to the genesis supply of 3000")
+    );
 }
 
 #[tokio::test]
-async fn reads_that_leave_out_what_was_written_break_strict_serializability() {
+async fn stale_reads_violate_strict_serializability() {
     let report = with(Plant::StaleReads).await;
     assert!(matches!(&only(&report, Promise::Serializability)[0], Evidence::History { .. }));
     assert_eq!(report.outcome.exit_code(), 4);
@@ -164,7 +169,7 @@ async fn a_lock_that_outlives_its_transaction_is_an_orphan() {
 }
 
 #[tokio::test]
-async fn a_node_through_which_nothing_commits_breaks_liveness_and_says_why() {
+async fn a_stalled_node_violates_liveness_with_a_reason() {
     let report = with(Plant::Stands).await;
     let found = only(&report, Promise::Liveness);
     let Evidence::Stalled { node, explanation, .. } = &found[0] else { panic!("{found:?}") };
@@ -177,7 +182,7 @@ async fn a_node_through_which_nothing_commits_breaks_liveness_and_says_why() {
 fn safety_wins_over_liveness() {
     let findings = [Promise::Liveness, Promise::Agreement].map(|promise| {
         let mut finding = Finding::of(promise);
-        finding.broken_by(Evidence::History { violation: "planted".into() });
+        finding.add_violation(Evidence::History { violation: "planted".into() });
         finding
     });
     let report = CheckReport::new(String::new(), Vec::new(), findings.to_vec());
@@ -197,15 +202,18 @@ async fn a_node_that_does_not_answer_is_named_and_a_network_of_those_is_an_error
 }
 
 #[tokio::test]
-async fn one_node_alone_agrees_with_nobody_and_without_writing_what_writes_is_not_judged() {
+async fn one_node_and_no_write_skip_checks() {
     let (subject, options, _) = network(Plant::None);
     let alone = Subject { nodes: subject.nodes[..1].to_vec(), ..subject };
     let report = checked(&alone, &Options { write: false, ..options }).await;
-    let judged = |promise| report.finding(promise).unwrap().verdict;
+    let verified = |promise| report.finding(promise).unwrap().verdict;
     for promise in [Promise::Agreement, Promise::Liveness, Promise::Serializability] {
-        assert_eq!(judged(promise), Verdict::NotJudged, "{promise}");
+        assert_eq!(verified(promise), Verdict::NotJudged, "{promise}");
     }
-    assert_eq!((judged(Promise::ValidSeals), judged(Promise::Conservation)), (Verdict::Kept, Verdict::Kept));
+    assert_eq!(
+        (verified(Promise::ValidSeals), verified(Promise::Conservation)),
+        (Verdict::Kept, Verdict::Kept)
+    );
 }
 
 #[tokio::test]

@@ -7,16 +7,16 @@
 //!
 //! [`theory`] predicts, for each group, whether it stays live and whether it can fork.
 
-mod reach;
-mod sense;
-mod span;
+mod connectivity;
+mod duration;
+mod target;
 pub mod theory;
-mod who;
+mod validate;
 
-pub use reach::Reach;
-pub use span::Span;
+pub use connectivity::Reach;
+pub use duration::Span;
+pub use target::Who;
 pub use theory::Theory;
-pub use who::Who;
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -185,10 +185,10 @@ impl Fault {
     /// Returns the id of a group that has no leader.
     pub fn resolve(&self, leader: &dyn Fn(GroupId) -> Option<u16>) -> Result<Fault, GroupId> {
         let one = |who: &Who| match who {
-            Who::Node(place) => Ok(Who::Node(*place)),
+            Who::Node(index) => Ok(Who::Node(*index)),
             Who::Leader(group) => leader(*group).map(Who::Node).ok_or(*group),
         };
-        let all = |whos: &Vec<Who>| whos.iter().map(one).collect::<Result<Vec<Who>, GroupId>>();
+        let all = |targets: &Vec<Who>| targets.iter().map(one).collect::<Result<Vec<Who>, GroupId>>();
         Ok(match self {
             Fault::Kill { nodes } => Fault::Kill { nodes: all(nodes)? },
             Fault::Pause { nodes } => Fault::Pause { nodes: all(nodes)? },
@@ -211,30 +211,32 @@ impl Fault {
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let list = |whos: &[Who]| whos.iter().map(Who::to_string).collect::<Vec<_>>().join(", ");
+        let list = |targets: &[Who]| targets.iter().map(Who::to_string).collect::<Vec<_>>().join(", ");
         match self {
             Fault::Kill { nodes } => write!(f, "{} killed", list(nodes)),
             Fault::Pause { nodes } => write!(f, "{} paused", list(nodes)),
             Fault::Isolate { nodes } => write!(f, "{} isolated", list(nodes)),
             Fault::Partition { sides, one_way } => {
                 let sides = sides.iter().map(|side| list(side)).collect::<Vec<_>>();
-                let cut = if *one_way { " not heard by " } else { " | " };
+                let cut = if *one_way { " cannot send to " } else { " | " };
                 write!(f, "partition {}", sides.join(cut))
             }
             Fault::Link { from, to, line } => {
-                let to = if to.is_empty() { "everyone".to_owned() } else { list(to) };
-                write!(f, "lines from {} to {to}: {line}", list(from))
+                let to = if to.is_empty() { "all nodes".to_owned() } else { list(to) };
+                write!(f, "links from {} to {to}: {line}", list(from))
             }
             Fault::Twin { node, audience } => {
-                write!(f, "{node} runs twice, the second heard by {}", list(audience))
+                write!(f, "twin of {node}, connected to {}", list(audience))
             }
-            Fault::Byzantine { node, behaviour } => write!(f, "{node} lies ({behaviour})"),
+            Fault::Byzantine { node, behaviour } => write!(f, "{node} Byzantine ({behaviour})"),
             Fault::Clock { nodes, offset_ms } if *offset_ms < 0 => {
                 write!(f, "clock of {} {} ms behind", list(nodes), offset_ms.unsigned_abs())
             }
             Fault::Clock { nodes, offset_ms } => write!(f, "clock of {} {offset_ms} ms ahead", list(nodes)),
             Fault::Disk { nodes, trouble } => write!(f, "disk of {} {trouble}", list(nodes)),
-            Fault::TwoPhase { from, to } => write!(f, "nothing that group {from} says reaches group {to}"),
+            Fault::TwoPhase { from, to } => {
+                write!(f, "two-phase commit messages from group {from} to group {to} dropped")
+            }
         }
     }
 }
@@ -243,13 +245,14 @@ impl fmt::Display for Line {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Line { delay, jitter, loss_percent, duplicate_percent, reorder_percent, kilobytes_per_second } =
             self;
-        let shares = [(loss_percent, "lost"), (duplicate_percent, "twice"), (reorder_percent, "overtaken")];
+        let shares =
+            [(loss_percent, "lost"), (duplicate_percent, "duplicated"), (reorder_percent, "reordered")];
         let mut words = Vec::new();
         if !delay.is_zero() {
-            words.push(format!("{delay} later"));
+            words.push(format!("{delay} delay"));
         }
         if !jitter.is_zero() {
-            words.push(format!("up to {jitter} more"));
+            words.push(format!("{jitter} jitter"));
         }
         words.extend(
             shares.iter().filter(|(share, _)| **share > 0).map(|(share, what)| format!("{share}% {what}")),
@@ -270,7 +273,7 @@ impl FromStr for Line {
         for part in text.split(',') {
             let (what, value) = part.split_once('=').ok_or_else(|| {
                 format!(
-                    "{part:?} says nothing of a line: expected parts such as delay=40ms,jitter=5ms,loss=1%"
+                    "invalid link setting {part:?}: expected a list such as delay=40ms,jitter=5ms,loss=1%"
                 )
             })?;
             match what {
@@ -282,12 +285,12 @@ impl FromStr for Line {
                 "bandwidth" => {
                     let rate = value
                         .parse()
-                        .map_err(|_| format!("{value:?} is no rate: expected kilobytes a second"));
+                        .map_err(|_| format!("invalid bandwidth {value:?}: expected kilobytes per second"));
                     line.kilobytes_per_second = rate?;
                 }
                 _ => {
                     return Err(format!(
-                        "{what:?} is nothing that a line does: expected delay, jitter, loss, duplicate, reorder or bandwidth"
+                        "unknown link setting {what:?}: expected delay, jitter, loss, duplicate, reorder or bandwidth"
                     ));
                 }
             }
@@ -302,15 +305,15 @@ impl FromStr for Line {
 /// Returns a message describing the expected format.
 pub fn percent(text: &str) -> Result<u8, String> {
     let number = text.strip_suffix('%').unwrap_or(text).parse().ok().filter(|percent| *percent <= 100);
-    number.ok_or_else(|| format!("{text:?} is no share: expected 0% to 100%"))
+    number.ok_or_else(|| format!("invalid percentage {text:?}: expected 0% to 100%"))
 }
 
 impl fmt::Display for DiskTrouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            DiskTrouble::Slow(delay) => write!(f, "{delay} slower a sync"),
+            DiskTrouble::Slow(delay) => write!(f, "slowed by {delay} per fsync"),
             DiskTrouble::Full => f.write_str("full"),
-            DiskTrouble::FailSync => f.write_str("failing to sync"),
+            DiskTrouble::FailSync => f.write_str("failing fsync"),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Faults read and print as people write them.
+//! Parsing and formatting of faults.
 
 use super::*;
 
@@ -11,17 +11,17 @@ fn faults_read_from_a_file_as_they_are_written() {
     let cases = [
         ("kind = 'kill'\nnodes = ['n3', 'leader']", "n3, leader killed"),
         ("kind = 'partition'\nsides = [['n0', 'n1'], ['n2']]", "partition n0, n1 | n2"),
-        ("kind = 'partition'\nsides = [['n0'], ['n2']]\none-way = true", "partition n0 not heard by n2"),
+        ("kind = 'partition'\nsides = [['n0'], ['n2']]\none-way = true", "partition n0 cannot send to n2"),
         (
             "kind = 'link'\nfrom = ['leader:2']\nline = { delay = '40ms', jitter = '5ms', loss-percent = 30 }",
-            "lines from leader:2 to everyone: 40ms later, up to 5ms more, 30% lost",
+            "links from leader:2 to all nodes: 40ms delay, 5ms jitter, 30% lost",
         ),
-        ("kind = 'twin'\nnode = 'n2'\naudience = ['n0']", "n2 runs twice, the second heard by n0"),
-        ("kind = 'byzantine'\nnode = 'n1'\nbehaviour = 'equivocate'", "n1 lies (equivocate)"),
+        ("kind = 'twin'\nnode = 'n2'\naudience = ['n0']", "twin of n2, connected to n0"),
+        ("kind = 'byzantine'\nnode = 'n1'\nbehaviour = 'equivocate'", "n1 Byzantine (equivocate)"),
         ("kind = 'clock'\nnodes = ['n1']\noffset-ms = -400", "clock of n1 400 ms behind"),
-        ("kind = 'disk'\nnodes = ['n1']\ntrouble = { slow = '50ms' }", "disk of n1 50ms slower a sync"),
+        ("kind = 'disk'\nnodes = ['n1']\ntrouble = { slow = '50ms' }", "disk of n1 slowed by 50ms per fsync"),
         ("kind = 'disk'\nnodes = ['n1']\ntrouble = 'full'", "disk of n1 full"),
-        ("kind = 'two-phase'\nfrom = 1\nto = 2", "nothing that group 1 says reaches group 2"),
+        ("kind = 'two-phase'\nfrom = 1\nto = 2", "two-phase commit messages from group 1 to group 2 dropped"),
     ];
     for (text, words) in cases {
         let fault = read(text).unwrap();
@@ -33,11 +33,11 @@ fn faults_read_from_a_file_as_they_are_written() {
 }
 
 #[test]
-fn what_is_wrong_in_a_fault_is_told() {
+fn invalid_faults_are_explained() {
     for (text, why) in [
-        ("kind = 'kill'\nnodes = ['x3']", "\"x3\" is no node"),
+        ("kind = 'kill'\nnodes = ['x3']", "invalid node \"x3\""),
         ("kind = 'melt'\nnodes = ['n3']", "melt"),
-        ("kind = 'link'\nfrom = ['n0']\nline = { delay = 'soon' }", "\"soon\" is no time"),
+        ("kind = 'link'\nfrom = ['n0']\nline = { delay = 'soon' }", "invalid duration \"soon\""),
         ("kind = 'byzantine'\nnode = 'n1'\nbehaviour = 'sing'", "sing"),
     ] {
         let error = read(text).unwrap_err();
@@ -46,7 +46,7 @@ fn what_is_wrong_in_a_fault_is_told() {
 }
 
 #[test]
-fn a_leader_is_whoever_leads_at_that_moment() {
+fn leader_targets_resolve_to_the_current_leader() {
     let fault = Fault::Kill { nodes: vec![Who::Leader(GroupId(2)), Who::Node(0)] };
     let leads = |group: GroupId| (group == GroupId(2)).then_some(3);
     assert_eq!(fault.resolve(&leads), Ok(Fault::Kill { nodes: vec![Who::Node(3), Who::Node(0)] }));
@@ -55,12 +55,14 @@ fn a_leader_is_whoever_leads_at_that_moment() {
 }
 
 #[test]
-fn a_line_reads_from_one_word() {
+fn link_settings_parse_from_a_list() {
     let line: Line = "delay=40ms,jitter=5ms,loss=1%,bandwidth=500".parse().unwrap();
-    assert_eq!(line.to_string(), "40ms later, up to 5ms more, 1% lost, 500 kB/s");
-    for (wrong, why) in
-        [("delay", "says nothing"), ("loss=101%", "no share"), ("speed=1", "nothing that a line does")]
-    {
+    assert_eq!(line.to_string(), "40ms delay, 5ms jitter, 1% lost, 500 kB/s");
+    for (wrong, why) in [
+        ("delay", "invalid link setting"),
+        ("loss=101%", "invalid percentage"),
+        ("speed=1", "unknown link setting"),
+    ] {
         assert!(wrong.parse::<Line>().unwrap_err().contains(why), "{wrong}");
     }
 }

@@ -5,7 +5,7 @@
 //! and Ousterhout, "In Search of an Understandable Consensus Algorithm" (ATC 2014), section 5;
 //! Dwork, Lynch and Stockmeyer, "Consensus in the Presence of Partial Synchrony" (JACM 1988).
 
-use super::reach::{Reach, indexes};
+use super::connectivity::{Reach, indexes};
 use super::{DiskTrouble, Fault, Line, Who};
 use crate::millis;
 use serde::Serialize;
@@ -108,9 +108,9 @@ impl Theory {
     /// Predicts the network's behaviour while `faults` are active. Resolve leader targets first: an
     /// unresolved one matches no node, except in a link fault that tracks the leader.
     pub fn of(setting: &Setting, faults: &[Fault]) -> Theory {
-        let world = World::under(setting, faults);
+        let state = FaultState::under(setting, faults);
         Theory {
-            groups: setting.groups.iter().map(|group| world.judge(group)).collect(),
+            groups: setting.groups.iter().map(|group| state.predict(group)).collect(),
             notes: faults.iter().filter_map(|fault| note(setting, fault)).collect(),
         }
     }
@@ -122,89 +122,92 @@ impl Theory {
 }
 
 /// The state of nodes and links under a set of faults.
-struct World<'a> {
+struct FaultState<'a> {
     setting: &'a Setting,
     /// Nodes that cast no usable votes.
     silent: BTreeSet<u16>,
     /// Byzantine nodes, which may still help to form a quorum.
-    liars: BTreeSet<u16>,
+    byzantine: BTreeSet<u16>,
     reach: Reach,
     lines: Vec<(BTreeSet<u16>, Line)>,
     /// The delay on the messages of each group's current leader.
-    late_leaders: BTreeMap<GroupId, Duration>,
+    leader_delays: BTreeMap<GroupId, Duration>,
 }
 
-impl World<'_> {
-    fn under<'a>(setting: &'a Setting, faults: &[Fault]) -> World<'a> {
-        let mut world = World {
+impl FaultState<'_> {
+    fn under<'a>(setting: &'a Setting, faults: &[Fault]) -> FaultState<'a> {
+        let mut state = FaultState {
             setting,
             silent: BTreeSet::new(),
-            liars: BTreeSet::new(),
+            byzantine: BTreeSet::new(),
             reach: Reach::whole(setting.nodes),
             lines: Vec::new(),
-            late_leaders: BTreeMap::new(),
+            leader_delays: BTreeMap::new(),
         };
         for fault in faults {
             match fault {
-                Fault::Kill { nodes } | Fault::Pause { nodes } => world.silent.extend(indexes(nodes)),
+                Fault::Kill { nodes } | Fault::Pause { nodes } => state.silent.extend(indexes(nodes)),
                 Fault::Disk { nodes, trouble: DiskTrouble::Full | DiskTrouble::FailSync } => {
-                    world.silent.extend(indexes(nodes));
+                    state.silent.extend(indexes(nodes));
                 }
                 // A node whose clock lags by more than the drift bound sees every block as
                 // future-dated and delays its vote.
                 Fault::Clock { nodes, offset_ms } => {
                     let behind = *offset_ms < 0 && offset_ms.unsigned_abs() > millis(setting.max_drift);
-                    world.silent.extend(indexes(nodes).into_iter().filter(|_| behind));
+                    state.silent.extend(indexes(nodes).into_iter().filter(|_| behind));
                 }
-                Fault::Partition { .. } | Fault::Isolate { .. } => world.reach.apply(fault),
+                Fault::Partition { .. } | Fault::Isolate { .. } => state.reach.apply(fault),
                 Fault::Link { from, line, .. } if fault.follows_leaders() => {
                     let led = from
                         .iter()
                         .filter_map(|who| if let Who::Leader(group) = who { Some(*group) } else { None });
                     for group in led {
-                        let late = world.late_leaders.entry(group).or_default();
+                        let late = state.leader_delays.entry(group).or_default();
                         *late = line.delay.0.max(*late);
                     }
                 }
                 Fault::Link { from, to, line } if line.loss_percent >= 100 => {
-                    world.reach.cut(&indexes(from), &indexes(to));
+                    state.reach.cut(&indexes(from), &indexes(to));
                 }
-                Fault::Link { from, line, .. } => world.lines.push((indexes(from), *line)),
-                Fault::Twin { node, .. } => world.liars.extend(node.place()),
-                Fault::Byzantine { node, behaviour: Attack::Mute } => world.silent.extend(node.place()),
-                Fault::Byzantine { node, .. } => world.liars.extend(node.place()),
+                Fault::Link { from, line, .. } => state.lines.push((indexes(from), *line)),
+                Fault::Twin { node, .. } => state.byzantine.extend(node.place()),
+                Fault::Byzantine { node, behaviour: Attack::Mute } => state.silent.extend(node.place()),
+                Fault::Byzantine { node, .. } => state.byzantine.extend(node.place()),
                 Fault::Disk { trouble: DiskTrouble::Slow(_), .. } | Fault::TwoPhase { .. } => {}
             }
         }
-        world
+        state
     }
 
-    fn judge(&self, group: &Members) -> GroupTheory {
+    fn predict(&self, group: &Members) -> GroupTheory {
         let committee = committee(group);
         let (quorum, max_faulty) = (committee.quorum(), committee.max_faulty());
         let of_group =
-            |places: &BTreeSet<u16>| group.places.iter().filter(|place| places.contains(place)).count();
+            |places: &BTreeSet<u16>| group.places.iter().filter(|index| places.contains(index)).count();
         let honest: Vec<u16> = (group.places.iter().copied())
-            .filter(|place| !self.silent.contains(place) && !self.liars.contains(place))
+            .filter(|index| !self.silent.contains(index) && !self.byzantine.contains(index))
             .collect();
         let together = self.reach.largest_together(&honest);
-        let (liars, silent) = (of_group(&self.liars), of_group(&self.silent));
+        let (byzantine, silent) = (of_group(&self.byzantine), of_group(&self.silent));
         let (progress, why) = if together.len() >= quorum {
-            self.pace(group, &together, liars + silent)
-        } else if together.len() + liars >= quorum {
+            self.progress(group, &together, byzantine + silent)
+        } else if together.len() + byzantine >= quorum {
             (
                 Progress::MayHalt,
                 format!(
-                    "{} honest members hear each other, {quorum} are needed: it is up to the liars",
+                    "{} honest members are connected and {quorum} are needed, so progress depends on Byzantine members",
                     together.len()
                 ),
             )
         } else {
-            (Progress::Halts, format!("{} members hear each other, {quorum} are needed", together.len()))
+            (
+                Progress::Halts,
+                format!("only {} members are connected, and {quorum} are needed", together.len()),
+            )
         };
         let forks = match group.engine.faults() {
-            FaultModel::Crash if liars > 0 => Forks::Possible,
-            FaultModel::Byzantine if liars > max_faulty => Forks::Possible,
+            FaultModel::Crash if byzantine > 0 => Forks::Possible,
+            FaultModel::Byzantine if byzantine > max_faulty => Forks::Possible,
             FaultModel::Crash | FaultModel::Byzantine => Forks::Never,
         };
         GroupTheory {
@@ -213,7 +216,7 @@ impl World<'_> {
             members: group.places.len(),
             quorum,
             max_faulty,
-            together: together.iter().map(|place| format!("n{place}")).collect(),
+            together: together.iter().map(|index| format!("n{index}")).collect(),
             progress,
             forks,
             why,
@@ -221,96 +224,103 @@ impl World<'_> {
     }
 
     /// Predicts the progress of a group that has an honest, connected quorum.
-    fn pace(&self, group: &Members, together: &[u16], out: usize) -> (Progress, String) {
+    fn progress(&self, group: &Members, together: &[u16], out: usize) -> (Progress, String) {
         let quorum = committee(group).quorum();
-        match self.late_leaders.get(&group.group) {
+        match self.leader_delays.get(&group.group) {
             Some(late) if *late >= self.setting.max_timeout => {
-                let why = "whoever leads is heard later than the longest time-out, so no view ever finishes (FLP); the end of that ends it";
+                let why = "the leader's delay exceeds the maximum timeout, so no view completes until the fault heals (FLP)";
                 return (Progress::Halts, why.into());
             }
             Some(_) => {
-                let why = "whoever leads is late, and time-outs grow until one outlasts that: timing, not luck, is what ends it";
+                let why = "the leader is delayed, so progress resumes only when the timeout grows beyond that delay";
                 return (Progress::MayHalt, why.into());
             }
             None => {}
         }
         // The quorum with the best links determines progress.
-        let mut worst: Vec<(bool, bool)> = together.iter().map(|place| self.line_of(*place)).collect();
+        let mut worst: Vec<(bool, bool)> = together.iter().map(|index| self.link_quality(*index)).collect();
         worst.sort_unstable();
-        let (hopeless, bad) = worst.get(quorum.saturating_sub(1)).copied().unwrap_or_default();
+        let (unusable, bad) = worst.get(quorum.saturating_sub(1)).copied().unwrap_or_default();
         let any_bad = worst.iter().any(|(_, bad)| *bad);
         let missing = group.places.len().saturating_sub(together.len());
-        if hopeless {
+        if unusable {
             return (
                 Progress::MayHalt,
-                "what a quorum says arrives too late or too seldom for its time-outs".into(),
+                "a quorum's messages are too slow or too lossy for the timeouts".into(),
             );
         }
         if bad || any_bad {
-            return (
-                Progress::GoesOnSlowly,
-                "messages that are late or lost are waited for, or sent again".into(),
-            );
+            return (Progress::GoesOnSlowly, "delayed or lost messages cause waits and retries".into());
         }
         if missing > 0 {
             let why = format!(
-                "{} of {} members hear each other, {quorum} are enough; a turn of one of the others costs a time-out",
+                "{} of {} members are connected and {quorum} are enough, but a view led by another member times out",
                 together.len(),
                 group.places.len()
             );
             return (Progress::GoesOnSlowly, why);
         }
         match out {
-            0 => (Progress::GoesOn, "every member hears every other".into()),
-            _ => (Progress::GoesOnSlowly, "the honest are a quorum".into()),
+            0 => (Progress::GoesOn, "all members are connected".into()),
+            _ => (Progress::GoesOnSlowly, "the honest members form a quorum".into()),
         }
     }
 
     /// Returns whether a node's outgoing links are too poor to complete a view, and whether they
     /// are degraded at all.
-    fn line_of(&self, place: u16) -> (bool, bool) {
-        let own = self.lines.iter().filter(|(from, _)| from.contains(&place));
-        own.fold((false, false), |(hopeless, _), (_, line)| {
+    fn link_quality(&self, index: u16) -> (bool, bool) {
+        let own = self.lines.iter().filter(|(from, _)| from.contains(&index));
+        own.fold((false, false), |(unusable, _), (_, line)| {
             let late =
                 line.delay.0.saturating_add(line.jitter.0).saturating_mul(HOPS) >= self.setting.max_timeout;
-            (hopeless || late || line.loss_percent > HEAVY_LOSS_PERCENT, true)
+            (unusable || late || line.loss_percent > HEAVY_LOSS_PERCENT, true)
         })
     }
 }
 
 /// Describes a fault's effects other than group liveness and safety.
 fn note(setting: &Setting, fault: &Fault) -> Option<String> {
-    let list = |whos: &[Who]| whos.iter().map(Who::to_string).collect::<Vec<_>>().join(", ");
+    let list = |targets: &[Who]| targets.iter().map(Who::to_string).collect::<Vec<_>>().join(", ");
     Some(match fault {
-        Fault::Kill { nodes } => format!("{} comes back with what its disk holds, and catches up", list(nodes)),
-        Fault::Pause { nodes } => format!("{} goes on where it stood, finds itself behind, and catches up", list(nodes)),
+        Fault::Kill { nodes } => format!("{} restarts from disk after the heal and catches up", list(nodes)),
+        Fault::Pause { nodes } => format!("{} resumes after the heal and catches up", list(nodes)),
         Fault::Partition { .. } | Fault::Isolate { .. } => {
-            "whoever is cut off from a quorum refuses to commit rather than answer wrongly (CAP), and catches up after the heal".into()
+            "nodes without a quorum stop committing to stay consistent (CAP), and catch up after the heal"
+                .into()
         }
         Fault::TwoPhase { from, to } => format!(
-            "each group goes on by itself; a transaction across {from} and {to} is given up after {} s of its coordinator's block \
-             time, and where group {to} waits for a decision of group {from}, its keys stay locked until that arrives",
+            "each group progresses; transactions across groups {from} and {to} abort after {} s of block \
+             time, and group {to} keeps keys locked until the decision of group {from} arrives",
             setting.prepare_timeout.as_secs()
         ),
         Fault::Disk { nodes, trouble: DiskTrouble::Full } => {
-            format!("{} ends before it loses a write, with the reason in its log, and is started again", list(nodes))
+            format!("{} logs the error and exits before losing a write; healing restarts it", list(nodes))
         }
         Fault::Disk { nodes, trouble: DiskTrouble::FailSync } => {
-            format!("{} ends rather than say what is not durable, with the reason in its log, and is started again", list(nodes))
+            format!(
+                "{} logs the error and exits instead of sending votes that are not durable; healing restarts it",
+                list(nodes)
+            )
         }
         Fault::Disk { nodes, trouble: DiskTrouble::Slow(_) } => {
-            format!("no promise leaves {} before it is durable, so its votes come late; a quorum of the others does not wait for them", list(nodes))
+            format!(
+                "{} votes late because it syncs before voting; a quorum of other members does not wait for it",
+                list(nodes)
+            )
         }
         Fault::Clock { offset_ms, .. } if *offset_ms > 0 => {
-            "block time is the median of the members' clocks, so a minority that is ahead moves nothing; a majority takes block time along, and \
-             transactions expire by it".into()
+            "block time is the median of the members' clocks, so only a majority of fast clocks advances it \
+             and expires transactions early"
+                .into()
         }
         Fault::Clock { nodes, .. } => format!(
-            "a block that is more than {} ms ahead of {}'s clock gets no vote there until that time has come",
+            "blocks more than {} ms ahead of the clock of {} get its vote only after that clock catches up",
             setting.max_drift.as_millis(),
             list(nodes)
         ),
-        Fault::Twin { node, .. } => format!("{node} signs for both of its processes: two conflicting signatures are evidence against it"),
+        Fault::Twin { node, .. } => {
+            format!("both processes sign as {node}, so conflicting signatures are evidence of equivocation")
+        }
         Fault::Link { .. } | Fault::Byzantine { .. } => return None,
     })
 }
@@ -323,8 +333,8 @@ fn committee(group: &Members) -> Committee {
 impl fmt::Display for Progress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Progress::GoesOn => "goes on",
-            Progress::GoesOnSlowly => "goes on, more slowly",
+            Progress::GoesOn => "progresses",
+            Progress::GoesOnSlowly => "progresses slowly",
             Progress::MayHalt => "may halt",
             Progress::Halts => "halts",
         })
@@ -337,14 +347,18 @@ impl fmt::Display for GroupTheory {
         write!(f, "group {group} ({engine}, quorum {quorum} of {members}) {progress}: {why}. ")?;
         match (self.forks, engine.faults()) {
             (Forks::Never, FaultModel::Byzantine) => {
-                write!(f, "It can't fork: at most {} lie.", self.max_faulty)
+                write!(
+                    f,
+                    "It cannot fork: Byzantine members are within the tolerance of {}.",
+                    self.max_faulty
+                )
             }
-            (Forks::Never, FaultModel::Crash) => f.write_str("It can't fork while nobody lies."),
+            (Forks::Never, FaultModel::Crash) => f.write_str("It cannot fork without Byzantine members."),
             (Forks::Possible, FaultModel::Byzantine) => {
-                write!(f, "It MAY FORK: more than {} lie.", self.max_faulty)
+                write!(f, "It MAY FORK: Byzantine members exceed the tolerance of {}.", self.max_faulty)
             }
             (Forks::Possible, FaultModel::Crash) => {
-                f.write_str("It MAY FORK: its engine trusts members not to lie, and one does.")
+                f.write_str("It MAY FORK: its engine does not tolerate Byzantine members.")
             }
         }
     }

@@ -7,7 +7,7 @@ use super::Kind;
 use super::graph::Graph;
 
 /// Sentinel for an unvisited node; real DFS numbers are far smaller.
-const UNMET: usize = usize::MAX;
+const UNVISITED: usize = usize::MAX;
 
 /// Sentinel for a node that is already assigned to a component.
 const CLOSED: usize = usize::MAX - 1;
@@ -42,15 +42,15 @@ pub(super) fn components(graph: &Graph, up_to: Kind) -> Vec<Vec<usize>> {
     let mut search = Search {
         graph,
         up_to,
-        number: Marks::new(nodes, UNMET),
-        low: Marks::new(nodes, UNMET),
+        number: Marks::new(nodes, UNVISITED),
+        low: Marks::new(nodes, UNVISITED),
         met: 0,
         open: Vec::new(),
         path: Vec::new(),
         found: Vec::new(),
     };
     for root in 0..nodes {
-        if search.number.get(root) == UNMET {
+        if search.number.get(root) == UNVISITED {
             search.explore(root);
         }
     }
@@ -98,7 +98,7 @@ impl Search<'_> {
 
     fn follow(&mut self, from: usize, to: usize) {
         match self.number.get(to) {
-            UNMET => self.enter(to),
+            UNVISITED => self.enter(to),
             CLOSED => {}
             number => self.lower(from, number),
         }

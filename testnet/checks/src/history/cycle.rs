@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 const MAX_STARTS: usize = 64;
 
 /// Distance of a node that the search has not reached.
-const FAR: usize = usize::MAX;
+const UNREACHED: usize = usize::MAX;
 
 /// Checks that the graph is acyclic.
 ///
@@ -23,8 +23,8 @@ pub(super) fn none_in(history: &History, graph: &Graph) -> Result<(), Violation>
     for kind in [Kind::WriteWrite, Kind::WriteRead, Kind::ReadWrite, Kind::RealTime] {
         // The smallest component is likely to contain a short cycle.
         let smallest = components(graph, kind).into_iter().min_by_key(Vec::len);
-        if let Some(way) = smallest.and_then(|component| shortest(graph, kind, &component)) {
-            return Err(violation(kind, in_words(history, graph, &way)));
+        if let Some(path) = smallest.and_then(|component| shortest(graph, kind, &component)) {
+            return Err(violation(kind, to_cycle(history, graph, &path)));
         }
     }
     Ok(())
@@ -40,19 +40,19 @@ fn violation(kind: Kind, cycle: Cycle) -> Violation {
 }
 
 /// A cycle as a list of nodes, each with its incoming dependency. The last node is the start.
-type Way = Vec<(usize, Dependency)>;
+type Path = Vec<(usize, Dependency)>;
 
 /// Returns the shortest cycle through any of the component's first `MAX_STARTS` transactions.
-fn shortest(graph: &Graph, up_to: Kind, component: &[usize]) -> Option<Way> {
+fn shortest(graph: &Graph, up_to: Kind, component: &[usize]) -> Option<Path> {
     let mut inside = Marks::new(graph.len(), 0);
     component.iter().for_each(|node| inside.set(*node, 1));
     let starts = component.iter().copied().filter(|node| graph.is_transaction(*node)).take(MAX_STARTS);
-    let ways = starts.filter_map(|start| Round::of(graph, up_to, &inside, start).way());
-    ways.min_by_key(|way| way.iter().filter(|(node, _)| graph.is_transaction(*node)).count())
+    let paths = starts.filter_map(|start| Search::of(graph, up_to, &inside, start).path());
+    paths.min_by_key(|path| path.iter().filter(|(node, _)| graph.is_transaction(*node)).count())
 }
 
 /// A 0-1 breadth-first search for the shortest cycle through `start`. Helper nodes have zero weight.
-struct Round<'a> {
+struct Search<'a> {
     graph: &'a Graph,
     up_to: Kind,
     inside: &'a Marks,
@@ -63,15 +63,15 @@ struct Round<'a> {
     queue: VecDeque<(usize, usize)>,
 }
 
-impl<'a> Round<'a> {
+impl<'a> Search<'a> {
     fn of(graph: &'a Graph, up_to: Kind, inside: &'a Marks, start: usize) -> Self {
-        let mut distance = Marks::new(graph.len(), FAR);
+        let mut distance = Marks::new(graph.len(), UNREACHED);
         distance.set(start, 0);
         let reached = vec![None; graph.len()];
-        Round { graph, up_to, inside, start, distance, reached, queue: VecDeque::from([(start, 0)]) }
+        Search { graph, up_to, inside, start, distance, reached, queue: VecDeque::from([(start, 0)]) }
     }
 
-    fn way(mut self) -> Option<Way> {
+    fn path(mut self) -> Option<Path> {
         while let Some((node, distance)) = self.queue.pop_front() {
             // Stale entry: a shorter path to this node was found after it was queued.
             if distance > self.distance.get(node) {
@@ -108,24 +108,24 @@ impl<'a> Round<'a> {
     }
 
     /// Reconstructs the path to `last` and closes it with the edge back to the start.
-    fn back(&self, last: usize, dependency: Dependency) -> Way {
-        let mut way = vec![(self.start, dependency)];
+    fn back(&self, last: usize, dependency: Dependency) -> Path {
+        let mut path = vec![(self.start, dependency)];
         let mut node = last;
         while let Some((from, dependency)) = self.reached.get(node).copied().flatten() {
-            way.push((node, dependency));
+            path.push((node, dependency));
             node = from;
         }
-        way.reverse();
-        way
+        path.reverse();
+        path
     }
 }
 
 /// Converts a cycle of nodes into steps between transactions, dropping helper nodes.
-fn in_words(history: &History, graph: &Graph, way: &Way) -> Cycle {
-    let stations = way.iter().filter(|(node, _)| graph.is_transaction(*node));
-    let mut from = way.last().map_or(0, |(start, _)| *start);
+fn to_cycle(history: &History, graph: &Graph, path: &Path) -> Cycle {
+    let transactions = path.iter().filter(|(node, _)| graph.is_transaction(*node));
+    let mut from = path.last().map_or(0, |(start, _)| *start);
     let mut steps = Vec::new();
-    for &(to, dependency) in stations {
+    for &(to, dependency) in transactions {
         let dependency = with_times(history, from, dependency);
         steps.push(Step { from: history.name(from), to: history.name(to), dependency });
         from = to;

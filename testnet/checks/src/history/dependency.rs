@@ -84,8 +84,8 @@ impl Dependency {
 
 impl fmt::Display for Cycle {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (place, step) in self.steps.iter().enumerate() {
-            let start = if place == 0 { "  " } else { "\n  " };
+        for (index, step) in self.steps.iter().enumerate() {
+            let start = if index == 0 { "  " } else { "\n  " };
             write!(out, "{start}{step}")?;
         }
         Ok(())

@@ -19,7 +19,7 @@ pub(super) fn check(history: &History, appends: &Appends, orders: &Orders<'_>) -
         reads.compatible(number, key, values, order)?;
     }
     for (key, order) in orders.iter() {
-        reads.in_order_of_program(key, order)?;
+        reads.check_program_order(key, order)?;
     }
     for (number, key, values, _) in all(history, orders) {
         reads.not_intermediate(number, key, values)?;
@@ -112,7 +112,7 @@ impl<'a> Reads<'a> {
     }
 
     /// Checks that the longest read contains a prefix of each transaction's appends, in program order.
-    fn in_order_of_program(&self, key: Key, order: &Order<'_>) -> Result<(), Violation> {
+    fn check_program_order(&self, key: Key, order: &Order<'_>) -> Result<(), Violation> {
         let mut seen: BTreeMap<usize, usize> = BTreeMap::new();
         for &value in order.read {
             let Some(append) = self.appends.find(key, value) else { continue };

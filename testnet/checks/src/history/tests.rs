@@ -1,4 +1,4 @@
-//! Each anomaly in a history made by hand, beside a history that is nearly the same and passes.
+//! A handwritten history for each anomaly, with a similar one that passes.
 
 use super::*;
 
@@ -74,7 +74,7 @@ fn an_empty_history_passes() {
 }
 
 #[test]
-fn a_summary_counts_what_was_checked() {
+fn the_summary_counts_the_history() {
     let summary = passes([
         at(0, 10, &[append(1, 1)]),
         at(20, 30, &[read(1, &[1, 2]), append(2, 1)]),
@@ -103,7 +103,7 @@ fn a_duplicate_in_a_shorter_read_is_found_too() {
 }
 
 #[test]
-fn a_value_that_nobody_appended_is_garbage() {
+fn a_value_without_an_append_is_a_garbage_read() {
     let violation = fails([always(&[append(1, 5)]), always(&[read(1, &[5, 6])])]);
     assert_eq!(violation, Violation::GarbageRead { reader: name(1), key: 1, value: 6 });
     passes([always(&[append(1, 5)]), always(&[append(1, 6)]), always(&[read(1, &[5, 6])])]);
@@ -124,7 +124,7 @@ fn an_append_of_an_aborted_transaction_is_never_read() {
 }
 
 #[test]
-fn what_an_aborted_transaction_read_is_not_judged() {
+fn reads_of_aborted_transactions_are_ignored() {
     passes([aborted(&[append(1, 5), read(1, &[9, 9])]), always(&[read(1, &[])])]);
 }
 
@@ -164,7 +164,7 @@ fn the_state_in_the_middle_of_a_transaction_is_never_read() {
 }
 
 #[test]
-fn an_append_in_the_middle_of_a_transaction_is_an_intermediate_read_of_who_sees_it() {
+fn seeing_part_of_a_transaction_is_an_intermediate_read() {
     let writer = always(&[append(1, 5), append(1, 6)]);
     let violation = fails([writer.clone(), always(&[append(1, 7), read(1, &[5, 7])])]);
     assert!(matches!(violation, Violation::IntermediateRead { value: 5, .. }), "{violation}");
@@ -225,7 +225,7 @@ fn reads_of_one_list_are_prefixes_of_each_other() {
 }
 
 #[test]
-fn appends_of_a_transaction_stand_in_its_order() {
+fn appends_follow_program_order() {
     let writer = always(&[append(1, 5), append(1, 6)]);
     let found =
         Violation::MisorderedAppends { reader: name(1), writer: name(0), key: 1, value: 6, missing: 5 };
@@ -313,7 +313,7 @@ fn write_skew_is_an_anti_dependency_cycle() {
 }
 
 #[test]
-fn appends_that_nobody_read_make_a_lost_update_all_the_same() {
+fn unread_appends_still_reveal_a_lost_update() {
     let update = |seen: &[Value], value| always(&[read(1, seen), append(1, value)]);
     let violation = fails([update(&[], 5), update(&[], 6), update(&[], 7)]);
     let Violation::AntiDependencyCycle(cycle) = &violation else { panic!("{violation}") };
@@ -323,7 +323,7 @@ fn appends_that_nobody_read_make_a_lost_update_all_the_same() {
 }
 
 #[test]
-fn a_cycle_that_needs_real_time_is_told_from_one_that_does_not() {
+fn real_time_cycles_are_distinguished() {
     let of = |second_invoked_us| [at(0, 10, &[append(1, 5)]), at(second_invoked_us, 30, &[append(1, 6)])];
     let reader = || at(0, 40, &[read(1, &[6, 5])]);
     let [first, second] = of(20);
@@ -355,7 +355,7 @@ fn real_time_reaches_over_any_number_of_transactions() {
 }
 
 #[test]
-fn the_shorter_cycle_is_told() {
+fn the_shorter_cycle_is_reported() {
     let chain = |key, value, seen: &[Value]| always(&[append(key, value), read(key + 1, seen)]);
     let violation = fails([
         chain(1, 1, &[1]),
@@ -368,7 +368,7 @@ fn the_shorter_cycle_is_told() {
 }
 
 #[test]
-fn the_most_basic_kind_of_cycle_is_told() {
+fn the_most_basic_kind_of_cycle_is_reported() {
     let writer = |value| always(&[append(1, value), append(2, value)]);
     let both = |second: &[Value]| {
         [
@@ -403,7 +403,7 @@ fn a_cycle_reads_as_a_story() {
 }
 
 #[test]
-fn what_is_no_history_is_told_from_what_is_a_bad_one() {
+fn malformed_histories_are_not_anomalies() {
     let malformed = |transaction: Transaction| {
         let violation = fails([transaction]);
         let Violation::Malformed(why) = violation else { panic!("{violation}") };

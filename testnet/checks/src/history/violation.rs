@@ -25,7 +25,7 @@ pub enum Malformed {
     #[error("{0} must have the lists that it read if it committed, and none if its outcome is unknown")]
     ReadAgainstOutcome(TransactionName),
     /// Two appends have the same key and value, or one append was recorded twice.
-    #[error("{first} and {second} both append {value} to key {key}, where each value may be appended once")]
+    #[error("{first} and {second} both append {value} to key {key}, but values must be unique")]
     ValueNotUnique {
         /// The transaction that comes first in the history.
         first: TransactionName,
@@ -42,7 +42,7 @@ pub enum Malformed {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Violation {
     /// The recording itself is invalid.
-    #[error("this is no history: {0}")]
+    #[error("malformed history: {0}")]
     Malformed(#[from] Malformed),
     /// An append took effect twice.
     #[error("duplicate append: {reader} read {value} twice in key {key}")]
@@ -55,7 +55,7 @@ pub enum Violation {
         value: Value,
     },
     /// A read returned a value that no transaction appended (Elle: garbage read).
-    #[error("garbage read: {reader} read {value} in key {key}, which nobody appended there")]
+    #[error("garbage read: {reader} read {value} in key {key}, which no transaction appended")]
     GarbageRead {
         /// The reading transaction.
         reader: TransactionName,
@@ -96,7 +96,8 @@ pub enum Violation {
     },
     /// A read contradicts the transaction's own earlier reads or appends (Elle: internal).
     #[error(
-        "internal inconsistency: operation {operation} of {transaction} reads key {key} other than its own appends and earlier reads make it"
+        "internal inconsistency: operation {operation} of {transaction} reads key {key}, contradicting \
+         its own earlier operations"
     )]
     InternalInconsistency {
         /// The inconsistent transaction.
@@ -108,7 +109,7 @@ pub enum Violation {
     },
     /// Two reads of an append-only list diverge: neither is a prefix of the other (Elle: incompatible order).
     #[error(
-        "incompatible orders: at place {place} of key {key}, from 0, {first} read {first_value} and {second} read {second_value}"
+        "incompatible orders: at index {place} of key {key}, {first} read {first_value} and {second} read {second_value}"
     )]
     IncompatibleOrders {
         /// The list's key.
@@ -126,7 +127,7 @@ pub enum Violation {
     },
     /// A list contains a transaction's appends out of program order, or skips one of them.
     #[error(
-        "misordered appends: {reader} read {value} of {writer} in key {key}, and not before it the {missing} that {writer} appended earlier"
+        "misordered appends: {reader} read {value} of {writer} in key {key} without the earlier append of {missing}"
     )]
     MisorderedAppends {
         /// The reading transaction.

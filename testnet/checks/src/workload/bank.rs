@@ -17,7 +17,7 @@ const GRACE: Duration = Duration::from_secs(5);
 /// The interval between snapshots through each node.
 const SNAPSHOT_EVERY: Duration = Duration::from_secs(1);
 /// The timeout of a snapshot.
-const LOOK_FOR: Duration = Duration::from_secs(6);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(6);
 /// The maximum amount of a transfer.
 const MAX_AMOUNT: u128 = 100;
 
@@ -148,8 +148,8 @@ impl Bank {
         let start = Instant::now();
         let end = start + plan.window;
         let clients = (0..plan.clients).map(|number| self.transfer_until(plan, number, end));
-        let lookers = self.clients.iter().map(|client| self.look_until(client, start, end));
-        futures::join!(futures::future::join_all(clients), futures::future::join_all(lookers));
+        let snapshots = self.clients.iter().map(|client| self.snapshot_until(client, start, end));
+        futures::join!(futures::future::join_all(clients), futures::future::join_all(snapshots));
     }
 
     async fn transfer_until(&self, plan: &BankPlan, number: usize, end: Instant) {
@@ -176,18 +176,18 @@ impl Bank {
         Some(sign(self.chain, &from.key, rng.random(), unix_ms() + millis(plan.lifetime), ops))
     }
 
-    async fn look_until(&self, client: &Client, start: Instant, end: Instant) {
+    async fn snapshot_until(&self, client: &Client, start: Instant, end: Instant) {
         while Instant::now() < end {
-            let looked = match timeout(LOOK_FOR, self.look(client)).await {
-                Ok(looked) => looked.map_err(|error| reason_of(&error)),
-                Err(_) => Err("no answer in time".to_owned()),
+            let result = match timeout(SNAPSHOT_TIMEOUT, self.snapshot(client)).await {
+                Ok(result) => result.map_err(|error| reason_of(&error)),
+                Err(_) => Err("timeout".to_owned()),
             };
-            self.looked(start.elapsed(), looked);
+            self.record_snapshot(start.elapsed(), result);
             sleep(SNAPSHOT_EVERY).await;
         }
     }
 
-    fn looked(&self, at: Duration, total: Result<u128, String>) {
+    fn record_snapshot(&self, at: Duration, total: Result<u128, String>) {
         let mut snapshots = self.snapshots.lock().unwrap_or_else(PoisonError::into_inner);
         match total {
             Ok(total) => snapshots.0.push(Snapshot { at, total }),
@@ -196,7 +196,7 @@ impl Bank {
     }
 
     /// Returns the sum of all balances from one strict read.
-    async fn look(&self, client: &Client) -> Result<u128, ClientError> {
+    async fn snapshot(&self, client: &Client) -> Result<u128, ClientError> {
         self.balances(client).await.map(|balances| balances.iter().sum())
     }
 
@@ -219,7 +219,7 @@ impl Bank {
         let mut expected: BTreeMap<Account, i128> = BTreeMap::new();
         for (signed, fate) in &transfers {
             let fate = self.resolve(signed, fate, &mut report).await;
-            self.book(signed, &fate, &mut report, &mut expected);
+            self.count(signed, &fate, &mut report, &mut expected);
         }
         (report.snapshots, report.failed_snapshots) =
             self.snapshots.lock().unwrap_or_else(PoisonError::into_inner).clone();
@@ -244,7 +244,7 @@ impl Bank {
             .map_or_else(|| fate.clone(), |(_, now)| Fate::Ended(Box::new(now)))
     }
 
-    fn book(
+    fn count(
         &self,
         signed: &SignedTransaction,
         fate: &Fate,
@@ -283,10 +283,10 @@ impl Bank {
     async fn compare(&self, expected: &BTreeMap<Account, i128>, report: &mut BankReport) {
         let Some(first) = self.clients.first() else { return };
         let found = self.balances(first).await.unwrap_or_default();
-        for (place, holder) in self.holders.iter().enumerate() {
+        for (index, holder) in self.holders.iter().enumerate() {
             let moved = expected.get(&holder.account).copied().unwrap_or(0);
             let expected = self.opening.saturating_add_signed(moved);
-            let found = found.get(place).copied().unwrap_or(0);
+            let found = found.get(index).copied().unwrap_or(0);
             if found != expected {
                 report.wrong.push((holder.account, expected, found));
             }
@@ -304,5 +304,5 @@ fn reason_of(error: &ClientError) -> String {
 }
 
 fn no_nodes() -> ClientError {
-    ClientError::Transport { url: String::new(), why: "no node was named".into() }
+    ClientError::Transport { url: String::new(), why: "no nodes were specified".into() }
 }

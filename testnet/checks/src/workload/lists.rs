@@ -17,7 +17,7 @@ use witan_types::{ChainId, Key, Op, SecretKey, SignedTransaction};
 /// The time that a client keeps retrying after its transaction expires.
 const GRACE: Duration = Duration::from_secs(5);
 /// The timeout of a strict read.
-const READ_WITHIN: Duration = Duration::from_secs(6);
+const READ_TIMEOUT: Duration = Duration::from_secs(6);
 /// The delay after a failed strict read.
 const PAUSE: Duration = Duration::from_millis(50);
 /// The number of operations after which the active lists are replaced by new ones.
@@ -113,7 +113,7 @@ impl<R: Reach> Run<'_, R> {
         let first = rand::rng().random_range(0..self.nodes.len().max(1));
         let patience = Patience { first, until: Instant::now() + self.plan.lifetime + GRACE };
         let fate = see_through(self.nodes, &signed, patience).await.fate;
-        let (outcome, completed_us) = self.judge(&fate, &mut operations);
+        let (outcome, completed_us) = self.classify(&fate, &mut operations);
         Recorded { client, invoked_us, completed_us, outcome, operations }
     }
 
@@ -126,7 +126,7 @@ impl<R: Reach> Run<'_, R> {
         let keys: Vec<Vec<u8>> = lists.iter().map(|list| self.key_of(*list).0).collect();
         let node = self.nodes.get(rand::rng().random_range(0..self.nodes.len().max(1)))?;
         let invoked_us = micros(self.start.elapsed());
-        let values = timeout(READ_WITHIN, node.strict_read(&keys)).await.ok()?.ok()?;
+        let values = timeout(READ_TIMEOUT, node.strict_read(&keys)).await.ok()?.ok()?;
         let completed_us = Some(micros(self.start.elapsed()));
         let read = |(list, value): (&u64, &Option<ValueView>)| MicroOperation::Read {
             key: *list,
@@ -172,7 +172,7 @@ impl<R: Reach> Run<'_, R> {
         (sign(self.chain, self.key, rng.random(), unix_ms() + millis(self.plan.lifetime), ops), operations)
     }
 
-    fn judge(&self, fate: &Fate, operations: &mut [MicroOperation]) -> (Outcome, Option<u64>) {
+    fn classify(&self, fate: &Fate, operations: &mut [MicroOperation]) -> (Outcome, Option<u64>) {
         let Fate::Ended(status) = fate else { return (Outcome::Unknown, None) };
         match status.status {
             TransactionState::Committed => {

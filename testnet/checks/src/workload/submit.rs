@@ -13,13 +13,13 @@ use witan_rpc::{
 use witan_types::{SignedTransaction, TxId, Wire as _};
 
 /// The time that one node is given to report an outcome.
-const ONE_NODE: Duration = Duration::from_secs(4);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
 /// Extra time for a response to arrive before the node is treated as unresponsive.
-const ANSWER_GRACE: Duration = Duration::from_secs(1);
+const RESPONSE_GRACE: Duration = Duration::from_secs(1);
 /// The base delay before trying the next node.
 const PAUSE: Duration = Duration::from_millis(50);
 /// The maximum retry delay, which also caps a delay that a node suggests.
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+const MAX_BACKOFF: Duration = Duration::from_secs(1);
 
 type Answer<T> = Result<T, ClientError>;
 
@@ -138,7 +138,7 @@ pub struct Journey {
 }
 
 /// The reason why an attempt produced no outcome.
-enum Setback {
+enum Failure {
     /// The node definitely did not accept the transaction; a retry may succeed.
     NotTaken { reason: String, detail: String, pause: Duration },
     /// The node may have accepted the transaction.
@@ -165,22 +165,22 @@ pub async fn see_bytes_through<R: Reach>(nodes: &[R], id: TxId, bytes: &[u8], pa
             };
             return Journey { fate, told_by, moves };
         };
-        let submitted = node.submit(bytes.to_vec(), Wait::Committed, ONE_NODE);
-        let answer = timeout(ONE_NODE + ANSWER_GRACE, submitted).await;
-        match answer.map_or(Err(Setback::Unclear), outcome) {
+        let submitted = node.submit(bytes.to_vec(), Wait::Committed, ATTEMPT_TIMEOUT);
+        let answer = timeout(ATTEMPT_TIMEOUT + RESPONSE_GRACE, submitted).await;
+        match answer.map_or(Err(Failure::Unclear), outcome) {
             Ok(status) => return Journey { fate: Fate::Ended(status), told_by, moves },
-            Err(Setback::Unclear) => {
+            Err(Failure::Unclear) => {
                 may_be_taken = true;
                 // Back off linearly with each full round over the nodes.
                 let rounds = moves.checked_div(u32::try_from(nodes.len()).unwrap_or(u32::MAX)).unwrap_or(0);
-                sleep(PAUSE.saturating_mul(rounds.saturating_add(1)).min(LONGEST_PAUSE)).await;
+                sleep(PAUSE.saturating_mul(rounds.saturating_add(1)).min(MAX_BACKOFF)).await;
             }
-            Err(Setback::NotTaken { reason, detail, pause }) => {
+            Err(Failure::NotTaken { reason, detail, pause }) => {
                 refused = Some((reason, detail));
-                sleep(pause.clamp(PAUSE, LONGEST_PAUSE)).await;
+                sleep(pause.clamp(PAUSE, MAX_BACKOFF)).await;
             }
-            Err(Setback::Rejected { reason, detail }) => {
-                let fate = judge_refusal(nodes, id, reason, detail).await;
+            Err(Failure::Rejected { reason, detail }) => {
+                let fate = confirm_rejection(nodes, id, reason, detail).await;
                 return Journey { fate, told_by, moves };
             }
         }
@@ -190,26 +190,26 @@ pub async fn see_bytes_through<R: Reach>(nodes: &[R], id: TxId, bytes: &[u8], pa
 }
 
 /// Classifies a response as a final status or a failed attempt.
-fn outcome(answer: Answer<TxStatusView>) -> Result<Box<TxStatusView>, Setback> {
+fn outcome(answer: Answer<TxStatusView>) -> Result<Box<TxStatusView>, Failure> {
     let error = match answer {
         Ok(status) if status.status.is_final() => return Ok(Box::new(status)),
-        Ok(_) => return Err(Setback::Unclear),
+        Ok(_) => return Err(Failure::Unclear),
         Err(error) => error,
     };
     let detail = error.to_string();
-    let Some(known) = error.rpc() else { return Err(Setback::Unclear) };
+    let Some(known) = error.rpc() else { return Err(Failure::Unclear) };
     let reason = known.reason().to_owned();
     Err(match (known, retry_after(&error)) {
-        (RpcError::Rejected { .. }, _) => Setback::Rejected { reason, detail },
-        (_, Some(pause)) => Setback::NotTaken { reason, detail, pause },
-        (RpcError::NotReady { .. }, _) => Setback::NotTaken { reason, detail, pause: PAUSE },
-        _ => Setback::Unclear,
+        (RpcError::Rejected { .. }, _) => Failure::Rejected { reason, detail },
+        (_, Some(pause)) => Failure::NotTaken { reason, detail, pause },
+        (RpcError::NotReady { .. }, _) => Failure::NotTaken { reason, detail, pause: PAUSE },
+        _ => Failure::Unclear,
     })
 }
 
 /// Looks up a rejected transaction, since an earlier attempt may have executed before a retry was
 /// rejected as expired.
-async fn judge_refusal<R: Reach>(nodes: &[R], id: TxId, reason: String, detail: String) -> Fate {
+async fn confirm_rejection<R: Reach>(nodes: &[R], id: TxId, reason: String, detail: String) -> Fate {
     match look_up(nodes, id).await {
         Some((_, status)) if status.status.is_final() => Fate::Ended(Box::new(status)),
         _ => Fate::Refused { reason, detail },
@@ -218,9 +218,9 @@ async fn judge_refusal<R: Reach>(nodes: &[R], id: TxId, reason: String, detail: 
 
 /// Returns the index of the first node that knows the transaction, and the status that it reports.
 pub async fn look_up<R: Reach>(nodes: &[R], id: TxId) -> Option<(usize, TxStatusView)> {
-    for (place, node) in nodes.iter().enumerate() {
-        match timeout(ONE_NODE, node.transaction(id)).await {
-            Ok(Ok(status)) if status.status != TransactionState::Unknown => return Some((place, status)),
+    for (index, node) in nodes.iter().enumerate() {
+        match timeout(ATTEMPT_TIMEOUT, node.transaction(id)).await {
+            Ok(Ok(status)) if status.status != TransactionState::Unknown => return Some((index, status)),
             _ => {}
         }
     }

@@ -11,7 +11,7 @@ use tokio_util::compat::{Compat, TokioAsyncReadCompatExt as _};
 use witan_rpc::encoding::write_hex;
 
 /// The maximum response size.
-const MAX_ANSWER: usize = 16 * 1024 * 1024;
+const MAX_RESPONSE: usize = 16 * 1024 * 1024;
 /// The header that precedes an HTTP response's length.
 const CONTENT_LENGTH: &[u8] = b"content-length:";
 
@@ -34,8 +34,8 @@ impl Requests {
     }
 
     pub(super) fn next(&self) -> Option<&[u8]> {
-        let place = if self.again { 0 } else { self.taken.fetch_add(1, Ordering::Relaxed) };
-        self.bodies.get(place).map(Vec::as_slice)
+        let index = if self.again { 0 } else { self.taken.fetch_add(1, Ordering::Relaxed) };
+        self.bodies.get(index).map(Vec::as_slice)
     }
 
     pub(super) fn ran_out(&self) -> bool {
@@ -144,12 +144,12 @@ impl Http {
         while self.answer.len() < end {
             self.read_more().await?;
         }
-        self.answer.get(start..end).ok_or_else(|| io::Error::other("an answer cut short"))
+        self.answer.get(start..end).ok_or_else(|| io::Error::other("the response is truncated"))
     }
 
     async fn read_more(&mut self) -> io::Result<()> {
-        if self.answer.len() > MAX_ANSWER {
-            return Err(io::Error::other("an answer that is too long"));
+        if self.answer.len() > MAX_RESPONSE {
+            return Err(io::Error::other("the response is too long"));
         }
         match self.stream.read_buf(&mut self.answer).await? {
             0 => Err(io::ErrorKind::UnexpectedEof.into()),
@@ -165,10 +165,10 @@ fn find(bytes: &[u8], wanted: &[u8]) -> Option<usize> {
 
 /// Parses `Content-Length` from HTTP response headers.
 fn content_length(head: &[u8]) -> io::Result<usize> {
-    let value = find(head, CONTENT_LENGTH).and_then(|place| head.get(place + CONTENT_LENGTH.len()..));
+    let value = find(head, CONTENT_LENGTH).and_then(|index| head.get(index + CONTENT_LENGTH.len()..));
     let line = value.and_then(|value| value.split(|byte| *byte == b'\r').next());
     let length = line.and_then(|line| std::str::from_utf8(line).ok()?.trim().parse().ok());
-    length.ok_or_else(|| io::Error::other("an answer of unknown length"))
+    length.ok_or_else(|| io::Error::other("the response has no Content-Length"))
 }
 
 pub(super) struct WebSocket {

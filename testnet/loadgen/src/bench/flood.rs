@@ -103,10 +103,10 @@ pub async fn run_flood(
         let from = tip(&client, plan.group).await?;
         load.run(plan).await?;
         let between = tip(&client, plan.group).await?;
-        let (loaded, told) = tokio::join!(load.run(plan), flood(plan.window));
+        let (loaded, counts) = tokio::join!(load.run(plan), flood(plan.window));
         loaded?;
-        let told = told.map_err(failed)?;
-        total = Flooded { calls: total.calls + told.calls, refused: total.refused + told.refused };
+        let counts = counts.map_err(failed)?;
+        total = Flooded { calls: total.calls + counts.calls, refused: total.refused + counts.refused };
         // The flood drained this address's rate-limit tokens, which refill within a second.
         tokio::time::sleep(Duration::from_secs(1)).await;
         let to = tip(&client, plan.group).await?;
@@ -116,7 +116,7 @@ pub async fn run_flood(
     Ok(report(plan, &rest, &flooded, total, load.failed))
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "it stands in map_err")]
+#[expect(clippy::needless_pass_by_value, reason = "passed to map_err")]
 fn failed(error: impl ToString) -> BenchError {
     BenchError::Calls { method: "flood", why: error.to_string() }
 }
@@ -164,14 +164,14 @@ impl Load {
     async fn run(&mut self, plan: &FloodPlan) -> Result<(), BenchError> {
         let count = LOAD_PER_S.saturating_mul(plan.window.as_secs());
         let prepared = self.sign(usize::try_from(count).unwrap_or(0));
-        let (lanes, schedule) = (plan.nodes.len(), Schedule::per_second(LOAD_PER_S));
+        let (nodes, schedule) = (plan.nodes.len(), Schedule::per_second(LOAD_PER_S));
         let started = Instant::now();
-        let mut senders = Vec::with_capacity(lanes);
-        for (lane, node) in plan.nodes.iter().enumerate() {
+        let mut senders = Vec::with_capacity(nodes);
+        for (turn, node) in plan.nodes.iter().enumerate() {
             let connection =
                 Connection::open(Transport::Http, *node, Some(LOADED_FROM)).await.map_err(failed)?;
-            let due = (0_u64..).zip(&prepared).skip(lane).step_by(lanes);
-            let due = due.map(|(place, one)| (schedule.due(place), submission(one, "accepted"))).collect();
+            let due = (0_u64..).zip(&prepared).skip(turn).step_by(nodes);
+            let due = due.map(|(index, one)| (schedule.due(index), submission(one, "accepted"))).collect();
             senders.push(tokio::spawn(send_when_due(connection, due, started)));
         }
         for sender in senders {
@@ -238,16 +238,16 @@ const FLOOD: [&str; 8] = [
 ];
 
 async fn call_on(mut connection: Connection, number: usize, until: Instant) -> io::Result<Flooded> {
-    let mut told = Flooded::default();
+    let mut counts = Flooded::default();
     for body in FLOOD.iter().cycle().skip(number) {
         if Instant::now() >= until {
             break;
         }
         let answer = connection.call(body.as_bytes()).await?;
-        told.calls += 1;
-        told.refused += u64::from(contains(answer, "\"RATE_LIMITED\""));
+        counts.calls += 1;
+        counts.refused += u64::from(contains(answer, "\"RATE_LIMITED\""));
     }
-    Ok(told)
+    Ok(counts)
 }
 
 #[expect(clippy::cast_precision_loss, reason = "counts far below 2^53")]
@@ -280,12 +280,12 @@ impl fmt::Display for FloodReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{:<10} {:>8} {:>8} {:>8}", "BLOCKS", "COUNT", "P50 MS", "P99 MS")?;
         let row = |name, count, p50, p99| format!("{name:<10} {count:>8} {p50:>8} {p99:>8}");
-        writeln!(f, "{}", row("at rest", self.blocks_at_rest, self.p50_at_rest_ms, self.p99_at_rest_ms))?;
+        writeln!(f, "{}", row("baseline", self.blocks_at_rest, self.p50_at_rest_ms, self.p99_at_rest_ms))?;
         writeln!(f, "{}", row("flooded", self.blocks_flooded, self.p50_flooded_ms, self.p99_flooded_ms))?;
         write!(
             f,
-            "p99 flooded / at rest {:.2}; {:.0} calls a second and node, {:.1} times the limit, {:.0} % refused; {} transactions of \
-             the load not taken",
+            "p99 flooded / baseline {:.2}; {:.0} calls/s per node, {:.1} times the limit, {:.0} % refused; \
+             {} load transactions rejected",
             self.p99_ratio,
             self.flood_calls_per_s,
             self.times_the_limit,

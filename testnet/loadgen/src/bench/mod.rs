@@ -13,23 +13,23 @@
 //!
 //! `docs/performance.md` has the results and the commands that produce them.
 
-mod across;
+mod batches;
 mod calls;
 mod connection;
-mod driver;
+mod cross_shard;
 mod flood;
 mod preload;
 pub mod process;
 mod report;
 mod run;
-mod singles;
 mod stalls;
 mod submission;
 mod suite;
+mod unbatched;
 pub mod verify_cost;
 
-pub use across::{AcrossPlan, AcrossReport, Latencies, Times, run_across};
 pub use calls::{CallsPlan, CallsReport, MethodFigures, no_op, run_calls};
+pub use cross_shard::{AcrossPlan, AcrossReport, Latencies, Times, run_across};
 pub use flood::{FloodPlan, FloodReport, Flooded, flood, run_flood};
 pub use report::{AfterKill, BenchReport, Offered};
 pub use run::{BenchNode, BenchPlan, Offer, run};
@@ -57,7 +57,7 @@ pub enum BenchError {
     },
     /// The presigned transactions would expire before the run ends.
     #[error(
-        "the load would take {needed:?}, and transactions of this network live {lifetime:?}: choose a shorter time"
+        "the run needs {needed:?}, but this network's transactions expire after {lifetime:?}: use a shorter duration"
     )]
     TooLong {
         /// The time needed for signing, warm-up, measurement and draining.
@@ -66,7 +66,9 @@ pub enum BenchError {
         lifetime: Duration,
     },
     /// No transaction committed during the window.
-    #[error("nothing was committed in the whole window; {refused} submissions failed, the last with: {last}")]
+    #[error(
+        "no transaction committed during the measurement; {refused} submissions failed, last error: {last}"
+    )]
     NothingCommitted {
         /// The number of failed submissions.
         refused: u64,
@@ -82,7 +84,7 @@ pub enum BenchError {
         why: String,
     },
     /// Preloading the keys failed or timed out.
-    #[error("{keys} keys were not written within {within:?}; the last failure: {last}. Choose fewer --keys")]
+    #[error("{keys} keys were not written within {within:?}; last error: {last}. Lower --keys")]
     Preload {
         /// The number of keys in the failed step.
         keys: u64,
@@ -92,7 +94,7 @@ pub enum BenchError {
         last: String,
     },
     /// The genesis has no shards.
-    #[error("genesis has no group that holds keys")]
+    #[error("the genesis has no shards")]
     NoGroups,
     /// The plan lists no nodes.
     #[error("a benchmark needs at least one running node")]

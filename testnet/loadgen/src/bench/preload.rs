@@ -1,6 +1,6 @@
 //! Bulk preloading of keys, so that a benchmark runs against a state of a given size.
 
-use super::driver::Driver;
+use super::batches::Driver;
 use super::{BenchError, BenchPlan};
 use crate::load::presign::{MIN_LOAD_BYTES, PUT_BYTES};
 use crate::load::{Pace, Prepared, load_key};

@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn processor_time_is_read_past_a_name_with_brackets_and_spaces() {
+    fn cpu_time_is_parsed_despite_an_odd_process_name() {
         let stat = "42 (a) b (c) S 1 42 42 0 -1 4194304 500 0 0 0 130 25 0 0 20 0 9 0 100 1 1";
         assert_eq!(parse_stat(stat), Some(155));
         assert_eq!(parse_stat("42 (witan"), None);

@@ -115,7 +115,7 @@ impl fmt::Display for BenchReport {
         let memory: Vec<String> =
             self.rss_mb_per_node.iter().map(|megabytes| format!("{megabytes:.0}")).collect();
         let BenchReport { engine, shards, nodes, cores, tx_bytes, batch, .. } = self;
-        let groups = if *shards == 1 { String::new() } else { format!(" in {shards} groups") };
+        let groups = if *shards == 1 { String::new() } else { format!(" with {shards} shards") };
         writeln!(
             f,
             "{}{groups}, {nodes} validators on {cores} cores, {tx_bytes}-byte transactions in batches of {batch}",
@@ -131,24 +131,19 @@ impl fmt::Display for BenchReport {
         }
         writeln!(
             f,
-            "  to commit       {:>9.1} ms p50, {:.1} ms p95, {:.1} ms p99, {:.1} ms at most",
+            "  commit latency  {:>9.1} ms p50, {:.1} ms p95, {:.1} ms p99, {:.1} ms max",
             self.p50_ms, self.p95_ms, self.p99_ms, self.max_ms
         )?;
         writeln!(
             f,
-            "  processor       {:>9.1} us/tx over all nodes, {:.1} us/tx client, {:.1} us/tx together",
+            "  CPU             {:>9.1} us/tx over all nodes, {:.1} us/tx client, {:.1} us/tx total",
             self.cpu_us_per_tx, self.client_cpu_us_per_tx, self.total_cpu_us_per_tx
         )?;
+        writeln!(f, "  memory          {:>9.0} MB peak  (each node: {} MB)", self.rss_mb, memory.join(", "))?;
+        writeln!(f, "  verification    {:>9.2} us per signature, best case", self.verify_us)?;
         writeln!(
             f,
-            "  memory          {:>9.0} MB at most  (each node: {} MB)",
-            self.rss_mb,
-            memory.join(", ")
-        )?;
-        writeln!(f, "  verification    {:>9.2} us a signature at the least", self.verify_us)?;
-        writeln!(
-            f,
-            "  share of limit  {:>9.3}  (the limit: {:.0} tx/s, cores / (nodes x verification))",
+            "  share of limit  {:>9.3}  (limit: {:.0} tx/s = cores / (nodes x verification))",
             self.share_of_limit,
             limit_tx_per_s(*cores, *nodes, self.verify_us)
         )?;
@@ -158,7 +153,7 @@ impl fmt::Display for BenchReport {
             self.lost, self.failed, self.mempool_full
         )?;
         if self.load_ran_out {
-            write!(f, "\n  the signed load ran out, which ended the window early")?;
+            write!(f, "\n  the measurement ended early because the presigned transactions ran out")?;
         }
         Ok(())
     }
@@ -167,14 +162,14 @@ impl fmt::Display for BenchReport {
 impl fmt::Display for Offered {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Offered { rate, held, sent_late_ms, stall_ms, killed, .. } = self;
-        let held = if *held { "held" } else { "NOT held" };
-        writeln!(f, "  offered         {rate:>9} tx/s  ({held}; sent {sent_late_ms:.1} ms late at most)")?;
-        write!(f, "  stall           {stall_ms:>9.0} ms at most")?;
+        let held = if *held { "sustained" } else { "NOT sustained" };
+        writeln!(f, "  offered         {rate:>9} tx/s  ({held}; max send delay {sent_late_ms:.1} ms)")?;
+        write!(f, "  longest stall   {stall_ms:>9.0} ms")?;
         match killed {
             None => Ok(()),
             Some(AfterKill { nodes, stall_ms, stall_later_ms }) => write!(
                 f,
-                " before {nodes} killed, {stall_ms:.0} ms in the 2 s after, {stall_later_ms:.0} ms from then on"
+                " before killing {nodes}, {stall_ms:.0} ms in the next 2 s, {stall_later_ms:.0} ms afterwards"
             ),
         }
     }
@@ -185,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_limit_is_what_all_cores_could_verify_for_all_nodes() {
+    fn the_limit_follows_from_cores_and_nodes() {
         // Two cores at 20 microseconds verify 100,000 signatures per second, and four nodes verify
         // each one.
         assert!((limit_tx_per_s(2, 4, 20.0) - 25_000.0).abs() < 1e-6);

@@ -1,9 +1,9 @@
 //! The main benchmark run: sign, warm up, measure and drain.
 
-use super::driver::{DRAIN, Driver, Usage, resident_bytes};
+use super::batches::{DRAIN, Driver, Usage, resident_bytes};
 use super::report::{AfterKill, BenchReport, Offered, limit_tx_per_s};
 use super::verify_cost::{self, cheapest_verify_us};
-use super::{BATCH, BenchError, preload, singles};
+use super::{BATCH, BenchError, preload, unbatched};
 use crate::latency::histogram;
 use crate::load::{Layout, LoadPlan, Pace, Schedule, presign};
 use crate::open_loop::{OpenLoop, Submitter as _};
@@ -17,7 +17,7 @@ use witan_types::{EngineKind, GroupId};
 /// The maximum number of presigned transactions.
 const MAX_PREPARED: usize = 3_000_000;
 /// The fraction of the verification limit that the presigned load can sustain.
-const SUPPLIED_SHARE: f64 = 0.75;
+const SUPPLIED_FRACTION: f64 = 0.75;
 /// The highest rate of unbatched transactions that the presigned load can sustain.
 const SUPPLIED_SINGLES_PER_S: f64 = 20_000.0;
 /// A conservative signing rate per core per second, used to estimate the signing time.
@@ -28,7 +28,7 @@ const SUBMISSIONS_PER_S: u64 = 20;
 const FIRST_VIEW_CHANGES: Duration = Duration::from_secs(2);
 /// The fraction of offered transactions that must commit within the window for the rate to count as
 /// sustained.
-const HELD_SHARE: f64 = 0.99;
+const SUSTAINED_FRACTION: f64 = 0.99;
 
 /// A running validator.
 #[derive(Clone, Debug)]
@@ -97,7 +97,7 @@ impl BenchPlan {
     /// Returns the number of transactions to presign.
     fn supply(&self, cores: usize, verify_us: f64) -> usize {
         let time = self.warm_up + self.window;
-        let limit = limit_tx_per_s(cores, self.nodes.len(), verify_us) * SUPPLIED_SHARE;
+        let limit = limit_tx_per_s(cores, self.nodes.len(), verify_us) * SUPPLIED_FRACTION;
         let per_second = match self.offer {
             Offer::Rate { per_second, .. } => {
                 let count = Schedule::per_second(per_second).count(time);
@@ -116,11 +116,11 @@ impl BenchPlan {
     }
 }
 
-/// Runs the benchmark, passing progress messages to `tell`.
+/// Runs the benchmark, passing progress messages to `notify`.
 ///
 /// # Errors
 /// Fails if a node exits, the presigned load would expire during the run, or nothing commits.
-pub async fn run(plan: &BenchPlan, tell: &mut dyn FnMut(&str)) -> Result<BenchReport, BenchError> {
+pub async fn run(plan: &BenchPlan, notify: &mut dyn FnMut(&str)) -> Result<BenchReport, BenchError> {
     let first = plan.nodes.first().ok_or(BenchError::NoNodes)?;
     let clients: Vec<Client> =
         plan.nodes.iter().map(|node| Client::new(&node.rpc)).collect::<Result<_, _>>()?;
@@ -142,19 +142,19 @@ pub async fn run(plan: &BenchPlan, tell: &mut dyn FnMut(&str)) -> Result<BenchRe
         return Err(BenchError::TooLong { needed, lifetime });
     }
     if let Some(keys) = plan.keys {
-        tell(&format!("writing {keys} keys"));
+        notify(&format!("writing {keys} keys"));
         preload::write(plan, &clients, &genesis, keys).await?;
         load.layout = Layout::Scattered(keys);
     }
     // Stay below the lifetime limit, since block time may lag behind this clock.
     load.expires_at_ms = unix_ms() + millis(lifetime) * 9 / 10;
-    tell(&format!("signing {} transactions", load.count));
+    notify(&format!("signing {} transactions", load.count));
     let prepared = presign(&load);
 
-    tell(&format!("loading for {:?} after {:?} of warm-up", plan.window, plan.warm_up));
+    notify(&format!("measuring for {:?} after {:?} of warm-up", plan.window, plan.warm_up));
     let batched = |load, pace| Driver::new(&plan.nodes, clients, (load, plan.batch()), pace);
     let measured = match plan.offer {
-        Offer::Clients(clients) if plan.batch() == 1 => singles::measure(plan, clients, prepared).await?,
+        Offer::Clients(clients) if plan.batch() == 1 => unbatched::measure(plan, clients, prepared).await?,
         Offer::Clients(clients) => closed_loop(plan, batched(prepared, Pace::fixed(clients))).await?,
         Offer::Target(target) => closed_loop(plan, batched(prepared, Pace::aiming_for(target))).await?,
         Offer::Rate { per_second, kill } => {
@@ -192,7 +192,7 @@ async fn closed_loop(plan: &BenchPlan, mut driver: Driver<'_>) -> Result<Measure
     driver.load_until(from.at + plan.window).await;
     let to = driver.usage()?;
     let latencies_us = std::mem::replace(&mut driver.latencies_us, histogram());
-    let (in_flight, load_ran_out) = (driver.under_way, driver.next_unsent().is_none());
+    let (in_flight, load_ran_out) = (driver.in_flight, driver.next_unsent().is_none());
     driver.drain().await;
     let measured = Measured::of(driver, (from, to), latencies_us.len())?;
     Ok(Measured { latencies_us, load_ran_out, in_flight, ..measured })
@@ -225,15 +225,15 @@ async fn open_loop(
     }
     open_loop.run_until(&mut driver, end).await;
     let (to, committed) = (driver.usage()?, driver.commits.saturating_sub(before));
-    let in_flight = driver.under_way;
+    let in_flight = driver.in_flight;
     driver.drain().await;
     driver.count_lost();
     let (late, stalls) = (open_loop.late, driver.stalls.over(Instant::now()));
     let measured = Measured { in_flight, ..Measured::of(driver, (from, to), committed)? };
     // Count by the schedule, so that rejected and unsent transactions are included.
     let transactions = schedule.count(plan.window);
-    #[expect(clippy::cast_precision_loss, reason = "figures for people")]
-    let held = (committed as f64 + plan.batch() as f64) >= transactions as f64 * HELD_SHARE;
+    #[expect(clippy::cast_precision_loss, reason = "precision loss is harmless in a report")]
+    let held = (committed as f64 + plan.batch() as f64) >= transactions as f64 * SUSTAINED_FRACTION;
     let stall_ms = |phase: usize| stalls.get(phase).map_or(0.0, |stall| stall.as_secs_f64() * 1e3);
     let offered = Offered {
         rate: schedule.count(Duration::from_secs(1)),
@@ -258,7 +258,7 @@ impl Measured {
             to,
             committed,
             resident_bytes: resident_bytes(driver.nodes)?,
-            in_flight: driver.under_way,
+            in_flight: driver.in_flight,
             mempool_full: driver.mempool_full,
             failed: driver.failed,
             lost: driver.open_transactions(),
@@ -269,7 +269,7 @@ impl Measured {
         })
     }
 
-    #[expect(clippy::cast_precision_loss, reason = "figures for people")]
+    #[expect(clippy::cast_precision_loss, reason = "precision loss is harmless in a report")]
     fn report(
         self,
         plan: &BenchPlan,

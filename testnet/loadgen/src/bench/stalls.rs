@@ -22,7 +22,7 @@ impl Stalls {
 
     /// Records a commit. `waiting` is whether other transactions are still pending.
     pub(super) fn committed(&mut self, seen: Instant, waiting: bool) {
-        self.look(seen);
+        self.update(seen);
         self.waiting_since = waiting.then_some(seen);
     }
 
@@ -33,11 +33,11 @@ impl Stalls {
 
     /// Returns the longest stall of each phase at the end of the run.
     pub(super) fn over(&mut self, now: Instant) -> Vec<Duration> {
-        self.look(now);
+        self.update(now);
         self.longest.clone()
     }
 
-    fn look(&mut self, now: Instant) {
+    fn update(&mut self, now: Instant) {
         if let (Some(since), Some(longest)) = (self.waiting_since, self.longest.last_mut()) {
             *longest = (*longest).max(now.saturating_duration_since(since));
         }
@@ -65,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_never_committed_stalls_to_the_end() {
+    fn an_uncommitted_transaction_stalls_to_the_end() {
         let start = Instant::now();
         let mut stalls = Stalls::new();
         stalls.due(start);

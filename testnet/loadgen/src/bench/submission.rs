@@ -1,6 +1,6 @@
 //! Batch submission, and the block subscription that observes commits.
 
-use super::driver::Event;
+use super::batches::Event;
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::AbortHandle;
@@ -14,9 +14,9 @@ use witan_rpc::{
 use witan_types::TxId;
 
 /// The delay before resuming a failed subscription.
-const FOLLOW_AGAIN: Duration = Duration::from_millis(50);
+const RESUBSCRIBE_DELAY: Duration = Duration::from_millis(50);
 /// The commit timeout of a transaction submitted on its own.
-const ALONE_WITHIN: Duration = Duration::from_secs(15);
+const SINGLE_TIMEOUT: Duration = Duration::from_secs(15);
 
 type Items = Vec<Result<(TxId, TransactionState), ClientError>>;
 
@@ -29,19 +29,19 @@ pub(super) async fn submit(
     mut rest: Vec<Vec<u8>>,
     events: UnboundedSender<Event>,
 ) {
-    let give_up = |refused, why| drop(events.send(Event::GaveUp { batch, refused, why }));
+    let give_up = |refused, why| drop(events.send(Event::Failed { batch, refused, why }));
     while !rest.is_empty() {
         let answered = nodes.call(|client| submit_to(client, &rest, &events)).await;
         let retry_after = match answered {
             Ok(Ok(items)) => {
-                let (full, after, failure) = sort_out(&rest, items);
+                let (full, after, failure) = split_results(&rest, items);
                 if let Some((refused, why)) = failure {
                     give_up(refused, why);
                 }
                 rest = full;
                 after
             }
-            Ok(Err(error)) if let Some(after) = full_for(&error) => after,
+            Ok(Err(error)) if let Some(after) = backpressure_delay(&error) => after,
             Ok(Err(error)) => return give_up(rest.len(), error.to_string()),
             Err(why) => return give_up(rest.len(), why),
         };
@@ -59,12 +59,14 @@ async fn submit_to(
     events: &UnboundedSender<Event>,
 ) -> Result<Result<Items, ClientError>, String> {
     let answer = match batch {
-        [alone] => Reach::submit(client, alone.clone(), Wait::Committed, ALONE_WITHIN).await.map(|status| {
-            if status.status == TransactionState::Committed {
-                events.send(Event::Committed { ids: vec![status.tx_id], seen: Instant::now() }).ok();
-            }
-            vec![Ok((status.tx_id, status.status))]
-        }),
+        [alone] => {
+            Reach::submit(client, alone.clone(), Wait::Committed, SINGLE_TIMEOUT).await.map(|status| {
+                if status.status == TransactionState::Committed {
+                    events.send(Event::Committed { ids: vec![status.tx_id], seen: Instant::now() }).ok();
+                }
+                vec![Ok((status.tx_id, status.status))]
+            })
+        }
         _ => client.submit_batch(batch.to_vec()).await,
     };
     match answer {
@@ -75,13 +77,13 @@ async fn submit_to(
 
 /// Returns the transactions to retry, the retry delay, and the number rejected with the last
 /// reason.
-fn sort_out(batch: &[Vec<u8>], items: Items) -> (Vec<Vec<u8>>, Duration, Option<(usize, String)>) {
+fn split_results(batch: &[Vec<u8>], items: Items) -> (Vec<Vec<u8>>, Duration, Option<(usize, String)>) {
     let (mut full, mut after, mut failure) = (Vec::new(), Duration::ZERO, None);
     for (bytes, item) in batch.iter().zip(items) {
         let Err(error) = item else {
             continue;
         };
-        match full_for(&error) {
+        match backpressure_delay(&error) {
             Some(time) => {
                 full.push(bytes.clone());
                 after = after.max(time);
@@ -96,7 +98,7 @@ fn sort_out(batch: &[Vec<u8>], items: Items) -> (Vec<Vec<u8>>, Duration, Option<
 }
 
 /// Returns the retry delay if the error signals backpressure.
-fn full_for(error: &ClientError) -> Option<Duration> {
+fn backpressure_delay(error: &ClientError) -> Option<Duration> {
     retry_after(error).map(|delay| delay.clamp(Duration::from_millis(1), Duration::from_secs(1)))
 }
 
@@ -123,7 +125,7 @@ async fn follow(mut blocks: witan_rpc::Following<SubscribeBlocks>, events: Unbou
     while let Some(news) = blocks.next().await.transpose() {
         let Ok(BlockNews::Block(followed)) = news else {
             // The subscription resumes from its last position.
-            sleep(FOLLOW_AGAIN).await;
+            sleep(RESUBSCRIBE_DELAY).await;
             continue;
         };
         if let Some(BlockTransactions::Ids(ids)) = followed.block.txs {
@@ -139,7 +141,7 @@ mod tests {
     use witan_rpc::{Rejection, RpcError};
 
     #[test]
-    fn what_finds_no_room_is_kept_with_the_longest_wait_and_what_is_refused_is_counted() {
+    fn backpressure_is_retried_and_rejections_are_counted() {
         let batch: Vec<Vec<u8>> = (0..4_u8).map(|byte| vec![byte]).collect();
         let full = |retry_after_ms| Err(ClientError::Rpc(RpcError::MempoolFull { retry_after_ms }));
         let items = vec![
@@ -148,7 +150,7 @@ mod tests {
             Err(ClientError::Rpc(RpcError::rejected(Rejection::Expired, "late"))),
             full(50),
         ];
-        let (kept, after, failure) = sort_out(&batch, items);
+        let (kept, after, failure) = split_results(&batch, items);
         assert_eq!(kept, [vec![1], vec![3]]);
         assert_eq!(after, Duration::from_millis(50));
         let (refused, why) = failure.unwrap();

@@ -76,15 +76,15 @@ impl fmt::Display for EngineRun {
         if let Some(WithKilled { kept_killed, with_killed }) = &self.killed {
             write!(
                 f,
-                "\n\nkilled in the middle: {with_killed}\n\n  kept            {kept_killed:>9.3}  of the throughput"
+                "\n\nkilled midway: {with_killed}\n\n  kept            {kept_killed:>9.3}  of the throughput"
             )?;
         }
         let Some(WithDead { kept, p99_dead_ms, with_dead }) = &self.without else { return Ok(()) };
         let validators = self.report.nodes;
         write!(
             f,
-            "\n\nwith {} of {validators} dead from the start: {with_dead}\n\n  kept            {kept:>9.3}  of the throughput; \
-             p99 {p99_dead_ms:.0} ms, without faults {:.0} ms",
+            "\n\nwith {} of {validators} down from the start: {with_dead}\n\n  kept            {kept:>9.3}  \
+             of the throughput; p99 {p99_dead_ms:.0} ms, without faults {:.0} ms",
             self.dead, self.report.p99_ms
         )
     }

@@ -3,7 +3,7 @@
 use super::outcome::Outcomes;
 use super::report::LoadReport;
 use super::series::Series;
-use super::{GroupKeys, Layout, LoadError, LoadPlan, Prepared, Schedule, found, presign};
+use super::{GroupKeys, Layout, LoadError, LoadPlan, Prepared, Schedule, presign, verify};
 use crate::open_loop::{OpenLoop, Submitter};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -24,7 +24,7 @@ pub const MAX_RATE: u64 = 100_000;
 /// The maximum number of connections.
 pub const MAX_CLIENTS: usize = 256;
 /// The concurrent calls allowed per connection, below a node's per-connection limit.
-const CALLS_OF_CLIENT: usize = 200;
+const CALLS_PER_CLIENT: usize = 200;
 /// The maximum transaction lifetime.
 const LIFETIME: Duration = Duration::from_secs(30);
 /// The time that a client keeps retrying after its transaction expires.
@@ -34,7 +34,7 @@ const SLICE: Duration = Duration::from_secs(1);
 /// The number of slices signed in advance.
 const SLICES_AHEAD: usize = 2;
 /// The interval between progress reports.
-const TELL_EVERY: Duration = Duration::from_millis(200);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 /// The delay before the schedule starts, which gives the first slices time to be signed.
 const LEAD: Duration = Duration::from_millis(500);
 
@@ -113,9 +113,9 @@ struct Ended {
 pub async fn drive(
     plan: &DrivePlan,
     genesis: &Genesis,
-    tell: &mut dyn FnMut(&Progress),
+    notify: &mut dyn FnMut(&Progress),
 ) -> Result<Driven, LoadError> {
-    drive_with_roots(plan, None, genesis, tell).await
+    drive_with_roots(plan, None, genesis, notify).await
 }
 
 /// Runs [`drive`] with the certificates that wss trusts; `None` means the system's.
@@ -126,7 +126,7 @@ pub async fn drive_with_roots(
     plan: &DrivePlan,
     roots: Option<TrustRoots>,
     genesis: &Genesis,
-    tell: &mut dyn FnMut(&Progress),
+    notify: &mut dyn FnMut(&Progress),
 ) -> Result<Driven, LoadError> {
     let schedule = Schedule::per_second(plan.per_second);
     let count = schedule.count(plan.window);
@@ -147,12 +147,12 @@ pub async fn drive_with_roots(
         slice: Vec::new().into_iter(),
         count,
         clients: Arc::clone(&clients),
-        permits: Arc::new(Semaphore::new(CALLS_OF_CLIENT.saturating_mul(clients.len()))),
+        permits: Arc::new(Semaphore::new(CALLS_PER_CLIENT.saturating_mul(clients.len()))),
         start,
         patience: lifetime + GRACE,
         in_flight: JoinSet::new(),
-        ticks: interval(TELL_EVERY),
-        tell,
+        ticks: interval(PROGRESS_INTERVAL),
+        notify,
         collected: Collected::new(plan.window),
     };
     run.ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
@@ -161,15 +161,16 @@ pub async fn drive_with_roots(
     while !run.in_flight.is_empty() {
         run.receive().await;
     }
-    let Run { mut collected, tell, .. } = run;
-    let mut progress = *collected.look(start.elapsed());
-    tell(&progress);
+    let Run { mut collected, notify, .. } = run;
+    let mut progress = *collected.update(start.elapsed());
+    notify(&progress);
     let acknowledged = collected.acknowledged;
     let mut show = |verified, lost| {
         (progress.verified, progress.lost) = (Some((verified, acknowledged.len() as u64)), lost);
-        tell(&progress);
+        notify(&progress);
     };
-    let missing = found::look_again(&clients, reached, &acknowledged, found::LOOK_AGAIN, &mut show).await;
+    let missing =
+        verify::verify_acknowledged(&clients, reached, &acknowledged, verify::POLL_INTERVAL, &mut show).await;
     let acknowledged = acknowledged.into_iter().map(|(entry, _)| entry).collect();
     let report = LoadReport::new(plan, genesis, count, collected.outcomes, collected.series, missing);
     Ok(Driven { report, acknowledged })
@@ -218,7 +219,7 @@ struct Collected {
     acknowledged: Vec<(Acknowledged, usize)>,
     progress: Progress,
     /// The time and commit count at the last update of the recent rate.
-    lately: (Duration, u64),
+    rate_sample: (Duration, u64),
 }
 
 impl Collected {
@@ -228,7 +229,7 @@ impl Collected {
             series: Series::new(window),
             acknowledged: Vec::new(),
             progress: Progress::default(),
-            lately: (Duration::ZERO, 0),
+            rate_sample: (Duration::ZERO, 0),
         }
     }
 
@@ -248,14 +249,14 @@ impl Collected {
         self.outcomes.add(&journey, latency);
     }
 
-    fn look(&mut self, elapsed: Duration) -> &Progress {
-        let (since, before) = self.lately;
+    fn update(&mut self, elapsed: Duration) -> &Progress {
+        let (since, before) = self.rate_sample;
         let seconds = elapsed.saturating_sub(since).as_secs_f64();
         if seconds >= 1.0 {
-            #[expect(clippy::cast_precision_loss, reason = "a rate for people")]
+            #[expect(clippy::cast_precision_loss, reason = "precision loss is harmless in a report")]
             let rate = self.progress.committed.saturating_sub(before) as f64 / seconds;
             self.progress.per_second = rate;
-            self.lately = (elapsed, self.progress.committed);
+            self.rate_sample = (elapsed, self.progress.committed);
         }
         self.progress.elapsed = elapsed;
         self.progress.in_flight = self.progress.due.saturating_sub(self.progress.ended);
@@ -276,7 +277,7 @@ struct Run<'a> {
     patience: Duration,
     in_flight: JoinSet<Ended>,
     ticks: Interval,
-    tell: &'a mut dyn FnMut(&Progress),
+    notify: &'a mut dyn FnMut(&Progress),
     collected: Collected,
 }
 
@@ -306,7 +307,7 @@ impl Submitter for Run<'_> {
 
     async fn receive(&mut self) {
         tokio::select! {
-            _ = self.ticks.tick() => (self.tell)(self.collected.look(self.start.elapsed())),
+            _ = self.ticks.tick() => (self.notify)(self.collected.update(self.start.elapsed())),
             Some(ended) = self.in_flight.join_next() => ended.into_iter().for_each(|ended| self.collected.ended(ended)),
         }
     }

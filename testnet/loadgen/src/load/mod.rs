@@ -15,7 +15,6 @@
 //! [`page`].
 
 mod drive;
-mod found;
 mod outcome;
 pub mod pace;
 pub mod page;
@@ -24,6 +23,7 @@ mod report;
 pub mod schedule;
 mod series;
 pub mod spread;
+mod verify;
 
 pub use drive::{
     DrivePlan, Driven, LoadNode, MAX_CLIENTS, MAX_RATE, MAX_TRANSACTIONS, Progress, drive, drive_with_roots,
@@ -48,9 +48,7 @@ pub enum LoadError {
     #[error("there is no running node to load")]
     NoNodes,
     /// The plan has no transactions, or too many.
-    #[error(
-        "that makes {count} transactions, and a load has 1 to {most}: choose another rate or a shorter time"
-    )]
+    #[error("the load has {count} transactions, but must have 1 to {most}: change the rate or the duration")]
     Count {
         /// The number requested.
         count: u64,

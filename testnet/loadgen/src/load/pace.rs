@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn the_limit_is_near_what_the_network_takes_within_a_warm_up() {
+    fn the_limit_converges_within_the_warm_up() {
         let (mut pace, capacity) = (Pace::aiming_for(TARGET), 150);
         // The number of batches committed in three target intervals.
         for _ in 0..3 * capacity {

@@ -88,9 +88,9 @@ impl LoadPlan {
         let around: usize = keys.iter().map(|key| OP_BYTES + key.0.len()).sum();
         let value_bytes = self.bytes.saturating_sub(FIXED_BYTES + around);
         let (each, more) = (value_bytes / keys.len().max(1), value_bytes % keys.len().max(1));
-        let put = |(place, key): (usize, Key)| Op::Put {
+        let put = |(index, key): (usize, Key)| Op::Put {
             key,
-            value: filler.iter().copied().cycle().take(if place == 0 { each + more } else { each }).collect(),
+            value: filler.iter().copied().cycle().take(if index == 0 { each + more } else { each }).collect(),
         };
         Transaction {
             chain: self.chain,
@@ -136,8 +136,8 @@ pub fn presign(plan: &LoadPlan) -> Vec<Prepared> {
                 let sign = move |number: &u64| {
                     // Choose the signer by sequence number, so that it does not depend on how the
                     // load is split.
-                    let place = usize::try_from(number % signers.len().max(1) as u64).ok()?;
-                    let (key, account) = signers.get(place)?;
+                    let index = usize::try_from(number % signers.len().max(1) as u64).ok()?;
+                    let (key, account) = signers.get(index)?;
                     Some(prepare(&plan.transaction(*number, *account).sign(key)))
                 };
                 scope.spawn(move || part.iter().filter_map(sign).collect::<Vec<_>>())

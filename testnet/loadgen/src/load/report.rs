@@ -1,9 +1,9 @@
 //! The report of a load run.
 
 use super::drive::DrivePlan;
-use super::found::Missing;
 use super::outcome::{Counts, Outcomes};
 use super::series::{Point, Series};
+use super::verify::Missing;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -75,7 +75,7 @@ pub struct LoadReport {
 }
 
 impl LoadReport {
-    #[expect(clippy::cast_precision_loss, reason = "figures for people")]
+    #[expect(clippy::cast_precision_loss, reason = "precision loss is harmless in a report")]
     pub(super) fn new(
         plan: &DrivePlan,
         genesis: &Genesis,
@@ -88,7 +88,7 @@ impl LoadReport {
         let ms = |quantile: f64| latency.value_at_quantile(quantile) as f64 / 1e3;
         let percentile = |percent: f64| Percentile { percent, ms: ms(percent / 100.0) };
         let series = series.points();
-        let last = series.iter().rposition(|point| point.committed_per_s > 0.0).map_or(0, |place| place + 1);
+        let last = series.iter().rposition(|point| point.committed_per_s > 0.0).map_or(0, |index| index + 1);
         let step = series.get(1).map_or(1.0, |point| point.at_s);
         let seconds = plan.window.as_secs_f64();
         // The last commit's time is known only to the bucket, so take that bucket's start, or the
@@ -147,7 +147,7 @@ impl fmt::Display for LoadReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
-            "{} transactions in {:.0} s at {} tx/s, {} % across groups, {} bytes each: {:.0} tx/s committed",
+            "{} transactions in {:.0} s at {} tx/s, {} % cross-shard, {} bytes each: {:.0} tx/s committed",
             self.due,
             self.seconds,
             self.offered_per_s,
@@ -157,17 +157,17 @@ impl fmt::Display for LoadReport {
         )?;
         writeln!(
             f,
-            "latency from when each was due: p50 {:.1} ms, p95 {:.1} ms, p99 {:.1} ms, max {:.1} ms",
+            "latency from the scheduled send time: p50 {:.1} ms, p95 {:.1} ms, p99 {:.1} ms, max {:.1} ms",
             self.p50_ms, self.p95_ms, self.p99_ms, self.max_ms
         )?;
         for (outcome, count) in rows(&self.outcomes) {
             writeln!(f, "  {outcome:<24} {count}")?;
         }
-        writeln!(f, "  {:<24} {}", "sent again elsewhere", self.resubmitted)?;
+        writeln!(f, "  {:<24} {}", "resubmitted", self.resubmitted)?;
         match self.unchecked {
             0 => write!(f, "lost = {}", self.lost),
             count => {
-                write!(f, "lost = {}, and {count} could not be looked for, since no node answers", self.lost)
+                write!(f, "lost = {}, and {count} not verified because no node responded", self.lost)
             }
         }
     }

@@ -58,14 +58,14 @@ impl Series {
     }
 
     fn step(&mut self, at: Duration) -> Option<&mut Step> {
-        let place = at.as_nanos().checked_div(self.length.as_nanos())?;
-        let place = usize::try_from(place).unwrap_or(usize::MAX).min(self.most.saturating_sub(1));
-        while self.steps.len() <= place {
+        let index = at.as_nanos().checked_div(self.length.as_nanos())?;
+        let index = usize::try_from(index).unwrap_or(usize::MAX).min(self.most.saturating_sub(1));
+        while self.steps.len() <= index {
             // Two significant digits are enough for a plot.
             let latency_us = Histogram::new(2).ok()?;
             self.steps.push(Step { due: 0, committed: 0, latency_us });
         }
-        self.steps.get_mut(place)
+        self.steps.get_mut(index)
     }
 
     /// Records a scheduled transaction.
@@ -87,16 +87,16 @@ impl Series {
     }
 
     /// Returns one point per bucket. The last bucket may be partial.
-    #[expect(clippy::cast_precision_loss, reason = "figures for people")]
+    #[expect(clippy::cast_precision_loss, reason = "precision loss is harmless in a report")]
     pub(super) fn points(&self) -> Vec<Point> {
         let seconds = self.length.as_secs_f64();
-        let point = |(place, step): (usize, &Step)| {
+        let point = |(index, step): (usize, &Step)| {
             let quantile = |quantile| {
                 let some = !step.latency_us.is_empty();
                 some.then(|| step.latency_us.value_at_quantile(quantile) as f64 / 1e3)
             };
             Point {
-                at_s: place as f64 * seconds,
+                at_s: index as f64 * seconds,
                 due_per_s: step.due as f64 / seconds,
                 committed_per_s: step.committed as f64 / seconds,
                 p50_ms: quantile(0.5),

@@ -54,15 +54,15 @@ impl GroupKeys {
         let here = number % groups;
         let there = (here + 1 + number / groups % groups.saturating_sub(1).max(1)) % groups;
         let places = if spans && groups > 1 { vec![here, there] } else { vec![here] };
-        places.into_iter().filter_map(|place| usize::try_from(place).ok()).collect()
+        places.into_iter().filter_map(|index| usize::try_from(index).ok()).collect()
     }
 
     /// Returns the key that transaction `number` writes in the shard with index `group`.
     pub fn key(&self, group: usize, number: u64) -> Option<&Key> {
         let keys = self.keys.values().nth(group)?;
         // Multiplying by an odd constant scatters consecutive numbers over the keys.
-        let place = number.wrapping_mul(0x9e37_79b9).checked_rem(keys.len() as u64)?;
-        keys.get(usize::try_from(place).ok()?)
+        let index = number.wrapping_mul(0x9e37_79b9).checked_rem(keys.len() as u64)?;
+        keys.get(usize::try_from(index).ok()?)
     }
 }
 

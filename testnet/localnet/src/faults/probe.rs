@@ -11,11 +11,11 @@ use witan_rpc::{Client, Wait};
 use witan_types::{ChainId, Genesis, GroupId, Hash, Key, Op, SecretKey, SignedTransaction};
 
 /// The timeout for a node to accept a probe.
-const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// A probe's lifetime, just long enough to detect a halted group.
 const LIFETIME_MS: u64 = 30_000;
 /// The maximum number of probes in flight.
-const MAX_UNDER_WAY: usize = 256;
+const MAX_IN_FLIGHT: usize = 256;
 /// The number of candidate keys tried to find one for each shard.
 const MAX_TRIES: u32 = 100_000;
 
@@ -25,7 +25,7 @@ pub struct Probe {
     signer: SecretKey,
     chain: ChainId,
     keys: BTreeMap<GroupId, Key>,
-    under_way: JoinSet<()>,
+    in_flight: JoinSet<()>,
 }
 
 impl Probe {
@@ -46,13 +46,13 @@ impl Probe {
             signer: SecretKey::from_seed(secret.0),
             chain: genesis.chain(),
             keys,
-            under_way: JoinSet::new(),
+            in_flight: JoinSet::new(),
         })
     }
 
     /// Submits one transaction per shard to every running node, without waiting for responses.
     pub fn send(&mut self, network: &Network) {
-        while self.under_way.try_join_next().is_some() {}
+        while self.in_flight.try_join_next().is_some() {}
         let description = network.description();
         let running = description.nodes.iter().filter(|node| network.is_running(&node.name));
         // The port of a stopped twin may belong to a copy of the network.
@@ -61,14 +61,14 @@ impl Probe {
         for key in self.keys.values() {
             let signed = self.put(key.clone());
             for url in urls.iter().cloned() {
-                if self.under_way.len() >= MAX_UNDER_WAY {
+                if self.in_flight.len() >= MAX_IN_FLIGHT {
                     return;
                 }
                 let signed = signed.clone();
-                self.under_way.spawn(async move {
-                    if let Ok(client) = Client::with_timeout(&url, ANSWER_WITHIN) {
+                self.in_flight.spawn(async move {
+                    if let Ok(client) = Client::with_timeout(&url, RESPONSE_TIMEOUT) {
                         // Failures are expected: the node may be partitioned or down.
-                        client.submit(&signed, Wait::Accepted, ANSWER_WITHIN).await.ok();
+                        client.submit(&signed, Wait::Accepted, RESPONSE_TIMEOUT).await.ok();
                     }
                 });
             }

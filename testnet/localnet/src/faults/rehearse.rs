@@ -17,12 +17,12 @@ use witan_types::{GroupId, Height};
 
 /// The delay before progress is measured, since blocks in flight at the start of a fault may still
 /// commit.
-const SETTLES: Duration = Duration::from_secs(2);
+const SETTLE_DELAY: Duration = Duration::from_secs(2);
 /// The minimum fault duration that can demonstrate a halt. A leader change may delay the next block
 /// this long.
-const ENOUGH: Duration = Duration::from_secs(8);
+const MIN_CONCLUSIVE: Duration = Duration::from_secs(8);
 /// The polling interval.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The time allowed after healing for every node to catch up and commit. Timeouts that backed off
 /// must expire first.
 const RECOVERY: Duration = Duration::from_secs(90);
@@ -109,19 +109,19 @@ pub async fn rehearse(
     stage: &mut Stage,
     fault: &Fault,
     lasts: Duration,
-    tell: &mut (dyn FnMut(&str) + Send),
+    notify: &mut (dyn FnMut(&str) + Send),
 ) -> Result<Verdict, StageError> {
     let theory = expects(stage, fault).await?;
     let mut probe = Probe::of(stage.network(), &stage.network().genesis()?);
     let mut watch = Watch::begin(stage.network()).await;
     let id = stage.begin(fault, Some(lasts)).await?;
     let begun = Instant::now();
-    let during = watch_while(stage, &mut watch, &mut probe, begun, lasts, tell).await;
+    let during = watch_while(stage, &mut watch, &mut probe, begun, lasts, notify).await;
     stage.end(id).await?;
-    tell("healed");
+    notify("healed");
     let (from, to) = during?;
-    let groups = seen(&theory, &from, &to, lasts, probe.is_some());
-    let verdict = conclude(stage, watch, probe, (theory, groups), tell).await;
+    let groups = observed_progress(&theory, &from, &to, lasts, probe.is_some());
+    let verdict = conclude(stage, watch, probe, (theory, groups), notify).await;
     Ok(Verdict { faults: vec![fault.clone()], lasted: Some(Span(lasts)), ..verdict })
 }
 
@@ -139,15 +139,15 @@ pub async fn expects(stage: &Stage, fault: &Fault) -> Result<Theory, StageError>
 ///
 /// # Errors
 /// Fails if a fault cannot be healed.
-pub async fn heal(stage: &mut Stage, tell: &mut (dyn FnMut(&str) + Send)) -> Result<Verdict, StageError> {
+pub async fn heal(stage: &mut Stage, notify: &mut (dyn FnMut(&str) + Send)) -> Result<Verdict, StageError> {
     let probe = Probe::of(stage.network(), &stage.network().genesis()?);
     let faults = active(stage);
     let theory = Theory::of(&stage.setting(), &faults);
     let mut watch = Watch::begin(stage.network()).await;
     watch.look(stage.network()).await;
     stage.heal().await?;
-    tell("healed");
-    Ok(Verdict { faults, ..conclude(stage, watch, probe, (theory, Vec::new()), tell).await })
+    notify("healed");
+    Ok(Verdict { faults, ..conclude(stage, watch, probe, (theory, Vec::new()), notify).await })
 }
 
 /// Waits for recovery after a heal, and compares everything observed with the prediction.
@@ -156,12 +156,12 @@ async fn conclude(
     mut watch: Watch,
     mut probe: Option<Probe>,
     (theory, groups): (Theory, Vec<GroupSeen>),
-    tell: &mut (dyn FnMut(&str) + Send),
+    notify: &mut (dyn FnMut(&str) + Send),
 ) -> Verdict {
-    let recovery = recover(stage, &mut watch, &mut probe, tell).await;
+    let recovery = recover(stage, &mut watch, &mut probe, notify).await;
     Verdict {
         faults: Vec::new(),
-        outcome: judge(&theory, &groups, watch.conflicts(), &recovery),
+        outcome: outcome_of(&theory, &groups, watch.conflicts(), &recovery),
         theory: Some(theory),
         lasted: None,
         groups,
@@ -183,9 +183,9 @@ async fn watch_while(
     probe: &mut Option<Probe>,
     begun: Instant,
     lasts: Duration,
-    tell: &mut (dyn FnMut(&str) + Send),
+    notify: &mut (dyn FnMut(&str) + Send),
 ) -> Result<(Heights, Heights), StageError> {
-    let settled_at = SETTLES.min(lasts / 2);
+    let settled_at = SETTLE_DELAY.min(lasts / 2);
     let (mut from, mut told) = (None, Vec::new());
     loop {
         if let Some(probe) = probe {
@@ -196,15 +196,15 @@ async fn watch_while(
             from = Some(heights.clone());
         }
         if let Some(conflict) = watch.conflicts().get(told.len()) {
-            tell(&format!("FORK: {conflict}"));
+            notify(&format!("FORK: {conflict}"));
             told.push(conflict.clone());
         }
-        tell(&line(&heights, begun.elapsed(), lasts));
+        notify(&line(&heights, begun.elapsed(), lasts));
         let left = lasts.saturating_sub(begun.elapsed());
         if left.is_zero() {
             return Ok((from.unwrap_or_else(|| heights.clone()), heights));
         }
-        sleep(left.min(LOOK)).await;
+        sleep(left.min(POLL_INTERVAL)).await;
     }
 }
 
@@ -214,7 +214,7 @@ async fn recover(
     stage: &Stage,
     watch: &mut Watch,
     probe: &mut Option<Probe>,
-    tell: &mut (dyn FnMut(&str) + Send),
+    notify: &mut (dyn FnMut(&str) + Send),
 ) -> Recovery {
     let left = active(stage);
     let goals = goals(&Theory::of(&stage.setting(), &left), &watch.highest());
@@ -236,8 +236,8 @@ async fn recover(
         if late.is_empty() {
             return Recovery::After(Span(Duration::from_millis(millis(healed.elapsed()))));
         }
-        tell(&line(&heights, healed.elapsed(), RECOVERY));
-        sleep(LOOK).await;
+        notify(&line(&heights, healed.elapsed(), RECOVERY));
+        sleep(POLL_INTERVAL).await;
     }
     late.dedup();
     Recovery::Never { late }
@@ -273,11 +273,17 @@ fn goals(theory: &Theory, highest: &BTreeMap<GroupId, Height>) -> Vec<Goal> {
     groups.flat_map(|group| group.together.iter().cloned().map(of_group(group))).collect()
 }
 
-fn seen(theory: &Theory, from: &Heights, to: &Heights, lasts: Duration, works: bool) -> Vec<GroupSeen> {
+fn observed_progress(
+    theory: &Theory,
+    from: &Heights,
+    to: &Heights,
+    lasts: Duration,
+    works: bool,
+) -> Vec<GroupSeen> {
     let with_keys = theory.groups.iter().filter(|group| group.group != GroupId::ROOT);
     // A lack of blocks demonstrates a halt only if the fault lasted long enough and probes were
     // sent.
-    let proves = lasts >= ENOUGH && works;
+    let proves = lasts >= MIN_CONCLUSIVE && works;
     let look = |group: &GroupTheory| {
         let (from, to) = (highest(from, group.group), highest(to, group.group));
         let as_expected = match (group.progress, to > from) {
@@ -291,7 +297,7 @@ fn seen(theory: &Theory, from: &Heights, to: &Heights, lasts: Duration, works: b
     with_keys.map(look).collect()
 }
 
-fn judge(theory: &Theory, groups: &[GroupSeen], conflicts: &[Conflict], recovery: &Recovery) -> Outcome {
+fn outcome_of(theory: &Theory, groups: &[GroupSeen], conflicts: &[Conflict], recovery: &Recovery) -> Outcome {
     let may_fork = |group: GroupId| {
         theory.groups.iter().any(|expected| expected.group == group && expected.forks == Forks::Possible)
     };
@@ -326,8 +332,8 @@ impl fmt::Display for GroupSeen {
             Some(false) => "✗",
             None => "?",
         };
-        let did = if to > from { format!("went on from {from} to {to}") } else { format!("stood at {to}") };
-        write!(f, "{mark} group {group} {did}; theory: {expected}")
+        let did = if to > from { format!("advanced from {from} to {to}") } else { format!("stayed at {to}") };
+        write!(f, "{mark} group {group} {did}; expected: {expected}")
     }
 }
 
@@ -340,10 +346,10 @@ impl fmt::Display for Verdict {
             writeln!(f, "  ✗ fork: {conflict}")?;
         }
         if self.conflicts.len() > SHOWN {
-            writeln!(f, "  ✗ and at more heights: `{}` lists them with their seals", self.check)?;
+            writeln!(f, "  ✗ more heights conflict: `{}` lists them with their seals", self.check)?;
         }
         if self.conflicts.is_empty() {
-            writeln!(f, "  ✓ no two nodes differ at any of {} heights", self.compared)?;
+            writeln!(f, "  ✓ nodes agree at all {} heights compared", self.compared)?;
             match &self.recovery {
                 Recovery::After(after) => {
                     writeln!(f, "  ✓ recovered {} s after the heal", after.0.as_secs())?
@@ -358,11 +364,11 @@ impl fmt::Display for Verdict {
             }
         }
         f.write_str(match (self.outcome, self.conflicts.is_empty()) {
-            (Outcome::AsExpected, true) => "verdict: PASS, as theory expects",
-            (Outcome::AsExpected, false) => "verdict: the chain FORKED, as theory says it may",
-            (Outcome::TooShort, _) => "verdict: none, it lasted for too short to tell; take a longer --for",
-            (Outcome::Liveness, _) => "verdict: FAIL (liveness), not what theory expects",
-            (Outcome::Safety, _) => "verdict: FAIL (SAFETY), theory says that this can't fork",
+            (Outcome::AsExpected, true) => "verdict: PASS, as expected",
+            (Outcome::AsExpected, false) => "verdict: the chain FORKED, as the fault model allows",
+            (Outcome::TooShort, _) => "verdict: none, the fault was too short to evaluate; increase --for",
+            (Outcome::Liveness, _) => "verdict: FAIL (liveness), progress differed from the expectation",
+            (Outcome::Safety, _) => "verdict: FAIL (SAFETY), the chain forked within the fault model",
         })
     }
 }

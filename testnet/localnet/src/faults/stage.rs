@@ -5,11 +5,11 @@
 //! list and heal them.
 
 mod effects;
-mod kept;
+mod store;
 #[cfg(test)]
 mod tests;
 
-pub use kept::{Staged, forget};
+pub use store::{Staged, forget};
 
 use crate::local::{LocalError, Network, NodeEntry, command};
 use effects::{OnNode, on_nodes};
@@ -22,15 +22,15 @@ use witan_rpc::{Client, ClientError, RpcError};
 use witan_types::{Genesis, GroupId};
 
 /// The timeout for a node to apply or clear a fault.
-const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for a node to list its active faults.
-const TELLS_WITHIN: Duration = Duration::from_secs(1);
+const LIST_TIMEOUT: Duration = Duration::from_secs(1);
 /// The timeout for a restarted node to respond.
-const BACK_WITHIN: Duration = Duration::from_secs(30);
+const RESTART_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time after a fault's planned end at which a node clears it automatically.
 const MARGIN: Duration = Duration::from_secs(10);
 /// The longest expiry that nodes accept for a fault.
-const LONGEST: Duration = Duration::from_millis(witan_rpc::methods::MAX_FAULT_MS);
+const MAX_EXPIRY: Duration = Duration::from_millis(witan_rpc::methods::MAX_FAULT_MS);
 /// The maximum number of active faults.
 const MAX_STAGED: usize = 16;
 
@@ -44,10 +44,10 @@ pub enum StageError {
     #[error("{0}")]
     Senseless(String),
     /// The fault targets the leader of a group that has none.
-    #[error("group {0} has no leader now, so there is nobody to hit: name a node, such as n0")]
+    #[error("group {0} has no leader; specify a node, such as n0")]
     NoLeader(GroupId),
     /// A node failed to apply or clear the fault.
-    #[error("{node} does not take the fault, or its end, in: {why}; see `{status}`")]
+    #[error("{node} failed to apply or clear the fault: {why}; see `{status}`")]
     Node {
         /// The node's name.
         node: String,
@@ -57,7 +57,7 @@ pub enum StageError {
         status: String,
     },
     /// The fault does not exist or was already healed.
-    #[error("there is no fault {id}: another command may have ended it; see `{list}`")]
+    #[error("there is no fault {id}: another command may have healed it; see `{list}`")]
     Unknown {
         /// The requested fault id.
         id: u64,
@@ -80,7 +80,7 @@ impl Stage {
     /// # Errors
     /// Fails if the network's files cannot be read.
     pub fn open(network: Network) -> Result<Stage, StageError> {
-        let (genesis, staged) = (network.genesis()?, kept::read(network.folder())?);
+        let (genesis, staged) = (network.genesis()?, store::read(network.folder())?);
         Ok(Stage { network, genesis, staged })
     }
 
@@ -150,20 +150,20 @@ impl Stage {
         for status in reports.iter().filter_map(|report| report.status.as_ref()) {
             for group in status.groups.iter().filter(|group| asked.contains(&group.group)) {
                 let leader =
-                    group.leader.and_then(|place| self.network.description().member(group.group, place));
-                let place = leader.and_then(|name| self.place(name));
+                    group.leader.and_then(|index| self.network.description().member(group.group, index));
+                let index = leader.and_then(|name| self.index_of(name));
                 // The node in the highest view has the most recent information.
-                if let Some(place) =
-                    place.filter(|_| views.get(&group.group).is_none_or(|(view, _)| group.view > *view))
+                if let Some(index) =
+                    index.filter(|_| views.get(&group.group).is_none_or(|(view, _)| group.view > *view))
                 {
-                    views.insert(group.group, (group.view, place));
+                    views.insert(group.group, (group.view, index));
                 }
             }
         }
-        views.into_iter().map(|(group, (_, place))| (group, place)).collect()
+        views.into_iter().map(|(group, (_, index))| (group, index)).collect()
     }
 
-    fn place(&self, name: &str) -> Option<u16> {
+    fn index_of(&self, name: &str) -> Option<u16> {
         let found = self.network.description().nodes.iter().position(|node| node.name == name)?;
         u16::try_from(found).ok()
     }
@@ -174,8 +174,8 @@ impl Stage {
         Some(&node.name)
     }
 
-    fn names(&self, whos: &[Who]) -> Vec<String> {
-        whos.iter().filter_map(|who| self.name_of(*who)).map(str::to_owned).collect()
+    fn names(&self, targets: &[Who]) -> Vec<String> {
+        targets.iter().filter_map(|who| self.name_of(*who)).map(str::to_owned).collect()
     }
 
     /// Injects a fault and returns its id.
@@ -196,11 +196,11 @@ impl Stage {
         let mut id = None;
         // Record the fault before applying it, so that a later command can heal it if this one
         // dies.
-        self.keep(|kept| {
-            if kept.len() < MAX_STAGED {
-                let next = kept.iter().map(|staged| staged.id).max().unwrap_or(0).saturating_add(1);
+        self.update(|stored| {
+            if stored.len() < MAX_STAGED {
+                let next = stored.iter().map(|staged| staged.id).max().unwrap_or(0).saturating_add(1);
                 let (fault, now, lasts, begun_ms) = (fault.clone(), now.clone(), lasts.map(Span), unix_ms());
-                kept.push(Staged {
+                stored.push(Staged {
                     id: next,
                     fault,
                     now,
@@ -216,7 +216,7 @@ impl Stage {
         let id = id.ok_or_else(|| {
             let heal = command(self.network.folder(), "testnet fault heal");
             StageError::Senseless(format!(
-                "{MAX_STAGED} faults are staged, which is the most: `{heal}` ends them"
+                "the limit of {MAX_STAGED} active faults is reached; heal them with `{heal}`"
             ))
         })?;
         if let Err(error) = self.apply(id, &now, lasts).await {
@@ -242,7 +242,7 @@ impl Stage {
                 for name in first {
                     let twin = self.network.start_twin(&name, &audience)?;
                     self.change(id, |staged| staged.twin = Some(twin.name.clone()))?;
-                    self.network.wait_answering(&[twin.name], BACK_WITHIN).await?;
+                    self.network.wait_answering(&[twin.name], RESTART_TIMEOUT).await?;
                 }
             }
             _ => {}
@@ -261,7 +261,7 @@ impl Stage {
     async fn set_on(&mut self, id: u64, on: &[OnNode], lasts: Option<Duration>) -> Result<(), StageError> {
         for OnNode { name, effect } in on {
             let Some(pid) = self.pid(name) else { continue };
-            let ends = lasts.map(|lasts| lasts.saturating_add(MARGIN).min(LONGEST));
+            let ends = lasts.map(|lasts| lasts.saturating_add(MARGIN).min(MAX_EXPIRY));
             let set = self.client(name)?.set_fault(effect.clone(), ends).await;
             let set = set.map_err(|error| self.refused(name, &error))?;
             self.change(id, |staged| staged.on_nodes.push((name.clone(), set, pid)))?;
@@ -302,8 +302,8 @@ impl Stage {
     pub fn forget_returned(&mut self) -> Result<(), StageError> {
         self.refresh()?;
         let pid = |who: &Who| self.pid(self.name_of(*who)?);
-        self.staged = kept::change(&self.network, |kept| {
-            kept.retain_mut(|Staged { now, killed, .. }| {
+        self.staged = store::change(&self.network, |stored| {
+            stored.retain_mut(|Staged { now, killed, .. }| {
                 let Fault::Kill { nodes } = now else { return true };
                 nodes.retain(|who| pid(who).is_none_or(|pid| killed.contains(&pid)));
                 !nodes.is_empty()
@@ -355,8 +355,8 @@ impl Stage {
         for name in &back {
             self.network.start(name)?;
         }
-        self.network.wait_answering(&back, BACK_WITHIN).await?;
-        self.keep(|kept| kept.retain(|other| other.id != id))?;
+        self.network.wait_answering(&back, RESTART_TIMEOUT).await?;
+        self.update(|stored| stored.retain(|other| other.id != id))?;
         self.stage_again(&back).await?;
         Ok(staged)
     }
@@ -394,7 +394,7 @@ impl Stage {
                 from_here.filter(|on| on.0 == *name && on.2 == pid).map(|on| on.1).collect();
             let Ok(client) = self.client(name) else { continue };
             // A paused node never responds.
-            let faults = tokio::time::timeout(TELLS_WITHIN, client.faults()).await;
+            let faults = tokio::time::timeout(LIST_TIMEOUT, client.faults()).await;
             let faults = faults.ok().and_then(Result::ok).unwrap_or_default();
             if faults.iter().any(|fault| !from_here.contains(&fault.id)) {
                 nodes.push(name.clone());
@@ -422,27 +422,27 @@ impl Stage {
     /// Reloads state that other commands may have changed.
     fn refresh(&mut self) -> Result<(), StageError> {
         self.network.refresh()?;
-        self.staged = kept::read(self.network.folder())?;
+        self.staged = store::read(self.network.folder())?;
         Ok(())
     }
 
     fn change(&mut self, id: u64, change: impl FnOnce(&mut Staged)) -> Result<(), StageError> {
-        self.keep(|kept| {
-            if let Some(staged) = kept.iter_mut().find(|staged| staged.id == id) {
+        self.update(|stored| {
+            if let Some(staged) = stored.iter_mut().find(|staged| staged.id == id) {
                 change(staged);
             }
         })
     }
 
     /// Updates `faults.json` under the network's lock.
-    fn keep(&mut self, change: impl FnOnce(&mut Vec<Staged>)) -> Result<(), StageError> {
-        self.staged = kept::change(&self.network, change)?;
+    fn update(&mut self, change: impl FnOnce(&mut Vec<Staged>)) -> Result<(), StageError> {
+        self.staged = store::change(&self.network, change)?;
         Ok(())
     }
 
     fn client(&self, name: &str) -> Result<Client, StageError> {
         let url = &self.network.node_or_twin(name)?.rpc;
-        Client::with_timeout(url, ANSWER_WITHIN).map_err(|error| self.refused(name, &error))
+        Client::with_timeout(url, RESPONSE_TIMEOUT).map_err(|error| self.refused(name, &error))
     }
 
     fn refused(&self, node: &str, error: &ClientError) -> StageError {

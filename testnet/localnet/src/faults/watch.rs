@@ -12,9 +12,9 @@ use witan_types::{BlockId, GroupId, Height};
 const PAGE: u32 = 100;
 const PAGES: usize = 20;
 /// The timeout for reading one page.
-const READ_WITHIN: Duration = Duration::from_secs(2);
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
 /// The number of recent heights retained per chain. Older ones were compared before eviction.
-const REMEMBERED: usize = 20_000;
+const RETAINED_HEIGHTS: usize = 20_000;
 /// The maximum number of conflicts recorded.
 const MAX_CONFLICTS: usize = 16;
 
@@ -67,7 +67,7 @@ impl Watch {
                 let from = *read;
                 // A short timeout keeps a paused node from blocking the monitor.
                 if let Ok(Ok(client)) =
-                    network.node_or_twin(node).map(|node| Client::with_timeout(&node.rpc, READ_WITHIN))
+                    network.node_or_twin(node).map(|node| Client::with_timeout(&node.rpc, READ_TIMEOUT))
                 {
                     self.read_chain(&client, node, *group, from, *height).await;
                 }
@@ -88,14 +88,14 @@ impl Watch {
             };
             let Some(last) = page.items.last().map(|block| block.height) else { break };
             for block in &page.items {
-                self.note(group, block.height, block.block_id, node);
+                self.record(group, block.height, block.block_id, node);
             }
             above = last;
         }
         self.read.insert((node.to_owned(), group), above);
     }
 
-    fn note(&mut self, group: GroupId, height: Height, id: BlockId, node: &str) {
+    fn record(&mut self, group: GroupId, height: Height, id: BlockId, node: &str) {
         let chain = self.chains.entry(group).or_default();
         let (first, holder) = chain.entry(height).or_insert_with(|| (id, node.to_owned()));
         let is_new = !self.conflicts.iter().any(|known| (known.group, known.height) == (group, height));
@@ -103,7 +103,7 @@ impl Watch {
             let one = (holder.clone(), first.to_string());
             self.conflicts.push(Conflict { group, height, one, other: (node.to_owned(), id.to_string()) });
         }
-        while chain.len() > REMEMBERED {
+        while chain.len() > RETAINED_HEIGHTS {
             chain.pop_first();
         }
     }
@@ -160,16 +160,16 @@ mod tests {
     use witan_types::Hash;
 
     #[test]
-    fn two_blocks_at_a_height_are_a_conflict_told_once_and_two_heights_are_none() {
+    fn a_conflict_is_reported_once_per_height() {
         let (group, [one, other]) = (GroupId(1), [1, 2].map(|byte| BlockId(Hash([byte; 32]))));
         let mut watch = Watch::default();
-        watch.note(group, 7, one, "n0");
-        watch.note(group, 8, other, "n0");
-        watch.note(GroupId(2), 7, other, "n0");
-        watch.note(group, 7, one, "n1");
+        watch.record(group, 7, one, "n0");
+        watch.record(group, 8, other, "n0");
+        watch.record(GroupId(2), 7, other, "n0");
+        watch.record(group, 7, one, "n1");
         assert_eq!(watch.conflicts(), []);
-        watch.note(group, 7, other, "n2");
-        watch.note(group, 7, other, "n3");
+        watch.record(group, 7, other, "n2");
+        watch.record(group, 7, other, "n3");
         assert_eq!(watch.conflicts().len(), 1);
         let told = watch.conflicts()[0].to_string();
         assert!(told.starts_with("group 1, height 7: n0 has block 0x0101"), "{told}");

@@ -118,9 +118,9 @@ pub(super) fn lock(folder: &Path) -> Result<DescriptionLock, LocalError> {
 
 impl Description {
     /// Returns the name of the member at an index of a group's committee.
-    pub fn member(&self, group: GroupId, place: ValidatorIndex) -> Option<&str> {
+    pub fn member(&self, group: GroupId, index: ValidatorIndex) -> Option<&str> {
         let group = self.groups.iter().find(|entry| entry.id == group.0)?;
-        group.validators.get(usize::from(place.0)).map(String::as_str)
+        group.validators.get(usize::from(index.0)).map(String::as_str)
     }
 
     /// Reads the description and adjusts it to `folder`, which may have been copied or moved.

@@ -9,7 +9,7 @@ use witan_types::{EngineKind, GenesisError};
 #[derive(Debug, thiserror::Error)]
 pub enum LocalError {
     /// A file operation failed.
-    #[error("can't {what} {}: {source}", path.display())]
+    #[error("cannot {what} {}: {source}", path.display())]
     File {
         /// The operation attempted.
         what: &'static str,
@@ -19,7 +19,7 @@ pub enum LocalError {
         source: std::io::Error,
     },
     /// No network has this name.
-    #[error("there is no network {name:?} in {}: make one with `{}`, or name another with --dir and --name", dir.display(), command(&dir.join(name), "testnet up"))]
+    #[error("there is no network {name:?} in {}: create one with `{}`, or select another with --dir and --name", dir.display(), command(&dir.join(name), "testnet up"))]
     Missing {
         /// The requested name.
         name: String,
@@ -27,14 +27,14 @@ pub enum LocalError {
         dir: PathBuf,
     },
     /// A network with this name already exists.
-    #[error("{} already holds a network: `{}` resumes it, --reset makes it anew", folder.display(), command(folder, "testnet up"))]
+    #[error("{} already contains a network: resume it with `{}`, or add --reset to recreate it", folder.display(), command(folder, "testnet up"))]
     Exists {
         /// The existing network's folder.
         folder: PathBuf,
     },
     /// One of the network's files is invalid.
     #[error(
-        "{} is no description of a network: {why}; make the network anew with `{}`",
+        "{} is not a valid network file: {why}; recreate the network with `{}`",
         path.display(),
         command(path.parent().unwrap_or(path), "testnet up --reset")
     )]
@@ -52,14 +52,14 @@ pub enum LocalError {
     Unable(String),
     /// A crash-fault-tolerant engine was requested for a network that is not permissioned.
     #[error(
-        "{0} trusts its members not to lie, so only listed nodes may connect to its network: add --permissioned, or \
-         take hotstuff or pbft"
+        "{0} does not tolerate Byzantine nodes, so it needs a permissioned network: add --permissioned, \
+         or use hotstuff or pbft"
     )]
     NeedsPermission(EngineKind),
     /// A permissioned network has no spare node identity left in its genesis.
     #[error(
-        "{node} can't join: genesis lists the nodes of this permissioned network, and there is no spare one left; make \
-         it anew with `{}`, or take an open one",
+        "{node} cannot join: the permissioned genesis has no spare node identity left; recreate the \
+         network with `{}`, or use an open network",
         command(folder, "testnet up --reset --permissioned")
     )]
     NoSpare {
@@ -81,7 +81,7 @@ pub enum LocalError {
     },
     /// Another program is using a node's port.
     #[error(
-        "port {port} of {node} is in use by another program: stop that one, or take free ports with --port-base 0"
+        "port {port} of {node} is in use by another program: stop that program, or select free ports with --port-base 0"
     )]
     PortTaken {
         /// The node's name.
@@ -90,7 +90,7 @@ pub enum LocalError {
         port: u16,
     },
     /// No range of free ports was found.
-    #[error("no {wanted} free ports in a row were found")]
+    #[error("cannot find {wanted} consecutive free ports")]
     NoPorts {
         /// The number of consecutive ports needed.
         wanted: u16,
@@ -104,7 +104,7 @@ pub enum LocalError {
         why: String,
     },
     /// A node exited unexpectedly.
-    #[error("{node} ended by itself; the end of {}:\n{tail}", log.display())]
+    #[error("{node} exited unexpectedly; last lines of {}:\n{tail}", log.display())]
     Ended {
         /// The node's name.
         node: String,
@@ -114,7 +114,7 @@ pub enum LocalError {
         tail: String,
     },
     /// Nodes did not become ready before the timeout.
-    #[error("after {seconds} s, {nodes}: see `{}`", command(folder, "testnet logs"))]
+    #[error("not ready after {seconds} s: {nodes}; see `{}`", command(folder, "testnet logs"))]
     NotReady {
         /// The network's folder.
         folder: PathBuf,

@@ -101,8 +101,8 @@ impl KeySource {
         KeySource { root: root.unwrap_or_else(rand::random) }
     }
 
-    fn key(&self, purpose: &str, place: usize) -> SecretKey {
-        SecretKey::from_seed(sha256(&[&self.root, purpose.as_bytes(), b" ", place.to_string().as_bytes()]).0)
+    fn key(&self, purpose: &str, index: usize) -> SecretKey {
+        SecretKey::from_seed(sha256(&[&self.root, purpose.as_bytes(), b" ", index.to_string().as_bytes()]).0)
     }
 }
 
@@ -126,20 +126,20 @@ pub(super) struct Plan {
 pub(super) fn plan(spec: &Spec, over: &[u16]) -> Result<Plan, LocalError> {
     let keys = KeySource::new(spec.seed);
     let ports = ports::assign(spec.port_base, spec.validators)?;
-    for (place, ports) in ports.iter().enumerate() {
+    for (index, ports) in ports.iter().enumerate() {
         if let Some(port) = ports.iter().find(|port| !over.contains(port) && !ports::is_free(**port)) {
-            return Err(LocalError::PortTaken { node: format!("n{place}"), port: *port });
+            return Err(LocalError::PortTaken { node: format!("n{index}"), port: *port });
         }
     }
     let nodes: Vec<NodeKeys> = (0..spec.validators)
-        .map(|place| NodeKeys {
-            node: keys.key("node", place),
-            validator: Some(keys.key("validator", place)),
+        .map(|index| NodeKeys {
+            node: keys.key("node", index),
+            validator: Some(keys.key("validator", index)),
         })
         .collect();
-    let accounts: Vec<SecretKey> = (0..spec.accounts).map(|place| keys.key("account", place)).collect();
+    let accounts: Vec<SecretKey> = (0..spec.accounts).map(|index| keys.key("account", index)).collect();
     let spares: Vec<(usize, SecretKey)> = (spec.validators..spec.validators + spares(spec))
-        .map(|place| (place, keys.key("node", place)))
+        .map(|index| (index, keys.key("node", index)))
         .collect();
     let genesis = genesis(spec, &nodes, &spares, &accounts)?;
     Ok(Plan { genesis, nodes, ports, accounts, spares })
@@ -152,8 +152,8 @@ pub(super) fn write(spec: &Spec, plan: &Plan, folder: &Path) -> Result<Descripti
     make_folder(folder)?;
     let root = super::absolute(folder)?;
     let mut description = describe(spec, genesis, accounts);
-    for (place, (keys, ports)) in nodes.iter().zip(ports).enumerate() {
-        description.nodes.push(entry(&root, place, keys, *ports));
+    for (index, (keys, ports)) in nodes.iter().zip(ports).enumerate() {
+        description.nodes.push(entry(&root, index, keys, *ports));
     }
     description.explorer = explorer(&description.nodes);
     let genesis_text = to_json(genesis, folder)?;
@@ -165,8 +165,8 @@ pub(super) fn write(spec: &Spec, plan: &Plan, folder: &Path) -> Result<Descripti
         require_inside(folder, &spare_folder(folder))?;
         make_folder(&spare_folder(folder))?;
     }
-    for (place, key) in spares {
-        write_key(&spare_key(folder, *place), key)?;
+    for (index, key) in spares {
+        write_key(&spare_key(folder, *index), key)?;
     }
     description.write(folder)?;
     Ok(description)
@@ -181,13 +181,13 @@ fn spare_folder(folder: &Path) -> PathBuf {
 }
 
 /// Returns the path of a spare node's key file.
-fn spare_key(folder: &Path, place: usize) -> PathBuf {
-    spare_folder(folder).join(format!("n{place}.key"))
+fn spare_key(folder: &Path, index: usize) -> PathBuf {
+    spare_folder(folder).join(format!("n{index}.key"))
 }
 
 /// Creates the home of a new non-voting follower and adds it to the description.
 pub(super) fn add_follower(folder: &Path, description: &mut Description) -> Result<NodeEntry, LocalError> {
-    let place = description.nodes.len();
+    let index = description.nodes.len();
     let first = description.nodes.iter().map(|node| node.ports).max();
     let wanted = first.and_then(|[p2p, ..]| p2p.checked_add(10)).map(|p2p| [p2p, p2p + 1, p2p + 2]);
     let ports = match wanted.filter(|ports| ports.iter().all(|port| ports::is_free(*port))) {
@@ -196,8 +196,8 @@ pub(super) fn add_follower(folder: &Path, description: &mut Description) -> Resu
     };
     let genesis_path = folder.join("genesis.json");
     let genesis = read_document(&genesis_path)?;
-    let keys = NodeKeys { node: follower_key(folder, place, &read_json(&genesis_path)?)?, validator: None };
-    let node = entry(folder, place, &keys, ports);
+    let keys = NodeKeys { node: follower_key(folder, index, &read_json(&genesis_path)?)?, validator: None };
+    let node = entry(folder, index, &keys, ports);
     write_home(folder, &node, &keys, &description.nodes, genesis.text())?;
     description.nodes.push(node.clone());
     description.write(folder)?;
@@ -206,10 +206,10 @@ pub(super) fn add_follower(folder: &Path, description: &mut Description) -> Resu
 
 /// Returns a follower's node key: a random one, or in a permissioned network a spare listed in
 /// genesis.
-fn follower_key(folder: &Path, place: usize, genesis: &Genesis) -> Result<SecretKey, LocalError> {
+fn follower_key(folder: &Path, index: usize, genesis: &Genesis) -> Result<SecretKey, LocalError> {
     let Some(admitted) = genesis.admitted() else { return Ok(SecretKey::from_seed(rand::random())) };
-    let no_spare = || LocalError::NoSpare { node: format!("n{place}"), folder: folder.to_owned() };
-    let path = spare_key(folder, place);
+    let no_spare = || LocalError::NoSpare { node: format!("n{index}"), folder: folder.to_owned() };
+    let path = spare_key(folder, index);
     let file: serde_json::Value = (read_document(&path).map_err(|_| no_spare())?.json())
         .map_err(|error| LocalError::Description { path, why: error.redacted().details() })?;
     let seed = file.get("seed").and_then(|seed| seed.as_str()).and_then(|seed| seed.parse::<Hash>().ok());
@@ -254,17 +254,19 @@ fn check_groups(spec: &Spec) -> Result<(), LocalError> {
 
 fn check_members(spec: &Spec, group: GroupId, places: &[u16]) -> Result<(), LocalError> {
     if group == GroupId(0) {
-        return Err(LocalError::Spec("every validator is a member of the root group".into()));
+        return Err(LocalError::Spec(
+            "the root group's members cannot be set: it includes every validator".into(),
+        ));
     }
-    if let Some(place) = places.iter().find(|place| usize::from(**place) >= spec.validators) {
+    if let Some(index) = places.iter().find(|index| usize::from(**index) >= spec.validators) {
         let last = spec.validators.saturating_sub(1);
         return Err(LocalError::Spec(format!(
-            "group {group} has n{place}: the validators are n0 to n{last}"
+            "group {group} lists n{index}, but the validators are n0 to n{last}"
         )));
     }
     let ascending = places.iter().zip(places.iter().skip(1)).all(|(one, next)| one < next);
     if places.is_empty() || !ascending {
-        return Err(LocalError::Spec(format!("group {group} needs members, each named once")));
+        return Err(LocalError::Spec(format!("group {group} needs at least one member, each listed once")));
     }
     Ok(())
 }
@@ -275,9 +277,9 @@ fn genesis(
     spares: &[(usize, SecretKey)],
     accounts: &[SecretKey],
 ) -> Result<Genesis, LocalError> {
-    let validator = |(place, keys): (usize, &NodeKeys)| {
+    let validator = |(index, keys): (usize, &NodeKeys)| {
         let key = keys.validator.as_ref()?.public();
-        Some(GenesisValidator { name: format!("n{place}"), key, node: node_id(&keys.node) })
+        Some(GenesisValidator { name: format!("n{index}"), key, node: node_id(&keys.node) })
     };
     let balance =
         |account: &SecretKey| GenesisBalance { account: Account(account.public()), balance: BALANCE };
@@ -352,8 +354,8 @@ fn describe(spec: &Spec, genesis: &Genesis, accounts: &[SecretKey]) -> Descripti
     }
 }
 
-fn entry(folder: &Path, place: usize, keys: &NodeKeys, ports: [u16; 3]) -> NodeEntry {
-    let name = format!("n{place}");
+fn entry(folder: &Path, index: usize, keys: &NodeKeys, ports: [u16; 3]) -> NodeEntry {
+    let name = format!("n{index}");
     let identity = node_id(&keys.node).to_string();
     NodeEntry { validator: keys.validator.is_some(), ..entry_at(folder.join(&name), name, identity, ports) }
 }
@@ -446,5 +448,5 @@ fn node_id(key: &SecretKey) -> NodeId {
 }
 
 fn make_folder(path: &Path) -> Result<(), LocalError> {
-    DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(LocalError::file("make", path))
+    DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(LocalError::file("create", path))
 }

@@ -210,12 +210,12 @@ impl Network {
         if node.validator {
             let stop = command(&self.folder, &format!("testnet stop {name}"));
             return Err(LocalError::Unable(format!(
-                "{name} has a vote, and the members of a group change with its epoch alone; `{stop}` stops it"
+                "{name} is a validator and cannot be removed; stop it with `{stop}`"
             )));
         }
         if let Some(last) = self.description.nodes.last().filter(|last| last.name != name) {
             return Err(LocalError::Unable(format!(
-                "{name} is not the node that was added last: remove {} first",
+                "only the most recently added node can be removed, not {name}: remove {} first",
                 last.name
             )));
         }
@@ -282,6 +282,6 @@ fn record(node: &mut NodeEntry, process: Option<Process>) {
 pub(super) fn unstoppable(name: &str, process: Process) -> LocalError {
     LocalError::Process {
         node: name.to_owned(),
-        why: format!("process {} does not end, even killed", process.pid),
+        why: format!("process {} is still running after SIGKILL", process.pid),
     }
 }

@@ -21,12 +21,16 @@ pub(super) fn assign(base: u16, nodes: usize) -> Result<Vec<[u16; 3]>, LocalErro
         return find(nodes);
     }
     let ports =
-        (0..nodes).map(|place| at(base, u16::try_from(place).ok()?, STRIDE)).collect::<Option<Vec<_>>>();
-    ports.ok_or_else(|| LocalError::Spec(format!("{nodes} nodes from port {base} on need ports above 65535")))
+        (0..nodes).map(|index| at(base, u16::try_from(index).ok()?, STRIDE)).collect::<Option<Vec<_>>>();
+    ports.ok_or_else(|| {
+        LocalError::Spec(format!(
+            "{nodes} nodes starting at port {base} need ports above 65535: lower --port-base"
+        ))
+    })
 }
 
-fn at(base: u16, place: u16, stride: u16) -> Option<[u16; 3]> {
-    let first = base.checked_add(place.checked_mul(stride)?)?;
+fn at(base: u16, index: u16, stride: u16) -> Option<[u16; 3]> {
+    let first = base.checked_add(index.checked_mul(stride)?)?;
     Some([first, first.checked_add(1)?, first.checked_add(2)?])
 }
 
@@ -39,7 +43,7 @@ fn find(nodes: usize) -> Result<Vec<[u16; 3]>, LocalError> {
     for _ in 0..ATTEMPTS {
         let base = rand::random_range(FREE.start..last);
         if (base..base.saturating_add(wanted)).all(is_free) {
-            let nodes = (0..).zip(0..nodes).map(|(place, _)| at(base, place, PER_NODE));
+            let nodes = (0..).zip(0..nodes).map(|(index, _)| at(base, index, PER_NODE));
             return nodes.collect::<Option<_>>().ok_or_else(refuse);
         }
     }

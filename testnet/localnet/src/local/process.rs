@@ -141,14 +141,14 @@ pub(super) fn spawn(
         .stderr(second)
         .process_group(0)
         .spawn()
-        .map_err(|error| refuse(format!("can't start {}: {error}", binary.display())))?;
+        .map_err(|error| refuse(format!("cannot start {}: {error}", binary.display())))?;
     let pid = child.id();
     let start_time = start_time(pid);
     // Reap the child, or it would remain a zombie until this command exits.
     std::thread::spawn(move || child.wait());
     start_time
         .map(|start_time| Process { pid, start_time })
-        .ok_or_else(|| refuse(format!("its process ended at once: see {}", log_path.display())))
+        .ok_or_else(|| refuse(format!("the process exited immediately; see {}", log_path.display())))
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use witan_types::{GroupId, Height};
 /// The polling interval while waiting for a node.
 const POLL: Duration = Duration::from_millis(50);
 /// The timeout of a status request.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// The number of bytes shown from the end of a log.
 const TAIL_BYTES: u64 = 2_000;
 
@@ -76,7 +76,7 @@ impl Network {
 
     async fn report(&self, node: &NodeEntry) -> NodeReport {
         let pid = Process::running(node).map(|process| process.pid);
-        let status = match (pid, Client::with_timeout(&node.rpc, ANSWER_TIMEOUT)) {
+        let status = match (pid, Client::with_timeout(&node.rpc, STATUS_TIMEOUT)) {
             (Some(_), Ok(client)) => client.status().await.ok(),
             _ => None,
         };
@@ -126,7 +126,7 @@ impl Network {
                 return Ok(());
             }
             if Instant::now() >= deadline {
-                let nodes = late.iter().map(|report| lacks(report)).collect::<Vec<_>>().join(", ");
+                let nodes = late.iter().map(|report| describe_unready(report)).collect::<Vec<_>>().join(", ");
                 let folder = self.folder.clone();
                 return Err(LocalError::NotReady { folder, seconds: timeout.as_secs(), nodes });
             }
@@ -136,11 +136,11 @@ impl Network {
     }
 }
 
-fn lacks(report: &NodeReport) -> String {
+fn describe_unready(report: &NodeReport) -> String {
     match &report.status {
-        None => format!("{} does not answer", report.name),
-        Some(status) if status.reasons.is_empty() => format!("{} has no block", report.name),
-        Some(status) => format!("{} has no block ({})", report.name, status.reasons.join(", ")),
+        None => format!("{} does not respond", report.name),
+        Some(status) if status.reasons.is_empty() => format!("{} has not committed a block", report.name),
+        Some(status) => format!("{} has not committed a block ({})", report.name, status.reasons.join(", ")),
     }
 }
 
@@ -173,7 +173,7 @@ fn tail(path: &Path) -> String {
         let cut = length > TAIL_BYTES;
         Ok(if cut { text.split_once('\n').map(|(_, rest)| rest.to_owned()).unwrap_or(text) } else { text })
     };
-    read().unwrap_or_else(|error| format!("(it can't be read: {error})"))
+    read().unwrap_or_else(|error| format!("(cannot read the log: {error})"))
 }
 
 #[cfg(test)]

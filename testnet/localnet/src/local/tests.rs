@@ -133,11 +133,11 @@ fn followers_of_a_permissioned_network_are_those_that_its_genesis_lists() {
     }
     let next = format!("n{}", genesis.validators.len() + genesis.followers.len());
     let text = network.add_follower().unwrap_err().to_string();
-    assert!(text.starts_with(&next) && text.contains("no spare one left"), "{text}");
+    assert!(text.starts_with(&next) && text.contains("no spare node identity left"), "{text}");
 }
 
 #[test]
-fn a_group_is_described_with_what_its_members_are_trusted_with() {
+fn a_group_is_described_with_its_fault_model() {
     for engine in EngineKind::ALL {
         let folder = folder();
         let network = Network::create(&Spec { engine, permissioned: true, ..spec(&folder) }).unwrap();
@@ -192,11 +192,14 @@ fn transactions_may_live_as_long_as_was_asked_for() {
 }
 
 #[test]
-fn what_can_not_be_is_refused_with_the_next_step() {
+fn invalid_specs_are_rejected_with_a_remedy() {
     let folder = folder();
     let refusal = |spec: Spec| Network::create(&spec).unwrap_err().to_string();
     let text = refusal(Spec { engine: EngineKind::Raft, ..spec(&folder) });
-    assert!(text.starts_with("raft trusts its members") && text.contains("add --permissioned"), "{text}");
+    assert!(
+        text.starts_with("raft does not tolerate Byzantine nodes") && text.contains("add --permissioned"),
+        "{text}"
+    );
     let raft = [(GroupId(1), EngineKind::Raft)].into();
     assert_eq!(refusal(Spec { group_engines: raft, ..spec(&folder) }), text);
     let beyond = [(GroupId(2), EngineKind::Pbft)].into();
@@ -206,15 +209,18 @@ fn what_can_not_be_is_refused_with_the_next_step() {
     };
     assert!(refused(2, &[0]).contains("there is no group 2"));
     assert!(refused(0, &[0]).contains("root group"));
-    assert!(refused(1, &[0, 4]).contains("has n4: the validators are n0 to n3"));
-    assert!(refused(1, &[]).contains("needs members") && refused(1, &[1, 1]).contains("each named once"));
+    assert!(refused(1, &[0, 4]).contains("lists n4, but the validators are n0 to n3"));
+    assert!(
+        refused(1, &[]).contains("needs at least one member")
+            && refused(1, &[1, 1]).contains("each listed once")
+    );
     for shards in [0, 65] {
-        assert!(refusal(Spec { shards, ..spec(&folder) }).contains("1 to 64 are possible"));
+        assert!(refusal(Spec { shards, ..spec(&folder) }).contains("use 1 to 64"));
     }
     assert!(refusal(Spec { validators: 0, ..spec(&folder) }).contains("0 validators"));
     let slow = Spec { block_time: Duration::from_secs(901), ..spec(&folder) };
     assert!(refusal(slow).contains("--block-time 15m"));
-    assert!(refusal(Spec { name: "../x".into(), ..spec(&folder) }).contains("no name of a network"));
+    assert!(refusal(Spec { name: "../x".into(), ..spec(&folder) }).contains("invalid network name"));
     assert!(refusal(Spec { port_base: 65_530, ..spec(&folder) }).contains("above 65535"));
     Network::create(&spec(&folder)).unwrap();
     assert!(refusal(spec(&folder)).contains("--reset"));
@@ -246,7 +252,7 @@ async fn nodes_run_until_down_and_down_leaves_none() {
 }
 
 #[tokio::test]
-async fn starting_what_runs_changes_nothing_and_a_restart_is_another_process() {
+async fn start_is_idempotent_and_restart_spawns_a_process() {
     let folder = folder();
     let mut network = running(&folder);
     let before = network.pid("n0");
@@ -299,7 +305,7 @@ async fn a_taken_port_is_named_before_anything_starts() {
 }
 
 #[test]
-fn a_port_is_free_for_all_who_look_at_once() {
+fn concurrent_probes_see_a_port_as_free() {
     let port = TcpListener::bind(("127.0.0.1", 0)).unwrap().local_addr().unwrap().port();
     let look = || (0..2_000).all(|_| ports::is_free(port));
     let free =
@@ -316,7 +322,7 @@ async fn waiting_for_a_node_that_ends_shows_the_end_of_its_log() {
     let mut network = Network::create(&spec(&folder)).unwrap().with_binary(binary);
     network.start_all().unwrap();
     let text = network.wait_ready(Duration::from_secs(60)).await.unwrap_err().to_string();
-    assert!(text.contains("ended by itself") && text.contains("the disk is on fire"), "{text}");
+    assert!(text.contains("exited unexpectedly") && text.contains("the disk is on fire"), "{text}");
 }
 
 #[tokio::test]

@@ -20,7 +20,7 @@ impl Network {
         let first = self.node(name)?.clone();
         let twin_name = format!("{name}-twin");
         if self.description.twins.iter().any(|twin| twin.name == twin_name) {
-            return Err(LocalError::Unable(format!("{name} runs twice already: heal that first")));
+            return Err(LocalError::Unable(format!("{name} already has a twin: heal that fault first")));
         }
         let ports = ports::assign(0, 1)?.into_iter().next().ok_or(LocalError::NoPorts { wanted: 3 })?;
         let home = self.folder.join(&twin_name);

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum ScenarioError {
     /// The file cannot be read.
-    #[error("can't read {}: {why}", path.display())]
+    #[error("cannot read {}: {why}", path.display())]
     File {
         /// The file's path.
         path: PathBuf,

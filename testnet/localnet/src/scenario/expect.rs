@@ -32,13 +32,13 @@ fn first_group() -> GroupId {
 }
 
 /// A node's heights at the start and end of a window.
-struct Ends {
+struct HeightRange {
     node: u16,
     from: Option<Height>,
     to: Option<Height>,
 }
 
-impl Ends {
+impl HeightRange {
     /// Whether the node responded at both times.
     fn answers(&self) -> bool {
         self.from.is_some() && self.to.is_some()
@@ -50,14 +50,14 @@ impl Ends {
     }
 }
 
-impl fmt::Display for Ends {
+impl fmt::Display for HeightRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Ends { node, from, to } = self;
+        let HeightRange { node, from, to } = self;
         match (from, to) {
             (Some(from), Some(to)) => write!(f, "n{node} {from} to {to}"),
-            (None, Some(to)) => write!(f, "n{node} silent to {to}"),
-            (Some(from), None) => write!(f, "n{node} {from} to silent"),
-            (None, None) => write!(f, "n{node} silent"),
+            (None, Some(to)) => write!(f, "n{node} unreachable to {to}"),
+            (Some(from), None) => write!(f, "n{node} {from} to unreachable"),
+            (None, None) => write!(f, "n{node} unreachable"),
         }
     }
 }
@@ -68,23 +68,28 @@ impl Expectation {
     /// `members` lists the group's nodes, and `is_down` reports whether a fault keeps a node down
     /// for the whole window. Silence alone proves nothing, so at least one observed node must
     /// respond unless all are known to be down.
-    pub(super) fn judge(&self, samples: &[Sample], members: &[u16], is_down: &dyn Fn(u16) -> bool) -> Seen {
+    pub(super) fn evaluate(
+        &self,
+        samples: &[Sample],
+        members: &[u16],
+        is_down: &dyn Fn(u16) -> bool,
+    ) -> Seen {
         let at = |when: Span| samples.iter().find(|sample| sample.at == when);
         let (Some(from), Some(to)) = (at(self.from), at(self.to)) else {
-            return self.seen(false, "the run ended before the window did".into());
+            return self.seen(false, "the run ended before the end of the window".into());
         };
         let named: Vec<u16> = self.nodes.iter().filter_map(|who| who.place()).collect();
         let watched = if named.is_empty() { members } else { &named };
-        let ends = |node: &u16| Ends {
+        let ends = |node: &u16| HeightRange {
             node: *node,
             from: from.height(*node, self.group),
             to: to.height(*node, self.group),
         };
-        let ends: Vec<Ends> = watched.iter().map(ends).collect();
-        let progress = ends.iter().any(Ends::rises);
-        let heard = ends.iter().any(Ends::answers) || ends.iter().all(|ends| is_down(ends.node));
-        let words = ends.iter().map(Ends::to_string).collect::<Vec<_>>();
-        self.seen(progress == self.progress && heard, format!("blocks executed: {}", words.join(", ")))
+        let ends: Vec<HeightRange> = watched.iter().map(ends).collect();
+        let progress = ends.iter().any(HeightRange::rises);
+        let heard = ends.iter().any(HeightRange::answers) || ends.iter().all(|ends| is_down(ends.node));
+        let words = ends.iter().map(HeightRange::to_string).collect::<Vec<_>>();
+        self.seen(progress == self.progress && heard, format!("heights: {}", words.join(", ")))
     }
 
     fn seen(&self, seen: bool, evidence: String) -> Seen {
@@ -101,6 +106,6 @@ impl fmt::Display for Expectation {
             return Ok(());
         }
         let names = nodes.iter().map(Who::to_string).collect::<Vec<_>>();
-        write!(f, ", as {} {} it", names.join(", "), if names.len() == 1 { "sees" } else { "see" })
+        write!(f, " on {}", names.join(", "))
     }
 }

@@ -155,10 +155,10 @@ impl Scenario {
     }
 
     /// Evaluates each expectation against the samples.
-    pub(super) fn judge(&self, samples: &[Sample]) -> Vec<Seen> {
+    pub(super) fn evaluate(&self, samples: &[Sample]) -> Vec<Seen> {
         let judge = |expected: &Expectation| {
             let is_down = |node| self.is_down(node, expected.from.0, expected.to.0);
-            expected.judge(samples, &self.network.members_of(expected.group), &is_down)
+            expected.evaluate(samples, &self.network.members_of(expected.group), &is_down)
         };
         self.expectations.iter().map(judge).collect()
     }

@@ -16,20 +16,20 @@ mod decode;
 mod error;
 mod expect;
 mod file;
-mod local;
-mod read;
-mod real;
+mod parse;
+mod predict;
+mod processes;
+mod runner;
 mod simulated;
 #[cfg(test)]
 mod tests;
-mod theory;
 mod verdict;
 
 pub use error::ScenarioError;
 pub use expect::Expectation;
 pub use file::{Liveness, Network, Right, Safety, Scenario};
-pub use local::Processes;
-pub use real::{Venue, play};
+pub use processes::Processes;
+pub use runner::{Venue, play};
 pub use simulated::simulate;
 pub use verdict::{Checked, Kind, Outcome, Seen, Staged, Verdict};
 pub use witan_checks::timeline::{Load, Note, Sample, Standing, Timed};

@@ -2,7 +2,7 @@
 
 use super::error::ScenarioError;
 use super::file::Scenario;
-use super::verdict::{Checked, Found, Kind, Verdict};
+use super::verdict::{Checked, Kind, Results, Verdict};
 use std::sync::Arc;
 use std::time::Duration;
 use witan_checks::Promise;
@@ -37,7 +37,7 @@ fn simulated(scenario: &Scenario) -> sim::Scenario {
     sim::Scenario {
         followers: 0,
         shards: network.shards,
-        root: scenario.speaks_of_root(),
+        root: scenario.uses_root(),
         members: network.members.clone(),
         engine: network.engine,
         engines: network.engines.clone(),
@@ -49,31 +49,33 @@ fn simulated(scenario: &Scenario) -> sim::Scenario {
 
 fn verdict(scenario: &Scenario, report: Report) -> Verdict {
     let unbegun = report.course.unbegun.iter();
-    let found = Found {
-        expectations: scenario.judge(&report.course.samples),
+    let found = Results {
+        expectations: scenario.evaluate(&report.course.samples),
         checks: promises(scenario).map(|promise| checked(&report, promise)).collect(),
-        undone: unbegun.map(|fault| format!("no leader was there for: {fault}")).collect(),
+        failed_steps: unbegun
+            .map(|fault| format!("not injected because no leader was elected: {fault}"))
+            .collect(),
     };
-    let sum = Note { at: Span(Duration::from_millis(report.virtual_ms)), text: summed(scenario, &report) };
+    let sum = Note { at: Span(Duration::from_millis(report.virtual_ms)), text: totals(scenario, &report) };
     let mut notes = report.course.notes;
     notes.push(sum);
     Verdict::of(scenario, "simulator", notes, found, report.replay)
 }
 
 /// Formats a run's totals as one line.
-fn summed(scenario: &Scenario, report: &Report) -> String {
+fn totals(scenario: &Scenario, report: &Report) -> String {
     let Report { blocks, transactions, across, accusations, .. } = report;
-    let mut text = format!("in all {blocks} blocks, {transactions} transactions");
+    let mut text = format!("total: {blocks} blocks, {transactions} transactions");
     if scenario.network.shards > 1 {
         let sim::Across { applied, conflicts, late, failed } = across;
         text.push_str(&format!(
-            "; across groups {applied} applied, {conflicts} in conflict, {late} late, {failed} failed"
+            "; cross-shard {applied} applied, {conflicts} conflicted, {late} timed out, {failed} failed"
         ));
     }
     if !report.attackers.is_empty() {
         text.push_str(&match accusations {
-            0 => "; nobody was accused".to_owned(),
-            _ => format!("; {accusations} accusations, each proven by two signatures"),
+            0 => "; no equivocation reports".to_owned(),
+            _ => format!("; {accusations} equivocation reports, each with two conflicting signatures"),
         });
     }
     text
@@ -82,7 +84,7 @@ fn summed(scenario: &Scenario, report: &Report) -> String {
 /// Returns the invariants that apply to a scenario. The configuration invariant needs the root
 /// group.
 fn promises(scenario: &Scenario) -> impl Iterator<Item = Promise> {
-    let changes = scenario.speaks_of_root();
+    let changes = scenario.uses_root();
     // Fairness is checked only under a flood, which scenarios do not have.
     Promise::ALL
         .into_iter()
@@ -100,7 +102,7 @@ fn checked(report: &Report, promise: Promise) -> Checked {
         Some(violation) if violation.promise == promise => {
             (Some(false), format!("at {} ms: {}", violation.at_ms, violation.what))
         }
-        Some(_) if at_end => (None, "it is judged at the end, and another promise broke before".into()),
+        Some(_) if at_end => (None, "the run stopped earlier, at another violation".into()),
         Some(violation) => (Some(true), format!("up to {} ms", violation.at_ms)),
     };
     Checked { promise: promise.to_string(), kind, holds, evidence }

@@ -1,6 +1,6 @@
-//! Files are read as they are written, what is wrong in one is told with its line, and verdicts can fail.
+//! Parsing, error positions and verdicts of scenario files.
 
-use super::verdict::Found;
+use super::verdict::Results;
 use super::*;
 use std::time::Duration;
 use witan_checks::faults::{Fault, Span, Who};
@@ -43,7 +43,7 @@ fn a_file_is_read_as_it_is_written() {
 }
 
 #[test]
-fn a_fault_repeats_and_what_has_no_end_ends_when_everything_heals() {
+fn faults_repeat_and_end_at_the_final_heal() {
     let scenario = read(
         "[[fault]]\nkind = 'isolate'\nnodes = ['leader']\nat = '1s'\nfor = '2s'\nevery = '3s'\ntimes = 3\n\
          [[fault]]\nkind = 'pause'\nnodes = ['n0']\nat = '2s'\n",
@@ -55,7 +55,7 @@ fn a_fault_repeats_and_what_has_no_end_ends_when_everything_heals() {
 }
 
 #[test]
-fn what_is_wrong_is_told_with_its_line_and_what_was_expected() {
+fn errors_give_the_line_and_the_expected_value() {
     let raft = Scenario::read("f", &HEAD.replace("pbft", "raft")).unwrap_err().to_string();
     assert!(raft.contains("permissioned = true"), "{raft}");
     for (text, line, why) in [
@@ -63,52 +63,60 @@ fn what_is_wrong_is_told_with_its_line_and_what_was_expected() {
         (
             "[[fault]]\nkind = 'kill'\nnodes = ['n4']\nat = '1s'",
             ":5:",
-            "there is no node n4: they are n0 to n3",
+            "there is no node n4: the nodes are n0 to n3",
         ),
         (
             "[[fault]]\nkind = 'kill'\nnodes = ['n1']\nat = '10s'",
             ":5:",
-            "begins after everything heals, at 10s",
+            "starts after the scenario ends at 10s",
         ),
         ("[[fault]]\nkind = 'kill'\nnodes = ['n1']\nat = '1s'\nwhen = 2", ":5:", "unknown field `when`"),
         ("[[fault]]\nkind = 'kill'\nnodes = ['n1']", ":5:", "missing field `at`"),
-        ("[[fault]]\nkind = 'kill'\nnodes = []\nat = '1s'", ":5:", "names no node"),
+        ("[[fault]]\nkind = 'kill'\nnodes = []\nat = '1s'", ":5:", "has no target"),
         ("[[fault]]\nkind = 'melt'\nnodes = ['n1']\nat = '1s'", ":6:", "unknown variant `melt`"),
-        ("[[fault]]\nkind = 'kill'\nnodes = ['n1']\nat = '1s'\nevery = '3s'", ":5:", "belong together"),
+        ("[[fault]]\nkind = 'kill'\nnodes = ['n1']\nat = '1s'\nevery = '3s'", ":5:", "must be set together"),
         (
             "[[fault]]\nkind = 'kill'\nnodes = ['n1']\nat = '1s'\nevery = '3s'\ntimes = 2",
             ":5:",
-            "for must be given",
+            "a repeated fault needs `for`",
         ),
+        ("[[fault]]\nkind = 'partition'\nsides = [['n1'], ['n1']]\nat = '1s'", ":5:", "no node in common"),
+        ("[[fault]]\nkind = 'link'\nfrom = ['n0']\nline = {}\nat = '1s'", ":5:", "has no effect"),
         (
-            "[[fault]]\nkind = 'partition'\nsides = [['n1'], ['n1']]\nat = '1s'",
+            "[[fault]]\nkind = 'twin'\nnode = 'leader'\naudience = ['n0']\nat = '1s'",
             ":5:",
-            "each node is on one of them",
+            "needs a node name",
         ),
-        ("[[fault]]\nkind = 'link'\nfrom = ['n0']\nline = {}\nat = '1s'", ":5:", "does nothing"),
-        ("[[fault]]\nkind = 'twin'\nnode = 'leader'\naudience = ['n0']\nat = '1s'", ":5:", "must be named"),
         ("[[fault]]\nkind = 'twin'\nnode = 'n0'\naudience = ['n0']\nat = '1s'", ":5:", "other nodes"),
         (
             "[[fault]]\nkind = 'byzantine'\nnode = 'n0'\nbehaviour = 'twin'\nat = '1s'",
             ":5:",
-            "a twin is a fault of its own",
+            "twin is a separate kind of fault",
         ),
-        ("[[fault]]\nkind = 'two-phase'\nfrom = 1\nto = 2\nat = '1s'", ":5:", "two of this network's"),
+        (
+            "[[fault]]\nkind = 'two-phase'\nfrom = 1\nto = 2\nat = '1s'",
+            ":5:",
+            "two different groups of this network",
+        ),
         (
             "[[expect]]\nfrom = '2s'\nto = '1s'\nprogress = true\nbecause = 'x'",
             ":5:",
-            "a window within the 10s",
+            "end within `lasts` (10s)",
         ),
-        ("[[expect]]\nfrom = '1s'\nto = '2s'\nprogress = true\nbecause = ' '", ":5:", "says nothing"),
+        (
+            "[[expect]]\nfrom = '1s'\nto = '2s'\nprogress = true\nbecause = ' '",
+            ":5:",
+            "`because` must not be empty",
+        ),
         (
             "[[expect]]\nfrom = '1s'\nto = '2s'\ngroup = 2\nprogress = true\nbecause = 'x'",
             ":5:",
             "no group 2",
         ),
-        ("load = { tps = 0 }", ":5:", "0 transactions a second: 1 to 1000"),
-        ("shards = 65", ":5:", "65 shards: 1 to 64"),
+        ("load = { tps = 0 }", ":5:", "`tps` is 0: use 1 to 1000"),
+        ("shards = 65", ":5:", "`shards` is 65: use 1 to 64"),
         ("group-engines = { 7 = 'pbft' }", ":5:", "no group \"7\": expected root or 1 to 1"),
-        ("group-nodes = { 1 = ['n0', 'n0'] }", ":5:", "each once"),
+        ("group-nodes = { 1 = ['n0', 'n0'] }", ":5:", "must be distinct nodes"),
     ] {
         let error = read(text).unwrap_err();
         assert!(error.starts_with("some/test.toml:"), "{error}");
@@ -152,7 +160,7 @@ fn check(kind: Kind, holds: Option<bool>) -> Checked {
 
 fn outcome(right: Right, checks: Vec<Checked>) -> Outcome {
     let scenario = Scenario { right, ..read("").unwrap() };
-    let found = Found { checks, ..Found::default() };
+    let found = Results { checks, ..Results::default() };
     Verdict::of(&scenario, "here", Vec::new(), found, "again".into()).outcome
 }
 
@@ -180,7 +188,7 @@ fn a_verdict_is_the_worst_that_was_not_to_be_expected() {
 }
 
 #[test]
-fn whether_a_group_makes_progress_is_told_by_heights_at_both_ends() {
+fn progress_compares_heights_at_both_ends() {
     let expect = |progress| {
         let text = format!("[[expect]]\nfrom = '1s'\nto = '2s'\nprogress = {progress}\nbecause = 'x'");
         read(&text).unwrap()
@@ -192,12 +200,15 @@ fn whether_a_group_makes_progress_is_told_by_heights_at_both_ends() {
             .map(|(node, height)| Standing { node: *node, group: GroupId(1), height: *height })
             .collect(),
     };
-    let seen = |progress, samples: &[Sample]| expect(progress).judge(samples)[0].clone();
+    let seen = |progress, samples: &[Sample]| expect(progress).evaluate(samples)[0].clone();
     let still = [sample(1, &[(0, 5), (1, 4)]), sample(2, &[(0, 5), (2, 9)])];
     let moves = [sample(1, &[(0, 5)]), sample(2, &[(0, 6)])];
     assert!(seen(false, &still).seen && !seen(true, &still).seen, "n2 was silent at first");
     assert!(seen(true, &moves).seen && !seen(false, &moves).seen);
-    assert_eq!(seen(true, &moves).evidence, "blocks executed: n0 5 to 6, n1 silent, n2 silent, n3 silent");
+    assert_eq!(
+        seen(true, &moves).evidence,
+        "heights: n0 5 to 6, n1 unreachable, n2 unreachable, n3 unreachable"
+    );
     assert!(
         !seen(false, &moves[..1]).seen && !seen(true, &[]).seen,
         "a window that nobody saw shows nothing"

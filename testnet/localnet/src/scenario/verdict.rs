@@ -155,11 +155,11 @@ impl fmt::Display for Outcome {
 
 /// The raw results of a run, from which its outcome is derived.
 #[derive(Debug, Default)]
-pub(super) struct Found {
+pub(super) struct Results {
     pub(super) expectations: Vec<Seen>,
     pub(super) checks: Vec<Checked>,
     /// The steps that could not be carried out as specified.
-    pub(super) undone: Vec<String>,
+    pub(super) failed_steps: Vec<String>,
 }
 
 impl Verdict {
@@ -168,11 +168,11 @@ impl Verdict {
         scenario: &Scenario,
         stage: &'static str,
         timeline: Vec<Note>,
-        found: Found,
+        found: Results,
         replay: String,
     ) -> Verdict {
-        let (outcome, reasons) = judge(scenario.right, &found);
-        let Found { expectations, checks, .. } = found;
+        let (outcome, reasons) = evaluate(scenario.right, &found);
+        let Results { expectations, checks, .. } = found;
         Verdict {
             scenario: scenario.name.clone(),
             about: scenario.about.clone(),
@@ -191,7 +191,7 @@ impl Verdict {
 }
 
 /// Returns the most severe unexpected result, and all reasons for failure.
-fn judge(right: Right, found: &Found) -> (Outcome, Vec<String>) {
+fn evaluate(right: Right, found: &Results) -> (Outcome, Vec<String>) {
     let forked = found.checks.iter().any(|check| check.kind == Kind::Fork && check.holds == Some(false));
     let may_fork = right.safety == Safety::Broken;
     let mut worst = Outcome::Pass;
@@ -207,14 +207,14 @@ fn judge(right: Right, found: &Found) -> (Outcome, Vec<String>) {
         match check.kind {
             Kind::Fork | Kind::OneChain if may_fork && forked => {}
             Kind::Fork | Kind::OneChain | Kind::Safety => {
-                note(Outcome::Safety, format!("{promise} is broken: {evidence}"))
+                note(Outcome::Safety, format!("{promise} violated: {evidence}"))
             }
             Kind::Liveness if right.liveness == Liveness::Lost => {}
-            Kind::Liveness => note(Outcome::Liveness, format!("{promise} is lost: {evidence}")),
+            Kind::Liveness => note(Outcome::Liveness, format!("{promise} violated: {evidence}")),
         }
     }
     if may_fork && !forked {
-        note(Outcome::Fail, "theory says that the chain forks, and no checker found that".into());
+        note(Outcome::Fail, "a fork was expected, but no checker found one".into());
     }
     for unsure in found.checks.iter().filter(|check| check.holds.is_none()) {
         // Inconclusive checks are acceptable after an expected fork, as are liveness checks if a
@@ -226,9 +226,9 @@ fn judge(right: Right, found: &Found) -> (Outcome, Vec<String>) {
         }
     }
     for missed in found.expectations.iter().filter(|seen| !seen.seen) {
-        note(Outcome::Fail, format!("not seen: {}; {}", missed.expectation, missed.evidence));
+        note(Outcome::Fail, format!("not met: {}; {}", missed.expectation, missed.evidence));
     }
-    found.undone.iter().for_each(|undone| note(Outcome::Fail, undone.clone()));
+    found.failed_steps.iter().for_each(|failed_steps| note(Outcome::Fail, failed_steps.clone()));
     (worst, reasons)
 }
 
@@ -236,7 +236,7 @@ impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for seen in &self.expectations {
             let Seen { expectation, because, evidence, .. } = seen;
-            let mark = if seen.seen { "seen" } else { "NOT SEEN" };
+            let mark = if seen.seen { "met" } else { "NOT MET" };
             writeln!(f, "{mark}: {expectation}, because {because}\n      {evidence}")?;
         }
         let held = self.checks.iter().filter(|check| check.holds == Some(true));
@@ -251,17 +251,17 @@ impl fmt::Display for Verdict {
         for Checked { promise, holds, evidence, .. } in &self.checks {
             match holds {
                 Some(true) => {}
-                Some(false) => writeln!(f, "BROKEN: {promise}\n      {evidence}")?,
+                Some(false) => writeln!(f, "VIOLATED: {promise}\n      {evidence}")?,
                 None => writeln!(f, "not checked: {promise}\n      {evidence}")?,
             }
         }
         write!(f, "{}: {} (seed {})", self.outcome, self.scenario, self.seed)?;
         if self.outcome == Outcome::Pass && self.right.safety == Safety::Broken {
-            f.write_str(": SAFETY is broken, as theory says, and that was found")?;
+            f.write_str(": the expected SAFETY violation was detected")?;
         }
         self.reasons.iter().try_for_each(|reason| write!(f, "\n  - {reason}"))?;
         if self.outcome != Outcome::Pass {
-            write!(f, "\nagain: {}", self.replay)?;
+            write!(f, "\nreplay: {}", self.replay)?;
         }
         Ok(())
     }

@@ -31,7 +31,7 @@ impl Accountability {
     /// Checks that a rejected message came from a Byzantine node.
     pub(crate) fn rejected(&self, node: usize, from: usize, why: &Rejection) -> CheckResult {
         ensure(Promise::Innocence, self.attackers.contains(&from), || {
-            format!("node {node} refuses a message of node {from}: {why}")
+            format!("node {node} rejected a message from honest node {from}: {why}")
         })
     }
 
@@ -39,10 +39,10 @@ impl Accountability {
     pub(crate) fn accused(&mut self, node: usize, evidence: &Evidence) -> CheckResult {
         let (validator, conflict) = (evidence.validator, evidence.conflict);
         ensure(Promise::Innocence, self.verifies(evidence), || {
-            format!("node {node} accuses validator {validator} without proof: {conflict}")
+            format!("node {node} reported validator {validator} with invalid evidence: {conflict}")
         })?;
         ensure(Promise::Innocence, self.attackers.contains(&validator.at()), || {
-            format!("node {node} accuses validator {validator}: {conflict}")
+            format!("node {node} reported honest validator {validator}: {conflict}")
         })?;
         self.accusations += 1;
         Ok(())

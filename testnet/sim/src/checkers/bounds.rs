@@ -31,7 +31,7 @@ impl Bounds {
         ];
         for (what, found, most) in measures {
             ensure(Promise::Bounds, found <= most, || {
-                format!("node {} has {found} {what}, above {most}", self.node)
+                format!("node {} has {found} {what}, above the limit of {most}", self.node)
             })?;
         }
         Ok(())

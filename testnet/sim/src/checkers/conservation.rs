@@ -28,7 +28,10 @@ impl Conservation {
         let complete = stores.iter().all(|store| store.tip().is_some());
         ensure(Promise::Conservation, !complete || sum == self.issued, || {
             let heights: Vec<_> = stores.iter().filter_map(|store| store.tip()).collect();
-            format!("node {node} holds {sum} at height {heights:?}, genesis issued {}", self.issued)
+            format!(
+                "balances on node {node} sum to {sum} at heights {heights:?}, but genesis issued {}",
+                self.issued
+            )
         })
     }
 }

@@ -35,7 +35,7 @@ impl Durability {
         for height in 1..=store.tip().unwrap_or(0) {
             for receipt in store.receipts(height) {
                 ensure(Promise::Durability, found.insert(receipt.id), || {
-                    format!("node {node} has transaction {} twice, at height {height} again", receipt.id)
+                    format!("node {node} executed transaction {} again at height {height}", receipt.id)
                 })?;
             }
         }

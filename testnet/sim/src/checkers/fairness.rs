@@ -42,7 +42,7 @@ impl Fairness {
         // A transaction's cost may be unknown until a block has carried it once.
         let Fairness { deferrals, flooded, .. } = *self;
         ensure(Promise::Fairness, deferrals <= 2 * flooded, || {
-            format!("blocks up to {height} deferred {deferrals} times in a flood of {flooded} transactions")
+            format!("blocks up to {height} deferred transactions {deferrals} times in a flood of {flooded}")
         })
     }
 

@@ -83,8 +83,8 @@ impl Liveness {
             let fresh: Vec<usize> = self.committed.values().map(BTreeSet::len).collect();
             let (target, expected) = (self.target, self.fresh.len());
             format!(
-                "{TIMEOUTS} longest time-outs after the heal not all nodes stand together at height {target} or above \
-                 with all {expected} new transactions; committed are {fresh:?}, nodes stand at {standings:?}"
+                "{TIMEOUTS} maximum timeouts after the heal, the nodes have not converged at height {target} or \
+                 above with all {expected} new transactions; committed: {fresh:?}, progress: {standings:?}"
             )
         })
     }

@@ -60,7 +60,7 @@ impl Locking {
         let most_ms = prepare_timeout_ms.saturating_add(2 * self.longest_gap_ms);
         ensure(Promise::NoOrphans, self.held.is_empty() && self.longest_ms <= most_ms, || {
             format!(
-                "keys were held for {} ms, the time-out and two blocks are {most_ms} ms; still held: {:?}",
+                "keys were locked for {} ms; the timeout plus two blocks is {most_ms} ms; still locked: {:?}",
                 self.longest_ms, self.held
             )
         })

@@ -37,16 +37,18 @@ impl Order {
     }
 
     pub(crate) fn notifies_committed(&mut self, height: Height) -> CheckResult {
-        next(self.node, "notice of a block", &mut self.committed, height)
+        next(self.node, "block notification", &mut self.committed, height)
     }
 
     pub(crate) fn notifies_sealed(&mut self, height: Height) -> CheckResult {
-        next(self.node, "notice of a seal", &mut self.notified_sealed, height)
+        next(self.node, "seal notification", &mut self.notified_sealed, height)
     }
 }
 
 fn next(node: usize, what: &str, expected: &mut u64, found: u64) -> CheckResult {
     let due = *expected;
     *expected = found.saturating_add(1);
-    ensure(Promise::Order, found == due, || format!("node {node}: {what} {found}, {due} was due"))
+    ensure(Promise::Order, found == due, || {
+        format!("node {node}: {what} {found} is out of order, expected {due}")
+    })
 }

@@ -72,8 +72,8 @@ impl Recorder {
         if !receipt.participants.is_empty() {
             self.ended.entry(receipt.id).or_insert_with(|| receipt.outcome.clone());
         }
-        let place = self.places.get(&receipt.id);
-        let recorded = place.and_then(|place| self.history.transactions.get_mut(*place));
+        let index = self.places.get(&receipt.id);
+        let recorded = index.and_then(|index| self.history.transactions.get_mut(*index));
         if let Some(transaction) = recorded.filter(|transaction| transaction.completed_us.is_none()) {
             transaction.completed_us = Some(now_us);
             match &receipt.outcome {
@@ -92,7 +92,7 @@ impl Recorder {
                 let sum = reads.iter().map(balance).fold(0_u128, u128::saturating_add);
                 ensure(Promise::Conservation, sum == issued, || {
                     format!(
-                        "transaction {} read balances of {sum} at once, genesis issued {issued}",
+                        "transaction {} read balances that sum to {sum}, but genesis issued {issued}",
                         receipt.id
                     )
                 })

@@ -28,7 +28,7 @@ impl Seals {
             format!("node {node} holds a seal that does not verify: {outcome:?}")
         })?;
         ensure(Promise::ValidSeals, agreement.outcome(outcome.height) == Some(outcome), || {
-            format!("node {node} holds a seal on a result that nobody has: {outcome:?}")
+            format!("node {node} holds a seal for a result that no node executed: {outcome:?}")
         })
     }
 }

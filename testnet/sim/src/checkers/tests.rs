@@ -1,4 +1,4 @@
-//! Each checker says nothing while its promise holds, and notices when it does not.
+//! Each checker passes while its invariant holds and detects a violation.
 
 use super::*;
 use crate::scenario::{GROUP, Scenario};
@@ -114,7 +114,7 @@ fn a_seal_without_a_quorum_or_on_another_result_is_not_valid() {
 }
 
 #[test]
-fn a_node_that_stands_still_after_the_heal_breaks_liveness() {
+fn a_stalled_node_violates_liveness() {
     let mut liveness = Liveness::healed(0, 10, 1_000, 0..2);
     let id = TxId(Hash([1; 32]));
     liveness.submitted(id);

@@ -36,22 +36,22 @@ impl WriteAhead {
         self.batches.retain(|number, _| !synced.forgotten.contains(number));
     }
 
-    /// Checks an outgoing message. `place` is the sender's validator index in the group, if it is a member.
-    pub(crate) fn check_send(&self, node: usize, place: Option<u16>, bytes: &[u8]) -> CheckResult {
+    /// Checks an outgoing message. `index` is the sender's validator index in the group, if it is a member.
+    pub(crate) fn check_send(&self, node: usize, index: Option<u16>, bytes: &[u8]) -> CheckResult {
         let held = match Message::decode(bytes) {
             Ok(Message::Engine(bytes)) => {
                 let allowed = self.durable.allows(&bytes);
                 return ensure(Promise::WriteAhead, allowed.is_ok(), || {
                     let said = allowed.err().unwrap_or_default();
-                    format!("node {node} says what its disk does not hold yet: {said}")
+                    format!("node {node} sent a message before its records were durable: {said}")
                 });
             }
             Ok(Message::BatchHeld { name, .. }) => name.digest,
-            Ok(Message::BatchReady(held)) if signed(place, held.held_by.signers.iter()) => held.name.digest,
+            Ok(Message::BatchReady(held)) if signed(index, held.held_by.signers.iter()) => held.name.digest,
             _ => return Ok(()),
         };
         ensure(Promise::WriteAhead, self.batches.values().any(|digest| *digest == held), || {
-            format!("node {node} says that it holds batch {held}, which its disk does not")
+            format!("node {node} acknowledged batch {held} before it was durable")
         })
     }
 
@@ -63,11 +63,11 @@ impl WriteAhead {
             Notice::Expired(_) => return Ok(()),
         };
         ensure(Promise::WriteAhead, on_disk >= Some(height), || {
-            format!("node {node} tells of {what} {height}, its disk stands at {on_disk:?}")
+            format!("node {node} announced {what} {height}, but its ledger is at {on_disk:?}")
         })
     }
 }
 
-fn signed(place: Option<u16>, mut signers: impl Iterator<Item = ValidatorIndex>) -> bool {
-    signers.any(|signer| Some(signer.0) == place)
+fn signed(index: Option<u16>, mut signers: impl Iterator<Item = ValidatorIndex>) -> bool {
+    signers.any(|signer| Some(signer.0) == index)
 }

@@ -1,8 +1,8 @@
-//! Every engine's dialect is complete.
+//! Adapters handle undecodable input.
 
 use super::*;
 #[test]
-fn what_is_no_message_is_shown_and_allowed() {
+fn undecodable_messages_are_shown_and_allowed() {
     for adapter in EngineKind::ALL.map(adapter) {
         assert!(!adapter.message(&[255; 3]).is_empty() && !adapter.timer(&[255; 3]).is_empty());
         assert_eq!(adapter.disk().allows(&[255; 3]), Ok(()));

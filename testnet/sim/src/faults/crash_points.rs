@@ -256,11 +256,7 @@ impl World {
         }
         self.crash_points.open_until_us = None;
         let (incarnation, hit) = (self.node(at).incarnation, self.hit(planned.whom, at));
-        self.trace.event(
-            self.now_us,
-            at,
-            TraceEvent::Fault(format!("at {step:?}, the planned crash of {hit:?}")),
-        );
+        self.trace.event(self.now_us, at, TraceEvent::Fault(format!("planned crash of {hit:?} at {step:?}")));
         for (down, node) in (DOWN..).step_by(DOWN_STEP).zip(&hit) {
             self.inject(SimFault::crash(*node), down);
         }

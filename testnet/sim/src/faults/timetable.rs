@@ -50,8 +50,8 @@ impl Timetable {
                 Fault::Byzantine { node, behaviour } => (node, *behaviour),
                 _ => continue,
             };
-            if let Some(place) = who.place() {
-                attackers.entry(usize::from(place)).or_insert(attack);
+            if let Some(index) = who.place() {
+                attackers.entry(usize::from(index)).or_insert(attack);
             }
         }
         attackers
@@ -125,19 +125,19 @@ impl World {
         for look in &timetable.looks {
             self.schedule(at(*look), SimEvent::Timetable(TimetableEvent::Sample));
         }
-        for (place, timed) in timetable.faults.iter().enumerate() {
-            self.schedule(at(timed.until), SimEvent::Timetable(TimetableEvent::End(place)));
+        for (index, timed) in timetable.faults.iter().enumerate() {
+            self.schedule(at(timed.until), SimEvent::Timetable(TimetableEvent::End(index)));
         }
-        for (place, timed) in timetable.faults.iter().enumerate() {
-            self.schedule(at(timed.at), SimEvent::Timetable(TimetableEvent::Start(place)));
+        for (index, timed) in timetable.faults.iter().enumerate() {
+            self.schedule(at(timed.at), SimEvent::Timetable(TimetableEvent::Start(index)));
         }
         self.schedule(at(timetable.lasts), SimEvent::Heal);
     }
 
     pub(crate) fn timetable_event(&mut self, moment: TimetableEvent) {
         match moment {
-            TimetableEvent::Start(place) => self.start_timed(place),
-            TimetableEvent::End(place) => self.end_timed(place),
+            TimetableEvent::Start(index) => self.start_timed(index),
+            TimetableEvent::End(index) => self.end_timed(index),
             TimetableEvent::Sample => {
                 let sample = self.sample();
                 self.course.samples.push(sample);
@@ -147,8 +147,8 @@ impl World {
 
     /// Retries the faults that are waiting for a leader.
     pub(crate) fn retry_leader_faults(&mut self) {
-        for place in self.course.waiting.clone() {
-            self.start_timed(place);
+        for index in self.course.waiting.clone() {
+            self.start_timed(index);
         }
     }
 
@@ -160,30 +160,30 @@ impl World {
         }
     }
 
-    fn timed(&self, place: usize) -> Option<Timed> {
-        self.scenario.timetable()?.faults.get(place).cloned()
+    fn timed(&self, index: usize) -> Option<Timed> {
+        self.scenario.timetable()?.faults.get(index).cloned()
     }
 
-    fn start_timed(&mut self, place: usize) {
-        let Some(Timed { fault, .. }) = self.timed(place) else { return };
+    fn start_timed(&mut self, index: usize) {
+        let Some(Timed { fault, .. }) = self.timed(index) else { return };
         // A link fault resolves its leader per message, so it stays unresolved here.
         let is_link = matches!(fault, Fault::Link { .. });
         let leader = |group| self.leader(group).and_then(|at| u16::try_from(at).ok());
         let resolved = if is_link { Ok(fault) } else { fault.resolve(&leader) };
         match resolved {
             Ok(fault) => {
-                self.course.waiting.remove(&place);
+                self.course.waiting.remove(&index);
                 self.log_timeline(fault.to_string());
-                self.stage(place, fault);
+                self.stage(index, fault);
             }
-            Err(group) if self.course.waiting.insert(place) => {
-                self.log_timeline(format!("group {group} has no leader to hit yet"));
+            Err(group) if self.course.waiting.insert(index) => {
+                self.log_timeline(format!("waiting for group {group} to elect a leader"));
             }
             Err(_) => {}
         }
     }
 
-    fn stage(&mut self, place: usize, fault: Fault) {
+    fn stage(&mut self, index: usize, fault: Fault) {
         match &fault {
             Fault::Twin { node, audience } => {
                 let Some(first) = node.place().map(usize::from) else { return };
@@ -201,7 +201,7 @@ impl World {
                 }
             }
             _ => {
-                self.course.active.insert(place, self.faults.begin(SimFault::Shared(fault)));
+                self.course.active.insert(index, self.faults.begin(SimFault::Shared(fault)));
                 self.apply_faults();
             }
         }
@@ -215,9 +215,9 @@ impl World {
         }
     }
 
-    fn end_timed(&mut self, place: usize) {
-        let Some(Timed { fault, .. }) = self.timed(place) else { return };
-        if self.course.waiting.remove(&place) {
+    fn end_timed(&mut self, index: usize) {
+        let Some(Timed { fault, .. }) = self.timed(index) else { return };
+        if self.course.waiting.remove(&index) {
             self.course.unbegun.push(fault.to_string());
             return;
         }
@@ -231,9 +231,9 @@ impl World {
                     .into_iter()
                     .for_each(|at| self.attackers.set_rewriters(usize::from(at), Rewriters::new()));
             }
-            _ => self.course.active.remove(&place).into_iter().for_each(|id| self.faults.end(id)),
+            _ => self.course.active.remove(&index).into_iter().for_each(|id| self.faults.end(id)),
         }
-        self.log_timeline(format!("over: {fault}"));
+        self.log_timeline(format!("healed: {fault}"));
         self.apply_faults();
     }
 
@@ -248,7 +248,7 @@ impl World {
     pub(crate) fn exits_on_disk_fault(&mut self, at: usize) -> bool {
         let home = self.home(at);
         let Some(trouble) = self.faults.fails(home) else { return false };
-        self.log_timeline(format!("n{home} ends, its disk {trouble}"));
+        self.log_timeline(format!("n{home} exited: disk {trouble}"));
         self.faults.record_exit(home);
         self.apply_faults();
         true

@@ -130,37 +130,37 @@ impl fmt::Display for Report {
         let (kinds, seconds) = (self.faults.len(), self.virtual_ms / 1_000);
         write!(f, "seed {seed}: {nodes} nodes, ")?;
         if self.shards > 1 {
-            write!(f, "{} groups, ", self.shards)?;
+            write!(f, "{} shards, ", self.shards)?;
         }
         write!(f, "{blocks} blocks in {views} views, {transactions} transactions, ")?;
         if self.shards > 1 {
             let Across { applied, conflicts, late, failed } = self.across;
             write!(
                 f,
-                "across groups {applied} applied, {conflicts} in conflict, {late} late, {failed} failed, "
+                "cross-shard {applied} applied, {conflicts} conflicted, {late} timed out, {failed} failed, "
             )?;
         }
         if self.changes > 0 {
-            write!(f, "{} changes of parameters, ", self.changes)?;
+            write!(f, "{} parameter changes, ", self.changes)?;
         }
         for (at, attack) in &self.attackers {
-            write!(f, "node {at} attacks ({attack}), ")?;
+            write!(f, "node {at} Byzantine ({attack}), ")?;
         }
         if !self.attackers.is_empty() {
-            write!(f, "{} accusations, ", self.accusations)?;
+            write!(f, "{} equivocation reports, ", self.accusations)?;
         }
         write!(f, "{kinds} kinds of fault, {crashes} crashes, {seconds} s, trace {trace}")?;
         if let Some(Crashed { node, step, hit }) = &self.crashed {
             write!(f, ", node {node} was at {step:?} when {hit:?} crashed")?;
         }
         if let Some(after) = self.well_after_ms {
-            write!(f, ", well {after} ms after the heal")?;
+            write!(f, ", recovered {after} ms after the heal")?;
         }
         if !self.counts {
-            f.write_str(", too little happened to count")?;
+            f.write_str(", not counted: too few blocks or faults")?;
         }
         let Some(Violation { promise, what, at_ms, events }) = &self.violation else { return Ok(()) };
-        write!(f, "\nBROKEN at {at_ms} ms: {promise}\n  {what}\n\nthe last events:\n")?;
+        write!(f, "\nVIOLATION at {at_ms} ms: {promise}\n  {what}\n\nlast events:\n")?;
         events.iter().try_for_each(|event| writeln!(f, "{event}"))?;
         write!(f, "\nreplay: {}", self.replay)
     }

@@ -71,20 +71,20 @@ impl fmt::Display for Total {
         let Total { runs, counted, violations, blocks, views, transactions, accusations, .. } = self;
         write!(f, "{runs} runs, {counted} counted: ")?;
         if self.is_good() {
-            f.write_str("every promise held. ")?;
+            f.write_str("all invariants held. ")?;
         } else {
-            write!(f, "{violations} broke a promise, {} do not count. ", runs.saturating_sub(*counted))?;
+            write!(f, "{violations} violated an invariant, {} not counted. ", runs.saturating_sub(*counted))?;
         }
         write!(f, "{blocks} blocks in {views} views and {transactions} transactions")?;
         if !self.attacks.is_empty() {
             let attacks = self.attacks.iter().map(|(attack, times)| format!("{attack} {times}"));
             let attacks = attacks.collect::<Vec<_>>().join(", ");
-            write!(f, ", {accusations} accusations under attacks ({attacks})")?;
+            write!(f, ", {accusations} equivocation reports under attacks ({attacks})")?;
         }
         let (virtual_s, wall_s) = (self.virtual_ms / 1_000, self.wall_ms as f64 / 1_000.0);
         write!(
             f,
-            ", in {virtual_s} s of virtual time, {wall_s:.1} s here: {} seeds/hour",
+            ", in {virtual_s} s of virtual time and {wall_s:.1} s of real time: {} seeds/hour",
             self.seeds_per_hour()
         )
     }

@@ -19,17 +19,17 @@ const OPERATORS: usize = 3;
 const THRESHOLD: u16 = 2;
 
 impl Scenario {
-    pub(crate) fn node_id(&self, place: usize) -> NodeId {
-        NodeId(named_hash("node", place))
+    pub(crate) fn node_id(&self, index: usize) -> NodeId {
+        NodeId(named_hash("node", index))
     }
 
-    pub(crate) fn validator_key(&self, place: usize) -> SecretKey {
-        SecretKey::from_seed(named_hash("validator", place).0).under(self.scheme)
+    pub(crate) fn validator_key(&self, index: usize) -> SecretKey {
+        SecretKey::from_seed(named_hash("validator", index).0).under(self.scheme)
     }
 
     /// Returns the operators' keys; empty without the root group.
     pub(crate) fn operator_keys(&self) -> Vec<SecretKey> {
-        let key = |place| SecretKey::from_seed(named_hash("operator", place).0).under(self.scheme);
+        let key = |index| SecretKey::from_seed(named_hash("operator", index).0).under(self.scheme);
         if self.root { (0..OPERATORS).map(key).collect() } else { Vec::new() }
     }
 
@@ -41,7 +41,7 @@ impl Scenario {
 
     /// Returns the keys of the clients whose accounts belong to `group`.
     pub(crate) fn client_keys(&self, genesis: &Genesis, group: GroupId) -> Vec<SecretKey> {
-        let key = |place| SecretKey::from_seed(named_hash("client", place).0).under(self.scheme);
+        let key = |index| SecretKey::from_seed(named_hash("client", index).0).under(self.scheme);
         let is_of_group = |key: &SecretKey| {
             let balance = Key::balance_of(&Account(key.public()));
             first_owner(genesis, slot_of(&balance)) == group
@@ -101,10 +101,10 @@ impl Scenario {
     pub(crate) fn genesis(&self) -> Genesis {
         let group =
             |id| GenesisGroup { id, engine: self.engine_of(id), members: self.members.get(&id).cloned() };
-        let validator = |place| GenesisValidator {
-            name: format!("n{place}"),
-            key: self.validator_key(place).public(),
-            node: self.node_id(place),
+        let validator = |index| GenesisValidator {
+            name: format!("n{index}"),
+            key: self.validator_key(index).public(),
+            node: self.node_id(index),
         };
         let groups: Vec<_> = (0..=self.shards).map(GroupId).map(group).collect();
         let mut genesis = Genesis {
@@ -126,6 +126,6 @@ impl Scenario {
     }
 }
 
-fn named_hash(name: &str, place: usize) -> Hash {
-    sha256(&[b"witan simulation", name.as_bytes(), &(place as u64).to_le_bytes()])
+fn named_hash(name: &str, index: usize) -> Hash {
+    sha256(&[b"witan simulation", name.as_bytes(), &(index as u64).to_le_bytes()])
 }

@@ -104,7 +104,7 @@ impl FromStr for Signatures {
             "real" => Ok(Signatures::Real),
             "stand-in" => Ok(Signatures::StandIn),
             "mixed" => Ok(Signatures::Mixed),
-            _ => Err(format!("{text:?}: expected real, stand-in or mixed")),
+            _ => Err(format!("invalid signature mode {text:?}: expected real, stand-in or mixed")),
         }
     }
 }
@@ -176,22 +176,22 @@ pub struct Scenario {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CannotRun {
     /// Attacks were requested for an engine that tolerates only crash faults.
-    #[error("{0} trusts its members not to lie: it has no defence against attackers to try")]
+    #[error("{0} does not tolerate Byzantine validators: use hotstuff or pbft, or omit --byzantine")]
     Trusting(EngineKind),
     /// There are too few validators to tolerate a Byzantine one.
-    #[error("{0} validators withstand no attacker: at least 4 do")]
+    #[error("{0} validators cannot tolerate a Byzantine one: use at least 4")]
     TooFew(usize),
     /// The shard count is zero or above the maximum.
-    #[error("{0} groups: 1 to {most} are possible", most = MAX_GROUPS - 1)]
+    #[error("{0} shards is out of range: use 1 to {most}", most = MAX_GROUPS - 1)]
     Shards(u32),
     /// An engine or membership is configured for a group that does not exist.
-    #[error("there is no group {0}: they are 0 (root) to {1}")]
+    #[error("there is no group {0}: the groups are 0 (root) to {1}")]
     NoGroup(GroupId, u32),
     /// A group's member list is empty, is not ascending or names an unknown validator, or the group is the root group.
-    #[error("the members of group {0} must be some of n0 to n{1}")]
+    #[error("the members of group {0} must be a subset of n0 to n{1}")]
     Members(GroupId, usize),
     /// Attacks were requested with more than one group.
-    #[error("attackers know how to attack one group alone: {0} groups run without attackers only")]
+    #[error("Byzantine validators are supported with one group only, but this run has {0}")]
     AttackedShards(u32),
 }
 
@@ -216,7 +216,7 @@ impl fmt::Display for Scenario {
             f.write_str(" --root")?;
         }
         if !self.members.is_empty() && prospect.is_none() {
-            let name = |place: &u16| format!("n{place}");
+            let name = |index: &u16| format!("n{index}");
             let names = |places: &Vec<u16>| places.iter().map(name).collect::<Vec<_>>().join("+");
             let groups = self.members.iter().map(|(group, places)| format!("{group}={}", names(places)));
             write!(f, " --group-nodes {}", groups.collect::<Vec<_>>().join(","))?;
@@ -367,7 +367,7 @@ impl Scenario {
         let at = u16::try_from(at).ok().filter(|_| at < self.nodes)?;
         match self.members.get(&group) {
             None => Some(at),
-            Some(places) => places.iter().position(|place| *place == at)?.try_into().ok(),
+            Some(places) => places.iter().position(|index| *index == at)?.try_into().ok(),
         }
     }
 
@@ -428,8 +428,8 @@ impl Scenario {
         let mut random = Random::of(self.seed ^ ATTACKERS);
         let mut attackers = BTreeMap::new();
         let most = if self.attacks == Attacks::None { 0 } else { self.max_attackers() };
-        let place = usize::try_from(self.seed % Attack::ALL.len() as u64).unwrap_or(0);
-        let mut first = Attack::ALL.get(place).copied();
+        let index = usize::try_from(self.seed % Attack::ALL.len() as u64).unwrap_or(0);
+        let mut first = Attack::ALL.get(index).copied();
         while attackers.len() < most {
             let drawn = first.take().or_else(|| Attack::ALL.get(random.index(Attack::ALL.len())).copied());
             let played = match self.attacks {

@@ -153,7 +153,7 @@ impl World {
             && self.healed_us.is_none()
             && self.crashes == 0
         {
-            self.trace.event(self.now_us, node, TraceEvent::Fault("the planned crash".into()));
+            self.trace.event(self.now_us, node, TraceEvent::Fault("planned crash".into()));
             self.inject(SimFault::crash(node), DOWN);
             self.apply_faults();
         }

@@ -208,8 +208,8 @@ impl Clients {
     /// Picks a random shard. With a single shard, it consumes no randomness.
     fn draw(&self, random: &mut Random) -> Option<GroupId> {
         let several = self.shards.len() > 1;
-        let place = if several { random.index(self.shards.len()) } else { 0 };
-        self.shards.keys().nth(place).copied()
+        let index = if several { random.index(self.shards.len()) } else { 0 };
+        self.shards.keys().nth(index).copied()
     }
 
     fn sign(

@@ -41,8 +41,8 @@ impl SimOperators {
         Change { version, kind: ChangeKind::Parameters(parameters) }
     }
 
-    fn approval(&mut self, place: usize, change: Change, wall_ms: u64) -> Option<SignedTransaction> {
-        let key = self.keys.get(place)?.clone();
+    fn approval(&mut self, index: usize, change: Change, wall_ms: u64) -> Option<SignedTransaction> {
+        let key = self.keys.get(index)?.clone();
         self.salt += 1;
         let ops = vec![Op::Approve { change }];
         Some(sign(self.genesis.chain(), &key, self.salt, wall_ms.saturating_add(LIFETIME_MS), ops))
@@ -82,14 +82,14 @@ impl World {
         let (choice, places) = match self.operators.target {
             Some(_) => (0, 0..count),
             None => {
-                let place = self.random.index(count);
-                (self.random.below(2), place..place.saturating_add(1))
+                let index = self.random.index(count);
+                (self.random.below(2), index..index.saturating_add(1))
             }
         };
         let change = self.operators.change(version.saturating_add(1), choice);
         let wall_ms = self.wall_ms();
-        for place in places {
-            let Some(approval) = self.operators.approval(place, change.clone(), wall_ms) else { continue };
+        for index in places {
+            let Some(approval) = self.operators.approval(index, change.clone(), wall_ms) else { continue };
             let at = self.random.index(self.nodes.len());
             self.schedule_replica(500, at, GroupId::ROOT, ReplicaEvent::Submit(approval.into()));
         }
@@ -102,7 +102,7 @@ impl World {
         let broken = |what: String| Err(Failure { promise: Promise::Configuration, what });
         let newest = match self.newest_configuration() {
             Some(newest) if newest.version >= target => newest,
-            _ => return broken(format!("version {target} has not happened long after the heal")),
+            _ => return broken(format!("configuration version {target} did not commit after the heal")),
         };
         for at in self.honest() {
             let Some(node) = self.nodes.get(at) else { continue };
@@ -118,7 +118,7 @@ impl World {
                     let held = held.map_or(1, |(version, _)| version);
                     let version = newest.version;
                     return broken(format!(
-                        "group {group} on node {at} is at {held}, the newest is {version}"
+                        "group {group} on node {at} has configuration version {held}, but the latest is {version}"
                     ));
                 }
             }

@@ -67,8 +67,8 @@ impl Scenario {
         let nodes = u32::try_from(self.nodes).unwrap_or(u32::MAX).max(1);
         let members_of = |group: GroupId, count: u16| {
             let first = (group.0 - 1).saturating_mul(count.into()) % nodes;
-            let places = (first..).take(count.into()).map(|place| place % nodes);
-            let mut places: Vec<u16> = places.filter_map(|place| u16::try_from(place).ok()).collect();
+            let places = (first..).take(count.into()).map(|index| index % nodes);
+            let mut places: Vec<u16> = places.filter_map(|index| u16::try_from(index).ok()).collect();
             places.sort_unstable();
             (group, places)
         };
@@ -151,11 +151,11 @@ impl fmt::Display for Prediction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Prediction { tx_per_s, p50_ms, p99_ms, blocks_per_s, .. } = self;
         writeln!(f, "  throughput       {tx_per_s:>8} tx/s  ({blocks_per_s} blocks/s)")?;
-        writeln!(f, "  time to commit   {p50_ms:>8.0} ms p50, {p99_ms:.0} ms p99")?;
+        writeln!(f, "  commit latency   {p50_ms:>8.0} ms p50, {p99_ms:.0} ms p99")?;
         let (percent, us) = (self.processor_percent, self.processor_us_per_tx);
-        writeln!(f, "  processor        {us:>8} us/tx over all machines, {percent} % of the busiest")?;
+        writeln!(f, "  CPU              {us:>8} us/tx over all machines, {percent} % on the busiest")?;
         let (mean, most) = (self.sent_kb_per_s, self.most_sent_kb_per_s);
-        write!(f, "  sent             {mean:>8} kB/s a machine, {most} kB/s at most")
+        write!(f, "  sent             {mean:>8} kB/s per machine, {most} kB/s max")
     }
 }
 

@@ -126,7 +126,7 @@ impl World {
                 let responded =
                     self.with_host(at, |host, now| host.on_request(now, sender, (from, id), message));
                 let verdict = ensure(Promise::Order, responded != Some(false), || {
-                    format!("node {at} leaves a request open")
+                    format!("node {at} did not answer a request")
                 });
                 self.record_group_result(group, verdict);
             }

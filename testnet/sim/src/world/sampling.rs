@@ -91,7 +91,8 @@ impl World {
         for (reached, group, broken) in &mut late {
             let open = self.open_transactions(*group);
             if !*reached && !open.is_empty() && self.is_live(*group) {
-                let what = format!("pending or locked long after the heal: {}", open.join(", "));
+                let what =
+                    format!("still pending or locked after the liveness deadline: {}", open.join(", "));
                 *broken = Failure { promise: Promise::NoOrphans, what };
             }
         }

@@ -1,4 +1,4 @@
-//! A network that answers as real ones do, and one node of which may answer otherwise.
+//! A fake network in which one node can return falsified responses.
 
 use crate::check::acknowledged::Acknowledged;
 use crate::check::source::{Balances, Source};

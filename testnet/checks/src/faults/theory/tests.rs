@@ -1,4 +1,4 @@
-//! Theory says what papers say.
+//! Predictions match the published fault models.
 
 use super::*;
 use crate::faults::Span;
@@ -47,7 +47,7 @@ fn a_side_with_a_quorum_goes_on_and_no_other() {
 }
 
 #[test]
-fn whoever_is_not_heard_counts_no_more_than_whoever_hears_nothing() {
+fn one_way_cuts_count_in_both_directions() {
     for engine in BYZANTINE {
         assert_eq!(expects(engine, 4, parted(&[&[0], &[1, 2, 3]], true)).0, Progress::GoesOnSlowly);
         assert_eq!(expects(engine, 4, parted(&[&[0, 1], &[2, 3]], true)).0, Progress::Halts);
@@ -56,7 +56,7 @@ fn whoever_is_not_heard_counts_no_more_than_whoever_hears_nothing() {
 }
 
 #[test]
-fn one_liar_forks_only_engines_that_trust() {
+fn one_byzantine_member_forks_only_crash_fault_engines() {
     let twin = || Fault::Twin { node: Who::Node(2), audience: some(&[0]) };
     let liar = |place| Fault::Byzantine { node: Who::Node(place), behaviour: Attack::Equivocate };
     for engine in BYZANTINE {
@@ -76,7 +76,7 @@ fn one_liar_forks_only_engines_that_trust() {
 }
 
 #[test]
-fn clocks_disks_and_lines_hurt_as_far_as_they_keep_a_quorum_from_voting() {
+fn clock_disk_and_link_faults_matter_only_to_quorums() {
     let engine = EngineKind::HotStuff;
     let clock = |places: &[u16], offset_ms| Fault::Clock { nodes: some(places), offset_ms };
     assert_eq!(expects(engine, 4, clock(&[0, 1], -400)).0, Progress::GoesOn);
@@ -96,7 +96,7 @@ fn clocks_disks_and_lines_hurt_as_far_as_they_keep_a_quorum_from_voting() {
 }
 
 #[test]
-fn a_scheduler_that_hits_whoever_leads_is_outlasted_only_by_longer_time_outs() {
+fn delaying_every_leader_needs_longer_timeouts() {
     for engine in [EngineKind::Pbft, EngineKind::HotStuff, EngineKind::Raft] {
         let late = |seconds| {
             let line = Line { delay: Span(Duration::from_secs(seconds)), ..Line::default() };
@@ -111,15 +111,15 @@ fn a_scheduler_that_hits_whoever_leads_is_outlasted_only_by_longer_time_outs() {
 }
 
 #[test]
-fn it_is_told_in_sentences() {
+fn predictions_print_as_sentences() {
     let fault = Fault::TwoPhase { from: GroupId(1), to: GroupId(2) };
     let theory = Theory::of(&setting(EngineKind::Pbft, 4), &[fault, parted(&[&[0, 1], &[2, 3]], false)]);
     let text = theory.to_string();
     for part in [
-        "group 1 (pbft, quorum 3 of 4) halts: 2 members hear each other, 3 are needed.",
-        "It can't fork: at most 1 lie.",
-        "given up after 5 s",
-        "refuses to commit",
+        "group 1 (pbft, quorum 3 of 4) halts: only 2 members are connected, and 3 are needed.",
+        "It cannot fork: Byzantine members are within the tolerance of 1.",
+        "abort after 5 s",
+        "stop committing",
     ] {
         assert!(text.contains(part), "{text}");
     }

@@ -1,4 +1,4 @@
-//! On tiny histories the check says what trying every order says.
+//! The checker agrees with a brute-force search on tiny histories.
 
 use super::super::*;
 use super::machine::{reads_of, run, scripts};

@@ -1,4 +1,4 @@
-//! A real map of lists that runs transactions one after another, and histories of it whose times overlap at random.
+//! A serial reference implementation that generates histories with overlapping times.
 
 use super::super::*;
 use proptest::prelude::*;

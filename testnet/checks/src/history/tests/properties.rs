@@ -1,4 +1,4 @@
-//! What a machine that runs one transaction at a time does always passes, and what it can't have done never does.
+//! Property tests: serial histories pass, and corrupted ones fail.
 
 use super::super::*;
 use super::machine::{Fate, Script, reads_of, run, scripts};
@@ -41,7 +41,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(512))]
 
     #[test]
-    fn what_a_machine_did_passes(scripts in scripts(KEYS, MOST, 6)) {
+    fn serial_histories_pass(scripts in scripts(KEYS, MOST, 6)) {
         let history = run(&scripts);
         let summary = check(&history).unwrap();
         let done = |script: &&Script| script.fate == Fate::Commits;

@@ -1,4 +1,4 @@
-//! Long histories: nothing overflows, and the time stays in proportion.
+//! Long histories cause no stack overflow and no quadratic cost.
 
 use super::super::*;
 use super::{append, at, read};
@@ -54,7 +54,7 @@ fn one_cycle_through_every_transaction_is_found() {
 }
 
 #[test]
-fn many_readers_beside_many_appends_that_nobody_read_take_no_edge_a_pair() {
+fn unread_appends_do_not_need_quadratic_edges() {
     let one = |number: u64| match number % 3 {
         0 => at(0, 10, &[append(1, number)]),
         1 => at(0, 10, &[read(1, &[])]),

@@ -1,4 +1,4 @@
-//! What a plan makes of what it is told.
+//! Defaults that a benchmark plan derives from its options.
 
 use super::*;
 

@@ -62,13 +62,13 @@ fn dead_validators_cost_a_share_of_the_same_runs_throughput() {
     assert_eq!(json["with_dead"], document(&left));
     let text = run.to_string();
     assert!(
-        text.contains("with 1 of 4 dead") && text.contains("0.750") && text.contains("p99 900 ms"),
+        text.contains("with 1 of 4 down") && text.contains("0.750") && text.contains("p99 900 ms"),
         "{text}"
     );
 }
 
 #[test]
-fn an_offered_share_tells_of_the_full_load_and_of_the_stalls_around_a_kill() {
+fn an_open_loop_run_reports_saturation_and_stalls() {
     let killed = AfterKill { nodes: 1, stall_ms: 700.0, stall_later_ms: 90.0 };
     let offered = Offered {
         rate: 4_000,
@@ -91,14 +91,11 @@ fn an_offered_share_tells_of_the_full_load_and_of_the_stalls_around_a_kill() {
     assert_eq!((&json["full"]["tx_per_s"], &json["kept_killed"]), (&json!(8_000.0), &json!(0.95)));
     assert_eq!(json["with_killed"]["offered"]["killed"]["stall_later_ms"], 90.0);
     let text = run.to_string();
-    assert!(
-        text.contains("40 ms at most before 1 killed, 700 ms in the 2 s after, 90 ms from then on"),
-        "{text}"
-    );
+    assert!(text.contains("40 ms before killing 1, 700 ms in the next 2 s, 90 ms afterwards"), "{text}");
 }
 
 #[test]
-fn engines_stand_side_by_side_relative_to_the_first_with_what_they_trust() {
+fn engines_are_compared_with_the_first() {
     let run = |engine, tx_per_s, dead| {
         let left = report(engine, tx_per_s / 2.0, 700.0);
         EngineRun::new(report(engine, tx_per_s, 300.0), Some((dead, left)))

@@ -39,11 +39,14 @@ pub fn page(report: &LoadReport, about: &About) -> String {
     for plot in [throughput(&report.series), latency(&report.series), percentiles(report)] {
         page.push_str(&plot.svg());
     }
-    page.push_str("<p class=\"soft\">Latency counts from when a transaction was due, so a stall shows in all of them that it held up.</p>\n");
+    page.push_str(
+        "<p class=\"soft\">Latency is measured from the scheduled send time, so a stall affects every \
+     transaction that it delays.</p>\n",
+    );
     page.push_str("<h2>Outcomes</h2>\n");
     let mut outcomes = rows(&report.outcomes);
-    outcomes.push(("sent again to another node".to_owned(), report.resubmitted));
-    outcomes.push(("lost: acknowledged, and known to no node afterwards".to_owned(), report.lost));
+    outcomes.push(("resubmitted to another node".to_owned(), report.resubmitted));
+    outcomes.push(("lost: acknowledged, but not found on any node".to_owned(), report.lost));
     page.push_str(&table(outcomes.into_iter().map(|(name, count)| (name, count.to_string()))));
     page.push_str("<h2>Parameters</h2>\n");
     page.push_str(&table(parameters(report, about)));
@@ -60,7 +63,7 @@ fn figures(report: &LoadReport) -> String {
         figure("", milliseconds(report.p50_ms), "p50"),
         figure("", milliseconds(report.p95_ms), "p95"),
         figure("", milliseconds(report.p99_ms), "p99"),
-        figure("", milliseconds(report.max_ms), "longest"),
+        figure("", milliseconds(report.max_ms), "max"),
         figure(lost, report.lost.to_string(), "lost"),
     ]
     .into_iter()
@@ -81,11 +84,11 @@ fn throughput(series: &[Point]) -> Plot {
     };
     Plot {
         title: "Throughput over time",
-        across: "seconds since the first transaction was due",
-        up: "tx/s",
+        x_label: "seconds since the start",
+        y_label: "tx/s",
         ticks: Vec::new(),
         lines: vec![
-            line("due", 0, |point| point.due_per_s),
+            line("offered", 0, |point| point.due_per_s),
             line("committed", 1, |point| point.committed_per_s),
         ],
     }
@@ -99,14 +102,14 @@ fn latency(series: &[Point]) -> Plot {
     };
     Plot {
         title: "Latency over time",
-        across: "seconds since the first transaction was due, by when each was due",
-        up: "ms",
+        x_label: "scheduled send time, in seconds since the start",
+        y_label: "ms",
         ticks: Vec::new(),
         lines: vec![
             line("p50", 1, |point| point.p50_ms),
             line("p95", 2, |point| point.p95_ms),
             line("p99", 3, |point| point.p99_ms),
-            line("longest", 4, |point| point.max_ms),
+            line("max", 4, |point| point.max_ms),
         ],
     }
 }
@@ -123,8 +126,8 @@ fn percentiles(report: &LoadReport) -> Plot {
     let named = [0.0, 50.0, 75.0, 90.0, 95.0, 99.0, 99.9, 99.99];
     Plot {
         title: "Latency by percentile",
-        across: "percentile",
-        up: "ms",
+        x_label: "percentile",
+        y_label: "ms",
         ticks: named.into_iter().map(|percent| (nines(percent), format!("{percent}"))).collect(),
         lines: vec![Line { name: "all applied transactions", colour: 1, points }],
     }
@@ -135,12 +138,12 @@ fn parameters(report: &LoadReport, about: &About) -> Vec<(String, String)> {
         ("command", about.command.clone()),
         ("machine", about.machine.clone()),
         ("chain", report.chain.clone()),
-        ("groups", report.engines.join(", ")),
+        ("engines", report.engines.join(", ")),
         ("nodes", report.nodes.join(", ")),
         ("rate", format!("{} tx/s", report.offered_per_s)),
         ("connections", report.clients.to_string()),
         (
-            "across groups",
+            "cross-shard",
             format!("{} %, {} of them applied", report.cross_shard_percent, report.applied_across),
         ),
         ("transaction", format!("{} bytes", report.tx_bytes)),
@@ -228,10 +231,10 @@ mod tests {
     }
 
     #[test]
-    fn the_tail_of_latencies_has_as_much_room_as_the_rest() {
+    fn percentiles_use_a_log_scale() {
         let places = [0.0, 90.0, 99.0, 99.9, 99.99].map(nines);
-        for (place, expected) in places.into_iter().zip([0.0, 1.0, 2.0, 3.0, 4.0]) {
-            assert!((place - expected).abs() < 1e-6, "{place} for {expected}");
+        for (index, expected) in places.into_iter().zip([0.0, 1.0, 2.0, 3.0, 4.0]) {
+            assert!((index - expected).abs() < 1e-6, "{index} for {expected}");
         }
     }
 }

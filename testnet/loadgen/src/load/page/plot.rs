@@ -27,9 +27,9 @@ pub(super) struct Line {
 pub(super) struct Plot {
     pub(super) title: &'static str,
     /// The x-axis label.
-    pub(super) across: &'static str,
+    pub(super) x_label: &'static str,
     /// The y-axis label.
-    pub(super) up: &'static str,
+    pub(super) y_label: &'static str,
     /// The x-axis ticks and their labels; empty for automatic ticks.
     pub(super) ticks: Vec<(f64, String)>,
     pub(super) lines: Vec<Line>,
@@ -79,8 +79,8 @@ impl Plot {
     pub(super) fn svg(&self) -> String {
         let points = || self.lines.iter().flat_map(|line| &line.points);
         let highest = points().filter_map(|(_, y)| *y).fold(0.0, f64::max);
-        let ups = round_ticks(if highest > 0.0 { highest } else { 1.0 });
-        let top = ups.last().copied().unwrap_or(1.0);
+        let y_ticks = round_ticks(if highest > 0.0 { highest } else { 1.0 });
+        let top = y_ticks.last().copied().unwrap_or(1.0);
         let furthest = points().map(|(x, _)| *x).fold(0.0, f64::max);
         let furthest = self.ticks.iter().map(|(x, _)| *x).fold(furthest, f64::max).max(f64::MIN_POSITIVE);
         let x = |value: f64| LEFT + value / furthest * (WIDTH - LEFT - RIGHT);
@@ -90,12 +90,12 @@ impl Plot {
             escape(self.title),
             escape(self.title)
         );
-        for tick in &ups {
+        for tick in &y_ticks {
             let at = y(*tick);
             svg += &grid_line((LEFT, at), (WIDTH - RIGHT, at));
             svg += &text("class=\"tick up\"", LEFT - 8.0, at + 4.0, &number(*tick));
         }
-        for (tick, name) in self.across_ticks(furthest) {
+        for (tick, name) in self.x_ticks(furthest) {
             svg += &grid_line((x(tick), TOP), (x(tick), HEIGHT - BOTTOM));
             svg += &text("class=\"tick\"", x(tick), HEIGHT - BOTTOM + 16.0, &name);
         }
@@ -107,9 +107,13 @@ impl Plot {
                 write!(svg, "<circle class=\"dot c{}\" cx=\"{cx:.1}\" cy=\"{cy:.1}\" r=\"2\"><title>{}</title></circle>", line.colour, escape(&tip)).ok();
             }
         }
-        svg += &text("class=\"axis\"", (LEFT + WIDTH - RIGHT) / 2.0, HEIGHT - 6.0, self.across);
-        svg +=
-            &text("class=\"axis\" transform=\"rotate(-90)\"", -(HEIGHT - BOTTOM + TOP) / 2.0, 14.0, self.up);
+        svg += &text("class=\"axis\"", (LEFT + WIDTH - RIGHT) / 2.0, HEIGHT - 6.0, self.x_label);
+        svg += &text(
+            "class=\"axis\" transform=\"rotate(-90)\"",
+            -(HEIGHT - BOTTOM + TOP) / 2.0,
+            14.0,
+            self.y_label,
+        );
         svg += "</svg><p class=\"legend\">";
         for line in &self.lines {
             write!(svg, "<span class=\"c{}\">{}</span> ", line.colour, escape(line.name)).ok();
@@ -117,7 +121,7 @@ impl Plot {
         svg + "</p></figure>\n"
     }
 
-    fn across_ticks(&self, furthest: f64) -> Vec<(f64, String)> {
+    fn x_ticks(&self, furthest: f64) -> Vec<(f64, String)> {
         if !self.ticks.is_empty() {
             return self.ticks.clone();
         }
@@ -136,15 +140,15 @@ fn grid_line((x1, y1): (f64, f64), (x2, y2): (f64, f64)) -> String {
 
 /// Returns a line's SVG path data, starting a new subpath after each gap.
 fn path(line: &Line, x: &impl Fn(f64) -> f64, y: &impl Fn(f64) -> f64) -> String {
-    let (mut path, mut goes_on) = (String::new(), false);
+    let (mut path, mut connected) = (String::new(), false);
     for (at, value) in &line.points {
         let Some(value) = value else {
-            goes_on = false;
+            connected = false;
             continue;
         };
-        let command = if goes_on { 'L' } else { 'M' };
+        let command = if connected { 'L' } else { 'M' };
         write!(path, "{command}{:.1} {:.1}", x(*at), y(*value)).ok();
-        goes_on = true;
+        connected = true;
     }
     path
 }
@@ -154,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ticks_are_round_and_reach_beyond_what_is_shown() {
+    fn ticks_are_round_and_cover_the_data() {
         for top in [0.7, 3.0, 42.0, 507.0, 12_345.0] {
             let ticks = round_ticks(top);
             assert!((4..=12).contains(&ticks.len()), "{top}: {ticks:?}");
@@ -174,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn what_users_name_stays_text() {
+    fn html_is_escaped() {
         assert_eq!(escape("<script>\"&'"), "&lt;script&gt;&quot;&amp;&#39;");
     }
 }

@@ -1,4 +1,4 @@
-//! A verdict says what is so, and can be bad.
+//! Passing and failing verdicts of a rehearsal.
 
 use super::*;
 use std::collections::BTreeMap;
@@ -38,7 +38,7 @@ fn outcome(
     conflicts: &[Conflict],
     recovered: bool,
 ) -> Outcome {
-    let groups = seen(theory, &at(5), &at(if moved { 9 } else { 5 }), lasts, true);
+    let groups = observed_progress(theory, &at(5), &at(if moved { 9 } else { 5 }), lasts, true);
     let never = Recovery::Never { late: vec!["n3".into()] };
     let after = Recovery::After(Span(Duration::from_secs(1)));
     let recovery = if !conflicts.is_empty() {
@@ -48,7 +48,7 @@ fn outcome(
     } else {
         never
     };
-    judge(theory, &groups, conflicts, &recovery)
+    outcome_of(theory, &groups, conflicts, &recovery)
 }
 
 fn fork() -> Vec<Conflict> {
@@ -57,7 +57,7 @@ fn fork() -> Vec<Conflict> {
 }
 
 #[test]
-fn a_group_has_to_do_what_theory_says() {
+fn progress_must_match_the_prediction() {
     let (one, two) = (theory(EngineKind::Pbft, dead(1)), theory(EngineKind::Pbft, dead(2)));
     assert_eq!(outcome(&one, true, LONG, &[], true), Outcome::AsExpected);
     assert_eq!(outcome(&one, false, LONG, &[], true), Outcome::Liveness);
@@ -68,7 +68,7 @@ fn a_group_has_to_do_what_theory_says() {
         Outcome::TooShort,
         "that proves no halt"
     );
-    let idle = seen(&two, &at(5), &at(5), LONG, false);
+    let idle = observed_progress(&two, &at(5), &at(5), LONG, false);
     assert_eq!(idle[0].as_expected, None, "an idle group proves no halt either");
     assert_eq!(outcome(&two, true, LONG, &[], true), Outcome::Liveness, "two of four are no quorum");
     assert_eq!(outcome(&one, true, LONG, &[], false), Outcome::Liveness, "it has to recover");
@@ -84,7 +84,7 @@ fn a_fork_is_expected_only_where_theory_allows_it() {
 }
 
 #[test]
-fn whoever_can_go_on_has_to_and_silence_is_no_progress() {
+fn every_unblocked_node_must_recover() {
     let highest = BTreeMap::from([(GROUP, 5)]);
     let all = goals(&Theory::of(&setting(EngineKind::Pbft), &[]), &highest);
     assert_eq!(all.len(), 4, "every member");

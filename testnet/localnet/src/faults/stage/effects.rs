@@ -36,11 +36,12 @@ pub(super) fn on_nodes(fault: &Fault, nodes: &[NodeEntry], twin: Option<&str>) -
 }
 
 fn by_name(fault: &Fault, names: &[String], twin: Option<&str>) -> Vec<OnNode> {
-    let name = |place: u16| names.get(usize::from(place)).cloned().unwrap_or_default();
-    let named = |whos: &[Who]| whos.iter().filter_map(|who| who.place()).map(name).collect::<Vec<String>>();
-    let each = |whos: &[Who], effect: FaultEffect| {
+    let name = |index: u16| names.get(usize::from(index)).cloned().unwrap_or_default();
+    let named =
+        |targets: &[Who]| targets.iter().filter_map(|who| who.place()).map(name).collect::<Vec<String>>();
+    let each = |targets: &[Who], effect: FaultEffect| {
         let on = |name: String| OnNode { name, effect: effect.clone() };
-        named(whos).into_iter().map(on).collect::<Vec<_>>()
+        named(targets).into_iter().map(on).collect::<Vec<_>>()
     };
     match fault {
         Fault::Kill { .. } | Fault::Pause { .. } => Vec::new(),
@@ -77,7 +78,7 @@ fn by_name(fault: &Fault, names: &[String], twin: Option<&str>) -> Vec<OnNode> {
             lines.collect()
         }
         Fault::Twin { node, audience } => between_twins(&named(&[*node]), &named(audience), names, twin),
-        Fault::Byzantine { node, behaviour } => lie(*behaviour)
+        Fault::Byzantine { node, behaviour } => rpc_behaviour(*behaviour)
             .map(|behaviour| each(&[*node], FaultEffect::Byzantine { behaviour }))
             .unwrap_or_default(),
         Fault::Clock { nodes, offset_ms } => each(nodes, FaultEffect::Clock { offset_ms: *offset_ms }),
@@ -104,13 +105,13 @@ fn cuts(fault: &Fault, names: &[String]) -> Vec<OnNode> {
     let mut reach = Reach::whole(u16::try_from(names.len()).unwrap_or(u16::MAX));
     reach.apply(fault);
     let mut on = Vec::new();
-    for (place, name) in (0_u16..).zip(names) {
-        let (deaf_to, unheard_by) = reach.around(place);
-        let both: BTreeSet<u16> = deaf_to.intersection(&unheard_by).copied().collect();
+    for (index, name) in (0_u16..).zip(names) {
+        let (blocked_in, blocked_out) = reach.around(index);
+        let both: BTreeSet<u16> = blocked_in.intersection(&blocked_out).copied().collect();
         for (nodes, direction) in [
             (both.clone(), CutDirection::Both),
-            (&deaf_to - &both, CutDirection::In),
-            (&unheard_by - &both, CutDirection::Out),
+            (&blocked_in - &both, CutDirection::In),
+            (&blocked_out - &both, CutDirection::Out),
         ] {
             let drop: Vec<String> =
                 nodes.iter().filter_map(|at| names.get(usize::from(*at)).cloned()).collect();
@@ -136,7 +137,7 @@ fn between_twins(first: &[String], audience: &[String], names: &[String], twin: 
 }
 
 /// Maps an attack to its RPC form. Returns `None` for attacks that `fault_set` does not offer.
-fn lie(attack: Attack) -> Option<Lie> {
+fn rpc_behaviour(attack: Attack) -> Option<Lie> {
     match attack {
         Attack::Mute => Some(Lie::Mute),
         Attack::Equivocate => Some(Lie::Equivocate),

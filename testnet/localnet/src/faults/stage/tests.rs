@@ -1,4 +1,4 @@
-//! Several commands stage and end faults on one network of processes that stand in for nodes.
+//! Several commands inject and heal faults on one network of stub processes.
 
 use super::*;
 use crate::local::tests::{folder, running};
@@ -12,7 +12,7 @@ fn kill(places: [u16; 2]) -> Fault {
 }
 
 #[tokio::test]
-async fn faults_of_two_commands_at_once_are_told_apart_and_healed_by_either() {
+async fn concurrent_commands_share_the_fault_list() {
     let folder = folder();
     let mut network = running(&folder);
     let mut one = Stage::open(network.clone()).unwrap();

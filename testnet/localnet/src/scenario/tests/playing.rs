@@ -1,4 +1,4 @@
-//! A scenario at a venue that writes down what is asked of it.
+//! The scenario runner against a fake network that records its calls.
 
 use super::*;
 use std::collections::VecDeque;
@@ -59,7 +59,7 @@ async fn played(rest: &str, mut venue: Script) -> (Verdict, Vec<String>) {
 }
 
 #[tokio::test]
-async fn faults_begin_and_end_in_order_and_everything_heals_before_it_is_judged() {
+async fn faults_run_in_order_and_heal_before_the_checks() {
     let text = "load = { tps = 7 }\n\
         [[fault]]\nkind = 'kill'\nnodes = ['n1']\nat = '10ms'\nfor = '20ms'\n\
         [[fault]]\nkind = 'pause'\nnodes = ['n2']\nat = '30ms'\n\
@@ -80,22 +80,26 @@ async fn faults_begin_and_end_in_order_and_everything_heals_before_it_is_judged(
 }
 
 #[tokio::test]
-async fn lines_of_whoever_leads_stay_theirs_and_other_faults_wait_for_a_leader() {
+async fn link_faults_follow_leaders_and_others_wait_for_one() {
     let text = "[[fault]]\nkind = 'link'\nfrom = ['leader']\nline = { delay = '9s' }\nat = '5ms'\n\
         [[fault]]\nkind = 'kill'\nnodes = ['leader']\nat = '10ms'";
     let leaders = [None, None, Some(1)].into();
     let (verdict, done) = played(text, Script { leaders, ..Script::default() }).await;
     let begun: Vec<&String> = done.iter().filter(|line| line.starts_with("begin")).collect();
-    assert_eq!(begun, ["begin 0: lines from leader to everyone: 9s later", "begin 1: n1 killed"], "{done:?}");
+    assert_eq!(
+        begun,
+        ["begin 0: links from leader to all nodes: 9s delay", "begin 1: n1 killed"],
+        "{done:?}"
+    );
     assert_eq!(verdict.outcome, Outcome::Pass, "{verdict}");
 }
 
 #[tokio::test]
-async fn what_can_not_be_staged_is_no_pass() {
+async fn a_failed_injection_fails_the_run() {
     let text = "[[fault]]\nkind = 'kill'\nnodes = ['leader']\nat = '10ms'\nfor = '20ms'";
     let (verdict, _) = played(text, Script { leaders: [None].into(), ..Script::default() }).await;
     assert_eq!(verdict.outcome, Outcome::Fail);
-    assert!(verdict.reasons[0].contains("no leader was there"), "{verdict}");
+    assert!(verdict.reasons[0].contains("no leader was elected"), "{verdict}");
     let refused = Script { leaders: [Some(0)].into(), refuses: true, ..Script::default() };
     let (verdict, _) = played(text, refused).await;
     assert!(verdict.reasons[0].contains("it can't"), "{verdict}");

@@ -31,7 +31,7 @@ impl Attackers {
     /// Creates the set; `nodes` is the node count without twins.
     pub(crate) fn new(attackers: BTreeMap<usize, Rewriters>, seed: u64, nodes: usize) -> Attackers {
         let doubled = attackers.iter().filter(|(_, rewriters)| runs_attack(rewriters, Attack::Twin));
-        let twins = Twins::new(seed, doubled.map(|(place, _)| *place), nodes);
+        let twins = Twins::new(seed, doubled.map(|(index, _)| *index), nodes);
         Attackers { attackers, twins }
     }
 
@@ -99,10 +99,10 @@ impl Scenario {
     pub(crate) fn rewriters(&self, at: usize, attack: Attack, genesis: &Genesis) -> Rewriters {
         let lie = |group| {
             let instance = Instance { chain: genesis.chain(), group, epoch: Epoch(1) };
-            let place = ValidatorIndex(self.validator_index(group, at)?);
+            let index = ValidatorIndex(self.validator_index(group, at)?);
             Some((
                 group,
-                Attacker::new(attack, instance, self.engine_of(group), place, self.validator_key(at)),
+                Attacker::new(attack, instance, self.engine_of(group), index, self.validator_key(at)),
             ))
         };
         self.running().filter_map(lie).collect()

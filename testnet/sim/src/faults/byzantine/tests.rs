@@ -1,4 +1,4 @@
-//! Twins and attackers are drawn as the rules say.
+//! Selection of Byzantine validators and routing between twins.
 
 use super::*;
 use crate::scenario::Attacks;
@@ -6,7 +6,7 @@ use crate::world::Delivery;
 use std::collections::BTreeSet;
 
 #[test]
-fn twins_are_heard_by_one_audience_each_and_never_by_each_other() {
+fn twins_have_disjoint_audiences() {
     let twins = Twins::new(5, [1].into_iter(), 5);
     assert_eq!((twins.twin_of(1), twins.home(5), twins.home(2)), (Some(5), 1, 2));
     for now in [0, 2_000_000, 9_000_000] {

@@ -1,4 +1,4 @@
-//! Clients leave no group out, and let some work together.
+//! The workload covers every shard and includes cross-shard transactions.
 
 use super::*;
 use std::collections::BTreeSet;

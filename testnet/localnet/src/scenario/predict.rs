@@ -29,7 +29,7 @@ impl Network {
 impl Scenario {
     /// Returns the scheduled faults, each with the prediction for all faults active at its start.
     pub fn staged(&self) -> Vec<Staged> {
-        let setting = self.network.setting(self.speaks_of_root());
+        let setting = self.network.setting(self.uses_root());
         let staged = |timed: &Timed| Staged {
             fault: timed.fault.to_string(),
             at: Span(timed.at),
@@ -54,7 +54,7 @@ impl Scenario {
 
     /// Whether the scenario refers to the root group. The simulator runs that group and its
     /// operators only if so.
-    pub(super) fn speaks_of_root(&self) -> bool {
+    pub(super) fn uses_root(&self) -> bool {
         let leader = Who::Leader(GroupId::ROOT);
         self.network.engines.contains_key(&GroupId::ROOT)
             || self.expectations.iter().any(|expected| expected.group == GroupId::ROOT)

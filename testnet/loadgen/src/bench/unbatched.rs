@@ -1,8 +1,8 @@
 //! The unbatched closed loop: each client has its own connection and waits for one transaction to
 //! commit before it submits the next.
 
+use super::batches::{resident_bytes, usage};
 use super::connection::{Connection, Requests, Transport, contains, submission};
-use super::driver::{resident_bytes, usage};
 use super::run::Measured;
 use super::{BenchError, BenchPlan};
 use crate::latency::{histogram, micros};
@@ -20,7 +20,7 @@ const ERROR: &str = "\"error\":";
 const RETRY_AFTER: Duration = Duration::from_millis(5);
 
 /// One client's measurements.
-struct Seen {
+struct ClientStats {
     /// A plain list, because one histogram for each of hundreds of clients would crowd the CPU
     /// cache.
     latencies_us: Vec<u64>,
@@ -52,7 +52,7 @@ pub(super) async fn measure(
     let end = begin + plan.window;
     let callers: Vec<_> = connections
         .into_iter()
-        .map(|connection| tokio::spawn(one_after_another(connection, Arc::clone(&requests), begin, end)))
+        .map(|connection| tokio::spawn(run_client(connection, Arc::clone(&requests), begin, end)))
         .collect();
     sleep(plan.warm_up).await;
     let from = usage(&plan.nodes)?;
@@ -73,11 +73,11 @@ pub(super) async fn measure(
         offered: None,
     };
     for caller in callers {
-        let seen = caller.await.map_err(failed)?.map_err(failed)?;
-        seen.latencies_us.into_iter().for_each(|latency| measured.latencies_us.saturating_record(latency));
-        measured.mempool_full += seen.mempool_full;
-        measured.failed += seen.failed;
-        measured.last_failure = seen.last_failure.unwrap_or(measured.last_failure);
+        let stats = caller.await.map_err(failed)?.map_err(failed)?;
+        stats.latencies_us.into_iter().for_each(|latency| measured.latencies_us.saturating_record(latency));
+        measured.mempool_full += stats.mempool_full;
+        measured.failed += stats.failed;
+        measured.last_failure = stats.last_failure.unwrap_or(measured.last_failure);
     }
     Ok(Measured { committed: measured.latencies_us.len(), ..measured })
 }
@@ -87,13 +87,13 @@ fn failed(error: impl std::error::Error) -> BenchError {
 }
 
 /// Sends sequential requests until `end`, recording the latencies of commits from `begin` on.
-async fn one_after_another(
+async fn run_client(
     mut connection: Connection,
     requests: Arc<Requests>,
     begin: Instant,
     end: Instant,
-) -> io::Result<Seen> {
-    let mut seen = Seen { latencies_us: Vec::new(), mempool_full: 0, failed: 0, last_failure: None };
+) -> io::Result<ClientStats> {
+    let mut stats = ClientStats { latencies_us: Vec::new(), mempool_full: 0, failed: 0, last_failure: None };
     while Instant::now() < end {
         let Some(body) = requests.next() else { break };
         let sent = Instant::now();
@@ -102,21 +102,21 @@ async fn one_after_another(
             let now = Instant::now();
             if contains(answer, COMMITTED) {
                 if (begin..end).contains(&now) {
-                    seen.latencies_us.push(micros(now - sent));
+                    stats.latencies_us.push(micros(now - sent));
                 }
                 break;
             }
             if contains(answer, ERROR) && contains(answer, FULL) && now < end {
-                seen.mempool_full += 1;
+                stats.mempool_full += 1;
                 sleep(RETRY_AFTER).await;
                 continue;
             }
-            seen.failed += 1;
-            seen.last_failure = Some(String::from_utf8_lossy(answer).into_owned());
+            stats.failed += 1;
+            stats.last_failure = Some(String::from_utf8_lossy(answer).into_owned());
             break;
         }
     }
-    Ok(seen)
+    Ok(stats)
 }
 
 #[cfg(test)]

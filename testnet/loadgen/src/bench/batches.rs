@@ -27,7 +27,7 @@ pub(super) enum Event {
     /// A node applied backpressure to part of a batch, which will be retried.
     Full,
     /// `refused` transactions of a batch failed and will not be retried.
-    GaveUp { batch: usize, refused: usize, why: String },
+    Failed { batch: usize, refused: usize, why: String },
 }
 
 /// The state of one submission.
@@ -59,7 +59,7 @@ pub(super) struct Driver<'a> {
     batch_of: HashMap<TxId, usize>,
     pub(super) batches: Vec<Batch>,
     pub(super) next: usize,
-    pub(super) under_way: usize,
+    pub(super) in_flight: usize,
     pace: Pace,
     pub(super) latencies_us: Histogram<u64>,
     /// The first batch after the warm-up. Earlier latencies are not recorded.
@@ -89,11 +89,11 @@ impl<'a> Driver<'a> {
             nodes,
             clients,
             batches: load.chunks(batch).map(|part| Batch { since: None, open: part.len() }).collect(),
-            batch_of: load.iter().enumerate().map(|(place, one)| (one.id, place / batch)).collect(),
+            batch_of: load.iter().enumerate().map(|(index, one)| (one.id, index / batch)).collect(),
             load,
             batch,
             next: 0,
-            under_way: 0,
+            in_flight: 0,
             pace,
             latencies_us: histogram(),
             counted_from: 0,
@@ -114,7 +114,7 @@ impl<'a> Driver<'a> {
     /// Runs the closed loop: keeps batches in flight until `end` or until the last batch has been submitted.
     pub(super) async fn load_until(&mut self, end: Instant) {
         while Instant::now() < end && self.next_unsent().is_some() {
-            while self.under_way < self.pace.limit() && self.next_unsent().is_some() {
+            while self.in_flight < self.pace.limit() && self.next_unsent().is_some() {
                 self.send_next(Instant::now()).await;
             }
             timeout_at(end.into(), self.receive()).await.ok();
@@ -124,7 +124,7 @@ impl<'a> Driver<'a> {
     /// Waits up to `DRAIN` for the batches in flight.
     pub(super) async fn drain(&mut self) {
         let end = Instant::now() + DRAIN;
-        while self.under_way > 0 && Instant::now() < end {
+        while self.in_flight > 0 && Instant::now() < end {
             timeout_at(end.into(), self.receive()).await.ok();
         }
     }
@@ -143,9 +143,10 @@ impl<'a> Driver<'a> {
     pub(super) fn kill_all_but(&mut self, live: usize) -> Result<(), BenchError> {
         let (all, killed) = (self.nodes.len(), self.nodes.get(live..).unwrap_or_default());
         for node in killed {
-            self.used_by_killed += process::cpu_time(node.pid).map_err(|why| gone(node, why))?;
-            let pid = i32::try_from(node.pid).map_err(|error| gone(node, std::io::Error::other(error)))?;
-            kill(Pid::from_raw(pid), Signal::SIGKILL).map_err(|why| gone(node, why.into()))?;
+            self.used_by_killed += process::cpu_time(node.pid).map_err(|why| process_error(node, why))?;
+            let pid =
+                i32::try_from(node.pid).map_err(|error| process_error(node, std::io::Error::other(error)))?;
+            kill(Pid::from_raw(pid), Signal::SIGKILL).map_err(|why| process_error(node, why.into()))?;
         }
         self.nodes = self.nodes.get(..live).unwrap_or_default();
         self.clients.truncate(live);
@@ -156,20 +157,20 @@ impl<'a> Driver<'a> {
         Ok(())
     }
 
-    pub(super) fn learn(&mut self, event: Event) {
+    pub(super) fn handle(&mut self, event: Event) {
         match event {
             Event::Committed { ids, seen } => {
                 let before = self.commits;
                 ids.iter().for_each(|id| self.committed(id, seen));
                 if self.commits > before {
-                    self.stalls.committed(seen, self.under_way > 0);
+                    self.stalls.committed(seen, self.in_flight > 0);
                 }
             }
             Event::Full => {
                 self.mempool_full += 1;
                 self.pace.refused();
             }
-            Event::GaveUp { batch, refused, why } => {
+            Event::Failed { batch, refused, why } => {
                 self.failed += 1;
                 self.last_failure = why;
                 self.close(batch, refused);
@@ -207,7 +208,7 @@ impl<'a> Driver<'a> {
         let was_open = batch.open > 0;
         batch.open = batch.open.saturating_sub(count);
         let closed = was_open && batch.open == 0;
-        self.under_way -= usize::from(closed && self.under_way > 0);
+        self.in_flight -= usize::from(closed && self.in_flight > 0);
     }
 
     /// Records each uncommitted transaction's latency as the time elapsed so far.
@@ -241,13 +242,13 @@ impl Submitter for Driver<'_> {
         batch.since = Some(due);
         self.send(self.next);
         self.next += 1;
-        self.under_way += 1;
+        self.in_flight += 1;
         self.stalls.due(due);
     }
 
     async fn receive(&mut self) {
         if let Some(event) = self.inbox.recv().await {
-            self.learn(event);
+            self.handle(event);
         }
     }
 }
@@ -256,7 +257,7 @@ impl Submitter for Driver<'_> {
 pub(super) fn usage(nodes: &[BenchNode]) -> Result<Usage, BenchError> {
     let mut sum = Duration::ZERO;
     for node in nodes {
-        sum += process::cpu_time(node.pid).map_err(|why| gone(node, why))?;
+        sum += process::cpu_time(node.pid).map_err(|why| process_error(node, why))?;
     }
     let client = process::cpu_time(std::process::id()).unwrap_or_default();
     Ok(Usage { at: Instant::now(), nodes: sum, client })
@@ -264,11 +265,12 @@ pub(super) fn usage(nodes: &[BenchNode]) -> Result<Usage, BenchError> {
 
 /// Returns each node's peak resident set size.
 pub(super) fn resident_bytes(nodes: &[BenchNode]) -> Result<Vec<u64>, BenchError> {
-    let bytes = |node: &BenchNode| process::peak_resident_bytes(node.pid).map_err(|why| gone(node, why));
+    let bytes =
+        |node: &BenchNode| process::peak_resident_bytes(node.pid).map_err(|why| process_error(node, why));
     nodes.iter().map(bytes).collect()
 }
 
-fn gone(node: &BenchNode, why: std::io::Error) -> BenchError {
+fn process_error(node: &BenchNode, why: std::io::Error) -> BenchError {
     BenchError::Process { node: node.name.clone(), why }
 }
 

@@ -49,7 +49,7 @@ impl Reach {
     /// Cuts the links between sides. With `one_way`, cuts only the first side's outgoing links.
     pub fn part(&mut self, sides: &[BTreeSet<u16>], one_way: bool) {
         for (at, side) in sides.iter().enumerate().filter(|(at, _)| *at == 0 || !one_way) {
-            for (_, other) in sides.iter().enumerate().filter(|(place, _)| *place != at) {
+            for (_, other) in sides.iter().enumerate().filter(|(index, _)| *index != at) {
                 self.cut(side, other);
             }
         }
@@ -64,12 +64,12 @@ impl Reach {
 
     /// Returns the peers that `node` cannot receive from, and the peers that it cannot send to.
     pub fn around(&self, node: u16) -> (BTreeSet<u16>, BTreeSet<u16>) {
-        let deaf_to = self.cut.iter().filter(|(_, to)| *to == node).map(|(from, _)| *from).collect();
-        let unheard_by = self.cut.iter().filter(|(from, _)| *from == node).map(|(_, to)| *to).collect();
-        (deaf_to, unheard_by)
+        let blocked_in = self.cut.iter().filter(|(_, to)| *to == node).map(|(from, _)| *from).collect();
+        let blocked_out = self.cut.iter().filter(|(from, _)| *from == node).map(|(_, to)| *to).collect();
+        (blocked_in, blocked_out)
     }
 
-    fn hear_each_other(&self, one: u16, other: u16) -> bool {
+    fn are_connected(&self, one: u16, other: u16) -> bool {
         !self.is_cut(one, other) && !self.is_cut(other, one)
     }
 
@@ -78,21 +78,21 @@ impl Reach {
     /// The search starts from each node's neighbours and repeatedly removes the one with the most
     /// cut links. The result is exact for partitions.
     pub fn largest_together(&self, nodes: &[u16]) -> Vec<u16> {
-        let circle = |center: &u16| {
-            let mut circle: Vec<u16> =
-                nodes.iter().copied().filter(|node| self.hear_each_other(*center, *node)).collect();
-            let cuts = |circle: &[u16], node: u16| {
-                circle.iter().filter(|other| !self.hear_each_other(node, **other)).count()
+        let clique = |center: &u16| {
+            let mut clique: Vec<u16> =
+                nodes.iter().copied().filter(|node| self.are_connected(*center, *node)).collect();
+            let cuts = |clique: &[u16], node: u16| {
+                clique.iter().filter(|other| !self.are_connected(node, **other)).count()
             };
-            while let Some(worst) = circle.iter().copied().max_by_key(|node| cuts(&circle, *node))
-                && cuts(&circle, worst) > 0
+            while let Some(worst) = clique.iter().copied().max_by_key(|node| cuts(&clique, *node))
+                && cuts(&clique, worst) > 0
             {
-                circle.retain(|node| *node != worst);
+                clique.retain(|node| *node != worst);
             }
-            circle
+            clique
         };
-        let mut circles: Vec<Vec<u16>> = nodes.iter().map(circle).collect();
-        circles.sort_by_key(|circle| (std::cmp::Reverse(circle.len()), circle.clone()));
-        circles.into_iter().next().unwrap_or_default()
+        let mut cliques: Vec<Vec<u16>> = nodes.iter().map(clique).collect();
+        cliques.sort_by_key(|clique| (std::cmp::Reverse(clique.len()), clique.clone()));
+        cliques.into_iter().next().unwrap_or_default()
     }
 }

@@ -1,7 +1,7 @@
 //! The real-time scenario runner, generic over the network that it runs on.
 
 use super::file::Scenario;
-use super::verdict::{Checked, Found, Verdict};
+use super::verdict::{Checked, Results, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
@@ -12,9 +12,9 @@ use witan_types::GroupId;
 
 /// The lateness beyond which a sample is invalid. It leaves room for the 2 s status timeout of a
 /// paused node.
-const LATE: Duration = Duration::from_secs(4);
+const MAX_SAMPLE_DELAY: Duration = Duration::from_secs(4);
 /// The polling interval while a fault waits for its group to have a leader.
-const WAITS: Duration = Duration::from_millis(200);
+const LEADER_POLL: Duration = Duration::from_millis(200);
 
 /// A network on which a scenario runs.
 ///
@@ -25,13 +25,13 @@ pub trait Venue {
     ///
     /// # Errors
     /// Returns a user-facing description of the failure.
-    fn begin(&mut self, place: usize, fault: &Fault) -> impl Future<Output = Result<(), String>>;
+    fn begin(&mut self, index: usize, fault: &Fault) -> impl Future<Output = Result<(), String>>;
 
     /// Heals an active fault.
     ///
     /// # Errors
     /// Returns a user-facing description of the failure.
-    fn end(&mut self, place: usize, fault: &Fault) -> impl Future<Output = Result<(), String>>;
+    fn end(&mut self, index: usize, fault: &Fault) -> impl Future<Output = Result<(), String>>;
 
     /// Heals all remaining faults.
     ///
@@ -56,59 +56,59 @@ pub trait Venue {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-enum Moment {
-    Looks,
-    Ends(usize),
-    Begins(usize),
+enum Event {
+    Sample,
+    End(usize),
+    Start(usize),
 }
 
 /// Returns the scenario's events in time order. At equal times, samples come first, because
 /// injecting and healing take time; then heals; then injections.
-fn moments(scenario: &Scenario) -> Vec<(Duration, Moment)> {
-    let mut moments = Vec::new();
-    for (place, timed) in scenario.faults.iter().enumerate() {
-        moments.push((timed.at, Moment::Begins(place)));
-        moments.push((timed.until, Moment::Ends(place)));
+fn events(scenario: &Scenario) -> Vec<(Duration, Event)> {
+    let mut events = Vec::new();
+    for (index, timed) in scenario.faults.iter().enumerate() {
+        events.push((timed.at, Event::Start(index)));
+        events.push((timed.until, Event::End(index)));
     }
-    moments.extend(scenario.looks().into_iter().map(|at| (at, Moment::Looks)));
-    moments.sort_unstable();
-    moments
+    events.extend(scenario.looks().into_iter().map(|at| (at, Event::Sample)));
+    events.sort_unstable();
+    events
 }
 
 /// Runs a scenario on a network in which every node has committed, and returns the verdict. Events
-/// are passed to `tell` as they happen.
-pub async fn play<V: Venue>(scenario: &Scenario, venue: &mut V, tell: &mut dyn FnMut(&Note)) -> Verdict {
+/// are passed to `notify` as they happen.
+pub async fn play<V: Venue>(scenario: &Scenario, venue: &mut V, notify: &mut dyn FnMut(&Note)) -> Verdict {
     let start = Instant::now();
-    let mut playing = Playing {
+    let mut runner = Runner {
         scenario,
         venue,
-        tell,
+        notify,
         start,
         notes: Vec::new(),
         samples: Vec::new(),
         waiting: BTreeSet::new(),
         begun: BTreeMap::new(),
-        undone: Vec::new(),
+        failed_steps: Vec::new(),
     };
     if let Some(load) = scenario.load {
-        playing.venue.begin_load(load).await;
+        runner.venue.begin_load(load).await;
     }
-    for (at, moment) in moments(scenario) {
-        playing.wait_until(at).await;
-        match moment {
-            Moment::Begins(place) => playing.begin(place).await,
-            Moment::Ends(place) => playing.end(place).await,
-            Moment::Looks => playing.look(at).await,
+    for (at, event) in events(scenario) {
+        runner.wait_until(at).await;
+        match event {
+            Event::Start(index) => runner.begin(index).await,
+            Event::End(index) => runner.end(index).await,
+            Event::Sample => runner.sample(at).await,
         }
     }
-    playing.wait_until(scenario.lasts).await;
-    playing.finish().await
+    runner.wait_until(scenario.lasts).await;
+    runner.finish().await
 }
 
-struct Playing<'a, V> {
+struct Runner<'a, V> {
     scenario: &'a Scenario,
     venue: &'a mut V,
-    tell: &'a mut dyn FnMut(&Note),
+    notify: &'a mut dyn FnMut(&Note),
     start: Instant,
     notes: Vec<Note>,
     samples: Vec<Sample>,
@@ -116,26 +116,26 @@ struct Playing<'a, V> {
     waiting: BTreeSet<usize>,
     /// The active faults, with their targets resolved.
     begun: BTreeMap<usize, Fault>,
-    undone: Vec<String>,
+    failed_steps: Vec<String>,
 }
 
-impl<V: Venue> Playing<'_, V> {
+impl<V: Venue> Runner<'_, V> {
     fn note(&mut self, text: String) {
         let note = Note { at: Span(self.start.elapsed()), text };
-        (self.tell)(&note);
+        (self.notify)(&note);
         self.notes.push(note);
     }
 
     /// Records a step that could not be carried out as specified.
     fn fail(&mut self, why: String) {
         self.note(why.clone());
-        self.undone.push(why);
+        self.failed_steps.push(why);
     }
 
     async fn wait_until(&mut self, at: Duration) {
         let end = self.start + at;
         loop {
-            let next = Instant::now() + WAITS;
+            let next = Instant::now() + LEADER_POLL;
             if self.waiting.is_empty() || next >= end {
                 return sleep_until(end).await;
             }
@@ -145,8 +145,8 @@ impl<V: Venue> Playing<'_, V> {
     }
 
     /// Returns a fault with its leader targets resolved, unless it tracks leader changes.
-    async fn resolved(&mut self, place: usize) -> Option<Result<Fault, GroupId>> {
-        let fault = self.scenario.faults.get(place)?.fault.clone();
+    async fn resolved(&mut self, index: usize) -> Option<Result<Fault, GroupId>> {
+        let fault = self.scenario.faults.get(index)?.fault.clone();
         if fault.follows_leaders() {
             return Some(Ok(fault));
         }
@@ -159,48 +159,49 @@ impl<V: Venue> Playing<'_, V> {
         Some(fault.resolve(&|group| leaders.get(&group).copied().flatten()))
     }
 
-    async fn begin(&mut self, place: usize) {
-        match self.resolved(place).await {
+    async fn begin(&mut self, index: usize) {
+        match self.resolved(index).await {
             Some(Ok(fault)) => {
-                self.waiting.remove(&place);
+                self.waiting.remove(&index);
                 self.note(fault.to_string());
-                match self.venue.begin(place, &fault).await {
-                    Ok(()) => drop(self.begun.insert(place, fault)),
+                match self.venue.begin(index, &fault).await {
+                    Ok(()) => drop(self.begun.insert(index, fault)),
                     Err(why) => self.fail(format!("{fault}: {why}")),
                 }
             }
-            Some(Err(group)) if self.waiting.insert(place) => {
-                self.note(format!("group {group} has no leader to hit yet"));
+            Some(Err(group)) if self.waiting.insert(index) => {
+                self.note(format!("waiting for group {group} to elect a leader"));
             }
             Some(Err(_)) | None => {}
         }
     }
 
-    async fn end(&mut self, place: usize) {
-        if self.waiting.remove(&place) {
-            let fault = self.scenario.faults.get(place).map(|timed| timed.fault.to_string());
-            return self.fail(format!("no leader was there for: {}", fault.unwrap_or_default()));
+    async fn end(&mut self, index: usize) {
+        if self.waiting.remove(&index) {
+            let fault = self.scenario.faults.get(index).map(|timed| timed.fault.to_string());
+            return self
+                .fail(format!("not injected because no leader was elected: {}", fault.unwrap_or_default()));
         }
-        let Some(fault) = self.begun.remove(&place) else { return };
-        self.note(format!("over: {fault}"));
-        if let Err(why) = self.venue.end(place, &fault).await {
-            self.fail(format!("{fault} does not end: {why}"));
+        let Some(fault) = self.begun.remove(&index) else { return };
+        self.note(format!("healed: {fault}"));
+        if let Err(why) = self.venue.end(index, &fault).await {
+            self.fail(format!("cannot heal {fault}: {why}"));
         }
     }
 
     /// Retries the faults that are waiting for a leader.
     async fn begin_waiting(&mut self) {
-        for place in self.waiting.clone() {
-            self.begin(place).await;
+        for index in self.waiting.clone() {
+            self.begin(index).await;
         }
     }
 
-    async fn look(&mut self, at: Duration) {
+    async fn sample(&mut self, at: Duration) {
         let standings = self.venue.standings().await;
         let late = self.start.elapsed().saturating_sub(at);
-        if late > LATE {
+        if late > MAX_SAMPLE_DELAY {
             self.fail(format!(
-                "looked {} s too late to tell what was so after {} s",
+                "heights were sampled {} s later than the scheduled {} s",
                 late.as_secs(),
                 at.as_secs()
             ));
@@ -210,13 +211,17 @@ impl<V: Venue> Playing<'_, V> {
 
     async fn finish(mut self) -> Verdict {
         self.venue.end_load().await;
-        self.note("everything heals".into());
+        self.note("all faults heal".into());
         if let Err(why) = self.venue.heal().await {
-            self.fail(format!("it does not heal: {why}"));
+            self.fail(format!("cannot heal all faults: {why}"));
         }
         let checks = self.venue.check().await;
         let scenario = self.scenario;
-        let found = Found { expectations: scenario.judge(&self.samples), checks, undone: self.undone };
+        let found = Results {
+            expectations: scenario.evaluate(&self.samples),
+            checks,
+            failed_steps: self.failed_steps,
+        };
         let replay = format!("witan testnet run {} --seed {}", scenario.file, scenario.seed);
         Verdict::of(scenario, "processes", self.notes, found, replay)
     }

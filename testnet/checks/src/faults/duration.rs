@@ -26,7 +26,7 @@ impl FromStr for Span {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Span, String> {
-        let refuse = |_| format!("{text:?} is no time: expected one such as 200ms, 3s or 1m");
+        let refuse = |_| format!("invalid duration {text:?}: expected a value such as 200ms, 3s or 1m");
         humantime::parse_duration(text).map(Span).map_err(refuse)
     }
 }

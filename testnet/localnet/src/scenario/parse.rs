@@ -22,7 +22,7 @@ use witan_types::{EngineKind, FaultModel, GroupId};
 /// The top level of the file. Required keys are optional here, so that one missing key does not hide other problems.
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-struct Written {
+struct RawScenario {
     about: Option<Spanned<String>>,
     nodes: Option<Spanned<u16>>,
     engine: Option<EngineKind>,
@@ -90,7 +90,7 @@ impl Scenario {
     /// Returns every problem found, with its line and column.
     pub fn read(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
         if text.len() > MAX_FILE {
-            let why = format!("{} bytes: at most {MAX_FILE} are read", text.len());
+            let why = format!("the file has {} bytes, above the limit of {MAX_FILE}", text.len());
             return Err(ScenarioError::Nonsense { name: file.into(), line: 1, why });
         }
         Scenario::from_document(&Document::from_text(file, text))
@@ -110,25 +110,26 @@ fn scenario(problems: &mut Problems<'_>, file: &str, mut table: Table<'_>) -> Op
     }
     let fault_tables = problems.take_tables(&mut table, "fault");
     let expect_tables = problems.take_tables(&mut table, "expect");
-    let Decoded::<Written> { value, dropped } = problems.decode(table, "");
-    let written = value?;
-    let network = network(problems, &written, &dropped);
-    let lasts = written.lasts.as_ref().and_then(|lasts| {
+    let Decoded::<RawScenario> { value, dropped } = problems.decode(table, "");
+    let raw = value?;
+    let network = network(problems, &raw, &dropped);
+    let lasts = raw.lasts.as_ref().and_then(|lasts| {
         let (start, Span(lasts)) = (lasts.span().start, *lasts.get_ref());
-        let why = || format!("lasts {}: more than 0s, at most {}", Span(lasts), Span(MAX_LASTS));
+        let why = || format!("`lasts` is {}: use more than 0s and at most {}", Span(lasts), Span(MAX_LASTS));
         problems.require(lasts <= MAX_LASTS && !lasts.is_zero(), start, why).then_some(lasts)
     });
-    if let Some(about) = &written.about {
-        problems
-            .require(!about.get_ref().trim().is_empty(), about.span().start, || "about says nothing".into());
+    if let Some(about) = &raw.about {
+        problems.require(!about.get_ref().trim().is_empty(), about.span().start, || {
+            "`about` must not be empty".into()
+        });
     }
-    if let Some(load) = &written.load {
+    if let Some(load) = &raw.load {
         let Load { tps, cross_shard_percent } = *load.get_ref();
         problems.require((1..=MAX_TPS).contains(&tps), load.span().start, || {
-            format!("{tps} transactions a second: 1 to {MAX_TPS} are possible")
+            format!("`tps` is {tps}: use 1 to {MAX_TPS}")
         });
         problems.require(cross_shard_percent <= 100, load.span().start, || {
-            format!("cross-shard-percent is {cross_shard_percent}: at most 100")
+            format!("`cross-shard-percent` is {cross_shard_percent}: use at most 100")
         });
     }
     let faults = faults(problems, network.as_ref(), lasts, fault_tables);
@@ -136,27 +137,27 @@ fn scenario(problems: &mut Problems<'_>, file: &str, mut table: Table<'_>) -> Op
     Some(Scenario {
         name: Path::new(file).file_stem().map_or(file.into(), |stem| stem.to_string_lossy().into_owned()),
         file: file.to_owned(),
-        about: written.about?.get_ref().trim().to_owned(),
+        about: raw.about?.get_ref().trim().to_owned(),
         network: network?,
-        seed: written.seed,
+        seed: raw.seed,
         lasts: lasts?,
-        load: written.load.map(Spanned::into_inner),
+        load: raw.load.map(Spanned::into_inner),
         faults,
         expectations,
-        right: written.verdict,
+        right: raw.verdict,
     })
 }
 
 /// Returns the network if its size and engine are valid. `dropped` lists the keys whose values were not.
-fn network(problems: &mut Problems<'_>, written: &Written, dropped: &[String]) -> Option<Network> {
+fn network(problems: &mut Problems<'_>, raw: &RawScenario, dropped: &[String]) -> Option<Network> {
     let is_dropped = |key: &str| dropped.iter().any(|dropped| dropped == key);
-    let shards = *written.shards.get_ref();
+    let shards = *raw.shards.get_ref();
     let fits = usize::try_from(shards).is_ok_and(|shards| (1..MAX_GROUPS).contains(&shards));
-    problems.require(fits, written.shards.span().start, || {
-        format!("{shards} shards: 1 to {} are possible", MAX_GROUPS - 1)
+    problems.require(fits, raw.shards.span().start, || {
+        format!("`shards` is {shards}: use 1 to {}", MAX_GROUPS - 1)
     });
-    let (start, nodes) = written.nodes.as_ref().map(|nodes| (nodes.span().start, *nodes.get_ref()))?;
-    let why = || format!("{nodes} nodes: 1 to {MAX_NODES} are possible");
+    let (start, nodes) = raw.nodes.as_ref().map(|nodes| (nodes.span().start, *nodes.get_ref()))?;
+    let why = || format!("`nodes` is {nodes}: use 1 to {MAX_NODES}");
     if !problems.require((1..=MAX_NODES).contains(&nodes), start, why) || !fits || is_dropped("shards") {
         return None;
     }
@@ -166,17 +167,17 @@ fn network(problems: &mut Problems<'_>, written: &Written, dropped: &[String]) -
         id.ok_or_else(|| format!("there is no group {name:?}: expected root or 1 to {shards}"))
     };
     let mut engines = BTreeMap::new();
-    for (name, engine) in &written.group_engines {
+    for (name, engine) in &raw.group_engines {
         engines.extend(problems.check(name.span().start, group(name.get_ref())).map(|id| (id, *engine)));
     }
     let mut members = BTreeMap::new();
-    for (name, whos) in &written.group_nodes {
+    for (name, targets) in &raw.group_nodes {
         let Some(id) = problems.check(name.span().start, group(name.get_ref())) else { continue };
-        let places: BTreeSet<u16> = whos.iter().filter_map(|who| who.place()).collect();
-        let fits = places.len() == whos.len() && places.last().is_some_and(|last| *last < nodes);
+        let places: BTreeSet<u16> = targets.iter().filter_map(|who| who.place()).collect();
+        let fits = places.len() == targets.len() && places.last().is_some_and(|last| *last < nodes);
         let why = || {
             format!(
-                "the members of group {id} must be some of n0 to n{}, each once, and all are members of the root group",
+                "the members of group {id} must be distinct nodes from n0 to n{}, and the root group's cannot be set",
                 nodes.saturating_sub(1)
             )
         };
@@ -184,11 +185,11 @@ fn network(problems: &mut Problems<'_>, written: &Written, dropped: &[String]) -
             members.insert(id, places.into_iter().collect());
         }
     }
-    let (engine, permissioned, block_time) = (written.engine?, written.permissioned, written.block_time.0);
+    let (engine, permissioned, block_time) = (raw.engine?, raw.permissioned, raw.block_time.0);
     let network = Network { nodes, engine, shards, engines, members, permissioned, block_time };
     let trusts = (0..=shards).any(|id| network.engine_of(GroupId(id)).faults() == FaultModel::Crash);
     problems.require(!trusts || permissioned || is_dropped("permissioned"), start, || {
-        "raft trusts its members not to lie: add `permissioned = true`".into()
+        "raft does not tolerate Byzantine nodes: add `permissioned = true`".into()
     });
     Some(network)
 }
@@ -211,16 +212,16 @@ fn faults(
         if let Some((network, fault)) = network.zip(fault.as_ref()) {
             problems.check(start, sense(network, fault));
         }
-        let moments =
+        let windows =
             times.zip(lasts).and_then(|(times, lasts)| problems.check(start, repeated(&times, lasts)));
-        let Some((fault, moments)) = fault.zip(moments).filter(|_| faults.len() <= MAX_FAULTS) else {
+        let Some((fault, windows)) = fault.zip(windows).filter(|_| faults.len() <= MAX_FAULTS) else {
             continue;
         };
-        faults.extend(moments.into_iter().map(|(at, until)| Timed { fault: fault.clone(), at, until }));
+        faults.extend(windows.into_iter().map(|(at, until)| Timed { fault: fault.clone(), at, until }));
         problems.require(faults.len() <= MAX_FAULTS, start, || {
-            format!("more than {MAX_FAULTS} faults, repetitions counted")
+            format!("more than {MAX_FAULTS} faults, including repetitions")
         });
-        has_conflict = has_conflict || problems.check(start, one_liar_in_one_way(&faults)).is_none();
+        has_conflict = has_conflict || problems.check(start, check_twin_conflict(&faults)).is_none();
     }
     faults.sort_by_key(|timed| timed.at);
     faults
@@ -232,48 +233,49 @@ fn repeated(times: &Times, lasts: Duration) -> Result<Vec<(Duration, Duration)>,
     let (every, count) = match (every, times) {
         (None, None) => (Duration::ZERO, 1),
         (Some(every), Some(count)) => (every.0, *count),
-        _ => return Err("every and times belong together".into()),
+        _ => return Err("`every` and `times` must be set together".into()),
     };
     if count == 0 || usize::try_from(count).map_or(true, |count| count > MAX_FAULTS) {
-        return Err(format!("times is {count}: 1 to {MAX_FAULTS} are possible"));
+        return Err(format!("`times` is {count}: use 1 to {MAX_FAULTS}"));
     }
     if length.is_some_and(|length| length.is_zero()) {
-        return Err("for is 0s: a fault takes time".into());
+        return Err("`for` must be more than 0s".into());
     }
     if count > 1 && length.is_none_or(|length| length.0 > every) {
-        return Err(format!("for must be given and at most every, which is {}", Span(every)));
+        return Err(format!("a repeated fault needs `for`, no longer than `every` ({})", Span(every)));
     }
-    let mut moments = Vec::new();
+    let mut windows = Vec::new();
     for number in 0..count {
         let begins = every.checked_mul(number).and_then(|later| later.checked_add(at.0));
         let begins = begins.filter(|begins| *begins < lasts);
-        let begins = begins.ok_or_else(|| format!("it begins after everything heals, at {}", Span(lasts)))?;
+        let begins =
+            begins.ok_or_else(|| format!("the fault starts after the scenario ends at {}", Span(lasts)))?;
         let ends = length.and_then(|length| begins.checked_add(length.0)).unwrap_or(lasts).min(lasts);
-        moments.push((begins, ends));
+        windows.push((begins, ends));
     }
-    Ok(moments)
+    Ok(windows)
 }
 
 /// Validates a fault against the scenario's network.
 fn sense(network: &Network, fault: &Fault) -> Result<(), String> {
     if matches!(fault, Fault::Twin { .. } | Fault::Byzantine { .. }) && !network.members.is_empty() {
-        return Err("a node that lies or runs twice needs groups of which all nodes are members".into());
+        return Err("Byzantine and twin faults cannot be combined with `group-nodes`".into());
     }
     fault.sense(&network.setting(true))
 }
 
-fn one_liar_in_one_way(faults: &[Timed]) -> Result<(), String> {
+fn check_twin_conflict(faults: &[Timed]) -> Result<(), String> {
     let mut twins = BTreeSet::new();
-    let mut liars = BTreeSet::new();
+    let mut byzantine = BTreeSet::new();
     for timed in faults {
         match &timed.fault {
             Fault::Twin { node, .. } => twins.insert(*node),
-            Fault::Byzantine { node, .. } => liars.insert(*node),
+            Fault::Byzantine { node, .. } => byzantine.insert(*node),
             _ => continue,
         };
     }
-    match twins.intersection(&liars).next() {
-        Some(node) => Err(format!("{node} runs twice and lies: one node can do one of these")),
+    match twins.intersection(&byzantine).next() {
+        Some(node) => Err(format!("{node} cannot have both a twin and a Byzantine fault")),
         None => Ok(()),
     }
 }
@@ -295,12 +297,12 @@ fn expectations(
         if let Some(lasts) = lasts {
             problems.require(from < to && to.0 <= lasts, start, || {
                 format!(
-                    "from {from} to {to}: expected a window within the {} that the scenario lasts",
+                    "invalid window from {from} to {to}: it must be non-empty and end within `lasts` ({})",
                     Span(lasts)
                 )
             });
         }
-        problems.require(!because.trim().is_empty(), start, || "because says nothing".into());
+        problems.require(!because.trim().is_empty(), start, || "`because` must not be empty".into());
         if let Some(network) = network {
             problems.check(start, check_observers(network, &expected));
         }
@@ -312,17 +314,19 @@ fn expectations(
 /// Checks that an expectation's group exists, and that the nodes it names are members.
 fn check_observers(network: &Network, Expectation { group, nodes, .. }: &Expectation) -> Result<(), String> {
     if group.0 > network.shards {
-        return Err(format!("there is no group {group}: they are 0 (root) to {}", network.shards));
+        return Err(format!("there is no group {group}: the groups are 0 (root) to {}", network.shards));
     }
-    if let Some(unknown) = nodes.iter().find(|who| who.place().is_some_and(|place| place >= network.nodes)) {
+    if let Some(unknown) = nodes.iter().find(|who| who.place().is_some_and(|index| index >= network.nodes)) {
         return Err(format!(
             "there is no node {unknown}: the nodes are n0 to n{}",
             network.nodes.saturating_sub(1)
         ));
     }
     let members = network.members_of(*group);
-    match nodes.iter().find(|who| who.place().is_none_or(|place| !members.contains(&place))) {
-        Some(outside) => Err(format!("{outside} is no node of group {group}: expected its members, by name")),
+    match nodes.iter().find(|who| who.place().is_none_or(|index| !members.contains(&index))) {
+        Some(outside) => {
+            Err(format!("{outside} is not a member of group {group}: list members by name, such as n0"))
+        }
         None => Ok(()),
     }
 }

@@ -9,7 +9,7 @@ use witan_rpc::methods::MAX_FAULT_DELAY_MS;
 use witan_types::GroupId;
 
 /// The maximum link or disk delay that nodes accept.
-const LONGEST: Duration = Duration::from_millis(MAX_FAULT_DELAY_MS);
+const MAX_DELAY: Duration = Duration::from_millis(MAX_FAULT_DELAY_MS);
 
 impl Fault {
     /// Validates the fault against a network.
@@ -24,7 +24,7 @@ impl Fault {
             Fault::Disk { nodes, trouble } => {
                 match trouble {
                     DiskTrouble::Slow(delay) if delay.is_zero() => {
-                        return Err("a disk that is 0s slower is not slow".into());
+                        return Err("the delay of a slow disk must be more than 0s".into());
                     }
                     DiskTrouble::Slow(delay) => bounded(delay.0)?,
                     DiskTrouble::Full | DiskTrouble::FailSync => {}
@@ -35,24 +35,29 @@ impl Fault {
                 let all: Vec<Who> = sides.concat();
                 let once = all.iter().collect::<BTreeSet<_>>().len() == all.len();
                 let some = sides.len() >= 2 && sides.iter().all(|side| !side.is_empty());
-                let why = "a partition has two sides at least, none empty, and each node is on one of them: n0,n1 n2,n3";
+                let why = "a partition needs at least two non-empty sides with no node in common, such as n0,n1 n2,n3";
                 if once && some { Ok(()) } else { Err(why.into()) }
             }
-            Fault::Link { from, to, line } => self.line_sense(from, to, line),
+            Fault::Link { from, to, line } => self.validate_link(from, to, line),
             Fault::Twin { node, audience } => {
                 named(audience)?;
                 member(setting, *node)?;
                 let others = audience.iter().all(|who| who.place().is_some() && who != node);
-                if others { Ok(()) } else { Err("the audience of a twin are other nodes, by name".into()) }
+                if others {
+                    Ok(())
+                } else {
+                    Err("the audience of a twin must list other nodes by name, such as n0".into())
+                }
             }
             Fault::Byzantine { behaviour: Attack::Twin, .. } => {
-                Err("a twin is a fault of its own, with a node and an audience".into())
+                Err("twin is a separate kind of fault, with a node and an audience".into())
             }
             Fault::Byzantine { behaviour: Attack::Forget, .. } => {
-                Err("only drawn runs of the simulator have validators that forget".into())
+                Err("the forget attack exists only in `witan sim run --byzantine=forget`".into())
             }
             Fault::Byzantine { behaviour: Attack::WithholdBatches, .. } => {
-                Err("a scenario can't name validators that keep batches back".into())
+                Err("the withhold-batches attack exists only in `witan sim run --byzantine=withhold-batches`"
+                    .into())
             }
             Fault::Byzantine { behaviour: Attack::SlowLeader, .. } => {
                 Err("slow leaders exist only in `witan sim run --byzantine=slow-leader`".into())
@@ -63,21 +68,21 @@ impl Fault {
                 if from != to && there(from) && there(to) {
                     return Ok(());
                 }
-                Err(format!("groups {from} and {to} must be two of this network's"))
+                Err(format!("groups {from} and {to} must be two different groups of this network"))
             }
         }
     }
 
-    fn line_sense(&self, from: &[Who], to: &[Who], line: &Line) -> Result<(), String> {
+    fn validate_link(&self, from: &[Who], to: &[Who], line: &Line) -> Result<(), String> {
         if *line == Line::default() {
             return Err(
-                "the line does nothing: give it a delay, jitter, loss, duplicates, reordering or a bandwidth"
+                "the link fault has no effect: set a delay, jitter, loss, duplication, reordering or bandwidth"
                     .into(),
             );
         }
         let shares = [line.loss_percent, line.duplicate_percent, line.reorder_percent];
         if let Some(share) = shares.into_iter().find(|share| *share > 100) {
-            return Err(format!("{share} percent: at most 100"));
+            return Err(format!("{share} percent is out of range: use at most 100"));
         }
         bounded(line.delay.0)?;
         bounded(line.jitter.0)?;
@@ -85,7 +90,7 @@ impl Fault {
             let only_late = Line { delay: line.delay, ..Line::default() };
             let all_lead = from.iter().all(|who| who.place().is_none());
             if *line != only_late || !to.is_empty() || !all_lead {
-                let why = "lines from whoever leads are late, to everyone, and nothing else";
+                let why = "a link fault from a leader supports only a delay, and applies to all receivers";
                 return Err(why.into());
             }
         }
@@ -93,24 +98,28 @@ impl Fault {
     }
 }
 
-fn named(whos: &[Who]) -> Result<(), String> {
-    if whos.is_empty() { Err("it names no node: name one, such as n0".into()) } else { Ok(()) }
-}
-
-fn bounded(span: Duration) -> Result<(), String> {
-    if span <= LONGEST {
-        Ok(())
+fn named(targets: &[Who]) -> Result<(), String> {
+    if targets.is_empty() {
+        Err("the fault has no target: specify a node, such as n0".into())
     } else {
-        Err(format!("{} s is too long: at most {} s", span.as_secs(), LONGEST.as_secs()))
+        Ok(())
     }
 }
 
-fn known(setting: &Setting, whos: &[Who]) -> Result<(), String> {
-    for who in whos {
+fn bounded(span: Duration) -> Result<(), String> {
+    if span <= MAX_DELAY {
+        Ok(())
+    } else {
+        Err(format!("{} s is too long: use at most {} s", span.as_secs(), MAX_DELAY.as_secs()))
+    }
+}
+
+fn known(setting: &Setting, targets: &[Who]) -> Result<(), String> {
+    for who in targets {
         match who {
-            Who::Node(place) if *place >= setting.nodes => {
+            Who::Node(index) if *index >= setting.nodes => {
                 let last = setting.nodes.saturating_sub(1);
-                return Err(format!("there is no node {who}: they are n0 to n{last}"));
+                return Err(format!("there is no node {who}: the nodes are n0 to n{last}"));
             }
             Who::Leader(group) if !setting.groups.iter().any(|members| members.group == *group) => {
                 return Err(format!("there is no group {group}"));
@@ -123,9 +132,13 @@ fn known(setting: &Setting, whos: &[Who]) -> Result<(), String> {
 
 /// Requires the target of a Byzantine or twin fault to be a validator given by name.
 fn member(setting: &Setting, node: Who) -> Result<(), String> {
-    let Some(place) = node.place() else {
-        return Err(format!("{node}: who lies or runs twice must be named, such as n2"));
+    let Some(index) = node.place() else {
+        return Err(format!("{node}: a Byzantine or twin fault needs a node name, such as n2"));
     };
-    let votes = setting.groups.iter().any(|members| members.places.contains(&place));
-    if votes { Ok(()) } else { Err(format!("{node} has no vote: it has nothing to lie about")) }
+    let votes = setting.groups.iter().any(|members| members.places.contains(&index));
+    if votes {
+        Ok(())
+    } else {
+        Err(format!("{node} is not a validator, so it cannot be Byzantine or have a twin"))
+    }
 }

@@ -11,13 +11,13 @@ use witan_rpc::TransactionState;
 use witan_types::TxId;
 
 /// The maximum number of concurrent lookups.
-const AT_ONCE: usize = 64;
+const CONCURRENCY: usize = 64;
 /// The number of times that a lagging node is polled.
-const LOOKS: usize = 20;
+const POLLS: usize = 20;
 /// The delay between polls.
-pub(super) const LOOK_AGAIN: Duration = Duration::from_millis(500);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The timeout of one lookup.
-const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Counts of acknowledged transactions that could not be confirmed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -32,34 +32,34 @@ pub(super) struct Missing {
 enum Found {
     Here,
     Nowhere,
-    NobodyAnswers,
+    NoResponse,
 }
 
 /// Looks up each transaction on a node that did not acknowledge it, then on all nodes if that one
 /// does not confirm it in time. `clients` must be assigned round-robin to `nodes` nodes.
-pub(super) async fn look_again<R: Reach>(
+pub(super) async fn verify_acknowledged<R: Reach>(
     clients: &[R],
     nodes: usize,
     acknowledged: &[(Acknowledged, usize)],
     pause: Duration,
-    tell: &mut dyn FnMut(u64, u64),
+    notify: &mut dyn FnMut(u64, u64),
 ) -> Missing {
-    let looked =
+    let lookups =
         stream::iter(acknowledged).map(|(entry, told_by)| find(clients, nodes, (*entry, *told_by), pause));
-    let mut looked = looked.buffer_unordered(AT_ONCE);
+    let mut lookups = lookups.buffer_unordered(CONCURRENCY);
     let (mut verified, mut missing) = (0, Missing::default());
-    while let Some(found) = looked.next().await {
+    while let Some(found) = lookups.next().await {
         verified += 1;
         match found {
             Found::Here => {}
             Found::Nowhere => missing.lost += 1,
-            Found::NobodyAnswers => missing.unchecked += 1,
+            Found::NoResponse => missing.unchecked += 1,
         }
         if verified % 100 == 0 {
-            tell(verified, missing.lost);
+            notify(verified, missing.lost);
         }
     }
-    tell(verified, missing.lost);
+    notify(verified, missing.lost);
     missing
 }
 
@@ -71,8 +71,8 @@ async fn find<R: Reach>(
 ) -> Found {
     // Clients are assigned round-robin, so the next client belongs to the next node.
     let other = told_by.wrapping_add(1).checked_rem(nodes.max(1)).unwrap_or(0);
-    for look in 0..LOOKS {
-        if look > 0 {
+    for poll in 0..POLLS {
+        if poll > 0 {
             sleep(pause).await;
         }
         let Some(client) = clients.get(other) else { break };
@@ -83,7 +83,7 @@ async fn find<R: Reach>(
             None => break,
         }
     }
-    let mut found = Found::NobodyAnswers;
+    let mut found = Found::NoResponse;
     for client in clients.get(..nodes).unwrap_or(clients) {
         match is_committed(client, entry.id).await {
             Some(true) => return Found::Here,
@@ -96,7 +96,7 @@ async fn find<R: Reach>(
 
 /// Whether the node reports the transaction as committed; `None` if it does not respond.
 async fn is_committed<R: Reach>(client: &R, id: TxId) -> Option<bool> {
-    let status = timeout(ANSWER_WITHIN, Reach::transaction(client, id)).await.ok()?.ok()?;
+    let status = timeout(RESPONSE_TIMEOUT, Reach::transaction(client, id)).await.ok()?.ok()?;
     Some(status.status == TransactionState::Committed)
 }
 
@@ -129,18 +129,21 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_no_node_knows_is_lost_and_what_only_another_one_knows_is_not() {
+    async fn a_transaction_is_lost_only_if_no_node_confirms_it() {
         let nodes = [[1, 2, 3].into(), [1].into(), [1, 2].into()].map(|known| Knows(Some(known)));
-        let told = |id: u8, by| (Acknowledged { id: TxId(Hash([id; 32])), group: GroupId(1), height: 1 }, by);
+        let acknowledge =
+            |id: u8, by| (Acknowledged { id: TxId(Hash([id; 32])), group: GroupId(1), height: 1 }, by);
         // Known to: all nodes; all but the next node; only the acknowledging node; no node.
-        let acknowledged = [told(1, 0), told(2, 0), told(3, 0), told(4, 2)];
+        let acknowledged = [acknowledge(1, 0), acknowledge(2, 0), acknowledge(3, 0), acknowledge(4, 2)];
         let mut seen = (0, 0);
-        let mut tell = |verified, lost| seen = (verified, lost);
-        let missing = look_again(&nodes, 3, &acknowledged, Duration::from_millis(1), &mut tell).await;
+        let mut notify = |verified, lost| seen = (verified, lost);
+        let missing =
+            verify_acknowledged(&nodes, 3, &acknowledged, Duration::from_millis(1), &mut notify).await;
         assert_eq!((missing, seen), (Missing { lost: 1, unchecked: 0 }, (4, 1)));
 
         let gone = [Knows(None), Knows(None), Knows(None)];
-        let missing = look_again(&gone, 3, &acknowledged, Duration::from_millis(1), &mut |_, _| ()).await;
+        let missing =
+            verify_acknowledged(&gone, 3, &acknowledged, Duration::from_millis(1), &mut |_, _| ()).await;
         assert_eq!(missing, Missing { lost: 0, unchecked: 4 }, "who does not answer has lost nothing");
     }
 }

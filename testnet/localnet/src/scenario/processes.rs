@@ -1,7 +1,7 @@
 //! The scenario backend for a local network of real processes.
 
 use super::file::Scenario;
-use super::real::Venue;
+use super::runner::Venue;
 use super::verdict::{Checked, Kind};
 use crate::faults::Probe;
 use crate::faults::stage::{Stage, StageError};
@@ -25,10 +25,10 @@ use witan_loadgen::load::{DrivePlan, Driven, LoadNode, drive};
 use witan_types::{Genesis, GroupId};
 
 /// The interval between probes and chain comparisons.
-const COMPARE: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The time allowed for in-flight transactions to finish after the load ends, including recovery
 /// from faults.
-const LOAD_ENDS_WITHIN: Duration = Duration::from_secs(150);
+const LOAD_TIMEOUT: Duration = Duration::from_secs(150);
 /// The duration of the list-append workload after the final heal.
 const LISTS: Duration = Duration::from_secs(3);
 /// The load's transaction size and connection count.
@@ -77,7 +77,7 @@ impl Processes {
         let genesis = network.genesis()?;
         let watch = Arc::new(Mutex::new(Watch::begin(&network).await));
         let probe = Probe::of(&network, &genesis);
-        let busy = tokio::spawn(keep_busy(network.clone(), probe, Arc::clone(&watch)));
+        let busy = tokio::spawn(monitor(network.clone(), probe, Arc::clone(&watch)));
         Ok(Processes {
             stage: Stage::open(network)?,
             genesis,
@@ -104,18 +104,18 @@ impl Processes {
     /// the scenario has no load.
     async fn settle_load(&mut self) -> Option<Checked> {
         let (kind, promise) = (Kind::OneChain, "load".to_owned());
-        let (holds, evidence) = match timeout(LOAD_ENDS_WITHIN, self.load.take()?).await {
-            Ok(Ok(Ok(driven))) => match self.write_down(&driven) {
-                Ok(()) => judged(&driven),
+        let (holds, evidence) = match timeout(LOAD_TIMEOUT, self.load.take()?).await {
+            Ok(Ok(Ok(driven))) => match self.journal_commits(&driven) {
+                Ok(()) => check_load(&driven),
                 Err(why) => (None, why),
             },
             Ok(Ok(Err(why))) => (None, why),
-            Ok(Err(_)) | Err(_) => (None, "it did not end".into()),
+            Ok(Err(_)) | Err(_) => (None, "the load did not finish".into()),
         };
         Some(Checked { promise, kind, holds, evidence })
     }
 
-    fn write_down(&self, driven: &Driven) -> Result<(), String> {
+    fn journal_commits(&self, driven: &Driven) -> Result<(), String> {
         acknowledged::append(&self.journal(), self.genesis.chain(), &driven.acknowledged)
             .map_err(|error| error.to_string())
     }
@@ -132,13 +132,13 @@ impl Processes {
         let subject = Subject {
             genesis: self.genesis.clone(),
             nodes: asked.iter().map(node).collect::<Result<_, String>>()?,
-            absent: absent.into_iter().map(|name| (name, "it does not run".to_owned())).collect(),
+            absent: absent.into_iter().map(|name| (name, "not running".to_owned())).collect(),
         };
         let options = Options { window: LISTS, acknowledged: Some(self.journal()), ..Options::default() };
         let report = check::run(&subject, &options, &mut |_| {}).await.map_err(|error| text(&error))?;
         let silent = report.nodes.iter().filter_map(|node| Some((&node.name, node.not_asked.as_ref()?)));
         let silent = silent.map(|(name, why)| Checked {
-            promise: format!("{name} is back"),
+            promise: format!("restart of {name}"),
             kind: Kind::Liveness,
             holds: Some(false),
             evidence: why.clone(),
@@ -148,7 +148,7 @@ impl Processes {
 }
 
 /// Checks that the load committed at least one transaction and lost none.
-fn judged(driven: &Driven) -> (Option<bool>, String) {
+fn check_load(driven: &Driven) -> (Option<bool>, String) {
     let report = &driven.report;
     let holds = report.lost == 0 && report.outcomes.applied > 0;
     (Some(holds), format!("{} acknowledged transactions lost; {report}", report.lost))
@@ -166,7 +166,7 @@ fn checked(finding: &check::Finding) -> Checked {
 }
 
 /// Sends probes and compares all nodes' chains until the task is aborted.
-async fn keep_busy(mut network: Network, mut probe: Option<Probe>, watch: Arc<Mutex<Watch>>) {
+async fn monitor(mut network: Network, mut probe: Option<Probe>, watch: Arc<Mutex<Watch>>) {
     loop {
         // Another task stops and starts nodes concurrently. A failed read is retried in the next
         // round.
@@ -176,19 +176,19 @@ async fn keep_busy(mut network: Network, mut probe: Option<Probe>, watch: Arc<Mu
             }
             watch.lock().await.look(&network).await;
         }
-        sleep(COMPARE).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
 impl Venue for Processes {
-    async fn begin(&mut self, place: usize, fault: &Fault) -> Result<(), String> {
+    async fn begin(&mut self, index: usize, fault: &Fault) -> Result<(), String> {
         let id = self.stage.begin(fault, None).await.map_err(|error| error.to_string())?;
-        self.staged.insert(place, id);
+        self.staged.insert(index, id);
         Ok(())
     }
 
-    async fn end(&mut self, place: usize, _: &Fault) -> Result<(), String> {
-        let Some(id) = self.staged.remove(&place) else { return Ok(()) };
+    async fn end(&mut self, index: usize, _: &Fault) -> Result<(), String> {
+        let Some(id) = self.staged.remove(&index) else { return Ok(()) };
         self.stage.end(id).await.map(drop).map_err(|error| error.to_string())
     }
 
@@ -201,10 +201,10 @@ impl Venue for Processes {
         // Bypass the chain monitor's lock, because a sample must be taken on time.
         let heights = heights(self.stage.network()).await;
         let names = self.stage.network().node_names();
-        let place = |name: &String| names.iter().position(|known| known == name)?.try_into().ok();
+        let index = |name: &String| names.iter().position(|known| known == name)?.try_into().ok();
         let of_group = |(group, nodes): (&GroupId, &BTreeMap<String, u64>)| {
             let standing = |(name, height): (&String, &u64)| {
-                Some(Standing { node: place(name)?, group: *group, height: *height })
+                Some(Standing { node: index(name)?, group: *group, height: *height })
             };
             nodes.iter().filter_map(standing).collect::<Vec<_>>()
         };
@@ -257,8 +257,8 @@ impl Venue for Processes {
             kind: Kind::Fork,
             holds: Some(conflicts.is_empty()),
             evidence: match conflicts.first() {
-                Some(conflict) => format!("seen while it ran: {conflict}"),
-                None => format!("seen while it ran: one block at each of {} heights", watch.compared()),
+                Some(conflict) => format!("observed during the run: {conflict}"),
+                None => format!("nodes agreed at all {} heights compared during the run", watch.compared()),
             },
         };
         let forked = !conflicts.is_empty();

@@ -18,7 +18,7 @@ impl Who {
     /// Returns the node index, or `None` for a leader target.
     pub fn place(self) -> Option<u16> {
         match self {
-            Who::Node(place) => Some(place),
+            Who::Node(index) => Some(index),
             Who::Leader(_) => None,
         }
     }
@@ -27,7 +27,7 @@ impl Who {
 impl fmt::Display for Who {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Who::Node(place) => write!(f, "n{place}"),
+            Who::Node(index) => write!(f, "n{index}"),
             Who::Leader(GroupId(1)) => f.write_str("leader"),
             Who::Leader(group) => write!(f, "leader:{group}"),
         }
@@ -44,9 +44,9 @@ impl FromStr for Who {
                 .strip_prefix(':')
                 .and_then(|group| group.parse().ok())
                 .map(|id| Who::Leader(GroupId(id))),
-            None => text.strip_prefix('n').and_then(|place| place.parse().ok()).map(Who::Node),
+            None => text.strip_prefix('n').and_then(|index| index.parse().ok()).map(Who::Node),
         };
-        found.ok_or_else(|| format!("{text:?} is no node: expected one such as n0, leader or leader:2"))
+        found.ok_or_else(|| format!("invalid node {text:?}: expected a name such as n0, leader or leader:2"))
     }
 }
 

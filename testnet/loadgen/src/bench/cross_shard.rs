@@ -1,7 +1,7 @@
 //! The sharding benchmark: the latency of single-shard and cross-shard transactions, and CPU time
 //! per transaction for a given shard count and cross-shard percentage.
 
-use super::driver::usage;
+use super::batches::usage;
 use super::{BATCH, BenchError, BenchNode};
 use crate::load::GroupKeys;
 use serde::Serialize;
@@ -23,7 +23,7 @@ const MAX_WAITING: usize = 2_000;
 /// The time allowed for the load to drain.
 const DRAIN: Duration = Duration::from_secs(60);
 /// The timeout of one latency sample.
-const ONE: Duration = Duration::from_secs(20);
+const SAMPLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The block interval above which the group is assumed to have been idle, in milliseconds.
 const IDLE_MS: u64 = 150;
 
@@ -155,8 +155,8 @@ impl Load {
         let filler = sha256(&[&number.to_le_bytes()]).0;
         let value: Vec<u8> = filler.iter().copied().cycle().take(VALUE_BYTES).collect();
         let put = |key: &Key| Op::Put { key: key.clone(), value: value.clone() };
-        let place = usize::try_from(number % SIGNERS).unwrap_or(0);
-        let signer = self.signers.get(place).cloned().unwrap_or_else(|| SecretKey::from_seed([0; 32]));
+        let index = usize::try_from(number % SIGNERS).unwrap_or(0);
+        let signer = self.signers.get(index).cloned().unwrap_or_else(|| SecretKey::from_seed([0; 32]));
         let ops = groups.iter().filter_map(|group| self.keys.key(*group, number)).map(put).collect();
         sign(self.chain, &signer, self.seed.wrapping_add(number), unix_ms() + 90_000, ops)
     }
@@ -168,12 +168,12 @@ async fn latencies(client: &Client, load: &Load, samples: usize) -> Result<Laten
     let kinds = [(vec![0], Wait::Committed), (vec![0, 1], Wait::Committed), (vec![0, 1], Wait::Applied)];
     let from = client.block(GroupId(1), At::Latest, TransactionDetail::None).await?.height;
     for number in 0..samples as u64 {
-        for (place, (groups, wait)) in kinds.iter().enumerate() {
-            let salt = u64::MAX / 2 + number * 3 + place as u64;
+        for (index, (groups, wait)) in kinds.iter().enumerate() {
+            let salt = u64::MAX / 2 + number * 3 + index as u64;
             let signed = load.puts(salt, groups);
             let started = Instant::now();
-            client.submit(&signed, *wait, ONE).await?;
-            if let Some(times) = times.get_mut(place) {
+            client.submit(&signed, *wait, SAMPLE_TIMEOUT).await?;
+            if let Some(times) = times.get_mut(index) {
                 times.push(started.elapsed().as_secs_f64() * 1e3);
             }
         }
@@ -275,8 +275,8 @@ impl fmt::Display for AcrossReport {
         let AcrossReport { engine, shards, nodes, share, committed, other, .. } = self;
         write!(
             f,
-            "{}, {nodes} validators, {shards} groups, {share} % across: {:.0} tx/s, {:.0} us/tx a node, {committed} \
-             committed, {other} not",
+            "{}, {nodes} validators, {shards} shards, {share} % cross-shard: {:.0} tx/s, {:.0} us/tx per \
+             node, {committed} committed, {other} not committed",
             engine.label(),
             self.tx_per_s,
             self.cpu_us_per_tx_per_node
@@ -284,12 +284,12 @@ impl fmt::Display for AcrossReport {
         let Some(Latencies { block_ms, single, acknowledged, applied }) = &self.latencies else {
             return Ok(());
         };
-        write!(f, "\n  one at a time, blocks every {block_ms:.1} ms:")?;
-        for (what, times) in [("in one group", single), ("acknowledged", acknowledged), ("applied", applied)]
+        write!(f, "\n  sequential latency, block interval {block_ms:.1} ms:")?;
+        for (what, times) in [("single-shard", single), ("acknowledged", acknowledged), ("applied", applied)]
         {
             write!(
                 f,
-                "\n  {what:<14} {:>6.1} ms p50, {:>6.1} ms p99, {:.1} block times, {:.2} times one group",
+                "\n  {what:<14} {:>6.1} ms p50, {:>6.1} ms p99, {:.1} block intervals, {:.2}x single-shard",
                 times.p50_ms,
                 times.p99_ms,
                 times.p50_ms / block_ms.max(f64::MIN_POSITIVE),
