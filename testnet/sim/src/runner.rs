@@ -33,38 +33,46 @@ fn panic_message(panic: &(dyn Any + Send)) -> String {
 /// Runs scenarios on a pool of `threads` threads and passes each report to `each`, in completion order.
 ///
 /// # Errors
-/// If a scenario is invalid. The thread that drew it stops; other threads continue with the remaining scenarios.
+/// If a scenario is invalid. No later scenario starts, and those that are running finish.
 pub fn run_all<I>(scenarios: I, threads: usize, each: &mut dyn FnMut(Report)) -> Result<(), CannotRun>
 where
     I: IntoIterator<Item = Scenario>,
     I::IntoIter: Send,
 {
-    let waiting =
-        Mutex::new(scenarios.into_iter().map(|scenario| scenario.check().map(|()| scenario)).fuse());
+    let mut invalid = Ok(());
+    let valid = scenarios.into_iter().map_while(|scenario| {
+        invalid = scenario.check();
+        invalid.is_ok().then_some(scenario)
+    });
+    let waiting = Mutex::new(valid.fuse());
     let (sender, results) = channel();
-    let mut outcome = Ok(());
     std::thread::scope(|scope| {
         for _ in 0..threads.max(1) {
             let sender = sender.clone();
             let next = || waiting.lock().unwrap_or_else(PoisonError::into_inner).next();
+            // Sending fails if the caller has stopped receiving.
             scope.spawn(move || {
-                for scenario in std::iter::from_fn(next) {
-                    let result = scenario.and_then(|scenario| run(&scenario));
-                    let ends = result.is_err();
-                    // Sending fails if the caller has stopped receiving.
-                    if sender.send(result).is_err() || ends {
-                        return;
-                    }
-                }
+                std::iter::from_fn(next)
+                    .flat_map(|scenario| run(&scenario))
+                    .all(|report| sender.send(report).is_ok())
             });
         }
         drop(sender);
-        for result in results {
-            match result {
-                Ok(report) => each(report),
-                Err(error) => outcome = Err(error),
-            }
-        }
+        results.into_iter().for_each(each);
     });
-    outcome
+    drop(waiting);
+    invalid
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_scenario_starts_after_an_invalid_one() {
+        let scenarios = [Scenario::of(1, 1).sharded(0), Scenario::of(1, 1)];
+        let mut reports = 0;
+        assert_eq!(run_all(scenarios, 2, &mut |_| reports += 1), Err(CannotRun::Shards(0)));
+        assert_eq!(reports, 0);
+    }
 }
