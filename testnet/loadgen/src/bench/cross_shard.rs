@@ -92,7 +92,7 @@ pub struct AcrossReport {
 /// Runs the sharding benchmark on a running network.
 ///
 /// # Errors
-/// Fails if a node has exited or an RPC call fails.
+/// Fails if a node has exited, an RPC call fails, or the load does not drain in time.
 pub async fn run_across(plan: &AcrossPlan) -> Result<AcrossReport, BenchError> {
     let clients: Vec<Client> =
         plan.nodes.iter().map(|node| Client::new(&node.rpc)).collect::<Result<_, _>>()?;
@@ -245,13 +245,16 @@ async fn waiting(client: &Client) -> Result<usize, BenchError> {
 async fn wait_until_drained(clients: &[Client], groups: usize, within: Duration) -> Result<(), BenchError> {
     let deadline = Instant::now() + within;
     for client in clients {
-        while Instant::now() < deadline {
+        loop {
             let mut open = waiting(client).await?;
             for group in (1..).map(GroupId).take(groups) {
                 open += client.locks(group, 1, None).await?.items.len();
             }
             if open == 0 {
                 break;
+            }
+            if Instant::now() >= deadline {
+                return Err(BenchError::NotDrained { within });
             }
             sleep(Duration::from_millis(10)).await;
         }
@@ -297,5 +300,29 @@ impl fmt::Display for AcrossReport {
             )?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use jsonrpsee::server::{RpcModule, Server};
+    use serde_json::json;
+
+    /// Waits for a node whose mempool always holds `transactions`.
+    async fn wait_for(transactions: usize) -> Result<(), BenchError> {
+        let server = Server::builder().build("127.0.0.1:0").await.unwrap();
+        let client = Client::new(&format!("http://{}", server.local_addr().unwrap())).unwrap();
+        let mempool = json!({"group": 1, "transactions": transactions, "bytes": 0, "maxTransactions": 9, "maxBytes": 9});
+        let mut module = RpcModule::new(());
+        module.register_method("mempool_status", move |_, (), _| json!({"items": [mempool]})).unwrap();
+        let _running = server.start(module);
+        wait_until_drained(&[client], 0, Duration::from_millis(50)).await
+    }
+
+    #[tokio::test]
+    async fn a_load_that_does_not_drain_is_an_error() {
+        wait_for(0).await.unwrap();
+        assert!(wait_for(3).await.unwrap_err().to_string().contains("did not drain"));
     }
 }

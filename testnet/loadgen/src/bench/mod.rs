@@ -99,4 +99,10 @@ pub enum BenchError {
     /// The plan lists no nodes.
     #[error("a benchmark needs at least one running node")]
     NoNodes,
+    /// Transactions were still queued or holding locks at the deadline, so a throughput would be wrong.
+    #[error("the load did not drain within {within:?}: transactions are still queued or holding locks")]
+    NotDrained {
+        /// The time allowed.
+        within: Duration,
+    },
 }
