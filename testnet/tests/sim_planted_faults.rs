@@ -68,7 +68,7 @@ fn a_violation_names_its_promise_its_seed_and_how_to_see_it_again() {
     let scenario = with(Disks::ReportEarly, 7, &[]);
     let report = run(&scenario).unwrap();
     let text = report.to_string();
-    assert!(text.contains("persist before send"), "{text}");
+    assert!(text.contains("nothing before it is durable"), "{text}");
     assert!(text.contains("witan sim run -n 4 --engine hotstuff --seed 7"), "{text}");
     let events = |report: Report| report.violation.unwrap().events;
     let again = run(&scenario).unwrap();

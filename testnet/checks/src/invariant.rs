@@ -58,6 +58,7 @@ impl Promise {
     ];
 }
 
+/// Scenario reports use these texts as JSON values, so they are frozen.
 impl fmt::Display for Promise {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -68,11 +69,11 @@ impl fmt::Display for Promise {
             Promise::NoOrphans => "no orphan locks",
             Promise::Conservation => "conservation",
             Promise::Liveness => "liveness after heal",
-            Promise::Configuration => "configuration propagation",
+            Promise::Configuration => "the newest parameters everywhere",
             Promise::Order => "order",
-            Promise::WriteAhead => "persist before send",
-            Promise::Innocence => "no false accusations",
-            Promise::Bounds => "resource bounds",
+            Promise::WriteAhead => "nothing before it is durable",
+            Promise::Innocence => "innocence",
+            Promise::Bounds => "bounds",
             Promise::NoPanic => "no panic",
             Promise::Fairness => "fairness",
         })
