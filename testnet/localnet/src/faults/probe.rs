@@ -60,7 +60,7 @@ impl Probe {
         let urls: Vec<String> = running.chain(twins).map(|node| node.rpc.clone()).collect();
         for key in self.keys.values() {
             let signed = self.put(key.clone());
-            for url in urls.iter().cloned() {
+            for url in urls.clone() {
                 if self.in_flight.len() >= MAX_IN_FLIGHT {
                     return;
                 }
