@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_wait_twice_as_long_while_the_processor_is_short() {
+    fn the_delay_doubles_under_cpu_pressure() {
         let (mut stretch, start) = (Stretch::default(), Duration::from_secs(9));
         stretch.wrote(GroupId(1), Tick(start));
         assert_eq!(stretch.changed(Tick(start)), None, "as usual");
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn one_group_waits_as_long_as_transactions_did_of_late_up_to_a_bound() {
+    fn the_delay_of_one_group_follows_recent_queueing_delay_up_to_a_bound() {
         let (mut stretch, start) = (Stretch::default(), Duration::from_secs(9));
         let mut reported = |at, waited| reported(&mut stretch, at, 1, waited);
         assert_eq!(reported(start, BASE_INTERVAL * 4), Some(4));
@@ -150,14 +150,14 @@ mod tests {
     }
 
     #[test]
-    fn a_group_that_rests_makes_others_wait_no_longer() {
+    fn an_idle_group_does_not_increase_the_delay_of_others() {
         let (mut stretch, start) = (Stretch::default(), Duration::from_secs(9));
         assert_eq!(reported(&mut stretch, start, 2, Duration::ZERO), Some(3));
         assert_eq!(reported(&mut stretch, start + OBSERVATION_TTL, 1, Duration::ZERO), Some(2));
     }
 
     #[test]
-    fn several_groups_wait_once_more_for_each_and_longest_where_transactions_do() {
+    fn the_delay_grows_with_active_groups_and_peaks_with_queueing_delay() {
         for (groups, waited, expected) in
             [(3, 0, 4), (8, 0, 8), (8, 2, 8), (8, 3, 16), (3, 50, 16), (2, 50, 8)]
         {
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_stays_crowded_between_beats_and_not_for_long() {
+    fn a_host_stays_crowded_between_beats_but_not_for_long() {
         let (mut stretch, start) = (Stretch::default(), Duration::from_secs(9));
         assert_eq!(reported(&mut stretch, start, 8, CROWDED_WAIT), Some(CROWDED));
         assert_eq!(stretch.changed(Tick(start + BASE_INTERVAL * CROWDED * 2)), None);
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn on_a_crowded_host_waits_end_on_the_beat_whenever_they_began() {
+    fn delays_on_a_crowded_host_end_on_a_beat_regardless_of_their_start() {
         for began in 4_000..4_350 {
             assert_eq!(began + over_after(CROWDED, |waited| began + waited), 4_400);
             assert_eq!(over_after(MAX_UNCROWDED, |waited| began + waited), 400, "and only there");
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn no_clock_makes_a_wait_longer() {
+    fn no_wall_clock_change_extends_a_delay() {
         for began in 4_000..4_400 {
             assert!(over_after(CROWDED, |_| began) <= 400, "one that stands still");
             assert!(over_after(CROWDED, |waited| began - waited) <= 400, "one that runs backwards");

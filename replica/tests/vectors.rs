@@ -94,7 +94,7 @@ fn messages() -> Vec<(&'static str, Message)> {
 }
 
 #[test]
-fn every_message_has_the_bytes_it_always_had() {
+fn message_encodings_match_the_vectors() {
     let mut text = String::new();
     for (name, message) in messages() {
         let bytes = message.encode();

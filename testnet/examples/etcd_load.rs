@@ -1,9 +1,10 @@
-//! Load for etcd, to be compared with `witan bench --clients`: clients with one put outstanding each, over gRPC, which is what etcd's
-//! own clients speak. The two messages are encoded here by hand and nothing but HTTP/2 is between them and the socket, so this should
-//! cost less processor time than etcd's own clients: on one machine that leaves more for etcd.
+//! Load generator for etcd, comparable with `witan bench --clients`. Each client keeps one put outstanding over gRPC,
+//! as etcd's own clients do. The two messages are encoded manually and sent directly over HTTP/2, which should use less
+//! CPU than etcd's clients and leave more for etcd on a shared machine.
 //!
-//! `cargo run --release -p witan-testnet --example etcd_load -- --clients 256 --for 15 127.0.0.1:2379 ...` prints one JSON document.
-#![expect(clippy::print_stdout, reason = "an example prints what it found")]
+//! `cargo run --release -p witan-testnet --example etcd_load -- --clients 256 --for 15 127.0.0.1:2379 ...` prints one
+//! JSON document.
+#![expect(clippy::print_stdout, reason = "the example prints its results")]
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use h2::client::SendRequest;
@@ -15,13 +16,13 @@ use tokio::net::TcpStream;
 
 type Failure = Box<dyn Error + Send + Sync>;
 
-/// Clients that share a connection, as those of etcd's own load generator do at its recommended setting.
+/// Clients per connection, matching the recommended setting of etcd's load generator.
 const CLIENTS_OF_CONNECTION: usize = 10;
-/// Keys that are written, over and over: as many as `witan bench` writes.
+/// The number of keys that are written repeatedly, matching `witan bench`.
 const KEYS: u64 = 100_000;
-/// What is sent before the measurement.
+/// The warm-up before the measurement.
 const WARM_UP: Duration = Duration::from_secs(3);
-/// The slowest put that is told apart, in microseconds.
+/// The highest latency that the histogram resolves, in microseconds.
 const SLOWEST_US: u64 = 60_000_000;
 
 struct Plan {
@@ -32,7 +33,7 @@ struct Plan {
 }
 
 impl Plan {
-    /// Reads `--clients COUNT --for SECONDS --value-size BYTES ADDRESS...`.
+    /// Parses `--clients COUNT --for SECONDS --value-size BYTES ADDRESS...`.
     fn read() -> Result<Plan, Failure> {
         let mut plan =
             Plan { clients: 256, window: Duration::from_secs(15), value_bytes: 256, members: Vec::new() };
@@ -77,7 +78,7 @@ async fn main() -> Result<(), Failure> {
         times.add(client.await??)?;
     }
     let ms = |quantile| Duration::from_micros(times.value_at_quantile(quantile)).as_secs_f64() * 1e3;
-    #[expect(clippy::cast_precision_loss, reason = "a rate for people")]
+    #[expect(clippy::cast_precision_loss, reason = "the rate is only displayed")]
     let puts_per_s = times.len() as f64 / plan.window.as_secs_f64();
     let report = serde_json::json!({
         "clients": plan.clients,
@@ -104,7 +105,7 @@ async fn connect(member: &str) -> Result<SendRequest<Bytes>, Failure> {
     Ok(requests)
 }
 
-/// One put after another until `end`; how long those took that ended from `begin` on, in microseconds.
+/// Sends puts sequentially until `end`. Returns the latencies, in microseconds, of those completed from `begin` on.
 async fn put_until(
     connection: SendRequest<Bytes>,
     uri: String,
@@ -112,7 +113,7 @@ async fn put_until(
     (begin, end): (Instant, Instant),
 ) -> Result<Histogram<u64>, Failure> {
     let mut times = Histogram::new_with_max(SLOWEST_US, 3)?;
-    // An odd step, so that clients come by all keys.
+    // An odd stride makes clients visit all keys.
     for number in (0_u64..).map(|turn| first + turn * 257) {
         let sent = Instant::now();
         if sent >= end {
@@ -127,7 +128,7 @@ async fn put_until(
     Ok(times)
 }
 
-/// The message `PutRequest { key = 1, value = 2 }` behind gRPC's five bytes: not compressed, and how long it is.
+/// Encodes `PutRequest { key = 1, value = 2 }` after gRPC's five-byte prefix (compression flag and length).
 fn put_request(key: &[u8], value: &[u8]) -> Result<Bytes, Failure> {
     let mut message = BytesMut::new();
     for (field, bytes) in [(1_u8, key), (2, value)] {
@@ -142,7 +143,7 @@ fn put_request(key: &[u8], value: &[u8]) -> Result<Bytes, Failure> {
     Ok(framed.freeze())
 }
 
-/// A length as protocol buffers write it: seven bits a byte, the low ones first.
+/// Encodes a length as a protobuf varint: seven bits per byte, least significant first.
 fn put_length(message: &mut BytesMut, mut length: usize) {
     while length >= 0x80 {
         message.put_u8(u8::try_from(length & 0x7f).unwrap_or(0) | 0x80);
@@ -151,7 +152,7 @@ fn put_length(message: &mut BytesMut, mut length: usize) {
     message.put_u8(u8::try_from(length).unwrap_or(0));
 }
 
-/// Sends a put, and waits for its answer to the end, which says whether it was done.
+/// Sends a put and reads the whole response, whose end carries the status.
 async fn put(connection: &SendRequest<Bytes>, uri: &str, body: Bytes) -> Result<(), Failure> {
     let request =
         Request::post(uri).header("content-type", "application/grpc").header("te", "trailers").body(())?;

@@ -3,7 +3,7 @@
 //!
 //! `make soak-quiet` runs `soak_quiet WITAN DURATION`. Each network runs for at least that long, and until every node's consensus
 //! log has flushed. The exit code is 1 if a node exceeds the memory limit or a put fails.
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "an example prints what it found")]
+#![expect(clippy::print_stdout, clippy::print_stderr, reason = "the example prints its results")]
 
 use hdrhistogram::Histogram;
 use std::error::Error;
@@ -23,16 +23,16 @@ type Failure = Box<dyn Error>;
 const PUT_INTERVAL: Duration = Duration::from_millis(250);
 const KEYS: u64 = 100;
 const MAX_PEAK_BYTES: u64 = 150_000_000;
-/// Deadline of a start, and of a commit.
+/// Timeout for startup and for each commit.
 const DEADLINE: Duration = Duration::from_secs(60);
-/// How long a run goes on beyond its duration for a log that has not flushed.
+/// The maximum extension of a run while a log has not flushed.
 const MAX_OVERTIME: Duration = Duration::from_secs(3 * 3600);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(300);
 
 struct Report {
     engine: EngineKind,
     elapsed: Duration,
-    /// Of the largest node.
+    /// The peak memory of the largest node.
     peak_bytes: u64,
     commit_us: Histogram<u64>,
 }
@@ -157,7 +157,7 @@ fn put(network: &Network, number: u64) -> Result<SignedTransaction, Failure> {
     Ok(transaction.sign(&secret))
 }
 
-/// A new consensus log has no sorted file until its first flush.
+/// A new consensus log has no SST file until its first flush.
 fn have_flushed(network: &Network) -> Result<bool, Failure> {
     for node in &network.description().nodes {
         let mut files = std::fs::read_dir(node.home.join("data/consensus"))?.flatten();

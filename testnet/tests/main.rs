@@ -1,7 +1,7 @@
 //! Tests of the simulator, its checkers and the scenario gallery.
 //!
-//! One program for all of them: each would be compiled and linked with everything else.
-#![allow(missing_docs, clippy::unwrap_used, reason = "a test may fail by panic")]
+//! They share one binary to avoid compiling and linking the dependencies for each file.
+#![allow(missing_docs, clippy::unwrap_used, reason = "tests fail by panicking")]
 
 mod common;
 mod scenarios;

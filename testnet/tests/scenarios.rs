@@ -1,4 +1,4 @@
-//! The gallery of scenarios in the simulator: every file in the folder runs, and each run comes to its verdict.
+//! Simulates every file of the scenario gallery and checks its expected verdict.
 
 use std::num::NonZero;
 use std::path::{Path, PathBuf};
@@ -40,7 +40,7 @@ fn verdicts(scenarios: Vec<Scenario>) -> Vec<Verdict> {
 }
 
 #[test]
-fn every_scenario_of_the_gallery_comes_to_its_verdict() {
+fn every_gallery_scenario_reaches_its_expected_verdict() {
     let files = gallery();
     assert!(files.len() >= 15, "{} files", files.len());
     let scenarios: Vec<Scenario> = files.iter().map(|file| Scenario::open(file).unwrap()).collect();
@@ -51,13 +51,13 @@ fn every_scenario_of_the_gallery_comes_to_its_verdict() {
     assert!(bad.is_empty(), "{} did not pass:\n{}", bad.len(), bad.join("\n\n"));
 }
 
-/// The figures at the end of a run.
+/// The statistics at the end of a run.
 fn figures(name: &str) -> String {
     turned(name, &[]).timeline.last().unwrap().text.clone()
 }
 
 #[test]
-fn what_scenarios_are_about_happens_in_them() {
+fn scenarios_exercise_the_behaviour_that_they_describe() {
     let stalls = figures("participant-stalls");
     assert!(
         !stalls.contains(" 0 timed out") && !stalls.contains(" 0 applied"),
@@ -72,7 +72,7 @@ fn what_scenarios_are_about_happens_in_them() {
     assert!((1..=10).any(is_found_out), "somebody hears both of who contradicts itself, sooner or later");
 }
 
-/// A file of the gallery with some of its text replaced: what is expected is wrong then.
+/// A gallery file with some text replaced, so that its expectation is wrong.
 fn turned(name: &str, changes: &[(&str, &str)]) -> Verdict {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios").join(name).with_extension("toml");
     let mut text = std::fs::read_to_string(path).unwrap();
@@ -84,7 +84,7 @@ fn turned(name: &str, changes: &[(&str, &str)]) -> Verdict {
 }
 
 #[test]
-fn progress_that_is_expected_where_there_is_none_fails() {
+fn expected_progress_that_does_not_occur_fails() {
     let verdict = turned("cap", &[("progress = false", "progress = true")]);
     assert_eq!(verdict.outcome, Outcome::Fail);
     assert_eq!(verdict.reasons.len(), 2, "{verdict}");
@@ -99,7 +99,7 @@ fn a_halt_that_is_expected_of_a_healthy_group_fails() {
 }
 
 #[test]
-fn a_fork_that_is_expected_and_does_not_come_fails() {
+fn an_expected_fork_that_does_not_occur_fails() {
     let pbft = ("[[fault]]", "[verdict]\nsafety = 'broken'\nliveness = 'lost'\n[[fault]]");
     let verdict = turned("twin-pbft", &[pbft]);
     assert_eq!(verdict.outcome, Outcome::Fail);
@@ -110,7 +110,7 @@ fn a_fork_that_is_expected_and_does_not_come_fails() {
 }
 
 #[test]
-fn a_fork_that_is_not_expected_is_a_matter_of_safety() {
+fn an_unexpected_fork_is_a_safety_violation() {
     let verdict = turned("twin-raft", &[("safety = \"broken\"", "safety = \"holds\"")]);
     assert_eq!((verdict.outcome, verdict.outcome.exit_code()), (Outcome::Safety, 4));
     assert!(verdict.reasons[0].contains("agreement violated"), "{verdict}");

@@ -1,22 +1,22 @@
-//! Transactions across groups in the simulator: lists appended to and read under crashes, partitions and repeated
-//! messages are strictly serializable; a crash between any two messages leaves nothing behind; a stalled group holds up
-//! only what needs it.
+//! Simulated cross-shard transactions. List appends and reads are strictly serializable under crashes, partitions and
+//! duplicated messages. A crash between any two messages leaks no state, and a stalled group blocks only the
+//! transactions that involve it.
 
 use crate::common::{hold_every_promise, sample};
 use std::collections::BTreeMap;
 use witan_testnet::sim::{Across, Beside, Plan, Report, Scenario, run};
 use witan_types::{EngineKind, GroupId};
 
-/// Three groups on four nodes, an engine each.
+/// Three groups on four nodes, each under a different engine.
 fn three_groups(seed: u64) -> Scenario {
     Scenario::of(seed, 4).sharded(3).mixed(&EngineKind::ALL)
 }
 
-/// Enough happened across groups for the runs to say something.
+/// Asserts that enough cross-shard activity occurred for the runs to be meaningful.
 fn cross(reports: &[Report]) {
     for report in reports {
         assert!(report.across.applied >= 10, "too little crossed: {report}");
-        // In every second seed all transactions travel in batches, in groups whose members do not trust each other.
+        // Every second seed sends all transactions in batches, in the groups that use a BFT engine.
         assert!(
             !report.seed.is_multiple_of(2) || report.batches >= 100,
             "{} batches: {report}",
@@ -33,29 +33,29 @@ fn thirty_seeds_of_three_groups_with_an_engine_each_are_strictly_serializable() 
 }
 
 #[test]
-fn ten_seeds_of_four_groups_with_one_engine_are_too() {
+fn ten_seeds_of_four_groups_with_one_engine_are_strictly_serializable() {
     cross(&hold_every_promise(sample((1..=10).map(|seed| Scenario::of(seed, 4).sharded(4)))));
 }
 
-/// Three groups on eight nodes, each of four and two of those of the next as well.
+/// Three groups on eight nodes. Each group has four nodes and shares two of them with the next.
 const OVERLAPPING: [&[u16]; 3] = [&[0, 1, 2, 3], &[2, 3, 4, 5], &[4, 5, 6, 7]];
-/// Three groups on twelve nodes, none of which is in two.
+/// Three disjoint groups on twelve nodes.
 const APART: [&[u16]; 3] = [&[0, 1, 2, 3], &[4, 5, 6, 7], &[8, 9, 10, 11]];
 
 #[test]
-fn seeds_of_groups_that_share_some_of_their_members_keep_every_promise() {
+fn seeds_of_overlapping_groups_satisfy_every_invariant() {
     let scenario = |seed| Scenario::of(seed, 8).among(&OVERLAPPING).mixed(&EngineKind::ALL);
     cross(&hold_every_promise(sample((1..=6).map(scenario))));
 }
 
 #[test]
-fn seeds_of_groups_that_share_no_member_do_too() {
+fn seeds_of_disjoint_groups_satisfy_every_invariant() {
     let scenario = |seed| Scenario::of(seed, 12).among(&APART).mixed(&EngineKind::ALL);
     cross(&hold_every_promise(sample((1..=6).map(scenario))));
 }
 
 #[test]
-fn a_crash_while_what_groups_say_travels_leaves_one_outcome_and_no_lock() {
+fn a_crash_with_envelopes_in_flight_leaves_one_outcome_and_no_lock() {
     let scenario = || Scenario::of(1, 8).among(&[&[0, 1, 2, 3], &[3, 4, 5, 6, 7]]);
     let calm = run(&scenario().planned(Plan::CrashAt { node: 0, message: 0 })).unwrap();
     assert!(calm.violation.is_none() && calm.across.applied == 1 && calm.crossings >= 20, "{calm}");
@@ -85,7 +85,7 @@ fn a_crash_of_any_node_between_any_two_messages_leaves_one_outcome_and_no_lock()
 }
 
 #[test]
-fn a_stalled_group_holds_up_only_what_needs_it() {
+fn a_stalled_group_blocks_only_transactions_that_involve_it() {
     for stalled in (1..=3).map(GroupId) {
         let runs = (1..=4).map(|seed| three_groups(seed).planned(Plan::Stall(stalled)));
         let mut all_across: BTreeMap<GroupId, usize> = BTreeMap::new();
@@ -105,7 +105,7 @@ fn a_stalled_group_holds_up_only_what_needs_it() {
             }
         }
         println!("{all_across:?} across beside group {stalled}");
-        // How many there are in one seed is chance.
+        // The count varies randomly between seeds.
         assert!(all_across.values().all(|across| *across >= 8), "beside group {stalled}: {all_across:?}");
     }
 }

@@ -1,17 +1,18 @@
-//! A crash at every place of the pipeline that transactions go through: made into batches, sent ahead, written, held, named by blocks,
-//! fetched, executed, written without a sync, synced, forgotten. Each kind of node goes down at each, and all of them at once.
+//! Crashes at every point of the transaction pipeline: batching, dissemination, persistence, acknowledgement, proposal,
+//! fetch, execution, unsynced write, fsync and pruning. At each point, each kind of node crashes, and so do all nodes
+//! at once.
 
 use crate::common::{hold_every_promise, sample};
 use std::collections::BTreeMap;
 use witan_testnet::sim::{Crash, Crashed, PipelineCrash, Plan, Report, Scenario, Step, Whom, run};
 use witan_types::{EngineKind, FaultModel};
 
-/// Nodes, and one that follows them: each gets a transaction after the heal.
+/// The number of validators. They and one follower each get a transaction after the heal.
 const NODES: usize = 4;
 const FRESH: usize = NODES + 1;
-/// Where clients come, and with how many transactions.
+/// The nodes that clients submit to, with the number of transactions for each.
 const AUTHORS: [(usize, usize); 2] = [(1, 3), (2, 1)];
-/// At one place in so many processes end, too; power is lost at all.
+/// A process crash is tested at every Nth crash point, and a power failure at all of them.
 const PROCESSES_END_AT: usize = 3;
 
 fn scenario(engine: EngineKind, place: usize, whom: Whom, crash: Crash) -> Scenario {
@@ -19,12 +20,12 @@ fn scenario(engine: EngineKind, place: usize, whom: Whom, crash: Crash) -> Scena
     Scenario::of(6, NODES).with(engine).planned(plan)
 }
 
-/// Whether nodes come there under this engine: members who trust each other make no batches.
+/// Whether this engine reaches the crash point. Members of a crash-fault group create no batches.
 fn is_due(step: Step, engine: EngineKind) -> bool {
     engine.faults() == FaultModel::Byzantine || !step.is_of_batches()
 }
 
-/// The places to which nodes come when nobody crashes: none is missing.
+/// Returns the crash points of a fault-free run, and asserts that none is missing.
 fn places(engine: EngineKind) -> Vec<(usize, Step)> {
     let calm = run(&scenario(engine, 0, Whom::All, Crash::Power)).unwrap();
     assert!(calm.violation.is_none() && calm.crashed.is_none(), "{calm}");
@@ -42,7 +43,7 @@ fn counted(places: impl Iterator<Item = (usize, Step)>) -> BTreeMap<(usize, Step
     counts
 }
 
-/// Crashes at all places by a loss of power, and at some by the end of a process.
+/// Tests a power failure at every crash point, and a process crash at some.
 fn crash_everywhere(engine: EngineKind) {
     let places = places(engine);
     let all: Vec<usize> = (1..=places.len()).collect();
@@ -62,7 +63,7 @@ fn crash_everywhere(engine: EngineKind) {
     }
 }
 
-/// What clients brought to a node that did not crash is committed.
+/// Transactions submitted to a node that did not crash must be committed.
 fn nothing_is_lost(report: &Report) {
     let Crashed { hit, .. } = report.crashed.as_ref().unwrap();
     let stay = AUTHORS.iter().filter(|(author, _)| !hit.contains(author));
@@ -71,16 +72,16 @@ fn nothing_is_lost(report: &Report) {
 }
 
 #[test]
-fn a_crash_at_any_place_of_the_pipeline_breaks_no_promise_under_hotstuff() {
+fn a_crash_at_any_pipeline_point_violates_no_invariant_under_hotstuff() {
     crash_everywhere(EngineKind::HotStuff);
 }
 
 #[test]
-fn a_crash_at_any_place_of_the_pipeline_breaks_no_promise_under_pbft() {
+fn a_crash_at_any_pipeline_point_violates_no_invariant_under_pbft() {
     crash_everywhere(EngineKind::Pbft);
 }
 
 #[test]
-fn a_crash_at_any_place_of_the_pipeline_breaks_no_promise_under_raft() {
+fn a_crash_at_any_pipeline_point_violates_no_invariant_under_raft() {
     crash_everywhere(EngineKind::Raft);
 }

@@ -1,5 +1,5 @@
-//! Tests of the checkers: disks that break their word, engines with a wrong rule, relays that give up, wrong two-phase
-//! commit, replicas that forget too early; and which promises are seen to break.
+//! Mutation tests of the checkers. Faulty disks and mutants of the engines, the relay, two-phase commit and pruning
+//! must each violate the expected invariants.
 
 use std::collections::BTreeSet;
 use std::num::NonZero;
@@ -18,7 +18,7 @@ fn with(disks: Disks, seed: u64, unchecked: &[Promise]) -> Scenario {
     Scenario { disks, unchecked, ..Scenario::of(seed, 4) }
 }
 
-/// The promises that these runs break, each run's first.
+/// Returns the first violated invariant of each run.
 fn broken_in(scenarios: impl Iterator<Item = Scenario> + Send) -> Vec<Promise> {
     let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
     let mut broken = Vec::new();
@@ -27,7 +27,7 @@ fn broken_in(scenarios: impl Iterator<Item = Scenario> + Send) -> Vec<Promise> {
     broken
 }
 
-/// The promises that these seeds break on such disks.
+/// Returns the invariants that these seeds violate with this disk fault.
 fn broken(disks: Disks, seeds: std::ops::RangeInclusive<u64>, unchecked: &[Promise]) -> Vec<Promise> {
     broken_in(seeds.map(|seed| with(disks, seed, unchecked)))
 }
@@ -36,23 +36,23 @@ fn count(broken: &[Promise], promise: Promise) -> usize {
     broken.iter().filter(|found| **found == promise).count()
 }
 
-/// Everything that notices a fault before two nodes disagree.
+/// The checkers that detect a fault before two nodes disagree.
 const EARLIER: [Promise; 3] = [Promise::WriteAhead, Promise::Innocence, Promise::Liveness];
 
 #[test]
-fn a_disk_that_forgets_records_in_a_crash_breaks_agreement() {
+fn a_disk_that_loses_records_in_a_crash_breaks_agreement() {
     let broken = broken(Disks::ForgetRecords, 1..=100, &EARLIER);
     assert!(count(&broken, Promise::Agreement) > 0, "of 100 seeds: {broken:?}");
 }
 
 #[test]
-fn a_validator_whose_disk_forgot_is_seen_to_contradict_itself() {
+fn a_validator_whose_disk_lost_records_is_caught_equivocating() {
     let broken = broken(Disks::ForgetRecords, 1..=60, &[]);
     assert!(count(&broken, Promise::Innocence) > 0, "of 60 seeds: {broken:?}");
 }
 
 #[test]
-fn saying_that_records_are_durable_too_early_is_noticed_at_the_first_message() {
+fn premature_durability_reports_are_detected_at_the_first_message() {
     let broken = broken(Disks::ReportEarly, 1..=10, &[]);
     assert_eq!(count(&broken, Promise::WriteAhead), 10, "{broken:?}");
 }
@@ -64,7 +64,7 @@ fn messages_released_before_their_records_are_durable_break_agreement_in_a_crash
 }
 
 #[test]
-fn a_violation_names_its_promise_its_seed_and_how_to_see_it_again() {
+fn a_violation_reports_its_invariant_seed_and_replay_command() {
     let scenario = with(Disks::ReportEarly, 7, &[]);
     let report = run(&scenario).unwrap();
     let text = report.to_string();
@@ -77,7 +77,7 @@ fn a_violation_names_its_promise_its_seed_and_how_to_see_it_again() {
 }
 
 #[test]
-fn what_can_not_be_run_is_refused_with_the_reason() {
+fn an_invalid_scenario_is_rejected_with_the_reason() {
     let trusting = Scenario::of(1, 4).with(EngineKind::Raft).under(Attacks::Drawn);
     assert_eq!(run(&trusting).err(), Some(CannotRun::Trusting(EngineKind::Raft)));
     let few = Scenario::of(1, 3).under(Attacks::Drawn);
@@ -91,7 +91,7 @@ fn what_can_not_be_run_is_refused_with_the_reason() {
 }
 
 #[test]
-fn a_fault_in_one_engine_is_noticed_in_the_group_that_runs_it() {
+fn a_mutant_of_one_engine_is_detected_in_the_group_that_runs_it() {
     let rule_fault = Some(RuleFault::HotStuff(PlantedFault::OrderVoteWithoutLock));
     let mixed = |seed| Scenario::of(seed, 4).sharded(2).mixed(&[EngineKind::Pbft, EngineKind::HotStuff]);
     let report = run(&Scenario { rule_fault, ..mixed(1) }).unwrap();
@@ -102,14 +102,14 @@ fn a_fault_in_one_engine_is_noticed_in_the_group_that_runs_it() {
     assert!(run(&mixed(1)).unwrap().violation.is_none());
 }
 
-/// Looks for a seed that breaks a promise where few do: the search had better start near one.
+/// Searches for a seed that violates an invariant. Such seeds are rare, so the range should start near one.
 fn first_with(promise: Promise, seeds: Range<u64>, broken: impl Fn(u64) -> Vec<Promise>) {
     let first = seeds.clone().find(|seed| broken(*seed).contains(&promise));
     println!("{promise:?} is broken first at seed {first:?}");
     assert!(first.is_some(), "{promise:?} holds in all of {seeds:?}");
 }
 
-/// The promises that these seeds break when every validator's engine makes this mistake.
+/// Returns the invariants that these seeds violate when every validator runs this engine mutant.
 fn broken_by(
     fault: PlantedFault,
     seeds: std::ops::RangeInclusive<u64>,
@@ -120,7 +120,7 @@ fn broken_by(
 }
 
 #[test]
-fn an_order_vote_whose_promise_is_not_on_disk_is_noticed_at_once_and_forks_in_a_crash() {
+fn an_unpersisted_order_vote_is_detected_immediately_and_forks_after_a_crash() {
     let noticed = broken_by(PlantedFault::OrderVoteWithoutLock, 1..=5, &[]);
     assert_eq!(count(&noticed, Promise::WriteAhead), 5, "{noticed:?}");
     let broken = |seed| broken_by(PlantedFault::OrderVoteWithoutLock, seed..=seed, &EARLIER);
@@ -128,38 +128,38 @@ fn an_order_vote_whose_promise_is_not_on_disk_is_noticed_at_once_and_forks_in_a_
 }
 
 #[test]
-fn an_order_vote_after_a_time_out_is_proven_against_its_author() {
+fn an_order_vote_after_a_timeout_yields_evidence_against_its_author() {
     let broken = broken_by(PlantedFault::OrderVoteAfterTimeout, 7..=16, &[]);
-    // In a seed or two nobody gets to cast one.
+    // In a seed or two, no validator casts such a vote.
     let proven = count(&broken, Promise::Innocence);
     assert!(proven >= 8 && proven == broken.len(), "of 10 seeds: {broken:?}");
 }
 
-/// Three groups on four nodes, an engine each.
+/// Three groups on four nodes, each under a different engine.
 fn three_groups(seed: u64) -> Scenario {
     Scenario::of(seed, 4).sharded(3).mixed(&EngineKind::ALL)
 }
 
 #[test]
-fn a_relay_that_offers_only_once_leaves_what_was_lost_undone() {
+fn a_relay_that_offers_only_once_never_recovers_lost_envelopes() {
     let relays = Relays::OfferOnce;
     let broken = broken_in((1..=40).map(|seed| Scenario { relays, ..three_groups(seed) }));
     let (live, orphans) = (count(&broken, Promise::Liveness), count(&broken, Promise::NoOrphans));
     println!("{live} of 40 seeds do not go on, {orphans} leave orphans");
-    // In a seed or two nothing is lost that is not said again for another reason.
+    // In a seed or two, every lost message is resent for another reason.
     assert!(live > 0 && orphans > 0 && live + orphans >= 26, "{broken:?}");
 }
 
 #[test]
-fn groups_that_do_not_hear_of_new_parameters_are_noticed_after_the_heal() {
+fn groups_that_miss_new_parameters_are_detected_after_the_heal() {
     let ledger_fault = Some(Mistake::ParametersUnheard);
     let broken = broken_in((1..=3).map(|seed| Scenario { ledger_fault, ..three_groups(seed).rooted() }));
-    // What a start executes again is executed without the mistake: in a seed where that happens nodes differ first.
+    // Replay after a restart runs without the mutant, so in such seeds the nodes diverge first.
     assert!(broken.len() == 3 && count(&broken, Promise::Configuration) >= 2, "{broken:?}");
 }
 
-/// The promises that these seeds break when two-phase commit makes this mistake. A group stalls in them and no node
-/// crashes: what a node reads back from its disk is locked as it should be.
+/// Returns the invariants that these seeds violate with this two-phase commit mutant. A group stalls but no node
+/// crashes, because a restart would rebuild the locks correctly from disk.
 fn broken_across(
     fault: Mistake,
     seeds: std::ops::RangeInclusive<u64>,
@@ -172,13 +172,13 @@ fn broken_across(
 }
 
 #[test]
-fn read_locks_that_end_with_the_vote_show_a_reader_what_never_was() {
+fn read_locks_released_at_the_vote_expose_inconsistent_state() {
     let broken = |seed| broken_across(Mistake::ReadLocksReleasedAtVote, seed..=seed, &[]);
     first_with(Promise::Conservation, 100..400, broken);
 }
 
 #[test]
-fn reads_that_ignore_locks_show_half_a_transfer_and_lists_in_no_order() {
+fn reads_that_ignore_locks_expose_partial_transfers_and_unserializable_lists() {
     let broken = broken_across(Mistake::ReadIgnoresLocks, 1..=4, &[]);
     assert!(count(&broken, Promise::Conservation) > 0, "of 4 seeds: {broken:?}");
     let broken = |seed| broken_across(Mistake::ReadIgnoresLocks, seed..=seed, &[Promise::Conservation]);
@@ -186,22 +186,23 @@ fn reads_that_ignore_locks_show_half_a_transfer_and_lists_in_no_order() {
 }
 
 #[test]
-fn adds_without_locks_show_half_a_transfer() {
+fn adds_without_locks_expose_partial_transfers() {
     let broken = broken_across(Mistake::AddLockIsNone, 1..=4, &[]);
     assert!(count(&broken, Promise::Conservation) > 0, "of 4 seeds: {broken:?}");
 }
 
 #[test]
-fn a_participant_that_decides_alone_applies_half_a_transfer() {
+fn a_participant_that_decides_unilaterally_applies_a_partial_transfer() {
     let broken = broken_across(Mistake::ParticipantDecidesAlone, 10..=13, &[]);
     assert!(count(&broken, Promise::Conservation) > 0, "of 4 seeds: {broken:?}");
 }
 
-/// One place of the pipeline in so many is tried, and those at which a ledger is about to be durable: a network that misses what it forgot stands still until its time is over.
+/// Only every Nth crash point is tried, plus those just before a ledger sync, because a network that has lost data
+/// stalls until the run times out.
 const PLACES_TRIED: usize = 8;
 
-/// The promises that are broken when every replica makes this mistake and the power of all is lost, at places of the pipeline that
-/// transactions go through.
+/// Returns the invariants that are violated when every replica runs this mutant and all nodes lose power at crash
+/// points of the transaction pipeline.
 fn broken_in_the_pipeline(engine: EngineKind, fault: TooEarly) -> Vec<Promise> {
     let scenario = |place| {
         let crash = PipelineCrash { place, whom: Whom::All, crash: Crash::Power };
@@ -219,11 +220,11 @@ fn broken_in_the_pipeline(engine: EngineKind, fault: TooEarly) -> Vec<Promise> {
     broken
 }
 
-/// Under Raft nothing goes in batches, and a log is truncated after many more records than these.
+/// Raft is excluded: it uses no batches, and truncates its log only after many more records than these runs write.
 const WITH_BATCHES: [EngineKind; 2] = [EngineKind::HotStuff, EngineKind::Pbft];
 
 #[test]
-fn a_member_that_holds_a_batch_before_its_disk_does_is_noticed_at_once() {
+fn acknowledging_a_batch_before_it_is_durable_is_detected_immediately() {
     for engine in WITH_BATCHES {
         let broken = broken_in_the_pipeline(engine, TooEarly::HeldBeforeDurable);
         assert!(!broken.is_empty() && broken.iter().all(|promise| *promise == Promise::WriteAhead));
@@ -231,17 +232,17 @@ fn a_member_that_holds_a_batch_before_its_disk_does_is_noticed_at_once() {
 }
 
 #[test]
-fn batches_that_are_forgotten_before_their_blocks_are_durable_are_missed_after_a_loss_of_power() {
+fn batches_pruned_before_their_blocks_are_durable_are_lost_in_a_power_failure() {
     for engine in WITH_BATCHES {
         let broken = broken_in_the_pipeline(engine, TooEarly::ForgetsAtWritten);
-        // While nobody can execute what is decided, no more is decided than has a bound.
+        // The number of decided blocks stays bounded while no node can execute them.
         assert_eq!(count(&broken, Promise::Bounds), 0, "{broken:?}");
         assert!(count(&broken, Promise::Liveness) > 0, "{broken:?}");
     }
 }
 
 #[test]
-fn an_engine_that_forgets_blocks_before_they_are_durable_misses_them_after_a_loss_of_power() {
+fn blocks_pruned_by_an_engine_before_they_are_durable_are_lost_in_a_power_failure() {
     for engine in WITH_BATCHES {
         let broken = broken_in_the_pipeline(engine, TooEarly::StableAtWritten);
         assert!(count(&broken, Promise::Liveness) + count(&broken, Promise::Agreement) > 0, "{broken:?}");

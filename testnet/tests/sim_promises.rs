@@ -1,4 +1,4 @@
-//! A slice of the simulator's runs for each engine: every promise holds in each, and each says something.
+//! A sample of simulator runs for each engine. Every run must satisfy all invariants and be non-vacuous.
 
 use crate::common::{hold_every_promise, sample};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,29 +19,29 @@ fn of_every_engine(seeds: std::ops::RangeInclusive<u64>, nodes: usize) -> Vec<Sc
     EngineKind::ALL.iter().flat_map(runs).collect()
 }
 
-/// The engines that withstand liars.
+/// The engines that tolerate Byzantine members.
 fn byzantine() -> impl Iterator<Item = EngineKind> {
     EngineKind::ALL.into_iter().filter(|engine| engine.faults() == FaultModel::Byzantine)
 }
 
 #[test]
-fn four_validators_keep_every_promise_under_sixty_seeds_of_faults() {
+fn four_validators_satisfy_every_invariant_under_sixty_seeds_of_faults() {
     hold_every_promise(sample(of_every_engine(1..=60, 4)));
 }
 
 #[test]
-fn seven_validators_keep_every_promise_under_forty_seeds_of_faults() {
+fn seven_validators_satisfy_every_invariant_under_forty_seeds_of_faults() {
     hold_every_promise(sample(of_every_engine(1..=40, 7)));
 }
 
 #[test]
-fn a_group_of_one_two_or_three_keeps_every_promise_too() {
+fn a_group_of_one_two_or_three_satisfies_every_invariant() {
     hold_every_promise(sample((1..=3).flat_map(|nodes| of_every_engine(100..=103, nodes))));
 }
 
-/// What a ledger held can be fetched again. What a member promised about blocks that it has not got is known to nobody else.
+/// A lost ledger can be fetched again, but only the member itself knows its safety state for the blocks that it lacks.
 #[test]
-fn a_validator_whose_ledger_is_moved_away_after_each_crash_breaks_no_promise() {
+fn a_validator_whose_ledger_is_removed_after_each_crash_violates_no_invariant() {
     let scenarios = of_every_engine(1..=60, 3).into_iter().chain(of_every_engine(1..=40, 4));
     hold_every_promise(sample(scenarios.map(|run| Scenario { disks: Disks::LoseLedger, ..run })));
 }
@@ -53,7 +53,7 @@ fn a_validator_whose_consensus_log_is_removed_after_each_crash_violates_no_invar
 }
 
 #[test]
-fn as_many_attackers_as_the_group_withstands_break_no_promise() {
+fn as_many_attackers_as_the_group_tolerates_violate_no_invariant() {
     for engine in byzantine() {
         let run = |(seed, nodes)| Scenario::of(seed, nodes).with(engine).under(Attacks::Drawn);
         let four = (1..=40).map(|seed| (seed, 4));
@@ -74,10 +74,10 @@ fn as_many_attackers_as_the_group_withstands_break_no_promise() {
     }
 }
 
-/// How many transactions are committed in 14 s of clients, and how many blocks in the last four, while this goes wrong.
+/// Returns the transactions committed in 14 s of load under these faults, and the blocks of the last four seconds.
 fn under_load(engine: EngineKind, faults: Vec<Timed>) -> (usize, u64) {
     let looks = BTreeSet::from([Duration::from_secs(10), Duration::from_secs(14)]);
-    // Without work blocks come all the same: the run ends once a few were made after the heal.
+    // Idle groups still produce blocks, so the run ends a few blocks after the heal.
     let parameters = Parameters {
         base_timeout_ms: 300,
         max_timeout_ms: 2_000,
@@ -97,7 +97,7 @@ fn under_load(engine: EngineKind, faults: Vec<Timed>) -> (usize, u64) {
 }
 
 #[test]
-fn an_author_that_keeps_its_batches_back_takes_little_from_others_and_nothing_afterwards() {
+fn an_author_that_withholds_batches_slows_others_only_slightly_and_temporarily() {
     for engine in byzantine() {
         let lies = Fault::Byzantine { node: Who::Node(1), behaviour: Attack::WithholdBatches };
         let (at, until) = (Duration::from_secs(2), Duration::from_secs(9));
@@ -143,15 +143,15 @@ fn a_run_with_several_groups_replays_too() {
     assert_eq!(run(&as_replayed).unwrap().trace, first.trace, "engines named as the command names them");
 }
 
-/// A follower behind the leader's log, on a network that repeats messages: each answer to an old question started another
-/// search, and the two talked without end.
+/// If the network duplicates messages, a stale response must not start another search of the follower's log. Otherwise
+/// leader and follower exchange messages indefinitely.
 #[test]
-fn a_follower_behind_a_raft_leaders_log_is_searched_for_once_a_heartbeat() {
+fn a_lagging_raft_follower_is_probed_once_per_heartbeat() {
     hold_every_promise(vec![Scenario::of(2167, 4).with(EngineKind::Raft).signed(Signatures::StandIn)]);
 }
 
 #[test]
-fn a_scenario_says_how_to_run_it_again() {
+fn a_scenario_reports_its_replay_command() {
     let scenario = Scenario::of(20, 4);
     assert_eq!(scenario.to_string(), "witan sim run -n 4 --engine hotstuff --seed 20");
     let odd = scenario.clone().signed(Signatures::StandIn).under(Attacks::Drawn);

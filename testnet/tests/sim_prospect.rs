@@ -1,4 +1,4 @@
-//! Predictions: the same for the same seed, and what makes a network slower makes its prediction slower.
+//! Performance predictions are deterministic per seed, and slower for slower networks.
 
 use std::time::Duration;
 use witan_testnet::sim::{Costs, Hardware, Offered, Prediction, Prospect, Scenario, run};
@@ -17,7 +17,7 @@ fn foretell(nodes: usize, shards: u32, hardware: Hardware, offered: Offered) -> 
 }
 
 #[test]
-fn machines_of_their_own_are_faster_than_a_shared_one_and_regions_slower_than_one() {
+fn dedicated_machines_beat_a_shared_one_and_one_region_beats_several() {
     let full = |hardware| foretell(4, 1, hardware, Offered::UnderWay(20));
     let (shared, own, apart) = (full(hardware(1, 1)), full(hardware(4, 1)), full(hardware(4, 4)));
     assert_eq!(full(hardware(1, 1)), shared, "nothing but the seed decides");
@@ -27,7 +27,7 @@ fn machines_of_their_own_are_faster_than_a_shared_one_and_regions_slower_than_on
 }
 
 #[test]
-fn a_network_commits_what_is_offered_as_long_as_its_machines_can() {
+fn a_network_commits_the_offered_load_up_to_its_capacity() {
     let offered = |rate| foretell(4, 1, hardware(1, 1), Offered::Rate(rate));
     let (little, too_much) = (offered(200), offered(20_000));
     assert!((180..=220).contains(&little.tx_per_s) && little.processor_percent < 50, "{little:?}");
@@ -35,7 +35,7 @@ fn a_network_commits_what_is_offered_as_long_as_its_machines_can() {
 }
 
 #[test]
-fn groups_on_machines_of_their_own_share_the_load() {
+fn groups_on_dedicated_machines_share_the_load() {
     let full = |nodes, shards| foretell(nodes, shards, hardware(nodes, 1), Offered::UnderWay(20));
     let (one, two) = (full(4, 1), full(8, 2));
     assert!(two.tx_per_s > one.tx_per_s, "{one:?} {two:?}");

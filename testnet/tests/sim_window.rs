@@ -1,4 +1,4 @@
-//! PBFT with small windows and lagging stable blocks, under drawn faults.
+//! PBFT with small windows and lagging stable blocks, under random faults.
 
 use crate::common::{hold_every_promise, sample};
 use witan_consensus::pbft::PlantedFault;
@@ -12,14 +12,14 @@ fn small_windows() -> impl Iterator<Item = Scenario> {
 }
 
 #[test]
-fn small_windows_and_lagging_ledgers_break_no_promise() {
+fn small_windows_and_lagging_ledgers_violate_no_invariant() {
     let attacked = small_windows().take(12).map(|scenario| scenario.under(Attacks::Drawn));
     hold_every_promise(sample(small_windows().take(18).chain(attacked)));
 }
 
 /// About one run in thirty finds it, so the search does not depend on particular seeds.
 #[test]
-fn a_vote_beyond_the_window_is_found_by_drawn_faults() {
+fn a_vote_beyond_the_window_is_detected_under_random_faults() {
     let rule_fault = Some(RuleFault::Pbft(PlantedFault::VoteBeyondWindow));
     let violation = |scenario: Scenario| {
         let found = run(&Scenario { rule_fault, ..scenario.clone() }).unwrap().violation?;

@@ -177,7 +177,7 @@ mod tests {
     use witan_types::Hash;
 
     #[test]
-    fn faults_of_one_kind_come_together() {
+    fn faults_of_one_kind_combine() {
         let [one, other] = [1, 2].map(|number| NodeId(Hash([number; 32])));
         let staged = [
             Fault::Clock { offset_ms: 700 },
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn of_several_lines_and_lies_the_last_counts_and_silenced_channels_add_up() {
+    fn the_last_link_or_byzantine_fault_wins_and_silenced_channels_accumulate() {
         let node = NodeId(Hash([1; 32]));
         let line = |delay| Line { delay: Duration::from_millis(delay), ..Line::default() };
         let staged = [
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_is_set_wrong_shows_it_until_it_is_set_right() {
+    fn clock_skew_applies_until_it_is_cleared() {
         let (clock, machine) = (Clock::default(), Clock::default());
         clock.set_offset_ms(-3_600_000);
         assert!(clock.wall_ms() + 3_500_000 < machine.wall_ms());

@@ -194,7 +194,7 @@ mod tests {
     use crate::runtime::groups::tests::{directory, genesis, key};
 
     #[test]
-    fn a_script_says_what_is_rehearsed_until_it_is_over() {
+    fn a_script_reports_its_faults_until_it_ends() {
         let script = Script::default();
         let (one, other) = (GroupId(1), GroupId(2));
         assert_eq!((script.attack(), script.blocks_channel(one, other)), (None, false));
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_lies_in_the_groups_that_it_is_a_member_of() {
+    fn a_byzantine_fault_applies_to_the_groups_of_the_node() {
         let bytes: Arc<[u8]> = vec![1, 2, 3].into();
         let mut byzantine = ByzantineValidator::new(&genesis(), &directory(), key(0)).unwrap();
         assert_eq!(byzantine.forge(Attack::Mute, GroupId(1), 1, &bytes), []);

@@ -20,13 +20,13 @@ fn refusal(text: &str) -> String {
 }
 
 #[test]
-fn an_empty_file_and_no_file_are_the_defaults() {
+fn an_empty_or_missing_file_yields_the_defaults() {
     assert_eq!(load("", &[], &[]).unwrap(), Config::default());
     assert_eq!(Config::load_from(None, [], &Overrides::default()).unwrap(), Config::default());
 }
 
 #[test]
-fn the_rendered_defaults_say_every_key_and_read_back_as_themselves() {
+fn the_rendered_defaults_list_every_key_and_round_trip() {
     let text = Config::default().render();
     let table: toml::Table = text.parse().unwrap();
     for (section, names) in settings::KEYS {
@@ -38,7 +38,7 @@ fn the_rendered_defaults_say_every_key_and_read_back_as_themselves() {
 }
 
 #[test]
-fn a_configuration_with_every_kind_of_value_reads_back_as_itself() {
+fn a_configuration_with_every_value_type_round_trips() {
     let mut config = Config::default();
     config.node.name = "with \"quotes\" and = signs".into();
     config.p2p.peers = vec![
@@ -56,7 +56,7 @@ fn a_configuration_with_every_kind_of_value_reads_back_as_itself() {
 }
 
 #[test]
-fn a_flag_wins_over_the_environment_which_wins_over_the_file_which_wins_over_the_default() {
+fn precedence_is_flag_then_environment_then_file_then_default() {
     let file = "[rpc]\nlisten = \"127.0.0.1:1111\"\n";
     let variable = [("WITAN_RPC__LISTEN", "127.0.0.1:2222")];
     let flag = [("rpc.listen", "127.0.0.1:3333")];
@@ -68,14 +68,14 @@ fn a_flag_wins_over_the_environment_which_wins_over_the_file_which_wins_over_the
 }
 
 #[test]
-fn an_unknown_key_is_named_with_its_file_and_the_key_that_was_meant() {
+fn an_unknown_key_is_reported_with_its_file_and_a_suggestion() {
     let text = refusal("[rpc]\nlisen = \"127.0.0.1:1\"\n");
     assert!(text.contains("`rpc.lisen` in ") && text.contains("config.toml"), "{text}");
     assert!(text.ends_with("did you mean `listen`?"), "{text}");
 }
 
 #[test]
-fn an_unknown_key_is_looked_for_in_other_sections_too() {
+fn suggestions_for_an_unknown_key_include_other_sections() {
     assert!(refusal("[rpc]\npeers = []\n").contains("did you mean `p2p.peers`?"));
     assert!(refusal("[rcp]\n").contains("did you mean `[rpc]`?"));
     assert!(refusal("max_per_signer = 1\n").contains("did you mean `mempool.max_per_signer`?"));
@@ -83,7 +83,7 @@ fn an_unknown_key_is_looked_for_in_other_sections_too() {
 }
 
 #[test]
-fn an_unknown_variable_or_flag_is_answered_in_its_own_spelling() {
+fn suggestions_for_an_unknown_variable_or_flag_use_its_syntax() {
     let text = load("", &[("WITAN_RPC__LISEN", "x")], &[]).unwrap_err();
     assert!(
         text.contains("`WITAN_RPC__LISEN` in the environment: did you mean `WITAN_RPC__LISTEN`?"),
@@ -94,13 +94,13 @@ fn an_unknown_variable_or_flag_is_answered_in_its_own_spelling() {
 }
 
 #[test]
-fn variables_of_other_programs_and_other_uses_are_left_alone() {
+fn unrelated_environment_variables_are_ignored() {
     let environment = [("WITAN_RPC", "http://x"), ("WITAN_KEY_PASSWORD_FILE", "y"), ("OTHER__THING", "z")];
     assert_eq!(load("", &environment, &[]).unwrap(), Config::default());
 }
 
 #[test]
-fn every_problem_is_told_at_once() {
+fn all_problems_are_reported_at_once() {
     let text = refusal(
         "[rpc]\nlisten = 7\nmax_batch = -1\n[log]\nlevel = \"loud\"\n[node]\nshutdown_timeout = \"5 parsecs\"\n",
     );
@@ -111,7 +111,7 @@ fn every_problem_is_told_at_once() {
 }
 
 #[test]
-fn values_that_do_not_fit_together_are_told_all() {
+fn all_conflicting_values_are_reported() {
     let text = refusal(
         "[rpc]\nlisten = \"127.0.0.1:5\"\nmax_batch = 0\n[p2p]\nlisten = \"0.0.0.0:5\"\n[node]\nname = \"\"\n",
     );
@@ -132,7 +132,7 @@ fn a_peer_without_identity_host_or_port_is_refused() {
 }
 
 #[test]
-fn text_sources_give_lists_numbers_and_off() {
+fn text_sources_parse_lists_numbers_and_off() {
     let flags = [
         ("p2p.peers", &*format!("{NODE}@localhost:9")),
         ("rpc.max_batch", "1_0"),
@@ -146,7 +146,7 @@ fn text_sources_give_lists_numbers_and_off() {
 }
 
 #[test]
-fn a_file_that_is_not_toml_is_named_with_the_line() {
+fn invalid_toml_is_reported_with_file_and_line() {
     let text = refusal("[rpc\n");
     assert!(text.contains("config.toml is not valid TOML") && text.contains("line 1"), "{text}");
 }
@@ -167,7 +167,7 @@ fn syntax_errors_unknown_keys_wrong_values_and_ranges_have_positions() {
 }
 
 #[test]
-fn a_file_may_be_utf16_with_any_line_ends() {
+fn a_file_may_be_utf16_with_any_line_endings() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let bytes: Vec<u8> =
         "\u{feff}[node]\rname = 'caf\u{e9}'\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
@@ -179,7 +179,7 @@ fn a_file_may_be_utf16_with_any_line_ends() {
 }
 
 #[test]
-fn endless_and_deeply_nested_files_are_refused() {
+fn oversized_and_deeply_nested_files_are_rejected() {
     let endless = Config::load_from(Some(Path::new("/dev/zero")), [], &Overrides::default()).unwrap_err();
     assert!(endless.to_string().contains("above the limit"), "{endless}");
     let dotted = ["a"; 70].join(".");
@@ -213,20 +213,20 @@ fn an_invalid_variable_is_refused_without_its_value() {
 
 proptest! {
     #[test]
-    fn every_duration_is_shown_as_it_is_read(ms in 0_u64..10_000_000_000) {
+    fn every_duration_round_trips(ms in 0_u64..10_000_000_000) {
         let duration = Duration::from_millis(ms);
         let shown = duration.show();
         prop_assert_eq!(Duration::read_text(shown.trim_matches('"')), Ok(duration));
     }
 
     #[test]
-    fn every_text_is_shown_as_it_is_read(text in "\\PC{0,40}") {
+    fn every_string_round_trips(text in "\\PC{0,40}") {
         let table: toml::Table = format!("text = {}", text.show()).parse().unwrap();
         prop_assert_eq!(String::read(&table["text"]), Ok(text));
     }
 
     #[test]
-    fn any_file_is_an_answer_never_a_panic(text in "\\PC{0,100}") {
+    fn no_file_content_causes_a_panic(text in "\\PC{0,100}") {
         prop_assert!(load(&text, &[], &[]).is_ok() || !refusal(&text).is_empty());
     }
 }

@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn figures_cover_the_last_syncs_and_the_one_under_way() {
+    fn statistics_cover_recent_and_in_progress_syncs() {
         let (watch, start) = (DiskWatch::default(), Instant::now());
         assert_eq!(watch.figures(start), DiskFigures::default());
         let inside = watch.sync(|| watch.figures(start + Duration::from_secs(3)));

@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_group_stalls_from_when_it_could_move_or_the_last_block_came() {
+    fn a_stall_is_measured_from_when_progress_became_possible_or_the_last_block() {
         let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         let mut progress = Progress::new(7, start);
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn speed_is_told_of_the_last_seconds_alone() {
+    fn speed_covers_only_the_last_seconds() {
         let start = Instant::now();
         let mut progress = Progress::new(0, start);
         assert_eq!(progress.seal_rate(), None);

@@ -38,7 +38,7 @@ fn write_genesis(home: &Home, genesis: &Genesis) {
 }
 
 #[test]
-fn folders_are_for_their_owner_alone() {
+fn directories_are_accessible_only_to_their_owner() {
     let (_folder, home) = home();
     for path in [home.root().to_owned(), home.keys_path(), home.data_path()] {
         assert_eq!(std::fs::metadata(path).unwrap().permissions().mode() & 0o777, 0o700);
@@ -46,7 +46,7 @@ fn folders_are_for_their_owner_alone() {
 }
 
 #[test]
-fn a_second_process_is_told_who_has_the_data() {
+fn a_second_process_reports_which_process_holds_the_data_lock() {
     let (_folder, home) = home();
     let lock = home.lock().unwrap();
     let text = home.lock().unwrap_err().to_string();
@@ -56,7 +56,7 @@ fn a_second_process_is_told_who_has_the_data() {
 }
 
 #[test]
-fn a_home_without_keys_says_how_to_make_one() {
+fn a_home_without_keys_reports_how_to_create_one() {
     let (_folder, home) = home();
     write_genesis(&home, &genesis(EngineKind::HotStuff));
     let text = home.require().unwrap_err().to_string();
@@ -64,7 +64,7 @@ fn a_home_without_keys_says_how_to_make_one() {
 }
 
 #[test]
-fn a_node_without_a_validator_key_has_no_vote() {
+fn a_node_without_a_validator_key_does_not_vote() {
     let (_folder, home) = home();
     keys::write_plain(&home.node_key_path(), &keys::generate()).unwrap();
     let source = PasswordSource::File("/nonexistent".into());
@@ -75,7 +75,7 @@ fn a_node_without_a_validator_key_has_no_vote() {
 }
 
 #[test]
-fn a_genesis_is_read_back_as_it_was_written() {
+fn a_genesis_round_trips() {
     let (_folder, home) = home();
     let written = genesis(EngineKind::HotStuff);
     write_genesis(&home, &written);
@@ -83,7 +83,7 @@ fn a_genesis_is_read_back_as_it_was_written() {
 }
 
 #[test]
-fn every_engine_is_taken_and_raft_only_in_a_permissioned_network() {
+fn every_engine_is_accepted_but_raft_requires_a_permissioned_network() {
     let (_folder, home) = home();
     for engine in EngineKind::ALL {
         write_genesis(&home, &genesis(engine));
@@ -95,7 +95,7 @@ fn every_engine_is_taken_and_raft_only_in_a_permissioned_network() {
 }
 
 #[test]
-fn a_genesis_with_an_unknown_field_is_refused_with_its_file() {
+fn an_unknown_genesis_field_is_reported_with_its_file() {
     let (_folder, home) = home();
     std::fs::write(home.genesis_path(), r#"{"nmae":"x"}"#).unwrap();
     let text = home.genesis().unwrap_err().to_string();

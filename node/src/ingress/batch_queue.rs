@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_comes_together_until_it_is_much() {
+    fn queued_items_are_batched_up_to_a_size_limit() {
         let queue = queue(8, |weight: &usize| *weight);
         let (producer, queue) = (queue.producer(Lane::Validators), queue.reader());
         assert!([MAX_WEIGHT / 2; 5].into_iter().all(|weight| producer.offer(weight)));
@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn neither_lane_keeps_the_other_out() {
+    fn neither_lane_starves_the_other() {
         let queue = queue(6, |_: &(Lane, usize)| MAX_WEIGHT / 4);
         let both = [Lane::Clients, Lane::Validators].map(|lane| (lane, queue.producer(lane)));
         let queue = queue.reader();
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_validator_that_sends_too_much_loses_its_own_alone() {
+    fn a_validator_over_its_capacity_loses_only_its_own_items() {
         let room = Capacity { clients: 1, each_validator: 4 };
         let queue = BatchQueue::new(room, |_: &(u8, usize)| 1, |(from, _)| Some(validator(*from)));
         let (producer, queue) = (queue.producer(Lane::Validators), queue.reader());
@@ -350,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_goes_once_it_is_full_or_the_processor_has_time_or_it_waited_long() {
+    fn a_batch_is_released_when_full_when_the_cpu_is_idle_or_after_a_timeout() {
         let since = Instant::now();
         let is_over = |weight, waited, on_time| BatchWait { since, on_time }.is_over(weight, since + waited);
         let (moment, long) = (MAX_WAIT - Duration::from_millis(1), MAX_WAIT);
@@ -359,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_taken_has_waited_as_long_as_the_first_of_it() {
+    fn the_wait_of_a_batch_is_that_of_its_oldest_item() {
         let queue = queue(8, |_: &u8| 1);
         let (producer, reader, long) =
             (queue.producer(Lane::Clients), queue.reader(), Duration::from_secs(9));
@@ -372,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_waits_for_readers_that_are_gone() {
+    fn nothing_is_queued_after_the_readers_are_dropped() {
         let queue = queue(8, |_: &Arc<()>| 1);
         let (producer, readers, thing) =
             (queue.producer(Lane::Clients), [queue.reader(), queue.reader()], Arc::new(()));
@@ -383,7 +383,7 @@ mod tests {
     }
 
     #[test]
-    fn one_alone_waits_for_nobody_where_the_processor_has_time() {
+    fn a_single_item_is_not_delayed_when_the_cpu_is_idle() {
         let queue = queue(8, |_: &u8| 1);
         let (producer, queue) = (queue.producer(Lane::Clients), queue.reader());
         assert!(producer.offer(1));

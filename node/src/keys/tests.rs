@@ -15,7 +15,7 @@ fn password_file(folder: &tempfile::TempDir, text: impl AsRef<[u8]>) -> Password
     PasswordSource::File(path)
 }
 
-/// A source that can't answer: for keys that must not ask.
+/// A password source that always fails, for keys that must not need one.
 fn no_password() -> PasswordSource {
     PasswordSource::File(PathBuf::from("/nonexistent/password"))
 }
@@ -25,7 +25,7 @@ fn why(result: Result<SecretKey, NodeError>) -> String {
 }
 
 #[test]
-fn a_plain_key_comes_back_without_a_password() {
+fn a_plain_key_loads_without_a_password() {
     let folder = folder();
     let path = folder.path().join("node.key");
     let secret = generate();
@@ -36,7 +36,7 @@ fn a_plain_key_comes_back_without_a_password() {
 }
 
 #[test]
-fn an_encrypted_key_opens_with_its_password_alone_and_shows_no_seed() {
+fn an_encrypted_key_opens_only_with_its_password_and_hides_its_seed() {
     let folder = folder();
     let path = folder.path().join("validator.key");
     let secret = generate();
@@ -51,7 +51,7 @@ fn an_encrypted_key_opens_with_its_password_alone_and_shows_no_seed() {
 }
 
 #[test]
-fn an_encrypted_key_under_another_public_key_does_not_open() {
+fn an_encrypted_key_with_a_mismatched_public_key_does_not_open() {
     let folder = folder();
     let path = folder.path().join("validator.key");
     let secret = generate();
@@ -63,7 +63,7 @@ fn an_encrypted_key_under_another_public_key_does_not_open() {
 }
 
 #[test]
-fn a_plain_seed_beside_another_public_key_is_refused() {
+fn a_plain_seed_with_a_mismatched_public_key_is_rejected() {
     let folder = folder();
     let path = folder.path().join("node.key");
     let secret = generate();
@@ -74,7 +74,7 @@ fn a_plain_seed_beside_another_public_key_is_refused() {
 }
 
 #[test]
-fn a_key_file_is_for_its_owner_alone() {
+fn a_key_file_is_accessible_only_to_its_owner() {
     let folder = folder();
     let path = folder.path().join("node.key");
     write_plain(&path, &generate()).unwrap();
@@ -95,7 +95,7 @@ fn an_existing_key_is_never_overwritten() {
 }
 
 #[test]
-fn a_file_that_asks_for_endless_work_is_refused_before_any_is_done() {
+fn excessive_kdf_parameters_are_rejected_before_key_derivation() {
     let folder = folder();
     let path = folder.path().join("validator.key");
     write_encrypted(&path, &generate(), &Password::new(PASSWORD)).unwrap();
@@ -109,7 +109,7 @@ fn a_file_that_asks_for_endless_work_is_refused_before_any_is_done() {
 }
 
 #[test]
-fn a_broken_key_file_is_refused_without_quoting_what_may_be_a_secret() {
+fn a_corrupt_key_file_is_rejected_without_quoting_secrets() {
     let folder = folder();
     let path = folder.path().join("node.key");
     write_plain(&path, &generate()).unwrap();
@@ -119,7 +119,7 @@ fn a_broken_key_file_is_refused_without_quoting_what_may_be_a_secret() {
 }
 
 #[test]
-fn a_new_password_must_not_be_short_and_no_password_may_be_endless() {
+fn new_passwords_have_a_minimum_length_and_all_have_a_maximum() {
     let folder = folder();
     assert!(password_file(&folder, "1234567\n").ask_new().is_err());
     assert!(password_file(&folder, "12345678\n").ask_new().is_ok());
@@ -132,7 +132,7 @@ fn utf16(text: &str) -> Vec<u8> {
 }
 
 #[test]
-fn a_group_may_read_a_key_only_if_allowed_and_nobody_may_do_more() {
+fn group_read_permission_needs_an_opt_in_and_wider_permissions_are_rejected() {
     let folder = folder();
     let path = folder.path().join("node.key");
     write_plain(&path, &generate()).unwrap();
@@ -175,7 +175,7 @@ fn a_key_that_was_encrypted_with_the_undecoded_first_line_still_opens() {
 }
 
 #[test]
-fn errors_of_a_key_file_name_the_cause_and_quote_nothing() {
+fn key_file_errors_give_the_cause_without_quoting_the_file() {
     let folder = folder();
     let path = folder.path().join("node.key");
     write_plain(&path, &generate()).unwrap();
@@ -195,7 +195,7 @@ fn errors_of_a_key_file_name_the_cause_and_quote_nothing() {
 
 proptest! {
     #[test]
-    fn any_seed_survives_a_plain_file(seed: [u8; 32]) {
+    fn any_seed_round_trips_through_a_plain_file(seed: [u8; 32]) {
         let folder = folder();
         let path = folder.path().join("node.key");
         write_plain(&path, &SecretKey::from_seed(seed)).unwrap();
@@ -203,7 +203,7 @@ proptest! {
     }
 
     #[test]
-    fn any_text_for_a_key_file_is_an_answer_never_a_panic(text in "\\PC{0,200}") {
+    fn no_key_file_content_causes_a_panic(text in "\\PC{0,200}") {
         let folder = folder();
         let path = folder.path().join("node.key");
         write_plain(&path, &generate()).unwrap();

@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn users_get_the_connections_that_files_and_validators_leave() {
+    fn client_connections_get_the_descriptors_left_by_files_and_validators() {
         assert_eq!(fitting(None, 128, 512), 512);
         assert_eq!(fitting(Some(1 << 20), 128, 512), 512);
         assert_eq!(fitting(Some(1_024), 128, 512), 128);

@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_processor_is_short_if_two_thirds_of_the_time_were_others() {
+    fn cpu_pressure_is_reported_when_two_thirds_of_the_time_is_spent_waiting() {
         let mut shortage = CpuPressure::default();
         let mut watch = |worked: u64, processor: u64| {
             shortage.watch(Duration::from_millis(worked), Duration::from_millis(processor))

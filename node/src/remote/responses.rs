@@ -48,7 +48,7 @@ mod tests {
     }
 
     #[test]
-    fn one_member_that_takes_it_in_is_enough_and_one_that_refuses_it_is_not() {
+    fn one_member_suffices_to_accept_but_not_to_reject() {
         let (taken, full, void) = (Admission::Pending, Admission::MempoolFull, Admission::Expired);
         assert_eq!(settled([]), None);
         assert_eq!(settled([&void]), None);

@@ -1,4 +1,4 @@
-//! Members that lie to whoever asks them about their group: what is proved is believed, and nothing else from too few.
+//! Queries to a remote group with Byzantine members. A response needs a proof, or enough members that agree.
 
 use super::*;
 use std::net::SocketAddr;
@@ -13,10 +13,10 @@ use witan_types::{
     SealedHeader, SecretKey, Transaction, ValidatorIndex, merkle_list,
 };
 
-/// Hosted elsewhere, by the first four validators.
+/// The remote group, hosted by the first four validators.
 const GROUP: GroupId = GroupId(2);
 const MEMBERS: u8 = 4;
-/// The place of the node that asks.
+/// The index of the querying node.
 const ASKER: u8 = 4;
 
 fn secret(place: u8) -> SecretKey {
@@ -68,10 +68,10 @@ fn network(
     witan_p2p::start(config, runtime.handle()).unwrap()
 }
 
-/// What one member answers.
+/// The behaviour of one member.
 type Says = fn(&QueryKind) -> Answer;
 
-/// A node that asks members which say this, once it is connected to all of them.
+/// Returns a querying node, once it is connected to members with these behaviours.
 struct Stage {
     runtime: Runtime,
     elsewhere: Arc<RemoteGroups>,
@@ -163,7 +163,7 @@ fn sealed(height: Height, state_root: Hash, receipts_root: Hash) -> SealedHeader
     }
 }
 
-/// What both keys hold after a block.
+/// The value of both keys after a block.
 fn proofs(height: Height) -> Vec<PortableStateProof> {
     let keys = keys();
     let tree = Tree::new(0..SLOTS, 0);
@@ -197,7 +197,7 @@ fn honest(what: &QueryKind) -> Answer {
     match what {
         QueryKind::State { keys: asked, at, .. } => {
             let all = proofs(at.unwrap_or(7));
-            // One key an answer: the rest is asked for again.
+            // Each response has one key, so the client must request the rest.
             Answer::State(all.into_iter().filter(|proof| asked.contains(&proof.key)).take(1).collect())
         }
         QueryKind::Transaction(id) => Answer::Stands(TxStatus::Ended(receipt(*id))),
@@ -234,20 +234,20 @@ fn reads_true(read: &RemoteRead, height: Height) {
 }
 
 #[test]
-fn a_value_is_believed_for_its_proof_and_liars_are_passed_over() {
+fn a_proven_value_is_accepted_and_byzantine_members_are_skipped() {
     let stage = Stage::new([forged_value, other_keys, nothing, honest]);
     reads_true(&stage.read(None).unwrap(), 7);
     reads_true(&stage.read(Some(5)).unwrap(), 5);
 }
 
 #[test]
-fn a_value_that_only_liars_tell_is_not_told() {
+fn a_value_from_only_byzantine_members_is_not_returned() {
     let stage = Stage::new([forged_value, other_keys, nothing, forged_value]);
     assert!(matches!(stage.read(None), Err(RpcError::NotReady { .. })));
 }
 
 #[test]
-fn no_read_goes_behind_what_was_proved_before() {
+fn a_read_is_never_older_than_an_earlier_proof() {
     let stage = Stage::new([old, old, old, honest]);
     while stage.read(None).unwrap().height < 7 {}
     for _ in 0..4 {
@@ -257,7 +257,7 @@ fn no_read_goes_behind_what_was_proved_before() {
 }
 
 #[test]
-fn pruned_and_future_heights_are_told_as_the_members_tell_them() {
+fn pruned_and_future_height_errors_are_passed_through() {
     let pruned = Stage::new([|_| Answer::Pruned(9), |_| Answer::Busy, |_| Answer::Busy, |_| Answer::Busy]);
     assert!(matches!(pruned.read(Some(5)), Err(RpcError::Pruned { oldest_height: 9 })));
     let future = Stage::new([|_| Answer::Future(4); 4]);
@@ -265,7 +265,7 @@ fn pruned_and_future_heights_are_told_as_the_members_tell_them() {
 }
 
 #[test]
-fn the_end_of_a_transaction_is_believed_for_its_receipt() {
+fn a_transaction_outcome_is_accepted_with_a_proven_receipt() {
     let of_another = |_: &QueryKind| Answer::Stands(TxStatus::Ended(receipt(TxId(Hash([8; 32])))));
     let changed = |what: &QueryKind| {
         let QueryKind::Transaction(id) = what else { return Answer::Busy };
@@ -283,7 +283,7 @@ fn the_end_of_a_transaction_is_believed_for_its_receipt() {
 }
 
 #[test]
-fn what_has_no_proof_counts_once_more_members_say_it_than_may_lie() {
+fn an_unproven_response_needs_more_members_than_may_be_faulty() {
     let expired = |_: &QueryKind| Answer::Stands(TxStatus::Expired);
     let unknown = |_: &QueryKind| Answer::Stands(TxStatus::Unknown);
     let one = Stage::new([expired, unknown, unknown, unknown]);
@@ -302,7 +302,7 @@ fn what_has_no_proof_counts_once_more_members_say_it_than_may_lie() {
 }
 
 #[test]
-fn a_transaction_is_refused_once_more_members_refuse_it_than_may_lie_and_is_kept_otherwise() {
+fn a_transaction_stays_queued_until_more_members_reject_it_than_may_be_faulty() {
     let key = SecretKey::from_seed([77; 32]);
     let ops = vec![Op::Put { key: keys()[0].clone(), value: vec![1] }];
     let (chain, signer): (ChainId, _) = (genesis().chain(), Account(key.public()));

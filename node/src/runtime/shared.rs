@@ -266,7 +266,7 @@ mod tests {
     use witan_types::Hash;
 
     #[test]
-    fn whoever_stops_waiting_leaves_no_trace() {
+    fn a_cancelled_waiter_is_removed() {
         let shared = Arc::new(Shared::new());
         let id = TxId(Hash([1; 32]));
         let (first, second) = (shared.wait_for(id).unwrap(), shared.wait_for(id).unwrap());
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_waits_on_a_node_that_stops_hears_that_nobody_will_tell() {
+    async fn waiters_are_notified_when_the_node_stops() {
         let shared = Arc::new(Shared::new());
         let mut before = shared.wait_for(TxId(Hash([1; 32]))).unwrap();
         shared.stop();

@@ -50,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn a_timer_set_again_fires_once_at_its_later_moment() {
+    fn a_rescheduled_timer_fires_once_at_the_later_deadline() {
         let mut timers = Timers::default();
         timers.set(name(Timer::Heartbeat), Duration::from_secs(1));
         timers.set(name(Timer::Propose), Duration::from_secs(2));

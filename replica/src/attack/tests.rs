@@ -1,4 +1,4 @@
-//! Each attack does what its name says.
+//! The behaviour of each Byzantine attack.
 
 use super::*;
 use crate::Message;
@@ -7,7 +7,7 @@ use witan_consensus::engine::Engine as _;
 use witan_consensus::hotstuff::{HotStuff, Kind, Message as Spoken, Vote};
 use witan_types::{BlockId, Committee, Epoch, FaultModel, GroupId, Hash, Wire as _};
 
-/// Draws in a fixed order.
+/// A deterministic source of random numbers.
 struct Counting(u64);
 
 impl Chance for Counting {
@@ -36,7 +36,7 @@ fn vote() -> Vec<u8> {
 }
 
 #[test]
-fn the_mute_say_nothing_and_the_slow_say_it_later() {
+fn a_mute_node_drops_messages_and_a_slow_node_delays_them() {
     let bytes = vote();
     assert!(says(Attack::Mute, 0, &bytes).is_empty());
     let late = says(Attack::Delay, 0, &bytes);
@@ -59,14 +59,14 @@ fn an_equivocator_signs_two_votes_that_both_verify() {
 }
 
 #[test]
-fn attacks_are_named_as_they_are_read() {
+fn attack_names_round_trip() {
     for attack in Attack::ALL {
         assert_eq!(attack.to_string().parse(), Ok(attack));
     }
     assert!("nonsense".parse::<Attack>().unwrap_err().contains("equivocate"));
 }
 
-/// A batch of one transaction, drawn by a number.
+/// A batch of one transaction derived from a number.
 fn batch(number: u64) -> Message {
     let key = key(1);
     let transaction = witan_types::Transaction {
@@ -81,7 +81,7 @@ fn batch(number: u64) -> Message {
 }
 
 #[test]
-fn who_withholds_batches_sends_them_to_some_and_gives_them_to_nobody() {
+fn a_withholding_node_sends_batches_to_some_peers_and_serves_none() {
     let attack = Attack::WithholdBatches;
     let mut reached = BTreeSet::new();
     for number in 0..40 {

@@ -1,4 +1,4 @@
-//! Transactions that travel ahead of proposals, in batches.
+//! Dissemination of transactions in batches ahead of proposals.
 
 use crate::cluster::{Cluster, node};
 use std::time::Duration;
@@ -11,17 +11,17 @@ use witan_types::{
     ValidatorIndex, Wire as _,
 };
 
-/// How many transactions a batch of these stories has.
+/// The number of transactions per batch in these tests.
 const COUNT: u64 = 40;
 
-/// Four validators, and transactions that are more than a few.
+/// Four validators, and enough transactions to form a batch.
 fn with_load() -> (Cluster, Vec<SignedTransaction>) {
     let cluster = Cluster::running(4, 0);
     let list = (0..COUNT).map(|salt| cluster.put(salt)).collect();
     (cluster, list)
 }
 
-/// Submits all of them at once.
+/// Submits all transactions at once.
 fn submit_all(cluster: &mut Cluster, place: usize, list: &[SignedTransaction]) {
     let known = list.iter().cloned().map(IdentifiedTransaction::from).collect();
     cluster.step(place, Event::Submit(Ticket(1_000_000), known));
@@ -29,7 +29,7 @@ fn submit_all(cluster: &mut Cluster, place: usize, list: &[SignedTransaction]) {
     assert_eq!(admissions, vec![Admission::Pending; list.len()]);
 }
 
-/// Every node has executed all of them in whole blocks, once each, and the chain is sealed alike.
+/// Asserts that every node executed each transaction once, in complete blocks, and has the same sealed chain.
 fn all_have(cluster: &Cluster, list: &[SignedTransaction]) {
     for (place, state) in cluster.nodes.iter().enumerate() {
         for signed in list {
@@ -45,7 +45,7 @@ fn all_have(cluster: &Cluster, list: &[SignedTransaction]) {
     }
 }
 
-/// The proposals that a node sent, by how many batches they name and how many transactions they carry themselves.
+/// Returns the number of batch references and of inline transactions in each proposal that a node sent.
 fn proposed(cluster: &Cluster) -> Vec<(usize, usize)> {
     use witan_consensus::hotstuff::Message as Inner;
     let sent = cluster.nodes.iter().flat_map(|state| &state.sent);
@@ -62,7 +62,7 @@ fn proposed(cluster: &Cluster) -> Vec<(usize, usize)> {
 }
 
 #[test]
-fn many_transactions_travel_once_and_blocks_carry_their_name() {
+fn a_batch_is_sent_once_and_blocks_reference_it_by_name() {
     let (mut cluster, list) = with_load();
     submit_all(&mut cluster, 1, &list);
     cluster.run(Duration::from_secs(2));
@@ -75,14 +75,14 @@ fn many_transactions_travel_once_and_blocks_carry_their_name() {
 }
 
 #[test]
-fn a_full_block_waits_for_nothing_more() {
+fn a_full_block_is_proposed_without_delay() {
     let mut cluster = Cluster::running(4, 0);
     (0..4).for_each(|place| cluster.step(place, Event::Stretch(8)));
     let in_a_block = cluster.genesis.parameters.max_block_bytes / cluster.put(0).size() as u64;
     let list: Vec<SignedTransaction> = (0..in_a_block * 7 / 2).map(|salt| cluster.put(salt)).collect();
     let before = cluster.height(0);
     submit_all(&mut cluster, 1, &list);
-    // A quarter of the distance that blocks keep.
+    // A quarter of the minimum block interval.
     cluster.run(Duration::from_millis(50));
     assert!(cluster.height(0) - before >= 3, "{} blocks", cluster.height(0) - before);
     assert!(cluster.status(0).mempool_count > 0, "what fills no block waits for more");
@@ -91,7 +91,7 @@ fn a_full_block_waits_for_nothing_more() {
 }
 
 #[test]
-fn a_few_transactions_go_into_the_block_themselves() {
+fn a_few_transactions_are_proposed_inline() {
     let mut cluster = Cluster::running(4, 0);
     cluster.execute(1, 1);
     cluster.run(Duration::from_secs(1));
@@ -99,7 +99,7 @@ fn a_few_transactions_go_into_the_block_themselves() {
 }
 
 #[test]
-fn what_comes_close_together_travels_together() {
+fn transactions_that_arrive_close_together_share_a_batch() {
     let (mut cluster, list) = with_load();
     for signed in &list {
         assert_eq!(cluster.submit(2, signed), Admission::Pending);
@@ -116,7 +116,7 @@ fn what_comes_close_together_travels_together() {
 }
 
 #[test]
-fn nobody_says_that_it_holds_a_batch_before_its_disk_does() {
+fn a_batch_is_acknowledged_only_once_it_is_durable() {
     let (mut cluster, list) = with_load();
     cluster.nodes[3].batches_stall = true;
     submit_all(&mut cluster, 0, &list);
@@ -128,7 +128,7 @@ fn nobody_says_that_it_holds_a_batch_before_its_disk_does() {
 }
 
 #[test]
-fn a_member_that_misses_a_batch_votes_all_the_same_and_fetches_it_to_execute() {
+fn a_member_without_a_batch_still_votes_and_fetches_it_to_execute() {
     let (mut cluster, list) = with_load();
     cluster.loses = |_, to, message| to == 3 && matches!(message, Message::Batch(_));
     submit_all(&mut cluster, 0, &list);
@@ -141,7 +141,7 @@ fn a_member_that_misses_a_batch_votes_all_the_same_and_fetches_it_to_execute() {
 }
 
 #[test]
-fn a_holder_that_does_not_answer_is_not_the_last_one_asked() {
+fn a_fetch_from_an_unresponsive_holder_is_retried_elsewhere() {
     let (mut cluster, list) = with_load();
     cluster.loses = |from, to, message| {
         (to == 3 && matches!(message, Message::Batch(_)))
@@ -160,7 +160,7 @@ fn a_holder_that_does_not_answer_is_not_the_last_one_asked() {
 }
 
 #[test]
-fn whoever_has_nothing_is_not_waited_for() {
+fn a_fetch_does_not_wait_for_a_peer_without_the_batch() {
     let (mut cluster, list) = with_load();
     cluster.loses = |_, to, message| to == 3 && matches!(message, Message::Batch(_) | Message::Batches(_));
     submit_all(&mut cluster, 0, &list);
@@ -183,7 +183,7 @@ fn whoever_has_nothing_is_not_waited_for() {
 }
 
 #[test]
-fn a_batch_that_no_quorum_gets_holds_its_transactions_up_for_seconds_and_not_for_ever() {
+fn an_uncertified_batch_delays_its_transactions_only_for_seconds() {
     let (mut cluster, mut list) = with_load();
     cluster.loses = |_, _, message| matches!(message, Message::BatchHeld { .. });
     submit_all(&mut cluster, 0, &list);
@@ -195,7 +195,7 @@ fn a_batch_that_no_quorum_gets_holds_its_transactions_up_for_seconds_and_not_for
     cluster.run(Duration::from_secs(8));
     all_have(&cluster, &list);
     assert!(proposed(&cluster).iter().all(|(named, _)| *named == 0));
-    // A quorum holds it after all, when every block is long made; its author comes back later still.
+    // The batch is certified long after all blocks are decided, and its author returns later still.
     cluster.loses = |_, _, _| false;
     cluster.run(Duration::from_secs(8));
     cluster.crash(0);
@@ -205,7 +205,7 @@ fn a_batch_that_no_quorum_gets_holds_its_transactions_up_for_seconds_and_not_for
 }
 
 #[test]
-fn what_a_final_block_carries_is_not_carried_again_by_a_leader_that_could_not_execute_it() {
+fn a_leader_that_cannot_execute_a_decided_block_does_not_repeat_its_batches() {
     let (mut cluster, list) = with_load();
     cluster.loses = |_, to, message| {
         let brings = |message: &Message| matches!(message, Message::Batches(_) | Message::Blocks(_));
@@ -219,7 +219,7 @@ fn what_a_final_block_carries_is_not_carried_again_by_a_leader_that_could_not_ex
         cluster.run(Duration::from_millis(300));
     }
     assert!(cluster.height(2) + 4 < cluster.height(0), "it waits for the batch");
-    // The word that a quorum holds it comes when it is long final.
+    // The certificate arrives long after the batch was decided.
     cluster.loses = |_, to, message| to == 2 && matches!(message, Message::Batches(_) | Message::Blocks(_));
     let word =
         cluster.nodes[0].sent.iter().find(|message| matches!(message, Message::BatchReady(_))).cloned();
@@ -233,10 +233,10 @@ fn what_a_final_block_carries_is_not_carried_again_by_a_leader_that_could_not_ex
 }
 
 #[test]
-fn who_keeps_a_batch_back_keeps_no_transaction_from_others() {
+fn withholding_a_batch_does_not_censor_its_transactions() {
     let (mut cluster, list) = with_load();
     let known = list.iter().cloned().map(IdentifiedTransaction::from).collect();
-    // Node 3 tells one member of a batch of what others submit later, and nothing more.
+    // Node 3 sends only one member a batch of transactions that others submit later, and then stays silent.
     cluster.loses = |_, to, message| to == 3 && matches!(message, Message::BatchHeld { .. });
     cluster.tell(3, 0, &Message::Batch(known));
     for signed in &list {
@@ -247,9 +247,9 @@ fn who_keeps_a_batch_back_keeps_no_transaction_from_others() {
 }
 
 #[test]
-fn a_member_that_restarts_still_has_the_batches_that_it_said_it_holds() {
+fn acknowledged_batches_survive_a_restart() {
     let (mut cluster, list) = with_load();
-    // Nobody hears that a quorum holds it, so no block names it.
+    // No node receives the certificate, so no block references the batch.
     cluster.loses = |_, _, message| matches!(message, Message::BatchReady(_) | Message::Engine(_));
     submit_all(&mut cluster, 0, &list);
     cluster.run(Duration::from_millis(100));
@@ -270,9 +270,9 @@ fn a_member_that_restarts_still_has_the_batches_that_it_said_it_holds() {
 }
 
 #[test]
-fn batches_of_old_blocks_that_are_not_sealed_are_there_after_a_restart() {
+fn batches_of_old_unsealed_blocks_survive_a_restart() {
     let (mut cluster, list) = with_load();
-    // Nothing is sealed for longer than a transaction may live, and node 3 can't execute the third block.
+    // Nothing is sealed for longer than a transaction's lifetime, and node 3 cannot execute the third block.
     cluster.loses = |_, to, message| {
         matches!(message, Message::Shares { .. } | Message::Seals(_))
             || (to == 3 && matches!(message, Message::Batch(_) | Message::Batches(_)))
@@ -295,7 +295,7 @@ fn batches_of_old_blocks_that_are_not_sealed_are_there_after_a_restart() {
 }
 
 #[test]
-fn batches_leave_the_disk_once_the_blocks_that_carry_them_are_safe_there() {
+fn batches_are_deleted_once_their_blocks_are_durable() {
     let (mut cluster, list) = with_load();
     submit_all(&mut cluster, 0, &list);
     cluster.run(Duration::from_secs(1));
@@ -307,7 +307,7 @@ fn batches_leave_the_disk_once_the_blocks_that_carry_them_are_safe_there() {
 }
 
 #[test]
-fn what_a_loss_of_power_takes_from_all_ledgers_is_executed_again_from_the_logs() {
+fn ledger_writes_lost_in_a_power_failure_are_replayed_from_the_logs() {
     let (mut cluster, list) = with_load();
     cluster.nodes.iter_mut().for_each(|state| state.ledger_unsynced = true);
     let synced: Vec<_> = cluster.nodes.iter().map(|state| state.disk.copy()).collect();
@@ -330,7 +330,7 @@ fn what_a_loss_of_power_takes_from_all_ledgers_is_executed_again_from_the_logs()
 }
 
 #[test]
-fn a_quorums_word_that_is_none_is_refused() {
+fn an_invalid_batch_certificate_is_rejected() {
     let (cluster, list) = with_load();
     let known: Vec<IdentifiedTransaction> = list.iter().cloned().map(Into::into).collect();
     let parts = [0, 1, 2].map(|place| (ValidatorIndex(place), Signature([7; 64])));
@@ -340,7 +340,7 @@ fn a_quorums_word_that_is_none_is_refused() {
 }
 
 #[test]
-fn what_a_block_carried_itself_is_given_to_who_knows_it_by_name_alone() {
+fn inline_transactions_of_a_block_are_served_by_batch_name() {
     let mut cluster = Cluster::running(4, 0);
     let transaction = cluster.execute(1, 1);
     cluster.run(Duration::from_secs(1));
@@ -355,16 +355,16 @@ fn what_a_block_carried_itself_is_given_to_who_knows_it_by_name_alone() {
     assert_eq!(answers, [Message::Batches(vec![BatchContents(carried)])], "after a restart too");
 }
 
-/// Members may know one block in both forms: whoever has the names alone must get whatever the other form may carry.
+/// A block has an inline form and a by-name form, so a response must fit the largest inline payload.
 #[test]
-fn an_answer_brings_as_much_as_a_block_carries_in_one_batch() {
+fn a_response_fits_a_batch_as_large_as_a_block() {
     let smallest = IdentifiedTransaction::from(Cluster::of(1, 0).put(0));
     let largest = Message::Batches(vec![BatchContents(vec![smallest; MAX_BATCH_TRANSACTIONS])]);
     assert!(Message::decode(&largest.bytes()) == Ok(largest));
 }
 
 #[test]
-fn a_member_that_asks_for_old_batches_again_and_again_gets_a_few_of_them_a_second() {
+fn requests_for_old_batches_are_rate_limited() {
     let mut cluster = Cluster::running(4, 0);
     let carried = vec![IdentifiedTransaction::from(cluster.execute(1, 1))];
     cluster.run(Duration::from_secs(1));
@@ -385,7 +385,7 @@ fn a_member_that_asks_for_old_batches_again_and_again_gets_a_few_of_them_a_secon
 }
 
 #[test]
-fn a_member_that_asks_for_fresh_batches_again_and_again_gets_its_share_of_a_second() {
+fn requests_for_recent_batches_are_limited_to_a_quota_per_second() {
     let (mut cluster, list) = with_load();
     cluster.nodes[0].ledger_unsynced = true;
     submit_all(&mut cluster, 1, &list);
@@ -401,12 +401,12 @@ fn a_member_that_asks_for_fresh_batches_again_and_again_gets_its_share_of_a_seco
 }
 
 #[test]
-fn what_is_gathered_for_a_batch_goes_into_no_block_of_its_own_node_before() {
+fn transactions_buffered_for_a_batch_are_not_proposed_inline_by_their_node() {
     let mut cluster = Cluster::running(4, 0);
     cluster.nodes.iter_mut().for_each(|state| state.batches_stall = true);
     let some =
         |cluster: &Cluster, from: u64| (from..from + COUNT).map(|salt| cluster.put(salt)).collect::<Vec<_>>();
-    // The first batch of each leaves at once, and no quorum says that it holds it: the rest is gathered meanwhile.
+    // Each node sends its first batch immediately. It is never certified, so later transactions are buffered.
     for (place, from) in (0..4).flat_map(|place| [(place, 0), (place, COUNT)]) {
         let list = some(&cluster, from + place as u64 * 2 * COUNT);
         submit_all(&mut cluster, place, &list);
@@ -415,10 +415,10 @@ fn what_is_gathered_for_a_batch_goes_into_no_block_of_its_own_node_before() {
     assert_eq!(proposed(&cluster), []);
 }
 #[test]
-fn nobody_who_keeps_its_batches_back_sets_the_pace() {
+fn a_member_that_withholds_batches_does_not_slow_the_group() {
     let mut cluster = Cluster::running(4, 0);
-    // Node 2's batches reach a quorum and not node 3, which gets no answer from it either. It seals nothing, so that every
-    // seal needs node 3.
+    // Node 2 sends its batches to a quorum but not to node 3, and ignores node 3's requests. It sends no seal shares,
+    // so every seal needs node 3.
     cluster.loses = |from, to, message| {
         from == 2
             && match message {

@@ -1,4 +1,4 @@
-//! Nodes that were away, crashed or fed nonsense come back.
+//! Recovery of nodes after a disconnection, a crash or invalid responses.
 
 use crate::cluster::{Cluster, client, node};
 use crate::disk::Disk;
@@ -20,7 +20,7 @@ fn lie(cluster: &Cluster, sealed: u64) -> Message {
 }
 
 #[test]
-fn a_follower_catches_up_by_seals_over_several_answers() {
+fn a_follower_syncs_sealed_blocks_over_several_responses() {
     let mut cluster = Cluster::running(4, 1);
     cluster.isolate(4);
     (0..300).for_each(|salt| {
@@ -33,7 +33,7 @@ fn a_follower_catches_up_by_seals_over_several_answers() {
 }
 
 #[test]
-fn a_validator_that_was_away_longer_than_engines_remember_fetches_sealed_blocks() {
+fn a_validator_behind_the_engines_history_fetches_sealed_blocks() {
     let mut cluster = Cluster::running(4, 0);
     cluster.isolate(3);
     (0..60).for_each(|salt| {
@@ -51,9 +51,9 @@ fn a_validator_that_was_away_longer_than_engines_remember_fetches_sealed_blocks(
     cluster.assert_sealed_alike(height + 1);
 }
 
-/// They speak of themselves once a second, and sealed the block since. Their engines have forgotten it, and say so.
+/// Peers send a heartbeat once a second and sealed the block after their last one. Their engines report it as pruned.
 #[test]
-fn a_validator_that_missed_a_block_asks_those_who_have_not_yet_said_that_they_sealed_it() {
+fn a_validator_requests_a_missed_block_before_peers_announce_its_seal() {
     let mut cluster = Cluster::of(4, 0);
     (0..3).for_each(|one| (0..one).for_each(|other| cluster.connect(one, other)));
     cluster.run(Duration::from_millis(200));
@@ -69,7 +69,7 @@ fn a_validator_that_missed_a_block_asks_those_who_have_not_yet_said_that_they_se
 }
 
 #[test]
-fn a_validator_whose_ledger_was_moved_away_promises_nothing_until_it_has_the_blocks_back() {
+fn a_validator_without_its_ledger_does_not_vote_until_it_has_synced() {
     let mut cluster = Cluster::running(4, 0);
     (0..30).for_each(|salt| {
         cluster.execute(0, salt);
@@ -85,7 +85,7 @@ fn a_validator_whose_ledger_was_moved_away_promises_nothing_until_it_has_the_blo
     cluster.loses = |_, _, _| false;
     cluster.run(Duration::from_secs(10));
     assert!(cluster.status(3).consensus.is_some());
-    // It is needed now.
+    // A quorum needs this validator from here on.
     cluster.crash(2);
     cluster.execute(0, 100);
     cluster.run(Duration::from_secs(5));
@@ -95,7 +95,7 @@ fn a_validator_whose_ledger_was_moved_away_promises_nothing_until_it_has_the_blo
 }
 
 #[test]
-fn a_validator_that_lost_its_seals_fetches_just_those_and_votes_again() {
+fn a_validator_that_lost_its_seals_fetches_only_the_seals_and_votes_again() {
     let mut cluster = Cluster::running(4, 0);
     cluster.nodes[3].loses_seals = true;
     (0..30).for_each(|salt| {
@@ -108,7 +108,7 @@ fn a_validator_that_lost_its_seals_fetches_just_those_and_votes_again() {
     cluster.restart(3);
     cluster.run(Duration::from_secs(10));
     (1..=31).for_each(|height| cluster.assert_sealed_alike(height));
-    // With node 0 away, nothing is decided without node 3.
+    // With node 0 down, every quorum needs node 3.
     cluster.crash(0);
     cluster.execute(1, 1_000);
     cluster.run(Duration::from_secs(10));
@@ -123,7 +123,7 @@ fn nodes_that_crash_one_after_another_under_load_lose_nothing() {
         let place = salt as usize % 5;
         let transaction = cluster.put(salt);
         let keeper = (place + 1) % 5;
-        // What it does in its last moments may not reach its disks.
+        // The last writes before the crash may not be durable.
         cluster.nodes[place].log_stalls = salt % 3 == 0;
         cluster.nodes[place].loses_seals = salt % 4 == 0;
         cluster.submit(keeper, &transaction);
@@ -174,7 +174,7 @@ fn a_ledger_with_a_seal_above_its_tip_is_refused() {
 }
 
 #[test]
-fn a_peer_that_boasts_and_has_nothing_is_asked_now_and_then_only() {
+fn a_peer_that_advertises_blocks_it_lacks_is_rarely_queried() {
     let mut cluster = Cluster::running(4, 1);
     cluster.isolate(4);
     cluster.connect(4, 3);
@@ -189,7 +189,7 @@ fn a_peer_that_boasts_and_has_nothing_is_asked_now_and_then_only() {
 }
 
 #[test]
-fn a_useless_answer_is_not_asked_for_again_at_once() {
+fn a_useless_response_is_not_retried_immediately() {
     let mut cluster = Cluster::running(4, 1);
     cluster.isolate(4);
     let boast = lie(&cluster, u64::MAX);
@@ -206,7 +206,7 @@ fn a_useless_answer_is_not_asked_for_again_at_once() {
 }
 
 #[test]
-fn a_request_that_fails_is_not_made_again_at_once() {
+fn a_failed_request_is_not_retried_immediately() {
     let mut cluster = Cluster::of(4, 1);
     cluster.loses = |_, _, message| matches!(message, Message::BlocksRequest { .. });
     cluster.connect_all();
@@ -219,7 +219,7 @@ fn a_request_that_fails_is_not_made_again_at_once() {
 }
 
 #[test]
-fn sealed_blocks_that_nobody_asked_for_are_ignored() {
+fn unsolicited_sealed_blocks_are_ignored() {
     let mut cluster = Cluster::running(4, 1);
     cluster.isolate(4);
     cluster.execute(0, 1);
@@ -229,7 +229,7 @@ fn sealed_blocks_that_nobody_asked_for_are_ignored() {
 }
 
 #[test]
-fn one_liar_makes_nobody_believe_that_they_are_behind() {
+fn one_byzantine_peer_cannot_make_a_node_consider_itself_behind() {
     let mut cluster = Cluster::running(4, 1);
     let boast = lie(&cluster, u64::MAX);
     for (liar, kind) in [(4, "a stranger"), (3, "one of four validators")] {
@@ -240,7 +240,7 @@ fn one_liar_makes_nobody_believe_that_they_are_behind() {
 }
 
 #[test]
-fn strangers_share_what_is_served_in_a_second_and_so_do_members() {
+fn non_members_and_members_each_share_a_serving_quota_per_second() {
     let mut cluster = Cluster::running(4, 2);
     let request = Message::BlocksRequest { from: 1 };
     let is_full = |answer: &[Message]| matches!(answer, [Message::Blocks(blocks)] if !blocks.is_empty());
@@ -254,7 +254,7 @@ fn strangers_share_what_is_served_in_a_second_and_so_do_members() {
 }
 
 #[test]
-fn a_follower_knows_of_a_quorum_by_the_word_of_the_one_validator_it_reaches() {
+fn a_follower_learns_of_a_quorum_from_its_only_reachable_validator() {
     let mut cluster = Cluster::running(4, 1);
     cluster.isolate(4);
     cluster.run(Duration::from_secs(5));
@@ -267,9 +267,9 @@ fn a_follower_knows_of_a_quorum_by_the_word_of_the_one_validator_it_reaches() {
     assert!(!cluster.status(4).has_quorum, "nor does a validator that lost the others");
 }
 
-/// As after members were started from old copies of their records: the follower has a block that the others have forgotten.
+/// Simulates members restored from old copies of their logs: the follower has a block that they have lost.
 #[test]
-fn a_node_whose_sealed_chain_is_contradicted_says_so() {
+fn a_node_reports_a_conflict_with_its_sealed_chain() {
     let [mut before, mut after] = [1, 2].map(|salt| {
         let mut cluster = Cluster::running(4, 1);
         cluster.execute(0, salt);
@@ -285,13 +285,13 @@ fn a_node_whose_sealed_chain_is_contradicted_says_so() {
     assert!(after.status(4).contradicted && !after.status(0).contradicted);
 }
 #[test]
-fn a_validator_that_never_answers_keeps_nobody_behind() {
+fn an_unresponsive_validator_does_not_block_sync() {
     let mut cluster = Cluster::running(4, 1);
     cluster.isolate(4);
     (0..1_200).for_each(|salt| {
         cluster.execute(salt as usize % 4, salt);
     });
-    // Node 2 says how it stands, as all do, but its blocks never come.
+    // Node 2 sends heartbeats as usual, but never delivers blocks.
     cluster.loses = |from, to, message| (from, to) == (2, 4) && matches!(message, Message::Blocks(_));
     (0..4).for_each(|other| cluster.connect(4, other));
     cluster.run(Duration::from_secs(10));
@@ -299,7 +299,7 @@ fn a_validator_that_never_answers_keeps_nobody_behind() {
 }
 
 #[test]
-fn a_node_on_a_line_that_loses_long_answers_catches_up_by_shorter_ones() {
+fn sync_falls_back_to_smaller_responses_on_a_link_that_drops_large_ones() {
     let mut cluster = Cluster::running(4, 1);
     cluster.isolate(4);
     for salt in 0..40 {
@@ -321,7 +321,7 @@ fn a_node_on_a_line_that_loses_long_answers_catches_up_by_shorter_ones() {
 }
 
 #[test]
-fn a_validator_that_catches_up_tells_nobody_of_the_old_blocks_that_it_made() {
+fn a_syncing_validator_does_not_gossip_its_old_blocks() {
     let mut cluster = Cluster::running(4, 0);
     (0..200).for_each(|salt| {
         cluster.execute(salt as usize % 4, salt);

@@ -1,4 +1,4 @@
-//! A whole group in memory: its nodes, their disks, and a network that delivers at once.
+//! An in-memory group: its nodes, their disks, and a network without latency.
 
 use crate::disk::Disk;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -59,12 +59,12 @@ pub(crate) fn verifier(genesis: &Genesis) -> MessageVerifier {
     verifier_under(genesis, FaultModel::Byzantine)
 }
 
-/// The verifier of a group whose members may do this wrong.
+/// Returns the verifier of a group with this fault model.
 pub(crate) fn verifier_under(genesis: &Genesis, faults: FaultModel) -> MessageVerifier {
     verifier_among(genesis, faults, BTreeMap::new())
 }
 
-/// The same, beside other groups.
+/// Like `verifier_under`, but the verifier also knows other groups.
 pub(crate) fn verifier_among(
     genesis: &Genesis,
     faults: FaultModel,
@@ -73,7 +73,7 @@ pub(crate) fn verifier_among(
     verifier_of(GROUP, genesis, faults, others)
 }
 
-/// The verifier of any group of these validators.
+/// Returns the verifier of any group formed by these validators.
 pub(crate) fn verifier_of(
     group: GroupId,
     genesis: &Genesis,
@@ -100,7 +100,7 @@ pub(crate) fn put_at(key: Key, genesis: &Genesis, salt: u64, expires_at_ms: u64)
         .sign(&client())
 }
 
-/// One node: its replica, and what its host and its disks hold.
+/// One node: its replica, host state and disks.
 #[derive(Debug)]
 pub(crate) struct Node {
     pub(crate) replica: Option<Replica<HotStuff, Disk>>,
@@ -109,18 +109,18 @@ pub(crate) struct Node {
     stable: Height,
     pub(crate) batches: BTreeMap<u64, Vec<u8>>,
     timers: BTreeMap<Timer, Duration>,
-    /// While set, nothing becomes durable: it waits here.
+    /// While set, writes queue here and do not become durable.
     pub(crate) log_stalls: bool,
-    /// Batches don't become durable.
+    /// While set, batches do not become durable.
     pub(crate) batches_stall: bool,
     stalled: Vec<(Seq, Vec<u8>)>,
-    /// While set, seals are lost on their way to the disk.
+    /// While set, seal writes are dropped.
     pub(crate) loses_seals: bool,
-    /// While set, nobody hears that the ledger is written.
+    /// While set, ledger writes are not acknowledged.
     pub(crate) ledger_stalls: bool,
-    /// What is written to the ledger can be read, but is not durable.
+    /// While set, ledger writes are readable but not durable.
     pub(crate) ledger_unsynced: bool,
-    /// How far this node's wall clock is ahead of all others'.
+    /// The offset of this node's wall clock from all others.
     pub(crate) clock_ahead_ms: u64,
     pub(crate) sent: Vec<Message>,
     pub(crate) gossiped: Vec<Message>,
@@ -129,7 +129,7 @@ pub(crate) struct Node {
     pub(crate) admissions: Vec<Admission>,
     pub(crate) notices: Vec<Notice>,
     pub(crate) accused: Vec<Evidence>,
-    /// Whether it opens as a real node does, which screens a member without records.
+    /// Whether to screen a member without consensus records on startup, as a real node does.
     pub(crate) screens: bool,
     pub(crate) signed_before: Option<Height>,
 }
@@ -163,9 +163,9 @@ impl Node {
     }
 }
 
-/// What is on its way: to whom, and what.
+/// Messages in flight, with their recipients.
 type Parcel = (usize, Event);
-/// Whether the network loses a message between two places.
+/// Decides whether the network drops a message between two node indexes.
 pub(crate) type Loses = fn(usize, usize, &Message) -> bool;
 
 #[derive(Debug)]
@@ -173,7 +173,7 @@ pub(crate) struct Cluster {
     pub(crate) genesis: Genesis,
     pub(crate) nodes: Vec<Node>,
     pub(crate) verifier: MessageVerifier,
-    /// From how many bytes on transactions travel in batches.
+    /// The size in bytes from which transactions are sent in batches.
     pub(crate) min_batch_bytes: usize,
     pub(crate) elapsed: Duration,
     pub(crate) loses: Loses,
@@ -183,12 +183,12 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Validators, then followers; all opened, none connected.
+    /// Opens validators, then followers, without connecting them.
     pub(crate) fn of(validators: usize, followers: usize) -> Cluster {
         Cluster::of_genesis(genesis(validators), followers)
     }
 
-    /// The validators of a genesis, then followers; all opened, none connected.
+    /// Opens the validators of a genesis, then followers, without connecting them.
     pub(crate) fn of_genesis(genesis: Genesis, followers: usize) -> Cluster {
         let nodes = genesis.validators.len() + followers;
         let mut cluster = Cluster {
@@ -206,7 +206,7 @@ impl Cluster {
         cluster
     }
 
-    /// The same, connected, with the first block made.
+    /// Opens and connects the nodes, and runs until the first block exists.
     pub(crate) fn running(validators: usize, followers: usize) -> Cluster {
         let mut cluster = Cluster::of(validators, followers);
         cluster.connect_all();
@@ -245,7 +245,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Takes a node down; what was on its way to it is lost.
+    /// Stops a node and drops the messages in flight to it.
     pub(crate) fn crash(&mut self, place: usize) {
         self.nodes[place].replica = None;
         self.nodes[place].stalled.clear();
@@ -253,7 +253,7 @@ impl Cluster {
         self.on_the_way.retain(|(to, _)| *to != place);
     }
 
-    /// Takes a node down, and leaves it nothing but its key.
+    /// Stops a node and erases everything except its key.
     pub(crate) fn wipe(&mut self, place: usize) {
         self.crash(place);
         self.nodes[place] = Node { screens: true, ..Node::new() };
@@ -301,7 +301,7 @@ impl Cluster {
         put(&self.genesis, salt, self.now().wall_ms + 60_000)
     }
 
-    /// Submits at a node, and says what it answered.
+    /// Submits a transaction at a node and returns the admission result.
     pub(crate) fn submit(&mut self, place: usize, transaction: &SignedTransaction) -> Admission {
         let pooled = IdentifiedTransaction::from(transaction.clone());
         self.next_ticket += 1;
@@ -309,7 +309,7 @@ impl Cluster {
         self.nodes[place].admissions.pop().unwrap()
     }
 
-    /// Submits and lets a block be made of it.
+    /// Submits a transaction and runs until a block includes it.
     pub(crate) fn execute(&mut self, place: usize, salt: u64) -> SignedTransaction {
         let transaction = self.put(salt);
         assert_eq!(self.submit(place, &transaction), Admission::Pending);
@@ -321,13 +321,13 @@ impl Cluster {
         self.verifier.verify(&NoCache, node(from), &message.bytes()).unwrap()
     }
 
-    /// Delivers a message at once.
+    /// Delivers a message immediately.
     pub(crate) fn tell(&mut self, from: usize, to: usize, message: &Message) {
         let event = Event::Message(Source::Node(node(from)), self.judged(from, message));
         self.step(to, event);
     }
 
-    /// Delivers a request at once, and gives back all answers to it.
+    /// Delivers a request immediately and returns all responses.
     pub(crate) fn ask(&mut self, from: usize, to: usize, message: &Message) -> Vec<Message> {
         self.next_ticket += 1;
         let ticket = Ticket(self.next_ticket);
@@ -346,7 +346,7 @@ impl Cluster {
         }
     }
 
-    /// Everything that is made durable becomes so in the next event.
+    /// Applies effects. Writes become durable in the next event.
     fn obey(&mut self, place: usize, effects: Effects) {
         self.persist(place, effects.persist, effects.truncate);
         self.persist_batches(place, effects.batches, &effects.forget_batches);
@@ -412,7 +412,7 @@ impl Cluster {
         self.persist(place, vec![], None);
     }
 
-    /// What comes together is flushed together.
+    /// Flushes the writes as one batch.
     fn write(&mut self, place: usize, writes: Vec<(WriteSeq, LedgerWrite)>) {
         let node = &mut self.nodes[place];
         let lost = |write: &LedgerWrite| node.loses_seals && matches!(write, LedgerWrite::Seal(_));
@@ -450,7 +450,7 @@ impl Cluster {
         }
     }
 
-    /// Delivers what is on its way, and what comes of it.
+    /// Delivers the messages in flight and all that they trigger.
     pub(crate) fn deliver(&mut self) {
         for _ in 0..200_000 {
             let Some((to, event)) = self.on_the_way.pop_front() else { return };
@@ -459,7 +459,7 @@ impl Cluster {
         panic!("this group never comes to rest");
     }
 
-    /// Lets time pass, timer by timer.
+    /// Advances time, firing timers in order.
     pub(crate) fn run(&mut self, time: Duration) {
         let end = self.elapsed + time;
         self.deliver();
@@ -479,7 +479,7 @@ impl Cluster {
         timers.min()
     }
 
-    /// Asserts that all nodes hold the same sealed chain up to here.
+    /// Asserts that all nodes have the same sealed chain up to this height.
     pub(crate) fn assert_sealed_alike(&self, height: Height) {
         let sealed = |place: usize| {
             self.nodes[place]
@@ -495,7 +495,7 @@ impl Cluster {
     }
 }
 
-/// The engine message of the block that node 0 to 3 proposed last.
+/// Returns the latest proposal by any of nodes 0 to 3.
 pub(crate) fn proposal(cluster: &Cluster) -> (usize, witan_consensus::hotstuff::Proposal) {
     use witan_consensus::hotstuff::Message as Inner;
     let sent = cluster.nodes.iter().enumerate().flat_map(|(place, node)| {

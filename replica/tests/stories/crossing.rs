@@ -1,4 +1,4 @@
-//! Transactions across groups, as a group sees them whose partner says nothing.
+//! Cross-shard transactions in a group whose peer group never responds.
 
 use crate::cluster::{Cluster, client, genesis};
 use std::collections::BTreeMap;
@@ -22,7 +22,7 @@ fn signed(cluster: &Cluster, salt: u64, ops: Vec<Op>) -> SignedTransaction {
     Transaction { chain, signer, salt, expires_at_ms, checks: vec![], ops }.sign(&client())
 }
 
-/// Group 1, whose partner says nothing.
+/// Group 1, whose peer group never responds.
 fn beside_a_silent_group() -> Cluster {
     let mut genesis = genesis(1);
     genesis.groups.push(GenesisGroup::of_all(GroupId(2), EngineKind::HotStuff));
@@ -31,7 +31,7 @@ fn beside_a_silent_group() -> Cluster {
     cluster
 }
 
-/// How often blocks carried each transaction.
+/// Counts the blocks that include each transaction.
 fn carried(cluster: &Cluster) -> BTreeMap<TxId, usize> {
     let mut carried = BTreeMap::<TxId, usize>::new();
     for height in 1..=cluster.height(0) {
@@ -41,9 +41,9 @@ fn carried(cluster: &Cluster) -> BTreeMap<TxId, usize> {
     carried
 }
 
-/// Each holds 120 locks, so there is room for 136. What only reads gives its locks back soon, and takes them again.
+/// Each transaction holds 120 locks, so 136 fit. Read-only ones soon release their locks and acquire them again.
 #[test]
-fn transactions_that_find_no_room_are_not_carried_by_one_block_after_the_other() {
+fn transactions_over_the_lock_capacity_are_not_proposed_in_every_block() {
     let mut cluster = beside_a_silent_group();
     for salt in 0..300 {
         let read = keys(&cluster, 1).take(120).chain(keys(&cluster, 2).take(1));
@@ -65,7 +65,7 @@ fn write(cluster: &Cluster, salt: u64, groups: &[u32]) -> SignedTransaction {
     signed(cluster, salt, keys.map(|key| Op::Put { key, value: vec![] }).collect())
 }
 
-/// How many of these were executed.
+/// Counts how many of these transactions were executed.
 fn executed(cluster: &Cluster, list: &[SignedTransaction]) -> usize {
     let is_found = |write: &&SignedTransaction| {
         cluster.nodes[0].disk.read(|store| store.find_transaction(&write.id()).is_some())
@@ -73,7 +73,7 @@ fn executed(cluster: &Cluster, list: &[SignedTransaction]) -> usize {
     list.iter().filter(is_found).count()
 }
 
-/// Writes in one group alone, none of which is executed within four seconds: another transaction holds the key.
+/// Single-shard writes that stay blocked for four seconds, because another transaction has locked the key.
 fn write_alone_and_wait(cluster: &mut Cluster, salts: RangeInclusive<u64>) -> Vec<SignedTransaction> {
     let writes: Vec<_> = salts.map(|salt| write(cluster, salt, &[1])).collect();
     for write in &writes {
@@ -84,9 +84,9 @@ fn write_alone_and_wait(cluster: &mut Cluster, salts: RangeInclusive<u64>) -> Ve
     writes
 }
 
-/// Each of them holds the key until its deadline, five seconds later.
+/// Each transaction locks the key until its deadline, five seconds later.
 #[test]
-fn a_key_that_is_given_back_brings_few_of_those_into_blocks_that_wait_for_it() {
+fn releasing_a_key_proposes_only_a_few_of_its_waiters() {
     let mut cluster = beside_a_silent_group();
     for salt in 0..300 {
         let write = write(&cluster, salt, &[1, 2]);
@@ -103,7 +103,7 @@ fn a_key_that_is_given_back_brings_few_of_those_into_blocks_that_wait_for_it() {
 }
 
 #[test]
-fn all_that_wait_for_a_key_go_once_it_stays_free() {
+fn all_waiters_proceed_once_a_key_stays_unlocked() {
     let mut cluster = beside_a_silent_group();
     let holder = write(&cluster, 0, &[1, 2]);
     cluster.submit(0, &holder);
@@ -113,9 +113,9 @@ fn all_that_wait_for_a_key_go_once_it_stays_free() {
     assert_eq!(executed(&cluster, &waiting), 300);
 }
 
-/// Else each of these twenty would hold it for five seconds before them.
+/// Otherwise each of the twenty locking transactions would delay them by five seconds.
 #[test]
-fn who_leaves_a_key_free_goes_before_all_who_would_lock_it() {
+fn waiters_that_do_not_lock_a_key_precede_those_that_do() {
     let mut cluster = beside_a_silent_group();
     for salt in 0..20 {
         assert_eq!(cluster.submit(0, &write(&cluster, salt, &[1, 2])), Admission::Pending);

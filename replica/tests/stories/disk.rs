@@ -1,4 +1,4 @@
-//! The ledger's disk of a node in these stories.
+//! An in-memory ledger store for these tests.
 
 use std::sync::{Arc, Mutex};
 use witan_ledger::{Entry, MemoryStore, Receipt, Store};
@@ -14,7 +14,7 @@ impl Disk {
         read(&self.0.lock().unwrap())
     }
 
-    /// Another disk with what is on this one.
+    /// Returns an independent copy of this disk.
     pub(crate) fn copy(&self) -> Disk {
         Disk(Arc::new(Mutex::new(self.read(MemoryStore::clone))))
     }

@@ -1,4 +1,4 @@
-//! Blocks that carry what other groups say, under real signatures: what a validator refuses before it looks at them.
+//! Verification of cross-group envelopes, with real signatures, before a validator processes them.
 
 use crate::cluster::{Cluster, GROUP, genesis, key, node, proposal, verifier_among};
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ use witan_types::{
 const OTHER: GroupId = GroupId(2);
 const THIRD: GroupId = GroupId(3);
 
-/// A member's key in another group. Groups have members of their own here, so that none can stand for another.
+/// The key of a member of another group. The groups share no members, so one cannot sign for another.
 fn member(group: GroupId, place: usize) -> SecretKey {
     SecretKey::from_seed([50 * group.0 as u8 + place as u8; 32])
 }
@@ -33,7 +33,7 @@ fn bearer(group: GroupId, place: usize) -> NodeId {
     node(10 * group.0 as usize + place)
 }
 
-/// A group of this network with a proposal that peers accept, and its verifier that knows two other groups.
+/// A group with a valid proposal, and a verifier that knows two other groups.
 struct Stage {
     chain: ChainId,
     verifier: MessageVerifier,
@@ -56,7 +56,7 @@ impl Stage {
         Stage { chain: cluster.genesis.chain(), verifier, proposer, honest }
     }
 
-    /// What came out of a block of the other group that says this to this one, before its members sign.
+    /// The unsigned outcome of a block in which the other group sends messages to this one.
     fn unsigned(&self) -> (Outcome, Contents) {
         let messages = vec![b"one".to_vec(), b"two".to_vec()];
         let contents = Contents { destination: GROUP, first: 0, consumed: 0, messages };
@@ -74,7 +74,7 @@ impl Stage {
         (outcome, contents)
     }
 
-    /// An envelope changed before so many members of a group sign for it.
+    /// An envelope that is modified and then signed by the given number of a group's members.
     fn envelope(
         &self,
         signers: std::ops::Range<usize>,
@@ -96,7 +96,7 @@ impl Stage {
         self.envelope(0..3, OTHER, |_, _| ())
     }
 
-    /// What a validator says to the block of the honest proposal with these envelopes in it.
+    /// Verifies the valid proposal with these envelopes added.
     fn judge(&self, envelopes: Vec<Envelope>) -> Result<(), Rejection> {
         let mut block = (*self.honest.block).clone();
         block.payload.envelopes = envelopes;
@@ -109,13 +109,13 @@ impl Stage {
         self.verifier.verify(&NoCache, node(self.proposer), &message.bytes()).map(|_| ())
     }
 
-    /// What a validator says to the envelope as a message of this node.
+    /// Verifies the envelope as a message from the given node.
     fn hear(&self, from: NodeId, envelope: Envelope) -> Result<(), Rejection> {
         let message = Message::Envelope(Arc::new(envelope));
         self.verifier.verify(&NoCache, from, &message.bytes()).map(|_| ())
     }
 
-    /// Refused in a block, and from any member of the other group as a message.
+    /// Asserts that the envelope is rejected in a block, and as a message from any member of the other group.
     fn assert_refused(&self, envelope: Envelope) {
         assert_eq!(self.judge(vec![envelope.clone()]), Err(Rejection::Envelope));
         assert_eq!(
@@ -129,13 +129,13 @@ impl Stage {
     }
 }
 
-/// Re-makes a seal's root after contents changed.
+/// Recomputes a seal's root after the contents changed.
 fn reseal(outcome: &mut Outcome, contents: &Contents) {
     outcome.outbox_root = merkle_list::root(&[contents.leaf()]);
 }
 
 #[test]
-fn what_a_quorum_of_another_group_sealed_is_accepted() {
+fn an_envelope_sealed_by_a_quorum_of_another_group_is_accepted() {
     let stage = Stage::new();
     assert_eq!(stage.judge(vec![]), Ok(()));
     assert_eq!(stage.judge(vec![stage.good()]), Ok(()));
@@ -157,7 +157,7 @@ fn a_seal_by_the_members_of_a_third_group_is_refused() {
 }
 
 #[test]
-fn a_seal_of_one_group_does_not_speak_for_another() {
+fn a_seal_of_one_group_is_invalid_for_another() {
     let stage = Stage::new();
     let mut relabelled = stage.good();
     relabelled.seal.outcome.group = THIRD;
@@ -229,7 +229,7 @@ fn a_proof_altered_after_the_seal_is_refused() {
 }
 
 #[test]
-fn what_is_said_to_a_third_group_is_refused() {
+fn an_envelope_for_a_third_group_is_rejected() {
     let stage = Stage::new();
     let elsewhere = stage.envelope(0..4, OTHER, |outcome, contents| {
         contents.destination = THIRD;
@@ -240,7 +240,7 @@ fn what_is_said_to_a_third_group_is_refused() {
 }
 
 #[test]
-fn what_a_group_says_to_itself_is_refused() {
+fn an_envelope_from_a_group_to_itself_is_rejected() {
     let stage = Stage::new();
     let (mut outcome, contents) = stage.unsigned();
     outcome.group = GROUP;
@@ -254,7 +254,7 @@ fn what_a_group_says_to_itself_is_refused() {
 }
 
 #[test]
-fn a_member_of_the_sending_group_brings_what_it_says_and_nobody_else_does() {
+fn only_members_of_the_sending_group_may_relay_an_envelope() {
     let stage = Stage::new();
     for place in 0..4 {
         assert_eq!(stage.hear(bearer(OTHER, place), stage.good()), Ok(()));
@@ -273,7 +273,7 @@ fn a_member_of_the_sending_group_brings_what_it_says_and_nobody_else_does() {
 }
 
 #[test]
-fn what_comes_over_the_network_again_and_again_is_consumed_once() {
+fn a_repeatedly_delivered_envelope_is_consumed_once() {
     let mut genesis = genesis(4);
     genesis.groups.push(GenesisGroup::of_all(OTHER, EngineKind::HotStuff));
     let keys = (0..4).map(|place| key(place).public()).collect();

@@ -1,4 +1,4 @@
-//! One client floods a group, and others go on.
+//! Fairness to other clients while one client floods a group.
 
 use crate::cluster::{Cluster, genesis};
 use std::collections::BTreeMap;
@@ -14,10 +14,10 @@ use witan_types::{
 
 /// Four gets of this many bytes fit a transaction, and four such transactions fit a block.
 const LARGE: usize = 63 * 1024;
-/// The signer that floods, if it is one, and the one that does not.
+/// The flooding signer, for floods that use only one, and the well-behaved signer.
 const FLOODER: u64 = 1_000_000;
 const HONEST: u64 = 1_000_001;
-/// The least time between blocks.
+/// The minimum block interval.
 const BLOCK_MS: u64 = 50;
 
 fn running(validators: usize, shards: u32) -> Cluster {
@@ -62,13 +62,13 @@ fn reads(cluster: &Cluster, salts: Range<u64>, signer: impl Fn(u64) -> u64) -> V
         .collect()
 }
 
-/// The height and index at which each of these executed, as far as they did.
+/// Returns the height and index of each of these transactions that was executed.
 fn places(cluster: &Cluster, list: &[IdentifiedTransaction]) -> Vec<(Height, u32)> {
     let found = list.iter().filter_map(|known| cluster.nodes[0].disk.find_transaction(&known.id()));
     found.map(|(height, receipt)| (height, receipt.index)).collect()
 }
 
-/// How often blocks carried a transaction that an earlier block had carried.
+/// Counts the transactions that blocks repeated from earlier blocks.
 fn repeats(cluster: &Cluster) -> usize {
     let mut carried = BTreeMap::<TxId, usize>::new();
     for height in 1..=cluster.height(0) {
@@ -78,7 +78,7 @@ fn repeats(cluster: &Cluster) -> usize {
     carried.values().map(|times| times - 1).sum()
 }
 
-/// Three puts, one after the other, each of which has to commit within a few blocks.
+/// Submits three puts in sequence. Each must commit within a few blocks.
 fn others_commit(cluster: &mut Cluster, place: usize) {
     for salt in 1..=3 {
         let own = [signed(cluster, HONEST, salt, put("own", 8))];
@@ -102,12 +102,12 @@ fn survives_a_flood_of_reads(signer: impl Fn(u64) -> u64) {
 }
 
 #[test]
-fn expensive_reads_of_one_signer_delay_nobody_and_are_carried_once() {
+fn expensive_reads_of_one_signer_delay_no_others_and_are_proposed_once() {
     survives_a_flood_of_reads(|_| FLOODER);
 }
 
 #[test]
-fn expensive_reads_of_new_signers_delay_nobody_and_are_carried_once() {
+fn expensive_reads_of_new_signers_delay_no_others_and_are_proposed_once() {
     survives_a_flood_of_reads(|salt| salt);
 }
 
@@ -152,7 +152,7 @@ fn a_transaction_held_behind_batches_is_not_starved_by_its_signers_later_ones() 
 
 /// When the reads are admitted, the key is still absent.
 #[test]
-fn reads_of_a_value_that_is_not_written_yet_are_carried_once() {
+fn reads_of_an_unwritten_value_are_proposed_once() {
     let mut cluster = running(4, 1);
     let large = signed(&cluster, FLOODER, 0, put("large", LARGE));
     let flood = reads(&cluster, 1..200, |_| FLOODER);
@@ -180,7 +180,7 @@ fn a_batch_that_no_block_can_execute_is_proposed_piecemeal() {
 }
 
 #[test]
-fn a_put_overtakes_the_backlog_of_batches_that_it_was_gathered_with() {
+fn a_put_overtakes_the_backlog_that_it_was_batched_with() {
     let mut cluster = running(4, 1);
     let mut flood: Vec<_> = (0..200).map(|salt| signed(&cluster, salt, salt, put("key", LARGE))).collect();
     let own = [signed(&cluster, HONEST, 0, put("own", 8))];
@@ -193,9 +193,9 @@ fn a_put_overtakes_the_backlog_of_batches_that_it_was_gathered_with() {
     assert_eq!(places(&cluster, &[flood, last].concat()).len(), 200);
 }
 
-/// The other group never answers. A coordinator has room for about a thousand transactions that read, until their deadline.
+/// The other group never responds. A coordinator holds about a thousand reading transactions until their deadline.
 #[test]
-fn a_write_across_groups_does_not_queue_behind_reads_that_wait_for_room() {
+fn a_cross_shard_write_does_not_queue_behind_reads_waiting_for_capacity() {
     let mut cluster = running(1, 2);
     let slots = SlotMap::first(&cluster.genesis);
     let keys = |group: u32, skipped: usize| {

@@ -1,4 +1,4 @@
-//! What becomes of transactions from clients and from peers.
+//! Admission of transactions from clients and peers.
 
 use crate::cluster::{Cluster, GROUP, genesis, put, put_at};
 use std::time::Duration;
@@ -9,7 +9,7 @@ use witan_types::genesis::GenesisGroup;
 use witan_types::{EngineKind, GroupId, Key};
 
 #[test]
-fn the_same_transaction_again_is_pending_and_then_final() {
+fn a_resubmitted_transaction_is_pending_and_then_final() {
     let mut cluster = Cluster::running(4, 0);
     let transaction = cluster.put(1);
     assert_eq!(cluster.submit(0, &transaction), Admission::Pending);
@@ -23,7 +23,7 @@ fn the_same_transaction_again_is_pending_and_then_final() {
 }
 
 #[test]
-fn a_transaction_of_another_groups_keys_is_not_taken_in_from_anyone() {
+fn a_transaction_for_another_shard_is_rejected_from_any_source() {
     let mut genesis = genesis(4);
     genesis.groups.push(GenesisGroup::of_all(GroupId(2), EngineKind::HotStuff));
     let elsewhere = |key: &Key| first_owner(&genesis, slot_of(key)) != GROUP;
@@ -40,7 +40,7 @@ fn a_transaction_of_another_groups_keys_is_not_taken_in_from_anyone() {
 }
 
 #[test]
-fn a_transaction_is_known_at_every_moment_until_its_block_is_told() {
+fn a_transaction_stays_known_until_its_block_is_reported() {
     let mut cluster = Cluster::running(4, 0);
     let transaction = cluster.put(1);
     assert_eq!(cluster.submit(0, &transaction), Admission::Pending);
@@ -54,7 +54,7 @@ fn a_transaction_is_known_at_every_moment_until_its_block_is_told() {
         }
         let replica = cluster.nodes[0].replica.as_ref().unwrap();
         assert!(replica.is_pending(&transaction.id()), "executed, and not on disk yet");
-        // One event at a time; if there is none, a moment passes.
+        // Process one event at a time, and advance the clock if there is none.
         match cluster.on_the_way.pop_front() {
             Some((place, event)) => cluster.step(place, event),
             None => cluster.run(Duration::from_millis(1)),
@@ -64,7 +64,7 @@ fn a_transaction_is_known_at_every_moment_until_its_block_is_told() {
 }
 
 #[test]
-fn a_transaction_that_expires_leaves_with_a_notice() {
+fn an_expired_transaction_is_removed_with_a_notification() {
     let mut cluster = Cluster::running(4, 0);
     cluster.run(Duration::from_secs(5));
     let time = cluster.status(0).tip.time_ms;
@@ -79,7 +79,7 @@ fn a_transaction_that_expires_leaves_with_a_notice() {
 }
 
 #[test]
-fn a_transaction_that_expires_beyond_the_networks_memory_is_refused() {
+fn a_transaction_that_expires_beyond_the_replay_window_is_rejected() {
     let mut cluster = Cluster::running(4, 0);
     let latest = cluster.now().wall_ms + cluster.genesis.parameters.max_tx_lifetime_ms;
     let too_far = put(&cluster.genesis, 1, latest + 1);
@@ -89,7 +89,7 @@ fn a_transaction_that_expires_beyond_the_networks_memory_is_refused() {
 }
 
 #[test]
-fn transactions_by_request_are_accepted_and_relayed_to_the_validators() {
+fn transactions_in_a_request_are_accepted_and_forwarded_to_the_validators() {
     let mut cluster = Cluster::running(4, 1);
     let transaction = cluster.put(1);
     let message = Message::Transactions(vec![transaction.clone().into()]);
@@ -142,7 +142,7 @@ fn a_transaction_whose_message_was_lost_is_sent_again() {
 }
 
 #[test]
-fn a_validator_whose_clock_runs_ahead_takes_in_only_what_the_others_clocks_let_into_a_block() {
+fn a_validator_with_a_fast_clock_admits_only_transactions_valid_on_other_clocks() {
     let mut cluster = Cluster::running(4, 0);
     cluster.nodes[0].clock_ahead_ms = 3_600_000;
     cluster.run(Duration::from_secs(2));

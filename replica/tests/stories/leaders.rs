@@ -1,10 +1,10 @@
-//! Who is skipped follows from the chain: those who come back, or were brought up by seals, name the same leader.
+//! Skipped leaders derive from the chain, so restarted and synced nodes select the same leader.
 
 use crate::cluster::Cluster;
 use std::time::Duration;
 use witan_types::ValidatorIndex;
 
-/// Makes blocks until the turn of node 3 comes and another leads it.
+/// Produces blocks until another node leads the turn of node 3.
 fn go_on_until_3_is_skipped(cluster: &mut Cluster, salts: std::ops::Range<u64>) -> Option<ValidatorIndex> {
     for salt in salts {
         cluster.execute(1, salt);
@@ -18,7 +18,7 @@ fn go_on_until_3_is_skipped(cluster: &mut Cluster, salts: std::ops::Range<u64>) 
 }
 
 #[test]
-fn whoever_restarts_knows_from_its_ledger_who_is_skipped() {
+fn a_restarted_node_derives_skipped_leaders_from_its_ledger() {
     let mut cluster = Cluster::running(4, 0);
     cluster.crash(3);
     let leader = go_on_until_3_is_skipped(&mut cluster, 0..40);
@@ -30,7 +30,7 @@ fn whoever_restarts_knows_from_its_ledger_who_is_skipped() {
 }
 
 #[test]
-fn whoever_is_brought_up_by_seals_knows_who_is_skipped_and_leads_again() {
+fn a_synced_node_derives_skipped_leaders_and_leads_again() {
     let mut cluster = Cluster::running(4, 0);
     cluster.isolate(3);
     (0..60).for_each(|salt| {

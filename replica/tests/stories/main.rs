@@ -1,9 +1,9 @@
-//! Stories of groups of real replicas with the HotStuff engine, in memory, in which messages arrive at once.
+//! Scenario tests of real replicas with the HotStuff engine, on an in-memory network without latency.
 #![expect(
     clippy::unwrap_used,
     clippy::indexing_slicing,
     clippy::cast_possible_truncation,
-    reason = "a test that meets the unexpected should fail"
+    reason = "tests fail by panicking"
 )]
 
 mod batches;

@@ -1,4 +1,4 @@
-//! Parameters of which the root group tells: what leaders do follows them, after a restart too.
+//! Leaders apply parameter changes from the root group, also after a restart.
 
 use crate::cluster::{Cluster, GROUP, client, key, verifier_among};
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ use witan_types::{
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// Version 2 of the configuration, as the root group says it under the seal of three of four.
+/// Version 2 of the configuration, sealed by three of the root group's four members.
 fn told(cluster: &Cluster, change: impl FnOnce(&mut Parameters)) -> Envelope {
     let mut parameters = cluster.genesis.parameters.clone();
     change(&mut parameters);
@@ -42,7 +42,7 @@ fn told(cluster: &Cluster, change: impl FnOnce(&mut Parameters)) -> Envelope {
     Envelope { seal: Seal { outcome, signatures }, contents, proof }
 }
 
-/// Four validators that have heard of a change.
+/// Four validators that have received a configuration change.
 fn that_heard(change: impl FnOnce(&mut Parameters)) -> Cluster {
     let mut cluster = Cluster::running(4, 0);
     let committee = cluster.genesis.committee(GroupId::ROOT).unwrap().under(Scheme::StandIn);
@@ -58,7 +58,7 @@ fn that_heard(change: impl FnOnce(&mut Parameters)) -> Cluster {
 }
 
 #[test]
-fn an_idle_group_makes_blocks_as_often_as_it_heard_last_after_a_restart_too() {
+fn an_updated_idle_interval_applies_and_survives_a_restart() {
     let mut cluster = that_heard(|it| it.idle_interval_ms = 2_000);
     let before = cluster.height(0);
     cluster.run(MINUTE);
@@ -74,8 +74,8 @@ fn an_idle_group_makes_blocks_as_often_as_it_heard_last_after_a_restart_too() {
 }
 
 #[test]
-fn a_leader_fills_blocks_as_far_as_it_heard_last_and_nobody_refuses_them() {
-    // Two go into a batch, and a block carries whole batches.
+fn a_leader_fills_blocks_to_the_updated_limit_and_peers_accept_them() {
+    // A batch holds two transactions, and a block includes only whole batches.
     for (max_block_bytes, expected) in [(256 * 1024, 4), (1024 * 1024, 16)] {
         let mut cluster = that_heard(|it| it.max_block_bytes = max_block_bytes);
         let (chain, expires_at_ms) = (cluster.genesis.chain(), cluster.now().wall_ms + 60_000);

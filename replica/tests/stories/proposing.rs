@@ -1,4 +1,4 @@
-//! When blocks are made, and when not.
+//! Timing of block proposals.
 
 use crate::cluster::{Cluster, client, genesis, node};
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use witan_types::{Account, Block, Key, Op, Transaction};
 const MINUTE: Duration = Duration::from_secs(60);
 
 #[test]
-fn the_first_block_is_made_at_once_when_a_quorum_is_connected_and_not_before() {
+fn the_first_block_is_proposed_as_soon_as_a_quorum_is_connected() {
     let mut cluster = Cluster::of(4, 0);
     cluster.connect(0, 1);
     cluster.run(Duration::from_secs(3));
@@ -28,7 +28,7 @@ fn the_first_block_is_made_at_once_when_a_quorum_is_connected_and_not_before() {
 }
 
 #[test]
-fn an_idle_network_makes_a_block_each_idle_interval_and_no_other() {
+fn an_idle_network_produces_exactly_one_block_per_idle_interval() {
     let mut cluster = Cluster::running(4, 0);
     let before = cluster.height(0);
     cluster.run(6 * MINUTE);
@@ -37,7 +37,7 @@ fn an_idle_network_makes_a_block_each_idle_interval_and_no_other() {
 }
 
 #[test]
-fn idle_groups_make_their_blocks_at_the_same_moment_whenever_they_had_work() {
+fn idle_groups_align_their_blocks_regardless_of_earlier_load() {
     let times_ms = [0, 17].map(|later_s| {
         let mut cluster = Cluster::running(4, 0);
         cluster.run(Duration::from_secs(later_s));
@@ -50,7 +50,7 @@ fn idle_groups_make_their_blocks_at_the_same_moment_whenever_they_had_work() {
 }
 
 #[test]
-fn a_transaction_costs_one_block_whoever_takes_it_in() {
+fn a_transaction_needs_one_block_whichever_node_admits_it() {
     for validators in [1, 4] {
         let mut cluster = Cluster::running(validators, 0);
         for salt in 0..8 {
@@ -66,7 +66,7 @@ fn a_transaction_costs_one_block_whoever_takes_it_in() {
 }
 
 #[test]
-fn a_leader_waits_at_sixteen_unsealed_blocks_and_goes_on_when_seals_come() {
+fn a_leader_pauses_at_sixteen_unsealed_blocks_until_seals_arrive() {
     let mut cluster = Cluster::running(4, 0);
     cluster.loses = |_, _, message| matches!(message, Message::Shares { .. } | Message::Seals(_));
     for salt in 0..40 {
@@ -100,7 +100,7 @@ fn a_single_validator_that_crashed_before_its_seals_were_written_seals_again() {
 }
 
 #[test]
-fn what_an_engine_says_leaves_only_when_its_record_is_durable() {
+fn engine_messages_are_sent_only_after_their_record_is_durable() {
     let mut cluster = Cluster::running(4, 0);
     (0..4).for_each(|place| cluster.nodes[place].log_stalls = true);
     (0..4).for_each(|place| cluster.nodes[place].sent.clear());
@@ -121,7 +121,7 @@ fn what_an_engine_says_leaves_only_when_its_record_is_durable() {
 }
 
 #[test]
-fn users_hear_of_a_block_only_when_it_is_written() {
+fn clients_are_notified_of_a_block_only_after_it_is_written() {
     let mut cluster = Cluster::running(4, 0);
     let transaction = cluster.execute(0, 1);
     let told = cluster.nodes[3].notices.iter().any(|notice| match notice {
@@ -136,7 +136,7 @@ fn users_hear_of_a_block_only_when_it_is_written() {
 }
 
 #[test]
-fn a_leader_that_is_cut_off_is_replaced_and_catches_up_when_it_is_back() {
+fn a_partitioned_leader_is_replaced_and_catches_up_after_reconnecting() {
     let mut cluster = Cluster::running(4, 0);
     for round in 0..4 {
         cluster.isolate(round);
@@ -174,8 +174,8 @@ fn a_leader_that_crashed_does_not_repeat_the_transactions_of_its_undecided_block
     assert_eq!(carried, [transaction.id(), other.id()]);
 }
 
-/// Blocks are so far apart under one transaction every ten milliseconds, with hosts that stretch waiting like this. They are counted over a
-/// multiple of every distance; the first transaction may have a block of its own on top.
+/// Asserts the block interval under one transaction every 10 ms with this batching delay factor. Blocks are counted
+/// over a multiple of every interval, and the first transaction may add one block.
 fn assert_distance(cluster: &mut Cluster, stretch: u32, distance_ms: u64) {
     const WATCHED_MS: u64 = 2_000;
     (0..4).for_each(|place| cluster.step(place, Event::Stretch(stretch)));
@@ -192,29 +192,29 @@ fn assert_distance(cluster: &mut Cluster, stretch: u32, distance_ms: u64) {
 }
 
 #[test]
-fn blocks_keep_a_distance_where_processors_are_short_and_only_there() {
+fn blocks_are_spaced_out_only_under_cpu_pressure() {
     let mut cluster = Cluster::running(4, 0);
     assert_distance(&mut cluster, 1, 10);
     assert_distance(&mut cluster, 4, 100);
-    // However short they are.
+    // The interval is capped, however high the CPU pressure is.
     assert_distance(&mut cluster, u32::MAX, 400);
     assert_distance(&mut cluster, 1, 10);
 }
 
 #[test]
-fn no_leader_waits_for_more_to_carry_until_others_give_it_up() {
+fn the_batching_delay_never_causes_a_leader_timeout() {
     let mut genesis = genesis(4);
     genesis.parameters.base_timeout_ms = 80;
     let mut cluster = Cluster::of_genesis(genesis, 0);
     cluster.connect_all();
     cluster.run(Duration::from_millis(200));
-    // Half of the time-out.
+    // Half of the timeout.
     assert_distance(&mut cluster, 2, 40);
 }
 
-/// Each block changes 7 MB: what is not on disk is in memory.
+/// Each block changes 7 MB, which stays in memory until it is written.
 #[test]
-fn a_leader_makes_no_more_blocks_while_its_disk_is_far_behind() {
+fn a_leader_stops_proposing_while_its_disk_lags() {
     let mut cluster = Cluster::running(1, 0);
     let append = |cluster: &Cluster, salt: u64, bytes: usize| {
         let item = vec![0; bytes];
@@ -242,7 +242,8 @@ fn a_leader_makes_no_more_blocks_while_its_disk_is_far_behind() {
     assert_eq!(cluster.status(0).mempool_count, 0);
 }
 
-/// A group of four that made some 600 blocks, few of which its last member executed, and few more it knows: its disk is slow.
+/// A group of four with about 600 blocks. The last member has a slow disk, so it has executed few of them and knows few
+/// more.
 fn with_a_slow_disk() -> Cluster {
     let mut cluster = Cluster::running(4, 0);
     let before = cluster.height(3);
@@ -267,15 +268,15 @@ fn disk_catches_up(cluster: &mut Cluster) {
 }
 
 #[test]
-fn a_member_executes_no_more_blocks_while_its_disk_is_far_behind_and_holds_nobody_up() {
+fn a_member_with_a_lagging_disk_pauses_execution_without_blocking_others() {
     disk_catches_up(&mut with_a_slow_disk());
 }
 
 #[test]
-fn a_member_whose_disk_was_far_behind_steps_in_for_one_that_failed_meanwhile() {
+fn a_member_whose_disk_lagged_replaces_a_failed_member_in_the_quorum() {
     let mut cluster = with_a_slow_disk();
     cluster.crash(2);
-    // Nothing more is sealed without it, and what is decided until then only it lacks.
+    // Further seals need this member, and only this member lacks the blocks decided so far.
     (600..620).for_each(|salt| drop(cluster.execute(0, salt)));
     disk_catches_up(&mut cluster);
     let before = cluster.height(0);

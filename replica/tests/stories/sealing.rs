@@ -1,4 +1,4 @@
-//! Seals: made by a quorum, made up for when lost, and never of another result.
+//! Seals need a quorum, are recovered after message loss, and never certify a different result.
 
 use crate::cluster::{Cluster, key, node, verifier_of};
 use std::time::Duration;
@@ -7,7 +7,7 @@ use witan_types::{
     FaultModel, GroupId, Hash, Height, Outcome, QuorumSignatures, Seal, SealShare, ValidatorIndex,
 };
 
-/// What nobody honest signs at this height.
+/// A result that no honest validator signs at this height.
 fn another_result(cluster: &Cluster, height: Height) -> Outcome {
     let mut outcome =
         cluster.nodes[0].disk.read(|store| witan_ledger::Store::outcome(store, height)).unwrap();
@@ -41,7 +41,7 @@ fn a_transaction_submitted_anywhere_is_executed_and_sealed_everywhere() {
 }
 
 #[test]
-fn shares_that_were_lost_are_said_again() {
+fn lost_shares_are_resent() {
     let mut cluster = Cluster::running(4, 0);
     cluster.loses = |_, _, message| matches!(message, Message::Shares { again: false, .. });
     cluster.execute(0, 1);
@@ -51,7 +51,7 @@ fn shares_that_were_lost_are_said_again() {
 }
 
 #[test]
-fn who_missed_every_share_is_answered_with_the_seal() {
+fn a_member_that_missed_every_share_receives_the_seal() {
     let mut cluster = Cluster::running(4, 0);
     cluster.loses = |_, to, message| to == 3 && matches!(message, Message::Shares { .. });
     cluster.execute(0, 1);
@@ -60,9 +60,9 @@ fn who_missed_every_share_is_answered_with_the_seal() {
     cluster.assert_sealed_alike(2);
 }
 
-/// Node 1 lies: it votes, and then keeps to itself what came out of the block. The others are one too few to seal it.
+/// Node 1 is Byzantine: it votes but withholds its seal share. The others are one short of a quorum.
 #[test]
-fn who_was_cut_off_while_a_block_was_decided_is_back_in_time_to_seal_it() {
+fn a_member_partitioned_during_a_decision_rejoins_and_seals_the_block() {
     let mut cluster = Cluster::running(4, 0);
     cluster.loses = |from, _, message| {
         let tells = matches!(
@@ -81,7 +81,7 @@ fn who_was_cut_off_while_a_block_was_decided_is_back_in_time_to_seal_it() {
 }
 
 #[test]
-fn shares_asked_about_again_and_again_are_answered_with_one_seal_a_second() {
+fn repeated_shares_are_answered_with_one_seal_per_second() {
     let mut cluster = Cluster::running(4, 0);
     cluster.execute(0, 1);
     let outcome = cluster.status(0).outcome;
@@ -95,7 +95,7 @@ fn shares_asked_about_again_and_again_are_answered_with_one_seal_a_second() {
 }
 
 #[test]
-fn a_validator_that_signs_two_results_is_accused_once() {
+fn a_validator_that_signs_two_results_is_reported_once() {
     let mut cluster = Cluster::running(4, 0);
     cluster.loses = |_, _, message| matches!(message, Message::Shares { .. } | Message::Seals(_));
     cluster.execute(0, 1);
@@ -110,7 +110,7 @@ fn a_validator_that_signs_two_results_is_accused_once() {
 }
 
 #[test]
-fn one_liar_neither_stops_a_seal_nor_the_node() {
+fn one_byzantine_member_stops_neither_sealing_nor_the_node() {
     let mut cluster = Cluster::running(4, 0);
     cluster.loses = |from, _, message| from == 3 && matches!(message, Message::Shares { .. });
     let transaction = cluster.put(1);
@@ -125,7 +125,7 @@ fn one_liar_neither_stops_a_seal_nor_the_node() {
 
 #[test]
 #[should_panic(expected = "the quorum sealed")]
-fn a_node_whose_result_is_not_the_sealed_one_stops() {
+fn a_node_stops_if_its_result_differs_from_the_seal() {
     let mut cluster = Cluster::running(4, 0);
     cluster.loses = |_, _, message| matches!(message, Message::Shares { .. } | Message::Seals(_));
     cluster.execute(0, 1);
@@ -143,9 +143,9 @@ fn a_node_stops_as_soon_as_an_honest_validator_must_have_another_result() {
     cluster.tell(1, 0, &Message::Shares { again: false, shares: vec![share(&lie, 1), share(&lie, 2)] });
 }
 
-/// As when a liar answers a question of one group with what members of another one signed.
+/// Simulates a Byzantine peer that answers a request in one group with signatures from another.
 #[test]
-fn what_members_signed_in_another_group_counts_nothing_here() {
+fn signatures_from_another_group_are_ignored() {
     let mut cluster = Cluster::running(4, 0);
     let root = GroupId::ROOT;
     let verifier = verifier_of(root, &cluster.genesis, FaultModel::Byzantine, [].into());

@@ -1,4 +1,4 @@
-//! A member of a group under Raft: whom it hands to what its clients submit.
+//! Forwarding of client transactions by a member of a Raft group.
 
 use crate::cluster::{GROUP, START_MS, genesis, key, node, put};
 use crate::disk::Disk;
@@ -15,7 +15,7 @@ use witan_types::{
     SignedTransaction, ValidatorIndex, Wire,
 };
 
-/// Member 0 of three, alone with what others say to it.
+/// Member 0 of three, driven by scripted messages from the others.
 struct Member {
     genesis: Genesis,
     replica: Replica<Raft, Disk>,
@@ -61,7 +61,7 @@ impl Member {
         self.replica.step(Now { tick: Tick(self.elapsed), wall_ms }, event)
     }
 
-    /// A member says that it leads this term.
+    /// Delivers a member's claim to lead this term.
     fn hears_leader(&mut self, place: usize, term: u64) -> Effects {
         let prev = Point { height: 0, term: 0, id: self.base };
         let append = Inner::Append(Append { term, prev, entries: Vec::new(), commit: 0 });
@@ -70,7 +70,7 @@ impl Member {
         self.step(Event::Message(Source::Node(node(place)), judged))
     }
 
-    /// Another member sends a transaction; says what leaves of it.
+    /// Delivers a transaction from another member, and returns the forwarded transactions.
     fn gets(
         &mut self,
         source: Source,
@@ -81,7 +81,7 @@ impl Member {
         handed_over(self.step(Event::Message(source, judged)))
     }
 
-    /// A client submits, and what is gathered for its time leaves.
+    /// Submits a client transaction, and runs until the buffered transactions are sent.
     fn submit(&mut self, salt: u64) -> (SignedTransaction, Vec<(Recipient, Vec<SignedTransaction>)>) {
         let signed = put(&self.genesis, salt, START_MS + 60_000);
         let event = Event::Submit(Ticket(salt), vec![IdentifiedTransaction::from(signed.clone())]);
@@ -91,7 +91,7 @@ impl Member {
     }
 }
 
-/// Which transactions go to whom.
+/// Returns the forwarded transactions with their recipients.
 fn handed_over(effects: Effects) -> Vec<(Recipient, Vec<SignedTransaction>)> {
     let sent =
         effects.send.into_iter().filter_map(|outgoing| match Message::decode(&outgoing.bytes).unwrap() {
@@ -104,7 +104,7 @@ fn handed_over(effects: Effects) -> Vec<(Recipient, Vec<SignedTransaction>)> {
 }
 
 #[test]
-fn a_follower_hands_transactions_to_the_leader_alone_and_a_new_leader_gets_what_is_not_final() {
+fn a_follower_forwards_only_to_the_leader_and_resends_pending_transactions_to_a_new_one() {
     let mut member = Member::new();
     let (first, sent) = member.submit(1);
     assert_eq!(sent, [(Recipient::Validators, vec![first.clone()])], "nobody leads yet");
@@ -122,7 +122,7 @@ fn a_follower_hands_transactions_to_the_leader_alone_and_a_new_leader_gets_what_
 }
 
 #[test]
-fn a_follower_hands_the_leader_what_another_sends_it_once_for_that_one_may_not_reach_the_leader() {
+fn a_follower_forwards_a_peers_transaction_once_in_case_the_peer_cannot_reach_the_leader() {
     let mut member = Member::new();
     let [early, first, second, third] =
         [1, 2, 3, 4].map(|salt| put(&member.genesis, salt, START_MS + 60_000));

@@ -1,4 +1,4 @@
-//! What peers may not send.
+//! Rejection of invalid peer messages.
 
 use crate::cluster::{Cluster, key, node, proposal, put, verifier, verifier_under};
 use std::sync::{Arc, Mutex};
@@ -25,7 +25,7 @@ fn with_sealed_block() -> (Cluster, SealedBlock) {
 }
 
 #[test]
-fn bytes_that_are_no_message_are_malformed() {
+fn undecodable_bytes_are_malformed() {
     let cluster = Cluster::of(4, 0);
     let verify = |bytes: &[u8]| cluster.verifier.verify(&NoCache, node(0), bytes).unwrap_err();
     let heartbeat = Message::BlocksRequest { from: 1 }.bytes();
@@ -41,7 +41,7 @@ fn bytes_that_are_no_message_are_malformed() {
 }
 
 #[test]
-fn an_engine_message_counts_from_the_validator_that_signed_it_alone() {
+fn an_engine_message_is_accepted_only_from_its_signer() {
     let mut cluster = Cluster::running(4, 1);
     cluster.execute(0, 1);
     let sent = cluster.nodes[0].sent.iter().find(|message| {
@@ -56,7 +56,7 @@ fn an_engine_message_counts_from_the_validator_that_signed_it_alone() {
 }
 
 #[test]
-fn a_share_is_a_members_own_signature_sent_by_a_member() {
+fn a_share_must_be_signed_and_sent_by_a_member() {
     let (cluster, sealed) = with_sealed_block();
     let outcome = sealed.seal.outcome;
     let shares = |share: SealShare| Message::Shares { again: false, shares: vec![share] };
@@ -74,7 +74,7 @@ fn a_share_is_a_members_own_signature_sent_by_a_member() {
 }
 
 #[test]
-fn a_seal_is_a_quorums() {
+fn a_seal_requires_a_quorum() {
     let (cluster, sealed) = with_sealed_block();
     let SealedBlock { block, seal } = sealed;
     let messages = |seal: &witan_types::Seal| {
@@ -106,7 +106,7 @@ fn a_sealed_block_carries_the_payload_that_was_sealed() {
 }
 
 #[test]
-fn a_transaction_is_of_this_chain_of_right_form_and_signed() {
+fn a_transaction_must_be_for_this_chain_well_formed_and_signed() {
     let cluster = Cluster::of(4, 0);
     let of = |transaction| {
         Message::Transactions(vec![cluster.put(1).into(), SignedTransaction::into(transaction)])
@@ -124,7 +124,7 @@ fn a_transaction_is_of_this_chain_of_right_form_and_signed() {
 }
 
 #[test]
-fn members_who_are_trusted_vouch_for_what_clients_signed_and_nobody_else_does() {
+fn client_signatures_are_skipped_only_for_trusted_members() {
     let cluster = Cluster::of(4, 0);
     let trusting = verifier_under(&cluster.genesis, FaultModel::Crash);
     let mut forged = cluster.put(2);
@@ -153,7 +153,7 @@ fn members_who_are_trusted_vouch_for_what_clients_signed_and_nobody_else_does() 
 }
 
 #[test]
-fn a_members_word_is_not_remembered_as_a_valid_signature() {
+fn a_signature_accepted_on_trust_is_not_cached_as_valid() {
     #[derive(Default)]
     struct Learnt(Mutex<Vec<TxId>>);
     impl SignatureCache for Learnt {
@@ -176,7 +176,7 @@ fn a_members_word_is_not_remembered_as_a_valid_signature() {
 }
 
 #[test]
-fn a_proposal_carries_the_payload_its_header_names_and_what_clients_signed() {
+fn a_proposal_must_match_its_header_and_have_valid_client_signatures() {
     use witan_consensus::engine::Instance;
     use witan_consensus::hotstuff::{Message as Inner, Proposal};
     let mut cluster = Cluster::running(4, 0);
@@ -211,7 +211,7 @@ fn a_proposal_carries_the_payload_its_header_names_and_what_clients_signed() {
 }
 
 #[test]
-fn a_verifier_of_another_network_accepts_nothing_of_this_one() {
+fn a_verifier_of_another_network_rejects_every_message() {
     let (cluster, sealed) = with_sealed_block();
     let mut other = cluster.genesis.clone();
     other.name = "another".into();
@@ -227,14 +227,14 @@ fn a_verifier_of_another_network_accepts_nothing_of_this_one() {
     }
 }
 
-/// Whoever lies is refused as if he had come alone, and nobody else is.
+/// An invalid message is rejected without affecting the others in its batch.
 #[test]
-fn messages_that_come_together_are_judged_as_if_each_came_alone() {
+fn batch_verification_matches_individual_verification() {
     let mut cluster = Cluster::running(4, 0);
     cluster.execute(0, 1);
     let said_by = |place: usize| cluster.nodes[place].sent.iter().map(move |said| (place, said.bytes()));
     let honest: Vec<_> = (0..4).flat_map(said_by).collect();
-    // What one member said, said by the next one.
+    // One member's message, sent by the next member.
     let forged: Vec<_> = honest.iter().map(|(place, bytes)| ((place + 1) % 4, bytes.clone())).collect();
     let refusals_among = |messages: &[(usize, Arc<[u8]>)]| {
         let sent = messages.iter();

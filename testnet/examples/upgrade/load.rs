@@ -31,7 +31,7 @@ struct Writer {
     client: Client,
     groups: Vec<GroupId>,
     writes: RefCell<Vec<Write>>,
-    /// Why the last unacknowledged transaction was not acknowledged.
+    /// The error of the last unacknowledged transaction.
     last_problem: RefCell<String>,
 }
 

@@ -2,7 +2,7 @@
 //!
 //! `make test-upgrade` runs `upgrade OLD NEW`. The network has one group for each released engine. Whenever a node is
 //! stopped, every quorum needs the other three, so commits in that stage prove that the replaced nodes vote.
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "an example prints what it found")]
+#![expect(clippy::print_stdout, clippy::print_stderr, reason = "the example prints its results")]
 
 mod load;
 mod verify;
@@ -21,7 +21,7 @@ type Failure = Box<dyn Error>;
 const NAME: &str = "upgrade";
 const SHAPE: &str =
     "--nodes 4 --shards 3 --group-engines 1=hotstuff,2=pbft,3=raft --permissioned --port-base 0";
-/// Deadline of a start, and of a stage's commits.
+/// Timeout for startup and for a stage's commits.
 const DEADLINE: Duration = Duration::from_secs(120);
 
 /// Canonical paths of the two binaries.

@@ -49,7 +49,7 @@ async fn metrics(node: &NodeEntry) -> Result<String, Failure> {
     Ok(page)
 }
 
-/// Runs the checks of `witan testnet check`. A promise that could not be judged counts as a failure.
+/// Runs the checks of `witan testnet check`. An invariant that could not be checked counts as a failure.
 pub(crate) async fn promises(network: &Network, writes: &[Write]) -> Result<(), Failure> {
     let (genesis, journal) = (network.genesis()?, network.folder().join(acknowledged::FILE_NAME));
     let entries: Vec<_> = writes.iter().map(|write| write.acknowledged).collect();

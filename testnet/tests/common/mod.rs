@@ -1,4 +1,4 @@
-//! What the tests of the simulator share.
+//! Shared helpers for the simulator tests.
 
 use std::num::NonZero;
 use witan_testnet::sim::{Report, Scenario, run_all};
@@ -11,7 +11,7 @@ pub(crate) fn sample<T>(runs: impl IntoIterator<Item = T>) -> Vec<T> {
     runs.into_iter().step_by(stride.get()).collect()
 }
 
-/// Runs scenarios on all cores: each has to end, to count, and to keep every promise.
+/// Runs scenarios on all cores. Each must finish, be non-vacuous and satisfy every invariant.
 pub(crate) fn hold_every_promise(scenarios: Vec<Scenario>) -> Vec<Report> {
     let count = scenarios.len();
     let threads = std::thread::available_parallelism().map_or(1, NonZero::get);

@@ -1,4 +1,4 @@
-//! What tests read: ledgers on disk, a genesis, evidence.
+//! Test fixtures: on-disk ledgers, a genesis and evidence.
 
 use std::sync::Arc;
 use witan_ledger::{BlockCommit, Entry};
@@ -9,7 +9,7 @@ use witan_types::{
     Payload, PublicKey, Signature, ValidatorIndex,
 };
 
-/// The group of the ledger.
+/// The group that the test ledger belongs to.
 pub(super) const GROUP: GroupId = GroupId(1);
 
 /// A store with one block for each list of changes.
@@ -77,7 +77,7 @@ pub(super) fn genesis() -> Genesis {
     }
 }
 
-/// Evidence against a member of group 1, by its place there.
+/// Evidence against the member of group 1 at the given index.
 pub(super) fn evidence_of(place: u16, conflict: &str, seen_ms: u64) -> StoredEvidence {
     let signed = |byte: u8| SignedMessage { message: vec![byte], signature: Signature([byte; 64]) };
     StoredEvidence {

@@ -2,7 +2,7 @@ use super::*;
 use witan_types::Hash;
 
 #[test]
-fn one_node_can_ask_so_often_in_a_second_and_no_other_is_the_worse_for_it() {
+fn queries_are_rate_limited_per_peer() {
     let (one, other) = (NodeId(Hash([1; 32])), NodeId(Hash([2; 32])));
     let start = Instant::now();
     let mut rations = RateLimits { since: start, asked: BTreeMap::new() };

@@ -26,7 +26,7 @@ fn routed(signed: SignedTransaction) -> Routed {
     (GROUP, signed.into())
 }
 
-/// As a loop whose groups take everything; says how many lists that were.
+/// Acts as an event loop that admits everything, and returns the number of lists.
 fn admit_list(command: Command) -> usize {
     let Command::Submit(lists) = command else { panic!("{command:?}") };
     let count = lists.len();
@@ -35,7 +35,7 @@ fn admit_list(command: Command) -> usize {
 }
 
 #[test]
-fn what_is_judged_together_is_accepted_or_refused_alone() {
+fn batched_signatures_are_accepted_or_rejected_individually() {
     let runtime = runtime();
     let (commands, inbox) = sync_channel(8);
     let peer_verifier = PeerVerifier { commands, ..peer_verifier(&runtime) };
@@ -81,7 +81,7 @@ fn what_is_judged_together_is_accepted_or_refused_alone() {
 }
 
 #[test]
-fn one_wrong_signature_spoils_the_batch_for_few_others() {
+fn one_invalid_signature_fails_batch_verification_for_few_others() {
     let runtime = runtime();
     let peer_verifier = peer_verifier(&runtime);
     let transactions: Vec<SignedTransaction> = (0..16).map(|salt| transaction_with(CHAIN, salt)).collect();
@@ -99,7 +99,7 @@ fn one_wrong_signature_spoils_the_batch_for_few_others() {
 }
 
 #[test]
-fn lists_that_are_judged_together_keep_their_own_verdicts() {
+fn lists_verified_together_keep_their_own_results() {
     let runtime = runtime();
     let (commands, inbox) = sync_channel(8);
     let (frames, clients) = start(&PeerVerifier { commands, ..peer_verifier(&runtime) }, CHAIN, 2).unwrap();
@@ -121,7 +121,7 @@ fn lists_that_are_judged_together_keep_their_own_verdicts() {
 }
 
 #[test]
-fn a_loop_that_is_behind_leaves_no_room_for_more_until_it_answers() {
+fn a_slow_event_loop_applies_backpressure_until_it_responds() {
     let runtime = runtime();
     let (commands, inbox) = sync_channel(8);
     let (_frames, clients) = start(&PeerVerifier { commands, ..peer_verifier(&runtime) }, CHAIN, 1).unwrap();
@@ -133,12 +133,12 @@ fn a_loop_that_is_behind_leaves_no_room_for_more_until_it_answers() {
 }
 
 #[test]
-fn threads_end_when_nothing_can_come_any_more() {
+fn threads_exit_when_their_input_closes() {
     let runtime = runtime();
     let (commands, inbox) = sync_channel(8);
     let (frames, clients) = start(&PeerVerifier { commands, ..peer_verifier(&runtime) }, CHAIN, 2).unwrap();
     assert_eq!(inbox.try_recv().unwrap_err(), TryRecvError::Empty);
     drop((frames, clients));
-    // The threads held the last ways to the loop.
+    // The threads held the last senders to the event loop.
     assert!(inbox.recv().is_err());
 }

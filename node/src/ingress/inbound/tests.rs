@@ -15,7 +15,7 @@ use witan_types::{
 
 pub(crate) const GROUP: GroupId = GroupId(1);
 pub(crate) const CHAIN: ChainId = ChainId(Hash([7; 32]));
-/// Only a broken system takes this long.
+/// Timeout that only a failing test reaches.
 const DEADLINE: Duration = Duration::from_secs(60);
 const TRANSACTIONS: Topic = Topic::Transactions(GROUP);
 
@@ -106,7 +106,7 @@ fn judged(peer_verifier: &PeerVerifier, event: NetworkEvent) -> Option<Command> 
 }
 
 #[test]
-fn gossip_brings_what_proves_itself_in_its_topic() {
+fn gossip_delivers_only_valid_messages_of_its_topic() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let peer_verifier = peer_verifier(&runtime);
     let good = Message::Transactions(vec![transaction(CHAIN).into()]);
@@ -126,14 +126,14 @@ fn gossip_brings_what_proves_itself_in_its_topic() {
         assert!(judged(&peer_verifier, gossip(TRANSACTIONS, &message)).is_none(), "{message:?}");
     }
     assert!(judged(&peer_verifier, gossip_of(TRANSACTIONS, vec![0xff; 99])).is_none());
-    // The network hears of it on another thread: without an end of this loop, never.
+    // The network counts the report on another thread, so a missing report makes this loop hang.
     while peer_verifier.network.counters().misbehaviours == 0 {
         std::thread::yield_now();
     }
 }
 
 #[test]
-fn members_learn_nothing_from_what_their_group_tells_others() {
+fn members_ignore_the_gossip_of_their_own_group() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let follower = peer_verifier(&runtime);
     let (chain, group, epoch, height) = (CHAIN, GROUP, Epoch(1), 1);
@@ -162,7 +162,7 @@ fn members_learn_nothing_from_what_their_group_tells_others() {
 }
 
 #[test]
-fn a_message_for_a_group_that_is_hosted_elsewhere_is_held_against_nobody() {
+fn a_message_for_a_remote_group_causes_no_penalty() {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let peer_verifier = peer_verifier(&runtime);
     let from = NodeId(Hash([3; 32]));
@@ -173,7 +173,7 @@ fn a_message_for_a_group_that_is_hosted_elsewhere_is_held_against_nobody() {
     };
     assert!(judged(&peer_verifier, frame(2)).is_none());
     assert!(matches!(judged(&peer_verifier, frame(1)), Some(Command::Message(..))));
-    // Reports are counted in their order, so once this one is, all are.
+    // Reports are counted in order, so all earlier ones are counted before this one.
     assert!(judged(&peer_verifier, frame(3)).is_none(), "there is no such group");
     let counted = || peer_verifier.network.counters().misbehaviours;
     while counted() == 0 {
@@ -183,7 +183,7 @@ fn a_message_for_a_group_that_is_hosted_elsewhere_is_held_against_nobody() {
 }
 
 #[test]
-fn what_brings_transactions_is_known_by_its_first_byte_and_is_no_longer_than_members_send() {
+fn transaction_messages_are_identified_by_their_first_byte_and_bounded_in_size() {
     let list = || vec![transaction(CHAIN).into()];
     let long = || vec![transaction(CHAIN).into(); 4_000];
     let heartbeat = Message::Heartbeat(Heartbeat {
@@ -206,7 +206,7 @@ fn what_brings_transactions_is_known_by_its_first_byte_and_is_no_longer_than_mem
 }
 
 #[test]
-fn only_what_a_trusted_member_passes_on_does_not_wait_for_verification() {
+fn only_transactions_from_a_trusted_member_bypass_the_verification_queue() {
     let (member, stranger) = (NodeId(Hash([2; 32])), NodeId(Hash([3; 32])));
     let frame = wire::frame(GROUP, &Message::Transactions(vec![transaction(CHAIN).into()]).bytes());
     let waits = |faults: FaultModel, from: NodeId| {
@@ -220,7 +220,7 @@ fn only_what_a_trusted_member_passes_on_does_not_wait_for_verification() {
 }
 
 #[test]
-fn gossip_that_waits_is_bounded_by_its_bytes_and_however_large_one_is_it_goes() {
+fn queued_gossip_is_bounded_in_bytes_but_admits_one_message_of_any_size() {
     let (sender, mut jobs) = mpsc::unbounded_channel();
     let queue = Queue { jobs: sender, room: Arc::new(Semaphore::new(QUEUE_BYTES)) };
     let gossip = |bytes| gossip_of(TRANSACTIONS, vec![0; bytes]);
@@ -341,7 +341,7 @@ fn one_validator_occupies_only_one_worker_for_large_messages() {
 }
 
 #[test]
-fn gossip_that_finds_its_queue_full_is_counted_as_dropped() {
+fn gossip_that_overflows_its_queue_is_counted_as_dropped() {
     let workers = Workers::start(1);
     let _stalled = workers.peer_verifier.signatures.stall();
     for _ in 0..QUEUE_BYTES / MIN_BYTES + 7 {

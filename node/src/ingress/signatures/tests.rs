@@ -27,7 +27,7 @@ fn forged(salt: u64) -> SignedTransaction {
 }
 
 #[test]
-fn each_of_a_batch_gets_its_own_verdict_and_only_the_right_are_remembered() {
+fn each_signature_of_a_batch_gets_its_own_result_and_only_valid_ones_are_cached() {
     let cache = Signatures::default();
     let all = [signed(1), forged(3), signed(4), signed(4), forged(4)].map(IdentifiedTransaction::from);
     for round in ["fresh", "remembered"] {
@@ -38,7 +38,7 @@ fn each_of_a_batch_gets_its_own_verdict_and_only_the_right_are_remembered() {
 }
 
 #[test]
-fn the_oldest_signatures_are_forgotten() {
+fn the_oldest_signatures_are_evicted() {
     let cache = Signatures::default();
     let list: Vec<IdentifiedTransaction> =
         (0..=2 * GENERATION as u64).map(|salt| SignedTransaction { ..forged(salt) }.into()).collect();

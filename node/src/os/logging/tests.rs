@@ -10,7 +10,7 @@ use witan_storage::{EXIT_DISK_FAILED, StorageError};
 
 /// Set in the child.
 const CHILD: &str = "WITAN_TEST_LOGGING_CHILD";
-/// Only a child that hangs misses it.
+/// Timeout that only a hung child reaches.
 const DEADLINE: Duration = Duration::from_secs(60);
 
 /// Checks that `end`, run by the named test, exits with `code` whether or not stderr is read, and that a reader gets `last_words`.

@@ -1,4 +1,4 @@
-//! When kept transactions are handed over, and when they are forgotten.
+//! Retry and removal of transactions in the outbox.
 
 use super::*;
 use witan_types::{Account, ChainId, Hash, Key, Op, SecretKey, Transaction};
@@ -34,7 +34,7 @@ fn holding(pooled: &IdentifiedTransaction) -> Outbox {
 }
 
 #[test]
-fn what_nobody_took_is_offered_every_second_and_what_was_taken_more_rarely() {
+fn unaccepted_transactions_are_retried_every_second_and_accepted_ones_less_often() {
     let one = pooled(1, 1);
     let mut kept = holding(&one);
     assert!(due(&mut kept, secs(0)).is_empty(), "the caller has just offered it");
@@ -50,7 +50,7 @@ fn what_nobody_took_is_offered_every_second_and_what_was_taken_more_rarely() {
 }
 
 #[test]
-fn it_is_final_once_enough_members_say_so_and_one_is_not_enough() {
+fn finality_needs_reports_from_enough_members() {
     let one = pooled(1, 1);
     let mut kept = holding(&one);
     for _ in 0..3 {
@@ -63,7 +63,7 @@ fn it_is_final_once_enough_members_say_so_and_one_is_not_enough() {
 }
 
 #[test]
-fn what_has_expired_or_is_proved_to_be_final_is_forgotten() {
+fn expired_and_provably_final_transactions_are_removed() {
     let (one, two) = (pooled(1, 1), pooled(2, 1));
     let mut kept = holding(&one);
     kept.keep(secs(0), GROUP, two.clone()).unwrap();
@@ -75,7 +75,7 @@ fn what_has_expired_or_is_proved_to_be_final_is_forgotten() {
 }
 
 #[test]
-fn a_question_hands_over_no_more_than_fits_and_the_rest_comes_next() {
+fn a_request_is_bounded_and_the_remainder_goes_into_the_next() {
     let mut kept = Outbox::new(Limits::default());
     let large: Vec<IdentifiedTransaction> = (0..4).map(|salt| pooled(salt, 60_000)).collect();
     large.iter().for_each(|one| assert_eq!(kept.keep(secs(0), GROUP, one.clone()), Ok(true)));
@@ -85,7 +85,7 @@ fn a_question_hands_over_no_more_than_fits_and_the_rest_comes_next() {
 }
 
 #[test]
-fn the_bounds_of_a_mempool_hold_and_what_is_kept_already_is_no_fault() {
+fn mempool_limits_apply_and_a_duplicate_is_not_an_error() {
     let mut kept = Outbox::new(Limits { max_transactions: 1, ..Limits::default() });
     assert_eq!(kept.keep(secs(0), GROUP, pooled(1, 1)), Ok(true));
     assert_eq!(kept.keep(secs(0), GROUP, pooled(1, 1)), Ok(false));

@@ -22,15 +22,15 @@ use witan_types::{
 const GROUP: GroupId = GroupId(1);
 const OTHER: GroupId = GroupId(2);
 
-/// What a group's host told it.
+/// The responses that a group received from its host.
 type Responses = Arc<Mutex<Vec<&'static str>>>;
 
-/// A group that says one thing when it leaves, which rests on a record.
+/// A group that sends one message on shutdown, which depends on a log record.
 #[derive(Debug, Default)]
 struct Leader {
     heard: Responses,
     holds_back: bool,
-    /// It waits for a record that never gets durable.
+    /// Whether it waits for a record that never becomes durable.
     for_ever: bool,
 }
 
@@ -72,7 +72,7 @@ impl Group for Leader {
     }
 }
 
-/// A group that answers whatever another one says.
+/// A group that replies to every message from another group.
 #[derive(Debug)]
 struct Talker {
     heard: Responses,
@@ -106,7 +106,7 @@ impl Group for Talker {
     }
 }
 
-/// Some envelope; its addressee looks at nothing in it.
+/// An arbitrary envelope. The receiver ignores its contents.
 fn envelope() -> Arc<Envelope> {
     let outcome = Outcome {
         chain: ChainId(Hash([7; 32])),
@@ -171,7 +171,7 @@ fn event_loop(
 }
 
 #[test]
-fn what_a_group_says_when_its_node_stops_is_durable_and_arrives() {
+fn messages_sent_on_shutdown_are_persisted_and_delivered() {
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let (other, mut events) = network(&runtime, 1, Vec::new());
     let address = PeerAddress {
@@ -208,7 +208,7 @@ fn what_a_group_says_when_its_node_stops_is_durable_and_arrives() {
     });
 }
 
-/// A result of one block, signed.
+/// A signed execution result of one block.
 fn signed_result(secret: &SecretKey, state_root: Hash) -> Signed {
     let outcome = Outcome { state_root, ..envelope().seal.outcome };
     let message = outcome.signing_bytes();
@@ -216,7 +216,7 @@ fn signed_result(secret: &SecretKey, state_root: Hash) -> Signed {
 }
 
 #[test]
-fn what_a_liar_signed_is_kept_once_and_can_be_checked_after_a_restart() {
+fn evidence_is_stored_once_and_verifies_after_a_restart() {
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let (own, _events) = network(&runtime, 2, Vec::new());
     let folder = tempfile::tempdir().unwrap();
@@ -246,7 +246,7 @@ fn what_a_liar_signed_is_kept_once_and_can_be_checked_after_a_restart() {
 }
 
 #[test]
-fn a_group_that_waits_for_ever_does_not_keep_its_node_from_stopping() {
+fn a_hung_group_does_not_block_shutdown() {
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let (own, _events) = network(&runtime, 2, Vec::new());
     let folder = tempfile::tempdir().unwrap();
@@ -257,7 +257,7 @@ fn a_group_that_waits_for_ever_does_not_keep_its_node_from_stopping() {
 }
 
 #[test]
-fn groups_that_answer_each_other_for_ever_are_heard_once_a_turn_each() {
+fn groups_in_an_endless_exchange_are_each_stepped_once_per_iteration() {
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
     let (own, _events) = network(&runtime, 2, Vec::new());
     let folder = tempfile::tempdir().unwrap();

@@ -1,4 +1,4 @@
-//! Which groups a node hosts.
+//! Selection of the groups that a node hosts.
 
 use super::*;
 use witan_types::genesis::{GenesisGroup, GenesisValidator, Operators, Parameters};
@@ -34,7 +34,7 @@ pub(crate) fn directory() -> std::sync::Arc<Directory> {
     Directory::first(&genesis()).into()
 }
 
-/// The groups that it hosts beside the root group, which every node does.
+/// Returns the hosted groups other than the root group, which every node hosts.
 fn hosts(validator: Option<u8>, follow: &Follow) -> Vec<u32> {
     let key = validator.map(key);
     let mut hosted = hosted(&directory(), key.as_ref(), follow).unwrap().into_iter();
@@ -50,7 +50,7 @@ fn a_validator_hosts_the_groups_that_it_is_a_member_of() {
 }
 
 #[test]
-fn a_node_without_a_vote_hosts_all_groups_unless_it_is_told_which() {
+fn a_follower_hosts_all_groups_unless_configured_otherwise() {
     for stranger in [None, Some(9)] {
         assert_eq!(hosts(stranger, &Follow::Auto), [1, 2]);
         assert_eq!(hosts(stranger, &Follow::All), [1, 2]);
@@ -60,14 +60,14 @@ fn a_node_without_a_vote_hosts_all_groups_unless_it_is_told_which() {
 }
 
 #[test]
-fn a_validator_follows_other_groups_if_it_is_told_to() {
+fn a_validator_follows_other_groups_if_configured() {
     assert_eq!(hosts(Some(0), &Follow::All), [1, 2]);
     assert_eq!(hosts(Some(0), &Follow::Listed(vec![2])), [1, 2]);
     assert_eq!(hosts(Some(1), &Follow::Listed(vec![])), [1, 2], "its own it always hosts");
 }
 
 #[test]
-fn a_group_that_genesis_does_not_name_is_refused_and_so_is_the_root_group() {
+fn unknown_groups_and_the_root_group_are_rejected() {
     for unknown in [0, 3] {
         let refused = hosted(&directory(), None, &Follow::Listed(vec![1, unknown])).unwrap_err();
         assert!(refused.to_string().contains(&format!("group {unknown}")), "{refused}");

@@ -8,7 +8,7 @@ fn routed(group: u32, salt: u64) -> Result<Routed, Refused> {
 }
 
 #[test]
-fn each_group_is_asked_once_and_each_transaction_gets_its_own_answer() {
+fn each_group_gets_one_request_and_each_transaction_its_own_result() {
     let forged = Refused::BadSignature;
     let (first, to_first) = Submission::new(vec![routed(2, 10), Err(forged), routed(1, 11)], None);
     let (hung_up, _) = Submission::new(vec![routed(1, 12)], None);
@@ -38,7 +38,7 @@ fn each_transaction_reaches_its_group_with_its_own_source() {
 }
 
 #[test]
-fn whoever_waits_for_a_block_is_woken_by_anything_but_that_its_transaction_waits_too() {
+fn a_block_waiter_is_woken_by_every_status_except_pending() {
     let is_woken = |transaction, admission: Admission| {
         let (submission, submitted) = Submission::new(vec![transaction], None);
         admit(vec![submission], |_, _| vec![admission.clone()]);
@@ -50,7 +50,7 @@ fn whoever_waits_for_a_block_is_woken_by_anything_but_that_its_transaction_waits
 }
 
 #[test]
-fn who_hangs_up_makes_no_room_before_the_answer() {
+fn a_cancelled_submission_holds_its_capacity_until_the_response() {
     let room = Arc::new(Semaphore::new(1));
     let (submission, _) = Submission::new(vec![routed(1, 0)], Arc::clone(&room).try_acquire_owned().ok());
     assert_eq!(room.available_permits(), 0);

@@ -4,7 +4,7 @@ use witan_types::{Account, ChainId, Op, SecretKey, Signature, SignedTransaction,
 
 const NOW: Tick = Tick(Duration::ZERO);
 const QUORUM: usize = 3;
-/// When the transactions of these tests expire.
+/// The expiry time of all test transactions.
 const EXPIRY_MS: u64 = 1_000;
 
 fn list(salt: u64, bytes: usize) -> Vec<IdentifiedTransaction> {
@@ -24,7 +24,7 @@ fn hold(batches: &mut BatchStore, author: u16, salt: u64) -> (BatchName, u64) {
     (name(salt), number)
 }
 
-/// A quorum's word that says nothing.
+/// A quorum certificate with dummy signatures.
 fn held(name: BatchName) -> HeldBatch {
     let parts = [0, 1, 2].map(|position| (ValidatorIndex(position), Signature([0; 64])));
     HeldBatch { name, held_by: QuorumSignatures::collect(parts) }
@@ -50,7 +50,7 @@ fn a_quorum_of_acknowledgements_makes_a_batch_ready_once() {
 }
 
 #[test]
-fn what_is_ready_keeps_its_order_until_a_final_block_carries_it() {
+fn ready_batches_keep_their_order_until_a_decided_block_includes_them() {
     let mut batches = BatchStore::default();
     for salt in [3, 1, 2] {
         batches.certified(NOW, held(name(salt)), 0);
@@ -65,7 +65,7 @@ fn what_is_ready_keeps_its_order_until_a_final_block_carries_it() {
 }
 
 #[test]
-fn a_name_that_is_not_the_batchs_own_counts_for_nothing_once_it_is_here() {
+fn a_false_batch_name_is_ignored_once_the_batch_arrives() {
     let mut batches = BatchStore::default();
     let lie = BatchName { bytes: 1, until_ms: u64::MAX, ..name(1) };
     batches.certified(NOW, held(lie), 0);
@@ -85,7 +85,7 @@ fn a_name_that_is_not_the_batchs_own_counts_for_nothing_once_it_is_here() {
 }
 
 #[test]
-fn a_batch_that_comes_after_its_block_takes_nobodys_room() {
+fn a_batch_that_arrives_after_its_block_uses_no_quota() {
     let mut batches = BatchStore::default();
     batches.executed(4, name(1).digest, EXPIRY_MS);
     let (_, number) = hold(&mut batches, 1, 1);
@@ -95,7 +95,7 @@ fn a_batch_that_comes_after_its_block_takes_nobodys_room() {
 }
 
 #[test]
-fn an_author_gets_room_for_so_many_bytes_until_blocks_carry_them() {
+fn an_author_has_a_byte_quota_until_blocks_include_its_batches() {
     let mut batches = BatchStore::default();
     let author = ValidatorIndex(1);
     let large = |salt| list(salt, MAX_BATCH_BYTES - 1_000);
@@ -119,7 +119,7 @@ fn an_author_gets_room_for_so_many_bytes_until_blocks_carry_them() {
 }
 
 #[test]
-fn an_author_of_tiny_batches_keeps_nobody_elses_out() {
+fn an_author_of_tiny_batches_does_not_exclude_other_authors() {
     let mut batches = BatchStore::default();
     let limit = MAX_AUTHOR_BYTES / MIN_CHARGE;
     for salt in 0..limit as u64 {
@@ -131,7 +131,7 @@ fn an_author_of_tiny_batches_keeps_nobody_elses_out() {
 }
 
 #[test]
-fn an_author_of_many_batches_takes_no_places_in_a_block_from_others() {
+fn an_author_of_many_batches_does_not_crowd_others_out_of_a_block() {
     let mut batches = BatchStore::default();
     for (author, salt) in [(1, 1), (1, 2), (1, 3), (1, 4), (2, 5), (3, 6), (2, 7)] {
         hold(&mut batches, author, salt);
@@ -144,7 +144,7 @@ fn an_author_of_many_batches_takes_no_places_in_a_block_from_others() {
 }
 
 #[test]
-fn a_batch_that_several_blocks_carry_is_known_until_the_last_of_them_is_stable() {
+fn a_batch_in_several_blocks_is_retained_until_the_last_is_stable() {
     for heights in [[5, 7], [7, 5]] {
         let mut batches = BatchStore::default();
         let (repeated, number) = hold(&mut batches, 0, 1);
@@ -157,7 +157,7 @@ fn a_batch_that_several_blocks_carry_is_known_until_the_last_of_them_is_stable()
 }
 
 #[test]
-fn batches_known_by_name_alone_are_bounded() {
+fn batches_known_only_by_name_are_bounded() {
     let mut batches = BatchStore::default();
     hold(&mut batches, 1, u64::MAX);
     for salt in 0..=MAX_NAMED as u64 {
@@ -169,7 +169,7 @@ fn batches_known_by_name_alone_are_bounded() {
 }
 
 #[test]
-fn a_quorums_word_is_news_once_and_never_when_no_block_may_carry_the_batch() {
+fn a_certificate_is_new_only_once_and_never_for_an_expired_batch() {
     let mut batches = BatchStore::default();
     assert!(batches.certified(NOW, held(name(1)), EXPIRY_MS));
     assert!(!batches.certified(NOW, held(name(1)), EXPIRY_MS));
@@ -180,7 +180,7 @@ fn a_quorums_word_is_news_once_and_never_when_no_block_may_carry_the_batch() {
 }
 
 #[test]
-fn a_batch_is_kept_until_its_block_is_stable_or_no_block_may_carry_it() {
+fn a_batch_is_retained_until_its_block_is_stable_or_it_expires() {
     let mut batches = BatchStore::default();
     let (carried, first) = hold(&mut batches, 0, 1);
     let (waiting, second) = hold(&mut batches, 0, 2);
@@ -194,7 +194,7 @@ fn a_batch_is_kept_until_its_block_is_stable_or_no_block_may_carry_it() {
 }
 
 #[test]
-fn durable_is_what_was_written_up_to_a_number_and_is_told_once() {
+fn batches_up_to_a_write_number_are_reported_durable_once() {
     let mut batches = BatchStore::default();
     let (one, first) = hold(&mut batches, 0, 1);
     let (two, second) = hold(&mut batches, 2, 2);
@@ -205,7 +205,7 @@ fn durable_is_what_was_written_up_to_a_number_and_is_told_once() {
 }
 
 #[test]
-fn what_is_in_no_block_for_long_is_overdue_and_then_counts_as_sent() {
+fn a_long_pending_batch_becomes_overdue_and_then_counts_as_sent() {
     let mut batches = BatchStore::default();
     hold(&mut batches, 0, 1);
     let (carried, _) = hold(&mut batches, 0, 2);
@@ -218,7 +218,7 @@ fn what_is_in_no_block_for_long_is_overdue_and_then_counts_as_sent() {
 }
 
 #[test]
-fn a_batch_that_brings_nothing_any_more_is_put_aside_and_takes_no_room_of_its_author() {
+fn an_obsolete_batch_is_set_aside_and_frees_its_authors_quota() {
     let mut batches = BatchStore::default();
     let (spent, _) = hold(&mut batches, 1, 1);
     let (other, _) = hold(&mut batches, 1, 2);
@@ -234,7 +234,7 @@ fn a_batch_that_brings_nothing_any_more_is_put_aside_and_takes_no_room_of_its_au
     assert_eq!(batches.bytes[&Quota::Author(ValidatorIndex(1))], both - charge_of(&spent));
     assert!(batches.transactions(&spent.digest).is_some(), "a leader that can't know may name it");
     assert_eq!(batches.overdue(NOW).map(|entry| entry.name).collect::<Vec<_>>(), [other]);
-    // Whatever becomes of it gives its room back once.
+    // The quota is released only once, whatever happens to the batch next.
     batches.executed(5, spent.digest, EXPIRY_MS);
     batches.executed(6, other.digest, EXPIRY_MS);
     assert_eq!((batches.bytes[&Quota::Author(ValidatorIndex(1))], batches.bytes[&Quota::Spent]), (0, 0));

@@ -63,7 +63,7 @@ fn envelopes_are_selected_in_order_up_to_the_first_gap() {
 }
 
 #[test]
-fn a_full_inbox_still_takes_the_one_that_comes_first() {
+fn a_full_inbox_still_accepts_the_earliest_envelope() {
     let (mut inbox, ledger) = (Inbox::default(), ledger());
     for first in 1..=MAX_WAITING as u64 + 10 {
         inbox.insert(envelope(2, first, 1, 10), &ledger);
@@ -87,7 +87,7 @@ fn an_inbox_is_bounded_in_bytes_too() {
 }
 
 #[test]
-fn each_sender_is_the_first_in_its_turn() {
+fn senders_take_turns_at_being_first() {
     let (mut inbox, ledger) = (Inbox::default(), ledger());
     for source in [2, 3] {
         inbox.insert(envelope(source, 0, 2, 300_000), &ledger);
@@ -97,7 +97,7 @@ fn each_sender_is_the_first_in_its_turn() {
 }
 
 #[test]
-fn a_block_carries_no_more_envelopes_and_messages_than_it_may() {
+fn a_block_respects_the_envelope_and_message_limits() {
     let (mut inbox, ledger) = (Inbox::default(), ledger());
     inbox.insert(envelope(2, 0, MAX_BLOCK_MESSAGES + 5, 10), &ledger);
     inbox.insert(envelope(3, 0, 1, 10), &ledger);

@@ -37,7 +37,7 @@ fn genesis(groups: &[(EngineKind, &[u16])]) -> Genesis {
     }
 }
 
-/// From whom each member of group 2 that is not of group 1 hears first, and from whom at all.
+/// Returns the first-choice senders and all senders for each member of group 2 that is not in group 1.
 fn heard(genesis: &Genesis) -> BTreeMap<NodeId, (Vec<NodeId>, Vec<NodeId>)> {
     let mut heard: BTreeMap<NodeId, (Vec<NodeId>, Vec<NodeId>)> = BTreeMap::new();
     for from in genesis.members(GroupId(1)) {
@@ -52,7 +52,7 @@ fn heard(genesis: &Genesis) -> BTreeMap<NodeId, (Vec<NodeId>, Vec<NodeId>)> {
 }
 
 #[test]
-fn each_receiver_hears_first_from_one_more_than_may_be_faulty_and_from_none_twice() {
+fn each_receiver_has_f_plus_one_first_senders_and_no_duplicate_sender() {
     let sources: [&[u16]; 4] = [&[0, 1, 2, 3], &[0, 2, 4, 5, 6, 7, 8], &[3], &[1, 9]];
     let destinations: [&[u16]; 4] = [&[4, 5, 6, 7], &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9], &[9], &[2, 3, 4, 5, 8]];
     for engine in [EngineKind::HotStuff, EngineKind::Raft] {
@@ -76,7 +76,7 @@ fn each_receiver_hears_first_from_one_more_than_may_be_faulty_and_from_none_twic
 }
 
 #[test]
-fn nothing_goes_over_the_network_where_every_node_runs_every_group() {
+fn nothing_is_sent_if_every_node_hosts_every_group() {
     let all: Vec<u16> = (0..10).collect();
     let genesis = genesis(&[(EngineKind::HotStuff, &all), (EngineKind::HotStuff, &all)]);
     for validator in &genesis.validators {
@@ -85,13 +85,13 @@ fn nothing_goes_over_the_network_where_every_node_runs_every_group() {
 }
 
 #[test]
-fn a_node_without_a_vote_in_a_group_speaks_for_it_to_nobody() {
+fn a_non_member_does_not_relay_for_a_group() {
     let genesis = genesis(&[(EngineKind::HotStuff, &[0, 1, 2, 3]), (EngineKind::HotStuff, &[4, 5, 6, 7])]);
     assert_eq!(routes(&Directory::first(&genesis), GroupId(1), &node(4)), BTreeMap::new());
 }
 
 #[test]
-fn the_root_group_hears_at_the_nodes_that_do_not_run_the_sender() {
+fn messages_for_the_root_group_go_to_nodes_that_do_not_host_the_sender() {
     let genesis = genesis(&[(EngineKind::HotStuff, &[0, 1, 2, 3])]);
     let route = routes(&Directory::first(&genesis), GroupId(1), &node(0)).remove(&GroupId(0)).unwrap();
     assert_eq!(route.all, (4..10).map(node).collect::<Vec<_>>());

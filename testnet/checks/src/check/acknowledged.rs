@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_cut_off_at_the_end_is_passed_over_and_one_before_is_an_error() {
+    fn a_truncated_last_line_is_skipped_and_an_earlier_one_is_an_error() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join(FILE_NAME);
         append(&path, ChainId::default(), &[entry(1)]).unwrap();

@@ -17,19 +17,19 @@ async fn checked(subject: &Subject<FakeNode>, options: &Options) -> CheckReport 
     report
 }
 
-/// Checks a network with this in the answers of n1.
+/// Checks a network in which n1 returns these falsified responses.
 async fn with(plant: Plant) -> CheckReport {
     let (subject, options, _) = network(plant);
     checked(&subject, &options).await
 }
 
-/// The promises that are not kept, and what was found of each.
+/// Returns the violated invariants with their findings.
 fn broken(report: &CheckReport) -> BTreeMap<Promise, &[Evidence]> {
     let broken = report.findings.iter().filter(|finding| finding.verdict == Verdict::Broken);
     broken.map(|finding| (finding.promise, finding.evidence.as_slice())).collect()
 }
 
-/// What was found of the one promise that is broken.
+/// Returns the finding for the only violated invariant.
 fn only(report: &CheckReport, promise: Promise) -> &[Evidence] {
     let broken = broken(report);
     assert_eq!(broken.keys().collect::<Vec<_>>(), [&promise], "{report:#?}");
@@ -68,7 +68,7 @@ async fn a_fork_is_reported_with_holders_and_seals() {
     let seal = witan_rpc::encoding::read_hex(blocks[0].seal.as_ref().unwrap()).unwrap();
     let seal = Seal::decode(&seal).unwrap();
     assert_eq!((seal.outcome.block_id.to_string(), &blocks[1].seal), (blocks[0].block_id.clone(), &None));
-    // The block above names the other one as its parent.
+    // The next block references the other block as its parent.
     assert!(found.iter().any(|evidence| matches!(evidence, Evidence::Torn { node, .. } if node == "n1")));
     assert_eq!(report.outcome.exit_code(), 4);
 }
@@ -81,7 +81,7 @@ async fn two_results_of_one_block_break_agreement() {
 
 #[tokio::test]
 async fn invalid_and_missing_seals_are_reported() {
-    // Heights that n1 is asked for in its turn.
+    // Heights that the check requests from n1.
     for (plant, why) in [
         (Plant::ForgedSeal(5), "quorum"),
         (Plant::SealOfAnother(5), "height 4"),
@@ -96,7 +96,7 @@ async fn invalid_and_missing_seals_are_reported() {
     }
 }
 
-/// Acknowledges a transaction on a network with this in the answers of n1, and checks it.
+/// Acknowledges a transaction, then checks a network in which n1 returns these falsified responses.
 async fn acknowledged_with(plant: Plant) -> CheckReport {
     let (subject, options, _) = network(plant);
     let written = checked(&subject, &Options { write: true, ..options.clone() }).await;
@@ -109,7 +109,7 @@ async fn acknowledged_with(plant: Plant) -> CheckReport {
 }
 
 #[tokio::test]
-async fn an_acknowledged_transaction_that_a_node_forgot_moved_or_gave_up_breaks_durability() {
+async fn a_lost_moved_or_aborted_acknowledged_transaction_violates_durability() {
     let kept = acknowledged_with(Plant::None).await;
     assert_eq!(kept.finding(Promise::Durability).unwrap().verdict, Verdict::Kept);
     for (plant, what) in
@@ -123,7 +123,7 @@ async fn an_acknowledged_transaction_that_a_node_forgot_moved_or_gave_up_breaks_
 }
 
 #[tokio::test]
-async fn a_balance_that_is_gone_breaks_conservation_by_a_strict_read_and_by_a_scan() {
+async fn a_missing_balance_violates_conservation_in_strict_reads_and_scans() {
     let (subject, options, _) = network(Plant::LosesBalance);
     for (write, how) in [(true, "strict"), (false, "scan")] {
         let report = checked(&subject, &Options { write, ..options.clone() }).await;
@@ -137,7 +137,7 @@ async fn a_balance_that_is_gone_breaks_conservation_by_a_strict_read_and_by_a_sc
 }
 
 #[tokio::test]
-async fn a_transfer_to_a_new_account_conserves() {
+async fn a_transfer_to_a_new_account_conserves_the_total() {
     let (subject, options, world) = network(Plant::None);
     world.lock().unwrap().transfer(400);
     let report = checked(&subject, &options).await;
@@ -179,7 +179,7 @@ async fn a_stalled_node_violates_liveness_with_a_reason() {
 }
 
 #[test]
-fn safety_wins_over_liveness() {
+fn safety_violations_take_precedence_over_liveness() {
     let findings = [Promise::Liveness, Promise::Agreement].map(|promise| {
         let mut finding = Finding::of(promise);
         finding.add_violation(Evidence::History { violation: "planted".into() });
@@ -190,7 +190,7 @@ fn safety_wins_over_liveness() {
 }
 
 #[tokio::test]
-async fn a_node_that_does_not_answer_is_named_and_a_network_of_those_is_an_error() {
+async fn an_unresponsive_node_is_reported_and_an_unresponsive_network_is_an_error() {
     let report = with(Plant::Silent).await;
     assert_eq!(report.outcome, Outcome::Kept);
     let silent: Vec<_> = report.nodes.iter().filter(|node| node.not_asked.is_some()).collect();
@@ -202,7 +202,7 @@ async fn a_node_that_does_not_answer_is_named_and_a_network_of_those_is_an_error
 }
 
 #[tokio::test]
-async fn one_node_and_no_write_skip_checks() {
+async fn checks_are_skipped_with_one_node_or_without_writes() {
     let (subject, options, _) = network(Plant::None);
     let alone = Subject { nodes: subject.nodes[..1].to_vec(), ..subject };
     let report = checked(&alone, &Options { write: false, ..options }).await;
@@ -225,7 +225,7 @@ async fn a_node_of_another_chain_is_an_error() {
 }
 
 #[test]
-fn a_sentence_ends_at_a_point_before_a_space() {
+fn a_sentence_ends_at_a_period_followed_by_a_space() {
     assert_eq!(first_sentence("n3 has 1.5 s to go. Then it waits."), "n3 has 1.5 s to go.");
     assert_eq!(first_sentence("All well"), "All well");
 }

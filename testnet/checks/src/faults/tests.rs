@@ -7,7 +7,7 @@ fn read(text: &str) -> Result<Fault, String> {
 }
 
 #[test]
-fn faults_read_from_a_file_as_they_are_written() {
+fn faults_parse_from_a_file() {
     let cases = [
         ("kind = 'kill'\nnodes = ['n3', 'leader']", "n3, leader killed"),
         ("kind = 'partition'\nsides = [['n0', 'n1'], ['n2']]", "partition n0, n1 | n2"),

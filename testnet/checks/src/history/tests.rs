@@ -17,7 +17,7 @@ fn read(key: Key, values: &[Value]) -> MicroOperation {
     MicroOperation::Read { key, values: Some(values.to_vec()) }
 }
 
-/// A committed transaction that lasts from one time to another.
+/// A committed transaction with the given start and end times.
 fn at(invoked_us: u64, completed_us: u64, operations: &[MicroOperation]) -> Transaction {
     let operations = operations.to_vec();
     Transaction {
@@ -38,12 +38,12 @@ fn aborted(operations: &[MicroOperation]) -> Transaction {
     Transaction { outcome: Outcome::Aborted, ..always(operations) }
 }
 
-/// A transaction whose client never heard what became of it.
+/// A transaction whose outcome is unknown to its client.
 fn unknown(invoked_us: u64, operations: &[MicroOperation]) -> Transaction {
     Transaction { outcome: Outcome::Unknown, invoked_us, completed_us: None, ..always(operations) }
 }
 
-/// A history in which each transaction has a client of its own, numbered as the transaction.
+/// A history with one client per transaction, numbered like the transactions.
 fn history<const N: usize>(transactions: [Transaction; N]) -> History {
     let numbered = (0..).zip(transactions).map(|(client, one)| Transaction { client, ..one });
     History { transactions: numbered.collect() }
@@ -136,7 +136,7 @@ fn an_unknown_transaction_may_take_effect_or_not() {
 }
 
 #[test]
-fn an_unknown_transaction_of_which_one_append_was_read_took_effect_as_a_whole() {
+fn an_unknown_transaction_with_one_observed_append_took_effect_atomically() {
     let transfer = unknown(0, &[append(1, 5), append(2, 5)]);
     let violation = fails([transfer.clone(), always(&[read(1, &[5]), read(2, &[])])]);
     let Violation::AntiDependencyCycle(cycle) = violation else { panic!("{violation}") };
@@ -153,7 +153,7 @@ fn an_unknown_transaction_takes_no_effect_before_its_invocation() {
 }
 
 #[test]
-fn the_state_in_the_middle_of_a_transaction_is_never_read() {
+fn intermediate_state_of_a_transaction_is_never_read() {
     let writer = always(&[append(1, 5), append(1, 6)]);
     let violation = fails([writer.clone(), always(&[read(1, &[5])])]);
     let found =
@@ -271,7 +271,7 @@ fn appends_to_two_lists_in_opposite_orders_are_a_write_cycle() {
 }
 
 #[test]
-fn an_append_that_no_read_shows_comes_after_those_that_one_does() {
+fn an_unobserved_append_is_ordered_after_observed_ones() {
     let writers = |value| always(&[append(1, value), append(2, value)]);
     let of =
         |second: &[Value]| [writers(5), writers(6), always(&[read(1, &[5])]), always(&[read(2, second)])];
@@ -343,7 +343,7 @@ fn real_time_cycles_are_distinguished() {
 }
 
 #[test]
-fn real_time_reaches_over_any_number_of_transactions() {
+fn real_time_order_is_transitive() {
     let between = |time| at(time, time + 1, &[read(2, &[])]);
     let of = |seen: &[Value]| {
         [at(0, 1, &[append(1, 5)]), between(10), between(20), between(30), at(40, 50, &[read(1, seen)])]
@@ -389,7 +389,7 @@ fn the_most_basic_kind_of_cycle_is_reported() {
 }
 
 #[test]
-fn a_cycle_reads_as_a_story() {
+fn a_cycle_is_explained_step_by_step() {
     let violation = fails([at(0, 10, &[append(1, 5)]), at(20, 30, &[read(1, &[])])]);
     let told = violation.to_string();
     let mut lines: Vec<&str> = told.lines().collect();

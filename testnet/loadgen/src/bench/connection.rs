@@ -204,7 +204,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_length_of_an_answer_is_read_whatever_its_case() {
+    fn the_content_length_header_is_case_insensitive() {
         assert_eq!(content_length(b"HTTP/1.1 200 OK\r\nContent-Length: 12\r\nx: y").unwrap(), 12);
         assert_eq!(content_length(b"HTTP/1.1 200 OK\r\ncontent-length:7").unwrap(), 7);
         assert!(content_length(b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked").is_err());

@@ -180,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_limit_follows_from_cores_and_nodes() {
+    fn the_limit_is_derived_from_cores_and_nodes() {
         // Two cores at 20 microseconds verify 100,000 signatures per second, and four nodes verify
         // each one.
         assert!((limit_tx_per_s(2, 4, 20.0) - 25_000.0).abs() < 1e-6);

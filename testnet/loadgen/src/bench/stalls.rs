@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_time_in_which_something_waited_counts_and_in_the_phase_that_it_ends_in() {
+    fn a_stall_needs_pending_transactions_and_counts_in_the_phase_where_it_ends() {
         let (start, ms) = (Instant::now(), Duration::from_millis);
         let mut stalls = Stalls::new();
         stalls.due(start);

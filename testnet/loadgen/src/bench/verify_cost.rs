@@ -48,7 +48,7 @@ mod tests {
     use witan_types::ChainId;
 
     #[test]
-    fn a_load_has_a_price_and_no_load_has_none() {
+    fn only_a_non_empty_load_has_a_verification_cost() {
         let plan = LoadPlan::scattered(ChainId::default(), 1, BATCH, 256, 1);
         let price = cheapest_verify_us(&presign(&plan)).unwrap();
         assert!(price > 0.0 && price.is_finite());
@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn both_ways_of_verifying_refuse_a_wrong_signature() {
+    fn both_verification_modes_reject_an_invalid_signature() {
         let plan = LoadPlan::scattered(ChainId::default(), 1, 3, 256, 1);
         let mut items: Vec<Signed> = presign(&plan)
             .iter()

@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn the_limit_keeps_its_bounds() {
+    fn the_limit_stays_within_its_bounds() {
         assert_eq!(settle(Pace::aiming_for(TARGET), 1), MIN_BATCHES);
         assert_eq!(settle(Pace::aiming_for(TARGET), 1_000_000), MAX_BATCHES);
     }

@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn every_load_transaction_is_valid_of_the_size_asked_for_and_unlike_the_others() {
+    fn every_load_transaction_is_valid_unique_and_of_the_requested_size() {
         let prepared = presign(&plan(500));
         assert_eq!(prepared.len(), 500);
         let ids: BTreeSet<TxId> = prepared.iter().map(|transaction| transaction.id).collect();
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn a_scattered_load_writes_the_keys_it_was_given_and_all_names_are_of_one_length() {
+    fn a_scattered_load_writes_the_given_keys_with_names_of_equal_length() {
         let keys = presign(&LoadPlan { layout: Layout::Scattered(7), ..plan(200) });
         let keys =
             keys.iter().map(
@@ -201,13 +201,13 @@ mod tests {
     }
 
     #[test]
-    fn a_load_signed_part_by_part_is_the_load_signed_at_once() {
+    fn signing_in_parts_equals_signing_at_once() {
         let parts = [(0, 30), (30, 70)].map(|(first, count)| presign(&LoadPlan { first, ..plan(count) }));
         assert_eq!(parts.concat(), presign(&plan(100)));
     }
 
     #[test]
-    fn a_spread_load_has_its_size_and_exactly_the_share_that_spans_two_groups() {
+    fn a_spread_load_has_the_requested_size_and_cross_shard_fraction() {
         let genesis = genesis(3);
         let keys = Arc::new(GroupKeys::new(&genesis));
         let prepared = presign(&LoadPlan { layout: Layout::Spread(keys, 20), ..plan(300) });

@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn arrivals_are_even_and_as_many_as_the_rate_says() {
+    fn arrivals_are_evenly_spaced_at_the_given_rate() {
         let schedule = Schedule::per_second(300);
         assert_eq!((schedule.due(0), schedule.due(300)), (Duration::ZERO, Duration::from_secs(1)));
         assert_eq!(schedule.due(150), Duration::from_millis(500));

@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_latency_counts_where_it_was_due_and_a_commit_where_it_happened() {
+    fn latency_is_bucketed_by_scheduled_time_and_commits_by_commit_time() {
         let mut series = Series::new(Duration::from_secs(3));
         let (due, at) = (Duration::from_millis(500), Duration::from_millis(2_500));
         series.due(due);
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn however_long_a_load_is_its_steps_are_bounded() {
+    fn the_number_of_steps_is_bounded_for_any_duration() {
         let mut series = Series::new(Duration::from_secs(3_600));
         series.due(Duration::from_secs(3_599));
         series.due(Duration::from_secs(1_000_000));

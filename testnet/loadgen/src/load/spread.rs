@@ -89,7 +89,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn every_group_has_its_keys_and_each_key_one_group() {
+    fn every_group_has_keys_and_each_key_has_one_group() {
         let (genesis, slots) = (genesis(5), SlotMap::first(&genesis(5)));
         let keys = GroupKeys::new(&genesis);
         assert_eq!(keys.groups(), 5);

@@ -57,7 +57,7 @@ async fn a_moved_network_keeps_its_processes_and_a_copy_at_its_old_path_has_none
 }
 
 #[tokio::test]
-async fn edited_homes_addresses_and_names_do_not_lead_out_of_the_folder() {
+async fn edited_homes_addresses_and_names_cannot_escape_the_folder() {
     let (dir, outside) = (folder(), folder());
     let mut network = Network::create(&spec(&dir)).unwrap();
     network.add_follower().unwrap();
@@ -77,7 +77,7 @@ async fn edited_homes_addresses_and_names_do_not_lead_out_of_the_folder() {
 }
 
 #[test]
-fn nothing_is_written_through_a_link_that_leads_out_of_the_folder() {
+fn nothing_is_written_through_a_symlink_that_escapes_the_folder() {
     for link in ["n0", "n0/node.log", "n0/data", "n0/data/ledger", "n0/signed", ".lock", "n4"] {
         let (dir, outside) = (folder(), folder());
         let mut network = Network::create(&spec(&dir)).unwrap().with_binary("true");

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 use witan_types::{Account, EngineKind, Genesis, GroupId, SecretKey};
 
-/// Twice the three ports of four nodes, in a range that nothing else here uses.
+/// Two sets of three ports for each of four nodes, in a range that no other test uses.
 const SOME_BASE: u16 = 19_000;
 
 pub(super) fn spec(folder: &tempfile::TempDir) -> Spec {
@@ -20,11 +20,11 @@ fn genesis(network: &Network) -> Genesis {
     serde_json::from_str(&std::fs::read_to_string(network.genesis_path()).unwrap()).unwrap()
 }
 
-/// A program that takes a node's arguments and does nothing until it is told to stop.
+/// A stub program that accepts a node's arguments and idles until it is stopped.
 pub(super) fn stand_in(folder: &tempfile::TempDir, script: &str) -> std::path::PathBuf {
     let path = folder.path().join("stand-in");
-    // Another process writes it: a copy of a descriptor of ours, in a child that another test starts at this moment,
-    // would keep the file open for writing, and such a file can't be run.
+    // A separate process writes the file. If this one did, a child forked concurrently by another test could inherit
+    // the writable descriptor, and a file that is open for writing cannot be executed.
     let write = "printf '#!/bin/sh\\n%s\\n' \"$2\" > \"$1\" && chmod 755 \"$1\"";
     let mut shell = std::process::Command::new("sh");
     shell.args(["-c", write, "sh"]).arg(&path).arg(script);
@@ -32,7 +32,7 @@ pub(super) fn stand_in(folder: &tempfile::TempDir, script: &str) -> std::path::P
     path
 }
 
-/// A network whose nodes are processes that do nothing.
+/// A network of stub processes.
 pub(crate) fn running(folder: &tempfile::TempDir) -> Network {
     let binary = stand_in(folder, "exec sleep 600");
     let mut network = Network::create(&spec(folder)).unwrap().with_binary(binary);
@@ -56,7 +56,7 @@ fn the_genesis_is_valid_and_agrees_with_the_description() {
 }
 
 #[test]
-fn every_account_is_funded_and_its_secret_is_its_own() {
+fn every_account_is_funded_and_has_its_own_secret() {
     let folder = folder();
     let network = Network::create(&Spec { accounts: 3, ..spec(&folder) }).unwrap();
     let balances = genesis(&network).balances;
@@ -69,7 +69,7 @@ fn every_account_is_funded_and_its_secret_is_its_own() {
 }
 
 #[test]
-fn the_same_seed_makes_the_same_chain_and_no_seed_another_each_time() {
+fn the_chain_is_deterministic_with_a_seed_and_random_without() {
     let chain = |seed| {
         let folder = folder();
         Network::create(&Spec { seed, ..spec(&folder) }).unwrap().description().chain.clone()
@@ -80,7 +80,7 @@ fn the_same_seed_makes_the_same_chain_and_no_seed_another_each_time() {
 }
 
 #[test]
-fn given_ports_are_ten_apart_and_free_ones_all_different() {
+fn explicit_ports_are_ten_apart_and_allocated_ports_are_distinct() {
     let folder = folder();
     let fixed = Network::create(&Spec { port_base: SOME_BASE, ..spec(&folder) }).unwrap();
     assert_eq!(fixed.description().nodes[2].ports, [SOME_BASE + 20, SOME_BASE + 21, SOME_BASE + 22]);
@@ -108,7 +108,7 @@ fn a_node_gets_its_keys_and_every_other_node_as_a_peer() {
 }
 
 #[test]
-fn a_follower_has_no_validator_key_and_is_no_validator() {
+fn a_follower_has_no_validator_key_and_is_not_a_validator() {
     let folder = folder();
     let mut network = Network::create(&spec(&folder)).unwrap();
     let name = network.add_follower().unwrap();
@@ -121,7 +121,7 @@ fn a_follower_has_no_validator_key_and_is_no_validator() {
 }
 
 #[test]
-fn followers_of_a_permissioned_network_are_those_that_its_genesis_lists() {
+fn the_genesis_of_a_permissioned_network_lists_its_followers() {
     let folder = folder();
     let mut network = Network::create(&Spec { permissioned: true, ..spec(&folder) }).unwrap();
     let genesis = genesis(&network);
@@ -150,7 +150,7 @@ fn a_group_is_described_with_its_fault_model() {
 }
 
 #[test]
-fn each_group_gets_the_engine_that_is_named_for_it_or_that_of_all() {
+fn each_group_gets_its_specified_engine_or_the_default() {
     let folder = folder();
     let group_engines = [(GroupId(0), EngineKind::Pbft), (GroupId(2), EngineKind::Pbft)].into();
     let network = Network::create(&Spec { shards: 3, group_engines, ..spec(&folder) }).unwrap();
@@ -161,7 +161,7 @@ fn each_group_gets_the_engine_that_is_named_for_it_or_that_of_all() {
 }
 
 #[test]
-fn a_group_has_the_members_that_are_named_for_it_or_all() {
+fn each_group_gets_its_specified_members_or_all_validators() {
     let folder = folder();
     let group_nodes = [(GroupId(1), vec![0, 1, 2]), (GroupId(2), vec![3])].into();
     let network = Network::create(&Spec { shards: 3, group_nodes, ..spec(&folder) }).unwrap();
@@ -176,7 +176,7 @@ fn a_group_has_the_members_that_are_named_for_it_or_all() {
 }
 
 #[test]
-fn a_slow_block_time_gets_time_outs_that_outlast_it() {
+fn timeouts_exceed_a_long_block_time() {
     let folder = folder();
     let slow = Spec { block_time: Duration::from_secs(20), ..spec(&folder) };
     let parameters = genesis(&Network::create(&slow).unwrap()).parameters;
@@ -185,7 +185,7 @@ fn a_slow_block_time_gets_time_outs_that_outlast_it() {
 }
 
 #[test]
-fn transactions_may_live_as_long_as_was_asked_for() {
+fn the_requested_transaction_lifetime_is_applied() {
     let folder = tempfile::tempdir().unwrap();
     let long = Spec { max_tx_lifetime: Some(Duration::from_secs(300)), ..spec(&folder) };
     assert_eq!(genesis(&Network::create(&long).unwrap()).parameters.max_tx_lifetime_ms, 300_000);
@@ -230,7 +230,7 @@ fn invalid_specs_are_rejected_with_a_remedy() {
 }
 
 #[test]
-fn a_command_to_type_names_the_network_unless_that_is_the_default_one() {
+fn a_suggested_command_names_the_network_unless_it_is_the_default() {
     let told = |folder: &str| command(Path::new(folder), "testnet up");
     assert_eq!(told(".witan/local"), "witan testnet up");
     assert_eq!(told(".witan/two"), "witan testnet up --name two");
@@ -239,7 +239,7 @@ fn a_command_to_type_names_the_network_unless_that_is_the_default_one() {
 }
 
 #[tokio::test]
-async fn nodes_run_until_down_and_down_leaves_none() {
+async fn nodes_run_until_down_stops_them_all() {
     let folder = folder();
     let mut network = running(&folder);
     let pids: BTreeSet<u32> = network.node_names().iter().map(|name| network.pid(name).unwrap()).collect();
@@ -277,7 +277,7 @@ async fn another_command_sees_the_same_processes_and_may_stop_them() {
 }
 
 #[tokio::test]
-async fn a_stranger_with_a_recorded_process_id_is_not_touched() {
+async fn an_unrelated_process_with_a_recorded_pid_is_not_touched() {
     let folder = folder();
     let mut network = Network::create(&spec(&folder)).unwrap();
     let mut stranger = std::process::Command::new("sleep").arg("600").spawn().unwrap();
@@ -293,7 +293,7 @@ async fn a_stranger_with_a_recorded_process_id_is_not_touched() {
 }
 
 #[tokio::test]
-async fn a_taken_port_is_named_before_anything_starts() {
+async fn a_port_in_use_is_reported_before_anything_starts() {
     let folder = folder();
     let mut network =
         Network::create(&spec(&folder)).unwrap().with_binary(stand_in(&folder, "exec sleep 600"));
@@ -316,7 +316,7 @@ fn concurrent_probes_see_a_port_as_free() {
 }
 
 #[tokio::test]
-async fn waiting_for_a_node_that_ends_shows_the_end_of_its_log() {
+async fn waiting_for_a_node_that_exits_shows_the_tail_of_its_log() {
     let folder = folder();
     let binary = stand_in(&folder, "sleep 0.2; echo the disk is on fire >&2; exit 1");
     let mut network = Network::create(&spec(&folder)).unwrap().with_binary(binary);
@@ -326,7 +326,7 @@ async fn waiting_for_a_node_that_ends_shows_the_end_of_its_log() {
 }
 
 #[tokio::test]
-async fn a_network_gives_way_only_to_one_that_can_be_made() {
+async fn a_network_is_replaced_only_if_the_new_one_can_be_created() {
     let folder = folder();
     let network = running(&folder);
     let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();
@@ -343,7 +343,7 @@ async fn a_network_gives_way_only_to_one_that_can_be_made() {
 }
 
 #[tokio::test]
-async fn a_reset_removes_the_network_and_nothing_that_is_none() {
+async fn a_reset_removes_only_a_network() {
     let folder = folder();
     let network = running(&folder);
     let pid = network.pid("n3").unwrap();

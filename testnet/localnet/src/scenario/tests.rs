@@ -19,7 +19,7 @@ fn seconds(count: u64) -> Duration {
 }
 
 #[test]
-fn a_file_is_read_as_it_is_written() {
+fn a_scenario_file_parses() {
     let scenario = read(
         "shards = 2\ngroup-engines = { root = 'pbft', 2 = 'hotstuff' }\ngroup-nodes = { 2 = ['n2', 'n1'] }\n\
          block-time = '50ms'\nseed = 9\nload = { tps = 50, cross-shard-percent = 20 }\n\
@@ -142,7 +142,7 @@ fn all_problems_are_reported_at_once_with_line_and_column() {
 }
 
 #[test]
-fn a_file_may_be_utf16_but_neither_endless_nor_deeply_nested() {
+fn a_file_may_be_utf16_but_not_oversized_or_deeply_nested() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let text = format!("\u{feff}{}", HEAD.replace('\n', "\r"));
     std::fs::write(&file, text.encode_utf16().flat_map(u16::to_be_bytes).collect::<Vec<u8>>()).unwrap();
@@ -165,7 +165,7 @@ fn outcome(right: Right, checks: Vec<Checked>) -> Outcome {
 }
 
 #[test]
-fn a_verdict_is_the_worst_that_was_not_to_be_expected() {
+fn the_verdict_is_the_worst_unexpected_result() {
     let healthy = Right::default();
     let forks = Right { safety: Safety::Broken, liveness: Liveness::Lost };
     let (held, forked) = (check(Kind::Fork, Some(true)), check(Kind::Fork, Some(false)));

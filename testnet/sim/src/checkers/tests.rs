@@ -6,7 +6,7 @@ use std::sync::Arc;
 use witan_ledger::{BlockCommit, Ledger, MemoryStore, Receipt, TransactionOutcome, Value};
 use witan_types::{Genesis, GroupId, Hash, QuorumSignatures, Seal, SealShare, TxId, ValidatorIndex};
 
-/// The genesis commit, with a height and receipts of one's own.
+/// The genesis commit with the given height and receipts.
 fn commit(height: u64, receipts: &[u8]) -> BlockCommit {
     let (_, commit) = Ledger::open(MemoryStore::default(), &Scenario::of(1, 4).genesis(), GROUP).unwrap();
     let mut commit = Arc::unwrap_or_clone(commit.unwrap());
@@ -61,7 +61,7 @@ fn a_lost_or_doubled_acknowledged_transaction_breaks_durability() {
 }
 
 #[test]
-fn balance_from_nothing_breaks_conservation() {
+fn created_balance_violates_conservation() {
     let conservation = Conservation::new(&Scenario::of(1, 4).genesis());
     let mut store = MemoryStore::default();
     let mut genesis = commit(0, &[]);

@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn distances_are_the_same_both_ways() {
+    fn distances_are_symmetric() {
         for (from, row) in DISTANCES_MS.iter().enumerate() {
             for (to, distance) in row.iter().enumerate() {
                 assert_eq!(DISTANCES_MS.get(to).and_then(|row| row.get(from)), Some(distance));

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use tokio::runtime::Builder;
 
-/// Long enough for anything here: a test that gets here has failed.
+/// Timeout that only a failing test reaches.
 const DEADLINE: Duration = Duration::from_secs(60);
 
 fn wait(end: &Receiver<()>) -> Result<(), RpcError> {
@@ -11,7 +11,7 @@ fn wait(end: &Receiver<()>) -> Result<(), RpcError> {
 }
 
 #[test]
-fn others_are_answered_while_reads_take_their_time_and_only_so_many_do() {
+fn expensive_reads_are_limited_and_do_not_block_other_requests() {
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     runtime.block_on(async {
         let reads = Arc::new(ExpensiveReads::new());
@@ -28,7 +28,7 @@ fn others_are_answered_while_reads_take_their_time_and_only_so_many_do() {
             })
             .unzip();
         let first: Vec<usize> = (0..MAX_EXPENSIVE).map(|_| begins.recv_timeout(DEADLINE).unwrap()).collect();
-        // The only worker of the runtime answers this, though every read still waits.
+        // The runtime's only worker serves this request while all reads are still blocked.
         let answered = tokio::spawn(async { 7 });
         assert_eq!(tokio::time::timeout(DEADLINE, answered).await.unwrap().unwrap(), 7);
         assert!(begins.try_recv().is_err(), "the others have taken all turns");

@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_collected_once_for_all_who_ask_within_a_moment() {
+    fn concurrent_callers_share_one_collection() {
         let (cache, start) = (Cached::default(), Instant::now());
         let almost = start + CACHE_TTL - Duration::from_millis(1);
         assert_eq!(cache.get(start, || 1), 1);

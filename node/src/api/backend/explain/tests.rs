@@ -9,7 +9,7 @@ mod strangers;
 
 const ALL: [&str; 4] = ["n0", "n1", "n2", "n3"];
 
-/// Members of whom those are missing, seen by n0.
+/// The members as n0 sees them, with those in `missing` unreachable.
 fn members(missing: &[&str]) -> Vec<Member> {
     let member = |name: &str| {
         let reached = !missing.contains(&name);
@@ -43,7 +43,7 @@ fn group(number: u32, missing: &[&str]) -> GroupSituation {
     }
 }
 
-/// n0 in groups 0 and 1, from where those are missing.
+/// The situation of n0 in groups 0 and 1, with the given nodes unreachable.
 fn missing(missing: &[&str]) -> Situation {
     Situation {
         node: "n0".into(),
@@ -83,7 +83,7 @@ fn lock(awaits: u32) -> Lock {
     }
 }
 
-/// A situation, whether the node is ready, its reasons in order, and how the paragraph begins.
+/// A situation with its expected readiness, ordered reasons and explanation prefix.
 type Case = (Situation, bool, &'static [&'static str], &'static str);
 
 fn check<const COUNT: usize>(cases: [Case; COUNT]) {
@@ -105,7 +105,7 @@ fn check<const COUNT: usize>(cases: [Case; COUNT]) {
 }
 
 #[test]
-fn a_node_that_is_well_says_what_it_does() {
+fn a_healthy_node_reports_its_activity() {
     assert_eq!(
         explain(&well()).summary,
         "n0 is healthy: group 1 (hotstuff) idle at block 12, led by n2 in view 14, reaching n0, n1, n2 and \
@@ -125,7 +125,7 @@ fn a_node_that_is_well_says_what_it_does() {
     assert_eq!((explanation.groups[1].leader.as_deref(), explanation.groups[1].reached), (Some("n2"), 4));
 }
 
-/// The same members, who are connected; who is heard and not reached does not vote.
+/// Like `missing`, but the members are connected. A member that sends heartbeats yet is not `reached` does not vote.
 fn connected(names: &[&str], heard: bool) -> Situation {
     let mut situation = missing(names);
     let members = situation.groups.iter_mut().flat_map(|group| &mut group.members);
@@ -138,7 +138,7 @@ fn mute(names: &[&str]) -> Situation {
 }
 
 #[test]
-fn a_member_that_is_connected_and_says_nothing_hangs_or_its_line_does() {
+fn a_connected_but_silent_member_is_reported_as_hung_or_on_a_stalled_link() {
     check([
         (
             connected(&["n1"], false),
@@ -167,7 +167,7 @@ fn a_member_that_is_connected_and_says_nothing_hangs_or_its_line_does() {
 }
 
 #[test]
-fn members_that_run_without_voting_are_not_taken_for_dead() {
+fn running_members_that_do_not_vote_are_not_reported_as_down() {
     let paused = Situation { voting_paused: true, ..mute(&["n0"]) };
     let mut slow = mute(&["n0"]);
     slow.groups[1].waits_for_disk = true;
@@ -212,7 +212,7 @@ fn members_that_run_without_voting_are_not_taken_for_dead() {
 }
 
 #[test]
-fn members_that_are_missing_are_named_with_what_they_cost() {
+fn missing_members_are_reported_with_their_impact() {
     let mut one_group = missing(&[]);
     one_group.groups[1] = group(1, &["n1", "n3"]);
     let mut turn = missing(&["n2"]);
@@ -260,7 +260,7 @@ fn members_that_are_missing_are_named_with_what_they_cost() {
 }
 
 #[test]
-fn a_group_that_stands_still_with_a_quorum_names_its_leader() {
+fn a_stalled_group_with_a_quorum_reports_its_leader() {
     let mut stuck = well();
     stuck.groups[1].stalled = Duration::from_secs(42);
     stuck.groups[1].timeouts = 5;
@@ -277,7 +277,7 @@ fn a_group_that_stands_still_with_a_quorum_names_its_leader() {
 }
 
 #[test]
-fn a_clock_that_differs_is_whose_who_is_alone_with_it() {
+fn clock_skew_is_attributed_to_the_outlier() {
     let clocks = |ahead: &[(&str, i64)]| {
         let clocks = ahead.iter().map(|(name, ms)| ((*name).to_owned(), *ms)).collect();
         Situation { clocks, ..well() }
@@ -314,7 +314,7 @@ fn a_clock_that_differs_is_whose_who_is_alone_with_it() {
 }
 
 #[test]
-fn block_time_that_is_ahead_of_the_clock_is_told_unless_a_clock_is_to_blame() {
+fn future_block_time_is_reported_unless_clock_skew_explains_it() {
     let ahead = |ahead_ms, clocks| {
         let groups = vec![group(0, &[]), GroupSituation { ahead_ms, ..group(1, &[]) }];
         Situation { groups, clocks, ..well() }
@@ -334,7 +334,7 @@ fn block_time_that_is_ahead_of_the_clock_is_told_unless_a_clock_is_to_blame() {
 }
 
 #[test]
-fn a_slow_disk_is_told_and_leaves_the_node_ready() {
+fn a_slow_disk_is_reported_and_the_node_stays_ready() {
     let disk = |syncs, ms, under_way: Option<u64>| {
         let took = Duration::from_millis(ms);
         let under_way = under_way.map(Duration::from_millis);
@@ -363,7 +363,7 @@ fn a_slow_disk_is_told_and_leaves_the_node_ready() {
 }
 
 #[test]
-fn a_full_mempool_counts_against_the_node_only_while_nothing_empties_it() {
+fn a_full_mempool_makes_the_node_unready_only_if_it_does_not_drain() {
     let full = |mut situation: Situation, stalled| {
         situation.groups[1].mempool.transactions = 100;
         situation.groups[1].stalled = Duration::from_secs(stalled);
@@ -385,7 +385,7 @@ fn a_full_mempool_counts_against_the_node_only_while_nothing_empties_it() {
 }
 
 #[test]
-fn a_node_that_catches_up_says_how_far_it_is_and_how_fast() {
+fn a_syncing_node_reports_its_progress_and_speed() {
     let behind = |blocks: u64, speed| {
         let mut situation = well();
         situation.groups[1].sealed_elsewhere = 12 + blocks;
@@ -412,7 +412,7 @@ fn a_node_that_catches_up_says_how_far_it_is_and_how_fast() {
 }
 
 #[test]
-fn a_locked_key_names_the_members_of_the_group_that_must_decide() {
+fn a_locked_key_reports_the_members_of_the_coordinating_group() {
     let elsewhere = RemoteGroup { group: GroupId(2), members: members(&["n2", "n3"]), quorum: 3 };
     let apart = Situation { locks: vec![lock(2)], elsewhere: vec![elsewhere], ..well() };
     let young = Situation { locks: vec![Lock { age: Duration::from_secs(4), ..lock(1) }], ..well() };
@@ -436,7 +436,7 @@ fn a_locked_key_names_the_members_of_the_group_that_must_decide() {
 }
 
 #[test]
-fn starting_stopping_hanging_and_staged_faults_are_told() {
+fn startup_shutdown_hangs_and_injected_faults_are_reported() {
     check([
         (Situation { groups: Vec::new(), ..well() }, false, &["STARTING"], "n0 is starting"),
         (Situation { stopping: true, ..well() }, false, &["STOPPING"], "n0 is shutting down"),
@@ -458,7 +458,7 @@ fn starting_stopping_hanging_and_staged_faults_are_told() {
 }
 
 #[test]
-fn however_many_nodes_are_concerned_a_sentence_stays_one() {
+fn an_explanation_stays_short_for_any_number_of_nodes() {
     let crowd: Vec<String> = (0..100).map(|number| format!("n{number}")).collect();
     assert_eq!(listed(&crowd), "n0, n1, n2, n3, n4, n5, n6, n7 and 92 more");
     let mut large = well();
@@ -484,7 +484,7 @@ fn however_many_nodes_are_concerned_a_sentence_stays_one() {
 }
 
 #[test]
-fn a_staged_fault_says_which_way_it_goes() {
+fn an_injected_fault_reports_its_direction() {
     use crate::chaos::faults::Fault;
     use witan_p2p::Cut;
     let nodes: Vec<_> = [1, 2].map(|byte| witan_types::NodeId(witan_types::Hash([byte; 32]))).to_vec();

@@ -3,7 +3,7 @@ use crate::api::backend::fixtures::{evidence_of, genesis};
 use witan_storage::{LogBatch, Options, Storage};
 
 #[test]
-fn evidence_names_the_member_of_the_group_and_comes_page_by_page() {
+fn evidence_identifies_the_group_member_and_is_paginated() {
     let folder = tempfile::tempdir().unwrap();
     let storage = Storage::open(folder.path(), Options::default()).unwrap();
     let (log, genesis) = (storage.consensus_log(), genesis());
@@ -27,7 +27,7 @@ fn evidence_names_the_member_of_the_group_and_comes_page_by_page() {
 }
 
 #[test]
-fn a_list_goes_on_only_in_the_groups_that_it_is_of() {
+fn a_cursor_is_valid_only_for_the_listed_groups() {
     let places = |groups: &[u32]| -> Vec<ListFrom> {
         groups.iter().map(|group| ListFrom { group: GroupId(*group), newest: 9, next: None }).collect()
     };

@@ -1,4 +1,4 @@
-//! The walk that finds the keys of a slot: on a disk, at a height, within its bounds.
+//! The bounded on-disk walk that finds a slot's keys at a given height.
 
 use super::*;
 use crate::api::backend::fixtures::store;
@@ -16,7 +16,7 @@ fn street() -> u16 {
     slot_of(&key(0))
 }
 
-/// No walk here takes so long.
+/// A time limit that no walk in these tests reaches.
 fn later() -> Instant {
     Instant::now() + WALK_TIMEOUT
 }
@@ -26,7 +26,7 @@ fn keys(found: Result<Vec<SlotEntry>, Walked>) -> Vec<Key> {
 }
 
 #[test]
-fn a_walk_finds_the_keys_of_the_slot_at_the_height_asked_and_no_others() {
+fn a_walk_finds_exactly_the_keys_of_the_slot_at_the_requested_height() {
     let folder = tempfile::tempdir().unwrap();
     let elsewhere: Vec<_> = (0..50).map(|n| (Key::from(format!("key {n}").as_str()), entry(1))).collect();
     assert!(
@@ -48,7 +48,7 @@ fn a_walk_finds_the_keys_of_the_slot_at_the_height_asked_and_no_others() {
 }
 
 #[test]
-fn a_walk_ends_at_more_keys_or_bytes_than_a_proof_may_hold() {
+fn a_walk_stops_at_the_key_and_byte_limits_of_a_proof() {
     let folder = tempfile::tempdir().unwrap();
     let most: Vec<_> = (0..MAX_SLOT_ENTRIES).map(|n| (key(n), entry(1))).collect();
     let large: Vec<_> = (0..20).map(|n| (key(n), entry(60_000))).collect();
@@ -59,7 +59,7 @@ fn a_walk_ends_at_more_keys_or_bytes_than_a_proof_may_hold() {
 }
 
 #[test]
-fn a_walk_looks_at_the_clock_also_among_keys_that_are_gone() {
+fn a_walk_checks_its_deadline_while_skipping_deleted_keys() {
     let folder = tempfile::tempdir().unwrap();
     let many = || (0..=WALK_STEPS).map(|n| Key::from(format!("gone {n}").as_str()));
     let written = many().map(|key| (key, entry(1))).collect();

@@ -1,4 +1,4 @@
-//! Pages of a scan on a disk, among keys that are gone and keys that came later.
+//! Pagination of on-disk scans over deleted keys and keys written after the scanned height.
 
 use super::*;
 use crate::api::backend::fixtures::{GROUP, store};
@@ -18,7 +18,7 @@ fn gone(keys: impl IntoIterator<Item = usize>) -> Vec<(Key, Option<Entry>)> {
     keys.into_iter().map(|number| (key(number), None)).collect()
 }
 
-/// All pages of a scan at a height, with so many steps a page: the keys of each.
+/// Returns the keys of each page of a scan at a height, with the given step limit per page.
 fn pages(store: &LedgerStore, height: u64, limit: usize, steps: usize) -> Vec<Vec<Vec<u8>>> {
     let at = ReadPoint { group: GROUP, height, block_id: BlockId::default() };
     let mut range = ScanRange { start: vec![1], end: None };
@@ -36,7 +36,7 @@ fn pages(store: &LedgerStore, height: u64, limit: usize, steps: usize) -> Vec<Ve
 }
 
 #[test]
-fn a_page_ends_among_keys_that_are_gone_or_came_later_and_the_next_goes_on_there() {
+fn a_scan_resumes_after_a_page_that_ends_among_deleted_or_newer_keys() {
     let folder = tempfile::tempdir().unwrap();
     let blocks = vec![written(0..400), gone(1..399), written(0..500), written(0..500)];
     let store = store(folder.path(), blocks);
@@ -51,7 +51,7 @@ fn a_page_ends_among_keys_that_are_gone_or_came_later_and_the_next_goes_on_there
 }
 
 #[test]
-fn the_fullest_page_is_not_cut_short() {
+fn a_page_of_maximum_size_is_not_truncated() {
     let folder = tempfile::tempdir().unwrap();
     let store = store(folder.path(), vec![written(0..1_200), written(0..1_200), written(0..1_200)]);
     let most = usize::try_from(witan_rpc::methods::MAX_PAGE).unwrap();

@@ -11,7 +11,7 @@ fn pooled(salt: u64) -> IdentifiedTransaction {
 }
 
 #[test]
-fn one_that_expired_here_is_told_so_again_and_one_that_comes_too_late_is_refused() {
+fn resubmitting_an_expired_transaction_reports_expiry_and_a_late_one_is_rejected() {
     let id = pooled(1).id();
     let expired = TxStatusView::outside_blocks(id, TransactionState::Expired);
     assert_eq!(is_past_expiry(id, true), Ok(expired));
@@ -19,7 +19,7 @@ fn one_that_expired_here_is_told_so_again_and_one_that_comes_too_late_is_refused
 }
 
 #[tokio::test]
-async fn each_transaction_of_a_batch_gets_the_answer_of_its_own_group() {
+async fn each_transaction_of_a_batch_gets_the_result_from_its_own_group() {
     let (taking, full, short) = (GroupId(1), GroupId(2), GroupId(3));
     let mut by_group = ByGroup::new();
     for (place, group) in [taking, full, short, full, taking, short].into_iter().enumerate() {

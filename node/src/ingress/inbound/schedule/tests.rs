@@ -19,7 +19,7 @@ fn schedule_of(frames: impl IntoIterator<Item = (u8, usize)>) -> Schedule {
     schedule
 }
 
-/// The turn that a free thread would get now.
+/// The turn that an idle thread would get next.
 fn take(schedule: &Schedule, size: Size) -> Turn {
     schedule.lock().take(size)
 }
@@ -57,7 +57,7 @@ fn the_messages_of_a_peer_keep_their_order_across_threads() {
 }
 
 #[test]
-fn a_flood_of_small_messages_puts_one_share_ahead_of_a_vote() {
+fn a_flood_of_small_messages_delays_a_vote_by_one_quota() {
     let schedule = schedule_of(std::iter::repeat_n((1, SMALL_BYTES / 2), 1_000).chain([(2, VOTE)]));
     assert_eq!(serve(&schedule, Size::Small), [(1, SMALL_BYTES / 2), (1, SMALL_BYTES / 2), (2, VOTE)]);
 }
@@ -107,7 +107,7 @@ fn a_peer_over_its_budget_loses_only_its_own_messages_of_that_kind() {
 }
 
 #[test]
-fn closing_ends_a_waiting_thread() {
+fn closing_wakes_and_stops_a_waiting_thread() {
     let schedule = Schedule::default();
     std::thread::scope(|scope| {
         let waiting = scope.spawn(|| schedule.next(Size::Large, &Turn::default()));

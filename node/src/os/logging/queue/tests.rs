@@ -2,7 +2,7 @@ use super::*;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
-/// Only a broken queue misses it.
+/// Timeout that only a failing test reaches.
 const DEADLINE: Duration = Duration::from_secs(60);
 
 /// An output that shows each write to the test and then blocks for its result. Without a test to ask, it accepts everything.
@@ -34,7 +34,7 @@ fn start(max_bytes: usize) -> (Arc<LineQueue>, Receiver<String>, Sender<io::Resu
 }
 
 #[test]
-fn a_blocked_output_costs_the_oldest_lines_and_the_loss_is_reported() {
+fn a_blocked_output_drops_the_oldest_lines_and_reports_the_loss() {
     let (queue, writes, results) = start(14);
     queue.push(b"first");
     assert_eq!(writes.recv_timeout(DEADLINE).unwrap(), "first");

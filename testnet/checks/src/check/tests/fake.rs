@@ -23,41 +23,41 @@ use witan_types::{
 
 type Answer<T> = Result<T, ClientError>;
 
-/// What is wrong with a node's answers.
+/// The defect in a node's responses.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub(super) enum Plant {
-    /// Nothing.
+    /// Responds correctly.
     #[default]
     None,
-    /// It holds another block of group 1 at this height.
+    /// Returns a different block of group 1 at this height.
     OtherBlock(Height),
-    /// It holds the same block of group 1 at this height with another result.
+    /// Returns the same block of group 1 at this height with a different result.
     OtherResult(Height),
-    /// Its seal of group 1 at this height is signed by too few.
+    /// Returns a seal of group 1 without a quorum at this height.
     ForgedSeal(Height),
-    /// Its seal of group 1 at this height is a good one of another height.
+    /// Returns a valid seal of group 1 for a different height than this one.
     SealOfAnother(Height),
-    /// It has no seal of group 1 at this height.
+    /// Returns no seal of group 1 at this height.
     NoSeal(Height),
-    /// It has forgotten all transactions.
+    /// Reports all transactions as unknown.
     Forgets,
-    /// It tells committed transactions in the block after.
+    /// Reports committed transactions one block too late.
     Misplaces,
-    /// It tells all that it does not know as aborted.
+    /// Reports unknown transactions as aborted.
     Aborts,
-    /// One of a second's balances is gone from what it reads.
+    /// Returns reads in which part of a balance is missing.
     LosesBalance,
-    /// Its reads leave out the newest item of each list.
+    /// Omits the newest item of each list from reads.
     StaleReads,
-    /// A committed transaction keeps a lock in group 2 there.
+    /// Reports a lock in group 2 that a committed transaction still holds.
     KeepsLock,
-    /// Nothing commits through it.
+    /// Commits no submitted transaction.
     Stands,
-    /// It does not answer.
+    /// Does not respond.
     Silent,
 }
 
-/// The network behind all nodes.
+/// The state shared by all nodes.
 pub(super) struct World {
     pub(super) genesis: Genesis,
     keys: Vec<SecretKey>,
@@ -170,7 +170,7 @@ impl World {
         Some(Seal { outcome: outcome.clone(), signatures: QuorumSignatures::collect(shares) })
     }
 
-    /// Executes at once, in a block of the group of the first key.
+    /// Executes a transaction immediately, in a block of the group that owns its first key.
     fn submit(&mut self, signed: &SignedTransaction, stale: bool) -> TxStatusView {
         let id = signed.id();
         if let Some(status) = self.transactions.get(&id) {
@@ -213,7 +213,7 @@ impl World {
         Some(ValueView::List(items.into_iter().map(Into::into).collect()))
     }
 
-    /// Makes an account more that holds nothing but what this one gives it.
+    /// Creates an account and funds it from the first one.
     pub(super) fn transfer(&mut self, amount: u128) {
         let from = self.balances.keys().next().unwrap().clone();
         *self.balances.get_mut(&from).unwrap() -= amount;
@@ -226,7 +226,7 @@ fn state_root(header: &Header) -> Hash {
     sha256(&[b"state", &header.id().0.0])
 }
 
-/// Four nodes, of which the second has this to answer, and what it takes to check them.
+/// Returns four nodes, the second with this defect, and the inputs for checking them.
 pub(super) fn network(plant: Plant) -> (Subject<FakeNode>, Options, Arc<Mutex<World>>) {
     let world = Arc::new(Mutex::new(World::new()));
     let node = |place: usize| FakeNode {
@@ -286,7 +286,7 @@ impl FakeNode {
 impl Reach for FakeNode {
     async fn submit(&self, bytes: Vec<u8>, _: Wait, _: Duration) -> Answer<TxStatusView> {
         self.answers()?;
-        // Others come in between, as on a network.
+        // Yield so that concurrent calls interleave, as on a real network.
         sleep(Duration::from_millis(1)).await;
         let signed = SignedTransaction::decode(&bytes).unwrap();
         if self.plant == Plant::Stands {
@@ -418,7 +418,7 @@ impl Source for FakeNode {
             return Ok(Vec::new());
         }
         let mut world = self.world();
-        // Time goes on.
+        // Let time advance.
         world.extend(group);
         let id = world.transactions.keys().next().copied().unwrap_or_default();
         let (key, mode) = (b"locked".to_vec().into(), LockMode::Write);

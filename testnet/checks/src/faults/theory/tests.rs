@@ -29,7 +29,7 @@ fn parted(sides: &[&[u16]], one_way: bool) -> Fault {
 const BYZANTINE: [EngineKind; 2] = [EngineKind::Pbft, EngineKind::HotStuff];
 
 #[test]
-fn a_side_with_a_quorum_goes_on_and_no_other() {
+fn only_a_partition_side_with_a_quorum_makes_progress() {
     for engine in BYZANTINE {
         assert_eq!(expects(engine, 4, parted(&[&[0, 1], &[2, 3]], false)), (Progress::Halts, Forks::Never));
         assert_eq!(

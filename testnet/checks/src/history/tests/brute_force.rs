@@ -5,13 +5,13 @@ use super::machine::{reads_of, run, scripts};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
-/// More than this and trying every order takes long.
+/// Larger histories make the brute-force search too slow.
 const MOST: usize = 5;
 
 type Lists = BTreeMap<Key, Vec<Value>>;
 
-/// Whether some order of the committed transactions, and of any of unknown outcome, respects real time and explains all
-/// reads: extends an order that has led to `lists` by those that are not in it yet.
+/// Returns whether some order of the committed transactions, plus any with an unknown outcome, respects real time and
+/// explains all reads. Extends the prefix that produced `lists` with the remaining transactions.
 fn explained(history: &[Transaction], placed: &mut Vec<usize>, lists: &Lists) -> bool {
     let left = |number: &usize| !placed.contains(number);
     let must = |number: &usize| history[*number].outcome == Outcome::Committed;
@@ -37,7 +37,7 @@ fn before(one: &Transaction, other: &Transaction) -> bool {
     one.completed_us.is_some_and(|completed| completed < other.invoked_us)
 }
 
-/// The lists after a transaction, if it reads there what it has read.
+/// Returns the lists after a transaction, if its recorded reads match them.
 fn applied(transaction: &Transaction, mut lists: Lists) -> Option<Lists> {
     for operation in &transaction.operations {
         match operation {
@@ -53,7 +53,7 @@ fn applied(transaction: &Transaction, mut lists: Lists) -> Option<Lists> {
     Some(lists)
 }
 
-/// A change of a history: of which kind, of which transaction, at which place, with which number.
+/// A mutation of a history: its kind, transaction, position and value.
 type Change = (u8, prop::sample::Index, prop::sample::Index, u64);
 
 fn change(history: &mut History, (kind, which, place, number): Change) {
@@ -85,7 +85,7 @@ fn change(history: &mut History, (kind, which, place, number): Change) {
     }
 }
 
-/// Puts each of two values in the place of the other, in all that was read: everyone saw another order.
+/// Swaps two values in all reads, so that every reader observes a different order.
 fn exchange(transactions: &mut [Transaction], one: Value, other: Value) {
     for value in transactions.iter_mut().flat_map(reads_of).flat_map(|(_, values)| values) {
         if *value == one {
@@ -125,7 +125,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(8192))]
 
     #[test]
-    fn the_check_agrees_with_trying_every_order(
+    fn the_checker_agrees_with_brute_force(
         scripts in scripts(2, MOST, 2),
         changes in prop::collection::vec(
             (0..11_u8, any::<prop::sample::Index>(), any::<prop::sample::Index>(), 0..8_u64),
@@ -140,7 +140,7 @@ proptest! {
     }
 
     #[test]
-    fn the_check_agrees_with_trying_every_order_when_nothing_is_known_of_times(
+    fn the_checker_agrees_with_brute_force_without_timing_information(
         scripts in scripts(2, MOST, 0),
         changes in prop::collection::vec(
             (3..11_u8, any::<prop::sample::Index>(), any::<prop::sample::Index>(), 0..8_u64),
@@ -158,7 +158,7 @@ proptest! {
     }
 
     #[test]
-    fn the_check_agrees_with_trying_every_order_when_reads_and_times_are_old(
+    fn the_checker_agrees_with_brute_force_on_stale_reads_and_times(
         scripts in scripts(2, MOST, 1),
         changes in prop::collection::vec(
             (

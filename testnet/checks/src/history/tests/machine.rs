@@ -4,30 +4,30 @@ use super::super::*;
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
-/// How far apart transactions take effect, in microseconds.
+/// The interval between serialization points, in microseconds.
 pub(super) const APART_US: u64 = 10;
 
-/// When the first one does. Intervals start before it.
+/// The first serialization point, late enough for invocations to precede it.
 const FIRST_US: u64 = 1_000;
 
-/// What becomes of a transaction.
+/// The outcome of a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Fate {
     Commits,
     Aborts,
-    /// It takes effect, and its client is not told.
+    /// Takes effect, but the client gets no response.
     UnknownAndDone,
-    /// It takes no effect, and its client is not told.
+    /// Has no effect, and the client gets no response.
     UnknownAndLost,
 }
 
 /// A transaction before it runs.
 #[derive(Clone, Debug)]
 pub(super) struct Script {
-    /// On which key, and whether it appends or reads.
+    /// The key of each operation, and whether it appends or reads.
     pub(super) steps: Vec<(Key, bool)>,
     pub(super) fate: Fate,
-    /// How long before it takes effect it is invoked, and how long after it completes.
+    /// The time from invocation to the serialization point, and from there to completion.
     pub(super) spread_us: (u64, u64),
 }
 
@@ -38,7 +38,7 @@ impl Script {
     }
 }
 
-/// Random transactions on a few keys, up to so many, of which each overlaps up to so many others.
+/// Generates random transactions on a few keys, with bounded count and overlap.
 pub(super) fn scripts(keys: Key, most: usize, overlap: u64) -> impl Strategy<Value = Vec<Script>> {
     let fate = prop_oneof![
         6 => Just(Fate::Commits),
@@ -53,7 +53,7 @@ pub(super) fn scripts(keys: Key, most: usize, overlap: u64) -> impl Strategy<Val
     prop::collection::vec(script, 0..=most)
 }
 
-/// Runs transactions in this order, each at one moment.
+/// Executes transactions atomically in this order.
 pub(super) fn run(scripts: &[Script]) -> History {
     let mut lists: BTreeMap<Key, Vec<Value>> = BTreeMap::new();
     let mut next_value = 0;
@@ -87,7 +87,7 @@ fn step(
     MicroOperation::Append { key, value: *next_value }
 }
 
-/// What the client of a transaction writes down.
+/// The history entry that a transaction's client records.
 fn recorded(script: &Script, number: u64, mut operations: Vec<MicroOperation>) -> Transaction {
     let effect_us = FIRST_US + APART_US * number;
     let outcome = match script.fate {
@@ -112,7 +112,7 @@ fn recorded(script: &Script, number: u64, mut operations: Vec<MicroOperation>) -
     }
 }
 
-/// Each list that a transaction has read, to be changed.
+/// Returns mutable references to the lists that a transaction read.
 pub(super) fn reads_of(transaction: &mut Transaction) -> impl Iterator<Item = (Key, &mut Vec<Value>)> {
     transaction.operations.iter_mut().filter_map(|operation| match operation {
         MicroOperation::Read { key, values: Some(values) } => Some((*key, values)),

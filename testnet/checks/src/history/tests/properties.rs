@@ -4,10 +4,10 @@ use super::super::*;
 use super::machine::{Fate, Script, reads_of, run, scripts};
 use proptest::prelude::*;
 
-/// The list that the broken promises are about, among those that random transactions use too.
+/// The list in which anomalies are injected. Random transactions use it too.
 const LIST: Key = 0;
 
-/// Another of these.
+/// A second such list.
 const OTHER: Key = 1;
 
 const KEYS: Key = 3;
@@ -32,7 +32,7 @@ fn appended(transaction: &Transaction, list: Key) -> Vec<Value> {
     transaction.operations.iter().filter_map(of_list).collect()
 }
 
-/// The list as a transaction reads it, to be changed.
+/// Returns a mutable reference to a transaction's read of the list.
 fn list_of(transaction: &mut Transaction, list: Key) -> &mut Vec<Value> {
     reads_of(transaction).find(|(key, _)| *key == list).unwrap().1
 }
@@ -49,14 +49,14 @@ proptest! {
     }
 
     #[test]
-    fn the_order_in_which_transactions_were_recorded_is_nothing(scripts in scripts(KEYS, MOST, 6)) {
+    fn the_recording_order_of_transactions_is_irrelevant(scripts in scripts(KEYS, MOST, 6)) {
         let mut history = run(&scripts);
         history.transactions.reverse();
         prop_assert!(check(&history).is_ok());
     }
 
     #[test]
-    fn an_append_is_not_read_before_it_is_asked_for(
+    fn an_append_read_before_its_invocation_is_detected(
         mut scripts in scripts(KEYS, MOST, 0),
         places in any::<(prop::sample::Index, prop::sample::Index)>(),
     ) {
@@ -74,7 +74,7 @@ proptest! {
     }
 
     #[test]
-    fn an_append_that_later_reads_lack_is_missed(
+    fn an_append_missing_from_later_reads_is_detected(
         mut scripts in scripts(KEYS, MOST, 6),
         place in any::<prop::sample::Index>(),
     ) {
@@ -92,7 +92,7 @@ proptest! {
     }
 
     #[test]
-    fn the_middle_of_a_transaction_in_one_list_is_not_read(
+    fn an_intermediate_read_of_one_list_is_detected(
         mut scripts in scripts(KEYS, MOST, 6),
         place in any::<prop::sample::Index>(),
     ) {
@@ -110,7 +110,7 @@ proptest! {
     }
 
     #[test]
-    fn half_of_a_transaction_over_two_lists_is_not_read(
+    fn a_fractured_read_of_two_lists_is_detected(
         mut scripts in scripts(KEYS, MOST, 6),
         place in any::<prop::sample::Index>(),
     ) {
@@ -118,7 +118,7 @@ proptest! {
         scripts.insert(writer, committed_writer(&[LIST, OTHER]));
         scripts.push(last_reader());
         let mut history = run(&scripts);
-        // Nothing is known of when, so that the halves alone tell.
+        // Timing information is removed, so only the partial read reveals the anomaly.
         for transaction in &mut history.transactions {
             transaction.invoked_us = 0;
             transaction.completed_us = transaction.completed_us.map(|_| u64::MAX);
@@ -132,7 +132,7 @@ proptest! {
     }
 
     #[test]
-    fn nothing_that_is_recorded_makes_the_check_panic(
+    fn no_history_makes_the_checker_panic(
         transactions in prop::collection::vec(anything(), 0..12)
     ) {
         if let Err(violation) = check(&History { transactions }) {
@@ -141,7 +141,7 @@ proptest! {
     }
 }
 
-/// Any transaction at all, mostly out of few keys, values and times, so that they meet.
+/// An arbitrary transaction, mostly drawn from few keys, values and times to make collisions likely.
 fn anything() -> impl Strategy<Value = Transaction> {
     let number = || prop_oneof![8 => 0..4_u64, 1 => any::<u64>()];
     let outcomes = vec![Outcome::Committed, Outcome::Committed, Outcome::Aborted, Outcome::Unknown];

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 const TRANSACTIONS: u64 = 100_000;
 
-/// Appends to each list before the next one is taken.
+/// The number of appends to a list before moving on to the next.
 const APPENDS: u64 = 20;
 
 /// A history of transactions that each overlap a few others, every one of which reads a list and appends to it.

@@ -27,7 +27,7 @@ fn ids(load: &[Prepared]) -> Vec<TxId> {
 }
 
 #[test]
-fn a_batch_is_over_with_its_last_transaction_and_each_counts_once() {
+fn a_batch_completes_with_its_last_transaction_and_each_counts_once() {
     let (load, now) = (load(BATCH + 1), Instant::now());
     let ids = ids(&load);
     let mut driver = submitted(load, now);
@@ -55,7 +55,7 @@ fn a_few_late_transactions_in_each_batch_do_not_lower_the_load() {
 }
 
 #[test]
-fn transactions_of_others_do_not_count() {
+fn unrelated_transactions_are_not_counted() {
     let now = Instant::now();
     let mut driver = submitted(load(1), now);
     driver.handle(Event::Committed { ids: vec![TxId(Hash([9; 32]))], seen: now });
@@ -71,7 +71,7 @@ fn a_failed_batch_frees_capacity_and_is_not_lost() {
 }
 
 #[test]
-fn batches_of_the_warm_up_count_as_commits_and_not_as_times() {
+fn warm_up_batches_count_as_commits_but_record_no_latency() {
     let (load, now) = (load(2 * BATCH), Instant::now());
     let ids = ids(&load);
     let mut driver = submitted(load, now);
@@ -93,7 +93,7 @@ fn a_lost_transaction_counts_until_the_end() {
 }
 
 #[tokio::test]
-async fn an_open_loop_submits_all_that_is_due_and_counts_from_when_it_was() {
+async fn an_open_loop_submits_all_due_batches_and_measures_from_the_scheduled_time() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let client = Client::new(&format!("http://{}", silent.local_addr().unwrap())).unwrap();
     let mut driver = Driver::new(&[], vec![client], (load(10 * BATCH), BATCH), Pace::fixed(usize::MAX));

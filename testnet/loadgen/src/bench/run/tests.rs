@@ -20,7 +20,7 @@ fn rate(per_second: u64) -> BenchPlan {
 }
 
 #[test]
-fn a_low_rate_goes_singly_and_a_high_one_in_full_batches() {
+fn a_low_rate_submits_single_transactions_and_a_high_rate_full_batches() {
     for (per_second, batch) in [(1, 1), (39, 1), (200, 10), (2_000, BATCH), (90_000, BATCH)] {
         assert_eq!(rate(per_second).batch(), batch, "{per_second}");
     }
@@ -30,7 +30,7 @@ fn a_low_rate_goes_singly_and_a_high_one_in_full_batches() {
 }
 
 #[test]
-fn an_offered_load_is_signed_to_the_last_transaction_and_no_more() {
+fn exactly_the_offered_load_is_signed() {
     assert_eq!(rate(1).supply(2, 10.0), 10);
     assert_eq!(rate(5_000).supply(2, 10.0), 50_000);
 }

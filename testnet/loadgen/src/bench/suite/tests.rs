@@ -42,7 +42,7 @@ fn document(value: &impl Serialize) -> Value {
 }
 
 #[test]
-fn one_engine_without_dead_validators_is_the_report_itself() {
+fn one_engine_without_dead_validators_yields_the_plain_report() {
     let report = report(EngineKind::HotStuff, 9_000.0, 360.0);
     let mut expected = document(&report);
     expected["dead"] = json!(0);
@@ -50,7 +50,7 @@ fn one_engine_without_dead_validators_is_the_report_itself() {
 }
 
 #[test]
-fn dead_validators_cost_a_share_of_the_same_runs_throughput() {
+fn throughput_with_dead_validators_is_reported_relative_to_the_same_run() {
     let (all, left) = (report(EngineKind::Pbft, 8_000.0, 300.0), report(EngineKind::Pbft, 6_000.0, 900.0));
     let run = EngineRun::new(all.clone(), Some((1, left.clone())));
     let json = document(&run);

@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn the_page_stands_alone_and_shows_every_plot_outcome_and_parameter() {
+    fn the_page_is_self_contained_and_shows_every_plot_outcome_and_parameter() {
         let page = page(&report(), &about());
         assert_eq!(page.matches("<svg").count(), 3);
         for outside in ["http://", "https://", "src=", "href=", "url(", "@import", "<script"] {

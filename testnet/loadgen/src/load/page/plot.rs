@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_has_a_gap_where_nothing_is_known() {
+    fn a_line_has_a_gap_where_data_is_missing() {
         let line = Line {
             name: "x",
             colour: 1,

@@ -26,7 +26,7 @@ async fn concurrent_commands_share_the_fault_list() {
 }
 
 #[tokio::test]
-async fn the_end_of_a_kill_starts_nothing_once_the_network_was_stopped() {
+async fn healing_a_kill_restarts_nothing_after_the_network_was_stopped() {
     let folder = folder();
     let mut network = running(&folder);
     let mut killing = Stage::open(network.clone()).unwrap();
@@ -44,7 +44,7 @@ async fn the_end_of_a_kill_starts_nothing_once_the_network_was_stopped() {
 }
 
 #[tokio::test]
-async fn a_killed_node_that_was_started_again_counts_no_longer() {
+async fn a_kill_fault_ends_when_the_node_is_restarted() {
     let folder = folder();
     let mut network = running(&folder);
     let mut stage = Stage::open(network.clone()).unwrap();

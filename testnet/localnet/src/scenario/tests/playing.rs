@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 #[derive(Default)]
 struct Script {
     done: Vec<String>,
-    /// Who leads, each time it is asked; the last one stays.
+    /// The leader returned by each successive query. The last entry repeats.
     leaders: VecDeque<Option<u16>>,
     height: u64,
     refuses: bool,

@@ -21,7 +21,7 @@ fn twins_have_disjoint_audiences() {
 }
 
 #[test]
-fn twelve_seeds_in_a_row_have_every_attack_and_never_more_attackers_than_the_group_withstands() {
+fn twelve_consecutive_seeds_cover_every_attack_within_the_fault_threshold() {
     for (nodes, most) in [(4, 1), (7, 2)] {
         let attackers = |seed| Scenario::of(seed, nodes).under(Attacks::Drawn).attackers();
         assert!((1..=40).all(|seed| attackers(seed).len() == most));

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use witan_ledger::execute::keys;
 
 #[test]
-fn every_group_has_its_turn_alone_and_with_others() {
+fn every_group_gets_single_shard_and_cross_shard_transactions() {
     let scenario = Scenario::of(1, 4).sharded(4);
     let genesis = scenario.genesis();
     let mut clients = Clients::new(&scenario, &genesis);

@@ -7,7 +7,7 @@ fn warnings(health: &Health) -> Vec<&str> {
 }
 
 #[test]
-fn a_validator_that_does_not_vote_says_so_and_stays_ready() {
+fn a_non_voting_validator_reports_it_and_stays_ready() {
     let mut slow = mute(&["n0"]);
     slow.groups[1].waits_for_disk = true;
     let mut in_one_group = well();

@@ -1,11 +1,11 @@
-//! Lies: validators that were caught are named, and so is a chain that they forked.
+//! Reporting of equivocating validators and of the forks that they cause.
 
 use super::*;
 use crate::api::backend::explain::collect::accused;
 use crate::api::backend::fixtures::{evidence_of, genesis};
 
 #[test]
-fn a_validator_that_was_caught_is_named_with_its_newest_lie_and_the_node_stays_ready() {
+fn an_equivocator_is_reported_with_the_latest_evidence_and_the_node_stays_ready() {
     let hour = 3_600_000;
     let evidence = [
         evidence_of(0, "two votes in a round", hour),

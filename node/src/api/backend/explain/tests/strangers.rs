@@ -1,9 +1,9 @@
-//! Nodes of other chains, and nodes that find none of their own.
+//! Peers on other chains, and nodes that find no peer on their own chain.
 
 use super::*;
 
 #[test]
-fn the_node_that_is_alone_with_its_genesis_is_the_one_that_went_astray() {
+fn a_genesis_mismatch_is_attributed_to_the_outlier() {
     let strangers = |gone: &[&str], met: &[&str]| {
         let strangers = met.iter().map(|name| stranger(name)).collect();
         Situation { strangers, ..missing(gone) }
@@ -44,7 +44,7 @@ fn the_node_that_is_alone_with_its_genesis_is_the_one_that_went_astray() {
 }
 
 #[test]
-fn nodes_of_other_chains_that_are_no_validators_are_told_of_last_and_together() {
+fn non_validators_of_other_chains_are_reported_last_and_together() {
     let passing = |name: &str| Stranger { validator: false, ..stranger(name) };
     let situation = Situation { strangers: ["0x77…", "0x88…"].map(passing).to_vec(), ..missing(&["n1"]) };
     let findings = explain(&situation).findings;
@@ -53,7 +53,7 @@ fn nodes_of_other_chains_that_are_no_validators_are_told_of_last_and_together() 
     assert_eq!(texts[1..], ["0x77… and 0x88… have a different genesis from n0, and are refused."]);
 }
 
-/// A node without a vote, from where those are missing.
+/// The situation of a follower, with the given nodes unreachable.
 fn follower(gone: &[&str]) -> Situation {
     let mut follower = Situation { node: "f".into(), ..missing(gone) };
     let members = follower.groups.iter_mut().flat_map(|group| &mut group.members);
@@ -62,7 +62,7 @@ fn follower(gone: &[&str]) -> Situation {
 }
 
 #[test]
-fn a_follower_that_reaches_few_validators_takes_their_word_and_one_that_reaches_none_is_sent_to_its_peers() {
+fn a_follower_relies_on_the_validators_it_reaches_or_suggests_checking_its_peers() {
     let mut told = follower(&["n1", "n2", "n3"]);
     told.groups.iter_mut().for_each(|group| group.quorum_reported = true);
     let apart = RemoteGroup { group: GroupId(2), members: members(&ALL), quorum: 3 };

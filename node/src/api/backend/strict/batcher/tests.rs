@@ -1,4 +1,4 @@
-//! When strict reads wait for each other, and which go together.
+//! Batching and scheduling of strict reads.
 
 use super::*;
 
@@ -8,7 +8,7 @@ fn groups(ids: &[u32]) -> Groups {
     ids.iter().map(|id| GroupId(*id)).collect()
 }
 
-/// A read of the keys with these numbers, and who waits for it.
+/// A read of the keys with these numbers, and the receiver of its result.
 fn read(numbers: std::ops::Range<usize>) -> (StrictRead, Waiter) {
     let (answer, waiter) = oneshot::channel();
     let keys = numbers.map(|number| Key::from(format!("key {number}").as_str())).collect();
@@ -20,7 +20,7 @@ fn sizes(ready: &[ReadBatch]) -> Vec<usize> {
 }
 
 #[test]
-fn a_read_alone_goes_at_once() {
+fn a_single_read_starts_immediately() {
     let (mut batcher, now) = (Batcher::default(), Instant::now());
     let (first, _waiter) = read(0..2);
     batcher.add(now, groups(&[1]), first);
@@ -29,7 +29,7 @@ fn a_read_alone_goes_at_once() {
 }
 
 #[test]
-fn those_that_come_while_one_is_under_way_go_together_when_it_ends_and_each_key_once() {
+fn reads_queued_behind_a_running_one_are_batched_with_deduplicated_keys() {
     let (mut batcher, now) = (Batcher::default(), Instant::now());
     let (first, _one) = read(0..2);
     batcher.add(now, groups(&[1, 2]), first);
@@ -44,7 +44,7 @@ fn those_that_come_while_one_is_under_way_go_together_when_it_ends_and_each_key_
 }
 
 #[test]
-fn one_that_is_held_up_holds_the_others_up_for_a_short_time_only() {
+fn a_blocked_read_delays_others_only_briefly() {
     let (mut batcher, now) = (Batcher::default(), Instant::now());
     let ((slow, _one), (next, _two)) = (read(0..1), read(1..2));
     batcher.add(now, groups(&[1]), slow);
@@ -56,7 +56,7 @@ fn one_that_is_held_up_holds_the_others_up_for_a_short_time_only() {
 }
 
 #[test]
-fn reads_of_other_groups_wait_for_nobody() {
+fn reads_of_other_groups_do_not_wait() {
     let (mut batcher, now) = (Batcher::default(), Instant::now());
     let ((one, _one), (other, _other)) = (read(0..1), read(1..2));
     batcher.add(now, groups(&[1]), one);
@@ -66,7 +66,7 @@ fn reads_of_other_groups_wait_for_nobody() {
 }
 
 #[test]
-fn more_keys_than_a_transaction_holds_go_in_several() {
+fn keys_beyond_the_transaction_limit_are_split_into_several_transactions() {
     let (mut batcher, now) = (Batcher::default(), Instant::now());
     let (first, _first) = read(0..1);
     batcher.add(now, groups(&[1]), first);
@@ -83,7 +83,7 @@ fn more_keys_than_a_transaction_holds_go_in_several() {
 }
 
 #[test]
-fn whoever_hung_up_is_not_read_for_and_nothing_is_remembered_of_what_ended() {
+fn cancelled_reads_are_skipped_and_finished_reads_leave_no_state() {
     let (mut batcher, now) = (Batcher::default(), Instant::now());
     let (gone, waiter) = read(0..1);
     batcher.add(now, groups(&[1]), gone);
