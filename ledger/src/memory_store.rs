@@ -2,7 +2,7 @@
 
 use crate::store::{BlockCommit, Store};
 use crate::value::{Entry, Receipt};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use witan_types::{Block, Height, Key, Outcome, Seal, TxId};
 
@@ -20,6 +20,7 @@ pub struct MemoryStore {
     seals: BTreeMap<Height, Seal>,
     entries: BTreeMap<Key, Entry>,
     transactions: BTreeMap<TxId, Height>,
+    floor: Height,
 }
 
 impl MemoryStore {
@@ -44,6 +45,14 @@ impl MemoryStore {
     /// Writes the seal of a block.
     pub fn put_seal(&mut self, seal: Seal) {
         self.seals.insert(seal.outcome.height, seal);
+    }
+
+    /// Deletes everything below `floor` except the seals at the heights in `pinned`.
+    pub fn prune(&mut self, floor: Height, pinned: &BTreeSet<Height>) {
+        self.floor = self.floor.max(floor);
+        self.blocks = self.blocks.split_off(&self.floor);
+        self.seals.retain(|height, _| *height >= self.floor || pinned.contains(height));
+        self.transactions.retain(|_, height| *height >= self.floor);
     }
 }
 
@@ -76,6 +85,10 @@ impl Store for MemoryStore {
 
     fn sealed_tip(&self) -> Height {
         self.seals.keys().next_back().copied().unwrap_or(0)
+    }
+
+    fn floor(&self) -> Height {
+        self.floor
     }
 
     fn receipts(&self, height: Height) -> Vec<Receipt> {

@@ -5,7 +5,7 @@ use crate::value::{Entry, Parties, Receipt};
 use std::fmt::Debug;
 use std::ops::ControlFlow;
 use std::sync::Arc;
-use witan_types::{Block, Height, IdentifiedTransaction, Key, Outcome, Seal, TxId};
+use witan_types::{Block, Header, Height, IdentifiedTransaction, Key, Outcome, Seal, TxId};
 
 /// Everything one executed block writes, atomically.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,12 +54,20 @@ pub trait Store: Debug {
     }
     /// The block at a height, if it is kept.
     fn block(&self, height: Height) -> Option<Arc<Block>>;
+    /// The header of the block at a height. A store may read it without the block.
+    fn block_header(&self, height: Height) -> Option<Header> {
+        self.block(height).map(|block| block.header.clone())
+    }
     /// What came out of the block at a height.
     fn outcome(&self, height: Height) -> Option<Outcome>;
     /// The seal of the block at a height, once there is one.
     fn seal(&self, height: Height) -> Option<Seal>;
     /// Height of the newest block that has a seal; 0 if none.
     fn sealed_tip(&self) -> Height;
+    /// The oldest height whose block, receipts and state are kept; 0 if nothing was pruned.
+    fn floor(&self) -> Height {
+        0
+    }
     /// The receipts of the block at a height.
     fn receipts(&self, height: Height) -> Vec<Receipt>;
     /// Where a transaction was executed, and its receipt.

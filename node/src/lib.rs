@@ -14,6 +14,7 @@
 //! | `ingress` | verification of incoming messages and transactions |
 //! | `remote` | proved reads and forwarded transactions for groups hosted elsewhere |
 //! | `runtime` | the event loop, disk writers and outgoing messages |
+//! | [`prune`] | deletion of old blocks |
 //! | `chaos` | fault injection on devnets |
 //! | `health` | disk latency, progress and metrics |
 //! | `os` | clock, signals, thread priorities and logging |
@@ -43,6 +44,7 @@ pub mod home;
 mod ingress;
 pub mod keys;
 mod os;
+pub mod prune;
 mod remote;
 mod run;
 mod runtime;

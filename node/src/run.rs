@@ -21,6 +21,7 @@ use crate::os::limits::max_client_connections;
 use crate::os::logging;
 use crate::os::priority::{self, lower_priority};
 use crate::os::signals::Signals;
+use crate::prune::Pruner;
 use crate::remote::RemoteGroups;
 use crate::runtime::Command;
 use crate::runtime::event_loop::EventLoop;
@@ -119,6 +120,7 @@ struct Running {
     event_loop: JoinHandle<Result<(), StorageError>>,
     commands: SyncSender<Command>,
     shared: Arc<Shared>,
+    pruner: (Arc<Pruner>, Option<JoinHandle<()>>),
     rpc: RpcServer,
     network: Network,
     network_runtime: Runtime,
@@ -146,11 +148,7 @@ impl Starting<'_> {
         let signatures = Arc::new(Signatures::default());
         let disk = Arc::new(DiskWatch::default());
         let writers = self.start_writers(&storage, &disk, &commands)?;
-        let key = self.validator()?.map(|(_, key)| key);
-        let injector = Injector::new(Arc::clone(&shared.script), self.genesis, &self.directory, key);
-        let outbound = Outbound::new(self.members(), network.clone(), injector);
-        let host = Host::new(self.keys.node_id(), Arc::clone(&self.directory), 0);
-        let event_loop = EventLoop::new(host, outbound, writers, Arc::clone(&shared));
+        let event_loop = self.event_loop(&network, writers, &shared)?;
         let (asked, queries) = tokio::sync::mpsc::channel(peer_queries::MAX_WAITING);
         let mut peer_verifier = PeerVerifier {
             verifiers: Arc::default(),
@@ -170,23 +168,13 @@ impl Starting<'_> {
         inbound::start(&peer_verifier, VERIFIER_THREADS, load, events, network_runtime.handle())
             .map_err(NodeError::Thread)?;
         let (strict_reads, strict) = tokio::sync::mpsc::channel(MAX_STRICT_READS);
-        let backend = Arc::new(self.backend(
-            &storage,
-            &shared,
-            &peer_verifier,
-            ClientQueues { client_verifier, strict_reads },
-            disk,
-        )?);
-        if self.genesis.devnet {
-            let faults = Arc::clone(&backend.faults);
-            rpc_runtime.spawn(async move { faults.expire_faults().await });
-        }
+        let queues = ClientQueues { client_verifier, strict_reads };
+        let backend = Arc::new(self.backend(&storage, &shared, &peer_verifier, queues, disk)?);
+        self.spawn_maintenance(&rpc_runtime, &backend);
         rpc_runtime.spawn(serve_strict_reads(Arc::clone(&backend), strict));
-        let elsewhere = Arc::clone(&backend.remote);
-        rpc_runtime.spawn(async move { elsewhere.run_retries().await });
         rpc_runtime.spawn(peer_queries::serve(Arc::clone(&backend), network.clone(), queries));
-        rpc_runtime.spawn(readiness_log::log_changes(Arc::clone(&backend)));
-        self.start_admin(&rpc_runtime, &backend);
+        let pruner = Arc::new(Pruner::new(storage, self.genesis, Arc::clone(&self.directory), self.config));
+        self.start_admin(&rpc_runtime, &backend, &pruner);
         let proxies = self.config.rpc.trusted_proxies.clone();
         let rpc = rpc_runtime.block_on(witan_rpc::start_behind_proxies(rpc_config, proxies, backend))?;
         tracing::info!(
@@ -196,7 +184,42 @@ impl Starting<'_> {
             p2p = %network.listen_address(),
             "started"
         );
-        Ok(Running { event_loop, commands, shared, rpc, network, network_runtime, rpc_runtime, _lock: lock })
+        let pruner = (Arc::clone(&pruner), pruner.start().map_err(NodeError::Thread)?);
+        Ok(Running {
+            event_loop,
+            commands,
+            shared,
+            pruner,
+            rpc,
+            network,
+            network_runtime,
+            rpc_runtime,
+            _lock: lock,
+        })
+    }
+
+    fn event_loop(
+        &self,
+        network: &Network,
+        writers: Writers,
+        shared: &Arc<Shared>,
+    ) -> Result<EventLoop, NodeError> {
+        let key = self.validator()?.map(|(_, key)| key);
+        let injector = Injector::new(Arc::clone(&shared.script), self.genesis, &self.directory, key);
+        let outbound = Outbound::new(self.members(), network.clone(), injector);
+        let host = Host::new(self.keys.node_id(), Arc::clone(&self.directory), 0);
+        Ok(EventLoop::new(host, outbound, writers, Arc::clone(shared)))
+    }
+
+    /// Spawns the periodic tasks: fault expiry, retries of forwarded transactions, and readiness logging.
+    fn spawn_maintenance(&self, runtime: &Runtime, backend: &Arc<NodeBackend>) {
+        if self.genesis.devnet {
+            let faults = Arc::clone(&backend.faults);
+            runtime.spawn(async move { faults.expire_faults().await });
+        }
+        let remote = Arc::clone(&backend.remote);
+        runtime.spawn(async move { remote.run_retries().await });
+        runtime.spawn(readiness_log::log_changes(Arc::clone(backend)));
     }
 
     fn open_storage(&self) -> Result<Storage, NodeError> {
@@ -362,8 +385,12 @@ impl Starting<'_> {
 
     /// Starts the admin socket. The node works without it, so a failure, such as a path longer than about 100 bytes, is
     /// only logged.
-    fn start_admin(&self, runtime: &Runtime, backend: &Arc<NodeBackend>) {
-        let admin = NodeAdmin { backend: Arc::clone(backend), config: self.config.clone() };
+    fn start_admin(&self, runtime: &Runtime, backend: &Arc<NodeBackend>, pruner: &Arc<Pruner>) {
+        let admin = NodeAdmin {
+            backend: Arc::clone(backend),
+            config: self.config.clone(),
+            pruner: Arc::clone(pruner),
+        };
         let path = self.home.admin_socket();
         if let Err(error) = runtime.block_on(witan_rpc::server::start_admin(&path, Arc::new(admin))) {
             tracing::warn!(%error, path = %path.display(), "could not open the admin socket");
@@ -418,6 +445,7 @@ impl Running {
         // The send fails if the loop has already exited.
         drop(self.commands.send(Command::Stop));
         let end = self.event_loop.join().map_err(|_| NodeError::Panicked)?;
+        self.pruner.0.stop(self.pruner.1);
         self.network_runtime.block_on(flush(&self.network));
         self.network_runtime.block_on(self.network.shutdown());
         // Remaining tasks hold the stores; wait for them, so that the stores close before the process exits.

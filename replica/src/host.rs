@@ -1,13 +1,16 @@
 //! The host logic that the node and the simulator share, as pure state machines.
 //!
 //! [`Host`] owns a node's replicas and turns their effects into [`Action`]s. [`LedgerSync`] decides when the ledger
-//! is fsynced, and [`LogWitnesses`] detects a consensus log that has lost records. The node performs the actions on
-//! sockets and RocksDB, and the simulator on its models of them.
+//! is fsynced, [`Retention`] how much of it may be pruned, and [`LogWitnesses`]
+//! detects a consensus log that has lost records. The node performs the actions on sockets and RocksDB,
+//! and the simulator on its models of them.
 
 mod ledger_sync;
+mod retention;
 mod witnesses;
 
 pub use ledger_sync::{LedgerSync, SYNC_WITHIN};
+pub use retention::{PrunePlan, Retention};
 pub use witnesses::LogWitnesses;
 
 use crate::event::{

@@ -236,7 +236,12 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     ) -> Result<(), LedgerError> {
         let may_start = |startup: &mut Startup| sealed >= startup.stable && !self.pipeline.is_screening();
         let Some(startup) = self.startup.take_if(may_start) else { return Ok(()) };
-        let Some(setup) = startup.setup(self.pipeline.context(), sealed)? else { return Ok(()) };
+        let setup = startup.setup(self.pipeline.context(), sealed);
+        if Startup::is_overtaken_by_pruning(self.pipeline.context(), sealed) {
+            self.startup = Some(startup);
+            return Ok(());
+        }
+        let Some(setup) = setup? else { return Ok(()) };
         let (engine, outputs) = open(setup, startup.decode_records::<E>());
         let durable = startup.records.last().map_or(0, |(seq, _)| *seq);
         let mut driver = Driver::new(engine, durable, self.pipeline.context().members.nodes().to_vec());

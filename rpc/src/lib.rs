@@ -35,6 +35,7 @@
 //! Read `methods.rs`, then follow a request through `server/http.rs`, `server/dispatch.rs` and `server/handlers.rs` to
 //! the trait in `server/backend.rs`.
 
+mod admin_client;
 mod any_json;
 pub mod client;
 pub mod encoding;
@@ -52,6 +53,7 @@ pub mod text;
 pub mod transaction_json;
 pub mod view;
 
+pub use admin_client::call_admin;
 pub use any_json::AnyJson;
 pub use client::{Client, ClientError, ClientOptions, Following, Subscriber, TrustRoots, redact_url};
 pub use encoding::{Blob, Encoding};

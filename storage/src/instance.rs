@@ -1,6 +1,7 @@
 //! One RocksDB instance: opened with its checks, its errors turned into ours.
 
 use crate::error::StorageError;
+use crate::floors::Floors;
 use crate::formats::{FORMAT_KEY, Formats};
 use crate::options::{self, Family, Role};
 use crate::torn::{self, TornEnd};
@@ -22,6 +23,7 @@ pub(crate) struct Instance {
     role: Role,
     /// How single keys are read; made once, since most reads take hardly longer than that.
     plain_read: ReadOptions,
+    floors: Floors,
 }
 
 impl Instance {
@@ -57,8 +59,10 @@ impl Instance {
         if !dir.join("CURRENT").exists() {
             refuse_headless_data(dir, role)?;
         }
+        let floors = Floors::default();
         let open = || {
-            let (database, descriptors) = (options::database(role), options::families(families, cache));
+            let (database, descriptors) =
+                (options::database(role), options::families(families, cache, &floors));
             DB::open_cf_descriptors(&database, dir, descriptors).map_err(|error| {
                 name_damaged_log(StorageError::from_rocksdb(&error, dir, role.next_step()), dir)
             })
@@ -67,7 +71,8 @@ impl Instance {
             Err(StorageError::Corrupt { .. }) if role == Role::Consensus => open_without_torn_end(dir, open)?,
             opened => opened?,
         };
-        let instance = Instance { db, dir: dir.to_path_buf(), role, plain_read: ReadOptions::default() };
+        let instance =
+            Instance { db, dir: dir.to_path_buf(), role, plain_read: ReadOptions::default(), floors };
         options::gather_values(&instance.db, families).map_err(|error| instance.error(&error))?;
         if let Some(found) = instance.format()? {
             formats.check(dir, found)?;
@@ -97,6 +102,10 @@ impl Instance {
             return Err(StorageError::OtherChain { dir: self.dir.clone(), found, expected: chain });
         }
         Ok(())
+    }
+
+    pub(crate) fn floors(&self) -> &Floors {
+        &self.floors
     }
 
     pub(crate) fn dir(&self) -> &Path {
@@ -137,13 +146,6 @@ impl Instance {
         if let Some(end) = end {
             options.set_iterate_upper_bound(end);
         }
-        self.db.raw_iterator_cf_opt(self.family(family), options)
-    }
-
-    /// An iterator for going backwards, which ends before it passes `start`.
-    pub(crate) fn iterate_back(&self, family: &str, start: Vec<u8>) -> DBRawIterator<'_> {
-        let mut options = ReadOptions::default();
-        options.set_iterate_lower_bound(start);
         self.db.raw_iterator_cf_opt(self.family(family), options)
     }
 

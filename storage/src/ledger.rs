@@ -5,10 +5,11 @@ mod check;
 mod items;
 mod list_deltas;
 mod listing;
+mod prune;
 mod snapshot;
 mod store;
 
-pub(crate) use check::refuse_gaps;
+pub(crate) use check::{refuse_gaps, tips};
 pub use listing::{Ended, ListPlace, ListRole, ListedTransaction};
 pub use snapshot::LedgerSnapshot;
 
@@ -45,16 +46,17 @@ const STATE: &str = "state";
 /// By height: what each block changed, as items: a key, and its new entry unless it is gone, or what came to a list. Reserved keys are left out: nobody
 /// reads what a group remembered once.
 const CHANGES: &str = "changes";
-/// By key and inverted height: which item of the block's changes says what the key held from then on.
+/// By key and inverted height: which item of the block's changes says what the key held from then on. Below the floor, only
+/// a live key's latest version remains, and the value is its entry itself.
 const HISTORY: &str = "history";
 /// By height, compressed.
 const BLOCKS: &str = "blocks";
 /// By height, as items: who signed the transaction, in 32 bytes, and its receipt.
 const RECEIPTS: &str = "receipts";
 /// By transaction id: height, and which item of the block's receipts is its own.
-const TRANSACTIONS: &str = "transactions";
+pub(crate) const TRANSACTIONS: &str = "transactions";
 /// By account and inverted height: which items of the block's receipts concern the account.
-const ACCOUNTS: &str = "accounts";
+pub(crate) const ACCOUNTS: &str = "accounts";
 /// By height.
 const OUTCOMES: &str = "outcomes";
 /// By height.
@@ -65,6 +67,11 @@ const HEADERS: &str = "headers";
 const TIP: &[u8] = b"tip";
 /// Prefix of the height of a group's newest sealed block, in the default family.
 const SEALED_TIP: &[u8] = b"sealed";
+
+/// Prefix of a group's floor, in the default family. Absent until the group is pruned.
+const FLOOR: &[u8] = b"floor";
+/// Prefix of the heights below a group's floor whose headers and seals are kept, in the default family.
+const PINNED: &[u8] = b"pinned";
 
 /// About the bytes of a block beside its transactions, where it hears of no other group.
 const AROUND_TRANSACTIONS: usize = 1_024;
@@ -241,10 +248,6 @@ impl LedgerStore {
     fn decompress(&self, stored: &[u8]) -> Result<Vec<u8>, StorageError> {
         decompress_size_prepended(stored)
             .map_err(|error| self.instance.corrupt(format!("can't decompress a stored value ({error})")))
-    }
-
-    fn read_compressed(&self, family: &str, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
-        self.instance.get(family, key)?.map(|stored| self.decompress(&stored)).transpose()
     }
 
     fn decode<T: Wire>(&self, what: &str, bytes: &[u8]) -> Result<T, StorageError> {

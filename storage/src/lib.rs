@@ -17,6 +17,10 @@
 //! Losing the ledger's tail costs only a replay, because the consensus log keeps the necessary records until the ledger
 //! is synced. The Merkle state tree is not persisted: it is rebuilt from the state at startup.
 //!
+//! # Pruning
+//!
+//! [`LedgerStore::prune_step`] deletes a group's history below a floor, and [`Storage::compact_ledger`] returns the space.
+//!
 //! # Failure handling
 //!
 //! - A torn last write in the consensus log is dropped. Damage before it is an error (`torn.rs`).
@@ -31,6 +35,7 @@
 
 mod error;
 mod evidence;
+mod floors;
 mod formats;
 mod instance;
 mod keys;
@@ -41,6 +46,7 @@ mod migration;
 mod options;
 mod original;
 mod pages;
+mod space;
 mod torn;
 
 pub use error::StorageError;

@@ -3,6 +3,7 @@
 //! cache, in pieces, so that they take hardly more as it grows.
 
 use crate::error::StorageError;
+use crate::floors::Floors;
 use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamilyDescriptor, DB, DBCompactionStyle,
     DBCompressionType, DBRecoveryMode, Env, LogLevel, UniversalCompactOptions,
@@ -207,8 +208,13 @@ pub(crate) fn database(role: Role) -> rocksdb::Options {
 }
 
 /// The column families of an instance with their options. RocksDB wants its `default` among them.
-pub(crate) fn families(families: &[Family], cache: &Cache) -> Vec<ColumnFamilyDescriptor> {
-    families.iter().map(|(name, shape)| ColumnFamilyDescriptor::new(*name, family(*shape, cache))).collect()
+pub(crate) fn families(families: &[Family], cache: &Cache, floors: &Floors) -> Vec<ColumnFamilyDescriptor> {
+    let descriptor = |(name, shape): &Family| {
+        let mut options = family(*shape, cache);
+        floors.add_filter(name, &mut options);
+        ColumnFamilyDescriptor::new(*name, options)
+    };
+    families.iter().map(descriptor).collect()
 }
 
 fn family(shape: Shape, cache: &Cache) -> rocksdb::Options {

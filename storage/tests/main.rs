@@ -11,3 +11,4 @@ mod listing;
 mod log;
 mod log_memory;
 mod model;
+mod prune;

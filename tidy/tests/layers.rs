@@ -3,7 +3,7 @@
 use super::{none, sources};
 
 /// The top-level modules of `node/src`, lowest first.
-const NODE_LAYERS: [&str; 14] = [
+const NODE_LAYERS: [&str; 15] = [
     "config",
     "error",
     "keys",
@@ -13,6 +13,7 @@ const NODE_LAYERS: [&str; 14] = [
     "os",
     "health",
     "chaos",
+    "prune",
     "runtime",
     "remote",
     "ingress",

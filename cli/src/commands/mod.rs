@@ -4,6 +4,7 @@ pub(crate) mod bench;
 pub(crate) mod chain;
 pub(crate) mod completions;
 mod contact;
+pub(crate) mod db;
 pub(crate) mod explain;
 pub(crate) mod follow;
 mod genesis;
@@ -126,6 +127,8 @@ pub(crate) enum Command {
     Start(start::Args),
     /// Create key files and list a node's public keys
     Keys(keys::Args),
+    /// Maintain a node's database
+    Db(db::Args),
     /// Submit transactions and look up their status
     Tx(tx::Args),
     /// Read keys and account balances
@@ -160,6 +163,7 @@ pub(crate) fn run(command: Command, context: &Context) -> Result<(), CliError> {
         Command::Init(args) => init::run(&args, context),
         Command::Start(args) => start::run(&args, context.output),
         Command::Keys(args) => keys::run(args, context),
+        Command::Db(args) => block_on(db::run(args, context)),
         Command::Tx(args) => block_on(tx::run(args, context)),
         Command::State(args) => block_on(state::run(args, context)),
         Command::Shard(args) => block_on(shard::run(args, context)),

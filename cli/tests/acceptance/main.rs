@@ -55,6 +55,7 @@ mod outcome;
 mod probes;
 mod proofs;
 mod proxy;
+mod pruning;
 mod quorum;
 mod released_homes;
 mod released_surface;

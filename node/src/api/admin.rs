@@ -3,6 +3,7 @@
 use crate::api::backend::NodeBackend;
 use crate::config::{Config, Setting as _};
 use crate::os::logging::LOG_FILTER;
+use crate::prune::Pruner;
 use crate::runtime::Command;
 use jsonrpsee::core::async_trait;
 use nix::sys::signal::{Signal, kill};
@@ -19,6 +20,7 @@ use witan_types::NodeId;
 pub(crate) struct NodeAdmin {
     pub(crate) backend: Arc<NodeBackend>,
     pub(crate) config: Config,
+    pub(crate) pruner: Arc<Pruner>,
 }
 
 #[async_trait]
@@ -62,6 +64,22 @@ impl AdminBackend for NodeAdmin {
     async fn shut_down(&self) -> Result<(), RpcError> {
         tracing::warn!("stopping on admin request");
         kill(Pid::this(), Signal::SIGTERM).map_err(|error| RpcError::internal(error.to_string()))
+    }
+
+    async fn prune(&self, keep_blocks: Option<u64>) -> Result<Value, RpcError> {
+        if keep_blocks.is_none() && !self.pruner.is_configured() {
+            let what = "pruning without storage.keep_blocks or storage.keep_for".into();
+            return Err(RpcError::Unsupported { what });
+        }
+        tracing::warn!(keep_blocks, "pruning on request from the admin socket");
+        let pruner = Arc::clone(&self.pruner);
+        let report =
+            tokio::task::spawn_blocking(move || pruner.prune_and_compact(keep_blocks, &|_, _, _| {})).await;
+        let report = report.map_err(|error| RpcError::internal(error.to_string()))?;
+        if self.pruner.is_stopping() {
+            return Err(RpcError::internal("the node stopped before pruning finished"));
+        }
+        Ok(json!(report.map_err(|error| RpcError::internal(error.to_string()))?))
     }
 
     async fn debug_bundle(&self) -> Result<Value, RpcError> {

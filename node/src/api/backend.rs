@@ -124,8 +124,21 @@ impl NodeBackend {
             At::Height(height) if height > tip => return Err(RpcError::FutureHeight { height: tip }),
             At::Height(height) => height,
         };
-        let outcome = store.outcome(height).ok_or_else(|| RpcError::not_found(format!("block {height}")))?;
+        let outcome = store
+            .outcome(height)
+            .ok_or_else(|| self.pruned_or(group, height, RpcError::not_found(format!("block {height}"))))?;
         Ok(ReadPoint { group, height, block_id: outcome.block_id })
+    }
+
+    /// Fails if `height` is pruned. Call it after reading at that height, since pruning may pass it during the read.
+    fn require_retained(&self, group: GroupId, height: Height) -> Result<(), RpcError> {
+        let oldest_height = self.store(group)?.floor();
+        if height < oldest_height { Err(RpcError::Pruned { oldest_height }) } else { Ok(()) }
+    }
+
+    /// The error for data that is missing at `height`.
+    fn pruned_or(&self, group: GroupId, height: Height, error: RpcError) -> RpcError {
+        self.require_retained(group, height).err().unwrap_or(error)
     }
 
     fn validator_name(&self, node: &NodeId) -> Option<String> {

@@ -118,6 +118,7 @@ impl Setting for Duration {
             "s" => 1_000,
             "m" => 60_000,
             "h" => 3_600_000,
+            "d" => 86_400_000,
             _ => return Err(expected.into()),
         };
         number.checked_mul(unit_ms).map(Duration::from_millis).ok_or_else(|| expected.into())
@@ -192,6 +193,11 @@ impl<T: Setting> Setting for Optional<T> {
         T::read(value)
             .map(|value| Optional(Some(value)))
             .map_err(|expected| format!("{expected}, or \"off\""))
+    }
+
+    fn read_text(text: &str) -> Result<Optional<T>, String> {
+        let value = (text != "off").then(|| T::read_text(text)).transpose();
+        value.map(Optional).map_err(|expected| format!("{expected}, or \"off\""))
     }
 
     fn show(&self) -> String {

@@ -184,5 +184,10 @@ settings! {
         resident_keys: u32 = witan_storage::DEFAULT_RESIDENT_KEYS;
         /// The node stops when free disk space falls below this many bytes, before a write can be lost.
         min_free_bytes: u64 = 256 * 1024 * 1024;
+        /// Prune each group's ledger to this many sealed blocks. With "off" here and in keep_for, nothing is pruned.
+        /// A node that falls behind needs a peer that still has its blocks, so leave one validator of each group unpruned.
+        keep_blocks: Optional<u64> = Optional(None);
+        /// Prune blocks older than this, such as "30d". If both limits are set, a block stays while either covers it.
+        keep_for: Optional<Duration> = Optional(None);
     }
 }

@@ -45,6 +45,15 @@ impl Startup {
         }))
     }
 
+    /// Whether pruning, which follows the latest written seal, has deleted blocks that a setup at the older height
+    /// `sealed` reads. The engine then starts when the later seal is durable.
+    pub(crate) fn is_overtaken_by_pruning<S: Store>(cx: &Context<S>, sealed: Height) -> bool {
+        let (store, proposers) =
+            (cx.ledger.store(), cx.members.committee().size().saturating_mul(PROPOSERS_A_MEMBER));
+        let first_read = sealed.saturating_add(1).saturating_sub(proposers as u64);
+        store.floor() > first_read && store.sealed_tip() > sealed
+    }
+
     /// # Panics
     /// If a record does not decode: voting without it could cause equivocation.
     pub(crate) fn decode_records<E: Engine>(&self) -> Vec<(Seq, E::Record)> {

@@ -35,8 +35,14 @@ methods! {
     /// Creates a storage snapshot. Not supported in this release.
     "admin_snapshot" MakeSnapshot {} -> Value, "Always an error in this release.", {};
 
-    /// Prunes old blocks and states. Not supported in this release.
-    "admin_prune" Prune {} -> Value, "Always an error in this release.", {};
+    /// Prunes the ledger to the configured storage.keep_blocks and storage.keep_for, and returns when the disk space is free.
+    "admin_prune" Prune {} -> Value, "groups (each with group, oldestHeight and prunedBlocks), bytesBefore and bytesAfter.", {};
+
+    /// Prunes the ledger once to a number of blocks, whatever the configuration, and returns when the disk space is free.
+    "admin_pruneBlocks" PruneBlocks {
+        /// The number of sealed blocks to keep in each group. More are kept if the node needs them.
+        keep_blocks "keepBlocks": u64,
+    } -> Value, "The same as admin_prune.", {"keepBlocks": 100_000};
 
     /// Shuts the node down gracefully, like SIGTERM.
     "admin_shutdown" Shutdown {} -> view::Stopping, "stopping: true.", {};

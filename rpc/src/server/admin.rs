@@ -8,8 +8,8 @@ use super::request::{self, Call, CallId, Message, Request};
 use crate::error::RpcError;
 use crate::method::{Arguments, Method};
 use crate::methods::admin::{
-    self, AddPeer, DebugBundle, Discover, MakeSnapshot, PauseVoting, Prune, RemovePeer, ResumeVoting,
-    SetLogFilter, Shutdown, for_every_method,
+    self, AddPeer, DebugBundle, Discover, MakeSnapshot, PauseVoting, Prune, PruneBlocks, RemovePeer,
+    ResumeVoting, SetLogFilter, Shutdown, for_every_method,
 };
 use crate::openrpc;
 use crate::view::{LogFilter, PeerChange, Stopping, Voting};
@@ -54,6 +54,11 @@ pub trait AdminBackend: Send + Sync + 'static {
 
     /// What helps to understand the node from afar, without secrets.
     async fn debug_bundle(&self) -> Result<Value, RpcError>;
+
+    /// Prunes the ledger to `keep_blocks`, or else to the configured retention, and frees the disk space.
+    async fn prune(&self, _keep_blocks: Option<u64>) -> Result<Value, RpcError> {
+        Err(RpcError::Unsupported { what: "pruning".into() })
+    }
 }
 
 /// Serves `backend` at `path` until the runtime ends. A socket that an ended process left there is taken over.
@@ -221,8 +226,14 @@ impl HandleAdmin for MakeSnapshot {
 }
 
 impl HandleAdmin for Prune {
-    async fn handle(self, _: &dyn AdminBackend) -> Result<Value, RpcError> {
-        Err(RpcError::Unsupported { what: "pruning".into() })
+    async fn handle(self, backend: &dyn AdminBackend) -> Result<Value, RpcError> {
+        backend.prune(None).await
+    }
+}
+
+impl HandleAdmin for PruneBlocks {
+    async fn handle(self, backend: &dyn AdminBackend) -> Result<Value, RpcError> {
+        backend.prune(Some(self.keep_blocks)).await
     }
 }
 

@@ -3,7 +3,7 @@
 
 use super::items::Place;
 use super::list_deltas::{Held, Longer};
-use super::{CHANGES, HISTORY, LedgerStore, STATE};
+use super::{CHANGES, HISTORY, LedgerSnapshot, LedgerStore, STATE};
 use crate::error::StorageError;
 use crate::keys;
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -67,25 +67,18 @@ impl LedgerStore {
         height: Height,
         mut visit: impl FnMut(Key, Option<Entry>) -> ControlFlow<()>,
     ) {
-        self.or_report(self.visit_items(CHANGES, height, |item| {
+        let snapshot = self.snapshot();
+        self.or_report(snapshot.visit_items(CHANGES, height, |item| {
             let Change { key, held } = self.decode("change", item)?;
-            let entry = self.whole(&key, height, held)?;
+            let entry = snapshot.whole(&key, height, held)?;
             Ok(visit(key, entry))
         }));
     }
 
-    /// The entry of a key as it was after the block at `height`. Above the tip that is the newest entry.
+    /// The entry of a key as it was after the block at `height`. Above the tip that is the newest entry. Below the
+    /// floor the result is meaningless, so a reader of old heights checks the floor afterwards.
     pub fn entry_at(&self, key: &Key, height: Height) -> Option<Entry> {
-        self.or_report(self.read_entry_at(key, height))
-    }
-
-    fn read_entry_at(&self, key: &Key, height: Height) -> Result<Option<Entry>, StorageError> {
-        let mut iterator = self.instance.iterate(HISTORY, Some(keys::history_end(self.group, key)));
-        iterator.seek(keys::history(self.group, key, height));
-        match iterator.item() {
-            Some((version, place)) => self.read_version(version, place).map(|(_, entry)| entry),
-            None => self.instance.finish(&iterator).map(|()| None),
-        }
+        self.or_report(self.snapshot().read_entry_at(key, height))
     }
 
     /// Calls `visit` for every version of a key that a block up to `from` wrote, newest first, with the block's height, until
@@ -96,73 +89,11 @@ impl LedgerStore {
         from: Height,
         visit: impl FnMut(Height, Option<Entry>) -> ControlFlow<()>,
     ) {
-        self.or_report(self.try_visit_versions(key, from, visit));
-    }
-
-    fn try_visit_versions(
-        &self,
-        key: &Key,
-        from: Height,
-        mut visit: impl FnMut(Height, Option<Entry>) -> ControlFlow<()>,
-    ) -> Result<(), StorageError> {
-        let mut iterator = self.instance.iterate(HISTORY, Some(keys::history_end(self.group, key)));
-        iterator.seek(keys::history(self.group, key, from));
-        while let Some((version, place)) = iterator.item() {
-            let (height, entry) = self.read_version(version, place)?;
-            if visit(height, entry).is_break() {
-                return Ok(());
-            }
-            iterator.next();
-        }
-        self.instance.finish(&iterator)
+        self.or_report(self.snapshot().try_visit_versions(key, from, visit));
     }
 
     fn decode_history(&self, version: &[u8]) -> Result<(Key, Height), StorageError> {
         keys::decode_history(version).ok_or_else(|| self.instance.malformed("history key"))
-    }
-
-    /// Follows an entry of the history: the height of the block, and what the key held after it.
-    fn read_version(&self, version: &[u8], place: &[u8]) -> Result<(Height, Option<Entry>), StorageError> {
-        let (key, height, held) = self.read_held(version, place)?;
-        Ok((height, self.whole(&key, height, held)?))
-    }
-
-    fn read_held(&self, version: &[u8], place: &[u8]) -> Result<(Key, Height, Held), StorageError> {
-        let (key, height) = self.decode_history(version)?;
-        let place = Place::decode(place).ok_or_else(|| self.instance.malformed("change location"))?;
-        let change: Change = self.read_item(CHANGES, height, place, |item| self.decode("change", item))?;
-        if change.key != key {
-            return Err(self.instance.corrupt(format!(
-                "the history index for {key:?} in block {height} points to a different key"
-            )));
-        }
-        Ok((key, height, change.held))
-    }
-
-    /// The entry that a block left under a key: of a list that grew, from the versions before too.
-    fn whole(&self, key: &Key, height: Height, held: Held) -> Result<Option<Entry>, StorageError> {
-        let mut came = match held {
-            Held::Gone => return Ok(None),
-            Held::Whole(entry) => return Ok(Some(entry)),
-            Held::Longer(longer) => vec![longer],
-        };
-        let mut iterator = self.instance.iterate(HISTORY, Some(keys::history_end(self.group, key)));
-        iterator.seek(keys::history(self.group, key, height.saturating_sub(1)));
-        while let Some((version, place)) = iterator.item() {
-            match self.read_held(version, place)?.2 {
-                Held::Longer(longer) => came.push(longer),
-                Held::Gone => break,
-                Held::Whole(entry) => {
-                    let Some(entry) = Longer::put_together(entry.value, came) else { break };
-                    return Ok(Some(entry));
-                }
-            }
-            iterator.next();
-        }
-        self.instance.finish(&iterator)?;
-        Err(self
-            .instance
-            .corrupt(format!("the start of the list under {key:?} in block {height} is missing")))
     }
 
     /// Calls `visit` for every key in `range` with its entry as it was after the block at `at`, ascending, until it
@@ -178,7 +109,89 @@ impl LedgerStore {
         steps: &mut usize,
         visit: impl FnMut(Key, Entry) -> ControlFlow<()>,
     ) -> Option<Key> {
-        self.or_report(self.try_visit_at(range, at, steps, visit))
+        self.or_report(self.snapshot().try_visit_at(range, at, steps, visit))
+    }
+}
+
+impl LedgerSnapshot<'_> {
+    fn read_entry_at(&self, key: &Key, height: Height) -> Result<Option<Entry>, StorageError> {
+        let mut iterator = self.iterate(HISTORY, Some(keys::history_end(self.store.group, key)));
+        iterator.seek(keys::history(self.store.group, key, height));
+        match iterator.item() {
+            Some((version, place)) => self.read_version(version, place).map(|(_, entry)| entry),
+            None => self.store.instance.finish(&iterator).map(|()| None),
+        }
+    }
+
+    fn try_visit_versions(
+        &self,
+        key: &Key,
+        from: Height,
+        mut visit: impl FnMut(Height, Option<Entry>) -> ControlFlow<()>,
+    ) -> Result<(), StorageError> {
+        let mut iterator = self.iterate(HISTORY, Some(keys::history_end(self.store.group, key)));
+        iterator.seek(keys::history(self.store.group, key, from));
+        while let Some((version, place)) = iterator.item() {
+            let (height, entry) = self.read_version(version, place)?;
+            if visit(height, entry).is_break() {
+                return Ok(());
+            }
+            iterator.next();
+        }
+        self.store.instance.finish(&iterator)
+    }
+
+    /// Follows an entry of the history: the height of the block, and what the key held after it.
+    pub(super) fn read_version(
+        &self,
+        version: &[u8],
+        place: &[u8],
+    ) -> Result<(Height, Option<Entry>), StorageError> {
+        let (key, height, held) = self.read_held(version, place)?;
+        Ok((height, self.whole(&key, height, held)?))
+    }
+
+    fn read_held(&self, version: &[u8], place: &[u8]) -> Result<(Key, Height, Held), StorageError> {
+        let (key, height) = self.store.decode_history(version)?;
+        // An entry is longer than a place, because it includes its version.
+        let Some(place) = Place::decode(place) else {
+            return Ok((key, height, Held::Whole(self.store.decode("entry", place)?)));
+        };
+        let change: Change =
+            self.read_item(CHANGES, height, place, |item| self.store.decode("change", item))?;
+        if change.key != key {
+            return Err(self.store.instance.corrupt(format!(
+                "the history index for {key:?} in block {height} points to a different key"
+            )));
+        }
+        Ok((key, height, change.held))
+    }
+
+    /// The entry that a block left under a key: of a list that grew, from the versions before too.
+    fn whole(&self, key: &Key, height: Height, held: Held) -> Result<Option<Entry>, StorageError> {
+        let mut came = match held {
+            Held::Gone => return Ok(None),
+            Held::Whole(entry) => return Ok(Some(entry)),
+            Held::Longer(longer) => vec![longer],
+        };
+        let mut iterator = self.iterate(HISTORY, Some(keys::history_end(self.store.group, key)));
+        iterator.seek(keys::history(self.store.group, key, height.saturating_sub(1)));
+        while let Some((version, place)) = iterator.item() {
+            match self.read_held(version, place)?.2 {
+                Held::Longer(longer) => came.push(longer),
+                Held::Gone => break,
+                Held::Whole(entry) => {
+                    let Some(entry) = Longer::put_together(entry.value, came) else { break };
+                    return Ok(Some(entry));
+                }
+            }
+            iterator.next();
+        }
+        self.store.instance.finish(&iterator)?;
+        Err(self
+            .store
+            .instance
+            .corrupt(format!("the start of the list under {key:?} in block {height} is missing")))
     }
 
     fn try_visit_at(
@@ -188,20 +201,20 @@ impl LedgerStore {
         steps: &mut usize,
         mut visit: impl FnMut(Key, Entry) -> ControlFlow<()>,
     ) -> Result<Option<Key>, StorageError> {
-        let mut iterator = self.instance.iterate(HISTORY, keys::scan_end(self.group, range.end_bound()));
-        iterator.seek(keys::scan_start(self.group, range.start_bound()));
+        let mut iterator = self.iterate(HISTORY, keys::scan_end(self.store.group, range.end_bound()));
+        iterator.seek(keys::scan_start(self.store.group, range.start_bound()));
         let mut done: Option<Key> = None;
         while let Some((version, place)) = iterator.item() {
-            let (key, height) = self.decode_history(version)?;
+            let (key, height) = self.store.decode_history(version)?;
             let is_done = done.as_ref() == Some(&key);
             if *steps == 0 && !is_done {
                 return Ok(Some(key));
             }
             *steps = steps.saturating_sub(1);
             if is_done {
-                iterator.seek(keys::history_end(self.group, &key));
+                iterator.seek(keys::history_end(self.store.group, &key));
             } else if height > at {
-                iterator.seek(keys::history(self.group, &key, at));
+                iterator.seek(keys::history(self.store.group, &key, at));
             } else {
                 if let (_, Some(entry)) = self.read_version(version, place)?
                     && visit(key.clone(), entry).is_break()
@@ -212,7 +225,7 @@ impl LedgerStore {
                 iterator.next();
             }
         }
-        self.instance.finish(&iterator).map(|()| None)
+        self.store.instance.finish(&iterator).map(|()| None)
     }
 }
 

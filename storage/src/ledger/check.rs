@@ -15,7 +15,7 @@ pub(crate) fn refuse_gaps(instance: &Instance) -> Result<(), StorageError> {
     tips(instance)?.into_iter().try_for_each(|(group, tip)| refuse_gaps_of(instance, group, tip))
 }
 
-fn tips(instance: &Instance) -> Result<Vec<(GroupId, Height)>, StorageError> {
+pub(crate) fn tips(instance: &Instance) -> Result<Vec<(GroupId, Height)>, StorageError> {
     let mut tips = Vec::new();
     let mut iterator = instance.iterate("default", None);
     iterator.seek(TIP);

@@ -1,7 +1,7 @@
 //! The many small things of a block, such as receipts: in the order of their blocks, several to a compressed record, so that writing one
 //! costs little and reading one reads no whole block. What is found by a key is found there by its place alone.
 
-use super::{LedgerStore, compress};
+use super::{LedgerSnapshot, LedgerStore, compress};
 use crate::error::StorageError;
 use crate::keys;
 use rocksdb::{ColumnFamily, WriteBatch};
@@ -93,7 +93,9 @@ impl LedgerStore {
         let record = Vec::with_capacity(RECORD_BYTES);
         Items { family, group, height, next: Place { first: 0, nth: 0 }, record }
     }
+}
 
+impl LedgerSnapshot<'_> {
     /// Reads one item of a block.
     pub(super) fn read_item<T>(
         &self,
@@ -102,9 +104,10 @@ impl LedgerStore {
         place: Place,
         read: impl FnOnce(&[u8]) -> Result<T, StorageError>,
     ) -> Result<T, StorageError> {
-        let record = self.read_compressed(family, &keys::item(self.group, height, place.first))?;
+        let record = self.get(family, &keys::item(self.store.group, height, place.first))?;
+        let record = record.map(|stored| self.store.decompress(&stored)).transpose()?;
         let item = record.as_deref().and_then(|record| items_in(record).nth(usize::from(place.nth)));
-        read(item.flatten().ok_or_else(|| self.instance.malformed("list of items"))?)
+        read(item.flatten().ok_or_else(|| self.store.instance.malformed("list of items"))?)
     }
 
     /// Visits the items of a block in their order, until `visit` breaks.
@@ -114,17 +117,17 @@ impl LedgerStore {
         height: Height,
         mut visit: impl FnMut(&[u8]) -> Result<ControlFlow<()>, StorageError>,
     ) -> Result<(), StorageError> {
-        let end = height.checked_add(1).map(|next| keys::at_height(self.group, next));
-        let mut iterator = self.instance.iterate(family, end.or_else(|| keys::group_end(self.group)));
-        iterator.seek(keys::at_height(self.group, height));
+        let end = height.checked_add(1).map(|next| keys::at_height(self.store.group, next));
+        let mut iterator = self.iterate(family, end.or_else(|| keys::group_end(self.store.group)));
+        iterator.seek(keys::at_height(self.store.group, height));
         while let Some(record) = iterator.value() {
-            for item in items_in(&self.decompress(record)?) {
-                if visit(item.ok_or_else(|| self.instance.malformed("list of items"))?)?.is_break() {
+            for item in items_in(&self.store.decompress(record)?) {
+                if visit(item.ok_or_else(|| self.store.instance.malformed("list of items"))?)?.is_break() {
                     return Ok(());
                 }
             }
             iterator.next();
         }
-        self.instance.finish(&iterator)
+        self.store.instance.finish(&iterator)
     }
 }

@@ -2,7 +2,7 @@
 //! which say where the receipts stand. Read without touching a block.
 
 use super::items::{Place, items_in};
-use super::{ACCOUNTS, HEADERS, LedgerStore, RECEIPTS};
+use super::{ACCOUNTS, HEADERS, LedgerSnapshot, LedgerStore, RECEIPTS};
 use crate::error::StorageError;
 use crate::keys;
 use witan_ledger::{AbortReason, FailureReason, TransactionOutcome};
@@ -81,9 +81,37 @@ impl LedgerStore {
         from: ListPlace,
         limit: usize,
     ) -> Vec<ListedTransaction> {
-        self.or_report(self.read_transactions(account, from, limit))
+        self.or_report(self.snapshot().read_transactions(account, from, limit))
     }
 
+    /// The transactions that ended in the block at a height and that an account signed or is paid by, in the order of their
+    /// receipts.
+    pub fn transactions_at(&self, account: &Account, height: Height) -> Vec<ListedTransaction> {
+        self.or_report(self.snapshot().read_transactions_at(account, height))
+    }
+
+    fn decode_places(&self, places: &[u8]) -> Result<Vec<Place>, StorageError> {
+        let places = places.chunks(Place::BYTES).map(Place::decode);
+        places.collect::<Option<_>>().ok_or_else(|| self.instance.malformed("list of locations"))
+    }
+
+    /// What a list says of a stored receipt.
+    fn listed(
+        &self,
+        item: &[u8],
+        account: Option<&Account>,
+        at: ListPlace,
+    ) -> Result<ListedTransaction, StorageError> {
+        let (signer, receipt) = self.decode_receipt(item)?;
+        let role = account.map(|account| match *account == signer {
+            true => ListRole::Signer,
+            false => ListRole::Recipient,
+        });
+        Ok(ListedTransaction { id: receipt.id, signer, role, ended: Ended::from(&receipt.outcome), at })
+    }
+}
+
+impl LedgerSnapshot<'_> {
     fn read_transactions(
         &self,
         account: Option<&Account>,
@@ -103,24 +131,24 @@ impl LedgerStore {
         limit: usize,
     ) -> Result<Vec<ListedTransaction>, StorageError> {
         let mut found = Vec::new();
-        let mut iterator = self.instance.iterate_back(RECEIPTS, keys::group_start(self.group));
-        iterator.seek_for_prev(keys::item(self.group, from.height, from.place));
+        let mut iterator = self.iterate_back(RECEIPTS, keys::group_start(self.store.group));
+        iterator.seek_for_prev(keys::item(self.store.group, from.height, from.place));
         while found.len() < limit
             && let Some((key, record)) = iterator.item()
         {
             let (height, first) =
-                keys::decode_item(key).ok_or_else(|| self.instance.malformed("receipt location"))?;
-            let record = self.decompress(record)?;
+                keys::decode_item(key).ok_or_else(|| self.store.instance.malformed("receipt location"))?;
+            let record = self.store.decompress(record)?;
             let all = (first..).zip(items_in(&record)).map(|(place, item)| {
-                let item = item.ok_or_else(|| self.instance.malformed("list of items"))?;
-                self.listed(item, None, ListPlace { height, place })
+                let item = item.ok_or_else(|| self.store.instance.malformed("list of items"))?;
+                self.store.listed(item, None, ListPlace { height, place })
             });
             let all: Vec<ListedTransaction> = all.collect::<Result<_, _>>()?;
             let newest_first = all.into_iter().rev().filter(|listed| listed.at <= from);
             found.extend(newest_first.take(limit - found.len()));
             iterator.prev();
         }
-        self.instance.finish(&iterator).map(|()| found)
+        self.store.instance.finish(&iterator).map(|()| found)
     }
 
     /// Where the receipts stand that concern an account, and those receipts.
@@ -131,13 +159,18 @@ impl LedgerStore {
         limit: usize,
     ) -> Result<Vec<ListedTransaction>, StorageError> {
         let mut found = Vec::new();
-        let mut iterator = self.instance.iterate(ACCOUNTS, keys::listed_end(self.group, account));
-        iterator.seek(keys::listed(self.group, account, from.height));
+        let mut iterator = self.iterate(ACCOUNTS, keys::listed_end(self.store.group, account));
+        iterator.seek(keys::listed(self.store.group, account, from.height));
+        let floor = self.read_floor()?;
         while found.len() < limit
             && let Some((key, places)) = iterator.item()
         {
-            let height = keys::decode_listed(key).ok_or_else(|| self.instance.malformed("list position"))?;
-            let places = self.decode_places(places)?;
+            let height =
+                keys::decode_listed(key).ok_or_else(|| self.store.instance.malformed("list position"))?;
+            if height < floor {
+                break;
+            }
+            let places = self.store.decode_places(places)?;
             let newest_first = places.into_iter().rev();
             let up_to_from = newest_first.filter(|place| ListPlace { height, place: place.index() } <= from);
             for place in up_to_from.take(limit - found.len()) {
@@ -145,13 +178,7 @@ impl LedgerStore {
             }
             iterator.next();
         }
-        self.instance.finish(&iterator).map(|()| found)
-    }
-
-    /// The transactions that ended in the block at a height and that an account signed or is paid by, in the order of their
-    /// receipts.
-    pub fn transactions_at(&self, account: &Account, height: Height) -> Vec<ListedTransaction> {
-        self.or_report(self.read_transactions_at(account, height))
+        self.store.instance.finish(&iterator).map(|()| found)
     }
 
     fn read_transactions_at(
@@ -159,14 +186,14 @@ impl LedgerStore {
         account: &Account,
         height: Height,
     ) -> Result<Vec<ListedTransaction>, StorageError> {
-        let places = self.instance.get(ACCOUNTS, &keys::listed(self.group, account, height))?;
-        let places = places.map(|places| self.decode_places(&places)).transpose()?.unwrap_or_default();
+        let places = self.get(ACCOUNTS, &keys::listed(self.store.group, account, height))?;
+        let floor = self.read_floor()?;
+        let places = places
+            .filter(|_| height >= floor)
+            .map(|places| self.store.decode_places(&places))
+            .transpose()?
+            .unwrap_or_default();
         places.into_iter().map(|place| self.read_listed(account, height, place)).collect()
-    }
-
-    fn decode_places(&self, places: &[u8]) -> Result<Vec<Place>, StorageError> {
-        let places = places.chunks(Place::BYTES).map(Place::decode);
-        places.collect::<Option<_>>().ok_or_else(|| self.instance.malformed("list of locations"))
     }
 
     fn read_listed(
@@ -176,21 +203,6 @@ impl LedgerStore {
         place: Place,
     ) -> Result<ListedTransaction, StorageError> {
         let at = ListPlace { height, place: place.index() };
-        self.read_item(RECEIPTS, height, place, |item| self.listed(item, Some(account), at))
-    }
-
-    /// What a list says of a stored receipt.
-    fn listed(
-        &self,
-        item: &[u8],
-        account: Option<&Account>,
-        at: ListPlace,
-    ) -> Result<ListedTransaction, StorageError> {
-        let (signer, receipt) = self.decode_receipt(item)?;
-        let role = account.map(|account| match *account == signer {
-            true => ListRole::Signer,
-            false => ListRole::Recipient,
-        });
-        Ok(ListedTransaction { id: receipt.id, signer, role, ended: Ended::from(&receipt.outcome), at })
+        self.read_item(RECEIPTS, height, place, |item| self.store.listed(item, Some(account), at))
     }
 }

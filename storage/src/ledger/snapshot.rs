@@ -1,9 +1,10 @@
-//! A ledger as it is at one moment, while blocks are committed: what a transaction is tried on.
+//! A consistent view of a ledger while blocks are written and pruned. Transactions are simulated on it, and every read
+//! that follows an index uses one, so that pruning cannot delete the target in between.
 
-use super::{LedgerStore, STATE, TIP};
+use super::{FLOOR, LedgerStore, STATE, TIP};
 use crate::error::StorageError;
 use crate::keys;
-use rocksdb::{DB, ReadOptions, SnapshotWithThreadMode};
+use rocksdb::{DB, DBPinnableSlice, DBRawIterator, ReadOptions, SnapshotWithThreadMode};
 use std::fmt;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use witan_types::{Block, Height, Key, Outcome, Seal, TxId};
 
 /// The ledger of one group at one moment. It keeps the disk from forgetting what it sees: drop it soon.
 pub struct LedgerSnapshot<'a> {
-    store: &'a LedgerStore,
+    pub(super) store: &'a LedgerStore,
     snapshot: SnapshotWithThreadMode<'a, DB>,
 }
 
@@ -30,11 +31,35 @@ impl LedgerStore {
 }
 
 impl LedgerSnapshot<'_> {
-    fn read_tip(&self) -> Result<Option<Height>, StorageError> {
+    pub(super) fn get(&self, family: &str, key: &[u8]) -> Result<Option<DBPinnableSlice<'_>>, StorageError> {
         let instance = &self.store.instance;
-        let found = self.snapshot.get(self.store.meta_key(TIP)).map_err(|error| instance.error(&error))?;
-        let read = |bytes: Vec<u8>| bytes.as_slice().try_into().map_err(|_| instance.malformed("height"));
-        found.map(read).transpose().map(|bytes| bytes.map(Height::from_be_bytes))
+        self.snapshot.get_pinned_cf(instance.family(family), key).map_err(|error| instance.error(&error))
+    }
+
+    /// An iterator that ends before `end`.
+    pub(super) fn iterate(&self, family: &str, end: Option<Vec<u8>>) -> DBRawIterator<'_> {
+        let mut options = ReadOptions::default();
+        if let Some(end) = end {
+            options.set_iterate_upper_bound(end);
+        }
+        self.snapshot.raw_iterator_cf_opt(self.store.instance.family(family), options)
+    }
+
+    /// An iterator for going backwards, which ends before it passes `start`.
+    pub(super) fn iterate_back(&self, family: &str, start: Vec<u8>) -> DBRawIterator<'_> {
+        let mut options = ReadOptions::default();
+        options.set_iterate_lower_bound(start);
+        self.snapshot.raw_iterator_cf_opt(self.store.instance.family(family), options)
+    }
+
+    fn read_height(&self, name: &[u8]) -> Result<Option<Height>, StorageError> {
+        let Some(bytes) = self.get("default", &self.store.meta_key(name))? else { return Ok(None) };
+        let bytes = bytes.as_ref().try_into().map_err(|_| self.store.instance.malformed("height"))?;
+        Ok(Some(Height::from_be_bytes(bytes)))
+    }
+
+    pub(super) fn read_floor(&self) -> Result<Height, StorageError> {
+        Ok(self.read_height(FLOOR)?.unwrap_or(0))
     }
 
     fn read_entry(&self, key: &Key) -> Result<Option<Entry>, StorageError> {
@@ -50,11 +75,8 @@ impl LedgerSnapshot<'_> {
         from: Vec<u8>,
         visit: &mut dyn FnMut(Key, Entry) -> ControlFlow<()>,
     ) -> Result<(), StorageError> {
-        let (instance, mut options) = (&self.store.instance, ReadOptions::default());
-        if let Some(end) = keys::group_end(self.store.group) {
-            options.set_iterate_upper_bound(end);
-        }
-        let mut iterator = self.snapshot.raw_iterator_cf_opt(instance.family(STATE), options);
+        let (instance, mut iterator) =
+            (&self.store.instance, self.iterate(STATE, keys::group_end(self.store.group)));
         iterator.seek(from);
         while let Some((key, value)) = iterator.item() {
             let key = keys::decode_state(key).ok_or_else(|| instance.malformed("state key"))?;
@@ -74,7 +96,7 @@ impl LedgerSnapshot<'_> {
 
 impl Store for LedgerSnapshot<'_> {
     fn tip(&self) -> Option<Height> {
-        self.store.or_report(self.read_tip())
+        self.store.or_report(self.read_height(TIP))
     }
 
     fn entry(&self, key: &Key) -> Option<Entry> {
@@ -111,6 +133,10 @@ impl Store for LedgerSnapshot<'_> {
 
     fn sealed_tip(&self) -> Height {
         self.store.sealed_tip().min(self.tip().unwrap_or(0))
+    }
+
+    fn floor(&self) -> Height {
+        self.store.floor()
     }
 
     fn receipts(&self, height: Height) -> Vec<Receipt> {

@@ -1,13 +1,13 @@
 //! The reads that the pure rooms rest on.
 
 use super::items::Place;
-use super::{BLOCKS, LedgerStore, OUTCOMES, RECEIPTS, SEALED_TIP, SEALS, STATE, TIP, TRANSACTIONS};
+use super::{BLOCKS, FLOOR, LedgerStore, OUTCOMES, RECEIPTS, SEALED_TIP, SEALS, STATE, TIP, TRANSACTIONS};
 use crate::error::StorageError;
 use crate::keys;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use witan_ledger::{Entry, Paging, Receipt, Store};
-use witan_types::{Account, Block, Height, Key, Outcome, PublicKey, Seal, TxId, Wire};
+use witan_types::{Account, Block, Header, Height, Key, Outcome, PublicKey, Seal, TxId, Wire};
 
 /// Where the receipt of a transaction stands.
 pub(super) fn encode_place(height: Height, place: Place) -> Vec<u8> {
@@ -30,13 +30,13 @@ impl LedgerStore {
     }
 
     fn read_block(&self, height: Height) -> Result<Option<Block>, StorageError> {
-        let bytes = self.read_compressed(BLOCKS, &keys::at_height(self.group, height))?;
-        bytes.map(|bytes| self.decode("block", &bytes)).transpose()
+        let bytes = self.instance.get(BLOCKS, &keys::at_height(self.group, height))?;
+        bytes.map(|bytes| self.decode("block", &self.decompress(&bytes)?)).transpose()
     }
 
     fn read_receipts(&self, height: Height) -> Result<Vec<Receipt>, StorageError> {
         let mut receipts = Vec::new();
-        self.visit_items(RECEIPTS, height, |item| {
+        self.snapshot().visit_items(RECEIPTS, height, |item| {
             receipts.push(self.decode_receipt(item)?.1);
             Ok(ControlFlow::Continue(()))
         })?;
@@ -55,7 +55,11 @@ impl LedgerStore {
         };
         let (height, place) =
             decode_place(&bytes).ok_or_else(|| self.instance.malformed("transaction location"))?;
-        let (_, receipt) = self.read_item(RECEIPTS, height, place, |item| self.decode_receipt(item))?;
+        let snapshot = self.snapshot();
+        if height < snapshot.read_floor()? {
+            return Ok(None);
+        }
+        let (_, receipt) = snapshot.read_item(RECEIPTS, height, place, |item| self.decode_receipt(item))?;
         Ok(Some((height, receipt)))
     }
 
@@ -109,6 +113,10 @@ impl Store for LedgerStore {
         self.or_report(self.read_block(height)).map(Arc::new)
     }
 
+    fn block_header(&self, height: Height) -> Option<Header> {
+        self.header(height)
+    }
+
     fn outcome(&self, height: Height) -> Option<Outcome> {
         self.read_at(OUTCOMES, height, "outcome")
     }
@@ -119,6 +127,10 @@ impl Store for LedgerStore {
 
     fn sealed_tip(&self) -> Height {
         self.or_report(self.read_height(SEALED_TIP)).unwrap_or(0)
+    }
+
+    fn floor(&self) -> Height {
+        self.or_report(self.read_height(FLOOR)).unwrap_or(0)
     }
 
     fn receipts(&self, height: Height) -> Vec<Receipt> {

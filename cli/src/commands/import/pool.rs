@@ -55,6 +55,9 @@ impl Pool {
                 Err(ClientError::Rpc(error)) if error.retryable() && Instant::now() < deadline => {
                     tokio::time::sleep(Duration::from_millis(NOT_READY_MS)).await;
                 }
+                Err(ClientError::Rpc(RpcError::Pruned { .. })) => {
+                    return self.client().seal(GroupId::ROOT, 1).await.map(|seal| seal.block_id);
+                }
                 answer => return answer.map(|block| block.block_id),
             }
         }

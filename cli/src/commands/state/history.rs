@@ -6,8 +6,9 @@ use crate::commands::remote::{with_encoding, write_readable};
 use crate::commands::tx::text;
 use crate::context::Context;
 use crate::error::CliError;
-use crate::output::Table;
+use crate::output::{Output, Table};
 use witan_rpc::HistoryPage;
+use witan_rpc::{ClientError, RpcError};
 
 /// Versions on a page.
 const PAGE: usize = 500;
@@ -23,7 +24,7 @@ pub(super) async fn show(
     hex: bool,
     context: &Context,
 ) -> Result<(), CliError> {
-    let mut page = fetch(contact, key, limit).await?;
+    let mut page = fetch(contact, key, limit, context.output).await?;
     let mut table = Table::new(["BLOCK", "TIME", "VALUE"]);
     for item in &page.items {
         let value = item.value.as_ref().map_or("(deleted)".to_owned(), |value| text::show_value(value, hex));
@@ -40,14 +41,24 @@ pub(super) async fn show(
 }
 
 /// The newest versions, page by page.
-async fn fetch(contact: &Contact, key: &[u8], limit: usize) -> Result<HistoryPage, CliError> {
+async fn fetch(contact: &Contact, key: &[u8], limit: usize, output: Output) -> Result<HistoryPage, CliError> {
     let next = |left: usize| u32::try_from(left.clamp(1, PAGE)).unwrap_or(1);
     let mut found = contact.ask(async |node| node.history(key, next(limit), None).await).await?;
     while found.items.len() < limit
         && let Some(cursor) = found.next_cursor.take()
     {
         let left = next(limit - found.items.len());
-        let page = contact.ask(async |node| node.history(key, left, Some(cursor.clone())).await).await?;
+        let page = contact.ask(async |node| match node.history(key, left, Some(cursor.clone())).await {
+            Err(ClientError::Rpc(RpcError::Pruned { oldest_height })) => Ok(Err(oldest_height)),
+            other => other.map(Ok),
+        });
+        let page = match page.await? {
+            Ok(page) => page,
+            Err(oldest_height) => {
+                output.note(&format!("the node has pruned this key's versions below height {oldest_height}"));
+                break;
+            }
+        };
         found.items.extend(page.items);
         found.next_cursor = page.next_cursor;
     }

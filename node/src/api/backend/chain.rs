@@ -21,8 +21,11 @@ impl NodeBackend {
     ) -> Result<BlockView, RpcError> {
         let height = self.point(group, at)?.height;
         let store = self.store(group)?;
-        let block = store.block(height).ok_or_else(|| RpcError::not_found(format!("block {height}")))?;
+        let block = store
+            .block(height)
+            .ok_or_else(|| self.pruned_or(group, height, RpcError::not_found(format!("block {height}"))))?;
         let mut view = block_view(store, &block);
+        self.require_retained(group, height)?;
         view.txs = match txs {
             TransactionDetail::None => None,
             TransactionDetail::Ids => {
@@ -45,26 +48,38 @@ impl NodeBackend {
     ) -> Result<BlockSlice, RpcError> {
         let store = self.store(group)?;
         let tip = self.point(group, At::Latest)?.height;
+        let floor = store.floor();
         let mut heights: Box<dyn Iterator<Item = Height>> = match order {
-            Order::Asc => Box::new(from.unwrap_or(0)..=tip),
-            Order::Desc => Box::new((0..=from.unwrap_or(tip).min(tip)).rev()),
+            Order::Asc => Box::new(from.unwrap_or(floor)..=tip),
+            Order::Desc => Box::new((floor..=from.unwrap_or(tip).min(tip)).rev()),
         };
         // Load one block at a time to bound memory.
         let (mut items, mut bytes) = (Vec::new(), 0);
         while items.len() < limit && bytes < LIST_BYTES {
-            let Some(block) = heights.next().and_then(|height| store.block(height)) else { break };
-            bytes += block.payload.transactions().map(IdentifiedTransaction::size).sum::<usize>();
-            items.push(block_view(store, &block));
+            let Some(height) = heights.next() else { break };
+            let block = store.block(height);
+            bytes += block
+                .iter()
+                .flat_map(|block| block.payload.transactions())
+                .map(IdentifiedTransaction::size)
+                .sum::<usize>();
+            let view = block.map(|block| block_view(store, &block));
+            // Pruning may pass the oldest blocks during the read. They then drop out of the list.
+            items.extend(view.filter(|_| height >= store.floor()));
         }
+        from.map_or(Ok(()), |from| self.require_retained(group, from))?;
         Ok(BlockSlice { items, next: heights.next() })
     }
 
     pub(super) fn read_seal(&self, group: GroupId, height: Height) -> Result<SealView, RpcError> {
-        self.point(group, At::Height(height))?;
+        // Some seals are kept below the floor.
         let seal = self.store(group)?.seal(height);
-        seal.as_ref()
-            .map(SealView::from)
-            .ok_or_else(|| RpcError::not_found(format!("seal of block {height}")))
+        if seal.is_none() {
+            self.point(group, At::Height(height))?;
+        }
+        seal.as_ref().map(SealView::from).ok_or_else(|| {
+            self.pruned_or(group, height, RpcError::not_found(format!("seal of block {height}")))
+        })
     }
 }
 

@@ -47,6 +47,7 @@ impl NodeBackend {
                 }
                 let place = ListPlace { height, place };
                 found.extend(list_of(self.store(group)?, group, account.as_ref(), place, limit));
+                self.require_retained(group, height)?;
             }
         }
         found.sort_by_key(|item| (Reverse(item.time_ms), item.group, Reverse((item.height, item.index))));
@@ -88,7 +89,7 @@ impl NodeBackend {
                 next = Some(HistoryFrom { newest: point.height, next: height });
                 return ControlFlow::Break(());
             }
-            let Some(header) = store.header(height) else {
+            let Some(header) = store.header(height).filter(|_| height >= store.floor()) else {
                 missing = Some(height);
                 return ControlFlow::Break(());
             };
@@ -96,7 +97,12 @@ impl NodeBackend {
             items.push(version_item(entry.as_ref(), &header));
             ControlFlow::Continue(())
         });
+        self.require_retained(group, first)?;
         match missing {
+            // The key has older versions. The cursor leads to the error that reports them as pruned.
+            Some(next) if next < store.floor() => {
+                Ok(HistorySlice { items, next: Some(HistoryFrom { newest: point.height, next }), at: point })
+            }
             Some(height) => Err(RpcError::internal(format!("block {height} of group {group} has no header"))),
             None => Ok(HistorySlice { items, next, at: point }),
         }
@@ -178,11 +184,11 @@ fn list_of(
         let ListPlace { height, place } = listed.at;
         let time_ms = match block {
             Some((same, time_ms)) if same == height => time_ms,
-            _ => store.header(height).map_or(0, |header| header.time_ms),
+            _ => store.header(height)?.time_ms,
         };
         block = Some((height, time_ms));
         let (status, reason) = outcome_of(listed.ended);
-        ListedTransaction {
+        Some(ListedTransaction {
             tx_id: listed.id,
             status,
             reason: reason.map(str::to_owned),
@@ -196,9 +202,9 @@ fn list_of(
                 ListRole::Signer => AccountRole::Signer,
                 ListRole::Recipient => AccountRole::Recipient,
             }),
-        }
+        })
     };
-    listed.map(item).collect()
+    listed.map_while(item).collect()
 }
 
 pub(super) fn outcome_of(ended: Ended) -> (TransactionState, Option<&'static str>) {

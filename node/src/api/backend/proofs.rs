@@ -65,8 +65,13 @@ impl NodeBackend {
     fn sealed_header(&self, group: GroupId, height: Height) -> Result<SealedHeader, RpcError> {
         let store = self.store(group)?;
         let found = store.header(height).zip(store.seal(height));
-        let (header, seal) =
-            found.ok_or_else(|| RpcError::not_found(format!("seal of block {height} of group {group}")))?;
+        let (header, seal) = found.ok_or_else(|| {
+            self.pruned_or(
+                group,
+                height,
+                RpcError::not_found(format!("seal of block {height} of group {group}")),
+            )
+        })?;
         Ok(SealedHeader { header, seal })
     }
 
@@ -277,6 +282,7 @@ impl NodeBackend {
             Err(Walked::TooMuch) => return Err(too_large(slot)),
             Err(Walked::TooLong) => return Err(too_long(slot)),
         };
+        self.require_retained(at.group, at.height)?;
         let items = entries.iter().map(|it| scan_item(&it.key, Some(&it.entry))).collect();
         let proof = match path {
             None => None,

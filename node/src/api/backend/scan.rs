@@ -45,6 +45,7 @@ impl NodeBackend {
         loop {
             let group = groups.next().ok_or(RpcError::CursorInvalid)?;
             let mut slice = scan(self.store(group)?, &range, limit, self.point(group, at)?, &mut steps);
+            self.require_retained(group, slice.at.height)?;
             let Some(other) = groups.peek().filter(|_| slice.next.is_none()) else {
                 return Ok(slice);
             };

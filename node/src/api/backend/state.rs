@@ -19,7 +19,8 @@ impl NodeBackend {
     fn read_entry(&self, key: &Key, at: At) -> Result<(ReadPoint, Option<Entry>), RpcError> {
         let group = self.group_of(key);
         let point = self.point(group, at)?;
-        Ok((point, self.store(group)?.entry_at(key, point.height)))
+        let entry = self.store(group)?.entry_at(key, point.height);
+        self.require_retained(group, point.height).map(|()| (point, entry))
     }
 
     pub(super) fn read_state(&self, key: &Key, at: At) -> Result<StateValue, RpcError> {
@@ -91,6 +92,8 @@ impl NodeBackend {
             let entry = self.store(group)?.entry_at(key, point.height);
             items.push(scan_item(key, entry.as_ref()));
         }
+        let mut hosted = points.values().filter(|point| self.stores.contains_key(&point.group));
+        hosted.try_for_each(|point| self.require_retained(point.group, point.height))?;
         Ok(ManyValues { items, at: points.into_values().collect() })
     }
 

@@ -121,7 +121,27 @@ impl NodeBackend {
     /// Returns the group of a transaction's first key, which admits it and coordinates it if it is cross-shard.
     pub(super) fn coordinator_of(&self, pooled: &IdentifiedTransaction) -> Result<GroupId, RpcError> {
         let group = groups_of(&pooled.transaction, |key| self.group_of(key)).next();
-        group.ok_or_else(|| RpcError::internal("the transaction touches no group"))
+        let group = group.ok_or_else(|| RpcError::internal("the transaction touches no group"))?;
+        self.require_known_outcome(group, pooled).map(|()| group)
+    }
+
+    /// Fails for an expired transaction that a pruned block may have executed. Rejecting it as expired would make its
+    /// client sign it again, and so execute it twice.
+    fn require_known_outcome(&self, group: GroupId, tx: &IdentifiedTransaction) -> Result<(), RpcError> {
+        let expires_ms = tx.transaction.expires_at_ms;
+        let Some(store) = self.stores.get(&group).filter(|_| expires_ms <= self.shared.clock.wall_ms())
+        else {
+            return Ok(());
+        };
+        let oldest_height = store.floor();
+        let earliest_ms = expires_ms.saturating_sub(self.genesis.parameters.max_tx_lifetime_ms);
+        let may_be_pruned = oldest_height > 0
+            && store.header(oldest_height).is_none_or(|oldest| earliest_ms <= oldest.time_ms);
+        if may_be_pruned && self.traced(&tx.id()).is_none() {
+            Err(RpcError::Pruned { oldest_height })
+        } else {
+            Ok(())
+        }
     }
 
     /// Passes verified transactions to the event loop. A full command queue is reported as a full mempool.

@@ -129,7 +129,7 @@ fn appends_to_a_long_list_take_little_more_room_than_what_they_bring() {
             bytes += item.len();
             Ok(ControlFlow::Continue(()))
         };
-        ledger.visit_items(CHANGES, height, count).unwrap();
+        ledger.snapshot().visit_items(CHANGES, height, count).unwrap();
     }
     assert!(bytes < 12 * 500 * item.len(), "{bytes} bytes for {} that came", 500 * item.len());
 }

@@ -10,7 +10,7 @@ use futures::StreamExt as _;
 use futures::stream;
 use std::collections::BTreeSet;
 use tokio::time::sleep;
-use witan_rpc::{TransactionState, TxStatusView};
+use witan_rpc::{ClientError, RpcError, TransactionState, TxStatusView};
 
 /// The maximum number of concurrent requests.
 const CONCURRENCY: usize = 64;
@@ -37,6 +37,7 @@ pub(super) async fn check<S: Source>(network: &mut Network<'_, S>, journal: &Jou
         open = unconfirmed(network, open).await;
     }
     let (mut behind, mut reported) = (BTreeSet::new(), asked.saturating_sub(open.len()));
+    let mut pruned = BTreeSet::new();
     for (index, entry) in open {
         let Some(live) = network.live_nodes.get(index) else { continue };
         let says = match live.source.transaction(entry.id).await {
@@ -46,6 +47,10 @@ pub(super) async fn check<S: Source>(network: &mut Network<'_, S>, journal: &Jou
             }
             Ok(status) if confirms(entry, &status) => {
                 reported = reported.saturating_add(1);
+                continue;
+            }
+            Ok(status) if status.status == TransactionState::Unknown && is_pruned(live, entry).await => {
+                pruned.insert(live.name().to_owned());
                 continue;
             }
             Ok(status) => {
@@ -64,9 +69,22 @@ pub(super) async fn check<S: Source>(network: &mut Network<'_, S>, journal: &Jou
             says,
         });
     }
+    for name in pruned {
+        finding.add_gap(format!("transactions in blocks that {name} has pruned"));
+    }
     for name in behind {
         finding.add_gap(format!("transactions in blocks that {name} has not executed yet"));
     }
+    add_journal_gaps(&mut finding, journal);
+    let (count, names) = (journal.entries.len(), network.names());
+    finding.covered = format!("{count} acknowledged transactions, {reported} responses from {names}");
+    if reported == 0 {
+        finding.verdict = Verdict::NotJudged;
+    }
+    finding
+}
+
+fn add_journal_gaps(finding: &mut Finding, journal: &Journal) {
     if journal.older > 0 {
         finding.add_gap(format!(
             "{} transactions older than the newest {}",
@@ -80,12 +98,6 @@ pub(super) async fn check<S: Source>(network: &mut Network<'_, S>, journal: &Jou
             journal.foreign
         ));
     }
-    let (count, names) = (journal.entries.len(), network.names());
-    finding.covered = format!("{count} acknowledged transactions, {reported} responses from {names}");
-    if reported == 0 {
-        finding.verdict = Verdict::NotJudged;
-    }
-    finding
 }
 
 /// Returns the (node index, entry) pairs that the node does not confirm.
@@ -128,4 +140,11 @@ fn describe(reported: &TxStatusView) -> String {
         }
         _ => reported.status.name().to_owned(),
     }
+}
+
+async fn is_pruned<S: Source>(live: &LiveNode<'_, S>, entry: &Acknowledged) -> bool {
+    matches!(
+        live.source.blocks(entry.group, entry.height, 1).await,
+        Err(ClientError::Rpc(RpcError::Pruned { .. }))
+    )
 }

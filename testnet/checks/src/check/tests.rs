@@ -123,6 +123,13 @@ async fn a_lost_moved_or_aborted_acknowledged_transaction_violates_durability() 
 }
 
 #[tokio::test]
+async fn a_pruned_transaction_does_not_violate_durability() {
+    let report = acknowledged_with(Plant::Pruned).await;
+    assert_eq!(broken(&report).get(&Promise::Durability), None, "{report:#?}");
+    assert!(format!("{report:?}").contains("that n1 has pruned"), "{report:#?}");
+}
+
+#[tokio::test]
 async fn a_missing_balance_violates_conservation_in_strict_reads_and_scans() {
     let (subject, options, _) = network(Plant::LosesBalance);
     for (write, how) in [(true, "strict"), (false, "scan")] {

@@ -9,8 +9,8 @@ use crate::runtime::shared::View;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
-use witan_ledger::Directory;
 use witan_ledger::records::reading::{self, StoredLock};
+use witan_ledger::{Directory, Store as _};
 use witan_p2p::OtherChain;
 use witan_rpc::view::{Explanation, Health};
 use witan_storage::{MAX_EVIDENCE, StoredEvidence};
@@ -186,7 +186,8 @@ impl NodeBackend {
                     known.more += 1;
                     continue;
                 }
-                let since_ms = store.header(since_height).map_or(now_ms, |header| header.time_ms);
+                let since_ms =
+                    store.header(since_height.max(store.floor())).map_or(now_ms, |header| header.time_ms);
                 let age = Duration::from_millis(now_ms.saturating_sub(since_ms));
                 let (group, key) = (*group, shown(&key));
                 held.push(Lock { group, key, more: 0, transaction, since_height, age, awaits });

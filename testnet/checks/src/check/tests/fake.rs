@@ -41,6 +41,8 @@ pub(super) enum Plant {
     NoSeal(Height),
     /// Reports all transactions as unknown.
     Forgets,
+    /// Has pruned every block.
+    Pruned,
     /// Reports committed transactions one block too late.
     Misplaces,
     /// Reports unknown transactions as aborted.
@@ -300,7 +302,9 @@ impl Reach for FakeNode {
         self.answers()?;
         let unknown = |state| Ok(TxStatusView::outside_blocks(id, state));
         let mut status = match self.world().transactions.get(&id) {
-            _ if self.plant == Plant::Forgets => return unknown(TransactionState::Unknown),
+            _ if matches!(self.plant, Plant::Forgets | Plant::Pruned) => {
+                return unknown(TransactionState::Unknown);
+            }
             _ if self.plant == Plant::Aborts => return unknown(TransactionState::Aborted),
             None => return unknown(TransactionState::Unknown),
             Some(status) => status.clone(),
@@ -389,6 +393,9 @@ impl Source for FakeNode {
     async fn blocks(&self, group: GroupId, from: Height, limit: u32) -> Answer<Vec<BlockView>> {
         self.answers()?;
         let world = self.world();
+        if self.plant == Plant::Pruned {
+            return Err(ClientError::Rpc(RpcError::Pruned { oldest_height: world.height(group) + 1 }));
+        }
         let heights = (from..).take(limit as usize);
         Ok(heights.map_while(|height| world.header(group, height)).map(|header| self.view(header)).collect())
     }

@@ -1,0 +1,195 @@
+//! Ledger pruning: in the background of a running node, on request, or on a stopped node's home.
+
+use crate::config::{Config, Overrides};
+use crate::error::NodeError;
+use crate::home::Home;
+use crate::os::priority;
+use serde::{Deserialize, Serialize};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread::{self, JoinHandle};
+use std::time::Duration;
+use witan_ledger::{Directory, Store as _};
+use witan_replica::host::Retention;
+use witan_storage::{Options, Storage, StorageError};
+use witan_types::{Genesis, GroupId, Height};
+
+/// The interval between background passes.
+const INTERVAL: Duration = Duration::from_secs(5);
+/// The background thread compacts after a pass that deleted most blocks, and whenever the ledger has grown by half and
+/// by this many bytes since the last compaction. The cost per written byte is therefore constant.
+const MIN_GROWTH_BYTES: u64 = 64 * 1024 * 1024;
+
+/// The result of pruning a ledger.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct PruneReport {
+    /// Each hosted group.
+    pub groups: Vec<PrunedGroup>,
+    /// The size of the ledger's files before.
+    pub bytes_before: u64,
+    /// The size of the ledger's files afterwards.
+    pub bytes_after: u64,
+}
+
+/// The result of pruning one group.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct PrunedGroup {
+    /// The group.
+    pub group: GroupId,
+    /// The oldest height that is kept.
+    pub oldest_height: Height,
+    /// The number of blocks that this run deleted.
+    pub pruned_blocks: u64,
+}
+
+/// Prunes a stopped node's ledger to `keep_blocks` sealed blocks per group, and frees the disk space. `progress` receives
+/// a group with its current and its final floor.
+///
+/// # Errors
+/// [`NodeError::Locked`] if the node is running, or if the home or its data are unusable.
+pub fn prune_home(
+    home: &Home,
+    keep_blocks: u64,
+    progress: &dyn Fn(GroupId, Height, Height),
+) -> Result<PruneReport, NodeError> {
+    home.require()?;
+    let (config, genesis, _lock) = (home.config(&Overrides::default())?, home.genesis()?, home.lock()?);
+    let storage = Storage::open(&home.data_path(), Options::default())?;
+    storage.set_identity(genesis.chain())?;
+    let pruner = Pruner::new(storage, &genesis, Arc::new(Directory::first(&genesis)), &config);
+    Ok(pruner.prune_and_compact(Some(keep_blocks), progress)?)
+}
+
+#[derive(Debug)]
+pub(crate) struct Pruner {
+    storage: Storage,
+    directory: Arc<Directory>,
+    tx_lifetime_ms: u64,
+    min_free_bytes: u64,
+    configured: Retention,
+    /// Serializes passes, because a group's pruning steps must not overlap.
+    pass: Mutex<()>,
+    is_stopping: AtomicBool,
+}
+
+impl Pruner {
+    pub(crate) fn new(
+        storage: Storage,
+        genesis: &Genesis,
+        directory: Arc<Directory>,
+        config: &Config,
+    ) -> Pruner {
+        let configured = Retention::new(config.storage.keep_blocks.0, config.storage.keep_for.0);
+        let tx_lifetime_ms = genesis.parameters.max_tx_lifetime_ms;
+        Pruner {
+            storage,
+            directory,
+            tx_lifetime_ms,
+            min_free_bytes: config.storage.min_free_bytes,
+            configured,
+            pass: Mutex::new(()),
+            is_stopping: AtomicBool::new(false),
+        }
+    }
+
+    /// Starts the background thread, if retention is configured.
+    pub(crate) fn start(self: &Arc<Self>) -> std::io::Result<Option<JoinHandle<()>>> {
+        let pruner = Arc::clone(self);
+        let run = move || {
+            priority::lower_priority(priority::USERS);
+            if let Err(error) = pruner.run()
+                && !pruner.is_stopping()
+            {
+                tracing::error!(%error, "pruning failed, and stays off until the node restarts");
+            }
+        };
+        self.configured
+            .is_limited()
+            .then(|| thread::Builder::new().name("pruner".into()).spawn(run))
+            .transpose()
+    }
+
+    /// Ends any pass and compaction. Call it after the last ledger write.
+    pub(crate) fn stop(&self, background: Option<JoinHandle<()>>) {
+        self.is_stopping.store(true, Ordering::Relaxed);
+        self.storage.cancel_compactions();
+        if let Some(background) = background {
+            background.thread().unpark();
+            // A panic has already been logged.
+            background.join().ok();
+        }
+    }
+
+    pub(crate) fn is_configured(&self) -> bool {
+        self.configured.is_limited()
+    }
+
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.is_stopping.load(Ordering::Relaxed)
+    }
+
+    fn run(&self) -> Result<(), StorageError> {
+        let mut compacted_bytes = self.storage.ledger_bytes()?;
+        while !self.is_stopping() {
+            let pass = self.pass.lock().unwrap_or_else(PoisonError::into_inner);
+            let groups = self.prune(self.configured, &|_, _, _| {})?;
+            let pruned: u64 = groups.iter().map(|group| group.pruned_blocks).sum();
+            let kept = |it: &PrunedGroup| {
+                self.storage.ledger(it.group).sealed_tip().saturating_sub(it.oldest_height)
+            };
+            let bytes = self.storage.ledger_bytes()?;
+            let has_grown =
+                bytes.saturating_sub(compacted_bytes) >= MIN_GROWTH_BYTES.max(compacted_bytes / 2);
+            let was_backlog = pruned > groups.iter().map(kept).sum() && bytes >= MIN_GROWTH_BYTES;
+            if pruned > 0 && (has_grown || was_backlog) {
+                if let Err(error) = self.storage.compact_ledger(self.min_free_bytes) {
+                    tracing::warn!(%error, "cannot compact the pruned ledger");
+                }
+                compacted_bytes = self.storage.ledger_bytes()?;
+                tracing::info!(
+                    bytes_before = bytes,
+                    bytes_after = compacted_bytes,
+                    "ledger compaction finished"
+                );
+            }
+            drop(pass);
+            thread::park_timeout(INTERVAL);
+        }
+        Ok(())
+    }
+
+    /// Prunes to `keep_blocks`, or else to the configured retention, and compacts.
+    pub(crate) fn prune_and_compact(
+        &self,
+        keep_blocks: Option<u64>,
+        progress: &dyn Fn(GroupId, Height, Height),
+    ) -> Result<PruneReport, StorageError> {
+        let _pass = self.pass.lock().unwrap_or_else(PoisonError::into_inner);
+        let retention = keep_blocks.map_or(self.configured, |blocks| Retention::new(Some(blocks), None));
+        let bytes_before = self.storage.ledger_bytes()?;
+        let groups = self.prune(retention, progress)?;
+        self.storage.compact_ledger(self.min_free_bytes)?;
+        Ok(PruneReport { groups, bytes_before, bytes_after: self.storage.ledger_bytes()? })
+    }
+
+    fn prune(
+        &self,
+        retention: Retention,
+        progress: &dyn Fn(GroupId, Height, Height),
+    ) -> Result<Vec<PrunedGroup>, StorageError> {
+        let prune_group = |group| {
+            let store = self.storage.ledger(group);
+            let (before, plan) =
+                (store.floor(), retention.plan(&store, &self.directory, group, self.tx_lifetime_ms));
+            let mut floor = store.prune_step(plan.floor, &plan.pinned)?;
+            while floor < plan.floor && !self.is_stopping() {
+                progress(group, floor, plan.floor);
+                floor = store.prune_step(plan.floor, &plan.pinned)?;
+            }
+            Ok(PrunedGroup { group, oldest_height: floor, pruned_blocks: floor.saturating_sub(before) })
+        };
+        self.storage.groups()?.into_iter().map(prune_group).collect()
+    }
+}

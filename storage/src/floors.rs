@@ -1,0 +1,39 @@
+//! Compaction filters that drop index entries of pruned blocks.
+//!
+//! The transaction and account indexes are not ordered by height, so deleting their entries would cost a write for
+//! each. Readers ignore entries below the floor instead, and compaction drops them.
+
+use crate::keys;
+use crate::ledger::{ACCOUNTS, TRANSACTIONS};
+use rocksdb::compaction_filter::Decision;
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError, RwLock};
+use witan_types::{GroupId, Height};
+
+/// Each group's floor, as far as it is known to be durable. A floor that a power failure could revert must not be here.
+#[derive(Clone, Default)]
+pub(crate) struct Floors(Arc<RwLock<BTreeMap<GroupId, Height>>>);
+
+impl Floors {
+    pub(crate) fn set(&self, group: GroupId, floor: Height) {
+        self.0.write().unwrap_or_else(PoisonError::into_inner).insert(group, floor);
+    }
+
+    /// Installs the filter if `family` is one of the two indexes.
+    pub(crate) fn add_filter(&self, family: &str, options: &mut rocksdb::Options) {
+        let height_of: fn(&[u8], &[u8]) -> Option<Height> = match family {
+            TRANSACTIONS => |_, value| value.first_chunk().copied().map(Height::from_be_bytes),
+            ACCOUNTS => |key, _| keys::decode_listed(key),
+            _ => return,
+        };
+        let floors = self.clone();
+        options.set_compaction_filter("floor", move |_level, key: &[u8], value: &[u8]| {
+            let floors = floors.0.read().unwrap_or_else(PoisonError::into_inner);
+            let floor = key.first_chunk().and_then(|group| floors.get(&GroupId(u32::from_be_bytes(*group))));
+            match (height_of(key, value), floor) {
+                (Some(height), Some(floor)) if height < *floor => Decision::Remove,
+                _ => Decision::Keep,
+            }
+        });
+    }
+}

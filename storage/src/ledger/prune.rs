@@ -1,0 +1,118 @@
+//! Deletion of the blocks below a floor.
+//!
+//! The history index points into each block's changes, even for a key's latest value. Before those changes are
+//! deleted, the value that each key had at the floor is therefore copied into the index.
+
+use super::{
+    BLOCKS, CHANGES, FLOOR, HEADERS, HISTORY, LedgerSnapshot, LedgerStore, OUTCOMES, PINNED, RECEIPTS,
+    SEALED_TIP, SEALS,
+};
+use crate::error::StorageError;
+use crate::formats::{FORMAT_KEY, PRUNED_LEDGER};
+use crate::keys;
+use borsh::BorshDeserialize as _;
+use rocksdb::WriteBatch;
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+use witan_types::codec::encode;
+use witan_types::{Height, Key, Wire as _};
+
+/// A step ends after this many blocks, or after the block that takes it to this many changes or bytes of changes.
+const STEP_BLOCKS: u64 = 1_024;
+const STEP_CHANGES: usize = 20_000;
+const STEP_BYTES: usize = 4 * 1024 * 1024;
+
+impl LedgerStore {
+    /// Raises the floor toward `target` by one bounded, atomic and durable step, and returns the new floor. The floor
+    /// never passes the latest sealed block. Headers and seals at the heights in `pinned` are kept.
+    ///
+    /// It may run beside the writer and readers, but not beside another call for the same group.
+    ///
+    /// # Errors
+    /// If the disk fails or holds damaged data.
+    pub fn prune_step(&self, target: Height, pinned: &BTreeSet<Height>) -> Result<Height, StorageError> {
+        let target = target.min(self.read_height(SEALED_TIP)?.unwrap_or(0));
+        let snapshot = self.snapshot();
+        let old = snapshot.read_floor()?;
+        if target <= old {
+            // The write that stored it was synced.
+            self.instance.floors().set(self.group, old);
+            return Ok(old);
+        }
+        let (floor, changed) = snapshot.changed_keys(old, target)?;
+        let mut batch = WriteBatch::new();
+        for key in &changed {
+            snapshot.collapse_history(&mut batch, key, floor)?;
+        }
+        let (start, end) = (keys::at_height(self.group, old), keys::at_height(self.group, floor));
+        for family in [BLOCKS, CHANGES, RECEIPTS, OUTCOMES] {
+            batch.delete_range_cf(self.instance.family(family), &start, &end);
+        }
+        let (kept, deleted): (Vec<Height>, Vec<Height>) =
+            self.read_pinned()?.into_iter().chain(old..floor).partition(|height| pinned.contains(height));
+        for key in deleted.into_iter().map(|height| keys::at_height(self.group, height)) {
+            batch.delete_cf(self.instance.family(HEADERS), &key);
+            batch.delete_cf(self.instance.family(SEALS), &key);
+        }
+        batch.put(self.meta_key(PINNED), encode(&kept));
+        batch.put(self.meta_key(FLOOR), floor.to_be_bytes());
+        if self.instance.format()? < Some(PRUNED_LEDGER) {
+            batch.put(FORMAT_KEY, PRUNED_LEDGER.to_be_bytes());
+        }
+        // Syncing separately does not block the writer for the duration of the fsync.
+        self.instance.write(batch, false)?;
+        self.instance.sync()?;
+        self.instance.floors().set(self.group, floor);
+        Ok(floor)
+    }
+
+    fn read_pinned(&self) -> Result<Vec<Height>, StorageError> {
+        let Some(bytes) = self.instance.get("default", &self.meta_key(PINNED))? else {
+            return Ok(Vec::new());
+        };
+        borsh::from_slice(&bytes).map_err(|_| self.instance.malformed("list of pinned heights"))
+    }
+}
+
+impl LedgerSnapshot<'_> {
+    /// Chooses the floor of the next step, and returns it with the keys that the blocks below it changed.
+    fn changed_keys(&self, old: Height, target: Height) -> Result<(Height, BTreeSet<Key>), StorageError> {
+        let (mut floor, mut changed, mut changes, mut bytes) = (old, BTreeSet::new(), 0, 0);
+        while floor < target.min(old.saturating_add(STEP_BLOCKS))
+            && changes < STEP_CHANGES
+            && bytes < STEP_BYTES
+        {
+            self.visit_items(CHANGES, floor, |mut item| {
+                (changes, bytes) = (changes + 1, bytes + item.len());
+                changed.insert(
+                    Key::deserialize(&mut item).map_err(|_| self.store.instance.malformed("change"))?,
+                );
+                Ok(ControlFlow::Continue(()))
+            })?;
+            floor += 1;
+        }
+        Ok((floor, changed))
+    }
+
+    /// Replaces a key's versions below `floor` with the latest of them, stored whole, or with none if it is a deletion.
+    fn collapse_history(&self, batch: &mut WriteBatch, key: &Key, floor: Height) -> Result<(), StorageError> {
+        let (group, history) = (self.store.group, self.store.instance.family(HISTORY));
+        let mut iterator = self.iterate(HISTORY, Some(keys::history_end(group, key)));
+        iterator.seek(keys::history(group, key, floor.saturating_sub(1)));
+        let mut is_latest = true;
+        while let Some((version, value)) = iterator.item() {
+            let entry = if is_latest { self.read_version(version, value)?.1 } else { None };
+            match entry {
+                Some(entry) => batch.put_cf(history, version, entry.encode()),
+                None => batch.delete_cf(history, version),
+            }
+            // An earlier step's result is the oldest version. Stopping there skips the tombstones behind it.
+            if value.len() > super::items::Place::BYTES {
+                return Ok(());
+            }
+            is_latest = false;
+            iterator.next();
+        }
+        self.store.instance.finish(&iterator)
+    }
+}
