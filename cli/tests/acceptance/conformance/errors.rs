@@ -5,7 +5,6 @@ use super::shape::differs;
 use super::world::{World, hex, hex_key};
 use crate::bad_input::refused;
 use crate::network::{DEADLINE, Testnet, put, until};
-use futures::future::join;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -100,7 +99,7 @@ fn places(world: &World) -> Vec<Wrong> {
         future("chain_getSeal", json!({"group": 1, "height": far})),
         future("state_get", json!({"key": key, "at": far})),
         future("state_scan", json!({"prefix": "0x61", "at": far})),
-        // Blocks are not pruned in this release, but nothing before the first block is proved.
+        // Nothing before the first block can be proved, even on an unpruned node.
         wrong(
             "state_get",
             json!({"key": key, "prove": true, "at": 0}),
@@ -167,6 +166,20 @@ pub(crate) async fn while_it_works(testnet: &Testnet, world: &World) -> BTreeSet
 
 /// What goes wrong while too few nodes run: n2 with a mempool of two transactions, and n3. Returns the codes that were met.
 pub(crate) async fn without_quorum(testnet: &mut Testnet, world: &World) -> BTreeSet<i64> {
+    // Transactions of earlier steps would take the two places.
+    for node in testnet.names() {
+        let is_empty = async || {
+            testnet
+                .client(&node)
+                .mempools(None)
+                .await
+                .ok()?
+                .iter()
+                .all(|it| it.transactions == 0)
+                .then_some(())
+        };
+        until("every mempool is empty", is_empty).await;
+    }
     for node in ["n0", "n1"] {
         testnet.network.kill(node).await.unwrap();
     }
@@ -178,10 +191,7 @@ pub(crate) async fn without_quorum(testnet: &mut Testnet, world: &World) -> BTre
     let status = json!({"txId": id, "status": "accepted", "retryable": true});
     let waits = json!({"tx": hex(&tx), "timeoutMs": 200});
     let timeout = wrong("tx_submit", waits, -32023, "WAIT_TIMEOUT", status);
-    let strict = json!({"key": key, "strict": true});
-    let data = json!({"detail": "<text>", "retryable": true});
-    let unread = wrong("state_get", strict, -32033, "NO_QUORUM", data);
-    let (timeout, unread) = join(check(&mut waiting, &timeout), check(&mut reading, &unread)).await;
+    let timeout = check(&mut waiting, &timeout).await;
 
     let more = testnet.signed(vec![put(&world.keys[0], "and one more")]);
     waiting.call("tx_submit", &json!({"tx": hex(&more), "wait": "accepted"})).await;
@@ -189,6 +199,11 @@ pub(crate) async fn without_quorum(testnet: &mut Testnet, world: &World) -> BTre
     let data = json!({"retryAfterMs": "<number>", "retryable": true});
     let full = json!({"tx": full, "wait": "accepted"});
     let full = check(&mut waiting, &wrong("tx_submit", full, -32022, "MEMPOOL_FULL", data)).await;
+
+    // Strict reads come last, because they are transactions that also reach the mempool of n2.
+    let data = json!({"detail": "<text>", "retryable": true});
+    let strict = json!({"key": key, "strict": true});
+    let unread = check(&mut reading, &wrong("state_get", strict, -32033, "NO_QUORUM", data)).await;
 
     testnet.network.kill("n2").await.unwrap();
     let lost = json!({"key": hex_key(&world.keys[1])});
