@@ -95,7 +95,7 @@ impl LedgerStore {
         places.collect::<Option<_>>().ok_or_else(|| self.instance.malformed("list of locations"))
     }
 
-    /// What a list says of a stored receipt.
+    /// Decodes a stored receipt into a list entry.
     fn listed(
         &self,
         item: &[u8],
