@@ -37,7 +37,7 @@ pub(crate) struct Incoming {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, BorshSerialize, BorshDeserialize)]
 pub(crate) struct Outgoing {
     /// The place of the next message.
-    next: u64,
+    pub(crate) next: u64,
     /// How many the receiver has acknowledged.
     acknowledged: u64,
 }

@@ -3,6 +3,7 @@
 
 mod cross_group;
 mod proofs;
+mod recover;
 mod seen;
 #[cfg(test)]
 mod tests;
@@ -14,7 +15,7 @@ pub use validate::{MAX_BLOCK_MESSAGES, MAX_ENVELOPES_BYTES, MAX_NAMED_BATCHES, V
 
 use crate::configuration;
 use crate::error::LedgerError;
-use crate::execute::{Execution, StateView, Stopped, execute_block};
+use crate::execute::{self, Execution, StateView, Stopped, execute_block};
 use crate::group_state::GroupState;
 use crate::slots::{first_slots, slot_of};
 use crate::store::{BlockCommit, Store};
@@ -129,13 +130,16 @@ impl<S: Store> Ledger<S> {
     fn resume(store: S, genesis: &Genesis, group: GroupId, tip: Height) -> Result<Ledger<S>, LedgerError> {
         let missing = |what| LedgerError::Missing { what, height: tip, tip };
         let outcome = store.outcome(tip).ok_or_else(|| missing("outcome"))?;
-        let header = store.block(tip).ok_or_else(|| missing("block"))?.header.clone();
+        let header = store.block_header(tip).ok_or_else(|| missing("block"))?;
         if (outcome.chain, outcome.group) != (genesis.chain(), group) {
             return Err(LedgerError::OtherChain { chain: outcome.chain, group: outcome.group });
         }
         let mut state = GroupState::first(genesis, group, Scheme::Ed25519);
-        let tree = rebuild(&store, empty_tree(&store, genesis, group), &mut state)?;
-        state.restored();
+        let records = recover::read_records(&store, &mut state)?;
+        let empty = empty_tree(&store, genesis, group);
+        let tree = recover::from_checkpoint(&store, empty.clone(), tip, &records)
+            .filter(|tree| tree.root() == outcome.state_root)
+            .unwrap_or_else(|| recover::from_entries(&store, empty));
         if tree.root() != outcome.state_root {
             let (expected, found) = (outcome.state_root, tree.root());
             return Err(LedgerError::Corrupt { height: tip, expected, found });
@@ -172,7 +176,7 @@ impl<S: Store> Ledger<S> {
             execution;
         let root = self.trees.advance(hashes(&changes));
         self.seen.advance(header.time_ms);
-        self.seen.extend(&receipts);
+        self.seen.extend(receipts.iter().map(|receipt| (receipt.id, receipt.expires_at_ms)));
         self.outcome = outcome_of(header, root, &receipts, outbox_root);
         self.tip = header.clone();
         let outcome = self.outcome.clone();
@@ -206,6 +210,18 @@ impl<S: Store> Ledger<S> {
     pub fn block(&self, height: Height) -> Option<Arc<Block>> {
         let unflushed = self.unflushed.commit(height).map(|commit| Arc::clone(&commit.block));
         unflushed.or_else(|| self.store.block(height))
+    }
+
+    /// The header of the executed block at a height.
+    pub fn header(&self, height: Height) -> Option<Header> {
+        let unflushed = self.unflushed.commit(height).map(|commit| commit.block.header.clone());
+        unflushed.or_else(|| self.store.block_header(height))
+    }
+
+    /// Starts reading the pages of the state tree that these transactions may change, so that executing them does not
+    /// wait for the disk.
+    pub fn prefetch<'a>(&self, transactions: impl Iterator<Item = &'a IdentifiedTransaction>) {
+        self.trees.prefetch(transactions.flat_map(|known| execute::keys(&known.transaction)));
     }
 
     /// What the group goes by from the next block on.
@@ -323,28 +339,8 @@ fn outcome_of(header: &Header, state_root: Hash, receipts: &[Receipt], outbox_ro
         height: header.height,
         block_id: header.id(),
         state_root,
-        receipts_root: merkle_list::root(&Receipt::hash_each(receipts)),
+        receipts_root: Receipt::root_of(receipts),
         outbox_root,
         next_epoch: None,
     }
-}
-
-/// How many entries of the store go to the tree at once, when it is rebuilt.
-const REBUILT_AT_ONCE: usize = 1 << 16;
-
-/// The tree of what the store holds, from one without entries; the records in it go to the group's state.
-fn rebuild<S: Store>(store: &S, empty: Tree, state: &mut GroupState) -> Result<Tree, LedgerError> {
-    let (mut tree, mut read, mut result) = (empty, Vec::with_capacity(REBUILT_AT_ONCE), Ok(()));
-    store.visit_entries(&mut |key, entry| {
-        if key.is_reserved() && result.is_ok() {
-            result = state.restore(&key, &entry);
-        }
-        read.push((key, Some(entry.hash())));
-        if read.len() == REBUILT_AT_ONCE {
-            tree.apply(read.iter().map(|(key, hash)| (key, *hash)));
-            read.clear();
-        }
-    });
-    result?;
-    Ok(tree.update(read.iter().map(|(key, hash)| (key, *hash))))
 }

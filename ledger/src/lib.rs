@@ -14,6 +14,7 @@
 //!   validators sign in the block's seal. The proofs in [`portable`] lead to that seal; `witan-light` verifies them.
 //! - Cross-shard transactions use two-phase commit ([`two_phase`]) with key [`locks`]. Its messages travel in ordered,
 //!   exactly-once channels between groups, which are themselves part of the state.
+//! - A [`snapshot`] holds the state at a sealed height, in parts that each verify against the seal.
 //! - The [`Mempool`] holds transactions that wait for a block. It is bounded, local to a node and not replicated.
 //!
 //! # Guarantees and limits
@@ -56,6 +57,7 @@ pub mod mempool;
 pub mod portable;
 pub mod records;
 pub mod slots;
+pub mod snapshot;
 pub mod store;
 pub mod tree;
 pub mod two_phase;
@@ -79,7 +81,8 @@ pub use portable::{
 pub use slots::{SLOTS, SlotMap, first_owner, first_slots, slot_of};
 pub use store::{BlockCommit, Store};
 pub use tree::{
-    MAX_PAGE_BYTES, PageId, PageStore, Paging, SlotMarker, SlotProof, SlotState, StateProof, Tree,
+    MAX_PAGE_BYTES, PageId, PageStore, Paging, SavedTree, SlotMarker, SlotProof, SlotState, StateProof, Tree,
+    TreeCheckpoint,
 };
 pub use value::{
     AbortReason, Entry, FailureReason, Participant, Parties, Read, Receipt, SentDecision, TransactionOutcome,

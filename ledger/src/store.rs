@@ -68,6 +68,27 @@ pub trait Store: Debug {
     fn floor(&self) -> Height {
         0
     }
+    /// The oldest height whose header, seal and receipts are kept. It is below the floor in a ledger that started from a
+    /// snapshot.
+    fn oldest_receipts(&self) -> Height {
+        self.floor()
+    }
+    /// Calls `visit` for every key with its entry after the block at `height`, in any order, until it breaks. Returns
+    /// false if that state is not kept. A store that serves snapshots keeps the last
+    /// [`STATE_WINDOW`](crate::snapshot::STATE_WINDOW) heights.
+    fn visit_state_at(&self, _height: Height, _visit: &mut dyn FnMut(Key, Entry) -> ControlFlow<()>) -> bool {
+        false
+    }
+    /// Calls `visit` for every key that the block at `height` changed, except the reserved ones. Returns false if its
+    /// changes are not kept.
+    fn visit_block_changes(&self, _height: Height, _visit: &mut dyn FnMut(Key, Option<Entry>)) -> bool {
+        false
+    }
+    /// The ID and expiry time in each receipt of the block at a height. A store may read them without the values that
+    /// the transactions read.
+    fn expiries(&self, height: Height) -> Vec<(TxId, u64)> {
+        self.receipts(height).iter().map(|receipt| (receipt.id, receipt.expires_at_ms)).collect()
+    }
     /// The receipts of the block at a height.
     fn receipts(&self, height: Height) -> Vec<Receipt>;
     /// Where a transaction was executed, and its receipt.

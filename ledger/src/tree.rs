@@ -8,6 +8,8 @@
 //! The tree changes in place. What an update replaced is its `Undo`, which is enough to prove what older trees held
 //! (`past`). Of a large one only a part is in memory ([`Paging`]).
 
+mod checkpoint;
+pub(crate) mod chunk;
 mod hashing;
 mod node;
 mod page;
@@ -20,6 +22,7 @@ mod tests;
 mod together;
 mod whole;
 
+pub use checkpoint::{SavedTree, TreeCheckpoint};
 pub use node::MAX_PAGE_BYTES;
 pub use paging::{PageId, PageStore, Paging};
 pub(crate) use past::{Past, Undo};
@@ -32,6 +35,7 @@ use hashing::{AtOnce, EMPTY, FOREIGN, Hashing, TOP, root_hash, slot_text};
 use node::Node;
 use page::head;
 use past::Replaced;
+use std::borrow::Borrow;
 use std::cmp::Ordering;
 use std::fmt;
 use std::hint::black_box;
@@ -150,6 +154,8 @@ pub struct Tree {
     resident: usize,
     /// The slot whose pages leave memory next.
     next_out: usize,
+    /// Whether any page may be out of memory.
+    has_stored_pages: bool,
 }
 
 impl fmt::Debug for Tree {
@@ -169,7 +175,8 @@ impl Tree {
             }
         }
         let hashes = vec![Hash::ZERO; usize::from(index_of(RESERVED)) + 1];
-        let mut tree = Tree { slots, hashes, paging: None, resident: 0, next_out: 0 };
+        let mut tree =
+            Tree { slots, hashes, paging: None, resident: 0, next_out: 0, has_stored_pages: false };
         tree.refresh(tree.hashes_of((0..=RESERVED).map(|slot| (slot, EMPTY)).collect()));
         tree
     }
@@ -233,6 +240,14 @@ impl Tree {
         Undo { hashes, changes }
     }
 
+    /// Asks the page store to read the stored pages of these keys in the background.
+    pub(crate) fn prefetch(&self, keys: impl Iterator<Item = impl Borrow<Key>>) {
+        let Some(paging) = self.paging.as_ref().filter(|_| self.has_stored_pages) else { return };
+        let places = keys.map(|key| Place::of(key.borrow()));
+        let pages = places.filter_map(|place| self.slot(place.slot)?.root.stored_page(&place.path));
+        paging.store.prefetch(pages.collect());
+    }
+
     /// Reads what an update will read, one change after another without waiting for it: the memory answers many at once,
     /// while the update itself waits each time before it can hash.
     fn read_ahead(&self, changes: &[Change]) {
@@ -256,6 +271,7 @@ impl Tree {
     fn page_out(&mut self) {
         let Some(Paging { store, resident_keys }) = &self.paging else { return };
         while self.resident > *resident_keys {
+            self.has_stored_pages = true;
             if let Some(slot) = self.slots.get_mut(self.next_out) {
                 self.resident -= slot.root.page_out(0, self.resident - resident_keys, store);
             }

@@ -272,6 +272,11 @@ impl Receipt {
         sha256(&[&hashed_text(RECEIPT, self)])
     }
 
+    /// The receipts root of a block with these receipts.
+    pub fn root_of(receipts: &[Receipt]) -> Hash {
+        witan_types::merkle_list::root(&Receipt::hash_each(receipts))
+    }
+
     /// The [`Receipt::hash`] of each, many at once.
     pub(crate) fn hash_each(receipts: &[Receipt]) -> Vec<Hash> {
         sha256_each(receipts, |receipt| hashed_text(RECEIPT, receipt))

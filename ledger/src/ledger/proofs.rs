@@ -57,6 +57,10 @@ impl StateTrees {
         root
     }
 
+    pub(super) fn prefetch(&self, keys: impl Iterator<Item = impl std::borrow::Borrow<Key>>) {
+        self.window.read().tree.prefetch(keys);
+    }
+
     /// Makes proofs on any thread.
     pub fn window(&self) -> &ProofWindow {
         &self.window
@@ -82,6 +86,12 @@ impl ProofWindow {
     pub fn keys_in(&self, height: Height, slot: u16, most: usize) -> Option<usize> {
         let slot = self.read().at(height)?.slot(slot % SLOTS);
         slot.keys(most)
+    }
+
+    /// The newest height and a clone of its tree, which shares all pages with the original.
+    pub fn newest_tree(&self) -> (Height, Tree) {
+        let kept = self.read();
+        (kept.newest, kept.tree.clone())
     }
 
     /// The lowest height for which proofs can be made.

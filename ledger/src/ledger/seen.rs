@@ -2,7 +2,6 @@
 
 use crate::error::LedgerError;
 use crate::store::Store;
-use crate::value::Receipt;
 use std::collections::BTreeMap;
 use witan_types::{Header, Lookup, TxId};
 
@@ -33,11 +32,11 @@ impl SeenSet {
         // The base block has no transactions.
         while height > 0 {
             let missing = LedgerError::Missing { what: "block", height, tip: tip.height };
-            let time_ms = store.block(height).ok_or(missing)?.header.time_ms;
+            let time_ms = store.block_header(height).ok_or(missing)?.time_ms;
             if time_ms.saturating_add(max_tx_lifetime_ms) < tip.time_ms {
                 break;
             }
-            seen.extend(&store.receipts(height));
+            seen.extend(store.expiries(height));
             height -= 1;
         }
         seen.advance(tip.time_ms);
@@ -54,10 +53,10 @@ impl SeenSet {
         self.spans.iter().any(|((_, number), ids)| *number == table(id) && ids.contains(&half(id)))
     }
 
-    pub(super) fn extend(&mut self, receipts: &[Receipt]) {
-        for receipt in receipts {
-            let ids = self.spans.entry((span(receipt.expires_at_ms), table(&receipt.id))).or_default();
-            ids.insert(half(&receipt.id), ());
+    /// Adds transactions with their expiry times.
+    pub(super) fn extend(&mut self, executed: impl IntoIterator<Item = (TxId, u64)>) {
+        for (id, expires_at_ms) in executed {
+            self.spans.entry((span(expires_at_ms), table(&id))).or_default().insert(half(&id), ());
         }
     }
 

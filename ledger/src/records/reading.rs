@@ -2,7 +2,7 @@
 //! records alone, on any thread. A record that can't be read is told as absent: no ledger opens over one.
 
 use super::{COORDINATOR, PARTICIPANT, Record};
-use crate::channels::Incoming;
+use crate::channels::{Incoming, Outgoing};
 use crate::locks::{Mode, modes_of};
 use crate::store::Store;
 use crate::two_phase::{CoordinatorRecord, CoordinatorStage, Decision, ParticipantRecord, ParticipantStage};
@@ -71,6 +71,12 @@ pub fn has_heard(store: &dyn Store, coordinator: GroupId, participant: &Particip
 pub fn consumed(cursor: &Entry) -> Option<u64> {
     let Value::Record(bytes) = &cursor.value else { return None };
     Incoming::decode(bytes).ok().map(|incoming| incoming.consumed)
+}
+
+/// The number of messages sent to a group, from the entry under its [`Record::Outgoing`].
+pub(crate) fn sent(cursor: &Entry) -> Option<u64> {
+    let Value::Record(bytes) = &cursor.value else { return None };
+    Outgoing::decode(bytes).ok().map(|outgoing| outgoing.next)
 }
 
 /// The newest step of a transaction in a group that takes part in it. The coordinator's decision, once there is one, tells

@@ -2,9 +2,10 @@
 
 use super::hashing::{AtOnce, Hashing};
 use super::page::Page;
-use super::paging::{PageStore, StoredPage};
+use super::paging::{PageId, PageStore, ResidentPage, StoredPage};
 use super::proof::OtherLeaf;
 use super::{Change, middle, path_bit};
+use std::iter::Peekable;
 use std::sync::Arc;
 use witan_types::Hash;
 
@@ -18,7 +19,7 @@ const JOINED_LEAVES: usize = MAX_LEAVES / 2;
 /// A point of a slot's tree with all below it. A clone shares it until one of both changes it.
 #[derive(Clone, Debug)]
 pub(super) enum Node {
-    Page(Arc<Page>),
+    Page(Arc<ResidentPage>),
     Stored(Arc<StoredPage>),
     Fork(Arc<Fork>),
 }
@@ -42,7 +43,7 @@ impl Default for Node {
 
 impl Node {
     fn page(page: Page) -> Node {
-        Node::Page(Arc::new(page))
+        Node::Page(Arc::new(ResidentPage::new(page)))
     }
 
     /// The tree of a slot that holds just these, which ascend by path, each path once.
@@ -77,12 +78,62 @@ impl Node {
         }
         match self {
             Node::Page(page) => {
-                *self = Node::Stored(Arc::new(StoredPage::of(page, depth, store)));
+                *self = Node::Stored(page.stored(depth, store));
                 self.leaves()
             }
             Node::Stored(_) => 0,
             Node::Fork(fork) => Arc::make_mut(fork).page_out(depth, wanted, store),
         }
+    }
+
+    /// Stores the changed pages below this node at `depth`, and visits all pages from left to right with their depths.
+    /// An empty page is not stored.
+    pub(super) fn visit_stored(
+        &self,
+        depth: usize,
+        store: &Arc<dyn PageStore>,
+        visit: &mut impl FnMut(usize, Option<Arc<StoredPage>>),
+    ) {
+        match self {
+            Node::Page(page) => visit(depth, (page.len() > 0).then(|| page.stored(depth, store))),
+            Node::Stored(stored) => visit(depth, Some(Arc::clone(stored))),
+            Node::Fork(fork) => {
+                fork.left.visit_stored(depth + 1, store, visit);
+                fork.right.visit_stored(depth + 1, store, visit);
+            }
+        }
+    }
+
+    /// Rebuilds the node at `depth` from pages in the order of [`Node::visit_stored`].
+    pub(super) fn assemble(
+        depth: usize,
+        pages: &mut Peekable<impl Iterator<Item = (usize, Node)>>,
+    ) -> Option<Node> {
+        if pages.peek()?.0 <= depth {
+            return pages.next().map(|(_, page)| page);
+        }
+        let (left, right) = (Node::assemble(depth + 1, pages)?, Node::assemble(depth + 1, pages)?);
+        let hash = AtOnce.fork(left.hash(depth + 1), right.hash(depth + 1));
+        let leaves = left.leaves().saturating_add(right.leaves());
+        Some(Node::Fork(Arc::new(Fork { left, right, hash, leaves, resident: 0 })))
+    }
+
+    /// The ID and length of the page on a path, if it is not in memory.
+    pub(super) fn stored_page(&self, path: &Hash) -> Option<(PageId, usize)> {
+        match self.page_on(path).0 {
+            Node::Stored(stored) => Some((stored.id, Page::bytes_for(stored.leaves))),
+            Node::Page(_) | Node::Fork(_) => None,
+        }
+    }
+
+    /// The page on a path below a slot's root, and its depth.
+    fn page_on(&self, path: &Hash) -> (&Node, usize) {
+        let (mut node, mut depth) = (self, 0);
+        while let Node::Fork(fork) = node {
+            node = if path_bit(path, depth) { &fork.right } else { &fork.left };
+            depth += 1;
+        }
+        (node, depth)
     }
 
     /// If it is a stored page, it is in memory from now on.
@@ -120,10 +171,10 @@ impl Node {
         }
         match self {
             Node::Page(page) if page.len().saturating_add(changes.len()) <= MAX_LEAVES => {
-                Arc::make_mut(page).exchange(depth, changes);
+                ResidentPage::edit(page).exchange(depth, changes);
             }
             Node::Page(page) => {
-                let (left, right) = std::mem::take(Arc::make_mut(page)).split(depth);
+                let (left, right) = std::mem::take(ResidentPage::edit(page)).split(depth);
                 let (left, right) = (Node::page(left), Node::page(right));
                 *self = Node::Fork(Arc::new(Fork { left, right, hash: Hash::ZERO, leaves: 0, resident: 0 }));
                 self.exchange(depth, changes);
@@ -148,7 +199,7 @@ impl Node {
             return self.hash_by(hashing, depth);
         }
         match self {
-            Node::Page(page) => Arc::make_mut(page).refresh(hashing, depth, changes),
+            Node::Page(page) => ResidentPage::edit(page).refresh(hashing, depth, changes),
             Node::Stored(_) => unreachable!("a page that has just changed must be in memory"),
             Node::Fork(fork) => Arc::make_mut(fork).refresh(hashing, depth, changes),
         }
@@ -156,16 +207,9 @@ impl Node {
 
     /// Reads what an update at a path will read. The result stands for it.
     pub(super) fn read_ahead(&self, path: &Hash) -> u8 {
-        let (mut node, mut depth) = (self, 0);
-        loop {
-            match node {
-                Node::Page(page) => return page.read_ahead(path, depth),
-                Node::Stored(_) => return 0,
-                Node::Fork(fork) => {
-                    node = if path_bit(path, depth) { &fork.right } else { &fork.left };
-                    depth += 1;
-                }
-            }
+        match self.page_on(path) {
+            (Node::Page(page), depth) => page.read_ahead(path, depth),
+            (Node::Stored(_) | Node::Fork(_), _) => 0,
         }
     }
 

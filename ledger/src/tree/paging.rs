@@ -1,13 +1,15 @@
 //! Pages that leave memory. What stays of one is what the forks above it need: its hash, and how many leaves it holds.
 
+use super::checkpoint::TreeCheckpoint;
 use super::hashing::AtOnce;
 use super::page::Page;
 use std::fmt::Debug;
-use std::sync::Arc;
+use std::ops::Deref;
+use std::sync::{Arc, OnceLock};
 use witan_types::Hash;
 
-/// Where pages stand while they are not in memory. They need not outlive the process: a tree is rebuilt at the start. Never fails: like
-/// a [`Store`](crate::Store), one whose disk does ends the process cleanly.
+/// Storage for the pages that are not in memory. Without a checkpoint they need not outlive the process, because the tree
+/// is then rebuilt at startup. Like a [`Store`](crate::Store), it ends the process cleanly if its disk fails.
 pub trait PageStore: Debug + Send + Sync {
     /// Keeps a page of at most [`MAX_PAGE_BYTES`](super::MAX_PAGE_BYTES).
     fn put(&self, page: &[u8]) -> PageId;
@@ -15,6 +17,12 @@ pub trait PageStore: Debug + Send + Sync {
     fn get(&self, id: PageId, page: &mut [u8]);
     /// Nobody will ask for this one again.
     fn free(&self, id: PageId);
+    /// Hints that these pages, given with their lengths, will be read soon.
+    fn prefetch(&self, _pages: Vec<(PageId, usize)>) {}
+    /// Returns the latest durable checkpoint. The caller must free each of its pages, as if it had put them.
+    fn checkpoint(&self) -> Option<TreeCheckpoint> {
+        None
+    }
 }
 
 /// What a [`PageStore`] knows a page by. It means nothing to anyone else.
@@ -30,13 +38,51 @@ pub struct Paging {
     pub resident_keys: usize,
 }
 
+/// A page in memory, with its stored copy while that is current.
+#[derive(Clone, Debug)]
+pub(super) struct ResidentPage {
+    page: Page,
+    stored: OnceLock<Arc<StoredPage>>,
+}
+
+impl ResidentPage {
+    pub(super) fn new(page: Page) -> ResidentPage {
+        ResidentPage { page, stored: OnceLock::new() }
+    }
+
+    /// Returns the page for modification, which outdates its stored copy.
+    pub(super) fn edit(shared: &mut Arc<ResidentPage>) -> &mut Page {
+        let own = Arc::make_mut(shared);
+        own.stored.take();
+        &mut own.page
+    }
+
+    /// Returns the stored copy of this page at `depth`, and stores it first if there is none.
+    pub(super) fn stored(&self, depth: usize, store: &Arc<dyn PageStore>) -> Arc<StoredPage> {
+        if let Some(stored) = self.stored.get() {
+            return Arc::clone(stored);
+        }
+        // Storing outside the cell keeps a background checkpoint from blocking an update.
+        let stored = Arc::new(StoredPage::of(&self.page, depth, store));
+        Arc::clone(self.stored.get_or_init(|| stored))
+    }
+}
+
+impl Deref for ResidentPage {
+    type Target = Page;
+
+    fn deref(&self) -> &Page {
+        &self.page
+    }
+}
+
 /// A page in a store, which keeps it as long as this lives: a proof that is being made still finds what an update has replaced.
 #[derive(Debug)]
 pub(super) struct StoredPage {
     /// At the depth where the page stands.
     pub(super) hash: Hash,
     pub(super) leaves: usize,
-    id: PageId,
+    pub(super) id: PageId,
     store: Arc<dyn PageStore>,
 }
 
@@ -44,7 +90,12 @@ impl StoredPage {
     /// Stores a page that stands at `depth`, and whose hashes are all made.
     pub(super) fn of(page: &Page, depth: usize, store: &Arc<dyn PageStore>) -> StoredPage {
         let (hash, id) = (page.hash(&mut AtOnce, depth), store.put(&page.to_bytes()));
-        StoredPage { hash, leaves: page.len(), id, store: Arc::clone(store) }
+        StoredPage::adopt(id, hash, page.len(), store)
+    }
+
+    /// Takes ownership of a page that is already stored.
+    pub(super) fn adopt(id: PageId, hash: Hash, leaves: usize, store: &Arc<dyn PageStore>) -> StoredPage {
+        StoredPage { hash, leaves, id, store: Arc::clone(store) }
     }
 
     pub(super) fn read(&self) -> Page {
