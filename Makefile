@@ -7,7 +7,7 @@ WITAN := $(CARGO_TARGET_DIR)/release/witan
 RUN_TIER := python3 scripts/testing/run.py
 
 .PHONY: build testnet check test test-full lint unit clients web-test web-soak test-upgrade api-check
-.PHONY: install soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd
+.PHONY: install soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots
 
 ## Builds target/release/witan.
 build: install
@@ -74,6 +74,8 @@ soak: build
 	done; \
 	echo "hotstuff, pbft and raft, 4 nodes, 3 groups"; \
 	$(WITAN) sim run -n 4 --shards 3 --group-engines 2=pbft,3=raft --for $(FOR); \
+	echo "hotstuff, pbft and raft, 4 nodes, 3 groups, with pruning and state sync"; \
+	$(WITAN) sim run -n 4 --shards 3 --group-engines 2=pbft,3=raft --root --prune --for $(FOR); \
 	echo "hotstuff, pbft and raft, 8 nodes, 3 groups of four nodes each"; \
 	$(WITAN) sim run -n 8 --shards 3 --group-engines 2=pbft,3=raft \
 		--group-nodes 1=n0+n1+n2+n3,2=n2+n3+n4+n5,3=n4+n5+n6+n7 --for $(FOR)
@@ -110,6 +112,12 @@ ROUNDS ?= 5
 bench-etcd: build
 	$(CARGO) build --release --locked -p witan-testnet --example etcd_load
 	python3 bench/etcd.py --rounds $(ROUNDS)
+
+## Restart, snapshot and state sync times with peak memory, for each number of KEYS. Ten million keys need about 15 GB of disk.
+KEYS ?= 1000000 10000000
+bench-snapshots: build
+	$(CARGO) build --locked --workspace --example snapshot_speed
+	for keys in $(KEYS); do "$(CARGO_TARGET_DIR)/debug/examples/snapshot_speed" "$(WITAN)" $$keys || exit 1; done
 
 ## What the build needs beside rust, gcc, g++, make, python3 and git: libclang for RocksDB's bindings, and RocksDB itself.
 install:

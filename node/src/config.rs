@@ -12,8 +12,8 @@ mod settings;
 
 pub use environment::{is_setting_variable, similar_variable};
 pub use problems::{ConfigError, Problem};
-pub use setting::{Follow, LogFormat, LogLevel, Optional, Setting};
-pub use settings::{Config, Log, Mempool, Metrics, Node, P2p, Rpc, Storage};
+pub use setting::{Follow, LogFormat, LogLevel, Optional, Setting, SyncMode};
+pub use settings::{Config, Log, Mempool, Metrics, Node, P2p, Rpc, Storage, Syncing};
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -106,6 +106,11 @@ impl Config {
     /// Checks value ranges and the constraints between settings, and returns every violation.
     pub fn check(&self) -> Vec<Problem> {
         problems::check(self, &BTreeMap::new())
+    }
+
+    /// The history that the node is to keep.
+    pub(crate) fn retention(&self) -> witan_replica::host::Retention {
+        witan_replica::host::Retention::new(self.storage.keep_blocks.0, self.storage.keep_for.0)
     }
 
     fn apply_text(

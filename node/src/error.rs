@@ -159,6 +159,31 @@ pub enum NodeError {
         /// The group ids of all shards.
         groups: Vec<u32>,
     },
+    /// A snapshot file is invalid.
+    #[error("cannot use the snapshot {}: {why}", path.display())]
+    Snapshot {
+        /// The file.
+        path: PathBuf,
+        /// The reason.
+        why: String,
+    },
+    /// A snapshot could not be created.
+    #[error("cannot create the snapshot {}: {why}", path.display())]
+    CreateSnapshot {
+        /// The file.
+        path: PathBuf,
+        /// The reason.
+        why: String,
+    },
+    /// The verification of a ledger could not finish.
+    #[error("cannot verify the ledger: {0}")]
+    Verify(String),
+    /// The node has never run.
+    #[error("{} has no ledger yet: start the node, or restore a snapshot", home.display())]
+    NoLedger {
+        /// The home directory.
+        home: PathBuf,
+    },
     /// No usable password could be obtained.
     #[error("no password: {0}")]
     Password(String),

@@ -195,6 +195,19 @@ impl Home {
         Token::parse(document.text()).map_err(|source| NodeError::Token { path, source })
     }
 
+    /// Checks that no process holds the data directory's lock, without writing anything.
+    ///
+    /// # Errors
+    /// [`NodeError::Locked`] if one does.
+    pub fn require_stopped(&self) -> Result<(), NodeError> {
+        let path = self.data_path().join("LOCK");
+        let Ok(mut file) = File::open(&path) else { return Ok(()) };
+        match file.try_lock_shared() {
+            Err(TryLockError::WouldBlock) => Err(NodeError::Locked { holder: holder(&mut file), path }),
+            Ok(()) | Err(TryLockError::Error(_)) => Ok(()),
+        }
+    }
+
     /// Locks the data directory for this process.
     ///
     /// # Errors

@@ -13,7 +13,9 @@
 //! | `api` | answers to clients, the owner and peers |
 //! | `ingress` | verification of incoming messages and transactions |
 //! | `remote` | proved reads and forwarded transactions for groups hosted elsewhere |
-//! | `runtime` | the event loop, disk writers and outgoing messages |
+//! | `state_sync` | fetching snapshots from peers, and serving them |
+//! | `runtime` | the event loop, disk writers, tree checkpoints and outgoing messages |
+//! | [`maintenance`] | snapshot files, disk usage and verification |
 //! | [`prune`] | deletion of old blocks |
 //! | `chaos` | fault injection on devnets |
 //! | `health` | disk latency, progress and metrics |
@@ -43,11 +45,13 @@ mod health;
 pub mod home;
 mod ingress;
 pub mod keys;
+pub mod maintenance;
 mod os;
 pub mod prune;
 mod remote;
 mod run;
 mod runtime;
+mod state_sync;
 mod wire;
 
 pub use api::epoch_view::epoch_view;

@@ -62,13 +62,16 @@ pub fn prune_home(
     Ok(pruner.prune_and_compact(Some(keep_blocks), progress)?)
 }
 
-#[derive(Debug)]
+/// Returns the floor that a group may be pruned to now, given the planned one and whether an operator asked for it.
+pub(crate) type Limit = Box<dyn Fn(GroupId, Height, bool) -> Height + Send + Sync>;
+
 pub(crate) struct Pruner {
     storage: Storage,
     directory: Arc<Directory>,
     tx_lifetime_ms: u64,
     min_free_bytes: u64,
     configured: Retention,
+    limit: Limit,
     /// Serializes passes, because a group's pruning steps must not overlap.
     pass: Mutex<()>,
     is_stopping: AtomicBool,
@@ -81,17 +84,21 @@ impl Pruner {
         directory: Arc<Directory>,
         config: &Config,
     ) -> Pruner {
-        let configured = Retention::new(config.storage.keep_blocks.0, config.storage.keep_for.0);
         let tx_lifetime_ms = genesis.parameters.max_tx_lifetime_ms;
         Pruner {
             storage,
             directory,
             tx_lifetime_ms,
             min_free_bytes: config.storage.min_free_bytes,
-            configured,
+            configured: config.retention(),
+            limit: Box::new(|_, floor, _| floor),
             pass: Mutex::new(()),
             is_stopping: AtomicBool::new(false),
         }
+    }
+
+    pub(crate) fn limited_by(self, limit: Limit) -> Pruner {
+        Pruner { limit, ..self }
     }
 
     /// Starts the background thread, if retention is configured.
@@ -114,7 +121,7 @@ impl Pruner {
     /// Ends any pass and compaction. Call it after the last ledger write.
     pub(crate) fn stop(&self, background: Option<JoinHandle<()>>) {
         self.is_stopping.store(true, Ordering::Relaxed);
-        self.storage.cancel_compactions();
+        self.storage.ledger_db().cancel_compactions();
         if let Some(background) = background {
             background.thread().unpark();
             // A panic has already been logged.
@@ -131,23 +138,23 @@ impl Pruner {
     }
 
     fn run(&self) -> Result<(), StorageError> {
-        let mut compacted_bytes = self.storage.ledger_bytes()?;
+        let mut compacted_bytes = self.storage.ledger_db().bytes()?;
         while !self.is_stopping() {
             let pass = self.pass.lock().unwrap_or_else(PoisonError::into_inner);
-            let groups = self.prune(self.configured, &|_, _, _| {})?;
+            let groups = self.prune(self.configured, false, &|_, _, _| {})?;
             let pruned: u64 = groups.iter().map(|group| group.pruned_blocks).sum();
             let kept = |it: &PrunedGroup| {
                 self.storage.ledger(it.group).sealed_tip().saturating_sub(it.oldest_height)
             };
-            let bytes = self.storage.ledger_bytes()?;
+            let bytes = self.storage.ledger_db().bytes()?;
             let has_grown =
                 bytes.saturating_sub(compacted_bytes) >= MIN_GROWTH_BYTES.max(compacted_bytes / 2);
             let was_backlog = pruned > groups.iter().map(kept).sum() && bytes >= MIN_GROWTH_BYTES;
             if pruned > 0 && (has_grown || was_backlog) {
-                if let Err(error) = self.storage.compact_ledger(self.min_free_bytes) {
+                if let Err(error) = self.storage.ledger_db().compact(self.min_free_bytes) {
                     tracing::warn!(%error, "cannot compact the pruned ledger");
                 }
-                compacted_bytes = self.storage.ledger_bytes()?;
+                compacted_bytes = self.storage.ledger_db().bytes()?;
                 tracing::info!(
                     bytes_before = bytes,
                     bytes_after = compacted_bytes,
@@ -168,28 +175,32 @@ impl Pruner {
     ) -> Result<PruneReport, StorageError> {
         let _pass = self.pass.lock().unwrap_or_else(PoisonError::into_inner);
         let retention = keep_blocks.map_or(self.configured, |blocks| Retention::new(Some(blocks), None));
-        let bytes_before = self.storage.ledger_bytes()?;
-        let groups = self.prune(retention, progress)?;
-        self.storage.compact_ledger(self.min_free_bytes)?;
-        Ok(PruneReport { groups, bytes_before, bytes_after: self.storage.ledger_bytes()? })
+        let bytes_before = self.storage.ledger_db().bytes()?;
+        let groups = self.prune(retention, true, progress)?;
+        self.storage.compact_log()?;
+        self.storage.ledger_db().compact(self.min_free_bytes)?;
+        Ok(PruneReport { groups, bytes_before, bytes_after: self.storage.ledger_db().bytes()? })
     }
 
     fn prune(
         &self,
         retention: Retention,
+        is_requested: bool,
         progress: &dyn Fn(GroupId, Height, Height),
     ) -> Result<Vec<PrunedGroup>, StorageError> {
         let prune_group = |group| {
             let store = self.storage.ledger(group);
             let (before, plan) =
                 (store.floor(), retention.plan(&store, &self.directory, group, self.tx_lifetime_ms));
-            let mut floor = store.prune_step(plan.floor, &plan.pinned)?;
-            while floor < plan.floor && !self.is_stopping() {
-                progress(group, floor, plan.floor);
-                floor = store.prune_step(plan.floor, &plan.pinned)?;
+            let target = (self.limit)(group, plan.floor, is_requested);
+            let mut floor = store.prune_step(target, &plan.pinned)?;
+            // A state sync may replace the group meanwhile, which leaves it without a sealed block for a time.
+            while floor < target.min(store.sealed_tip()) && !self.is_stopping() {
+                progress(group, floor, target);
+                floor = store.prune_step(target, &plan.pinned)?;
             }
             Ok(PrunedGroup { group, oldest_height: floor, pruned_blocks: floor.saturating_sub(before) })
         };
-        self.storage.groups()?.into_iter().map(prune_group).collect()
+        self.storage.ledger_db().groups()?.into_iter().map(prune_group).collect()
     }
 }

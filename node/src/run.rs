@@ -1,5 +1,7 @@
 //! The node's lifecycle: opening storage, starting threads, serving, and graceful shutdown.
 
+mod background;
+
 use crate::api::admin::NodeAdmin;
 use crate::api::backend::{
     ExpensiveReads, LockCache, MAX_STRICT_READS, NodeBackend, StrictRead, serve_strict_reads, trials,
@@ -17,6 +19,7 @@ use crate::ingress::client_signatures::{self, ClientVerifier};
 use crate::ingress::inbound::{self, PeerVerifier};
 use crate::ingress::signatures::Signatures;
 use crate::keys::{Access, PasswordSource};
+use crate::maintenance::Ledgers;
 use crate::os::limits::max_client_connections;
 use crate::os::logging;
 use crate::os::priority::{self, lower_priority};
@@ -24,11 +27,14 @@ use crate::os::signals::Signals;
 use crate::prune::Pruner;
 use crate::remote::RemoteGroups;
 use crate::runtime::Command;
+use crate::runtime::checkpoints;
 use crate::runtime::event_loop::EventLoop;
-use crate::runtime::groups::{self, Opening, mempool_limits};
+use crate::runtime::groups::{self, mempool_limits};
 use crate::runtime::outbound::Outbound;
 use crate::runtime::shared::Shared;
 use crate::runtime::writers::Writers;
+use crate::state_sync::{Inboxes, Installer};
+use background::Background;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
@@ -53,6 +59,8 @@ const LAST_WRITE: Duration = Duration::from_millis(20);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The number of threads that verify small messages; as many again verify large ones.
 const VERIFIER_THREADS: usize = 2;
+/// The file in the ledger's folder that holds the fetched parts of a snapshot.
+const STAGED_SNAPSHOT: &str = "state-sync.partial";
 /// The number of RPC threads, and the maximum number of network threads.
 const RUNTIME_THREADS: usize = 2;
 
@@ -120,7 +128,7 @@ struct Running {
     event_loop: JoinHandle<Result<(), StorageError>>,
     commands: SyncSender<Command>,
     shared: Arc<Shared>,
-    pruner: (Arc<Pruner>, Option<JoinHandle<()>>),
+    background: Background,
     rpc: RpcServer,
     network: Network,
     network_runtime: Runtime,
@@ -150,6 +158,7 @@ impl Starting<'_> {
         let writers = self.start_writers(&storage, &disk, &commands)?;
         let event_loop = self.event_loop(&network, writers, &shared)?;
         let (asked, queries) = tokio::sync::mpsc::channel(peer_queries::MAX_WAITING);
+        let (installer, inboxes) = (self.installer(&storage, &shared, &commands)?, Inboxes::new());
         let mut peer_verifier = PeerVerifier {
             verifiers: Arc::default(),
             signatures: Arc::clone(&signatures),
@@ -160,8 +169,11 @@ impl Starting<'_> {
             commands: commands.clone(),
             queries: Arc::default(),
             asked,
+            state_sync: inboxes.0.clone(),
         };
-        let event_loop = self.start_loop(event_loop, inbox, &storage, &mut peer_verifier)?;
+        let event_loop = self.start_loop(event_loop, inbox, &installer, &mut peer_verifier)?;
+        let ledgers = installer.ledgers.clone();
+        let background = Background::start(installer, &network, inboxes)?;
         let (load, client_verifier) =
             client_signatures::start(&peer_verifier, self.genesis.chain(), half_the_cores())
                 .map_err(NodeError::Thread)?;
@@ -173,8 +185,7 @@ impl Starting<'_> {
         self.spawn_maintenance(&rpc_runtime, &backend);
         rpc_runtime.spawn(serve_strict_reads(Arc::clone(&backend), strict));
         rpc_runtime.spawn(peer_queries::serve(Arc::clone(&backend), network.clone(), queries));
-        let pruner = Arc::new(Pruner::new(storage, self.genesis, Arc::clone(&self.directory), self.config));
-        self.start_admin(&rpc_runtime, &backend, &pruner);
+        self.start_admin(&rpc_runtime, &backend, &background.pruner, ledgers);
         let proxies = self.config.rpc.trusted_proxies.clone();
         let rpc = rpc_runtime.block_on(witan_rpc::start_behind_proxies(rpc_config, proxies, backend))?;
         tracing::info!(
@@ -184,17 +195,38 @@ impl Starting<'_> {
             p2p = %network.listen_address(),
             "started"
         );
-        let pruner = (Arc::clone(&pruner), pruner.start().map_err(NodeError::Thread)?);
         Ok(Running {
             event_loop,
             commands,
             shared,
-            pruner,
+            background,
             rpc,
             network,
             network_runtime,
             rpc_runtime,
             _lock: lock,
+        })
+    }
+
+    fn installer(
+        &self,
+        storage: &Storage,
+        shared: &Arc<Shared>,
+        commands: &SyncSender<Command>,
+    ) -> Result<Installer, NodeError> {
+        let db = storage.ledger_db().clone();
+        Ok(Installer {
+            genesis: self.genesis.clone(),
+            config: self.config.clone(),
+            home: self.home.root().to_owned(),
+            storage: storage.clone(),
+            staging: db.dir().join(STAGED_SNAPSHOT),
+            ledgers: Ledgers::new(db, self.genesis, Arc::clone(&self.directory), self.config),
+            hosted: self.hosted()?,
+            node: self.keys.node_id(),
+            validator: self.validator()?.map(|(_, key)| key),
+            shared: Arc::clone(shared),
+            commands: commands.clone(),
         })
     }
 
@@ -309,22 +341,13 @@ impl Starting<'_> {
         &self,
         mut event_loop: EventLoop,
         inbox: Receiver<Command>,
-        storage: &Storage,
+        installer: &Installer,
         peer_verifier: &mut PeerVerifier,
     ) -> Result<JoinHandle<Result<(), StorageError>>, NodeError> {
-        let opening = Opening {
-            genesis: self.genesis,
-            directory: &self.directory,
-            home: self.home.root(),
-            storage,
-            config: self.config,
-            node: self.keys.node_id(),
-            validator: self.validator()?.map(|(_, key)| key),
-            now: event_loop.now(),
-        };
         let mut verifiers = BTreeMap::new();
         for id in self.hosted()? {
-            let open = opening.open(id)?;
+            checkpoints::build_if_missing(&installer.ledgers, &installer.ledgers.rules(id)?);
+            let open = installer.opening().open(id)?;
             verifiers.insert(id, open.verifier);
             event_loop.add_group(id, open.group, open.effects);
         }
@@ -385,11 +408,20 @@ impl Starting<'_> {
 
     /// Starts the admin socket. The node works without it, so a failure, such as a path longer than about 100 bytes, is
     /// only logged.
-    fn start_admin(&self, runtime: &Runtime, backend: &Arc<NodeBackend>, pruner: &Arc<Pruner>) {
+    fn start_admin(
+        &self,
+        runtime: &Runtime,
+        backend: &Arc<NodeBackend>,
+        pruner: &Arc<Pruner>,
+        ledgers: Ledgers,
+    ) {
         let admin = NodeAdmin {
             backend: Arc::clone(backend),
             config: self.config.clone(),
             pruner: Arc::clone(pruner),
+            home: self.home.clone(),
+            ledgers,
+            long_task: Arc::default(),
         };
         let path = self.home.admin_socket();
         if let Err(error) = runtime.block_on(witan_rpc::server::start_admin(&path, Arc::new(admin))) {
@@ -441,13 +473,14 @@ impl Running {
     fn serve(self, signals: &Signals) -> Result<(), NodeError> {
         signals.wait_for_stop(|| self.event_loop.is_finished());
         self.shared.stop();
+        self.background.cancel();
         self.rpc_runtime.block_on(self.rpc.stop());
         // The send fails if the loop has already exited.
         drop(self.commands.send(Command::Stop));
         let end = self.event_loop.join().map_err(|_| NodeError::Panicked)?;
-        self.pruner.0.stop(self.pruner.1);
         self.network_runtime.block_on(flush(&self.network));
         self.network_runtime.block_on(self.network.shutdown());
+        self.background.stop(end.is_ok());
         // Remaining tasks hold the stores; wait for them, so that the stores close before the process exits.
         self.rpc_runtime.shutdown_timeout(CLOSE_TIMEOUT);
         self.network_runtime.shutdown_background();

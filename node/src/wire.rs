@@ -1,6 +1,6 @@
 //! The framing of peer messages: a little-endian 32-bit group id, followed by the message.
 //!
-//! A reserved id marks queries to remote groups and their responses.
+//! Two reserved ids mark the messages of queries to remote groups and of state sync.
 
 use witan_types::GroupId;
 
@@ -8,6 +8,10 @@ use witan_types::GroupId;
 pub(crate) const QUERIES: GroupId = GroupId(u32::MAX);
 /// The request id bit that distinguishes remote queries from the replicas' requests.
 pub(crate) const OWN_QUERIES: u64 = 1 << 63;
+/// The reserved group id for state sync. It is sent only to peers that announce state sync.
+pub(crate) const STATE_SYNC: GroupId = GroupId(u32::MAX - 1);
+/// The request id bit of state sync requests.
+pub(crate) const OWN_SYNC_REQUESTS: u64 = 1 << 62;
 
 /// Prefixes a message with its group id.
 pub(crate) fn frame(group: GroupId, message: &[u8]) -> Vec<u8> {

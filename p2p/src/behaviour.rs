@@ -86,8 +86,12 @@ pub(crate) struct Members {
     pub(crate) allowed: Option<BTreeSet<PeerId>>,
 }
 
+/// A second name of the request protocol, by which a node announces that it understands state sync requests. The first
+/// release penalizes the sender of a request that it does not know.
+pub(crate) const STATE_SYNC: &str = "state-sync";
+
 /// The version of Witan's protocols in every protocol name.
-fn protocol_name(chain: ChainId, protocol: &str) -> String {
+pub(crate) fn protocol_name(chain: ChainId, protocol: &str) -> String {
     format!("/witan/1/{chain}/{protocol}")
 }
 
@@ -181,7 +185,10 @@ fn behaviour(
     let requests = request_response::Config::default()
         .with_request_timeout(REQUEST_TIMEOUT)
         .with_max_concurrent_streams(config.limits.requests_per_peer.saturating_mul(2));
-    let protocols = [(stream_protocol(chain, "request")?, ProtocolSupport::Full)];
+    let protocols = [
+        (stream_protocol(chain, "request")?, ProtocolSupport::Full),
+        (stream_protocol(chain, STATE_SYNC)?, ProtocolSupport::Inbound),
+    ];
     Ok(Behaviour {
         admission: admission::Behaviour::new(config.limits.clone(), validators, allowed),
         link: link::Behaviour::new(stream_protocol(chain, "link")?, partners),

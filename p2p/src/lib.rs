@@ -324,6 +324,8 @@ pub struct PeerInfo {
     pub rtt: Option<Duration>,
     /// What it says it runs, at most [`MAX_VERSION_CHARS`] printable characters; empty until it says so.
     pub version: String,
+    /// Whether it has announced that it understands state sync requests.
+    pub state_sync: bool,
     /// Frames that wait to be written to it.
     pub queued_frames: usize,
     /// Bytes of those frames.

@@ -16,6 +16,7 @@ pub(crate) struct Peer {
     pub(crate) validator: bool,
     pub(crate) rtt: Option<Duration>,
     pub(crate) version: String,
+    pub(crate) state_sync: bool,
     pub(crate) since: SystemTime,
     /// What waits for it, if it is a link partner.
     pub(crate) queue: Option<Arc<SendQueue>>,
@@ -61,6 +62,7 @@ impl Peer {
             inbound: self.inbound,
             rtt: self.rtt,
             version: self.version.clone(),
+            state_sync: self.state_sync,
             queued_frames,
             queued_bytes,
             connected_since: self.since,

@@ -99,6 +99,10 @@ pub enum Event {
     Leaving,
     /// [`Event::Submit`] with each transaction's origin, so that origins share the mempool and blocks fairly.
     SubmitFrom(Ticket, Vec<(Origin, IdentifiedTransaction)>),
+    /// This peer reports that it has no blocks below this height, so it is not asked for them.
+    PeerPruned(NodeId, Height),
+    /// Suspends (`true`) or resumes the fetching of blocks, while the host waits for a snapshot.
+    HoldBlockSync(bool),
 }
 
 /// The result of submitting one transaction.

@@ -2,15 +2,16 @@
 //!
 //! [`Host`] owns a node's replicas and turns their effects into [`Action`]s. [`LedgerSync`] decides when the ledger
 //! is fsynced, [`Retention`] how much of it may be pruned, and [`LogWitnesses`]
-//! detects a consensus log that has lost records. The node performs the actions on sockets and RocksDB,
-//! and the simulator on its models of them.
+//! detects a consensus log that has lost records. [`state_sync`] fetches and serves snapshots. The node performs the
+//! actions on sockets and RocksDB, and the simulator on its models of them.
 
 mod ledger_sync;
 mod retention;
+pub mod state_sync;
 mod witnesses;
 
 pub use ledger_sync::{LedgerSync, SYNC_WITHIN};
-pub use retention::{PrunePlan, Retention};
+pub use retention::{PrunePlan, Retention, pinned_heights};
 pub use witnesses::LogWitnesses;
 
 use crate::event::{
@@ -91,6 +92,13 @@ impl<R> Host<R> {
     pub fn add_group(&mut self, now: Now, id: GroupId, group: Box<dyn Group>, effects: Effects) {
         self.groups.insert(id, group);
         self.queue(now, id, effects, None);
+    }
+
+    /// Drops a replica with its outstanding requests. The caller must drop its timers, and finish its disk writes and their
+    /// reports before it adds the group again.
+    pub fn remove_group(&mut self, id: GroupId) {
+        self.groups.remove(&id);
+        self.requests.retain(|_, (group, _)| *group != id);
     }
 
     /// A group's replica, if it is hosted.

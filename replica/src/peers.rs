@@ -30,11 +30,19 @@ struct Peer {
     heartbeat: Option<(Heartbeat, Tick)>,
     /// The start height of the peer's last block request, and the size limit of the response.
     fetched: (Height, usize),
+    /// The oldest block that the peer has, if it has reported pruning on this connection.
+    floor: Height,
 }
 
 impl Peer {
     fn new(now: Now) -> Peer {
-        Peer { connected: true, since: now.tick, heartbeat: None, fetched: (0, FIRST_RESPONSE_BYTES) }
+        Peer {
+            connected: true,
+            since: now.tick,
+            heartbeat: None,
+            fetched: (0, FIRST_RESPONSE_BYTES),
+            floor: 0,
+        }
     }
 
     /// Estimates the peer's wall clock from its last heartbeat and the time since.
@@ -82,6 +90,15 @@ impl Peers {
             self.on_heartbeat(now, node, Heartbeat { executed: sealed, sealed, ..last });
         }
         last.sealed < sealed
+    }
+
+    pub(crate) fn set_floor(&mut self, node: &NodeId, floor: Height) {
+        self.0.entry(*node).and_modify(|peer| peer.floor = floor);
+    }
+
+    /// Whether the peer has reported that it no longer has the block at `height`.
+    pub(crate) fn has_pruned(&self, node: &NodeId, height: Height) -> bool {
+        self.0.get(node).is_some_and(|peer| height < peer.floor)
     }
 
     pub(crate) fn heartbeat(&self, node: &NodeId) -> Option<Heartbeat> {

@@ -15,7 +15,7 @@ use crate::pool::Pool;
 use crate::propose::{BlockValidator, Progress, Proposer, Sources};
 use crate::relay::{Inbox, Outbox};
 use crate::screening::Screening;
-use crate::sync::{BlockFetcher, ServeQuota, read_blocks};
+use crate::sync::{BLOCK_BYTES_PER_SECOND, BlockFetcher, ServeQuota, read_blocks};
 use crate::verify::Content;
 use std::sync::Arc;
 use witan_consensus::engine::{Draft, Turn, Verdict};
@@ -28,6 +28,8 @@ use witan_types::{
 /// Backpressure: with this many decided blocks waiting for the disk, the node suspends consensus. Otherwise
 /// the queue would grow for as long as the disk is slower than the group.
 const MAX_DECIDED: usize = 64;
+/// A proposal counts as prefetched up to this many blocks above the tip, so that a false height cannot stop prefetching.
+const PREFETCH_AHEAD: u64 = 16;
 
 #[derive(Debug)]
 pub(crate) struct Pipeline<S> {
@@ -44,6 +46,8 @@ pub(crate) struct Pipeline<S> {
     outbox: Outbox,
     block_fetcher: BlockFetcher,
     quota: ServeQuota,
+    /// The highest block whose pages of the state tree were prefetched.
+    prefetched: Height,
     /// Whether the operator has paused voting.
     is_paused: bool,
     /// Whether a fetched sealed block did not extend this node's sealed tip.
@@ -71,7 +75,8 @@ impl<S: Store> Pipeline<S> {
             inbox: Inbox::default(),
             outbox: Outbox::new(directory, &cx.members),
             block_fetcher: BlockFetcher::default(),
-            quota: ServeQuota::default(),
+            quota: ServeQuota::new(BLOCK_BYTES_PER_SECOND),
+            prefetched: 0,
             is_paused: false,
             has_forked: false,
             cx,
@@ -125,6 +130,10 @@ impl<S: Store> Pipeline<S> {
 
     pub(crate) fn set_paused(&mut self, is_paused: bool) {
         self.is_paused = is_paused;
+    }
+
+    pub(crate) fn hold_block_sync(&mut self, is_held: bool) {
+        self.block_fetcher.hold(is_held);
     }
 }
 
@@ -279,24 +288,25 @@ impl<S: Store> Pipeline<S> {
     /// Builds the response to a request. A peer that has used up its quota gets an empty one.
     pub(crate) fn respond(&mut self, now: Now, to: NodeId, request: &Content) -> Message {
         let Content::Plain(request) = request else { return Message::Accepted };
+        let is_member = self.cx.members.contains(&to);
         let (response, cost) = match &**request {
             Message::Heartbeat(_) => return Message::Heartbeat(self.heartbeat(now)),
-            Message::BlocksRequest { from } if self.quota.charge(now, &self.cx.members, to, 0) => {
+            Message::BlocksRequest { from } if self.quota.charge(now.tick, is_member, to, 0) => {
                 let limit = self.cx.peers.response_limit(&to, *from);
                 let (blocks, cost) =
                     read_blocks(self.cx.ledger.store(), (*from).max(1)..=self.sealed(), limit);
                 (Message::Blocks(blocks), cost)
             }
             Message::BlocksRequest { .. } => return Message::Blocks(Vec::new()),
-            Message::BatchesRequest(digests) if self.cx.members.contains(&to) => {
+            Message::BatchesRequest(digests) if is_member => {
                 let digests =
-                    if self.quota.charge(now, &self.cx.members, to, 0) { digests.as_slice() } else { &[] };
+                    if self.quota.charge(now.tick, is_member, to, 0) { digests.as_slice() } else { &[] };
                 let (lists, cost) = self.batch_fetcher.serve(&self.cx.ledger, &self.batches, to, digests);
                 (Message::Batches(lists), cost)
             }
             _ => return Message::Accepted,
         };
-        self.quota.charge(now, &self.cx.members, to, cost);
+        self.quota.charge(now.tick, is_member, to, cost);
         response
     }
 
@@ -314,6 +324,10 @@ impl<S: Store> Pipeline<S> {
     pub(crate) fn on_peer_down(&mut self, step: &mut Step, node: &NodeId) {
         self.cx.peers.disconnect(node);
         self.on_request_failed(step, node);
+    }
+
+    pub(crate) fn on_peer_pruned(&mut self, node: &NodeId, floor: Height) {
+        self.cx.peers.set_floor(node, floor);
     }
 
     pub(crate) fn on_timer(&mut self, step: &mut Step, timer: &Timer) {
@@ -359,6 +373,7 @@ impl<S: Store> Pipeline<S> {
     }
 
     pub(crate) fn validate(&mut self, step: &mut Step, block: Arc<Block>) -> Option<(BlockId, Verdict)> {
+        self.prefetch(&block);
         self.validator.validate(&self.cx, step, self.batches.store(), &mut self.proposer, block)
     }
 
@@ -428,8 +443,21 @@ impl<S: Store> Pipeline<S> {
         self.batch_fetcher.cancel(step.now);
     }
 
+    /// Starts reading the state tree's pages for a block, once for each height.
+    fn prefetch(&mut self, block: &Block) {
+        if block.header.height > self.prefetched {
+            self.prefetched =
+                block.header.height.min(self.cx.ledger.tip().height.saturating_add(PREFETCH_AHEAD));
+            let batches = self.batches.store();
+            let named =
+                block.payload.named().filter_map(|held| batches.transactions(&held.name.digest)).flatten();
+            self.cx.ledger.prefetch(block.payload.transactions().chain(named));
+        }
+    }
+
     /// Executes the next block, updates every component and issues the ledger write.
     fn execute(&mut self, step: &mut Step, block: Arc<Block>) -> Outcome {
+        self.prefetch(&block);
         let executed = self.cx.ledger.execute(block);
         let (header, outcome) = (&executed.commit.block.header, executed.commit.outcome.clone());
         let changes = self.pool.on_executed(&self.cx, &executed);

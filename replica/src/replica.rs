@@ -115,6 +115,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             Event::Envelope(envelope) => self.pipeline.on_envelope(envelope),
             Event::Stretch(factor) => self.pipeline.set_stretch(factor),
             Event::PauseVoting(is_paused) => self.pipeline.set_paused(is_paused),
+            Event::PeerPruned(node, floor) => self.pipeline.on_peer_pruned(&node, floor),
+            Event::HoldBlockSync(is_held) => self.pipeline.hold_block_sync(is_held),
             Event::Leaving => {
                 self.pipeline.on_shutdown(step);
                 self.drive(step, [Input::Leaving]);

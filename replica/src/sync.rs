@@ -5,4 +5,4 @@ mod fetch;
 mod serve;
 
 pub(crate) use fetch::BlockFetcher;
-pub(crate) use serve::{ServeQuota, read_blocks};
+pub(crate) use serve::{BLOCK_BYTES_PER_SECOND, ServeQuota, read_blocks};

@@ -38,7 +38,7 @@ pub use news::{
     AccountTransaction, BlockNews, ConsensusNews, FollowedBlock, Last, Notification, Position, StateChange,
     StateNews, Told, TransactionNews,
 };
-pub use node::{GroupStatus, Health, NodeStatus, VersionView};
+pub use node::{GroupStatus, Health, NodeStatus, StateSyncPhase, StateSyncView, VersionView};
 pub use proofs::{
     EPOCH_PROOF_FORMAT, EpochMemberView, EpochView, HexBytes, LightBlockView, OUTCOME_PROOF_FORMAT,
     SLOT_PROOF_FORMAT, SlotView,

@@ -90,6 +90,15 @@ impl Instance {
         Ok(Some(u32::from_be_bytes(bytes.as_ref().try_into().map_err(|_| self.malformed("format"))?)))
     }
 
+    /// Raises the stored format to `format` with a batch that is the first to need it. The caller must hold a lock that
+    /// orders it against other raises until the batch is written.
+    pub(crate) fn require_format(&self, batch: &mut WriteBatch, format: u32) -> Result<(), StorageError> {
+        if self.format()? < Some(format) {
+            batch.put(FORMAT_KEY, format.to_be_bytes());
+        }
+        Ok(())
+    }
+
     /// Marks a new instance as `chain`'s; refuses one that is another's.
     pub(crate) fn set_chain(&self, chain: ChainId) -> Result<(), StorageError> {
         let Some(bytes) = self.get("default", CHAIN_KEY)? else {

@@ -34,6 +34,16 @@ pub(crate) fn group_end(group: GroupId) -> Option<Vec<u8>> {
     group.0.checked_add(1).map(|next| group_start(GroupId(next)))
 }
 
+/// The first key of a group's range and the first one past it.
+pub(crate) fn group_range(group: GroupId) -> (Vec<u8>, Vec<u8>) {
+    (group_start(group), group_start(GroupId(group.0.saturating_add(1))))
+}
+
+/// The key of a block's undo record. It is among the state's keys, under a group ID that no group can have.
+pub(crate) fn undo(group: GroupId, height: Height) -> Vec<u8> {
+    join(GroupId(u32::MAX), &[&at_height(group, height)])
+}
+
 /// Of an entry of the newest state.
 pub(crate) fn state(group: GroupId, key: &Key) -> Vec<u8> {
     join(group, &[&key.0])

@@ -2,30 +2,37 @@
 
 mod changes;
 mod check;
+mod checkpoint;
+mod install;
 mod items;
 mod list_deltas;
 mod listing;
+mod past_state;
 mod prune;
+mod receipts;
 mod snapshot;
 mod store;
 
-pub(crate) use check::{refuse_gaps, tips};
+pub(crate) use check::{installing, refuse_gaps, tips};
+pub use checkpoint::TreeBuilder;
+pub use install::Installer;
 pub use listing::{Ended, ListPlace, ListRole, ListedTransaction};
 pub use snapshot::LedgerSnapshot;
 
+use crate::database::Trees;
 use crate::error::StorageError;
+use crate::formats::SNAPSHOT_LEDGER;
 use crate::instance::Instance;
 use crate::keys;
 use crate::options::{FailureHandler, Family, Shape};
 use lz4_flex::{compress_prepend_size as compress, decompress_size_prepended};
 use rocksdb::WriteBatch;
 use std::borrow::Borrow;
-use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
-use std::{fmt, iter};
-use witan_ledger::{BlockCommit, Paging, Parties};
+use witan_ledger::BlockCommit;
 use witan_types::codec::encode_onto;
-use witan_types::{Account, Epoch, GroupId, Height, IdentifiedTransaction, Seal, Wire};
+use witan_types::{Epoch, GroupId, Height, IdentifiedTransaction, Seal, Wire};
 
 pub(crate) const FAMILIES: [Family; 11] = [
     ("default", Shape::Small),
@@ -41,28 +48,28 @@ pub(crate) const FAMILIES: [Family; 11] = [
     (HEADERS, Shape::Small),
 ];
 
-/// Newest entry of each key.
-const STATE: &str = "state";
+/// Newest entry of each key, and the undo records of recent blocks' reserved keys.
+pub(crate) const STATE: &str = "state";
 /// By height: what each block changed, as items: a key, and its new entry unless it is gone, or what came to a list. Reserved keys are left out: nobody
 /// reads what a group remembered once.
-const CHANGES: &str = "changes";
+pub(crate) const CHANGES: &str = "changes";
 /// By key and inverted height: which item of the block's changes says what the key held from then on. Below the floor, only
 /// a live key's latest version remains, and the value is its entry itself.
-const HISTORY: &str = "history";
+pub(crate) const HISTORY: &str = "history";
 /// By height, compressed.
-const BLOCKS: &str = "blocks";
+pub(crate) const BLOCKS: &str = "blocks";
 /// By height, as items: who signed the transaction, in 32 bytes, and its receipt.
-const RECEIPTS: &str = "receipts";
+pub(crate) const RECEIPTS: &str = "receipts";
 /// By transaction id: height, and which item of the block's receipts is its own.
 pub(crate) const TRANSACTIONS: &str = "transactions";
 /// By account and inverted height: which items of the block's receipts concern the account.
 pub(crate) const ACCOUNTS: &str = "accounts";
 /// By height.
-const OUTCOMES: &str = "outcomes";
+pub(crate) const OUTCOMES: &str = "outcomes";
 /// By height.
-const SEALS: &str = "seals";
+pub(crate) const SEALS: &str = "seals";
 /// By height.
-const HEADERS: &str = "headers";
+pub(crate) const HEADERS: &str = "headers";
 /// Prefix of the height of a group's newest block, in the default family.
 const TIP: &[u8] = b"tip";
 /// Prefix of the height of a group's newest sealed block, in the default family.
@@ -72,6 +79,12 @@ const SEALED_TIP: &[u8] = b"sealed";
 const FLOOR: &[u8] = b"floor";
 /// Prefix of the heights below a group's floor whose headers and seals are kept, in the default family.
 const PINNED: &[u8] = b"pinned";
+/// Prefix of the height of the snapshot that a group's ledger started from, in the default family.
+const BASE: &[u8] = b"base";
+/// Prefix of the oldest height of that snapshot's receipts, in the default family. Absent once they are pruned.
+const OLDEST_RECEIPTS: &[u8] = b"receipts";
+/// Prefix of the mark of a group whose install is incomplete, in the default family.
+const INSTALLING: &[u8] = b"installing";
 
 /// About the bytes of a block beside its transactions, where it hears of no other group.
 const AROUND_TRANSACTIONS: usize = 1_024;
@@ -83,7 +96,7 @@ const BATCH_TO_BLOCK: usize = 4;
 pub struct LedgerStore {
     instance: Arc<Instance>,
     group: GroupId,
-    paging: Paging,
+    trees: Arc<Trees>,
     on_failure: FailureHandler,
 }
 
@@ -97,10 +110,10 @@ impl LedgerStore {
     pub(crate) fn new(
         instance: Arc<Instance>,
         group: GroupId,
-        paging: Paging,
+        trees: Arc<Trees>,
         on_failure: FailureHandler,
     ) -> LedgerStore {
-        LedgerStore { instance, group, paging, on_failure }
+        LedgerStore { instance, group, trees, on_failure }
     }
 
     /// Whose ledger it is.
@@ -153,7 +166,7 @@ impl LedgerStore {
         for commit in commits {
             let commit = commit.borrow();
             self.check_order(next, commit.block.header.height)?;
-            self.instance.write(self.block_batch(commit), false)?;
+            self.write_block(commit)?;
             next = next.saturating_add(1);
         }
         self.write_seals(next, seals)
@@ -167,7 +180,7 @@ impl LedgerStore {
         }
     }
 
-    fn block_batch(&self, commit: &BlockCommit) -> WriteBatch {
+    fn write_block(&self, commit: &BlockCommit) -> Result<(), StorageError> {
         let (block, height) = (&commit.block, commit.block.header.height);
         let at_height = keys::at_height(self.group, height);
         let carried: usize = block.payload.transactions().map(IdentifiedTransaction::size).sum();
@@ -175,41 +188,25 @@ impl LedgerStore {
         encode_onto(&**block, &mut block_bytes);
         let mut batch = WriteBatch::with_capacity_bytes(block_bytes.len().saturating_mul(BATCH_TO_BLOCK));
         self.put_changes(&mut batch, height, &commit.changes);
-        self.put_receipts(&mut batch, commit);
+        self.put_undo(&mut batch, height, &commit.changes)?;
+        let has_references = self.put_receipts(&mut batch, commit);
         batch.put_cf(self.instance.family(HEADERS), &at_height, block.header.encode());
         batch.put_cf(self.instance.family(BLOCKS), &at_height, compress(&block_bytes));
         batch.put_cf(self.instance.family(OUTCOMES), &at_height, commit.outcome.encode());
         batch.put(self.meta_key(TIP), height.to_be_bytes());
-        batch
+        let raises_format = has_references && self.instance.format()? < Some(SNAPSHOT_LEDGER);
+        // The lock keeps a concurrent pruning step from lowering the format again.
+        let floors = raises_format.then(|| self.trees.lock_floors());
+        if floors.is_some() {
+            self.instance.require_format(&mut batch, SNAPSHOT_LEDGER)?;
+        }
+        self.instance.write(batch, false)
     }
 
-    fn put_receipts(&self, batch: &mut WriteBatch, commit: &BlockCommit) {
-        let height = commit.block.header.height;
-        let mut items = self.items(RECEIPTS, height);
-        let (mut ids, mut of_accounts) =
-            (Vec::with_capacity(commit.receipts.len()), BTreeMap::<Account, Vec<u8>>::new());
-        let mut item = Vec::new();
-        for (receipt, Parties { signer, recipients }) in commit.receipts.iter().zip(&commit.parties) {
-            item.clear();
-            item.extend_from_slice(&signer.0.0);
-            encode_onto(receipt, &mut item);
-            let place = items.push(batch, &item);
-            ids.push((receipt.id, place));
-            for account in iter::once(signer).chain(recipients) {
-                of_accounts.entry(*account).or_default().extend_from_slice(&place.encode());
-            }
-        }
-        items.finish(batch);
-        // In the order of the keys, the memory that one write touches is still at hand for the next.
-        ids.sort_unstable_by_key(|(id, _)| *id);
-        let (transactions, accounts) = (self.instance.family(TRANSACTIONS), self.instance.family(ACCOUNTS));
-        for (id, place) in ids {
-            let key = keys::transaction(self.group, &id);
-            batch.put_cf(transactions, key, store::encode_place(height, place));
-        }
-        for (account, places) in of_accounts {
-            batch.put_cf(accounts, keys::listed(self.group, &account, height), places);
-        }
+    /// The oldest height whose changes and transaction lists are kept. A snapshot does not include those of its own
+    /// block.
+    pub fn oldest_changes(&self) -> Height {
+        self.or_report(self.snapshot().read_oldest_changes())
     }
 
     /// One batch: the seals, and the newest sealed height if they raise it. `next` is one above the tip.

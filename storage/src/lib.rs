@@ -15,11 +15,14 @@
 //!
 //! [`LedgerStore::write_blocks`] writes each block atomically, and the node calls [`LedgerStore::sync`] periodically.
 //! Losing the ledger's tail costs only a replay, because the consensus log keeps the necessary records until the ledger
-//! is synced. The Merkle state tree is not persisted: it is rebuilt from the state at startup.
+//! is synced. The Merkle state tree is derived data: [`LedgerStore::save_checkpoint`] saves it for a fast restart, and without
+//! a checkpoint it is rebuilt from the state.
 //!
-//! # Pruning
+//! # Pruning and snapshots
 //!
-//! [`LedgerStore::prune_step`] deletes a group's history below a floor, and [`Storage::compact_ledger`] returns the space.
+//! [`LedgerStore::prune_step`] deletes a group's history below a floor, and [`LedgerDb::compact`] returns the space.
+//! [`LedgerStore::begin_install`] replaces one group with a snapshot, and a [`StagedLedger`] replaces all groups at once.
+//! [`snapshot_file`] defines the file format.
 //!
 //! # Failure handling
 //!
@@ -33,8 +36,11 @@
 //!
 //! Start reading at `log.rs` and `ledger.rs`. `keys.rs` defines the key layout, and `formats.rs` the format versions.
 
+mod database;
 mod error;
 mod evidence;
+mod extents;
+mod files;
 mod floors;
 mod formats;
 mod instance;
@@ -46,30 +52,39 @@ mod migration;
 mod options;
 mod original;
 mod pages;
+mod restore;
+mod scratch;
+pub mod snapshot_file;
 mod space;
 mod torn;
+mod usage;
 
+pub use database::LedgerDb;
 pub use error::StorageError;
 pub use evidence::{
     EvidencePlace, MAX_EVIDENCE, MAX_EVIDENCE_MESSAGE_BYTES, MAX_EVIDENCE_OF_ONE, SignedMessage,
     StoredEvidence,
 };
-pub use ledger::{Ended, LedgerSnapshot, LedgerStore, ListPlace, ListRole, ListedTransaction};
+pub use files::bytes_under;
+pub use ledger::{
+    Ended, Installer, LedgerSnapshot, LedgerStore, ListPlace, ListRole, ListedTransaction, TreeBuilder,
+};
 pub use log::{ConsensusLog, LogBatch};
 pub use options::{
     DEFAULT_CACHE_BYTES, DEFAULT_RESIDENT_KEYS, EXIT_DISK_FAILED, FailureHandler, MAX_OPEN_TABLES, Options,
     start_background_threads,
 };
+pub use restore::StagedLedger;
+pub use scratch::{ScratchFile, require_space};
+pub use usage::Usage;
 
 use formats::Formats;
 use instance::Instance;
 use options::Role;
-use pages::PageFile;
 use rocksdb::Cache;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use witan_ledger::Paging;
 use witan_types::{ChainId, GroupId};
 
 /// Both instances of one node, open. While it (or a handle from it) lives, no other process can open the directory.
@@ -78,9 +93,7 @@ pub struct Storage {
     dir: PathBuf,
     consensus: Arc<Instance>,
     log: ConsensusLog,
-    ledger: Arc<Instance>,
-    paging: Paging,
-    options: Options,
+    ledger: LedgerDb,
 }
 
 impl fmt::Debug for Storage {
@@ -113,21 +126,18 @@ impl Storage {
         ledger_formats: &Formats,
         limits: migration::Limits,
     ) -> Result<Storage, StorageError> {
-        let (log_dir, ledger_dir) = (dir.join("consensus"), dir.join("ledger"));
+        let (log_dir, ledger_dir) = (dir.join("consensus"), dir.join(database::FOLDER));
         // Neither instance changes unless this version can use both.
         Instance::inspect(&log_dir, Role::Consensus, &log::FAMILIES, log_formats)?;
-        Instance::inspect(&ledger_dir, Role::Ledger, &ledger::FAMILIES, ledger_formats)?;
+        LedgerDb::inspect(&ledger_dir, ledger_formats)?;
         let cache = Cache::new_lru_cache(options.cache_bytes);
         let consensus = Instance::open(&log_dir, Role::Consensus, &log::FAMILIES, log_formats, &cache)?;
         let ledger = Instance::open(&ledger_dir, Role::Ledger, &ledger::FAMILIES, ledger_formats, &cache)?;
         migration::migrate(&consensus, log_formats, limits)?;
         migration::migrate(&ledger, ledger_formats, limits)?;
-        ledger::refuse_gaps(&ledger)?;
-        let (consensus, ledger) = (Arc::new(consensus), Arc::new(ledger));
-        let store = Arc::new(PageFile::create(ledger.dir(), Arc::clone(&options.on_failure))?);
-        let paging = Paging { store, resident_keys: options.resident_keys };
+        let (consensus, ledger) = (Arc::new(consensus), LedgerDb::recover(ledger, options)?);
         let log = ConsensusLog::new(Arc::clone(&consensus));
-        Ok(Storage { dir: dir.to_path_buf(), consensus, log, ledger, paging, options })
+        Ok(Storage { dir: dir.to_path_buf(), consensus, log, ledger })
     }
 
     /// Marks a new directory as `chain`'s, durably; accepts one that is already. Call it before anything else.
@@ -136,7 +146,7 @@ impl Storage {
     /// [`StorageError::OtherChain`] if either instance is another chain's, or if the disk fails.
     pub fn set_identity(&self, chain: ChainId) -> Result<(), StorageError> {
         self.consensus.set_chain(chain)?;
-        self.ledger.set_chain(chain)
+        self.ledger.instance.set_chain(chain)
     }
 
     /// Refuses a consensus log that was copied here, be it from a backup: for nodes that vote.
@@ -154,12 +164,12 @@ impl Storage {
 
     /// The ledger of one group.
     pub fn ledger(&self, group: GroupId) -> LedgerStore {
-        LedgerStore::new(
-            Arc::clone(&self.ledger),
-            group,
-            self.paging.clone(),
-            Arc::clone(&self.options.on_failure),
-        )
+        self.ledger.ledger(group)
+    }
+
+    /// The ledgers of all groups.
+    pub fn ledger_db(&self) -> &LedgerDb {
+        &self.ledger
     }
 
     /// The data directory.

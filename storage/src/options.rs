@@ -170,7 +170,7 @@ impl Role {
             }
             Role::Ledger => {
                 "check the disk, then move only data/ledger away and start again: the node fetches the \
-                 blocks from its peers"
+                 blocks from its peers. `witan snapshot restore` also replaces the ledger"
             }
         }
     }
@@ -215,6 +215,11 @@ pub(crate) fn families(families: &[Family], cache: &Cache, floors: &Floors) -> V
         ColumnFamilyDescriptor::new(*name, options)
     };
     families.iter().map(descriptor).collect()
+}
+
+/// The options for writing a table file of a column family outside the database.
+pub(crate) fn table_writer(shape: Shape) -> rocksdb::Options {
+    family(shape, &Cache::new_lru_cache(0))
 }
 
 fn family(shape: Shape, cache: &Cache) -> rocksdb::Options {

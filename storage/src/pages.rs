@@ -1,54 +1,198 @@
-//! The pages of state trees that are not in memory, in frames of one size. The file has no name and is never synced: it goes with
-//! the process, and a start rebuilds the trees.
+//! A group's page file, which holds the state tree's pages that are out of memory or part of its checkpoint.
+//!
+//! The tree only queues writes and read-ahead, which a background thread performs. A page is never overwritten while the
+//! tree or the durable checkpoint refers to it, so a crash leaves that checkpoint intact.
+
+mod index;
+#[cfg(test)]
+mod tests;
 
 use crate::error::StorageError;
+use crate::extents::Extents;
 use crate::options::FailureHandler;
-use std::fmt;
-use std::fs::File;
-use std::os::unix::fs::FileExt;
+use std::collections::{BTreeMap, VecDeque};
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
-use witan_ledger::{MAX_PAGE_BYTES, PageId, PageStore};
+use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::{self, JoinHandle};
+use std::{fmt, io};
+use witan_ledger::{PageId, PageStore, TreeCheckpoint};
+use witan_types::{GroupId, Height};
 
-/// The pages of all groups. A page's id is its frame and its checksum, so a write that the disk lost is found out too.
+/// The folder of the page files, inside the ledger's.
+pub(crate) const FOLDER: &str = "trees";
+/// The unit of allocation. With 32-bit offsets a file holds 512 GiB, or about five billion keys.
+const UNIT_BYTES: usize = 128;
+/// The number of queued pages that wakes the background thread.
+const WRITE_BATCH: usize = 64;
+/// Backpressure: with this many pages queued, the caller writes them itself.
+const MAX_UNWRITTEN: usize = 8_192;
+/// The maximum number of pages kept from read-ahead.
+const MAX_PREFETCHED: usize = 4_096;
+/// The capacity of the background thread's queue. Further jobs are dropped, since none is required.
+const MAX_JOBS: usize = 64;
+
+/// A page's ID is its offset and its checksum, which also detects a write that the disk lost.
 pub(crate) struct PageFile {
-    file: File,
-    dir: PathBuf,
-    frames: Mutex<Frames>,
+    shared: Arc<Shared>,
+    worker: Option<(SyncSender<Job>, JoinHandle<()>)>,
+    index_path: PathBuf,
+    /// The durable checkpoint, which holds one reference to each of its pages.
+    saved: Mutex<Option<TreeCheckpoint>>,
+    /// The checkpoints whose index write failed. Any of them may be the durable one, so they keep their pages too.
+    uncertain: Mutex<Vec<TreeCheckpoint>>,
     on_failure: FailureHandler,
 }
 
-#[derive(Default)]
-struct Frames {
-    count: u32,
-    /// The last is taken first: it has just been read, so the system still has it in memory.
-    free: Vec<u32>,
+struct Shared {
+    file: File,
+    path: PathBuf,
+    state: Mutex<State>,
+    /// Held while queued pages are written, so that a late duplicate write cannot hit a reused extent.
+    writing: Mutex<()>,
 }
 
-impl Frames {
-    fn take(&mut self) -> u32 {
-        self.free.pop().unwrap_or_else(|| {
-            self.count += 1;
-            self.count - 1
-        })
-    }
+#[derive(Default)]
+struct State {
+    extents: Extents,
+    /// The queued pages by offset, each with a reference to its extent.
+    unwritten: BTreeMap<u32, Arc<[u8]>>,
+    prefetched: BTreeMap<[u32; 2], Vec<u8>>,
+    prefetch_order: VecDeque<[u32; 2]>,
+}
+
+enum Job {
+    Write,
+    Read(Vec<(PageId, usize)>),
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn units(bytes: usize) -> u32 {
+    u32::try_from(bytes.div_ceil(UNIT_BYTES).max(1)).unwrap_or(u32::MAX)
+}
+
+fn byte_offset(offset: u32) -> u64 {
+    u64::from(offset) * UNIT_BYTES as u64
+}
+
+/// The paths of a group's page file and of its checkpoint's index.
+pub(crate) fn paths(ledger_dir: &Path, group: GroupId) -> [PathBuf; 2] {
+    ["pages", "index"].map(|extension| ledger_dir.join(FOLDER).join(format!("group-{group}.{extension}")))
 }
 
 impl fmt::Debug for PageFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "pages in {}", self.dir.display())
+        write!(f, "pages in {}", self.shared.path.display())
     }
 }
 
 impl PageFile {
-    /// An empty one on the disk of `dir`.
-    pub(crate) fn create(dir: &Path, on_failure: FailureHandler) -> Result<PageFile, StorageError> {
-        let file = tempfile::tempfile_in(dir).map_err(|error| StorageError::from_io(&error, dir))?;
-        Ok(PageFile { file, dir: dir.to_path_buf(), frames: Mutex::default(), on_failure })
+    /// Opens or creates a group's page file. A damaged checkpoint is ignored, because the tree can be rebuilt.
+    pub(crate) fn open(
+        ledger_dir: &Path,
+        group: GroupId,
+        on_failure: FailureHandler,
+    ) -> Result<PageFile, StorageError> {
+        let [path, index_path] = paths(ledger_dir, group);
+        let failed = |error: io::Error| StorageError::from_io(&error, &path);
+        fs::create_dir_all(ledger_dir.join(FOLDER)).map_err(failed)?;
+        let file = File::options()
+            .read(true)
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(&path)
+            .map_err(failed)?;
+        let length = file.metadata().map_err(failed)?.len();
+        let is_present = |(PageId([offset, _]), bytes)| byte_offset(offset) + bytes as u64 <= length;
+        let saved = index::read(&index_path).filter(|checkpoint| checkpoint.pages().all(is_present));
+        if saved.is_none() {
+            index::remove(&index_path)?;
+        }
+        let pages = saved.iter().flat_map(TreeCheckpoint::pages);
+        let extents = Extents::with(pages.map(|(PageId([offset, _]), bytes)| (offset, units(bytes))));
+        let state = Mutex::new(State { extents, ..State::default() });
+        let shared = Arc::new(Shared { file, path: path.clone(), state, writing: Mutex::default() });
+        let ((jobs, queue), worker) = (sync_channel(MAX_JOBS), Arc::clone(&shared));
+        let run = move || queue.into_iter().for_each(|job| worker.perform(job));
+        let thread = thread::Builder::new().name("tree-pages".into()).spawn(run).map_err(failed)?;
+        Ok(PageFile {
+            shared,
+            worker: Some((jobs, thread)),
+            index_path,
+            saved: Mutex::new(saved),
+            uncertain: Mutex::default(),
+            on_failure,
+        })
     }
 
-    fn frames(&self) -> MutexGuard<'_, Frames> {
-        self.frames.lock().unwrap_or_else(PoisonError::into_inner)
+    /// The height of the durable checkpoint.
+    pub(crate) fn saved_height(&self) -> Option<Height> {
+        lock(&self.saved).as_ref().map(|checkpoint| checkpoint.height)
+    }
+
+    /// Writes the queued pages if there is a batch of them.
+    pub(crate) fn write_backlog(&self) -> Result<(), StorageError> {
+        let is_due = lock(&self.shared.state).unwritten.len() >= WRITE_BATCH;
+        if is_due { self.shared.write_queued() } else { Ok(()) }
+    }
+
+    /// Makes every page that was put durable.
+    pub(crate) fn sync(&self) -> Result<(), StorageError> {
+        self.shared.write_queued()?;
+        self.shared.file.sync_data().map_err(|error| self.shared.error(&error))
+    }
+
+    /// Atomically replaces the durable checkpoint with one whose pages are synced.
+    pub(crate) fn commit(&self, checkpoint: TreeCheckpoint) -> Result<(), StorageError> {
+        let mut saved = lock(&self.saved);
+        self.for_each_extent(&checkpoint, Extents::retain);
+        if let Err(error) = index::write(&self.index_path, &checkpoint) {
+            lock(&self.uncertain).push(checkpoint);
+            return Err(error);
+        }
+        self.release(saved.replace(checkpoint))
+    }
+
+    /// Deletes the durable checkpoint.
+    pub(crate) fn discard(&self) -> Result<(), StorageError> {
+        let mut saved = lock(&self.saved);
+        index::remove(&self.index_path)?;
+        self.release(saved.take())
+    }
+
+    /// Frees the pages of the checkpoints that are certainly not durable any more, and shortens the file.
+    fn release(&self, previous: Option<TreeCheckpoint>) -> Result<(), StorageError> {
+        let uncertain = std::mem::take(&mut *lock(&self.uncertain));
+        previous.iter().chain(&uncertain).for_each(|old| self.for_each_extent(old, Extents::release));
+        let _writing = lock(&self.shared.writing);
+        let end = byte_offset(lock(&self.shared.state).extents.end());
+        self.shared.file.set_len(end).map_err(|error| self.shared.error(&error))
+    }
+
+    /// Reads every page of the durable checkpoint, and fails at the first damaged one.
+    pub(crate) fn verify(&self) -> Result<(), StorageError> {
+        // Holding references lets a new checkpoint be committed meanwhile.
+        let Some(checkpoint) = self.checkpoint() else { return Ok(()) };
+        let result = checkpoint.pages().try_for_each(|(id, bytes)| self.shared.read(id, &mut vec![0; bytes]));
+        self.for_each_extent(&checkpoint, Extents::release);
+        result
+    }
+
+    fn for_each_extent(&self, checkpoint: &TreeCheckpoint, change: fn(&mut Extents, u32)) {
+        // Locking for each page keeps a large checkpoint from blocking the tree.
+        checkpoint
+            .pages()
+            .for_each(|(PageId([offset, _]), _)| change(&mut lock(&self.shared.state).extents, offset));
+    }
+
+    fn queue(&self, job: Job) {
+        self.worker.as_ref().map(|(jobs, _)| jobs.try_send(job));
     }
 
     fn fail(&self, error: StorageError) -> ! {
@@ -57,67 +201,124 @@ impl PageFile {
     }
 }
 
+impl Drop for PageFile {
+    fn drop(&mut self) {
+        if let Some((jobs, thread)) = self.worker.take() {
+            drop(jobs);
+            // A write must not outlive the lock on the directory.
+            thread.join().ok();
+        }
+    }
+}
+
+impl Shared {
+    fn perform(&self, job: Job) {
+        match job {
+            // After a failure the pages stay queued, and a foreground write reports it.
+            Job::Write => drop(self.write_queued()),
+            Job::Read(pages) => pages.into_iter().for_each(|(id, bytes)| self.read_ahead(id, bytes)),
+        }
+    }
+
+    fn write_queued(&self) -> Result<(), StorageError> {
+        let _writing = lock(&self.writing);
+        let pages = lock(&self.state).unwritten.clone();
+        for (offset, page) in pages {
+            self.file.write_all_at(&page, byte_offset(offset)).map_err(|error| self.error(&error))?;
+            let mut state = lock(&self.state);
+            state.unwritten.remove(&offset);
+            state.extents.release(offset);
+        }
+        Ok(())
+    }
+
+    fn read_ahead(&self, id: PageId, bytes: usize) {
+        let (PageId([offset, _]), mut page) = (id, vec![0; bytes]);
+        let is_wanted = |state: &State| {
+            state.extents.is_used(offset)
+                && !state.unwritten.contains_key(&offset)
+                && !state.prefetched.contains_key(&id.0)
+        };
+        // The page may have been freed since the hint, so a failed read means nothing.
+        if !is_wanted(&lock(&self.state)) || self.read(id, &mut page).is_err() {
+            return;
+        }
+        let mut state = lock(&self.state);
+        if is_wanted(&state) {
+            state.prefetched.insert(id.0, page);
+            state.prefetch_order.push_back(id.0);
+        }
+        if state.prefetch_order.len() > MAX_PREFETCHED {
+            state.prefetch_order.pop_front().and_then(|oldest| state.prefetched.remove(&oldest));
+        }
+    }
+
+    fn read(&self, PageId([offset, checksum]): PageId, page: &mut [u8]) -> Result<(), StorageError> {
+        self.file.read_exact_at(page, byte_offset(offset)).map_err(|error| self.error(&error))?;
+        if crc32fast::hash(page) == checksum {
+            return Ok(());
+        }
+        Err(StorageError::Corrupt {
+            path: self.path.clone(),
+            reason: "a page of the state tree differs from what was written".into(),
+            next_step: "check the disk, delete data/ledger/trees and start again: the tree is rebuilt from the state",
+        })
+    }
+
+    fn error(&self, error: &io::Error) -> StorageError {
+        StorageError::from_io(error, &self.path)
+    }
+}
+
 impl PageStore for PageFile {
     fn put(&self, page: &[u8]) -> PageId {
-        assert!(page.len() <= MAX_PAGE_BYTES, "a page fits its frame");
-        let frame = self.frames().take();
-        if let Err(error) = self.file.write_all_at(page, offset(frame)) {
-            self.fail(StorageError::from_io(&error, &self.dir));
+        let (checksum, copy) = (crc32fast::hash(page), Arc::from(page));
+        let mut state = lock(&self.shared.state);
+        let offset = state.extents.allocate(units(page.len()));
+        state.extents.retain(offset);
+        state.unwritten.insert(offset, copy);
+        let queued = state.unwritten.len();
+        drop(state);
+        if queued >= MAX_UNWRITTEN {
+            self.shared.write_queued().unwrap_or_else(|error| self.fail(error));
+        } else if queued.is_multiple_of(WRITE_BATCH) {
+            self.queue(Job::Write);
         }
-        PageId([frame, crc32fast::hash(page)])
+        PageId([offset, checksum])
     }
 
-    fn get(&self, PageId([frame, checksum]): PageId, page: &mut [u8]) {
-        if let Err(error) = self.file.read_exact_at(page, offset(frame)) {
-            self.fail(StorageError::from_io(&error, &self.dir));
+    fn get(&self, id: PageId, page: &mut [u8]) {
+        let (PageId([offset, _]), mut state) = (id, lock(&self.shared.state));
+        if let Some(queued) = state.unwritten.get(&offset) {
+            return page.copy_from_slice(queued);
         }
-        if crc32fast::hash(page) != checksum {
-            self.fail(StorageError::Corrupt {
-                path: self.dir.clone(),
-                reason: "a page of the state tree differs from what was written".into(),
-                next_step: "check the disk, then start again: the tree is rebuilt from the state",
-            });
-        }
-    }
-
-    fn free(&self, PageId([frame, _]): PageId) {
-        self.frames().free.push(frame);
-    }
-}
-
-fn offset(frame: u32) -> u64 {
-    u64::from(frame) * MAX_PAGE_BYTES as u64
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use std::sync::Arc;
-
-    fn pages() -> PageFile {
-        PageFile::create(&std::env::temp_dir(), Arc::new(|error| panic!("told: {error}"))).unwrap()
-    }
-
-    #[test]
-    fn a_frame_that_is_free_is_used_again_and_its_neighbours_stay() {
-        let pages = pages();
-        let [first, second, third] = [1, 2, 3].map(|byte| pages.put(&[byte; MAX_PAGE_BYTES]));
-        pages.free(second);
-        let fourth = pages.put(&[4; MAX_PAGE_BYTES]);
-        assert_eq!(pages.file.metadata().unwrap().len(), offset(3));
-        for (id, byte) in [(first, 1), (third, 3), (fourth, 4)] {
-            let mut page = [0; MAX_PAGE_BYTES];
-            pages.get(id, &mut page);
-            assert_eq!(page, [byte; MAX_PAGE_BYTES]);
+        let prefetched = state.prefetched.remove(&id.0).filter(|read| read.len() == page.len());
+        drop(state);
+        match prefetched {
+            Some(read) => page.copy_from_slice(&read),
+            None => self.shared.read(id, page).unwrap_or_else(|error| {
+                // Without the checkpoint, the next start rebuilds the tree instead of meeting the same page.
+                index::remove(&self.index_path).ok();
+                self.fail(error)
+            }),
         }
     }
 
-    #[test]
-    #[should_panic(expected = "a page of the state tree differs from what was written")]
-    fn a_damaged_page_is_never_given_out() {
-        let pages = pages();
-        let id = pages.put(&[1; 100]);
-        pages.file.write_all_at(&[0], 99).unwrap();
-        pages.get(id, &mut [0; 100]);
+    fn free(&self, id: PageId) {
+        let (PageId([offset, _]), mut state) = (id, lock(&self.shared.state));
+        state.prefetched.remove(&id.0);
+        state.extents.release(offset);
+    }
+
+    fn prefetch(&self, mut pages: Vec<(PageId, usize)>) {
+        pages.truncate(MAX_PREFETCHED);
+        if !pages.is_empty() {
+            self.queue(Job::Read(pages));
+        }
+    }
+
+    fn checkpoint(&self) -> Option<TreeCheckpoint> {
+        let saved = lock(&self.saved);
+        saved.clone().inspect(|checkpoint| self.for_each_extent(checkpoint, Extents::retain))
     }
 }

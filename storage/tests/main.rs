@@ -12,3 +12,4 @@ mod log;
 mod log_memory;
 mod model;
 mod prune;
+mod snapshots;

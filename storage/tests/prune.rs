@@ -98,7 +98,7 @@ proptest! {
                 assert_matches(&ledger, &model, floor);
             }
         }
-        storage.compact_ledger(0).unwrap();
+        storage.ledger_db().compact(0).unwrap();
         drop((ledger, storage));
         assert_matches(&open(dir.path()).unwrap().ledger(GROUP), &model, floor);
     }
@@ -133,16 +133,16 @@ fn compaction_returns_the_space_and_leaves_other_groups_alone() {
         |group, height| commit_of(group, height, vec![(key(0), Some(entry(height, 0, &noise(height))))], 300);
     write(&other, &commit(GroupId(2), 0));
     (0..=400).for_each(|height| write(&ledger, &commit(GROUP, height)));
-    storage.compact_ledger(0).unwrap();
-    let before = storage.ledger_bytes().unwrap();
+    storage.ledger_db().compact(0).unwrap();
+    let before = storage.ledger_db().bytes().unwrap();
     prune(&ledger, 390, &[]);
-    assert!(matches!(storage.compact_ledger(u64::MAX), Err(witan_storage::StorageError::Full { .. })));
-    storage.compact_ledger(0).unwrap();
-    let after = storage.ledger_bytes().unwrap();
+    assert!(matches!(storage.ledger_db().compact(u64::MAX), Err(witan_storage::StorageError::Full { .. })));
+    storage.ledger_db().compact(0).unwrap();
+    let after = storage.ledger_db().bytes().unwrap();
     assert!(after < before / 10, "{before} bytes became {after}");
     assert_eq!(other.entry_at(&key(0), 0), Some(entry(0, 0, &noise(0))));
     assert!(other.find_transaction(&tx_id(0, 0)).is_some());
-    assert_eq!(storage.groups().unwrap(), [GROUP, GroupId(2)]);
+    assert_eq!(storage.ledger_db().groups().unwrap(), [GROUP, GroupId(2)]);
 }
 
 /// A read that followed an index entry to deleted data would call the failure handler, which panics here.
@@ -214,7 +214,7 @@ fn the_format_4_fixture_opens_whole_and_can_be_pruned_further() {
 }
 
 /// Copies a database without its info log, options and lock.
-fn copy_database(from: &std::path::Path, to: &std::path::Path) {
+pub(crate) fn copy_database(from: &std::path::Path, to: &std::path::Path) {
     std::fs::create_dir_all(to).unwrap();
     for name in std::fs::read_dir(from).unwrap().map(|file| file.unwrap().file_name().into_string().unwrap())
     {

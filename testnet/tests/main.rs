@@ -12,5 +12,6 @@ mod sim_pipeline;
 mod sim_planted_faults;
 mod sim_promises;
 mod sim_prospect;
+mod sim_pruning;
 mod sim_slow_leader;
 mod sim_window;

@@ -3,7 +3,7 @@
 use super::{none, sources};
 
 /// The top-level modules of `node/src`, lowest first.
-const NODE_LAYERS: [&str; 15] = [
+const NODE_LAYERS: [&str; 17] = [
     "config",
     "error",
     "keys",
@@ -14,7 +14,9 @@ const NODE_LAYERS: [&str; 15] = [
     "health",
     "chaos",
     "prune",
+    "maintenance",
     "runtime",
+    "state_sync",
     "remote",
     "ingress",
     "api",

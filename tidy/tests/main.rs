@@ -44,6 +44,9 @@ const ARROWS: [(&str, &[&str]); 18] = [
     ),
 ];
 
+/// Dev-dependencies beyond the arrows. The acceptance tests forge snapshots and run a lying peer.
+const TEST_ARROWS: [(&str, &str); 3] = [("cli", "p2p"), ("cli", "replica"), ("cli", "storage")];
+
 /// Crates whose outputs follow from their inputs alone.
 const PURE: [&str; 5] = ["types", "consensus", "ledger", "replica", "light"];
 
@@ -90,8 +93,11 @@ fn crates() -> BTreeMap<String, (String, BTreeSet<String>)> {
         let manifest = Path::new(package["manifest_path"].as_str().unwrap());
         let name = manifest.parent().unwrap().strip_prefix(workspace()).unwrap().to_str().unwrap().to_owned();
         let dependencies = package["dependencies"].as_array().unwrap();
-        let inner = dependencies.iter().map(|dependency| &dependency["path"]).filter(|path| !path.is_null());
-        crates.insert(name, (package["name"].as_str().unwrap().to_owned(), inner.map(folder).collect()));
+        let inner = dependencies.iter().filter(|dependency| !dependency["path"].is_null());
+        let inner = inner.map(|dependency| (folder(&dependency["path"]), dependency["kind"] == "dev"));
+        let inner = inner.filter(|(to, is_dev)| !(*is_dev && TEST_ARROWS.contains(&(&name, to))));
+        let inner = inner.map(|(to, _)| to).collect();
+        crates.insert(name, (package["name"].as_str().unwrap().to_owned(), inner));
     }
     crates
 }

@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Read and write data", &["tx", "state", "import"]),
     ("Inspect a network", &["chain", "shard", "explain", "verify"]),
-    ("Run a node", &["init", "start", "keys", "db"]),
+    ("Run a node", &["init", "start", "keys", "db", "snapshot"]),
     ("Test and measure", &["testnet", "sim", "bench"]),
     ("Set up your shell", &["completions", "man"]),
 ];

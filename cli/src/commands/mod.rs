@@ -13,11 +13,13 @@ mod ignored;
 pub(crate) mod import;
 pub(crate) mod init;
 pub(crate) mod keys;
+mod maintenance;
 pub(crate) mod man;
 mod remote;
 mod scenario;
 pub(crate) mod shard;
 pub(crate) mod sim;
+pub(crate) mod snapshot;
 pub(crate) mod start;
 pub(crate) mod state;
 pub(crate) mod testnet;
@@ -129,6 +131,7 @@ pub(crate) enum Command {
     Keys(keys::Args),
     /// Maintain a node's database
     Db(db::Args),
+    Snapshot(snapshot::Args),
     /// Submit transactions and look up their status
     Tx(tx::Args),
     /// Read keys and account balances
@@ -164,6 +167,7 @@ pub(crate) fn run(command: Command, context: &Context) -> Result<(), CliError> {
         Command::Start(args) => start::run(&args, context.output),
         Command::Keys(args) => keys::run(args, context),
         Command::Db(args) => block_on(db::run(args, context)),
+        Command::Snapshot(args) => block_on(snapshot::run(args, context)),
         Command::Tx(args) => block_on(tx::run(args, context)),
         Command::State(args) => block_on(state::run(args, context)),
         Command::Shard(args) => block_on(shard::run(args, context)),

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use witan_testnet::scenario::simulate;
-use witan_testnet::sim::{Attacks, Report, Scenario, Signatures, Total, run_all};
+use witan_testnet::sim::{Attacks, Plan, Report, Scenario, Signatures, Total, run_all};
 use witan_types::{EngineKind, GroupId};
 
 const EXAMPLE: &str = "\
@@ -29,7 +29,7 @@ Example:
   witan sim run -n 4 --seed 17
   witan sim run -n 7 --seeds 1..1000 --byzantine --json
   witan sim run -n 4 --shards 3 --group-engines 2=pbft,3=raft
-  witan sim run -n 4 --shards 2 --root
+  witan sim run -n 4 --shards 2 --root --prune
   witan sim run testnet/scenarios/twin-raft.toml
   witan sim run -n 4 --for 10m --signatures real
 
@@ -68,7 +68,7 @@ struct RunArgs {
     #[arg(
         value_name = "FILE",
         conflicts_with_all = [
-            "nodes", "engine", "shards", "group_engines", "root", "group_nodes", "seeds", "time", "byzantine", "signatures"
+            "nodes", "engine", "shards", "group_engines", "root", "prune", "group_nodes", "seeds", "time", "byzantine", "signatures"
         ]
     )]
     file: Option<PathBuf>,
@@ -87,6 +87,9 @@ struct RunArgs {
     /// Also run the root group, with operators changing parameters during the faults
     #[arg(long)]
     root: bool,
+    /// Prune every ledger, and add outages and lost ledgers that make nodes fetch snapshots
+    #[arg(long)]
+    prune: bool,
     /// Members of individual groups, such as 1=n0+n1+n2+n3 [default: all validators]
     #[arg(long, value_name = "GROUP=NODE+..,..", value_delimiter = ',', value_parser = group_nodes)]
     group_nodes: Vec<(GroupId, Vec<u16>)>,
@@ -166,7 +169,8 @@ impl RunArgs {
         let engines = self.group_engines.iter().copied().collect();
         let scenario = Scenario::of(seed, self.nodes).with(self.engine).sharded(self.shards);
         let members = self.group_nodes.iter().cloned().collect();
-        let scenario = Scenario { engines, members, root: self.root, ..scenario };
+        let plan = if self.prune { Plan::Pruning(None) } else { Plan::Drawn };
+        let scenario = Scenario { engines, members, root: self.root, plan, ..scenario };
         scenario.signed(self.signatures).under(attacks)
     }
 

@@ -64,11 +64,14 @@ enum What {
     #[command(after_help = "Example:\n  witan testnet keys --json")]
     Keys,
     /// Add and start a follower (a non-voting node), and wait until it responds
-    #[command(after_help = "Example:\n  witan testnet add n4")]
+    #[command(after_help = "Example:\n  witan testnet add n4\n  witan testnet add --sync snapshot")]
     Add {
         /// Expected name of the new node; the command fails if the next name differs
         #[arg(value_name = "NODE")]
         node: Option<String>,
+        /// Catch up from a snapshot, by replaying blocks, or in whichever way is possible [default: auto]
+        #[arg(long, value_name = "MODE", value_parser = ["auto", "snapshot", "blocks"])]
+        sync: Option<String>,
     },
     /// Stop the most recently added follower and delete its data
     #[command(after_help = "Example:\n  witan testnet remove n4")]
@@ -122,7 +125,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             context.output.result(accounts, || report::accounts(accounts).to_string());
             Ok(())
         }
-        What::Add { node } => add(node.as_deref(), context).await,
+        What::Add { node, sync } => add(node.as_deref(), sync.as_deref(), context).await,
         What::Remove { node } => remove(&node, context).await,
         What::Fault(args) => fault::run(args, context).await,
         What::Run(args) => run::run(args, context).await,
@@ -165,7 +168,7 @@ fn env(context: &Context) -> Result<(), CliError> {
 }
 
 /// Adds a follower, starts it, and waits until it answers.
-async fn add(wanted: Option<&str>, context: &Context) -> Result<(), CliError> {
+async fn add(wanted: Option<&str>, sync: Option<&str>, context: &Context) -> Result<(), CliError> {
     let mut network = context.network()?;
     let next = format!("n{}", network.node_names().len());
     if let Some(wanted) = wanted.filter(|wanted| *wanted != next) {
@@ -174,6 +177,9 @@ async fn add(wanted: Option<&str>, context: &Context) -> Result<(), CliError> {
         )));
     }
     let name = network.add_follower()?;
+    if let Some(mode) = sync {
+        network.configure(&name, &format!("[sync]\nmode = \"{mode}\"\n"))?;
+    }
     network.start(&name)?;
     network.wait_answering(std::slice::from_ref(&name), ANSWER_TIMEOUT).await?;
     let node = network.node(&name)?;

@@ -96,7 +96,8 @@ async fn the_owner_is_obeyed(testnet: &mut Testnet) {
     );
     let bundle = ask(&socket, "admin_debugBundle", json!([])).await;
     assert_eq!(bundle["result"]["status"]["name"], "n3");
-    assert_eq!(ask(&socket, "admin_snapshot", json!([])).await["error"]["data"]["reason"], "UNSUPPORTED");
+    let snapshot = ask(&socket, "admin_snapshot", json!([])).await;
+    assert!(std::path::Path::new(snapshot["result"]["path"].as_str().unwrap()).is_file(), "{snapshot}");
     let rpc = testnet.network.node("n3").unwrap().rpc.clone();
     assert_eq!(call(&rpc, "admin_shutdown", json!([])).await.error().0, -32601, "not on the public port");
 

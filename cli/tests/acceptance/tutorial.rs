@@ -1,12 +1,10 @@
-//! docs/tutorial.md, done as it says: each command runs in one folder, one after another, and must print what the page shows.
+//! docs/tutorial.md and docs/backup.md, done as they say: each command runs in one folder, one after another, and must print what the page shows.
 //! `...` in the page stands for anything within a line, and alone on a line for any lines.
 
 use crate::command::text;
 use crate::network::WITAN;
 use std::path::Path;
 use std::process::{Command, Stdio};
-
-const PAGE: &str = include_str!("../../../docs/tutorial.md");
 
 /// A command of the page, and what it prints there.
 struct Step {
@@ -15,10 +13,10 @@ struct Step {
 }
 
 /// The steps of all blocks that show a terminal.
-fn steps() -> Vec<Step> {
+fn steps(page: &str) -> Vec<Step> {
     let mut steps: Vec<Step> = Vec::new();
     let mut shows = false;
-    for line in PAGE.lines() {
+    for line in page.lines() {
         if line.starts_with("```") {
             shows = line == "```console";
         } else if shows {
@@ -86,9 +84,18 @@ impl Drop for Folder {
 
 #[test]
 fn every_step_of_the_tutorial_prints_what_the_page_shows() {
+    follow(include_str!("../../../docs/tutorial.md"));
+}
+
+#[test]
+fn every_step_of_the_backup_page_prints_what_the_page_shows() {
+    follow(include_str!("../../../docs/backup.md"));
+}
+
+fn follow(page: &str) {
     let _slot = crate::slots::Slot::take();
     let folder = Folder(tempfile::tempdir().unwrap());
-    let steps = steps();
+    let steps = steps(page);
     assert!(steps.len() > 10, "the page has steps");
     for Step { command, printed } in &steps {
         let output = run(command, folder.0.path());

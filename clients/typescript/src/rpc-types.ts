@@ -623,12 +623,16 @@ export type GroupStatus = {
   leader: ValidatorIndex | null;
   /** The number of transactions in the mempool. */
   mempool: number;
+  /** The oldest height whose block and state this node keeps; 0 unless it was pruned or started from a snapshot. */
+  oldestHeight: number;
   /** The height of the latest block that is sealed on this node. */
   sealedHeight: number;
   /** The state root at the sealed height. */
   sealedStateRoot: Hash;
   /** The state root after the block. */
   stateRoot: Hash;
+  /** The progress of state sync, while the node needs or fetches a snapshot of this group. */
+  stateSync?: StateSyncView | null;
   /** Whether the node is catching up. */
   syncing: boolean;
   /** Number of validators. */
@@ -1230,6 +1234,25 @@ export type StateChange = {
 /** An event of `state_subscribe`. */
 export type StateNews = StateChange & {
   type: "change";
+};
+
+/** A stage of state sync. */
+export type StateSyncPhase = "blocked" | "waiting" | "preparing" | "downloading" | "installing";
+
+/** The progress of fetching a snapshot from peers. */
+export type StateSyncView = {
+  /** The bytes fetched in this attempt, since the node started. */
+  bytes: number;
+  /** The snapshot's height, once it is chosen. */
+  height: number | null;
+  /** The number of keys that are fetched and verified. */
+  keys: number;
+  /** The stage. */
+  phase: StateSyncPhase;
+  /** The number of peers that serve the snapshot. */
+  sources: number;
+  /** The number of keys in the snapshot, according to a peer. */
+  totalKeys: number;
 };
 
 /** The value at a key: the result of `state_get`. */

@@ -2,14 +2,21 @@
 
 use crate::api::backend::NodeBackend;
 use crate::config::{Config, Setting as _};
+use crate::error::NodeError;
+use crate::home::Home;
+use crate::maintenance::{Ledgers, Report, logged};
 use crate::os::logging::LOG_FILTER;
+use crate::os::priority;
 use crate::prune::Pruner;
 use crate::runtime::Command;
 use jsonrpsee::core::async_trait;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use serde::Serialize;
 use serde_json::{Value, json};
+use std::path::PathBuf;
 use std::sync::Arc;
+use tokio::sync::{Mutex, oneshot};
 use tracing_subscriber::EnvFilter;
 use witan_p2p::PeerAddress;
 use witan_rpc::RpcError;
@@ -21,6 +28,37 @@ pub(crate) struct NodeAdmin {
     pub(crate) backend: Arc<NodeBackend>,
     pub(crate) config: Config,
     pub(crate) pruner: Arc<Pruner>,
+    pub(crate) home: Home,
+    pub(crate) ledgers: Ledgers,
+    /// Serializes the methods that read the whole ledger.
+    pub(crate) long_task: Arc<Mutex<()>>,
+}
+
+impl NodeAdmin {
+    /// Runs long work on a low-priority thread of its own, and logs its progress.
+    async fn run<T: Serialize>(
+        &self,
+        task: &'static str,
+        work: impl FnOnce(&Ledgers, Report<'_>) -> Result<T, NodeError> + Send + 'static,
+    ) -> Result<Value, RpcError> {
+        let (turn, ledgers) = (Arc::clone(&self.long_task).lock_owned().await, self.ledgers.clone());
+        let (done, result) = oneshot::channel();
+        let run = move || {
+            priority::lower_priority(priority::SIGNATURES);
+            tracing::info!("{task} on admin request");
+            let result = work(&ledgers, &logged(task)).map_err(|error| error.to_string());
+            let result =
+                result.and_then(|report| serde_json::to_value(report).map_err(|error| error.to_string()));
+            drop(turn);
+            // The caller may have disconnected.
+            drop(done.send(result));
+        };
+        std::thread::Builder::new()
+            .name("admin-task".into())
+            .spawn(run)
+            .map_err(|error| RpcError::internal(error.to_string()))?;
+        result.await.map_err(|error| RpcError::internal(error.to_string()))?.map_err(RpcError::internal)
+    }
 }
 
 #[async_trait]
@@ -80,6 +118,29 @@ impl AdminBackend for NodeAdmin {
             return Err(RpcError::internal("the node stopped before pruning finished"));
         }
         Ok(json!(report.map_err(|error| RpcError::internal(error.to_string()))?))
+    }
+
+    async fn snapshot(&self, path: Option<&str>) -> Result<Value, RpcError> {
+        let path = match path.map(PathBuf::from) {
+            Some(path) if path.is_absolute() => path,
+            Some(_) => return Err(RpcError::parameter("path", "an absolute path")),
+            None => self.ledgers.db.dir().with_file_name("latest.snapshot"),
+        };
+        let (path, groups): (_, Vec<_>) =
+            (std::path::absolute(&path).unwrap_or(path), self.backend.stores.keys().copied().collect());
+        self.run("creating a snapshot", move |ledgers, report| {
+            ledgers.create_snapshot(&groups, &path, report)
+        })
+        .await
+    }
+
+    async fn database_stats(&self) -> Result<Value, RpcError> {
+        let home = self.home.clone();
+        self.run("measuring the database", move |ledgers, _| ledgers.stats(&home)).await
+    }
+
+    async fn verify_database(&self) -> Result<Value, RpcError> {
+        self.run("verifying the ledger", |ledgers, report| ledgers.verify(report)).await
     }
 
     async fn debug_bundle(&self) -> Result<Value, RpcError> {

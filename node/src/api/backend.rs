@@ -136,6 +136,23 @@ impl NodeBackend {
         if height < oldest_height { Err(RpcError::Pruned { oldest_height }) } else { Ok(()) }
     }
 
+    /// Withholds the result of a read that names no height, since a ledger is incomplete while a snapshot is installed.
+    fn unless_installing<T>(&self, result: Result<T, RpcError>) -> Result<T, RpcError> {
+        if self.shared.is_installing() {
+            return Err(RpcError::NotReady {
+                reason: NotReady::Syncing,
+                detail: "the node is installing a snapshot".into(),
+            });
+        }
+        result
+    }
+
+    /// Like `require_retained`, for a block's changes and lists. A ledger lacks them for the block of its snapshot.
+    fn require_changes(&self, group: GroupId, height: Height) -> Result<(), RpcError> {
+        let oldest_height = self.store(group)?.oldest_changes();
+        if height < oldest_height { Err(RpcError::Pruned { oldest_height }) } else { Ok(()) }
+    }
+
     /// The error for data that is missing at `height`.
     fn pruned_or(&self, group: GroupId, height: Height, error: RpcError) -> RpcError {
         self.require_retained(group, height).err().unwrap_or(error)
@@ -195,7 +212,7 @@ impl Backend for NodeBackend {
     }
 
     async fn configuration(&self) -> Result<ConfigurationView, RpcError> {
-        self.read_configuration()
+        self.unless_installing(self.read_configuration())
     }
 
     async fn block(&self, group: GroupId, at: At, txs: TransactionDetail) -> Result<BlockView, RpcError> {
@@ -221,7 +238,7 @@ impl Backend for NodeBackend {
     }
 
     async fn epoch(&self, group: GroupId, epoch: Option<Epoch>, prove: bool) -> Result<EpochView, RpcError> {
-        self.read_epoch(group, epoch, prove).await
+        self.unless_installing(self.read_epoch(group, epoch, prove).await)
     }
 
     async fn submit(
@@ -256,7 +273,7 @@ impl Backend for NodeBackend {
     }
 
     async fn transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
-        self.read_transaction(id).await
+        self.unless_installing(self.read_transaction(id).await)
     }
 
     async fn transactions(
@@ -270,7 +287,7 @@ impl Backend for NodeBackend {
     }
 
     async fn simulate(&self, trial: Trial) -> Result<SimulationView, RpcError> {
-        self.simulate_trial(trial).await
+        self.unless_installing(self.simulate_trial(trial).await)
     }
 
     async fn history(
@@ -287,7 +304,7 @@ impl Backend for NodeBackend {
     }
 
     async fn proved_transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
-        self.prove_transaction(id).await
+        self.unless_installing(self.prove_transaction(id).await)
     }
 
     async fn state(&self, key: Key, at: At, prove: bool) -> Result<StateValue, RpcError> {
@@ -335,7 +352,7 @@ impl Backend for NodeBackend {
         from: Option<LockNext>,
         limit: usize,
     ) -> Result<LockSlice, RpcError> {
-        self.expensive.run(|| self.read_locks(group, from, limit)).await
+        self.unless_installing(self.expensive.run(|| self.read_locks(group, from, limit)).await)
     }
 
     async fn account(&self, account: Account, at: At) -> Result<AccountView, RpcError> {

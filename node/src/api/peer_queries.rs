@@ -67,6 +67,7 @@ pub(crate) async fn serve(
         let (backend, network) = (Arc::clone(&backend), network.clone());
         tokio::spawn(async move {
             let answer = backend.answer(from, query).await;
+            let answer = if backend.shared.is_installing() { Answer::Busy } else { answer };
             network.respond(token, wire::frame(wire::QUERIES, &answer.encode()));
             drop(place);
         });
@@ -148,11 +149,11 @@ impl NodeBackend {
         receipt: Receipt,
     ) -> Option<PortableReceipt> {
         let store = self.stores.get(&group)?;
-        let (block, seal) = store.block(height).zip(store.seal(height))?;
+        let (header, seal) = store.header(height).zip(store.seal(height))?;
         let receipts = store.receipts(height);
         let hashes: Vec<_> = receipts.iter().map(Receipt::hash).collect();
         let place = receipts.iter().position(|other| other.id == receipt.id)?;
-        let header = SealedHeader { header: block.header.clone(), seal };
+        let header = SealedHeader { header, seal };
         Some(PortableReceipt { header, proof: merkle_list::prove(&hashes, place)?, receipt })
     }
 
@@ -181,8 +182,8 @@ impl NodeBackend {
             return Answer::Busy;
         };
         let pruned = Answer::Pruned(proofs.oldest().unwrap_or(0).max(1));
-        let Some((block, seal)) = store.block(height).zip(store.seal(height)) else { return pruned };
-        let header = SealedHeader { header: block.header.clone(), seal };
+        let Some((header, seal)) = store.header(height).zip(store.seal(height)) else { return pruned };
+        let header = SealedHeader { header, seal };
         let (mut answer, mut bytes) = (Vec::new(), 0);
         for key in keys.iter().filter(|key| !key.is_reserved()) {
             let Some(proof) = proofs.prove(height, key) else { return pruned };

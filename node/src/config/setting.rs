@@ -354,3 +354,15 @@ choice!(
         Json = "json",
     }
 );
+
+choice!(
+    /// The way in which a node catches up.
+    SyncMode {
+        /// Replays blocks, unless its peers have pruned them or it would prune them itself.
+        Auto = "auto",
+        /// Also fetches a snapshot whenever its ledger is empty or far behind.
+        Snapshot = "snapshot",
+        /// Only replays blocks.
+        Blocks = "blocks",
+    }
+);

@@ -1,6 +1,6 @@
 //! The list of all settings, from which the structs, defaults, keys and commented configuration file are generated.
 
-use super::setting::{Follow, LogFormat, LogLevel, Optional, Setting};
+use super::setting::{Follow, LogFormat, LogLevel, Optional, Setting, SyncMode};
 use ipnet::IpNet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -185,9 +185,16 @@ settings! {
         /// The node stops when free disk space falls below this many bytes, before a write can be lost.
         min_free_bytes: u64 = 256 * 1024 * 1024;
         /// Prune each group's ledger to this many sealed blocks. With "off" here and in keep_for, nothing is pruned.
-        /// A node that falls behind needs a peer that still has its blocks, so leave one validator of each group unpruned.
         keep_blocks: Optional<u64> = Optional(None);
         /// Prune blocks older than this, such as "30d". If both limits are set, a block stays while either covers it.
         keep_for: Optional<Duration> = Optional(None);
+    }
+    /// Catching up with the network.
+    sync: Syncing {
+        /// "auto" replays blocks, but fetches a snapshot if the peers have pruned them or this node would prune them anyway.
+        /// "snapshot" also fetches one whenever the ledger is empty or far behind. "blocks" never does.
+        mode: SyncMode = SyncMode::Auto;
+        /// The rate at which snapshots are served to validators, and again to all other peers. 0 serves none.
+        serve_bytes_per_second: u64 = 32 * 1024 * 1024;
     }
 }

@@ -11,6 +11,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 use witan_ledger::TransactionOutcome;
 use witan_p2p::Counters;
+use witan_replica::host::state_sync::SyncProgress;
 use witan_replica::{GroupStatus, Notice};
 use witan_rpc::server::start_metrics;
 use witan_types::GroupId;
@@ -113,4 +114,20 @@ impl Meter {
 /// Adds to the equivocation counter. Stored evidence is counted at startup, so that an alert survives a restart.
 pub(crate) fn accused(count: usize) {
     counter!("witan_accusations_total").increment(count as u64);
+}
+
+/// Records a group's state sync, or its absence.
+#[expect(clippy::cast_precision_loss, reason = "gauges are floats; these counts stay below 2^53")]
+pub(crate) fn state_sync(group: GroupId, progress: Option<&SyncProgress>) {
+    let values = progress.map_or([0; 5], |it| [1, it.height.unwrap_or(0), it.keys, it.total_keys, it.bytes]);
+    let names = [
+        "witan_state_sync_active",
+        "witan_state_sync_height",
+        "witan_state_sync_keys",
+        "witan_state_sync_total_keys",
+        "witan_state_sync_bytes",
+    ];
+    for (name, value) in names.into_iter().zip(values) {
+        gauge!(name, "group" => group.to_string()).set(value as f64);
+    }
 }

@@ -14,6 +14,7 @@ use crate::os::priority::{self, lower_priority};
 use crate::remote::IncomingQuery;
 use crate::remote::PendingQueries;
 use crate::runtime::Command;
+use crate::state_sync::{ClientInput, Inboxes, PeerRequest};
 use crate::wire;
 use schedule::{Schedule, Size, Turn};
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,6 +52,7 @@ pub(crate) struct PeerVerifier {
     pub(crate) queries: Arc<PendingQueries>,
     /// The channel for peers' queries about hosted groups.
     pub(crate) asked: mpsc::Sender<IncomingQuery>,
+    pub(crate) state_sync: Inboxes,
 }
 
 /// One worker's input queue, with a byte budget for droppable events.
@@ -244,9 +246,13 @@ impl PeerVerifier {
                     matches!(topic, Topic::SealedHeaders(_)) && self.own_groups.contains(&message.group());
                 (!is_known).then(|| Command::Message(Source::Gossip(from), message, LinkRoom::default()))
             }
-            NetworkEvent::Request { from, token, bytes } if is_query(&bytes) => {
-                let bytes = wire::split(&bytes).map(|(_, query)| query.to_vec()).unwrap_or_default();
-                if self.asked.try_send(IncomingQuery { from, token, bytes }).is_err() {
+            NetworkEvent::Request { from, token, bytes } if is_for_host(&bytes) => {
+                let (group, bytes) = wire::split(&bytes).map(|(group, body)| (group, body.to_vec()))?;
+                let is_queued = match group {
+                    wire::QUERIES => self.asked.try_send(IncomingQuery { from, token, bytes }).is_ok(),
+                    _ => self.state_sync.requests.try_send(PeerRequest(token, bytes)).is_ok(),
+                };
+                if !is_queued {
                     tracing::debug!(%from, "refused a request: the queue is full");
                 }
                 None
@@ -256,6 +262,11 @@ impl PeerVerifier {
             }
             NetworkEvent::Response { id, result, .. } if id & wire::OWN_QUERIES != 0 => {
                 self.queries.answered(id, result);
+                None
+            }
+            NetworkEvent::Response { from, id, result } if id & wire::OWN_SYNC_REQUESTS != 0 => {
+                // The thread has ended if the node is stopping.
+                drop(self.state_sync.responses.send(ClientInput::Response(from, id, result.ok())));
                 None
             }
             NetworkEvent::Response { from, id, result } => {
@@ -306,8 +317,9 @@ impl PeerVerifier {
     }
 }
 
-fn is_query(bytes: &[u8]) -> bool {
-    wire::split(bytes).is_some_and(|(group, _)| group == wire::QUERIES)
+/// Whether a request is for the node as a whole and not for a replica.
+fn is_for_host(bytes: &[u8]) -> bool {
+    wire::split(bytes).is_some_and(|(group, _)| [wire::QUERIES, wire::STATE_SYNC].contains(&group))
 }
 
 fn misbehaviour(rejection: &Rejection) -> Misbehaviour {

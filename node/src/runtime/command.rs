@@ -1,12 +1,13 @@
 //! The events that other threads send to the event loop.
 
+use super::groups::OpenGroup;
 use super::submission::Submission;
-use super::writers::Durable;
+use super::writers::{Barrier, Durable};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use witan_p2p::{LinkRoom, ResponseToken};
-use witan_replica::{Source, VerifiedMessage, WriteSeq};
+use witan_replica::{Event, Source, VerifiedMessage, WriteSeq};
 use witan_storage::StorageError;
 use witan_types::{GroupId, NodeId, TxId};
 
@@ -39,6 +40,12 @@ pub(crate) enum Command {
     LedgerDurable(BTreeMap<GroupId, WriteSeq>),
     /// CPU contention was detected; `waited` is the queueing delay of client signatures.
     CpuPressure { waited: Duration },
+    /// An event from state sync for one replica.
+    Step(GroupId, Box<Event>),
+    /// Drops a group's replica, so that its ledger can be replaced. The barrier is released when its writes are done.
+    Close(GroupId, Barrier),
+    /// Adds the new replica of a closed group.
+    Open(GroupId, Box<OpenGroup>),
     /// The disk failed.
     DiskFailed(StorageError),
     /// Starts a graceful shutdown. Every group is notified first, and its final messages are still sent.

@@ -4,13 +4,14 @@
 //! clients, and the loop never blocks on any of them.
 
 use super::Command;
+use super::groups::OpenGroup;
 use super::outbound::Outbound;
 use super::shared::Shared;
 use super::submission;
 use super::timers::Timers;
-use super::writers::{Durable, LedgerJob, LogJob, Writers};
+use super::writers::{Barrier, Durable, LedgerJob, LogJob, Writers};
 use crate::health::metrics::{self, Meter};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
@@ -18,9 +19,9 @@ use std::time::{Duration, Instant};
 use witan_consensus::engine::Tick;
 use witan_p2p::{Misbehaviour, ResponseToken};
 use witan_replica::host::{Action, Host, LogWrite};
-use witan_replica::{Effects, Event, Group, Now};
+use witan_replica::{Admission, Effects, Event, Group, Now};
 use witan_storage::StorageError;
-use witan_types::{Envelope, GroupId};
+use witan_types::{Envelope, GroupId, NodeId};
 
 /// The maximum number of queued events handled before timers are checked again.
 const MAX_EVENTS_PER_ITERATION: usize = 256;
@@ -48,6 +49,10 @@ pub(crate) struct EventLoop {
     measured: Duration,
     /// Envelopes between hosted groups, awaiting local delivery.
     envelopes: VecDeque<(GroupId, Arc<Envelope>)>,
+    /// The connected peers, for a replica that opens later.
+    peers: BTreeSet<NodeId>,
+    /// The groups whose ledger is being replaced.
+    closed: BTreeSet<GroupId>,
     /// The shutdown deadline, once a stop is requested.
     deadline: Option<Instant>,
 }
@@ -63,21 +68,23 @@ impl EventLoop {
             host,
             outbound,
             writers,
+            started: shared.started(),
             shared,
             meter: Meter::default(),
             timers: Timers::default(),
-            started: Instant::now(),
             changed: true,
             published: Duration::ZERO,
             measured: Duration::ZERO,
             envelopes: VecDeque::new(),
+            peers: BTreeSet::new(),
+            closed: BTreeSet::new(),
             deadline: None,
         }
     }
 
     /// Reads the monotonic and wall clocks.
     pub(crate) fn now(&self) -> Now {
-        Now { tick: Tick(self.started.elapsed()), wall_ms: self.shared.clock.wall_ms() }
+        self.shared.now()
     }
 
     /// Adds a group and applies the effects of opening it.
@@ -85,6 +92,23 @@ impl EventLoop {
         self.host.add_group(self.now(), id, group, effects);
         self.perform_actions();
         self.publish();
+    }
+
+    fn close_group(&mut self, id: GroupId, barrier: Barrier) {
+        self.host.remove_group(id);
+        self.timers.clear(id);
+        self.closed.insert(id);
+        self.shared.forget_flushed(id);
+        self.writers.flush(barrier);
+    }
+
+    /// Adds the new replica of a closed group, and tells it what the old one knew of this node.
+    fn reopen_group(&mut self, id: GroupId, OpenGroup { group, effects, .. }: OpenGroup) {
+        self.closed.remove(&id);
+        self.changed = true;
+        self.host.add_group(self.now(), id, group, effects);
+        self.step(id, Event::PauseVoting(self.shared.is_voting_paused()));
+        self.peers.clone().into_iter().for_each(|node| self.step(id, Event::PeerUp(node)));
     }
 
     /// Runs until [`Command::Stop`] or a disk failure.
@@ -166,9 +190,22 @@ impl EventLoop {
                 }
             }
             Command::RequestFailed(id) => host.on_request_failed(now, id),
-            Command::PeerUp(node) => host.step_all(now, || Event::PeerUp(node)),
-            Command::PeerDown(node) => host.step_all(now, || Event::PeerDown(node)),
+            Command::PeerUp(node) => {
+                self.peers.insert(node);
+                host.step_all(now, || Event::PeerUp(node));
+            }
+            Command::PeerDown(node) => {
+                self.peers.remove(&node);
+                host.step_all(now, || Event::PeerDown(node));
+            }
+            Command::Step(group, event) => host.step(now, group, *event),
+            Command::Close(group, barrier) => self.close_group(group, barrier),
+            Command::Open(group, open) => self.reopen_group(group, *open),
             Command::Submit(all) => submission::admit(all, |group, list| {
+                if self.closed.contains(&group) {
+                    // Clients retry after this answer.
+                    return vec![Admission::MempoolFull; list.len()];
+                }
                 let admissions = self.host.submit(self.now(), group, list);
                 self.perform_actions();
                 admissions

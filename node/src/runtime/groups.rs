@@ -13,6 +13,7 @@ use witan_storage::Storage;
 use witan_types::{Genesis, GroupId, NodeId, Scheme, SecretKey, ValidatorIndex};
 
 /// An opened group, ready to be added to the event loop.
+#[derive(Debug)]
 pub(crate) struct OpenGroup {
     pub(crate) group: Box<dyn Group>,
     pub(crate) verifier: MessageVerifier,

@@ -10,8 +10,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 use tokio::sync::{oneshot, watch};
+use witan_consensus::engine::Tick;
 use witan_ledger::{BlockCommit, ProofWindow};
-use witan_replica::{GroupStatus, Notice};
+use witan_replica::host::state_sync::{SyncPhase, SyncProgress};
+use witan_replica::{GroupStatus, Notice, Now};
 use witan_rpc::view::ReadPoint;
 use witan_types::{GroupId, Height, TxId};
 
@@ -41,6 +43,7 @@ pub(crate) struct Shared {
     stopping: AtomicBool,
     voting_paused: AtomicBool,
     views: RwLock<BTreeMap<GroupId, Arc<View>>>,
+    sync_progress: Mutex<BTreeMap<GroupId, SyncProgress>>,
     waiting: Mutex<HashMap<TxId, Vec<oneshot::Sender<End>>>>,
     expired: Mutex<Expired>,
     /// Each group's latest block flushed since startup.
@@ -79,12 +82,42 @@ impl Shared {
             stopping: AtomicBool::new(false),
             voting_paused: AtomicBool::new(false),
             views: RwLock::default(),
+            sync_progress: Mutex::default(),
             waiting: Mutex::default(),
             expired: Mutex::default(),
             flushed: RwLock::default(),
             committed: watch::Sender::new(BTreeMap::new()),
             sealed: watch::Sender::new(BTreeMap::new()),
         }
+    }
+
+    /// Reads the monotonic and wall clocks.
+    pub(crate) fn now(&self) -> Now {
+        Now { tick: Tick(self.started.elapsed()), wall_ms: self.clock.wall_ms() }
+    }
+
+    /// The origin of the monotonic clock.
+    pub(crate) fn started(&self) -> Instant {
+        self.started
+    }
+
+    pub(crate) fn publish_sync_progress(&self, progress: BTreeMap<GroupId, SyncProgress>) {
+        *lock(&self.sync_progress) = progress;
+    }
+
+    /// A group's state sync, if it needs or fetches a snapshot.
+    pub(crate) fn sync_progress(&self, group: GroupId) -> Option<SyncProgress> {
+        lock(&self.sync_progress).get(&group).copied()
+    }
+
+    /// Whether a snapshot is replacing a group's ledger.
+    pub(crate) fn is_installing(&self) -> bool {
+        lock(&self.sync_progress).values().any(|progress| progress.phase == SyncPhase::Installing)
+    }
+
+    /// Forgets the latest flushed block of a group whose ledger is replaced.
+    pub(crate) fn forget_flushed(&self, group: GroupId) {
+        self.flushed.write().unwrap_or_else(PoisonError::into_inner).remove(&group);
     }
 
     /// Records a heartbeat of the event loop.

@@ -1,4 +1,4 @@
-//! The event loop's timers. Setting a timer again replaces its deadline; there is no cancellation.
+//! The event loop's timers. Setting a timer again replaces its deadline.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,6 +21,12 @@ impl Timers {
             self.order.remove(&(earlier, name.clone()));
         }
         self.order.insert((moment, name));
+    }
+
+    /// Cancels all timers of a group.
+    pub(crate) fn clear(&mut self, group: GroupId) {
+        self.moments.retain(|(of, _), _| *of != group);
+        self.order.retain(|(_, (of, _))| *of != group);
     }
 
     /// Returns the time until the next deadline; zero if a timer is due.

@@ -68,11 +68,34 @@ pub(crate) struct LedgerJob {
 /// the signing marker, so that a node can detect lost log records.
 type Recorded = Arc<Mutex<BTreeMap<GroupId, Seq>>>;
 
+/// A sender that nothing is sent on. Its receiver wakes when every clone is dropped.
+pub(crate) type Barrier = Sender<()>;
+
+/// An entry of a writer's queue.
+#[derive(Debug)]
+enum Queued<T> {
+    Job(T),
+    /// Dropped once all earlier jobs are durable and reported.
+    Barrier(Barrier),
+}
+
+/// Separates the jobs from the barriers.
+fn split<T>(queued: impl Iterator<Item = Queued<T>>) -> (Vec<T>, Vec<Barrier>) {
+    let (mut jobs, mut barriers) = (Vec::new(), Vec::new());
+    for entry in queued {
+        match entry {
+            Queued::Job(job) => jobs.push(job),
+            Queued::Barrier(barrier) => barriers.push(barrier),
+        }
+    }
+    (jobs, barriers)
+}
+
 /// The handles of both writer threads.
 #[derive(Debug)]
 pub(crate) struct Writers {
-    log: Option<Sender<LogJob>>,
-    ledger: Option<Sender<LedgerJob>>,
+    log: Option<Sender<Queued<LogJob>>>,
+    ledger: Option<Sender<Queued<LedgerJob>>>,
     threads: Vec<JoinHandle<()>>,
 }
 
@@ -123,12 +146,18 @@ impl Writers {
     pub(crate) fn log(&self, job: LogJob) {
         // A writer that has exited has already reported its error to the event loop.
         if let Some(log) = &self.log {
-            drop(log.send(job));
+            drop(log.send(Queued::Job(job)));
         }
     }
 
     pub(crate) fn ledger(&self, job: LedgerJob) {
-        drop(self.ledger.as_ref().map(|ledger| ledger.send(job)));
+        drop(self.ledger.as_ref().map(|ledger| ledger.send(Queued::Job(job))));
+    }
+
+    /// Passes a barrier through both writers.
+    pub(crate) fn flush(&self, barrier: Barrier) {
+        self.log.as_ref().and_then(|log| log.send(Queued::Barrier(barrier.clone())).ok());
+        drop(self.ledger.as_ref().map(|ledger| ledger.send(Queued::Barrier(barrier))));
     }
 
     /// Drains both writers and joins them. The caller must drop the loop's receiver first, so that their reports cannot
@@ -156,10 +185,10 @@ struct LogWriter {
 }
 
 impl LogWriter {
-    fn run(mut self, jobs: &Receiver<LogJob>) {
+    fn run(mut self, jobs: &Receiver<Queued<LogJob>>) {
         while let Ok(first) = jobs.recv() {
-            let jobs: Vec<LogJob> = std::iter::once(first).chain(jobs.try_iter()).collect();
-            let report = match self.write(jobs) {
+            let (jobs, barriers) = split(std::iter::once(first).chain(jobs.try_iter()));
+            let report = match self.write(jobs, barriers.is_empty()) {
                 Ok(durable) if durable == Durable::default() => continue,
                 Ok(durable) => Command::Durable(durable),
                 Err(error) => Command::DiskFailed(error),
@@ -173,7 +202,7 @@ impl LogWriter {
     }
 
     /// Commits all jobs with one fsync, then writes a group's signing marker before its first signature is sent.
-    fn write(&mut self, jobs: Vec<LogJob>) -> Result<Durable, StorageError> {
+    fn write(&mut self, jobs: Vec<LogJob>, may_defer: bool) -> Result<Durable, StorageError> {
         let mut batch = mem::take(&mut self.deferred);
         let Durable { records: mut marks, batches: mut held } = Durable::default();
         for LogJob { group, write, time_ms } in jobs {
@@ -200,7 +229,7 @@ impl LogWriter {
             }
             batch.keep_evidence(write.evidence.into_iter().map(|evidence| stored(group, evidence, time_ms)));
         }
-        if !batch.adds() {
+        if !batch.adds() && may_defer {
             self.deferred = batch;
             return Ok(Durable::default());
         }
@@ -260,15 +289,20 @@ struct LedgerWriter {
 }
 
 impl LedgerWriter {
-    fn run(mut self, jobs: &Receiver<LedgerJob>) {
+    fn run(mut self, jobs: &Receiver<Queued<LedgerJob>>) {
         loop {
-            let done = match self.next(jobs) {
-                Ok(first) => self.write_all(std::iter::once(first).chain(jobs.try_iter().take(MAX_JOBS))),
-                Err(RecvTimeoutError::Timeout) => Ok(()),
+            let (jobs, barriers) = match self.next(jobs) {
+                Ok(first) => split(std::iter::once(first).chain(jobs.try_iter().take(MAX_JOBS))),
+                Err(RecvTimeoutError::Timeout) => Default::default(),
                 Err(RecvTimeoutError::Disconnected) => break,
             };
-            let done = done
-                .and_then(|()| if self.sync_due_in() == Some(Duration::ZERO) { self.sync() } else { Ok(()) });
+            let done = self.write_all(jobs.into_iter()).and_then(|()| {
+                if !barriers.is_empty() || self.sync_due_in() == Some(Duration::ZERO) {
+                    self.sync()
+                } else {
+                    Ok(())
+                }
+            });
             if let Err(error) = done {
                 return report_to(&self.done, Command::DiskFailed(error));
             }
@@ -278,7 +312,7 @@ impl LedgerWriter {
         }
     }
 
-    fn next(&self, jobs: &Receiver<LedgerJob>) -> Result<LedgerJob, RecvTimeoutError> {
+    fn next(&self, jobs: &Receiver<Queued<LedgerJob>>) -> Result<Queued<LedgerJob>, RecvTimeoutError> {
         match self.sync_due_in() {
             Some(delay) => jobs.recv_timeout(delay),
             None => jobs.recv().map_err(RecvTimeoutError::from),

@@ -122,6 +122,7 @@ impl Driver {
             validator: self.members.validators.contains(&id),
             rtt: None,
             version: String::new(),
+            state_sync: false,
             since: SystemTime::now(),
             queue: self.new_queue(&id),
         };

@@ -2,7 +2,7 @@
 
 use super::{Driver, Peer};
 use crate::address::{node_of, peer_of};
-use crate::behaviour::{chain_in, chain_name, topic_name};
+use crate::behaviour::{STATE_SYNC, chain_in, chain_name, protocol_name, topic_name};
 use crate::codec::Request;
 use crate::gossip_limits::MAX_PAYLOAD_BYTES_SENT;
 use crate::score::Misbehaviour;
@@ -198,7 +198,9 @@ impl Driver {
         self.shared.others.forget(node);
         let printable = info.agent_version.chars().filter(|char| !char.is_control());
         let version = printable.take(MAX_VERSION_CHARS).collect();
-        self.shared.peers.change(node, |peer| peer.version = version);
+        let state_sync = protocol_name(self.chain, STATE_SYNC);
+        let state_sync = info.protocols.iter().any(|protocol| protocol.as_ref() == state_sync);
+        self.shared.peers.change(node, |peer| (peer.version, peer.state_sync) = (version, state_sync));
     }
 
     /// Notes once that a peer is not of this chain, however often it says so.

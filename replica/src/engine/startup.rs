@@ -26,16 +26,16 @@ impl Startup {
         let Some((me, key)) = cx.members.signer() else { return Ok(None) };
         let (ledger, committee, tip) = (&cx.ledger, cx.members.committee(), cx.ledger.tip().height);
         let missing = LedgerError::Missing { what: "block", height: sealed, tip };
-        let blocks =
-            (self.base.height.saturating_add(1)..=sealed).rev().map_while(|height| ledger.block(height));
-        let proposers = blocks.map(|block| block.header.proposer);
+        let headers =
+            (self.base.height.saturating_add(1)..=sealed).rev().map_while(|height| ledger.header(height));
+        let proposers = headers.map(|header| header.proposer);
         Ok(Some(Setup {
             instance: cx.members.instance(),
             committee: committee.clone(),
             me,
             key: key.clone(),
             base: self.base.clone(),
-            stable: ledger.block(sealed).ok_or(missing)?.header.clone(),
+            stable: ledger.header(sealed).ok_or(missing)?,
             stable_seal: ledger.store().seal(sealed),
             proposers: proposers.take(committee.size().saturating_mul(PROPOSERS_A_MEMBER)).collect(),
             durable: tip,
@@ -51,7 +51,7 @@ impl Startup {
         let (store, proposers) =
             (cx.ledger.store(), cx.members.committee().size().saturating_mul(PROPOSERS_A_MEMBER));
         let first_read = sealed.saturating_add(1).saturating_sub(proposers as u64);
-        store.floor() > first_read && store.sealed_tip() > sealed
+        store.oldest_receipts() > first_read && store.sealed_tip() > sealed
     }
 
     /// # Panics

@@ -1,13 +1,14 @@
 //! The retention rule: how much of a ledger may be pruned.
 
 use std::collections::BTreeSet;
+use std::mem::discriminant;
 use std::ops::ControlFlow;
 use std::time::Duration;
 use witan_consensus::engine::PROPOSERS_A_MEMBER;
-use witan_ledger::configuration::reading;
 use witan_ledger::records::Record;
+use witan_ledger::snapshot::{always_pinned, pinned_by};
 use witan_ledger::{Directory, PROOF_WINDOW, Store};
-use witan_types::{GroupId, Height};
+use witan_types::{Epoch, GroupId, Height};
 
 /// The history that an operator wants to keep. A block is kept if either limit covers it, and everything is kept
 /// if neither is set.
@@ -37,6 +38,11 @@ impl Retention {
         self.blocks.is_some() || self.age.is_some()
     }
 
+    /// Whether the newest of `count` blocks certainly replace all that came before them. An age limit leaves that open.
+    pub fn is_exceeded_by(&self, count: u64) -> bool {
+        self.age.is_none() && self.blocks.is_some_and(|blocks| count > blocks)
+    }
+
     /// Plans the pruning of a group's ledger. Whatever the limits, the plan keeps:
     ///
     /// - the latest sealed block and all above it;
@@ -59,10 +65,7 @@ impl Retention {
         let proposers = directory.members(group).len().saturating_mul(PROPOSERS_A_MEMBER);
         let required = within(tx_lifetime_ms).saturating_sub(1).min(last(proposers.max(PROOF_WINDOW) as u64));
         let floor = wanted.min(required).max(store.floor());
-        let mut pinned = outbox_heights(store);
-        pinned.extend(reading::epochs(store, GroupId::ROOT).iter().filter_map(|epoch| Some(epoch.closed?.0)));
-        pinned.extend((group == GroupId::ROOT).then_some(1));
-        PrunePlan { floor, pinned }
+        PrunePlan { floor, pinned: pinned_heights(store, group) }
     }
 }
 
@@ -78,14 +81,18 @@ fn first_within(store: &dyn Store, newest: Height, age_ms: u64) -> Height {
     low
 }
 
-/// The heights of the blocks whose messages to other groups are not acknowledged yet.
-fn outbox_heights(store: &dyn Store) -> BTreeSet<Height> {
-    let mut heights = BTreeSet::new();
-    store.visit_reserved(&Record::Sent(GroupId::ROOT, 0).key(), &mut |key, _| {
-        let Some(Record::Sent(_, height)) = Record::of(&key) else { return ControlFlow::Break(()) };
-        heights.insert(height);
-        ControlFlow::Continue(())
-    });
+/// The heights whose header and seal a group's ledger must keep, even below its floor.
+pub fn pinned_heights(store: &dyn Store, group: GroupId) -> BTreeSet<Height> {
+    let mut heights: BTreeSet<Height> = always_pinned(group).into_iter().collect();
+    for first in [Record::Sent(GroupId::ROOT, 0), Record::Epoch(GroupId::ROOT, Epoch(0))] {
+        store.visit_reserved(&first.key(), &mut |key, entry| {
+            if Record::of(&key).is_none_or(|record| discriminant(&record) != discriminant(&first)) {
+                return ControlFlow::Break(());
+            }
+            heights.extend(pinned_by(&key, &entry));
+            ControlFlow::Continue(())
+        });
+    }
     heights
 }
 

@@ -15,6 +15,7 @@ pub(crate) struct BlockFetcher {
     /// The executed and sealed heights at the last heartbeat. No progress since then suggests message loss.
     last_progress: (Height, Height),
     is_stalled: bool,
+    is_held: bool,
 }
 
 impl BlockFetcher {
@@ -32,6 +33,11 @@ impl BlockFetcher {
     /// Whether nothing was executed or sealed between the last two heartbeats.
     pub(crate) fn is_stalled(&self) -> bool {
         self.is_stalled
+    }
+
+    /// Suspends or resumes all requests.
+    pub(crate) fn hold(&mut self, is_held: bool) {
+        self.is_held = is_held;
     }
 
     pub(crate) fn raise_target(&mut self, height: Height) {
@@ -56,8 +62,9 @@ impl BlockFetcher {
     /// Failing that, if the engine knows of such blocks, any member may have sealed them since its last
     /// heartbeat. The last resort is non-members that report a higher seal, perhaps falsely.
     fn sources<S>(&self, cx: &Context<S>, sealed: Height) -> Vec<NodeId> {
+        let may_have = |node: &NodeId| !self.is_held && !cx.peers.has_pruned(node, sealed.saturating_add(1));
         let (members, others): (Vec<_>, Vec<_>) =
-            cx.peers.connected().partition(|node| cx.members.contains(node));
+            cx.peers.connected().filter(may_have).partition(|node| cx.members.contains(node));
         let is_ahead = |node: &NodeId| cx.peers.heartbeat(node).is_some_and(|last| last.sealed > sealed);
         if members.iter().any(is_ahead) {
             members.into_iter().filter(is_ahead).collect()

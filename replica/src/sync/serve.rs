@@ -1,7 +1,5 @@
 //! Block responses, and the rate limit that keeps such reads from delaying votes.
 
-use crate::event::Now;
-use crate::membership::Membership;
 use crate::message::MAX_BLOCKS;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -12,12 +10,13 @@ use witan_ledger::Store;
 use witan_types::{Height, NodeId, SealedBlock};
 
 /// Rate limit for serving blocks and batches. Members share one such budget equally, and non-members another.
-const BYTES_PER_SECOND: usize = 16 * 1024 * 1024;
+pub(crate) const BLOCK_BYTES_PER_SECOND: usize = 16 * 1024 * 1024;
 /// Minimum charge for serving a block, to account for the lookup.
 const MIN_BLOCK_COST: usize = 4 * 1024;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct ServeQuota {
+    bytes_per_second: usize,
     members: Window,
     non_members: Window,
 }
@@ -32,18 +31,22 @@ struct Window {
 }
 
 impl ServeQuota {
+    pub(crate) fn new(bytes_per_second: usize) -> ServeQuota {
+        ServeQuota { bytes_per_second, members: Window::default(), non_members: Window::default() }
+    }
+
     /// Charges `bytes` to `node` and returns whether it is still within its share for this second.
-    pub(crate) fn charge(&mut self, now: Now, members: &Membership, node: NodeId, bytes: usize) -> bool {
-        let window = if members.contains(&node) { &mut self.members } else { &mut self.non_members };
-        if now.tick.0.saturating_sub(window.since.0) >= Duration::from_secs(1) {
-            *window = Window { since: now.tick, bytes: BTreeMap::new(), previous_peers: window.bytes.len() };
+    pub(crate) fn charge(&mut self, now: Tick, is_member: bool, node: NodeId, bytes: usize) -> bool {
+        let window = if is_member { &mut self.members } else { &mut self.non_members };
+        if now.0.saturating_sub(window.since.0) >= Duration::from_secs(1) {
+            *window = Window { since: now, bytes: BTreeMap::new(), previous_peers: window.bytes.len() };
         }
         let served = window.bytes.entry(node).or_default();
         *served = served.saturating_add(bytes);
         let (served, total) = (*served, window.bytes.values().sum::<usize>());
         // Reserve a share for one more peer, which may arrive late in the second.
         let shares = window.bytes.len().max(window.previous_peers).saturating_add(1);
-        total <= BYTES_PER_SECOND && served.saturating_mul(shares) <= BYTES_PER_SECOND
+        total <= self.bytes_per_second && served.saturating_mul(shares) <= self.bytes_per_second
     }
 }
 

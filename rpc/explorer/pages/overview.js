@@ -33,6 +33,8 @@ function GroupCard({ group, blocks }) {
       ["Leader", group.leader === null ? "none" : html`${memberName(group.group, group.leader)} <span class="faint">view ${number(group.view)}</span>`],
       ["Validators", html`<span class="num">${group.connectedValidators} of ${group.validators}</span> <span class="faint">connected</span>`],
       ["Waiting", html`<span class="num">${number(group.mempool)}</span> <span class="faint">transactions</span>`],
+      ...(group.oldestHeight > 0 ? [["History", html`<span class="faint">pruned below</span> <span class="num">${number(group.oldestHeight)}</span>`]] : []),
+      ...(group.stateSync ? [["State sync", html`${group.stateSync.phase} <span class="faint">${number(group.stateSync.keys)} of ${number(group.stateSync.totalKeys)} keys</span>`]] : []),
     ]} />
   </${Card}>`;
 }

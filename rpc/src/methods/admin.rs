@@ -32,8 +32,20 @@ methods! {
     /// Resumes participation in consensus.
     "admin_resumeVoting" ResumeVoting {} -> view::Voting, "paused: false.", {};
 
-    /// Creates a storage snapshot. Not supported in this release.
-    "admin_snapshot" MakeSnapshot {} -> Value, "Always an error in this release.", {};
+    /// Writes a snapshot of all hosted groups to data/latest.snapshot in the node's home, replacing an earlier one.
+    "admin_snapshot" MakeSnapshot {} -> Value, "path, bytes, chain, consistent, and groups (each with group, height, timeMs, stateRoot and keys).", {};
+
+    /// Writes a snapshot of all hosted groups to a file. An existing file is replaced only if it is a snapshot.
+    "admin_snapshotTo" SnapshotTo {
+        /// The absolute path of the file, on the node's machine.
+        path "path": String,
+    } -> Value, "The same as admin_snapshot.", {"path": "/var/backups/witan.snapshot"};
+
+    /// Measures the data directory by kind of data and group.
+    "admin_dbStats" DbStats {} -> Value, "groups (each with group, oldestHeight, height and bytes by kind), ledgerOverheadBytes, consensusLogBytes, replacedBytes, otherBytes and totalBytes.", {};
+
+    /// Verifies every kept block, seal and receipt, and recomputes the state roots.
+    "admin_dbVerify" DbVerify {} -> Value, "ok, groups, and damage (each with group, what and repair).", {};
 
     /// Prunes the ledger to the configured storage.keep_blocks and storage.keep_for, and returns when the disk space is free.
     "admin_prune" Prune {} -> Value, "groups (each with group, oldestHeight and prunedBlocks), bytesBefore and bytesAfter.", {};

@@ -8,8 +8,8 @@ use super::request::{self, Call, CallId, Message, Request};
 use crate::error::RpcError;
 use crate::method::{Arguments, Method};
 use crate::methods::admin::{
-    self, AddPeer, DebugBundle, Discover, MakeSnapshot, PauseVoting, Prune, PruneBlocks, RemovePeer,
-    ResumeVoting, SetLogFilter, Shutdown, for_every_method,
+    self, AddPeer, DbStats, DbVerify, DebugBundle, Discover, MakeSnapshot, PauseVoting, Prune, PruneBlocks,
+    RemovePeer, ResumeVoting, SetLogFilter, Shutdown, SnapshotTo, for_every_method,
 };
 use crate::openrpc;
 use crate::view::{LogFilter, PeerChange, Stopping, Voting};
@@ -58,6 +58,21 @@ pub trait AdminBackend: Send + Sync + 'static {
     /// Prunes the ledger to `keep_blocks`, or else to the configured retention, and frees the disk space.
     async fn prune(&self, _keep_blocks: Option<u64>) -> Result<Value, RpcError> {
         Err(RpcError::Unsupported { what: "pruning".into() })
+    }
+
+    /// Writes a snapshot to `path`, or else to a default file.
+    async fn snapshot(&self, _path: Option<&str>) -> Result<Value, RpcError> {
+        Err(RpcError::Unsupported { what: "snapshots".into() })
+    }
+
+    /// Measures the data directory.
+    async fn database_stats(&self) -> Result<Value, RpcError> {
+        Err(RpcError::Unsupported { what: "database statistics".into() })
+    }
+
+    /// Verifies the ledger.
+    async fn verify_database(&self) -> Result<Value, RpcError> {
+        Err(RpcError::Unsupported { what: "database verification".into() })
     }
 }
 
@@ -220,8 +235,26 @@ impl HandleAdmin for ResumeVoting {
 }
 
 impl HandleAdmin for MakeSnapshot {
-    async fn handle(self, _: &dyn AdminBackend) -> Result<Value, RpcError> {
-        Err(RpcError::Unsupported { what: "snapshots".into() })
+    async fn handle(self, backend: &dyn AdminBackend) -> Result<Value, RpcError> {
+        backend.snapshot(None).await
+    }
+}
+
+impl HandleAdmin for SnapshotTo {
+    async fn handle(self, backend: &dyn AdminBackend) -> Result<Value, RpcError> {
+        backend.snapshot(Some(&self.path)).await
+    }
+}
+
+impl HandleAdmin for DbStats {
+    async fn handle(self, backend: &dyn AdminBackend) -> Result<Value, RpcError> {
+        backend.database_stats().await
+    }
+}
+
+impl HandleAdmin for DbVerify {
+    async fn handle(self, backend: &dyn AdminBackend) -> Result<Value, RpcError> {
+        backend.verify_database().await
     }
 }
 

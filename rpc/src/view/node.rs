@@ -75,6 +75,46 @@ pub struct GroupStatus {
     pub mempool: usize,
     /// Whether the node is catching up.
     pub syncing: bool,
+    /// The oldest height whose block and state this node keeps; 0 unless it was pruned or started from a snapshot.
+    #[serde(default)]
+    pub oldest_height: Height,
+    /// The progress of state sync, while the node needs or fetches a snapshot of this group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state_sync: Option<StateSyncView>,
+}
+
+/// The progress of fetching a snapshot from peers.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StateSyncView {
+    /// The stage.
+    pub phase: StateSyncPhase,
+    /// The snapshot's height, once it is chosen.
+    pub height: Option<Height>,
+    /// The number of keys that are fetched and verified.
+    pub keys: u64,
+    /// The number of keys in the snapshot, according to a peer.
+    pub total_keys: u64,
+    /// The bytes fetched in this attempt, since the node started.
+    pub bytes: u64,
+    /// The number of peers that serve the snapshot.
+    pub sources: usize,
+}
+
+/// A stage of state sync.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum StateSyncPhase {
+    /// The peers have pruned the next block, and sync.mode forbids a snapshot.
+    Blocked,
+    /// The node waits for a peer that serves snapshots, or for another group to finish.
+    Waiting,
+    /// Peers are exporting the snapshot.
+    Preparing,
+    /// Parts are arriving.
+    Downloading,
+    /// The snapshot is being written to the ledger. The group answers no reads meanwhile.
+    Installing,
 }
 
 /// The node's liveness and readiness: the result of `node_health`, `/livez` and `/readyz`.

@@ -62,17 +62,8 @@ impl LedgerStore {
 
     /// Calls `visit` for every key of users that the block at `height` changed, ascending, with its entry since, none if
     /// it is gone, until it breaks.
-    pub fn visit_changes(
-        &self,
-        height: Height,
-        mut visit: impl FnMut(Key, Option<Entry>) -> ControlFlow<()>,
-    ) {
-        let snapshot = self.snapshot();
-        self.or_report(snapshot.visit_items(CHANGES, height, |item| {
-            let Change { key, held } = self.decode("change", item)?;
-            let entry = snapshot.whole(&key, height, held)?;
-            Ok(visit(key, entry))
-        }));
+    pub fn visit_changes(&self, height: Height, visit: impl FnMut(Key, Option<Entry>) -> ControlFlow<()>) {
+        self.or_report(self.snapshot().try_visit_changes(height, visit));
     }
 
     /// The entry of a key as it was after the block at `height`. Above the tip that is the newest entry. Below the
@@ -114,7 +105,41 @@ impl LedgerStore {
 }
 
 impl LedgerSnapshot<'_> {
-    fn read_entry_at(&self, key: &Key, height: Height) -> Result<Option<Entry>, StorageError> {
+    pub(super) fn try_visit_changes(
+        &self,
+        height: Height,
+        mut visit: impl FnMut(Key, Option<Entry>) -> ControlFlow<()>,
+    ) -> Result<(), StorageError> {
+        self.visit_items(CHANGES, height, |item| {
+            let Change { key, held } = self.store.decode("change", item)?;
+            let entry = self.whole(&key, height, held)?;
+            Ok(visit(key, entry))
+        })
+    }
+
+    /// Calls `visit` with each key that a block changed and the stored size of the change, without decoding the value.
+    pub(super) fn visit_changed_keys(
+        &self,
+        height: Height,
+        mut visit: impl FnMut(Key, usize),
+    ) -> Result<(), StorageError> {
+        self.visit_items(CHANGES, height, |mut item| {
+            let bytes = item.len();
+            visit(Key::deserialize(&mut item).map_err(|_| self.store.instance.malformed("change"))?, bytes);
+            Ok(ControlFlow::Continue(()))
+        })
+    }
+
+    /// Calls `visit` for every key of users with its entry at the tip according to the history index, in ascending order.
+    pub fn visit_indexed(&self, mut visit: impl FnMut(Key, Entry)) {
+        let visit = |key, entry| {
+            visit(key, entry);
+            ControlFlow::Continue(())
+        };
+        self.store.or_report(self.try_visit_at(.., Height::MAX, &mut { usize::MAX }, visit));
+    }
+
+    pub(super) fn read_entry_at(&self, key: &Key, height: Height) -> Result<Option<Entry>, StorageError> {
         let mut iterator = self.iterate(HISTORY, Some(keys::history_end(self.store.group, key)));
         iterator.seek(keys::history(self.store.group, key, height));
         match iterator.item() {

@@ -1,6 +1,6 @@
 //! What is looked at when the ledger opens: the newest blocks of each group must follow each other.
 
-use super::{OUTCOMES, TIP};
+use super::{INSTALLING, OUTCOMES, TIP};
 use crate::error::StorageError;
 use crate::instance::Instance;
 use crate::keys;
@@ -16,17 +16,29 @@ pub(crate) fn refuse_gaps(instance: &Instance) -> Result<(), StorageError> {
 }
 
 pub(crate) fn tips(instance: &Instance) -> Result<Vec<(GroupId, Height)>, StorageError> {
-    let mut tips = Vec::new();
+    let decode = |(group, tip): (GroupId, Vec<u8>)| {
+        Ok((group, Height::from_be_bytes(tip.try_into().map_err(|_| instance.malformed("height"))?)))
+    };
+    by_group(instance, TIP)?.into_iter().map(decode).collect()
+}
+
+/// The groups whose install is incomplete.
+pub(crate) fn installing(instance: &Instance) -> Result<Vec<GroupId>, StorageError> {
+    Ok(by_group(instance, INSTALLING)?.into_iter().map(|(group, _)| group).collect())
+}
+
+/// Each group's value of the metadata with this prefix.
+fn by_group(instance: &Instance, prefix: &[u8]) -> Result<Vec<(GroupId, Vec<u8>)>, StorageError> {
+    let mut found = Vec::new();
     let mut iterator = instance.iterate("default", None);
-    iterator.seek(TIP);
+    iterator.seek(prefix);
     while let Some((key, value)) = iterator.item() {
-        let Some(group) = key.strip_prefix(TIP) else { break };
-        let group = group.try_into().map_err(|_| instance.malformed("tip key"))?;
-        let tip = value.try_into().map_err(|_| instance.malformed("height"))?;
-        tips.push((GroupId(u32::from_be_bytes(group)), Height::from_be_bytes(tip)));
+        let Some(group) = key.strip_prefix(prefix) else { break };
+        let group = group.try_into().map_err(|_| instance.malformed("metadata key"))?;
+        found.push((GroupId(u32::from_be_bytes(group)), value.to_vec()));
         iterator.next();
     }
-    instance.finish(&iterator).map(|()| tips)
+    instance.finish(&iterator).map(|()| found)
 }
 
 fn refuse_gaps_of(instance: &Instance, group: GroupId, tip: Height) -> Result<(), StorageError> {

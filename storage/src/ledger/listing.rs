@@ -2,6 +2,7 @@
 //! which say where the receipts stand. Read without touching a block.
 
 use super::items::{Place, items_in};
+use super::receipts::StoredReceipt;
 use super::{ACCOUNTS, HEADERS, LedgerSnapshot, LedgerStore, RECEIPTS};
 use crate::error::StorageError;
 use crate::keys;
@@ -102,7 +103,7 @@ impl LedgerStore {
         account: Option<&Account>,
         at: ListPlace,
     ) -> Result<ListedTransaction, StorageError> {
-        let (signer, receipt) = self.decode_receipt(item)?;
+        let StoredReceipt { signer, receipt, .. } = self.decode_receipt(item)?;
         let role = account.map(|account| match *account == signer {
             true => ListRole::Signer,
             false => ListRole::Recipient,
@@ -131,7 +132,8 @@ impl LedgerSnapshot<'_> {
         limit: usize,
     ) -> Result<Vec<ListedTransaction>, StorageError> {
         let mut found = Vec::new();
-        let mut iterator = self.iterate_back(RECEIPTS, keys::group_start(self.store.group));
+        let mut iterator =
+            self.iterate_back(RECEIPTS, keys::at_height(self.store.group, self.read_oldest_changes()?));
         iterator.seek_for_prev(keys::item(self.store.group, from.height, from.place));
         while found.len() < limit
             && let Some((key, record)) = iterator.item()

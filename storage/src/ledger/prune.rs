@@ -4,16 +4,15 @@
 //! deleted, the value that each key had at the floor is therefore copied into the index.
 
 use super::{
-    BLOCKS, CHANGES, FLOOR, HEADERS, HISTORY, LedgerSnapshot, LedgerStore, OUTCOMES, PINNED, RECEIPTS,
-    SEALED_TIP, SEALS,
+    BLOCKS, CHANGES, FLOOR, HEADERS, HISTORY, LedgerSnapshot, LedgerStore, OLDEST_RECEIPTS, OUTCOMES, PINNED,
+    RECEIPTS, SEALED_TIP, SEALS,
 };
 use crate::error::StorageError;
-use crate::formats::{FORMAT_KEY, PRUNED_LEDGER};
+use crate::formats::PRUNED_LEDGER;
 use crate::keys;
-use borsh::BorshDeserialize as _;
 use rocksdb::WriteBatch;
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
+use witan_ledger::snapshot::{STATE_WINDOW, pinned_by};
 use witan_types::codec::encode;
 use witan_types::{Height, Key, Wire as _};
 
@@ -26,17 +25,19 @@ impl LedgerStore {
     /// Raises the floor toward `target` by one bounded, atomic and durable step, and returns the new floor. The floor
     /// never passes the latest sealed block. Headers and seals at the heights in `pinned` are kept.
     ///
-    /// It may run beside the writer and readers, but not beside another call for the same group.
+    /// It may run beside the writer and readers.
     ///
     /// # Errors
     /// If the disk fails or holds damaged data.
     pub fn prune_step(&self, target: Height, pinned: &BTreeSet<Height>) -> Result<Height, StorageError> {
-        let target = target.min(self.read_height(SEALED_TIP)?.unwrap_or(0));
+        let _floors = self.trees.lock_floors();
+        let sealed = self.read_height(SEALED_TIP)?.unwrap_or(0);
+        let target = target.min(sealed);
         let snapshot = self.snapshot();
-        let old = snapshot.read_floor()?;
+        let (old, oldest) = (snapshot.read_floor()?, snapshot.read_oldest_receipts()?);
         if target <= old {
             // The write that stored it was synced.
-            self.instance.floors().set(self.group, old);
+            self.instance.floors().set(self.group, snapshot.read_tip()?.map_or(0, |_| oldest));
             return Ok(old);
         }
         let (floor, changed) = snapshot.changed_keys(old, target)?;
@@ -44,21 +45,29 @@ impl LedgerStore {
         for key in &changed {
             snapshot.collapse_history(&mut batch, key, floor)?;
         }
-        let (start, end) = (keys::at_height(self.group, old), keys::at_height(self.group, floor));
+        let (start, end) = (keys::at_height(self.group, oldest), keys::at_height(self.group, floor));
         for family in [BLOCKS, CHANGES, RECEIPTS, OUTCOMES] {
             batch.delete_range_cf(self.instance.family(family), &start, &end);
         }
+        // A snapshot of the sealed state also needs the seals that unsealed blocks have released.
+        let released = snapshot.replaced_records(sealed)?;
+        let released = released.iter().filter_map(|(key, entry)| pinned_by(key, entry.as_ref()?));
+        let pinned: BTreeSet<Height> = released.chain(pinned.iter().copied()).collect();
         let (kept, deleted): (Vec<Height>, Vec<Height>) =
-            self.read_pinned()?.into_iter().chain(old..floor).partition(|height| pinned.contains(height));
+            self.read_pinned()?.into_iter().chain(oldest..floor).partition(|height| pinned.contains(height));
         for key in deleted.into_iter().map(|height| keys::at_height(self.group, height)) {
             batch.delete_cf(self.instance.family(HEADERS), &key);
             batch.delete_cf(self.instance.family(SEALS), &key);
         }
         batch.put(self.meta_key(PINNED), encode(&kept));
         batch.put(self.meta_key(FLOOR), floor.to_be_bytes());
-        if self.instance.format()? < Some(PRUNED_LEDGER) {
-            batch.put(FORMAT_KEY, PRUNED_LEDGER.to_be_bytes());
+        if oldest < old {
+            batch.delete(self.meta_key(OLDEST_RECEIPTS));
         }
+        for height in old.max(snapshot.read_tip()?.unwrap_or(0).saturating_sub(STATE_WINDOW))..floor {
+            self.delete_undo(&mut batch, height)?;
+        }
+        self.instance.require_format(&mut batch, PRUNED_LEDGER)?;
         // Syncing separately does not block the writer for the duration of the fsync.
         self.instance.write(batch, false)?;
         self.instance.sync()?;
@@ -82,12 +91,9 @@ impl LedgerSnapshot<'_> {
             && changes < STEP_CHANGES
             && bytes < STEP_BYTES
         {
-            self.visit_items(CHANGES, floor, |mut item| {
-                (changes, bytes) = (changes + 1, bytes + item.len());
-                changed.insert(
-                    Key::deserialize(&mut item).map_err(|_| self.store.instance.malformed("change"))?,
-                );
-                Ok(ControlFlow::Continue(()))
+            self.visit_changed_keys(floor, |key, size| {
+                (changes, bytes) = (changes + 1, bytes + size);
+                changed.insert(key);
             })?;
             floor += 1;
         }

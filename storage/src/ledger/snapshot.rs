@@ -1,7 +1,10 @@
 //! A consistent view of a ledger while blocks are written and pruned. Transactions are simulated on it, and every read
 //! that follows an index uses one, so that pruning cannot delete the target in between.
 
-use super::{FLOOR, LedgerStore, STATE, TIP};
+use super::{
+    BASE, BLOCKS, FLOOR, HEADERS, LedgerStore, OLDEST_RECEIPTS, OUTCOMES, SEALED_TIP, SEALS, STATE, TIP,
+    TRANSACTIONS,
+};
 use crate::error::StorageError;
 use crate::keys;
 use rocksdb::{DB, DBPinnableSlice, DBRawIterator, ReadOptions, SnapshotWithThreadMode};
@@ -9,12 +12,12 @@ use std::fmt;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use witan_ledger::{Entry, Receipt, Store};
-use witan_types::{Block, Height, Key, Outcome, Seal, TxId};
+use witan_types::{Block, Header, Height, Key, Outcome, Seal, TxId, Wire};
 
 /// The ledger of one group at one moment. It keeps the disk from forgetting what it sees: drop it soon.
 pub struct LedgerSnapshot<'a> {
     pub(super) store: &'a LedgerStore,
-    snapshot: SnapshotWithThreadMode<'a, DB>,
+    snapshot: Arc<SnapshotWithThreadMode<'a, DB>>,
 }
 
 impl fmt::Debug for LedgerSnapshot<'_> {
@@ -26,11 +29,20 @@ impl fmt::Debug for LedgerSnapshot<'_> {
 impl LedgerStore {
     /// The ledger as it is now.
     pub fn snapshot(&self) -> LedgerSnapshot<'_> {
-        LedgerSnapshot { store: self, snapshot: self.instance.db().snapshot() }
+        LedgerSnapshot { store: self, snapshot: Arc::new(self.instance.db().snapshot()) }
     }
 }
 
-impl LedgerSnapshot<'_> {
+impl<'a> LedgerSnapshot<'a> {
+    /// Another group's ledger in the same database at the same moment.
+    ///
+    /// # Panics
+    /// If `store` belongs to another database.
+    pub fn of(&self, store: &'a LedgerStore) -> LedgerSnapshot<'a> {
+        assert!(Arc::ptr_eq(&self.store.instance, &store.instance), "a snapshot covers one database");
+        LedgerSnapshot { store, snapshot: Arc::clone(&self.snapshot) }
+    }
+
     pub(super) fn get(&self, family: &str, key: &[u8]) -> Result<Option<DBPinnableSlice<'_>>, StorageError> {
         let instance = &self.store.instance;
         self.snapshot.get_pinned_cf(instance.family(family), key).map_err(|error| instance.error(&error))
@@ -62,7 +74,26 @@ impl LedgerSnapshot<'_> {
         Ok(self.read_height(FLOOR)?.unwrap_or(0))
     }
 
-    fn read_entry(&self, key: &Key) -> Result<Option<Entry>, StorageError> {
+    pub(super) fn read_tip(&self) -> Result<Option<Height>, StorageError> {
+        self.read_height(TIP)
+    }
+
+    pub(super) fn read_oldest_receipts(&self) -> Result<Height, StorageError> {
+        self.read_height(OLDEST_RECEIPTS)?.map_or_else(|| self.read_floor(), Ok)
+    }
+
+    pub(super) fn read_oldest_changes(&self) -> Result<Height, StorageError> {
+        Ok(self.read_floor()?.max(self.read_height(BASE)?.map_or(0, |base| base.saturating_add(1))))
+    }
+
+    fn read_at<T: Wire>(&self, family: &str, height: Height, what: &str) -> Option<T> {
+        let stored = self.get(family, &keys::at_height(self.store.group, height));
+        self.store.or_report(
+            stored.and_then(|found| found.map(|bytes| self.store.decode(what, &bytes)).transpose()),
+        )
+    }
+
+    pub(super) fn read_entry(&self, key: &Key) -> Result<Option<Entry>, StorageError> {
         let instance = &self.store.instance;
         let found = self.snapshot.get_cf(instance.family(STATE), keys::state(self.store.group, key));
         let found = found.map_err(|error| instance.error(&error))?;
@@ -70,7 +101,7 @@ impl LedgerSnapshot<'_> {
     }
 
     /// Calls `visit` from `from` on until it breaks.
-    fn visit(
+    pub(super) fn visit(
         &self,
         from: Vec<u8>,
         visit: &mut dyn FnMut(Key, Entry) -> ControlFlow<()>,
@@ -86,11 +117,6 @@ impl LedgerSnapshot<'_> {
             iterator.next();
         }
         instance.finish(&iterator)
-    }
-
-    /// What was there when the snapshot was taken: blocks never change.
-    fn kept<T>(&self, height: Height, read: impl FnOnce(&LedgerStore) -> T) -> Option<T> {
-        self.tip().is_some_and(|tip| height <= tip).then(|| read(self.store))
     }
 }
 
@@ -118,33 +144,68 @@ impl Store for LedgerSnapshot<'_> {
         self.store.or_report(visited);
     }
 
+    fn visit_state_at(&self, height: Height, visit: &mut dyn FnMut(Key, Entry) -> ControlFlow<()>) -> bool {
+        self.store.or_report(self.try_visit_state_at(height, visit))
+    }
+
+    fn visit_block_changes(&self, height: Height, visit: &mut dyn FnMut(Key, Option<Entry>)) -> bool {
+        let visit = |key, entry| {
+            visit(key, entry);
+            ControlFlow::Continue(())
+        };
+        self.store.or_report(self.read_oldest_changes().and_then(|oldest| match height >= oldest {
+            true => self.try_visit_changes(height, visit).map(|()| true),
+            false => Ok(false),
+        }))
+    }
+
     fn block(&self, height: Height) -> Option<Arc<Block>> {
-        self.kept(height, |store| store.block(height)).flatten()
+        let stored = self.get(BLOCKS, &keys::at_height(self.store.group, height));
+        let block = stored.and_then(|found| found.map(|bytes| self.store.decode_block(&bytes)).transpose());
+        self.store.or_report(block).map(Arc::new)
+    }
+
+    fn block_header(&self, height: Height) -> Option<Header> {
+        self.read_at(HEADERS, height, "header")
     }
 
     fn outcome(&self, height: Height) -> Option<Outcome> {
-        self.kept(height, |store| store.outcome(height)).flatten()
+        self.read_at(OUTCOMES, height, "outcome")
     }
 
-    /// As of now: a seal may come after its block.
+    /// Also returns a seal that was written later, since a seal follows its block.
     fn seal(&self, height: Height) -> Option<Seal> {
-        self.kept(height, |store| store.seal(height)).flatten()
+        let later = || (self.tip() >= Some(height)).then(|| self.store.seal(height)).flatten();
+        self.read_at(SEALS, height, "seal").or_else(later)
     }
 
     fn sealed_tip(&self) -> Height {
-        self.store.sealed_tip().min(self.tip().unwrap_or(0))
+        let then = self.store.or_report(self.read_height(SEALED_TIP)).unwrap_or(0);
+        self.store.sealed_tip().min(self.tip().unwrap_or(0)).max(then)
     }
 
     fn floor(&self) -> Height {
-        self.store.floor()
+        self.store.or_report(self.read_floor())
+    }
+
+    fn oldest_receipts(&self) -> Height {
+        self.store.or_report(self.read_oldest_receipts())
     }
 
     fn receipts(&self, height: Height) -> Vec<Receipt> {
-        self.kept(height, |store| store.receipts(height)).unwrap_or_default()
+        self.store.or_report(self.read_receipts(height, |stored| self.resolve(height, stored)))
+    }
+
+    fn expiries(&self, height: Height) -> Vec<(TxId, u64)> {
+        self.store.or_report(
+            self.read_receipts(height, |stored| Ok((stored.receipt.id, stored.receipt.expires_at_ms))),
+        )
     }
 
     fn find_transaction(&self, id: &TxId) -> Option<(Height, Receipt)> {
-        let found = self.store.find_transaction(id)?;
-        self.tip().is_some_and(|tip| found.0 <= tip).then_some(found)
+        let location = self.get(TRANSACTIONS, &keys::transaction(self.store.group, id));
+        let found = location
+            .and_then(|found| found.map_or(Ok(None), |location| self.read_transaction(id, &location)));
+        self.store.or_report(found)
     }
 }

@@ -1,23 +1,12 @@
 //! The reads that the pure rooms rest on.
 
-use super::items::Place;
-use super::{BLOCKS, FLOOR, LedgerStore, OUTCOMES, RECEIPTS, SEALED_TIP, SEALS, STATE, TIP, TRANSACTIONS};
+use super::{BLOCKS, FLOOR, LedgerStore, OUTCOMES, SEALED_TIP, SEALS, STATE, TIP, TRANSACTIONS};
 use crate::error::StorageError;
 use crate::keys;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use witan_ledger::{Entry, Paging, Receipt, Store};
-use witan_types::{Account, Block, Header, Height, Key, Outcome, PublicKey, Seal, TxId, Wire};
-
-/// Where the receipt of a transaction stands.
-pub(super) fn encode_place(height: Height, place: Place) -> Vec<u8> {
-    [height.to_be_bytes().as_slice(), &place.encode()].concat()
-}
-
-fn decode_place(bytes: &[u8]) -> Option<(Height, Place)> {
-    let (height, place) = bytes.split_first_chunk()?;
-    Some((Height::from_be_bytes(*height), Place::decode(place)?))
-}
+use witan_types::{Block, Header, Height, Key, Outcome, Seal, TxId, Wire};
 
 impl LedgerStore {
     fn read<T: Wire>(&self, family: &str, key: &[u8], what: &str) -> Result<Option<T>, StorageError> {
@@ -31,36 +20,17 @@ impl LedgerStore {
 
     fn read_block(&self, height: Height) -> Result<Option<Block>, StorageError> {
         let bytes = self.instance.get(BLOCKS, &keys::at_height(self.group, height))?;
-        bytes.map(|bytes| self.decode("block", &self.decompress(&bytes)?)).transpose()
+        bytes.map(|bytes| self.decode_block(&bytes)).transpose()
     }
 
-    fn read_receipts(&self, height: Height) -> Result<Vec<Receipt>, StorageError> {
-        let mut receipts = Vec::new();
-        self.snapshot().visit_items(RECEIPTS, height, |item| {
-            receipts.push(self.decode_receipt(item)?.1);
-            Ok(ControlFlow::Continue(()))
-        })?;
-        Ok(receipts)
-    }
-
-    /// A receipt, and who signed its transaction.
-    pub(super) fn decode_receipt(&self, item: &[u8]) -> Result<(Account, Receipt), StorageError> {
-        let (signer, receipt) = item.split_first_chunk().ok_or_else(|| self.instance.malformed("receipt"))?;
-        Ok((Account(PublicKey(*signer)), self.decode("receipt", receipt)?))
+    pub(super) fn decode_block(&self, stored: &[u8]) -> Result<Block, StorageError> {
+        self.decode("block", &self.decompress(stored)?)
     }
 
     fn read_transaction(&self, id: &TxId) -> Result<Option<(Height, Receipt)>, StorageError> {
-        let Some(bytes) = self.instance.get(TRANSACTIONS, &keys::transaction(self.group, id))? else {
-            return Ok(None);
-        };
-        let (height, place) =
-            decode_place(&bytes).ok_or_else(|| self.instance.malformed("transaction location"))?;
-        let snapshot = self.snapshot();
-        if height < snapshot.read_floor()? {
-            return Ok(None);
-        }
-        let (_, receipt) = snapshot.read_item(RECEIPTS, height, place, |item| self.decode_receipt(item))?;
-        Ok(Some((height, receipt)))
+        // Most lookups miss, and need no snapshot.
+        let location = self.instance.get(TRANSACTIONS, &keys::transaction(self.group, id))?;
+        location.map_or(Ok(None), |location| self.snapshot().read_transaction(id, &location))
     }
 
     fn try_visit_entries(&self, visit: &mut dyn FnMut(Key, Entry)) -> Result<(), StorageError> {
@@ -134,7 +104,23 @@ impl Store for LedgerStore {
     }
 
     fn receipts(&self, height: Height) -> Vec<Receipt> {
-        self.or_report(self.read_receipts(height))
+        self.snapshot().receipts(height)
+    }
+
+    fn expiries(&self, height: Height) -> Vec<(TxId, u64)> {
+        self.snapshot().expiries(height)
+    }
+
+    fn oldest_receipts(&self) -> Height {
+        self.snapshot().oldest_receipts()
+    }
+
+    fn visit_state_at(&self, height: Height, visit: &mut dyn FnMut(Key, Entry) -> ControlFlow<()>) -> bool {
+        self.snapshot().visit_state_at(height, visit)
+    }
+
+    fn visit_block_changes(&self, height: Height, visit: &mut dyn FnMut(Key, Option<Entry>)) -> bool {
+        self.snapshot().visit_block_changes(height, visit)
     }
 
     fn find_transaction(&self, id: &TxId) -> Option<(Height, Receipt)> {
@@ -142,6 +128,6 @@ impl Store for LedgerStore {
     }
 
     fn paging(&self) -> Option<Paging> {
-        Some(self.paging.clone())
+        self.or_report(self.pages().map(|pages| Some(self.trees.paging(pages))))
     }
 }

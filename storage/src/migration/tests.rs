@@ -59,7 +59,7 @@ fn open(dir: &Path, count: usize) -> Result<Storage, StorageError> {
 }
 
 fn instances(storage: &Storage) -> [&Instance; 2] {
-    [&storage.consensus, &storage.ledger]
+    [&storage.consensus, &storage.ledger.instance]
 }
 
 fn formats(storage: &Storage) -> [u32; 2] {
@@ -90,7 +90,7 @@ type Contents = BTreeMap<(&'static str, Vec<u8>), Vec<u8>>;
 
 /// Every entry of both instances.
 fn contents(storage: &Storage) -> [Contents; 2] {
-    [(&storage.consensus, &log::FAMILIES[..]), (&storage.ledger, &ledger::FAMILIES[..])].map(
+    [(&storage.consensus, &log::FAMILIES[..]), (&storage.ledger.instance, &ledger::FAMILIES[..])].map(
         |(instance, families)| {
             let entries = |family: &'static str| {
                 let entries = instance.db().iterator_cf(instance.family(family), IteratorMode::Start);
@@ -185,7 +185,7 @@ fn a_format_without_rewriting_is_raised_by_its_first_writer_and_not_by_opening()
     let dir = tempfile::tempdir().unwrap();
     assert_eq!(formats(&open(dir.path(), 2).unwrap()), [2, 4], "a new directory");
     drop(open(dir.path(), 1).expect("the older version still opens it"));
-    put(&open(dir.path(), 2).unwrap().ledger, "default", FORMAT_KEY, &5_u32.to_be_bytes());
+    put(&open(dir.path(), 2).unwrap().ledger.instance, "default", FORMAT_KEY, &5_u32.to_be_bytes());
     assert!(matches!(open(dir.path(), 1), Err(StorageError::NewerFormat { known: 4, .. })));
     assert_eq!(formats(&open(dir.path(), 2).unwrap()), [2, 5]);
     assert_eq!(formats(&open(dir.path(), 3).unwrap()), [4, 6]);
@@ -270,7 +270,7 @@ fn a_pass_over_the_default_family_does_not_see_the_format_or_the_cursor() {
     };
     let dir = released();
     let storage = open(dir.path(), 0).unwrap();
-    b"abcz".iter().for_each(|key| put(&storage.ledger, "default", &[*key], b""));
+    b"abcz".iter().for_each(|key| put(&storage.ledger.instance, "default", &[*key], b""));
     drop(storage);
     let storage = open_with(dir.path(), [&[], &[Step { format: 4, passes: &[PASS] }]], SMALL).unwrap();
     assert_eq!(contents(&storage), expected([1, 4], ["", ""]));
@@ -280,7 +280,7 @@ fn a_pass_over_the_default_family_does_not_see_the_format_or_the_cursor() {
 fn a_cursor_that_matches_no_step_is_corruption() {
     for cursor in [encode(&Cursor { pass: 2, ..Cursor::default() }), vec![0]] {
         let dir = tempfile::tempdir().unwrap();
-        put(&open(dir.path(), 1).unwrap().ledger, "default", CURSOR_KEY, &cursor);
+        put(&open(dir.path(), 1).unwrap().ledger.instance, "default", CURSOR_KEY, &cursor);
         let error = open(dir.path(), 1).unwrap_err();
         assert!(error.to_string().contains("cursor matches no step to format 4"), "{error}");
     }

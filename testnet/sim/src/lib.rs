@@ -7,7 +7,7 @@
 //! # Phases of a run
 //!
 //! Clients first submit transactions while faults start and end. The [`Plan`] selects the faults: random ones by
-//! default, or an enumerated crash point, a stalled group, a flood or a scenario file's [`Timetable`]. Then all faults
+//! default, those with pruning and state sync, an enumerated crash point, a stalled group, a flood or a scenario file's [`Timetable`]. Then all faults
 //! *heal*, and every group must make progress before a deadline. Final checks cover the client history and the disks. A
 //! fault-free plan, [`Prospect`], predicts performance on modelled hardware.
 //!
@@ -55,6 +55,7 @@ mod world;
 pub use engines::RuleFault;
 pub use faults::FaultKind;
 pub use faults::crash_points::{Crash, Crashed, PipelineCrash, Step, Whom};
+pub use faults::pruning::RetentionFault;
 pub use faults::timetable::{Course, Timetable};
 pub use host::hardware::{Costs, Hardware, REGIONS};
 pub use report::total::Total;

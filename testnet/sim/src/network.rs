@@ -79,7 +79,7 @@ impl World {
 
     /// Applies network faults and schedules delivery. Any message may be lost; one-way messages and gossip may also be
     /// duplicated.
-    fn transmit(&mut self, to: usize, after_us: u64, packet: &Packet) {
+    pub(crate) fn transmit(&mut self, to: usize, after_us: u64, packet: &Packet) {
         let (sender, receiver) = (self.home(packet.from), self.home(to));
         let is_cut = self.faults.is_cut(sender, receiver) || self.faults.is_stalled(packet.group);
         if self.link(packet.from, to).is_none() || is_cut {

@@ -92,7 +92,12 @@ fn status_rows(report: &NodeReport, description: &Description) -> Vec<[String; 1
             leader(group).unwrap_or_else(dash),
             status.peers.to_string(),
             group.mempool.to_string(),
-            state.clone(),
+            match group.state_sync.filter(|progress| progress.total_keys > 0) {
+                Some(progress) => {
+                    format!("{state} (snapshot: {} of {} keys)", progress.keys, progress.total_keys)
+                }
+                None => state.clone(),
+            },
         ]
     };
     status.groups.iter().map(row).collect()

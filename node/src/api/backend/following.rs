@@ -68,7 +68,7 @@ impl Followed for NodeBackend {
         });
         let mut decided = decided.skip(as_count(skip));
         let items: Vec<AccountTransaction> = decided.by_ref().take(SLICE_ITEMS).collect();
-        self.require_retained(group, height)?;
+        self.require_changes(group, height)?;
         Ok(NewsSlice { items, more: decided.next().is_some(), at })
     }
 
@@ -99,7 +99,7 @@ impl Followed for NodeBackend {
             items.push(scan_item(&key, entry.as_ref()));
             ControlFlow::Continue(())
         });
-        self.require_retained(group, height)?;
+        self.require_changes(group, height)?;
         Ok(NewsSlice { items, more, at })
     }
 }

@@ -31,6 +31,7 @@ impl NodeBackend {
         from: Option<Vec<ListFrom>>,
         limit: usize,
     ) -> Result<TransactionSlice, RpcError> {
+        let is_continued = from.is_some();
         let from = match from {
             Some(from) if covers(&from, group, self.stores.keys()) => from,
             Some(_) => return Err(RpcError::CursorInvalid),
@@ -47,7 +48,11 @@ impl NodeBackend {
                 }
                 let place = ListPlace { height, place };
                 found.extend(list_of(self.store(group)?, group, account.as_ref(), place, limit));
-                self.require_retained(group, height)?;
+                if is_continued {
+                    self.require_changes(group, height)
+                } else {
+                    self.require_retained(group, height)
+                }?;
             }
         }
         found.sort_by_key(|item| (Reverse(item.time_ms), item.group, Reverse((item.height, item.index))));
@@ -98,7 +103,12 @@ impl NodeBackend {
             ControlFlow::Continue(())
         });
         self.require_retained(group, first)?;
-        match missing {
+        // A snapshot holds only each key's latest version, which its own block may have written.
+        let floor = store.floor();
+        let ends_at_snapshot = next.is_none()
+            && store.oldest_changes() > floor
+            && items.last().is_some_and(|it| it.height == floor);
+        match missing.or(floor.checked_sub(1).filter(|_| ends_at_snapshot)) {
             // The key has older versions. The cursor leads to the error that reports them as pruned.
             Some(next) if next < store.floor() => {
                 Ok(HistorySlice { items, next: Some(HistoryFrom { newest: point.height, next }), at: point })

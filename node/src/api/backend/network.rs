@@ -3,11 +3,12 @@
 use super::NodeBackend;
 use crate::runtime::shared::View;
 use witan_ledger::Store as _;
+use witan_replica::host::state_sync::{SyncPhase, SyncProgress};
 use witan_rpc::RpcError;
 use witan_rpc::parameter::At;
 use witan_rpc::view::{
     ConsensusStatusView, Direction, GroupStatus, Health, MempoolView, NetInfo, NodeStatus, PeerView,
-    ValidatorSetView, ValidatorView,
+    ReadPoint, StateSyncPhase, StateSyncView, ValidatorSetView, ValidatorView,
 };
 use witan_types::{GroupId, Hash, ValidatorIndex};
 
@@ -32,13 +33,35 @@ impl NodeBackend {
         })
     }
 
+    /// A group's state sync, unless nothing but a peer's unverified claim says that this node is behind.
+    pub(super) fn sync_progress(&self, view: &View) -> Option<SyncProgress> {
+        let sealed = view.status.sealed;
+        self.shared.sync_progress(view.status.group).filter(|progress| {
+            let verified_height = progress.height.filter(|_| progress.keys > 0);
+            sealed == 0
+                || is_syncing(view)
+                || progress.phase == SyncPhase::Installing
+                || verified_height > Some(sealed.saturating_add(SYNCING_BLOCKS))
+        })
+    }
+
     fn group_status(&self, view: &View) -> Result<GroupStatus, RpcError> {
         let status = &view.status;
         // Report the latest flushed block, so that the reported height is readable.
-        let latest = self.point(status.group, At::Latest)?;
+        let progress = self.sync_progress(view);
+        // While a snapshot is installed the ledger has no block, and the status keeps the last one.
+        let last =
+            ReadPoint { group: status.group, height: status.tip.height, block_id: status.outcome.block_id };
+        let latest =
+            self.point(status.group, At::Latest).or_else(|error| progress.map(|_| last).ok_or(error))?;
         let store = self.store(status.group)?;
-        let root = |height| store.outcome(height).map_or(Hash::ZERO, |outcome| outcome.state_root);
-        let sealed_height = store.sealed_tip();
+        let root = |height| {
+            let outcome = store
+                .outcome(height)
+                .or_else(|| Some(status.outcome.clone()).filter(|it| it.height == height));
+            outcome.map_or(Hash::ZERO, |outcome| outcome.state_root)
+        };
+        let sealed_height = store.tip().map_or(status.sealed, |_| store.sealed_tip());
         Ok(GroupStatus {
             group: status.group,
             engine: status.engine,
@@ -53,7 +76,9 @@ impl NodeBackend {
             validators: self.directory.members(status.group).len(),
             connected_validators: status.connected_validators.len(),
             mempool: status.mempool_count,
-            syncing: is_syncing(view),
+            syncing: is_syncing(view) || progress.is_some(),
+            oldest_height: store.floor(),
+            state_sync: progress.map(state_sync_view),
         })
     }
 
@@ -145,4 +170,16 @@ impl NodeBackend {
 
 fn is_syncing(view: &View) -> bool {
     view.status.sealed_elsewhere > view.status.sealed.saturating_add(SYNCING_BLOCKS)
+}
+
+fn state_sync_view(progress: SyncProgress) -> StateSyncView {
+    let SyncProgress { phase, height, keys, total_keys, bytes, sources } = progress;
+    let phase = match phase {
+        SyncPhase::Blocked => StateSyncPhase::Blocked,
+        SyncPhase::Waiting => StateSyncPhase::Waiting,
+        SyncPhase::Preparing => StateSyncPhase::Preparing,
+        SyncPhase::Downloading => StateSyncPhase::Downloading,
+        SyncPhase::Installing => StateSyncPhase::Installing,
+    };
+    StateSyncView { phase, height, keys, total_keys, bytes, sources }
 }

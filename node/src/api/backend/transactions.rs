@@ -136,7 +136,7 @@ impl NodeBackend {
         let oldest_height = store.floor();
         let earliest_ms = expires_ms.saturating_sub(self.genesis.parameters.max_tx_lifetime_ms);
         let may_be_pruned = oldest_height > 0
-            && store.header(oldest_height).is_none_or(|oldest| earliest_ms <= oldest.time_ms);
+            && store.header(store.oldest_receipts()).is_none_or(|oldest| earliest_ms <= oldest.time_ms);
         if may_be_pruned && self.traced(&tx.id()).is_none() {
             Err(RpcError::Pruned { oldest_height })
         } else {

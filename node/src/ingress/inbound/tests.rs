@@ -70,6 +70,7 @@ pub(crate) fn peer_verifier(runtime: &tokio::runtime::Runtime) -> PeerVerifier {
     let instance = Instance { chain: CHAIN, group: GROUP, epoch: Epoch(1) };
     let verifier = MessageVerifier::new::<HotStuff>(instance, committee, &[node], BTreeMap::new());
     PeerVerifier {
+        state_sync: Inboxes::new().0,
         verifiers: Arc::new(BTreeMap::from([(GROUP, verifier)])),
         signatures: Arc::default(),
         network,

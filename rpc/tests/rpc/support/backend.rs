@@ -57,6 +57,8 @@ impl Backend for FakeNode {
             connected_validators: 4,
             mempool: 0,
             syncing: false,
+            oldest_height: 0,
+            state_sync: None,
         };
         Ok(NodeStatus {
             version: "0.1.0".into(),

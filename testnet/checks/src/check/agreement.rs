@@ -7,8 +7,8 @@ use super::{LiveNode, Network, Source};
 use crate::Promise;
 use futures::future::join_all;
 use std::collections::BTreeMap;
-use witan_rpc::BlockView;
 use witan_rpc::methods::MAX_PAGE;
+use witan_rpc::{BlockView, ClientError, RpcError};
 use witan_types::{BlockId, GroupId, Hash, Height};
 
 /// The maximum number of recent heights compared per group. Parent hashes imply agreement on older
@@ -134,9 +134,17 @@ async fn compare<S: Source>(
 ) -> Comparison {
     let mut comparison = Comparison::default();
     let mut next = first;
+    for host in hosts {
+        if let Some(oldest) =
+            host.group(group).map(|status| status.oldest_height).filter(|oldest| *oldest > first)
+        {
+            finding.add_gap(format!("heights below {oldest} of group {group} on {}: pruned", host.name()));
+        }
+    }
     while next <= tip {
         let last = tip.min(next.saturating_add(u64::from(MAX_PAGE) - 1));
-        let answers = join_all(hosts.iter().map(|host| host.source.blocks(group, next, MAX_PAGE))).await;
+        let answers =
+            join_all(hosts.iter().map(|host| retained_blocks(host.source, group, next, last))).await;
         let mut pages = Vec::new();
         for (host, answer) in hosts.iter().zip(answers) {
             match answer {
@@ -154,6 +162,24 @@ async fn compare<S: Source>(
         next = last.saturating_add(1);
     }
     comparison
+}
+
+/// Reads the blocks from `first` to `last` that a node has not pruned.
+async fn retained_blocks<S: Source>(
+    source: &S,
+    group: GroupId,
+    mut first: Height,
+    last: Height,
+) -> Result<Vec<BlockView>, ClientError> {
+    while first <= last {
+        match source.blocks(group, first, MAX_PAGE).await {
+            Err(ClientError::Rpc(RpcError::Pruned { oldest_height })) if oldest_height > first => {
+                first = oldest_height
+            }
+            answer => return answer,
+        }
+    }
+    Ok(Vec::new())
 }
 
 /// Builds the evidence for a fork: each conflicting block, with its seal if available.

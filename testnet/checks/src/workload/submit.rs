@@ -10,7 +10,7 @@ use witan_rpc::parameter::TxInput;
 use witan_rpc::{
     At, Client, ClientError, RpcError, Subscriber, TransactionState, TxStatusView, ValueView, Wait,
 };
-use witan_types::{SignedTransaction, TxId, Wire as _};
+use witan_types::{GroupId, Height, SignedTransaction, TxId, Wire as _};
 
 /// The time that one node is given to report an outcome.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
@@ -38,6 +38,15 @@ pub trait Reach {
 
     /// Calls `state_getMany` as a strict read and returns the values in the order of `keys`.
     fn strict_read(&self, keys: &[Vec<u8>]) -> impl Future<Output = Answer<Vec<Option<ValueView>>>> + Send;
+
+    /// Whether the node reports a group's block at `height` as pruned.
+    fn has_pruned(&self, _group: GroupId, _height: Height) -> impl Future<Output = bool> + Send {
+        async { false }
+    }
+}
+
+fn is_pruned<T>(answer: &Answer<T>) -> bool {
+    matches!(answer, Err(witan_rpc::ClientError::Rpc(witan_rpc::RpcError::Pruned { .. })))
 }
 
 impl<R: Reach + Sync> Reach for &R {
@@ -52,6 +61,10 @@ impl<R: Reach + Sync> Reach for &R {
     async fn strict_read(&self, keys: &[Vec<u8>]) -> Answer<Vec<Option<ValueView>>> {
         R::strict_read(self, keys).await
     }
+
+    async fn has_pruned(&self, group: GroupId, height: Height) -> bool {
+        R::has_pruned(self, group, height).await
+    }
 }
 
 /// Builds a `tx_submit` request.
@@ -61,6 +74,10 @@ fn submission(bytes: Vec<u8>, wait: Wait, within: Duration) -> SubmitTransaction
 }
 
 impl Reach for Client {
+    async fn has_pruned(&self, group: GroupId, height: Height) -> bool {
+        is_pruned(&self.call(&witan_rpc::methods::GetSeal { group, height }).await)
+    }
+
     async fn submit(&self, bytes: Vec<u8>, wait: Wait, within: Duration) -> Answer<TxStatusView> {
         self.call(&submission(bytes, wait, within)).await
     }
@@ -77,6 +94,10 @@ impl Reach for Client {
 
 /// Multiplexes concurrent calls over one WebSocket.
 impl Reach for Subscriber {
+    async fn has_pruned(&self, group: GroupId, height: Height) -> bool {
+        is_pruned(&self.call(&witan_rpc::methods::GetSeal { group, height }).await)
+    }
+
     async fn submit(&self, bytes: Vec<u8>, wait: Wait, within: Duration) -> Answer<TxStatusView> {
         self.call(&submission(bytes, wait, within)).await
     }

@@ -70,6 +70,8 @@ pub struct LoadReport {
     /// The number of acknowledged transactions that could not be verified because no node
     /// responded.
     pub unchecked: u64,
+    /// The number of acknowledged transactions that could not be verified because their blocks are pruned.
+    pub pruned: u64,
     /// Throughput and latency over time.
     pub series: Vec<Point>,
 }
@@ -82,7 +84,7 @@ impl LoadReport {
         due: u64,
         outcomes: Outcomes,
         series: Series,
-        Missing { lost, unchecked }: Missing,
+        Missing { lost, unchecked, pruned }: Missing,
     ) -> LoadReport {
         let latency = &outcomes.latency_us;
         let ms = |quantile: f64| latency.value_at_quantile(quantile) as f64 / 1e3;
@@ -121,6 +123,7 @@ impl LoadReport {
             outcomes: outcomes.counts,
             lost,
             unchecked,
+            pruned,
             series,
         }
     }
@@ -164,6 +167,9 @@ impl fmt::Display for LoadReport {
             writeln!(f, "  {outcome:<24} {count}")?;
         }
         writeln!(f, "  {:<24} {}", "resubmitted", self.resubmitted)?;
+        if self.pruned > 0 {
+            writeln!(f, "{} not verified because their blocks are pruned", self.pruned)?;
+        }
         match self.unchecked {
             0 => write!(f, "lost = {}", self.lost),
             count => {

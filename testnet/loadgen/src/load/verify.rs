@@ -26,12 +26,15 @@ pub(super) struct Missing {
     pub(super) lost: u64,
     /// Transactions for which no node responded.
     pub(super) unchecked: u64,
+    /// Transactions whose blocks are pruned.
+    pub(super) pruned: u64,
 }
 
 /// The result of looking up one transaction.
 enum Found {
     Here,
     Nowhere,
+    Pruned,
     NoResponse,
 }
 
@@ -52,6 +55,7 @@ pub(super) async fn verify_acknowledged<R: Reach>(
         verified += 1;
         match found {
             Found::Here => {}
+            Found::Pruned => missing.pruned += 1,
             Found::Nowhere => missing.lost += 1,
             Found::NoResponse => missing.unchecked += 1,
         }
@@ -78,6 +82,7 @@ async fn find<R: Reach>(
         let Some(client) = clients.get(other) else { break };
         match is_committed(client, entry.id).await {
             Some(true) => return Found::Here,
+            Some(false) if has_pruned(client, entry).await => break,
             Some(false) => {}
             // Do not keep polling an unresponsive node.
             None => break,
@@ -87,11 +92,16 @@ async fn find<R: Reach>(
     for client in clients.get(..nodes).unwrap_or(clients) {
         match is_committed(client, entry.id).await {
             Some(true) => return Found::Here,
-            Some(false) => found = Found::Nowhere,
-            None => {}
+            Some(false) if has_pruned(client, entry).await => found = Found::Pruned,
+            Some(false) if !matches!(found, Found::Pruned) => found = Found::Nowhere,
+            Some(false) | None => {}
         }
     }
     found
+}
+
+async fn has_pruned<R: Reach>(client: &R, entry: Acknowledged) -> bool {
+    timeout(RESPONSE_TIMEOUT, client.has_pruned(entry.group, entry.height)).await.unwrap_or(false)
 }
 
 /// Whether the node reports the transaction as committed; `None` if it does not respond.
@@ -126,6 +136,10 @@ mod tests {
         async fn strict_read(&self, _: &[Vec<u8>]) -> Result<Vec<Option<ValueView>>, ClientError> {
             panic!("nothing is read")
         }
+
+        async fn has_pruned(&self, _: GroupId, height: u64) -> bool {
+            height < 1
+        }
     }
 
     #[tokio::test]
@@ -139,11 +153,19 @@ mod tests {
         let mut notify = |verified, lost| seen = (verified, lost);
         let missing =
             verify_acknowledged(&nodes, 3, &acknowledged, Duration::from_millis(1), &mut notify).await;
-        assert_eq!((missing, seen), (Missing { lost: 1, unchecked: 0 }, (4, 1)));
+        assert_eq!((missing, seen), (Missing { lost: 1, unchecked: 0, pruned: 0 }, (4, 1)));
+
+        let old = [(Acknowledged { height: 0, ..acknowledge(4, 0).0 }, 0)];
+        let missing = verify_acknowledged(&nodes, 3, &old, Duration::from_millis(1), &mut |_, _| ()).await;
+        assert_eq!(missing, Missing { pruned: 1, ..Missing::default() });
 
         let gone = [Knows(None), Knows(None), Knows(None)];
         let missing =
             verify_acknowledged(&gone, 3, &acknowledged, Duration::from_millis(1), &mut |_, _| ()).await;
-        assert_eq!(missing, Missing { lost: 0, unchecked: 4 }, "who does not answer has lost nothing");
+        assert_eq!(
+            missing,
+            Missing { lost: 0, unchecked: 4, pruned: 0 },
+            "who does not answer has lost nothing"
+        );
     }
 }

@@ -200,6 +200,17 @@ impl Network {
         Ok(name)
     }
 
+    /// Appends TOML sections to a node's configuration file. They take effect at its next start.
+    ///
+    /// # Errors
+    /// Fails if the node is unknown or the file cannot be written.
+    pub fn configure(&self, name: &str, sections: &str) -> Result<(), LocalError> {
+        let path = self.node(name)?.home.join("config.toml");
+        let file = std::fs::File::options().append(true).open(&path);
+        file.and_then(|mut file| std::io::Write::write_all(&mut file, format!("\n{sections}").as_bytes()))
+            .map_err(LocalError::file("write", &path))
+    }
+
     /// Stops the most recently added follower and removes its home, which frees its index.
     ///
     /// # Errors

@@ -6,13 +6,14 @@
 use crate::faults::crash_points::Crash;
 use crate::random::Random;
 use crate::scenario::Disks;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use witan_consensus::engine::Seq;
 use witan_ledger::{Entry, MemoryStore, Receipt, Store};
 use witan_replica::host::LogWitnesses;
 use witan_replica::{LedgerWrite, Truncation, WriteSeq};
-use witan_types::{Block, Height, Key, Outcome, Seal, TxId};
+use witan_types::{Block, Header, Height, Key, Outcome, Seal, TxId};
 
 /// Percentage of deletions (log truncations and batch removals) that a sync applies. Replicas must tolerate a deletion
 /// that is late or does not happen before a crash.
@@ -34,8 +35,11 @@ impl SharedStore {
     }
 }
 
+/// Applies a write, unless the sync of a pruning step has already done so.
 fn write_to(store: &mut MemoryStore, write: LedgerWrite) {
     match write {
+        LedgerWrite::Block(commit) if store.tip() >= Some(commit.outcome.height) => {}
+        LedgerWrite::Seal(seal) if seal.outcome.height < store.floor() => {}
         LedgerWrite::Block(commit) => store.apply(&commit),
         LedgerWrite::Seal(seal) => store.put_seal(*seal),
     }
@@ -63,6 +67,18 @@ impl Store for SharedStore {
     fn sealed_tip(&self) -> Height {
         self.lock().sealed_tip()
     }
+    fn floor(&self) -> Height {
+        self.lock().floor()
+    }
+    fn oldest_receipts(&self) -> Height {
+        self.lock().oldest_receipts()
+    }
+    fn block_header(&self, height: Height) -> Option<Header> {
+        self.lock().block_header(height)
+    }
+    fn visit_state_at(&self, height: Height, visit: &mut dyn FnMut(Key, Entry) -> ControlFlow<()>) -> bool {
+        self.lock().visit_state_at(height, visit)
+    }
     fn receipts(&self, height: Height) -> Vec<Receipt> {
         self.lock().receipts(height)
     }
@@ -85,6 +101,10 @@ impl<T> Default for Queue<T> {
 }
 
 impl<T> Queue<T> {
+    fn is_empty(&self) -> bool {
+        self.syncing.is_empty() && self.waiting.is_empty()
+    }
+
     /// Starts a sync of all waiting writes. Returns false if none is waiting or a sync is in progress.
     fn start(&mut self) -> bool {
         let starts = self.syncing.is_empty() && !self.waiting.is_empty();
@@ -299,6 +319,30 @@ impl Disk {
         // The old store can be replaced, because its only reader died with the process.
         self.store = SharedStore(Arc::new(Mutex::new(self.durable_ledger.clone())));
         survived
+    }
+
+    /// Prunes the ledger. Like a real pruning step, this makes all readable writes durable.
+    pub(crate) fn prune(&mut self, floor: Height, pinned: &BTreeSet<Height>) {
+        if floor > self.store.floor() {
+            self.store.lock().prune(floor, pinned);
+            self.durable_ledger = self.store.lock().clone();
+        }
+    }
+
+    /// Durably replaces the ledger, which no replica may have open.
+    pub(crate) fn replace_ledger(&mut self, ledger: MemoryStore) {
+        self.store = SharedStore(Arc::new(Mutex::new(ledger.clone())));
+        self.durable_ledger = ledger;
+    }
+
+    /// The latest seal that would survive a power failure.
+    pub(crate) fn durable_sealed_tip(&self) -> Height {
+        self.durable_ledger.sealed_tip()
+    }
+
+    /// Whether every write is durable.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.log_queue.is_empty() && self.ledger_writes.is_empty() && self.ledger_syncs.is_empty()
     }
 
     /// Whether every crash erases the consensus log.

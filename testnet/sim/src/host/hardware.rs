@@ -170,7 +170,9 @@ impl Costs {
             NodeEvent::Replica(_, ReplicaEvent::Load(list)) => {
                 Some(Work { ns: self.transaction * list.len() as u64, is_urgent: false })
             }
-            NodeEvent::Replica(..) | NodeEvent::PeerChanged(_) | NodeEvent::Disk(_) => None,
+            NodeEvent::Replica(..) | NodeEvent::PeerChanged(_) | NodeEvent::Disk(_) | NodeEvent::Sync(_) => {
+                None
+            }
         }
     }
 }

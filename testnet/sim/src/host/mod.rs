@@ -4,8 +4,9 @@ pub(crate) mod disk;
 pub(crate) mod hardware;
 pub(crate) mod ledger_writer;
 pub(crate) mod node;
+pub(crate) mod state_sync;
 
-use crate::checkers::{Order, WriteAhead};
+use crate::checkers::{Durability, Order, WriteAhead};
 #[cfg(feature = "planted-faults")]
 use crate::engines::{open_with_fault, open_with_ledger_fault, open_with_replica_fault};
 use crate::faults::crash_points::Step;
@@ -21,7 +22,7 @@ use witan_replica::host::{Action, Host, LogWrite};
 use witan_replica::{
     Identity, LedgerWrite, Notice, Now, Open, Opened, Relay, Timer, WriteSeq, open_group, open_group_screened,
 };
-use witan_types::{Envelope, GroupId, NodeId, TxId, ValidatorIndex};
+use witan_types::{Envelope, GroupId, TxId, ValidatorIndex};
 
 /// Duration of a sync on a slow disk, in microseconds.
 const SLOW_SYNC: std::ops::RangeInclusive<u64> = 20_000..=400_000;
@@ -37,14 +38,18 @@ impl World {
         let host = Host::new(id, Arc::clone(&self.directory), self.next_id() << 32);
         let (verifiers, timers, connections) = Default::default();
         self.node(at).process =
-            Some(Process { started_us: self.now_us, host, verifiers, timers, connections });
+            Some(Process { started_us: self.now_us, host, verifiers, timers, connections, sync: None });
         for group in self.groups_of(at) {
-            self.open(at, id, group);
+            self.open(at, group);
+        }
+        if self.scenario.prunes() {
+            self.start_state_sync(at);
         }
     }
 
     /// Opens the node's replica of one group.
-    fn open(&mut self, at: usize, id: NodeId, group: GroupId) {
+    fn open(&mut self, at: usize, group: GroupId) {
+        let Some(id) = self.ids.get(at).copied() else { return };
         let now = self.clocks(at);
         let home = self.home(at);
         let place = self.scenario.validator_index(group, home).map(ValidatorIndex);
@@ -64,6 +69,7 @@ impl World {
             "node {at} reports lost records of group {group}, but its log is intact"
         );
         let validator = validator.filter(|_| !is_lost);
+        let has_proposers = Durability::at_restart(at, &store, self.directory.members(group).len());
         let open = Open {
             genesis: &self.genesis,
             group,
@@ -79,8 +85,9 @@ impl World {
         };
         let (replica, verifier, effects) = match self.open_replica(at, open, now) {
             Ok(opened) => opened,
-            Err(error) => panic!("node {at} cannot open group {group} from its disk: {error}"),
+            Err(error) => return self.record_group_result(group, Durability::cannot_restart(at, &error)),
         };
+        self.record_group_result(group, has_proposers);
         if let Some(process) = &mut self.node(at).process {
             process.verifiers.insert(group, verifier);
         }

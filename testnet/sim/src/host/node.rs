@@ -2,11 +2,13 @@
 
 use super::disk::Disk;
 use super::ledger_writer::LedgerWriter;
+use super::state_sync::SyncProcess;
 use crate::checkers::{Order, WriteAhead};
 use crate::faults::crash_points::Crash;
 use crate::random::Random;
 use crate::world::NodeEvent;
 use std::collections::BTreeMap;
+use witan_ledger::snapshot::Part;
 use witan_replica::host::Host;
 use witan_replica::{Group, MessageVerifier, Timer};
 use witan_types::GroupId;
@@ -23,6 +25,8 @@ pub(crate) struct Node {
     pub(crate) paused_events: Vec<NodeEvent>,
     pub(crate) ledger_writer: LedgerWriter,
     pub(crate) groups: BTreeMap<GroupId, Hosted>,
+    /// The stored parts of a snapshot that is being fetched.
+    pub(crate) staged: Vec<Part>,
 }
 
 /// The state of a running process that all its groups share.
@@ -36,6 +40,8 @@ pub(crate) struct Process {
     pub(crate) timers: BTreeMap<(GroupId, Timer), u64>,
     /// The connection ID last reported to the groups, by peer.
     pub(crate) connections: BTreeMap<usize, u64>,
+    /// Present in runs with pruning.
+    pub(crate) sync: Option<SyncProcess>,
 }
 
 /// One group on one node: the state that survives crashes.
@@ -58,6 +64,10 @@ impl Node {
         self.incarnation += 1;
         self.paused_events.clear();
         self.ledger_writer = LedgerWriter::default();
+        // The staged file is not synced while it grows.
+        if !self.staged.is_empty() && random.chance(50) {
+            self.staged.truncate(random.index(self.staged.len()));
+        }
         for hosted in self.groups.values_mut() {
             let survived = hosted.disk.crash(planned, random);
             hosted.write_ahead.synced(&survived);

@@ -73,6 +73,14 @@ pub struct Report {
     pub longest_lock_ms: u64,
     /// Number of node crashes.
     pub crashes: u64,
+    /// Number of blocks deleted by pruning, summed over all nodes.
+    pub pruned_blocks: u64,
+    /// Number of snapshots that honest nodes installed.
+    pub state_syncs: u64,
+    /// Number of restarts that found a partly fetched snapshot.
+    pub resumed_syncs: u64,
+    /// Number of false snapshot parts that were rejected.
+    pub rejected_parts: u64,
     /// Number of injections of each kind of fault.
     pub faults: BTreeMap<FaultKind, u64>,
     /// Duration of the run, in virtual milliseconds.
@@ -142,6 +150,9 @@ impl fmt::Display for Report {
         }
         if self.changes > 0 {
             write!(f, "{} parameter changes, ", self.changes)?;
+        }
+        if self.pruned_blocks > 0 {
+            write!(f, "{} blocks pruned, {} state syncs, ", self.pruned_blocks, self.state_syncs)?;
         }
         for (at, attack) in &self.attackers {
             write!(f, "node {at} Byzantine ({attack}), ")?;

@@ -215,6 +215,9 @@ impl fmt::Display for Scenario {
         if self.root {
             f.write_str(" --root")?;
         }
+        if self.prunes() {
+            f.write_str(" --prune")?;
+        }
         if !self.members.is_empty() && prospect.is_none() {
             let name = |index: &u16| format!("n{index}");
             let names = |places: &Vec<u16>| places.iter().map(name).collect::<Vec<_>>().join("+");
@@ -354,6 +357,11 @@ impl Scenario {
     /// Returns all running groups, including the root group if it is enabled.
     pub(crate) fn running(&self) -> impl Iterator<Item = GroupId> + use<> {
         self.root.then_some(GroupId::ROOT).into_iter().chain(self.groups())
+    }
+
+    /// Whether nodes prune and run state sync.
+    pub(crate) fn prunes(&self) -> bool {
+        matches!(self.plan, Plan::Pruning(_))
     }
 
     fn has_members(&self, group: GroupId) -> bool {

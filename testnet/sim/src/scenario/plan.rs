@@ -2,6 +2,7 @@
 
 use crate::faults::SimFault;
 use crate::faults::crash_points::PipelineCrash;
+use crate::faults::pruning::RetentionFault;
 use crate::faults::timetable::Timetable;
 use crate::report::Beside;
 use crate::report::trace::TraceEvent;
@@ -52,6 +53,9 @@ pub enum Plan {
     Prospect(Prospect),
     /// One client floods the first shard, and another client's transactions must still commit promptly.
     Flood(Flood),
+    /// Random faults while every node prunes as much as it may, optionally with a mutant of the retention rule. Long
+    /// outages and deleted ledgers make nodes fetch snapshots.
+    Pruning(Option<RetentionFault>),
 }
 
 /// Counts of the transactions that other groups commit while one is stalled.
@@ -90,9 +94,12 @@ impl World {
             self.schedule(operators::FIRST, SimEvent::OperatorTick);
         }
         match &self.scenario.plan {
-            Plan::Drawn => {
+            Plan::Drawn | Plan::Pruning(_) => {
                 self.schedule(1_000_000, SimEvent::ClientTick);
                 self.schedule(1_000_000, SimEvent::InjectFault);
+                if self.scenario.prunes() {
+                    self.begin_pruning();
+                }
             }
             Plan::CrashAt { .. } => {
                 self.schedule(SUBMITTED_AT, SimEvent::PlanStep);
@@ -122,7 +129,7 @@ impl World {
     /// Runs the plan's action that is due.
     pub(crate) fn plan_step(&mut self) {
         match self.scenario.plan {
-            Plan::Drawn | Plan::Timetable(_) => {}
+            Plan::Drawn | Plan::Timetable(_) | Plan::Pruning(_) => {}
             Plan::Prospect(_) => self.begin_to_measure(),
             Plan::Flood(flood) => self.flood_step(flood),
             Plan::CrashAt { .. } => self.submit_everywhere(),

@@ -3,6 +3,7 @@
 use super::{Delivery, NodeEvent, Packet, ReplicaEvent, World, WriterEvent};
 use crate::checkers::{Promise, ensure};
 use crate::faults::crash_points::Step;
+use crate::host::state_sync::STATE_SYNC;
 use crate::report::trace::TraceEvent;
 use std::sync::Arc;
 use witan_replica::{Event, NoCache, Origin, Source, Timer};
@@ -22,6 +23,8 @@ impl World {
             NodeEvent::Disk(work) => self.ledger_writer_event(at, work),
             NodeEvent::Replica(group, ReplicaEvent::LogSynced) => self.log_synced(at, group),
             event if self.faults.is_paused(self.home(at)) => self.node(at).paused_events.push(event),
+            NodeEvent::Sync(event) => self.sync_event(at, event),
+            NodeEvent::Message(packet) if packet.group == STATE_SYNC => self.sync_message(at, packet),
             NodeEvent::Replica(group, ReplicaEvent::Envelope(envelope)) => self.envelope(at, group, envelope),
             NodeEvent::Message(Packet { group, bytes, .. })
                 if self.message_crash_point(at, group, &bytes, true) => {}
@@ -77,7 +80,7 @@ impl World {
         }
     }
 
-    fn step(&mut self, at: usize, group: GroupId, event: Event) {
+    pub(crate) fn step(&mut self, at: usize, group: GroupId, event: Event) {
         self.with_host(at, |host, now| host.step(now, group, event));
     }
 
@@ -95,10 +98,8 @@ impl World {
         self.messages += 1;
         let is_stale = matches!(delivery, Delivery::Response(id) if !self.is_outstanding(at, id));
         let Some(sender) = self.ids.get(from).copied().filter(|_| !is_stale) else { return };
-        let Some(verifier) = self.node(at).process.as_ref().and_then(|process| process.verifiers.get(&group))
-        else {
-            return;
-        };
+        let process = self.node(at).process.as_ref().filter(|process| process.host.group(group).is_some());
+        let Some(verifier) = process.and_then(|process| process.verifiers.get(&group)) else { return };
         let message = match verifier.verify(&NoCache, sender, &bytes) {
             Ok(message) => message,
             Err(why) => {

@@ -11,11 +11,13 @@ use crate::faults::CLOCK_ERROR_MS;
 use crate::faults::active::Faults;
 use crate::faults::byzantine::Attackers;
 use crate::faults::crash_points::CrashPoints;
+use crate::faults::pruning::PruningEvent;
 use crate::faults::timetable::{Course, TimetableEvent};
 use crate::host::disk::Disk;
 use crate::host::hardware::Machines;
 use crate::host::ledger_writer::LedgerWriter;
 use crate::host::node::{Hosted, Node};
+use crate::host::state_sync::SyncEvent;
 use crate::random::Random;
 use crate::report::Violation;
 use crate::report::trace::Trace;
@@ -64,6 +66,7 @@ pub(crate) enum NodeEvent {
     Message(Packet),
     PeerChanged(usize),
     Disk(WriterEvent),
+    Sync(SyncEvent),
     /// An event for one of the node's groups.
     Replica(GroupId, ReplicaEvent),
 }
@@ -116,6 +119,7 @@ pub(crate) enum SimEvent {
     /// An amnesia attacker restarts without its consensus records.
     Amnesia(usize),
     PeriodicCheck,
+    Pruning(PruningEvent),
 }
 
 /// The complete state of a run.
@@ -165,6 +169,12 @@ pub(crate) struct World {
     pub(crate) batches: u64,
     pub(crate) messages: u64,
     pub(crate) crashes: u64,
+    pub(crate) pruned_blocks: u64,
+    pub(crate) state_syncs: u64,
+    pub(crate) resumed_syncs: u64,
+    pub(crate) rejected_parts: u64,
+    /// Whether the faults of a pruning run have ended.
+    pub(crate) is_settling: bool,
     pub(crate) violation: Option<Violation>,
     /// Whether every group has recovered on every honest node after the heal.
     pub(crate) recovered: bool,
@@ -222,6 +232,11 @@ impl World {
             batches: 0,
             messages: 0,
             crashes: 0,
+            pruned_blocks: 0,
+            state_syncs: 0,
+            resumed_syncs: 0,
+            rejected_parts: 0,
+            is_settling: false,
             violation: None,
             recovered: false,
             recovered_groups: BTreeSet::new(),
@@ -366,6 +381,7 @@ impl World {
             SimEvent::Timetable(moment) => self.timetable_event(moment),
             SimEvent::Amnesia(at) => self.forget(at),
             SimEvent::PeriodicCheck => self.periodic_check(),
+            SimEvent::Pruning(event) => self.pruning_event(event),
         }
     }
 
@@ -404,6 +420,7 @@ fn node(scenario: &Scenario, home: usize, random: &mut Random) -> Node {
         skew_ms: if matches!(scenario.plan, Plan::Timetable(_) | Plan::Prospect(_)) { 0 } else { drawn_ms },
         process: None,
         paused_events: Vec::new(),
+        staged: Vec::new(),
         ledger_writer: LedgerWriter::default(),
         groups: scenario
             .running()

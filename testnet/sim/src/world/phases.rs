@@ -2,8 +2,8 @@
 
 use super::{AMNESIA_UPTIME_US, ReplicaEvent, SimEvent, World};
 use crate::checkers::Liveness;
-use crate::faults::SimFault;
 use crate::faults::crash_points::Crash;
+use crate::faults::{SimFault, pruning};
 use crate::report::trace::TraceEvent;
 use crate::scenario::plan::Plan;
 use crate::scenario::{Disks, GROUP};
@@ -69,8 +69,9 @@ impl World {
         self.counts = self.lowest_height() >= MIN_BLOCKS && kinds >= MIN_FAULT_KINDS;
         let planted = !self.scenario.disks.are_durable();
         let most = if planted { MAX_MUTANT_FAULT_PHASE_US } else { MAX_FAULT_PHASE_US };
-        if self.now_us >= most || (self.counts && self.now_us >= MIN_FAULT_PHASE_US) {
-            return self.heal();
+        let least = if self.scenario.prunes() { pruning::FAULT_PHASE_US } else { MIN_FAULT_PHASE_US };
+        if self.now_us >= most || (self.counts && self.now_us >= least) {
+            return if self.scenario.prunes() { self.settle() } else { self.heal() };
         }
         let pause = self.random.within(20_000..=900_000);
         self.schedule(pause, SimEvent::InjectFault);

@@ -175,6 +175,10 @@ impl World {
             snapshots: self.recorder.snapshots_read,
             longest_lock_ms: self.locking.longest_ms,
             crashes: self.crashes,
+            pruned_blocks: self.pruned_blocks,
+            state_syncs: self.state_syncs,
+            resumed_syncs: self.resumed_syncs,
+            rejected_parts: self.rejected_parts,
             faults: self.faults.counts,
             virtual_ms: self.now_us / 1_000,
             well_after_ms: self

@@ -71,6 +71,10 @@ impl NodeBackend {
             strangers: others.into_iter().map(|other| self.stranger(other)).collect(),
             faults: self.describe_faults(),
             voting_paused: self.shared.is_voting_paused(),
+            state_sync: views
+                .iter()
+                .filter_map(|view| Some((view.status.group, self.sync_progress(view)?)))
+                .collect(),
         }
     }
 

@@ -25,6 +25,7 @@ pub(super) fn diagnose(situation: &Situation) -> Vec<Found> {
     network::wrong_genesis(situation, &mut found);
     network::lost(situation, &mut found);
     network::no_quorum(situation, &mut found);
+    node::state_sync(situation, &mut found);
     network::stuck(situation, &mut found);
     node::vote(situation, &mut found);
     node::clock(situation, &mut found);

@@ -1,7 +1,9 @@
 //! The input facts of a diagnosis.
 
 use crate::health::disk::DiskFigures;
+use std::collections::BTreeMap;
 use std::time::Duration;
+use witan_replica::host::state_sync::SyncProgress;
 use witan_types::{EngineKind, GroupId, Height};
 
 /// The time without a block, despite pending work and a quorum, after which a group is stuck. It exceeds several
@@ -42,6 +44,8 @@ pub(super) struct Situation {
     pub(super) faults: Vec<String>,
     /// Whether the operator has paused voting.
     pub(super) voting_paused: bool,
+    /// The groups that need or fetch a snapshot.
+    pub(super) state_sync: BTreeMap<GroupId, SyncProgress>,
 }
 
 /// The state of a hosted group.

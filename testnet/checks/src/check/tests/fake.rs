@@ -355,6 +355,8 @@ impl Source for FakeNode {
                 connected_validators: 4,
                 mempool: 0,
                 syncing: false,
+                oldest_height: 0,
+                state_sync: None,
             }
         };
         Ok(NodeStatus {

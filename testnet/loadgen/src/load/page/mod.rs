@@ -203,6 +203,7 @@ mod tests {
             resubmitted: 3,
             lost: 1,
             unchecked: 0,
+            pruned: 0,
             series: (0..5).map(point).collect(),
         }
     }

@@ -4,6 +4,7 @@ use super::super::situation::{GroupSituation, Situation};
 use super::super::words::{by_count, listed, seconds};
 use super::{Found, critical, info};
 use std::time::Duration;
+use witan_replica::host::state_sync::{SyncPhase, SyncProgress};
 
 /// The allowance for message latency, added to the clock drift that genesis permits.
 const CLOCK_NOISE_MS: u64 = 1_000;
@@ -171,10 +172,49 @@ pub(in crate::api::backend::explain) fn expires_everything(situation: &Situation
     (group.ahead_ms.saturating_sub(median.max(0).unsigned_abs()) >= limit).then_some(group)
 }
 
+/// Reports the groups that need or fetch a snapshot.
+pub(super) fn state_sync(situation: &Situation, found: &mut Vec<Found>) {
+    let me = situation.node.as_str();
+    for (group, SyncProgress { phase, height, keys, total_keys, sources, .. }) in &situation.state_sync {
+        let snapshot = format!(
+            "a snapshot of group {group}{}",
+            height.map(|it| format!(" at block {it}")).unwrap_or_default()
+        );
+        let wait = "Wait: it then fetches the later blocks. A restart keeps the progress.";
+        let (text, fix) = match phase {
+            SyncPhase::Blocked => (
+                format!(
+                    "{me} cannot catch up in group {group}: its peers have pruned the blocks that it needs."
+                ),
+                "Set sync.mode to \"auto\", restore a recent snapshot, or connect a peer that has those blocks.",
+            ),
+            SyncPhase::Waiting => (
+                format!("{me} is waiting to fetch {snapshot}."),
+                "It fetches one group at a time. If this lasts, check that a peer is connected that serves snapshots.",
+            ),
+            SyncPhase::Preparing => (format!("{me} is waiting for its peers to export {snapshot}."), wait),
+            SyncPhase::Downloading => {
+                let peers = by_count(*sources, "peer", "peers");
+                (
+                    format!(
+                        "{me} is fetching {snapshot}: it has {keys} of {total_keys} keys, from {sources} {peers}."
+                    ),
+                    wait,
+                )
+            }
+            SyncPhase::Installing => {
+                (format!("{me} is installing {snapshot}, with {total_keys} keys."), wait)
+            }
+        };
+        found.push(critical("SYNCING", Some(*group), &[me], text, fix.to_owned()));
+    }
+}
+
 /// Reports that the node is catching up.
 pub(super) fn syncing(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
-    for (group, behind) in situation.groups.iter().filter_map(|group| Some((group, group.behind()?))) {
+    let replaying = situation.groups.iter().filter(|group| !situation.state_sync.contains_key(&group.group));
+    for (group, behind) in replaying.filter_map(|group| Some((group, group.behind()?))) {
         let sources = group.members.iter().filter(|member| member.reached && !member.is_me);
         let sources: Vec<&str> = sources.map(|member| member.name.as_str()).collect();
         let text = format!(

@@ -1,0 +1,85 @@
+//! Support for the commands that work on the home of a running or a stopped node.
+
+use crate::error::CliError;
+use crate::output::Output;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use std::cell::Cell;
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+use witan_node::NodeError;
+use witan_node::home::Home;
+use witan_node::maintenance::Report;
+
+/// The interval between progress lines on a terminal, and (`LOG_INTERVAL`) in a log.
+const TERMINAL_INTERVAL: Duration = Duration::from_millis(200);
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
+
+#[derive(clap::Args, Debug)]
+pub(super) struct HomeArg {
+    /// Home directory of the node
+    #[arg(long, default_value = "witan-home", env = "WITAN_HOME", hide_env_values = true)]
+    home: PathBuf,
+}
+
+impl HomeArg {
+    pub(super) fn home(&self) -> Home {
+        Home::new(&self.home)
+    }
+}
+
+/// Runs `work` and shows its progress on stderr.
+pub(super) fn with_progress<T>(output: Output, work: impl FnOnce(Report<'_>) -> T) -> T {
+    let (is_terminal, last) = (output.stderr_is_terminal(), Cell::new(Instant::now()));
+    let result = work(&|line| {
+        if last.get().elapsed() >= if is_terminal { TERMINAL_INTERVAL } else { LOG_INTERVAL } {
+            last.set(Instant::now());
+            if is_terminal { output.note_over(line) } else { output.note(line) }
+        }
+    });
+    if is_terminal {
+        output.note_over("");
+    }
+    result
+}
+
+/// Runs `work` on a stopped node's home. If the node is running, calls the equivalent method on its admin socket.
+pub(super) async fn on_node<T: DeserializeOwned>(
+    home: &Home,
+    output: Output,
+    work: impl FnOnce(Report<'_>) -> Result<T, NodeError>,
+    (method, params): (&str, Value),
+) -> Result<T, CliError> {
+    let result = with_progress(output, work);
+    if !matches!(result, Err(NodeError::Locked { .. })) {
+        return Ok(result?);
+    }
+    let (socket, started) = (home.admin_socket(), Instant::now());
+    let mut call = std::pin::pin!(witan_rpc::call_admin(&socket, method, params));
+    let result = loop {
+        match tokio::time::timeout(LOG_INTERVAL, &mut call).await {
+            Ok(result) => break result.and_then(|result| Ok(serde_json::from_value(result)?)),
+            Err(_) => output.note(&format!(
+                "The running node has worked on this for {} s. Its log shows the progress.",
+                started.elapsed().as_secs()
+            )),
+        }
+    };
+    result.map_err(|error| match error.kind() {
+        std::io::ErrorKind::Other => CliError::failed(error),
+        _ => CliError::failed(format!(
+            "another process is using {}, and no node answers at {}: {error}",
+            home.root().display(),
+            socket.display()
+        )),
+    })
+}
+
+/// Formats a size in decimal units.
+pub(super) fn size(bytes: u64) -> String {
+    let units = [(1_000_000_000, "GB"), (1_000_000, "MB"), (1_000, "kB")];
+    match units.into_iter().find(|(unit, _)| bytes >= *unit) {
+        Some((unit, name)) => format!("{}.{} {name}", bytes / unit, bytes / (unit / 10) % 10),
+        None => format!("{bytes} B"),
+    }
+}

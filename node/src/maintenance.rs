@@ -1,0 +1,159 @@
+//! Maintenance of a node's ledger: snapshots, disk usage and verification.
+//!
+//! The functions here take the home of a stopped node and fail with [`NodeError::Locked`] if it is running. A running node
+//! offers the same operations, except restoring, on its admin socket.
+
+mod create;
+mod restore;
+mod stats;
+mod verify;
+
+pub use create::{SnapshotGroup, SnapshotReport, create_snapshot};
+pub(crate) use restore::{Parts, install};
+pub use restore::{restore_snapshot, verify_snapshot};
+pub use stats::{GroupStats, Stats, stats};
+pub use verify::{Damage, VerifiedGroup, VerifyReport, verify};
+
+use crate::config::{Config, Overrides};
+use crate::error::NodeError;
+use crate::home::{DataLock, Home};
+use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use witan_ledger::Directory;
+use witan_ledger::snapshot::{Export, PART_BYTES, Progress, Rules, SnapshotError};
+use witan_storage::{LedgerDb, LedgerSnapshot, Options, ScratchFile, StorageError};
+use witan_types::{Genesis, GroupId, Height, Scheme};
+
+/// The interval between progress lines in a node's log.
+const LOG_EVERY: Duration = Duration::from_secs(5);
+
+/// A callback that receives a line about the progress of long work, many times a second.
+pub type Report<'a> = &'a dyn Fn(&str);
+
+/// The ledger database with the facts that its maintenance needs.
+#[derive(Clone, Debug)]
+pub(crate) struct Ledgers {
+    pub(crate) db: LedgerDb,
+    pub(crate) directory: Arc<Directory>,
+    tx_lifetime_ms: u64,
+    /// The free space that temporary files must leave. It is twice the node's limit, so that they never make it stop.
+    pub(crate) reserve_bytes: u64,
+    is_cancelled: Arc<AtomicBool>,
+}
+
+impl Ledgers {
+    pub(crate) fn new(
+        db: LedgerDb,
+        genesis: &Genesis,
+        directory: Arc<Directory>,
+        config: &Config,
+    ) -> Ledgers {
+        let (tx_lifetime_ms, reserve_bytes) =
+            (genesis.parameters.max_tx_lifetime_ms, config.storage.min_free_bytes.saturating_mul(2));
+        Ledgers { db, directory, tx_lifetime_ms, reserve_bytes, is_cancelled: Arc::default() }
+    }
+
+    /// Opens a stopped node's ledger, without its consensus log.
+    fn open(home: &Home) -> Result<(Ledgers, DataLock), NodeError> {
+        home.require()?;
+        let (config, genesis, lock) = (home.config(&Overrides::default())?, home.genesis()?, home.lock()?);
+        if !home.data_path().join("ledger").exists() {
+            return Err(NodeError::NoLedger { home: home.root().to_owned() });
+        }
+        let db = LedgerDb::open(&home.data_path(), genesis.chain(), Options::default())?;
+        let ledgers = Ledgers::new(db, &genesis, Arc::new(Directory::first(&genesis)), &config);
+        // No running node needs a reserve.
+        Ok((Ledgers { reserve_bytes: 0, ..ledgers }, lock))
+    }
+
+    pub(crate) fn rules(&self, group: GroupId) -> Result<Rules, NodeError> {
+        let rules = Rules::new(&self.directory, group, self.tx_lifetime_ms, Scheme::Ed25519);
+        Ok(rules.ok_or(witan_ledger::LedgerError::UnknownGroup(group))?)
+    }
+
+    /// Makes all work on this database and its clones end soon.
+    pub(crate) fn cancel(&self) {
+        self.is_cancelled.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn require_running(&self) -> Result<(), SnapshotError> {
+        match self.is_cancelled.load(Ordering::Relaxed) {
+            true => Err(SnapshotError::Aborted("the node is stopping".into())),
+            false => Ok(()),
+        }
+    }
+
+    pub(crate) fn scratch(&self, dir: &Path) -> Result<ScratchFile, SnapshotError> {
+        ScratchFile::create(dir, self.reserve_bytes)
+            .map_err(|error| SnapshotError::Aborted(error.to_string()))
+    }
+
+    /// Adapts a report to a pass over a group's state, and ends the pass when the node stops.
+    pub(crate) fn progress<'a>(
+        &'a self,
+        group: GroupId,
+        report: Report<'a>,
+    ) -> impl FnMut(Progress) -> Result<(), SnapshotError> + 'a {
+        move |progress| {
+            report(&match progress {
+                Progress::Read(keys) => format!("group {group}: read {keys} keys"),
+                Progress::Hashed(keys, total) => format!("group {group}: hashed {keys} of {total} keys"),
+            });
+            self.require_running()
+        }
+    }
+
+    /// Exports a group at a sealed height, with temporary files in `dir`.
+    pub(crate) fn export(
+        &self,
+        state: (&LedgerSnapshot<'_>, Height),
+        rules: &Rules,
+        dir: &Path,
+        report: Report<'_>,
+    ) -> Result<Export<ScratchFile>, SnapshotError> {
+        let scratch = (self.scratch(dir)?, self.scratch(dir)?);
+        Export::build(
+            (state.0, state.1),
+            rules,
+            scratch,
+            PART_BYTES,
+            &mut self.progress(rules.group(), report),
+        )
+    }
+}
+
+/// Collects the read failures of a database, which would otherwise end the process.
+#[derive(Clone, Debug, Default)]
+struct Failures(Arc<Mutex<Vec<StorageError>>>);
+
+impl Failures {
+    /// The maximum number kept, since one damaged file can fail every read.
+    const LIMIT: usize = 8;
+
+    fn watch(&self, db: &LedgerDb) -> LedgerDb {
+        let failures = self.clone();
+        db.reporting_to(Arc::new(move |error| {
+            let mut all = failures.0.lock().unwrap_or_else(PoisonError::into_inner);
+            if all.len() < Failures::LIMIT && !all.contains(&error) {
+                all.push(error);
+            }
+        }))
+    }
+
+    fn take(&self) -> Vec<StorageError> {
+        std::mem::take(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+}
+
+/// Returns a report that logs the progress of `task` every few seconds.
+pub(crate) fn logged(task: &'static str) -> impl Fn(&str) {
+    let last = std::cell::Cell::new(Instant::now());
+    move |line| {
+        if last.get().elapsed() >= LOG_EVERY {
+            last.set(Instant::now());
+            tracing::info!("{task}: {line}");
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! Verification of a snapshot file, and its installation as a ledger.
+
+use super::Report;
+use super::create::{SnapshotGroup, SnapshotReport};
+use crate::error::NodeError;
+use crate::home::Home;
+use std::path::Path;
+use witan_ledger::Directory;
+use witan_ledger::snapshot::{Head, Part, Rules, SnapshotError, SnapshotVerifier};
+use witan_storage::snapshot_file::SnapshotReader;
+use witan_storage::{LedgerStore, Options, StagedLedger};
+use witan_types::{Genesis, Height, Scheme};
+
+/// The verified parts of one group in a file.
+#[derive(Debug)]
+pub(crate) struct Parts<'a> {
+    reader: &'a mut SnapshotReader,
+    path: &'a Path,
+    rules: Rules,
+    head: Head,
+    pub(crate) verifier: SnapshotVerifier,
+}
+
+fn rejected(path: &Path, why: impl ToString) -> NodeError {
+    NodeError::Snapshot { path: path.to_owned(), why: why.to_string() }
+}
+
+fn forged(path: &Path, rules: &Rules, error: &SnapshotError) -> NodeError {
+    rejected(path, format!("it was altered or is another network's: in group {}, {error}", rules.group()))
+}
+
+impl<'a> Parts<'a> {
+    /// Reads and verifies the head, which must be at `height`.
+    pub(crate) fn begin(
+        reader: &'a mut SnapshotReader,
+        path: &'a Path,
+        rules: Rules,
+        height: Height,
+    ) -> Result<Parts<'a>, NodeError> {
+        let head = match reader.part().map_err(|error| rejected(path, error))? {
+            Part::Head(head) if head.block.block.header.height == height => *head,
+            _ => return Err(forged(path, &rules, &SnapshotError::Unexpected)),
+        };
+        let verifier =
+            SnapshotVerifier::new(rules.clone(), &head).map_err(|error| forged(path, &rules, &error))?;
+        Ok(Parts { reader, path, rules, head, verifier })
+    }
+
+    /// Reads and verifies the next part. Returns `None` once the group is complete.
+    pub(crate) fn next(&mut self) -> Result<Option<Part>, NodeError> {
+        if self.verifier.is_complete() {
+            return Ok(None);
+        }
+        let part = self.reader.part().map_err(|error| rejected(self.path, error))?;
+        let accepted = self.verifier.accept(part).and_then(|new| new.ok_or(SnapshotError::Unexpected));
+        accepted.map(Some).map_err(|error| forged(self.path, &self.rules, &error))
+    }
+
+    /// The end of the last part that was read.
+    pub(crate) fn offset(&self) -> u64 {
+        self.reader.position().0
+    }
+
+    fn progress(&self, verb: &str) -> String {
+        let (keys, total) = self.verifier.keys();
+        format!("group {}: {verb} {keys} of {total} keys", self.rules.group())
+    }
+}
+
+/// Replaces a group's ledger with the parts. `step` receives the progress, and can abort the install.
+pub(crate) fn install(
+    parts: &mut Parts<'_>,
+    store: &LedgerStore,
+    step: &dyn Fn(&str) -> Result<(), NodeError>,
+) -> Result<(), NodeError> {
+    let mut installer = store.begin_install(&parts.rules, parts.head.clone())?;
+    while let Some(part) = parts.next()? {
+        installer.add(part)?;
+        step(&parts.progress("installed"))?;
+    }
+    Ok(installer.finish(&parts.verifier)?)
+}
+
+/// Reads a whole file, and lets `consume` take the parts of each group.
+fn read(
+    path: &Path,
+    genesis: &Genesis,
+    mut consume: impl FnMut(&mut Parts<'_>) -> Result<(), NodeError>,
+) -> Result<SnapshotReport, NodeError> {
+    let (mut reader, manifest) = SnapshotReader::open(path).map_err(|error| rejected(path, error))?;
+    let (directory, chain, mut groups) = (Directory::first(genesis), genesis.chain(), Vec::new());
+    if manifest.chain != chain {
+        return Err(rejected(
+            path,
+            format!("it belongs to chain {}, but the genesis is of chain {chain}", manifest.chain),
+        ));
+    }
+    if manifest.groups.is_empty() || !manifest.groups.is_sorted_by(|one, other| one.0 < other.0) {
+        return Err(rejected(path, "it was altered: its list of groups is empty or out of order"));
+    }
+    for (group, height) in manifest.groups {
+        let rules = Rules::new(&directory, group, genesis.parameters.max_tx_lifetime_ms, Scheme::Ed25519);
+        let rules = rules
+            .ok_or_else(|| rejected(path, format!("it holds group {group}, which the genesis lacks")))?;
+        let mut parts = Parts::begin(&mut reader, path, rules, height)?;
+        consume(&mut parts)?;
+        groups.push(SnapshotGroup::of(&parts.verifier));
+    }
+    let (end, bytes) = reader.position();
+    if end != bytes {
+        return Err(rejected(path, format!("it was altered: {} bytes follow its end", bytes.abs_diff(end))));
+    }
+    let (path, chain) = (path.to_owned(), chain.to_string());
+    Ok(SnapshotReport { path, bytes, chain, groups, consistent: None, previous_ledger: None })
+}
+
+/// Verifies every part of a snapshot file against the seals of the validators in `genesis`.
+///
+/// # Errors
+/// [`NodeError::Snapshot`] with the reason if the file is truncated, altered or another chain's.
+pub fn verify_snapshot(
+    path: &Path,
+    genesis: &Genesis,
+    report: Report<'_>,
+) -> Result<SnapshotReport, NodeError> {
+    read(path, genesis, |parts| {
+        while parts.next()?.is_some() {
+            report(&parts.progress("verified"));
+        }
+        Ok(())
+    })
+}
+
+/// Atomically replaces a stopped node's ledger with a snapshot. The previous ledger is kept in a subfolder, and the
+/// consensus log and the signing markers are not touched.
+///
+/// # Errors
+/// [`NodeError::Locked`] if the node is running, [`NodeError::Snapshot`] if the file is invalid, or if the disk fails.
+/// The ledger is then unchanged.
+pub fn restore_snapshot(path: &Path, home: &Home, report: Report<'_>) -> Result<SnapshotReport, NodeError> {
+    home.require()?;
+    home.require_stopped()?;
+    let genesis = home.genesis()?;
+    // A first pass keeps an invalid file from changing anything, even the lock file.
+    verify_snapshot(path, &genesis, report)?;
+    let _lock = home.lock()?;
+    let staged = StagedLedger::create(&home.data_path(), genesis.chain(), Options::default())?;
+    let step = |line: &str| {
+        report(line);
+        Ok(())
+    };
+    let restored =
+        read(path, &genesis, |parts| install(parts, &staged.db().ledger(parts.rules.group()), &step))?;
+    Ok(SnapshotReport { previous_ledger: staged.commit()?, ..restored })
+}

@@ -1,0 +1,262 @@
+//! One attempt to fetch a snapshot: the sources, the requests in flight, and the verified parts.
+
+use super::message::{SyncRequest, SyncResponse};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use witan_consensus::engine::Tick;
+use witan_ledger::snapshot::{Part, PartId, Position, Rules, SnapshotError, SnapshotVerifier};
+use witan_types::codec::encoded_length;
+use witan_types::{Height, NodeId};
+
+/// The maximum number of peers that export the snapshot, since each reads its whole state for it.
+const MAX_SOURCES: usize = 4;
+/// The number of requests in flight to one source, so that it reads one part while another is in transit.
+const PIPELINE: usize = 2;
+/// The delay before a peer is asked again after it had nothing to give.
+const RETRY_AFTER: Duration = Duration::from_millis(200);
+/// The delay before a second source is asked for the head or for past blocks.
+const HEDGE_AFTER: Duration = Duration::from_secs(1);
+/// An attempt without any part fails when no peer has had the snapshot for this long.
+const NO_SOURCE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The attempt also fails unless this many new bytes arrive in each period of patience.
+const MIN_PROGRESS_BYTES: usize = 4 * 1024 * 1024;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+enum Stage {
+    /// Not asked yet, or its last request failed.
+    #[default]
+    Unknown,
+    /// Exporting this snapshot or another.
+    Preparing,
+    Ready,
+    Unavailable,
+    /// It sent an invalid response.
+    Faulty,
+}
+
+#[derive(Debug, Default)]
+struct Source {
+    stage: Stage,
+    in_flight: Vec<(SyncRequest, Tick)>,
+    not_before: Tick,
+}
+
+impl Source {
+    fn is_active(&self) -> bool {
+        matches!(self.stage, Stage::Preparing | Stage::Ready) || !self.in_flight.is_empty()
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Download {
+    rules: Rules,
+    /// The acceptable heights, which narrow to one when the lead answers.
+    heights: (Height, Height),
+    /// The peer that chooses the height. A resumed download has none.
+    lead: Option<NodeId>,
+    verifier: Option<SnapshotVerifier>,
+    sources: BTreeMap<NodeId, Source>,
+    patience: Duration,
+    /// The start of the current period of patience, and the new bytes in it.
+    period: (Tick, usize),
+    /// The last time at which a peer had the snapshot or might have had it.
+    last_hope: Tick,
+    pub(super) bytes: u64,
+}
+
+impl Download {
+    /// Starts a download of a snapshot above the height `above`, at a height that `lead` chooses.
+    pub(super) fn new(
+        now: Tick,
+        rules: Rules,
+        above: Height,
+        lead: Option<NodeId>,
+        patience: Duration,
+    ) -> Download {
+        let (heights, sources) = ((above.saturating_add(1), Height::MAX), BTreeMap::new());
+        Download {
+            rules,
+            heights,
+            lead,
+            verifier: None,
+            sources,
+            patience,
+            period: (now, 0),
+            last_hope: now,
+            bytes: 0,
+        }
+    }
+
+    /// Continues from the parts that `verifier` has already accepted.
+    pub(super) fn resuming(self, verifier: SnapshotVerifier) -> Download {
+        let height = verifier.header().height;
+        Download { heights: (height, height), verifier: Some(verifier), ..self }
+    }
+
+    pub(super) fn height(&self) -> Option<Height> {
+        (self.heights.0 == self.heights.1).then_some(self.heights.0)
+    }
+
+    pub(super) fn verifier(&self) -> Option<&SnapshotVerifier> {
+        self.verifier.as_ref()
+    }
+
+    /// The peers that have the snapshot.
+    pub(super) fn ready(&self) -> impl Iterator<Item = NodeId> {
+        self.sources.iter().filter(|(_, source)| source.stage == Stage::Ready).map(|(node, _)| *node)
+    }
+
+    /// Returns the requests to send now. `peers` host the group, in order of preference.
+    pub(super) fn requests(&mut self, now: Tick, peers: &[NodeId]) -> Vec<(NodeId, SyncRequest)> {
+        self.sources.retain(|node, source| peers.contains(node) || source.stage == Stage::Faulty);
+        let (mut requests, is_chosen) = (Vec::new(), self.height().is_some());
+        let mut candidates: Vec<NodeId> =
+            peers.iter().copied().filter(|node| is_chosen || Some(*node) == self.lead).collect();
+        // Peers that have answered wait behind those not asked yet, and all behind those that are already preparing.
+        candidates.sort_by_key(|node| self.sources.get(node).map(|source| source.not_before));
+        for node in candidates {
+            while let Some(request) = self.next_request(now, node) {
+                self.sources.entry(node).or_default().in_flight.push((request, now));
+                requests.push((node, request));
+            }
+        }
+        requests
+    }
+
+    fn next_request(&mut self, now: Tick, node: NodeId) -> Option<SyncRequest> {
+        let active = self.sources.values().filter(|source| source.is_active()).count();
+        let (group, source) = (self.rules.group(), self.sources.entry(node).or_default());
+        match source.stage {
+            _ if now < source.not_before => None,
+            Stage::Ready if source.in_flight.len() < PIPELINE => {
+                self.next_part(now, node).map(|id| SyncRequest::Part(group, self.heights.0, id))
+            }
+            Stage::Ready | Stage::Faulty => None,
+            _ if !source.in_flight.is_empty() || (active >= MAX_SOURCES && !source.is_active()) => None,
+            _ => Some(SyncRequest::Prepare { group, heights: self.heights }),
+        }
+    }
+
+    fn next_part(&self, now: Tick, node: NodeId) -> Option<PartId> {
+        let in_flight = || {
+            let all = self
+                .sources
+                .iter()
+                .flat_map(|(to, source)| source.in_flight.iter().map(move |it| (*to, *it)));
+            all.filter_map(|(to, (request, since))| match request {
+                SyncRequest::Part(_, _, id) => Some((to, id, since)),
+                _ => None,
+            })
+        };
+        let is_open = |wanted: &PartId| {
+            let is_recent = |since: Tick| now.0.saturating_sub(since.0) < HEDGE_AFTER;
+            !in_flight().any(|(to, id, since)| id == *wanted && (to == node || is_recent(since)))
+        };
+        let Some(verifier) = &self.verifier else { return Some(PartId::Head).filter(is_open) };
+        let requested = in_flight().filter_map(|(_, id, _)| match id {
+            PartId::State(position) => Some(position),
+            _ => None,
+        });
+        let history = verifier.next_height().map(PartId::History).filter(is_open);
+        history.or_else(|| next_position(verifier.gaps(), requested.collect()).map(PartId::State))
+    }
+
+    /// Handles a response, or its absence. Returns the new verified part, if any.
+    ///
+    /// # Errors
+    /// If the response is invalid. The peer is then not asked again.
+    pub(super) fn on_response(
+        &mut self,
+        now: Tick,
+        node: NodeId,
+        request: SyncRequest,
+        response: Option<SyncResponse>,
+    ) -> Result<Option<Part>, SnapshotError> {
+        let Some(source) = self.sources.get_mut(&node).filter(|source| source.stage != Stage::Faulty) else {
+            return Ok(None);
+        };
+        source.in_flight.retain(|(open, _)| *open != request);
+        let (previous, acceptable) = (source.stage, self.heights.0..=self.heights.1);
+        let (stage, result) = match (request, response) {
+            (SyncRequest::Part(_, _, id), Some(SyncResponse::Part(part))) if part.matches(id) => {
+                (Stage::Ready, self.accept(part))
+            }
+            (SyncRequest::Prepare { .. }, Some(SyncResponse::Ready(height)))
+                if acceptable.contains(&height) =>
+            {
+                self.heights = (height, height);
+                (Stage::Ready, Ok(None))
+            }
+            (request, response) => {
+                source.not_before = Tick(now.0 + RETRY_AFTER);
+                match (request, response) {
+                    (SyncRequest::Prepare { .. }, Some(SyncResponse::Preparing(height)))
+                        if acceptable.contains(&height) =>
+                    {
+                        self.heights = (height, height);
+                        (Stage::Preparing, Ok(None))
+                    }
+                    (SyncRequest::Prepare { .. }, Some(SyncResponse::Busy)) => (Stage::Preparing, Ok(None)),
+                    (_, Some(SyncResponse::Busy)) => (previous, Ok(None)),
+                    (_, Some(SyncResponse::Unavailable)) => (Stage::Unavailable, Ok(None)),
+                    (_, None) => (Stage::Unknown, Ok(None)),
+                    (_, Some(_)) => (Stage::Faulty, Err(SnapshotError::Unexpected)),
+                }
+            }
+        };
+        let source = self.sources.entry(node).or_default();
+        source.stage = if result.is_ok() { stage } else { Stage::Faulty };
+        if result.is_err() {
+            source.in_flight.clear();
+        }
+        result
+    }
+
+    fn accept(&mut self, part: Part) -> Result<Option<Part>, SnapshotError> {
+        let accepted = match (&mut self.verifier, &part) {
+            (Some(verifier), _) => verifier.accept(part)?,
+            (None, Part::Head(head)) if head.block.block.header.height == self.heights.0 => {
+                self.verifier = Some(SnapshotVerifier::new(self.rules.clone(), head)?);
+                Some(part)
+            }
+            (None, _) => return Err(SnapshotError::Unexpected),
+        };
+        let bytes = accepted.as_ref().map_or(0, encoded_length);
+        self.period.1 += bytes;
+        self.bytes += bytes as u64;
+        Ok(accepted)
+    }
+
+    /// Whether to give up, because no peer has the snapshot or they deliver too slowly. Time without any peer does not
+    /// count, so that a restart or an outage of this node does not discard its progress.
+    pub(super) fn has_failed(&mut self, now: Tick, peers: &[NodeId]) -> bool {
+        let may_have = |node: &NodeId| {
+            let stage = self.sources.get(node).map_or(Stage::Unknown, |source| source.stage);
+            (self.height().is_some() || Some(*node) == self.lead)
+                && !matches!(stage, Stage::Unavailable | Stage::Faulty)
+        };
+        if peers.is_empty() || self.verifier.is_some() || peers.iter().any(may_have) {
+            self.last_hope = now;
+        }
+        if peers.is_empty() || self.period.1 >= MIN_PROGRESS_BYTES {
+            self.period = (now, 0);
+        }
+        now.0.saturating_sub(self.last_hope.0) >= NO_SOURCE_TIMEOUT
+            || now.0.saturating_sub(self.period.0.0) >= self.patience
+    }
+}
+
+/// Chooses the start of a gap that no request covers, or else the middle of the longest unrequested stretch. Requests
+/// thus sweep separate regions, and near the end they also cover for a slow source.
+fn next_position(gaps: &[std::ops::Range<Position>], mut requested: Vec<Position>) -> Option<Position> {
+    if let Some(free) = gaps.iter().find(|gap| !requested.iter().any(|position| gap.contains(position))) {
+        return Some(free.start);
+    }
+    requested.sort_unstable();
+    let stretches = gaps.iter().flat_map(|gap| {
+        let inside = requested.iter().copied().filter(|position| gap.contains(position));
+        std::iter::once(gap.start).chain(inside.clone()).zip(inside.chain([gap.end]))
+    });
+    let (start, end) = stretches.max_by_key(|(start, end)| end - start)?;
+    (end - start >= 2).then(|| start.midpoint(end))
+}

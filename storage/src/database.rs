@@ -1,0 +1,132 @@
+//! The ledger database of all groups, which tools can open without touching the consensus log.
+
+use crate::error::StorageError;
+use crate::formats::{self, Formats};
+use crate::instance::Instance;
+use crate::ledger::{self, LedgerStore};
+use crate::options::{FailureHandler, Options, Role};
+use crate::pages::PageFile;
+use crate::{migration, restore};
+use rocksdb::Cache;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use witan_ledger::{PageStore, Paging};
+use witan_types::{ChainId, GroupId};
+
+/// The ledger's folder in a data directory.
+pub(crate) const FOLDER: &str = "ledger";
+
+/// The ledgers of all groups. While it or a handle from it lives, no other process can open them.
+#[derive(Clone)]
+pub struct LedgerDb {
+    pub(crate) instance: Arc<Instance>,
+    pub(crate) trees: Arc<Trees>,
+    on_failure: FailureHandler,
+}
+
+/// The page files of the groups' state trees, each opened on first use.
+pub(crate) struct Trees {
+    files: Mutex<BTreeMap<GroupId, Arc<PageFile>>>,
+    options: Options,
+    /// Serializes pruning steps, checkpoint commits and the start of an install, each of which reads a group's floor
+    /// and then acts on it.
+    floor_lock: Mutex<()>,
+}
+
+impl Trees {
+    pub(crate) fn pages(&self, dir: &Path, group: GroupId) -> Result<Arc<PageFile>, StorageError> {
+        let mut files = self.files.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(file) = files.get(&group) {
+            return Ok(Arc::clone(file));
+        }
+        let file = Arc::new(PageFile::open(dir, group, Arc::clone(&self.options.on_failure))?);
+        files.insert(group, Arc::clone(&file));
+        Ok(file)
+    }
+
+    pub(crate) fn paging(&self, store: Arc<dyn PageStore>) -> Paging {
+        Paging { store, resident_keys: self.options.resident_keys }
+    }
+
+    pub(crate) fn lock_floors(&self) -> MutexGuard<'_, ()> {
+        self.floor_lock.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl fmt::Debug for LedgerDb {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "ledgers in {}", self.dir().display())
+    }
+}
+
+impl LedgerDb {
+    /// Opens or creates the ledger database of `chain` in the data directory `dir`.
+    ///
+    /// # Errors
+    /// As for [`Storage::open`](crate::Storage::open), or if it belongs to another chain.
+    pub fn open(dir: &Path, chain: ChainId, options: Options) -> Result<LedgerDb, StorageError> {
+        LedgerDb::open_folder(&dir.join(FOLDER), chain, options)
+    }
+
+    pub(crate) fn open_folder(
+        folder: &Path,
+        chain: ChainId,
+        options: Options,
+    ) -> Result<LedgerDb, StorageError> {
+        LedgerDb::inspect(folder, &formats::LEDGER)?;
+        let cache = Cache::new_lru_cache(options.cache_bytes);
+        let instance = Instance::open(folder, Role::Ledger, &ledger::FAMILIES, &formats::LEDGER, &cache)?;
+        migration::migrate(&instance, &formats::LEDGER, migration::Limits::default())?;
+        instance.set_chain(chain)?;
+        LedgerDb::recover(instance, options)
+    }
+
+    /// Completes an interrupted restore, and refuses a ledger that this version cannot use.
+    pub(crate) fn inspect(folder: &Path, formats: &Formats) -> Result<(), StorageError> {
+        restore::recover(folder)?;
+        Instance::inspect(folder, Role::Ledger, &ledger::FAMILIES, formats)
+    }
+
+    /// Checks a migrated instance, and drops the groups whose install was interrupted.
+    pub(crate) fn recover(instance: Instance, options: Options) -> Result<LedgerDb, StorageError> {
+        ledger::refuse_gaps(&instance)?;
+        let on_failure = Arc::clone(&options.on_failure);
+        let trees = Arc::new(Trees { files: Mutex::default(), options, floor_lock: Mutex::default() });
+        let db = LedgerDb { instance: Arc::new(instance), trees, on_failure };
+        for group in ledger::installing(&db.instance)? {
+            db.ledger(group).abandon_install()?;
+        }
+        Ok(db)
+    }
+
+    /// The ledger of one group.
+    pub fn ledger(&self, group: GroupId) -> LedgerStore {
+        LedgerStore::new(
+            Arc::clone(&self.instance),
+            group,
+            Arc::clone(&self.trees),
+            Arc::clone(&self.on_failure),
+        )
+    }
+
+    /// The same database, whose reads report a failure to `on_failure`. A tool uses it to continue after damage.
+    #[must_use]
+    pub fn reporting_to(&self, on_failure: FailureHandler) -> LedgerDb {
+        LedgerDb { on_failure, ..self.clone() }
+    }
+
+    /// The groups that have a ledger here, in ascending order.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn groups(&self) -> Result<Vec<GroupId>, StorageError> {
+        Ok(ledger::tips(&self.instance)?.into_iter().map(|(group, _)| group).collect())
+    }
+
+    /// The ledger's folder.
+    pub fn dir(&self) -> &Path {
+        self.instance.dir()
+    }
+}

@@ -1,0 +1,197 @@
+//! Installation of a verified snapshot as a group's ledger.
+//!
+//! The first write deletes the group and marks it as installing, and the last one sets its tip and clears the mark. In
+//! between the group has no tip, so nothing reads it. Opening the database deletes a group that is still marked.
+
+use super::checkpoint::TreeBuilder;
+use super::{
+    BASE, BLOCKS, FAMILIES, FLOOR, HEADERS, HISTORY, INSTALLING, LedgerStore, OLDEST_RECEIPTS, OUTCOMES,
+    PINNED, SEALED_TIP, SEALS, STATE, TIP, compress,
+};
+use crate::error::StorageError;
+use crate::files::remove_if_present;
+use crate::formats::SNAPSHOT_LEDGER;
+use crate::keys;
+use crate::options::{self, Shape};
+use rocksdb::{IngestExternalFileOptions, SstFileWriter, WriteBatch};
+use std::path::PathBuf;
+use witan_ledger::snapshot::{Head, Part, PastBlock, Rules, SnapshotVerifier};
+use witan_ledger::{Entry, Store as _};
+use witan_types::codec::encode;
+use witan_types::{Height, Key, Wire as _};
+
+/// Entries are sorted in runs of about this much memory, and each run becomes one table file per column family. That
+/// bypasses the write-ahead log and the memtables.
+const RUN_BYTES: usize = 64 * 1024 * 1024;
+/// The memory of a buffered entry beyond its key and encoding.
+const ENTRY_OVERHEAD: usize = 80;
+
+/// Writes the parts of one snapshot.
+#[derive(Debug)]
+pub struct Installer<'a> {
+    store: &'a LedgerStore,
+    head: Head,
+    tree: TreeBuilder,
+    /// Keys with the heights of their versions and their encoded entries.
+    run: Vec<(Key, Height, Vec<u8>)>,
+    run_bytes: usize,
+}
+
+impl LedgerStore {
+    /// Deletes the group's ledger and starts to replace it. Nothing else may write its blocks until the install finishes.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn begin_install(&self, rules: &Rules, head: Head) -> Result<Installer<'_>, StorageError> {
+        let floors = self.trees.lock_floors();
+        let mut batch = self.deletion()?;
+        // A reader that overlaps the deletion checks the floor afterwards, and so reports its height as pruned.
+        batch.put(self.meta_key(FLOOR), head.block.block.header.height.to_be_bytes());
+        batch.put(self.meta_key(INSTALLING), []);
+        self.instance.require_format(&mut batch, SNAPSHOT_LEDGER)?;
+        self.instance.write(batch, true)?;
+        drop(floors);
+        Ok(Installer {
+            store: self,
+            head,
+            tree: self.tree_builder(rules.empty_tree())?,
+            run: Vec::new(),
+            run_bytes: 0,
+        })
+    }
+
+    /// Deletes what an interrupted install wrote. The group then starts from genesis.
+    pub(crate) fn abandon_install(&self) -> Result<(), StorageError> {
+        tracing::warn!(group = self.group.0, "deleting a partly installed snapshot");
+        let table = self.table_path();
+        remove_if_present(&table).map_err(|error| StorageError::from_io(&error, &table))?;
+        self.instance.write(self.deletion()?, true)?;
+        // The next attempt needs the space of the ingested tables.
+        let (start, end) = keys::group_range(self.group);
+        for family in [STATE, HISTORY] {
+            self.instance.db().compact_range_cf(self.instance.family(family), Some(&start), Some(&end));
+        }
+        Ok(())
+    }
+
+    /// Deletes the tree checkpoint, and returns a batch that deletes everything else but the consensus log's position.
+    fn deletion(&self) -> Result<WriteBatch, StorageError> {
+        self.pages()?.discard()?;
+        self.instance.floors().set(self.group, 0);
+        let mut batch = WriteBatch::new();
+        if self.tip().is_some() || self.floor() > 0 {
+            let (start, end) = keys::group_range(self.group);
+            for (family, _) in FAMILIES.iter().filter(|(family, _)| *family != "default") {
+                batch.delete_range_cf(self.instance.family(family), &start, &end);
+            }
+            let undo = [0, Height::MAX].map(|height| keys::undo(self.group, height));
+            batch.delete_range_cf(self.instance.family(STATE), &undo[0], &undo[1]);
+        }
+        for name in [TIP, SEALED_TIP, FLOOR, PINNED, OLDEST_RECEIPTS, BASE, INSTALLING] {
+            batch.delete(self.meta_key(name));
+        }
+        Ok(batch)
+    }
+
+    fn table_path(&self) -> PathBuf {
+        self.instance.dir().join(format!("install-group-{}.partial", self.group))
+    }
+
+    /// Adds rows, sorted by key, to a column family as one table file.
+    fn ingest<'a>(
+        &self,
+        (family, shape): (&str, Shape),
+        rows: impl Iterator<Item = (Vec<u8>, &'a [u8])>,
+    ) -> Result<(), rocksdb::Error> {
+        let (path, options) = (self.table_path(), options::table_writer(shape));
+        let mut writer = SstFileWriter::create(&options);
+        writer.open(&path)?;
+        rows.into_iter().try_for_each(|(key, value)| writer.put(key.as_slice(), value))?;
+        writer.finish()?;
+        let mut options = IngestExternalFileOptions::default();
+        options.set_move_files(true);
+        self.instance.db().ingest_external_file_cf_opts(self.instance.family(family), &options, vec![path])
+    }
+}
+
+impl Installer<'_> {
+    /// Writes a part that the verifier has accepted.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn add(&mut self, part: Part) -> Result<(), StorageError> {
+        match part {
+            Part::Head(_) => Ok(()),
+            Part::State(chunk) => self.add_entries(chunk.entries),
+            Part::History(blocks) => self.add_history(&blocks),
+        }
+    }
+
+    fn add_entries(&mut self, entries: Vec<(Key, Entry)>) -> Result<(), StorageError> {
+        self.tree.add(&entries)?;
+        for (key, entry) in entries {
+            self.run_bytes += key.0.len() + entry.size() + ENTRY_OVERHEAD;
+            self.run.push((key, entry.version.height(), entry.encode()));
+        }
+        if self.run_bytes >= RUN_BYTES { self.write_run() } else { Ok(()) }
+    }
+
+    fn write_run(&mut self) -> Result<(), StorageError> {
+        let (store, mut run) = (self.store, std::mem::take(&mut self.run));
+        self.run_bytes = 0;
+        run.sort_unstable_by(|one, other| one.0.cmp(&other.0));
+        // Chunks from different peers may overlap.
+        run.dedup_by(|one, other| one.0 == other.0);
+        let state = run.iter().map(|(key, _, entry)| (keys::state(store.group, key), entry.as_slice()));
+        let versions = run.iter().filter(|(key, ..)| !key.is_reserved());
+        let history =
+            versions.map(|(key, height, entry)| (keys::history(store.group, key, *height), entry.as_slice()));
+        // Reserved keys sort first, and RocksDB refuses an empty table.
+        let has_versions = run.last().map(|(key, ..)| !key.is_reserved());
+        has_versions
+            .map_or(Ok(()), |_| store.ingest((STATE, Shape::State), state))
+            .and_then(|()| {
+                if has_versions == Some(true) {
+                    store.ingest((HISTORY, Shape::Order), history)
+                } else {
+                    Ok(())
+                }
+            })
+            .map_err(|error| store.instance.error(&error))
+    }
+
+    fn add_history(&self, blocks: &[PastBlock]) -> Result<(), StorageError> {
+        let (store, mut batch) = (self.store, WriteBatch::new());
+        for PastBlock { sealed, receipts } in blocks {
+            let key = keys::at_height(store.group, sealed.header.height);
+            batch.put_cf(store.instance.family(HEADERS), &key, sealed.header.encode());
+            batch.put_cf(store.instance.family(SEALS), &key, sealed.seal.encode());
+            store.put_past_receipts(&mut batch, sealed.header.height, receipts);
+        }
+        store.instance.write(batch, false)
+    }
+
+    /// Makes the snapshot the group's ledger, durably, and saves its tree checkpoint.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    ///
+    /// # Panics
+    /// If the verifier lacks a part.
+    pub fn finish(mut self, verifier: &SnapshotVerifier) -> Result<(), StorageError> {
+        assert!(verifier.is_complete(), "only a complete snapshot may be installed");
+        self.write_run()?;
+        let (store, block, height) = (self.store, &self.head.block, verifier.header().height);
+        let (mut batch, key) = (WriteBatch::new(), keys::at_height(store.group, height));
+        batch.put_cf(store.instance.family(BLOCKS), &key, compress(&block.block.encode()));
+        batch.put_cf(store.instance.family(OUTCOMES), &key, block.seal.outcome.encode());
+        for name in [TIP, SEALED_TIP, BASE] {
+            batch.put(store.meta_key(name), height.to_be_bytes());
+        }
+        batch.put(store.meta_key(OLDEST_RECEIPTS), verifier.oldest_receipts().to_be_bytes());
+        batch.put(store.meta_key(PINNED), encode(&verifier.pinned().collect::<Vec<_>>()));
+        batch.delete(store.meta_key(INSTALLING));
+        store.instance.write(batch, true)?;
+        self.tree.save(store, height).map(drop)
+    }
+}

@@ -1,0 +1,217 @@
+//! Stored receipts and their indexes.
+//!
+//! A receipt holds every value that its transaction read. A large value that the state held just before or after the
+//! block is stored as a reference to the key's history instead. Pruning keeps both of these states for every retained
+//! block, so references need no retention of their own.
+
+use super::items::Place;
+use super::{ACCOUNTS, LedgerSnapshot, LedgerStore, RECEIPTS, TRANSACTIONS};
+use crate::error::StorageError;
+use crate::keys;
+use borsh::{BorshDeserialize, BorshSerialize};
+use rocksdb::WriteBatch;
+use std::collections::BTreeMap;
+use std::iter;
+use std::ops::ControlFlow;
+use witan_ledger::{
+    BlockCommit, Entry, Parties, Read, Receipt, Store as _, TransactionOutcome, Value, Version,
+};
+use witan_types::codec::encode_onto;
+use witan_types::{Account, Height, Key, PublicKey, TxId};
+
+/// Smaller entries are stored in the receipt, where they cost less than a lookup.
+const MIN_REFERENCED_BYTES: usize = 128;
+
+/// The location of a value that was read.
+#[derive(Clone, Copy, BorshSerialize, BorshDeserialize)]
+enum Reference {
+    /// The key's entry before the block.
+    Before,
+    /// The first items of the key's list after the block, which later appends in the same block extended.
+    ListPrefix { items: u32, version: Version },
+    /// The key's entry after the block.
+    After,
+}
+
+/// A stored receipt: the signer, the receipt without its referenced entries, and the references by read index, if any.
+pub(super) struct StoredReceipt {
+    pub(super) signer: Account,
+    pub(super) receipt: Receipt,
+    references: Vec<(u32, Reference)>,
+}
+
+impl LedgerStore {
+    /// Adds a block's receipts and their index entries to the batch. Returns whether any receipt has a reference.
+    pub(super) fn put_receipts(&self, batch: &mut WriteBatch, commit: &BlockCommit) -> bool {
+        let (height, mut before, mut has_references) = (commit.block.header.height, BTreeMap::new(), false);
+        let signed = commit.receipts.iter().zip(&commit.parties);
+        let places = self.put_items(batch, height, signed.clone(), |(receipt, parties), item| {
+            item.extend_from_slice(&parties.signer.0.0);
+            has_references |= self.encode_receipt(receipt, commit, &mut before, item);
+            receipt.id
+        });
+        let mut of_accounts = BTreeMap::<Account, Vec<u8>>::new();
+        for ((_, Parties { signer, recipients }), place) in signed.zip(places) {
+            for account in iter::once(signer).chain(recipients) {
+                of_accounts.entry(*account).or_default().extend_from_slice(&place.encode());
+            }
+        }
+        for (account, places) in of_accounts {
+            batch.put_cf(self.instance.family(ACCOUNTS), keys::listed(self.group, &account, height), places);
+        }
+        has_references
+    }
+
+    /// Adds a snapshot's receipts, which have no known signer and no history to refer to.
+    pub(super) fn put_past_receipts(&self, batch: &mut WriteBatch, height: Height, receipts: &[Receipt]) {
+        self.put_items(batch, height, receipts.iter(), |receipt, item| {
+            encode_onto(&([0_u8; 32], receipt), item);
+            receipt.id
+        });
+    }
+
+    /// Stores the item that `encode` produces for each receipt, indexes it by the returned ID, and returns the places.
+    fn put_items<T>(
+        &self,
+        batch: &mut WriteBatch,
+        height: Height,
+        receipts: impl Iterator<Item = T>,
+        mut encode: impl FnMut(T, &mut Vec<u8>) -> TxId,
+    ) -> Vec<Place> {
+        let (mut items, mut item) = (self.items(RECEIPTS, height), Vec::new());
+        let push = |receipt| {
+            item.clear();
+            (encode(receipt, &mut item), items.push(batch, &item))
+        };
+        let mut ids: Vec<(TxId, Place)> = receipts.map(push).collect();
+        items.finish(batch);
+        let places = ids.iter().map(|(_, place)| *place).collect();
+        // Inserting in key order keeps the memtable's search path in the CPU cache.
+        ids.sort_unstable_by_key(|(id, _)| *id);
+        let transactions = self.instance.family(TRANSACTIONS);
+        for (id, place) in ids {
+            let location = [height.to_be_bytes().as_slice(), &place.encode()].concat();
+            batch.put_cf(transactions, keys::transaction(self.group, &id), location);
+        }
+        places
+    }
+
+    /// Encodes a receipt, and returns whether it has references. `before` caches the entries before the block.
+    fn encode_receipt<'a>(
+        &self,
+        receipt: &'a Receipt,
+        commit: &BlockCommit,
+        before: &mut BTreeMap<&'a Key, Option<Entry>>,
+        item: &mut Vec<u8>,
+    ) -> bool {
+        let reads = match &receipt.outcome {
+            TransactionOutcome::Applied { reads } => reads.as_slice(),
+            TransactionOutcome::Failed { .. } | TransactionOutcome::Aborted { .. } => &[],
+        };
+        let locate = |(index, Read { key, entry }): (u32, &'a Read)| {
+            let entry = entry.as_ref().filter(|entry| entry.size() >= MIN_REFERENCED_BYTES)?;
+            let was_stored = before.entry(key).or_insert_with(|| self.entry(key)).as_ref() == Some(entry);
+            Some((index, if was_stored { Reference::Before } else { written_by(commit, key, entry)? }))
+        };
+        let references: Vec<(u32, Reference)> = (0..).zip(reads).filter_map(locate).collect();
+        if references.is_empty() {
+            encode_onto(receipt, item);
+            return false;
+        }
+        let strip = |(index, read): (u32, &Read)| match references.iter().any(|(at, _)| *at == index) {
+            true => Read { key: read.key.clone(), entry: None },
+            false => read.clone(),
+        };
+        let outcome = TransactionOutcome::Applied { reads: (0..).zip(reads).map(strip).collect() };
+        encode_onto(
+            &(Receipt { outcome, participants: receipt.participants.clone(), ..*receipt }, references),
+            item,
+        );
+        true
+    }
+
+    pub(super) fn decode_receipt(&self, mut item: &[u8]) -> Result<StoredReceipt, StorageError> {
+        let malformed = |_| self.instance.malformed("receipt");
+        let (signer, receipt) = BorshDeserialize::deserialize(&mut item).map_err(malformed)?;
+        let references =
+            if item.is_empty() { Vec::new() } else { borsh::from_slice(item).map_err(malformed)? };
+        Ok(StoredReceipt { signer: Account(PublicKey(signer)), receipt, references })
+    }
+}
+
+/// The reference to an entry that can be derived from what the block leaves under its key.
+fn written_by(commit: &BlockCommit, key: &Key, entry: &Entry) -> Option<Reference> {
+    let at = commit.changes.binary_search_by_key(&key, |(changed, _)| changed).ok()?;
+    let after = commit.changes.get(at)?.1.as_ref()?;
+    match (&entry.value, &after.value) {
+        _ if after == entry => Some(Reference::After),
+        // Resolving decodes the whole list, so it must not be much larger than what was read.
+        (Value::List(read), Value::List(items))
+            if items.starts_with(read)
+                && items.len() <= 2 * read.len()
+                && after.size() <= 2 * entry.size() =>
+        {
+            Some(Reference::ListPrefix { items: read.len().try_into().ok()?, version: entry.version })
+        }
+        _ => None,
+    }
+}
+
+impl LedgerSnapshot<'_> {
+    /// Maps each stored receipt of a block.
+    pub(super) fn read_receipts<T>(
+        &self,
+        height: Height,
+        map: impl Fn(StoredReceipt) -> Result<T, StorageError>,
+    ) -> Result<Vec<T>, StorageError> {
+        let mut found = Vec::new();
+        self.visit_items(RECEIPTS, height, |item| {
+            found.push(map(self.store.decode_receipt(item)?)?);
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok(found)
+    }
+
+    pub(super) fn read_transaction(
+        &self,
+        id: &TxId,
+        location: &[u8],
+    ) -> Result<Option<(Height, Receipt)>, StorageError> {
+        let location =
+            location.split_first_chunk().and_then(|(height, place)| Some((height, Place::decode(place)?)));
+        let (height, place) =
+            location.ok_or_else(|| self.store.instance.malformed("transaction location"))?;
+        let height = Height::from_be_bytes(*height);
+        if height < self.read_oldest_receipts()? || self.read_tip()? < Some(height) {
+            return Ok(None);
+        }
+        let stored = self.read_item(RECEIPTS, height, place, |item| self.store.decode_receipt(item))?;
+        if stored.receipt.id != *id {
+            let reason =
+                format!("the index entry of transaction {id} points to another receipt of block {height}");
+            return Err(self.store.instance.corrupt(reason));
+        }
+        Ok(Some((height, self.resolve(height, stored)?)))
+    }
+
+    /// Fills in the referenced entries of a receipt of the block at `height`.
+    pub(super) fn resolve(&self, height: Height, stored: StoredReceipt) -> Result<Receipt, StorageError> {
+        let StoredReceipt { mut receipt, references, .. } = stored;
+        let TransactionOutcome::Applied { reads } = &mut receipt.outcome else { return Ok(receipt) };
+        let dangling =
+            || self.store.instance.corrupt(format!("a receipt of block {height} refers to a missing value"));
+        for (index, reference) in references {
+            let read = reads.get_mut(index as usize).ok_or_else(dangling)?;
+            let at = if matches!(reference, Reference::Before) { height.saturating_sub(1) } else { height };
+            let mut entry = self.read_entry_at(&read.key, at)?.ok_or_else(dangling)?;
+            if let (Reference::ListPrefix { items, version }, Value::List(list)) =
+                (reference, &mut entry.value)
+            {
+                list.truncate(items as usize);
+                entry.version = version;
+            }
+            read.entry = Some(entry);
+        }
+        Ok(receipt)
+    }
+}

@@ -1,0 +1,206 @@
+//! Replacement of the whole ledger database, atomic under a crash at any point.
+//!
+//! The new database is built in a subfolder of the ledger's folder, which may itself be a mount point and cannot be
+//! renamed. Renaming that subfolder commits the restore. The files then change places in two repeatable phases, which
+//! the next opening finishes if they are interrupted.
+
+use crate::database::{FOLDER, LedgerDb};
+use crate::error::StorageError;
+use crate::files::{remove_if_present, rename_durably, sync_parent};
+use crate::options::Options;
+use rocksdb::checkpoint::Checkpoint;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+use witan_types::ChainId;
+
+/// The new database while it is built.
+const STAGING: &str = "restore-staging";
+/// The new database once it is complete, while the old files move out.
+const COMMITTED: &str = "restore-committed";
+/// The new database while its files move in.
+const INCOMING: &str = "restore-incoming";
+/// The old files until the new ones are in place.
+const OUTGOING: &str = "restore-outgoing";
+/// The folder of the databases that a restore or a state sync replaced. Only the operator deletes them.
+pub(crate) const REPLACED: &str = "replaced";
+
+/// An empty ledger database that replaces the current one when it is committed, and is deleted otherwise.
+#[derive(Debug)]
+pub struct StagedLedger {
+    db: LedgerDb,
+    staging: Staging,
+}
+
+/// Deletes an uncommitted database. It is declared after the database, and so dropped after it has closed.
+#[derive(Debug)]
+struct Staging {
+    folder: PathBuf,
+}
+
+impl Drop for Staging {
+    fn drop(&mut self) {
+        // The next opening retries a failed deletion. The second call succeeds only on an empty folder.
+        remove_if_present(&self.folder.join(STAGING)).ok();
+        fs::remove_dir(&self.folder).ok();
+    }
+}
+
+impl StagedLedger {
+    /// Creates the database for the data directory `dir`, which the caller must have locked.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn create(dir: &Path, chain: ChainId, options: Options) -> Result<StagedLedger, StorageError> {
+        let staging = Staging { folder: dir.join(FOLDER) };
+        recover(&staging.folder)?;
+        Ok(StagedLedger {
+            db: LedgerDb::open_folder(&staging.folder.join(STAGING), chain, options)?,
+            staging,
+        })
+    }
+
+    /// The new database. Every handle from it must be dropped before the commit.
+    pub fn db(&self) -> &LedgerDb {
+        &self.db
+    }
+
+    /// Puts the new database in place, and returns the folder that holds the old one, if there was one.
+    ///
+    /// # Errors
+    /// If the disk fails. The old database is then intact, or the next opening completes the switch.
+    pub fn commit(self) -> Result<Option<PathBuf>, StorageError> {
+        self.db.instance.sync()?;
+        let StagedLedger { db, staging } = self;
+        drop(db);
+        let folder = &staging.folder;
+        rename_durably(&folder.join(STAGING), &folder.join(COMMITTED))
+            .and_then(|()| sync_parent(folder))
+            .and_then(|()| switch(folder, &mut || Ok(())))
+            .map_err(|error| StorageError::from_io(&error, folder))
+    }
+}
+
+/// Deletes an uncommitted restore, and finishes a committed one.
+pub(crate) fn recover(folder: &Path) -> Result<(), StorageError> {
+    let recovered = remove_if_present(&folder.join(STAGING)).and_then(|_| switch(folder, &mut || Ok(())));
+    recovered.map(drop).map_err(|error| StorageError::from_io(&error, folder))
+}
+
+/// Moves a committed database into place. `step` runs before each change, so that tests can interrupt it.
+fn switch(folder: &Path, step: &mut dyn FnMut() -> io::Result<()>) -> io::Result<Option<PathBuf>> {
+    let [committed, incoming, outgoing] = [COMMITTED, INCOMING, OUTGOING].map(|name| folder.join(name));
+    if committed.exists() {
+        step()?;
+        fs::create_dir_all(&outgoing)?;
+        move_entries(folder, &outgoing, step)?;
+        step()?;
+        rename_durably(&committed, &incoming)?;
+    }
+    if !incoming.exists() {
+        return Ok(None);
+    }
+    move_entries(&incoming, folder, step)?;
+    let mut kept = None;
+    step()?;
+    if outgoing.exists() && fs::remove_dir(&outgoing).is_err() {
+        let target = unused_name(folder, "before-restore")?;
+        step()?;
+        rename_durably(&outgoing, &target)?;
+        kept = Some(target);
+    }
+    step()?;
+    fs::remove_dir(&incoming)?;
+    sync_parent(&incoming).map(|()| kept)
+}
+
+fn move_entries(from: &Path, to: &Path, step: &mut dyn FnMut() -> io::Result<()>) -> io::Result<()> {
+    for entry in fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()? {
+        let name = entry.file_name();
+        if ![COMMITTED, OUTGOING, REPLACED, "lost+found"].iter().any(|kept| name == *kept) {
+            step()?;
+            fs::rename(entry.path(), to.join(name))?;
+        }
+    }
+    fs::File::open(to)?.sync_all()?;
+    fs::File::open(from)?.sync_all()
+}
+
+fn unused_name(folder: &Path, prefix: &str) -> io::Result<PathBuf> {
+    let replaced = folder.join(REPLACED);
+    fs::create_dir_all(&replaced)?;
+    let mut names = (1..u32::MAX).map(|number| replaced.join(format!("{prefix}-{number}")));
+    names.find(|name| !name.exists()).ok_or_else(|| io::ErrorKind::AlreadyExists.into())
+}
+
+impl LedgerDb {
+    /// Keeps the database as it is now, made of hard links, and returns the copy's folder.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn keep_copy(&self) -> Result<PathBuf, StorageError> {
+        let target = unused_name(self.dir(), "before-sync")
+            .map_err(|error| StorageError::from_io(&error, self.dir()))?;
+        let copied =
+            Checkpoint::new(self.instance.db()).and_then(|checkpoint| checkpoint.create_checkpoint(&target));
+        copied.map(|()| target).map_err(|error| self.instance.error(&error))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn fill(folder: &Path, text: &str, names: &[&str]) {
+        fs::create_dir_all(folder).unwrap();
+        names.iter().for_each(|name| fs::write(folder.join(name), text).unwrap());
+    }
+
+    fn files(folder: &Path) -> Vec<String> {
+        let describe = |entry: fs::DirEntry| {
+            format!(
+                "{}={}",
+                entry.file_name().display(),
+                fs::read_to_string(entry.path()).unwrap_or_default()
+            )
+        };
+        let mut files: Vec<String> =
+            fs::read_dir(folder).unwrap().map(|entry| describe(entry.unwrap())).collect();
+        files.sort();
+        files
+    }
+
+    #[test]
+    fn a_switch_that_is_interrupted_at_any_step_completes_with_both_databases_intact() {
+        for steps in 0.. {
+            let dir = tempfile::tempdir().unwrap();
+            fill(dir.path(), "old", &["CURRENT", "1.sst", "2.sst"]);
+            fill(&dir.path().join(COMMITTED), "new", &["CURRENT", "2.sst", "3.sst"]);
+            let mut allowed = 0..steps;
+            let first =
+                switch(dir.path(), &mut || allowed.next().map(drop).ok_or(io::ErrorKind::StorageFull.into()));
+            recover(dir.path()).unwrap();
+            assert_eq!(
+                files(dir.path()),
+                ["2.sst=new", "3.sst=new", "CURRENT=new", "replaced="],
+                "{steps} steps"
+            );
+            assert_eq!(
+                files(&dir.path().join("replaced/before-restore-1")),
+                ["1.sst=old", "2.sst=old", "CURRENT=old"]
+            );
+            if first.is_ok() {
+                assert!(steps > 8);
+                break;
+            }
+        }
+    }
+
+    #[test]
+    fn an_uncommitted_restore_is_deleted() {
+        let dir = tempfile::tempdir().unwrap();
+        fill(dir.path(), "old", &["CURRENT"]);
+        fill(&dir.path().join(STAGING), "new", &["CURRENT"]);
+        recover(dir.path()).unwrap();
+        assert_eq!(files(dir.path()), ["CURRENT=old"]);
+    }
+}

@@ -1,0 +1,212 @@
+//! The snapshot file format, which also stages a download.
+//!
+//! A file is a tag followed by frames: a little-endian 32-bit length, a CRC-32 of the payload, and the payload. The
+//! first frame is the [`Manifest`], and each further one is a [`Part`]. The groups follow each other in the manifest's
+//! order, each starting with its head. Seals authenticate the contents, and the checksums only tell damage from forgery.
+
+use crate::error::StorageError;
+use crate::files::{partial, remove_if_present, rename_durably, sync_parent};
+use borsh::{BorshDeserialize, BorshSerialize};
+use std::fs::{File, TryLockError};
+use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
+use std::path::{Path, PathBuf};
+use witan_ledger::snapshot::Part;
+use witan_types::codec::bounded;
+use witan_types::genesis::MAX_GROUPS;
+use witan_types::{ChainId, GroupId, Height, Wire};
+
+/// The start of every version's tag.
+const FAMILY: &[u8] = b"witan-snapshot-";
+/// The tag of this version.
+const TAG: &[u8; 17] = b"witan-snapshot-1\n";
+const FRAME_HEADER_BYTES: u64 = 8;
+
+/// The table of contents.
+#[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
+pub struct Manifest {
+    /// The chain.
+    pub chain: ChainId,
+    /// The groups in ascending order, with the heights of their states.
+    #[borsh(deserialize_with = "bounded::<MAX_GROUPS, _, _>")]
+    pub groups: Vec<(GroupId, Height)>,
+}
+
+impl Wire for Manifest {
+    const MAX_BYTES: usize = 32 + 4 + 12 * MAX_GROUPS;
+}
+
+/// The reason that a file cannot be read as a snapshot.
+#[derive(Debug, thiserror::Error)]
+pub enum FileError {
+    /// The system refused.
+    #[error("it cannot be read: {0}")]
+    Io(#[from] io::Error),
+    /// The file lacks the tag.
+    #[error("it is not a Witan snapshot")]
+    NotASnapshot,
+    /// The tag is that of a later format.
+    #[error("its format is newer than this version reads")]
+    Newer,
+    /// The file ends at this offset, inside a frame or before the last one.
+    #[error("it is truncated: it ends after {0} bytes, before the snapshot is complete")]
+    Truncated(u64),
+    /// The frame at this offset has a wrong length, checksum or encoding.
+    #[error("it is damaged: the frame at byte {0} does not match its checksum or cannot be decoded")]
+    Damaged(u64),
+}
+
+/// Reads a file's frames in order. It verifies no seal.
+#[derive(Debug)]
+pub struct SnapshotReader {
+    file: BufReader<File>,
+    offset: u64,
+    length: u64,
+}
+
+impl SnapshotReader {
+    /// Opens a file and reads its manifest.
+    ///
+    /// # Errors
+    /// If it does not start like a snapshot.
+    pub fn open(path: &Path) -> Result<(SnapshotReader, Manifest), FileError> {
+        let (file, mut tag) = (File::open(path)?, Vec::new());
+        let mut reader =
+            SnapshotReader { length: file.metadata()?.len(), file: BufReader::new(file), offset: 0 };
+        reader.offset = reader.file.by_ref().take(TAG.len() as u64).read_to_end(&mut tag)? as u64;
+        match tag.as_slice() {
+            tag if tag == TAG => {}
+            tag if !tag.is_empty() && TAG.starts_with(tag) => {
+                return Err(FileError::Truncated(reader.offset));
+            }
+            tag if tag
+                .strip_prefix(FAMILY)
+                .and_then(<[u8]>::first)
+                .is_some_and(|version| matches!(version, b'2'..=b'9')) =>
+            {
+                return Err(FileError::Newer);
+            }
+            _ => return Err(FileError::NotASnapshot),
+        }
+        let manifest = reader.frame()?;
+        Ok((reader, manifest))
+    }
+
+    /// Reads the next part.
+    ///
+    /// # Errors
+    /// If the file ends or is damaged.
+    pub fn part(&mut self) -> Result<Part, FileError> {
+        self.frame()
+    }
+
+    /// The end of the last frame that was read, and the length of the file.
+    pub fn position(&self) -> (u64, u64) {
+        (self.offset, self.length)
+    }
+
+    fn frame<T: Wire>(&mut self) -> Result<T, FileError> {
+        let header = self.bytes(FRAME_HEADER_BYTES)?;
+        let (length, checksum): (u32, u32) = borsh::from_slice(&header)?;
+        if length as usize > T::MAX_BYTES {
+            return Err(FileError::Damaged(self.offset));
+        }
+        let payload = self.bytes(length.into())?;
+        let value = (crc32fast::hash(&payload) == checksum).then(|| T::decode(&payload).ok()).flatten();
+        let value = value.ok_or(FileError::Damaged(self.offset))?;
+        self.offset += FRAME_HEADER_BYTES + u64::from(length);
+        Ok(value)
+    }
+
+    fn bytes(&mut self, count: u64) -> Result<Vec<u8>, FileError> {
+        let mut bytes = Vec::new();
+        let read = self.file.by_ref().take(count).read_to_end(&mut bytes)?;
+        if read as u64 == count { Ok(bytes) } else { Err(FileError::Truncated(self.length)) }
+    }
+}
+
+/// Appends frames to a file.
+#[derive(Debug)]
+pub struct SnapshotWriter {
+    file: File,
+    path: PathBuf,
+}
+
+impl SnapshotWriter {
+    /// Creates or replaces a file, and writes its manifest.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn create(path: &Path, manifest: &Manifest) -> Result<SnapshotWriter, StorageError> {
+        let created = File::create(path).and_then(|mut file| file.write_all(TAG).map(|()| file));
+        let file = created.map_err(|error| StorageError::from_io(&error, path))?;
+        let mut writer = SnapshotWriter { file, path: path.to_owned() };
+        writer.frame(manifest).map(|()| writer)
+    }
+
+    /// Opens a file to append after its first `length` bytes, and drops the rest.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn resume(path: &Path, length: u64) -> Result<SnapshotWriter, StorageError> {
+        let open = || {
+            let mut file = File::options().write(true).open(path)?;
+            file.set_len(length)?;
+            file.seek(SeekFrom::End(0)).map(|_| SnapshotWriter { file, path: path.to_owned() })
+        };
+        open().map_err(|error| StorageError::from_io(&error, path))
+    }
+
+    /// Appends a part.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn append(&mut self, part: &Part) -> Result<(), StorageError> {
+        self.frame(part)
+    }
+
+    /// Makes the file durable.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn sync(&self) -> Result<(), StorageError> {
+        self.file.sync_all().and_then(|()| sync_parent(&self.path)).map_err(|error| self.error(&error))
+    }
+
+    fn frame(&mut self, value: &impl Wire) -> Result<(), StorageError> {
+        let payload = value.encode();
+        let length = u32::try_from(payload.len()).unwrap_or(u32::MAX);
+        let header = [length.to_le_bytes(), crc32fast::hash(&payload).to_le_bytes()];
+        let written = self.file.write_all(header.as_flattened()).and_then(|()| self.file.write_all(&payload));
+        written.map_err(|error| self.error(&error))
+    }
+
+    fn error(&self, error: &io::Error) -> StorageError {
+        StorageError::from_io(error, &self.path)
+    }
+}
+
+/// Writes a file through `write`, under a temporary name until it is complete and durable. Returns its length.
+///
+/// # Errors
+/// If `write` or the disk fails. The temporary file is then deleted, and an existing file at `path` is unchanged.
+pub fn write_atomically<E: From<StorageError>>(
+    path: &Path,
+    manifest: &Manifest,
+    write: impl FnOnce(&mut SnapshotWriter) -> Result<(), E>,
+) -> Result<u64, E> {
+    let temporary = partial(path);
+    let failed = |error: io::Error| StorageError::from_io(&error, &temporary);
+    // A fixed name lets a retry replace what a crash left, and the lock keeps two writers from sharing it.
+    let lock = File::options().append(true).create(true).open(&temporary).map_err(failed)?;
+    if let Err(TryLockError::WouldBlock) = lock.try_lock() {
+        return Err(failed(io::Error::other("another process is writing this snapshot")).into());
+    }
+    let attempt = || {
+        let mut writer = SnapshotWriter::create(&temporary, manifest)?;
+        write(&mut writer)?;
+        writer.sync()?;
+        let renamed = rename_durably(&temporary, path).and_then(|()| writer.file.stream_position());
+        Ok(renamed.map_err(|error| StorageError::from_io(&error, path))?)
+    };
+    attempt().inspect_err(|_| drop(remove_if_present(&temporary)))
+}

@@ -1,0 +1,103 @@
+//! Disk usage of the ledger by kind of data and by group.
+
+use crate::database::LedgerDb;
+use crate::error::StorageError;
+use crate::files::bytes_under;
+use crate::ledger::{
+    ACCOUNTS, BLOCKS, CHANGES, HEADERS, HISTORY, OUTCOMES, RECEIPTS, SEALS, STATE, TRANSACTIONS,
+};
+use crate::{keys, pages, restore};
+use std::collections::BTreeMap;
+use witan_ledger::Store as _;
+use witan_types::GroupId;
+
+/// The kinds of data, with their column families.
+const KINDS: [(&str, &[&str]); 6] = [
+    ("state", &[STATE]),
+    ("history", &[HISTORY, CHANGES]),
+    ("blocks", &[BLOCKS]),
+    ("receipts", &[RECEIPTS]),
+    ("seals", &[HEADERS, OUTCOMES, SEALS]),
+    ("indexes", &[TRANSACTIONS, ACCOUNTS]),
+];
+/// The maximum number of heights sampled to estimate a group's share of a family that is ordered by height.
+const SAMPLES: u64 = 512;
+
+/// The bytes of the files in the ledger's folder.
+#[derive(Clone, Debug, Default)]
+pub struct Usage {
+    /// Each kind of data with its bytes by group. The sum for a kind is exact, and its split is an estimate.
+    pub kinds: Vec<(&'static str, BTreeMap<GroupId, u64>)>,
+    /// The ledgers that a restore or a state sync replaced.
+    pub replaced: u64,
+    /// Everything in the folder, including the write-ahead log and metadata.
+    pub total: u64,
+}
+
+impl LedgerDb {
+    /// Flushes the memtables and measures the files.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn usage(&self) -> Result<Usage, StorageError> {
+        let (groups, mut kinds) = (self.groups()?, Vec::new());
+        for (kind, families) in KINDS {
+            let mut bytes: BTreeMap<GroupId, u64> = groups.iter().map(|group| (*group, 0)).collect();
+            for family in families {
+                self.instance
+                    .db()
+                    .flush_cf(self.instance.family(family))
+                    .map_err(|error| self.instance.error(&error))?;
+                let weights =
+                    groups.iter().map(|group| self.weight(family, *group)).collect::<Result<Vec<_>, _>>()?;
+                let (mut left, mut weight_left) = (self.family_bytes(family), weights.iter().sum::<u128>());
+                for (total, weight) in bytes.values_mut().zip(weights) {
+                    let share = u64::try_from(u128::from(left) * weight / weight_left).unwrap_or(left);
+                    (*total, left, weight_left) = (*total + share, left - share, weight_left - weight);
+                }
+            }
+            kinds.push((kind, bytes));
+        }
+        let tree = |group: &GroupId| {
+            (*group, pages::paths(self.dir(), *group).iter().map(|it| bytes_under(it)).sum())
+        };
+        kinds.push(("tree", groups.iter().map(tree).collect()));
+        Ok(Usage {
+            kinds,
+            replaced: bytes_under(&self.dir().join(restore::REPLACED)),
+            total: bytes_under(self.dir()),
+        })
+    }
+
+    /// The bytes of a family's table and blob files.
+    pub(crate) fn family_bytes(&self, family: &str) -> u64 {
+        let (db, family) = (self.instance.db(), self.instance.family(family));
+        let size = |property| db.property_int_value_cf(family, property).ok().flatten().unwrap_or(0);
+        size("rocksdb.total-sst-files-size").saturating_add(size("rocksdb.total-blob-file-size"))
+    }
+
+    /// A positive number proportional to a group's bytes in a family. RocksDB's estimate omits blob files, so the
+    /// families that have them are sampled.
+    fn weight(&self, family: &str, group: GroupId) -> Result<u128, StorageError> {
+        let (start, end) = keys::group_range(group);
+        if ![BLOCKS, CHANGES, RECEIPTS].contains(&family) {
+            let range = rocksdb::Range::new(&start, &end);
+            let sizes = self.instance.db().get_approximate_sizes_cf(self.instance.family(family), &[range]);
+            return Ok(u128::from(sizes.first().copied().unwrap_or(0)) + 1);
+        }
+        let store = self.ledger(group);
+        let (oldest, tip) = (store.oldest_receipts(), store.tip().unwrap_or(0));
+        let stride = tip.saturating_sub(oldest) / SAMPLES + 1;
+        let (mut bytes, mut iterator) = (0, self.instance.iterate(family, Some(end)));
+        for height in (oldest..=tip).step_by(usize::try_from(stride).unwrap_or(usize::MAX)) {
+            let prefix = keys::at_height(group, height);
+            iterator.seek(&prefix);
+            while let Some((key, value)) = iterator.item().filter(|(key, _)| key.starts_with(&prefix)) {
+                bytes += (key.len() + value.len()) as u128;
+                iterator.next();
+            }
+            self.instance.finish(&iterator)?;
+        }
+        Ok(bytes * u128::from(stride) + 1)
+    }
+}
