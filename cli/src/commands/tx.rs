@@ -45,6 +45,8 @@ was rejected or expired.";
 const GRACE: Duration = Duration::from_secs(10);
 /// Who signs if nobody is named.
 const FIRST_ACCOUNT: &str = "0";
+/// The default of `--expires`.
+const DEFAULT_EXPIRY: Duration = Duration::from_secs(60);
 /// The longest wait that a node grants.
 const LONGEST_WAIT: Duration = Duration::from_secs(120);
 
@@ -160,7 +162,7 @@ struct Options {
     /// Precondition, such as key=absent; repeatable. `witan tx --help` lists the forms
     #[arg(long, global = true, value_name = "CHECK")]
     check: Vec<String>,
-    /// Time until the transaction expires
+    /// Time until the transaction expires; the default is shortened if the network allows less
     #[arg(long, global = true, default_value = "60s", value_parser = text::duration, value_name = "TIME")]
     expires: Duration,
     /// Stage to wait for
@@ -198,6 +200,19 @@ impl From<WaitFor> for Wait {
     }
 }
 
+fn expiry_within(expires: Duration, lifetime: Duration) -> Result<Duration, CliError> {
+    if expires <= lifetime {
+        Ok(expires)
+    } else if expires == DEFAULT_EXPIRY {
+        // Half leaves room for a clock that is ahead of the network's.
+        Ok(lifetime / 2)
+    } else {
+        Err(CliError::Usage(format!(
+            "--expires {expires:?} is too long: this network allows {lifetime:?} at most"
+        )))
+    }
+}
+
 /// Signs, submits, waits, reports.
 ///
 /// # Errors
@@ -227,12 +242,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let client = contact.node();
     let genesis = client.genesis().await.map_err(failed)?;
     let lifetime = Duration::from_millis(genesis.genesis.parameters.max_tx_lifetime_ms);
-    let expires = args.options.expires;
-    if expires > lifetime {
-        return Err(CliError::Usage(format!(
-            "--expires {expires:?} is too long: this network allows {lifetime:?} at most"
-        )));
-    }
+    let expires = expiry_within(args.options.expires, lifetime)?;
     let expires_ms = u64::try_from(expires.as_millis()).unwrap_or(u64::MAX);
     let mut transaction = Transaction {
         chain: genesis.chain,

@@ -5,7 +5,6 @@ use crate::network::{Testnet, from_nothing, on_four_validators, text_of};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::Write as _;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use witan_rpc::At;
 use witan_rpc::server::ScanRange;
@@ -201,16 +200,11 @@ fn a_node_whose_tree_is_on_disk_has_the_roots_of_the_others_and_proves_keys() {
         writeln!(config, "[storage]\nresident_keys = 0").unwrap();
         testnet.network.start("n0").unwrap();
         testnet.agreement(&testnet.names()).await;
-        assert!(bytes_without_a_name(testnet.pids()["n0"].unwrap()) > 0, "it has written pages");
+        let pages = testnet.network.node("n0").unwrap().home.join("data/ledger/trees/group-1.pages");
+        let before = pages.metadata().unwrap().len();
         a_hundred_random_keys_verify_offline_from_proof_and_genesis_alone(testnet).await;
+        assert!(pages.metadata().unwrap().len() > before, "it has written no pages");
     });
-}
-
-/// The bytes of the files that a process has open and that no folder names.
-fn bytes_without_a_name(pid: u32) -> u64 {
-    let open = std::fs::read_dir(format!("/proc/{pid}/fd")).unwrap();
-    let files = open.filter_map(|file| std::fs::metadata(file.ok()?.path()).ok());
-    files.filter(|file| file.nlink() == 0).map(|file| file.len()).sum()
 }
 
 /// What `witan verify` says of a document: what it proves, or why it proves nothing.

@@ -35,6 +35,12 @@ fn a_crash_or_a_full_disk_during_maintenance_loses_nothing() {
 }
 
 #[test]
+fn pruning_bounds_the_disk_under_an_overwriting_load() {
+    let slot = Slot::take();
+    tell_story(Spec { validators: 1, ..spec(&slot) }, overwrite_and_prune);
+}
+
+#[test]
 fn verification_names_damage_and_its_repair() {
     let slot = Slot::take();
     tell_story(Spec { validators: 1, ..spec(&slot) }, async |testnet| {
@@ -254,4 +260,33 @@ async fn interrupt_maintenance(testnet: &mut Testnet) {
     testnet.network.wait_ready(DEADLINE).await.unwrap();
     assert_eq!(testnet.text_at("n0", "b").await.as_deref(), Some("last"));
     write(testnet, "n0", "again").await;
+}
+
+/// Each round overwrites all 6 MB of the state, so an unpruned ledger would grow by at least that much.
+async fn overwrite_and_prune(testnet: &mut Testnet) {
+    let ledger_bytes = |home: &Path| files(&home.join("data/ledger")).values().map(Vec::len).sum::<usize>();
+    let (home, mut sizes) = (home(testnet, "n0"), Vec::new());
+    let rpc = testnet.network.node("n0").unwrap().rpc.clone();
+    let key_file = testnet.path("account.json");
+    run(&["keys", "new", "--out", text(&key_file), "--plain", "--json"]).await.json();
+    for _ in 0..4 {
+        fill(testnet, "n0", 100).await;
+        tokio::time::sleep(LIFETIME).await;
+        for _ in 0..40 {
+            write(testnet, "n0", "small").await;
+        }
+        // The default expiry exceeds this network's lifetime.
+        run(&["tx", "put", "k", "v", "--rpc", &rpc, "--from", text(&key_file), "--json"]).await.json();
+        run(&["db", "prune", "--keep-blocks", "1", "--home", text(&home), "--json"]).await.json();
+        sizes.push(ledger_bytes(&home));
+    }
+    let (file, follower) = (testnet.path("n0.snapshot"), testnet.network.add_follower().unwrap());
+    create(&home, &file).await;
+    restore(&file, &self::home(testnet, &follower)).await.json();
+    let restored = ledger_bytes(&self::home(testnet, &follower));
+    println!("    pruned: {sizes:?} bytes; restored: {restored} bytes");
+    assert!(
+        restored > 3_000_000 && sizes.iter().all(|size| *size <= restored * 3 / 2),
+        "{sizes:?}, {restored}"
+    );
 }

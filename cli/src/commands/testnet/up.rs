@@ -59,6 +59,9 @@ pub(super) struct Args {
     /// Minimum time between blocks, such as 200ms [default: 0]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     block_time: Option<Duration>,
+    /// How far in the future a transaction may expire; nodes never prune newer blocks [default: 2m]
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    max_tx_lifetime: Option<Duration>,
     /// Number of funded development accounts [default: 10]
     #[arg(long, value_name = "COUNT")]
     accounts: Option<usize>,
@@ -128,7 +131,7 @@ impl Args {
             seed: self.seed,
             port_base: self.port_base.unwrap_or(defaults.port_base),
             block_time: self.block_time.unwrap_or(defaults.block_time),
-            max_tx_lifetime: None,
+            max_tx_lifetime: self.max_tx_lifetime,
             accounts: self.accounts.unwrap_or(defaults.accounts),
             permissioned: self.permissioned,
         }
@@ -144,6 +147,7 @@ impl Args {
             ("--group-nodes", !self.group_nodes.is_empty()),
             ("--permissioned", self.permissioned),
             ("--block-time", self.block_time.is_some()),
+            ("--max-tx-lifetime", self.max_tx_lifetime.is_some()),
             ("--accounts", self.accounts.is_some()),
             ("--seed", self.seed.is_some()),
             ("--port-base", self.port_base.is_some()),

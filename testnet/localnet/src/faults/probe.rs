@@ -24,6 +24,7 @@ const MAX_TRIES: u32 = 100_000;
 pub struct Probe {
     signer: SecretKey,
     chain: ChainId,
+    lifetime_ms: u64,
     keys: BTreeMap<GroupId, Key>,
     in_flight: JoinSet<()>,
 }
@@ -45,6 +46,7 @@ impl Probe {
         Some(Probe {
             signer: SecretKey::from_seed(secret.0),
             chain: genesis.chain(),
+            lifetime_ms: LIFETIME_MS.min(genesis.parameters.max_tx_lifetime_ms / 2),
             keys,
             in_flight: JoinSet::new(),
         })
@@ -78,6 +80,6 @@ impl Probe {
     fn put(&self, key: Key) -> SignedTransaction {
         let now_ms = unix_ms();
         let ops = vec![Op::Put { key, value: now_ms.to_string().into_bytes() }];
-        sign(self.chain, &self.signer, rand::random(), now_ms.saturating_add(LIFETIME_MS), ops)
+        sign(self.chain, &self.signer, rand::random(), now_ms.saturating_add(self.lifetime_ms), ops)
     }
 }
