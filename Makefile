@@ -7,7 +7,7 @@ WITAN := $(CARGO_TARGET_DIR)/release/witan
 RUN_TIER := python3 scripts/testing/run.py
 
 .PHONY: build testnet check test test-full lint unit clients web-test web-soak test-upgrade api-check
-.PHONY: install soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots
+.PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
 
 ## Builds target/release/witan.
 build: install
@@ -80,6 +80,11 @@ soak: build
 	$(WITAN) sim run -n 8 --shards 3 --group-engines 2=pbft,3=raft \
 		--group-nodes 1=n0+n1+n2+n3,2=n2+n3+n4+n5,3=n4+n5+n6+n7 --for $(FOR)
 
+## The simulator with epoch changes: EPOCH_SEEDS spread over engines, attackers, shards and pruning. Needs no node binary.
+EPOCH_SEEDS ?= 1..2000
+sim-epochs:
+	WITAN_EPOCH_SEEDS=$(EPOCH_SEEDS) $(CARGO) test --locked -p witan-testnet --test all sim_epochs::campaign -- --nocapture
+
 ## Four validators of every engine side by side at four puts a second, for QUIET_FOR and until each consensus log has flushed. Reports
 ## peak memory and the slowest commit, and fails if a node exceeds 150 MB. Finds faults that full load hides.
 QUIET_FOR ?= 90m
@@ -118,6 +123,11 @@ KEYS ?= 1000000 10000000
 bench-snapshots: build
 	$(CARGO) build --locked --workspace --example snapshot_speed
 	for keys in $(KEYS); do "$(CARGO_TARGET_DIR)/debug/examples/snapshot_speed" "$(WITAN)" $$keys || exit 1; done
+
+## The pause in commits at an epoch change, for each kind of change.
+bench-epochs: build
+	$(CARGO) build --locked --workspace --example epoch_pause
+	"$(CARGO_TARGET_DIR)/debug/examples/epoch_pause" "$(WITAN)"
 
 ## What the build needs beside rust, gcc, g++, make, python3 and git: libclang for RocksDB's bindings, and RocksDB itself.
 install:

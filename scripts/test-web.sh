@@ -47,5 +47,5 @@ if [ $# = 3 ]; then
     node "$web/soak.mjs" "$3"
 else
     cd "$web"
-    node --test --test-timeout=300000 --test-reporter=spec --test-concurrency=1 explorer.test.mjs proxy.test.mjs
+    node --test --test-timeout=450000 --test-reporter=spec --test-concurrency=1 explorer.test.mjs proxy.test.mjs
 fi

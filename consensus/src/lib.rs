@@ -39,6 +39,7 @@
 //! `docs/ARCHITECTURE.md` explains how to add an engine.
 
 pub mod engine;
+pub mod equivocation;
 pub mod fetch;
 pub mod hotstuff;
 mod pacing;

@@ -39,7 +39,7 @@ pub(crate) struct Outgoing {
     /// The place of the next message.
     pub(crate) next: u64,
     /// How many the receiver has acknowledged.
-    acknowledged: u64,
+    pub(crate) acknowledged: u64,
 }
 
 /// What a block said to one group, kept until that group acknowledges it.

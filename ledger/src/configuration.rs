@@ -1,15 +1,28 @@
 //! The configuration of a network: the state of the root group, which holds nothing else. It stands in records under
 //! reserved keys, from genesis on. Operators change it: read `active` for how, `approving` for what a block does.
 
+mod access;
 mod active;
 mod approving;
 mod epoch;
+mod own_epoch;
 pub mod reading;
+mod recovery;
+mod roster;
+mod terms;
 #[cfg(test)]
 mod tests;
+mod transitions;
 
+pub(crate) use access::Access;
+pub use access::{MAX_SIGNERS, SignerRecord};
 pub(crate) use active::ActiveConfiguration;
 pub use epoch::{EpochRecord, Member, UnsoundEpoch, ValidatorRecord};
+pub(crate) use own_epoch::OwnEpoch;
+pub use recovery::{Authority, Certificate, RecoveryRecord, RootProof};
+pub use roster::{GroupPlan, Roster};
+pub use terms::Terms;
+pub use transitions::GroupRecord;
 
 use crate::records::{Record, Records};
 use crate::slots::{SLOTS, SlotMap};

@@ -20,8 +20,8 @@ use keys::check_key;
 use overlay::Overlay;
 use std::collections::BTreeSet;
 use witan_types::{
-    Block, Check, Envelope, GroupId, Hash, Height, IdentifiedTransaction, Key, Lookup, Op, SignedTransaction,
-    Transaction, TxId, Wire,
+    Block, Check, Envelope, GroupId, Hash, Header, Height, IdentifiedTransaction, Key, Lookup, Op,
+    SignedTransaction, Transaction, TxId, Wire,
 };
 
 /// The most bytes that the gets of one transaction may return, keys and versions included.
@@ -150,7 +150,7 @@ pub(crate) fn execute_block(
         executor.next_index();
     }
     let is_idle = block.payload.envelopes.is_empty() && block.payload.transactions().next().is_none();
-    executor.finish(is_idle)
+    executor.finish(&block.header, is_idle)
 }
 
 /// Executes one block.
@@ -176,6 +176,9 @@ impl Executor<'_> {
         let mut received = Vec::new();
         let me = self.state.me;
         for envelope in envelopes.iter().filter(|envelope| envelope.contents.destination == me) {
+            if self.state.is_retired(envelope) {
+                continue;
+            }
             let GroupState { channels, records, planted, .. } = &mut *self.state;
             if planted.is(PlantedFault::GapsAreConsumed) {
                 channels.skip_gap(envelope);
@@ -183,13 +186,16 @@ impl Executor<'_> {
             let news = channels.receive(envelope, records);
             let replayed = planted.is(PlantedFault::NoReplayCursor);
             let news = if replayed { envelope.contents.messages.as_slice() } else { news };
+            if !news.is_empty() {
+                self.state.raise_fence(envelope);
+            }
             // What is no message is consumed like any other, and asks for nothing.
             let messages = news.iter().filter_map(|bytes| Message::decode(bytes).ok());
-            received.extend(messages.map(|message| (envelope.source(), message)));
+            received.extend(messages.map(|message| (&envelope.seal.outcome, message)));
         }
         let mut signed: Vec<bool> = self.signed(&received);
         signed.reverse();
-        for (source, message) in received {
+        for (&witan_types::Outcome { group: source, epoch, .. }, message) in received {
             match message {
                 Message::Prepare { attempt, since_ms, transaction } => {
                     let is_signed = signed.pop().unwrap_or(false);
@@ -205,16 +211,20 @@ impl Executor<'_> {
                         configuration.obey(source, told, records);
                     }
                 }
+                Message::Opened { base } => self.state.on_opened(source, epoch, base),
+                Message::Close(_) | Message::Access(_) if source != GroupId::ROOT => {}
+                Message::Close(terms) => self.state.close_epoch(*terms),
+                Message::Access(action) => self.state.access.apply(&action, &mut self.state.records),
             }
             self.next_index();
         }
     }
 
     /// For each prepare, in order, whether its transaction is its signer's.
-    fn signed(&self, received: &[(GroupId, Message)]) -> Vec<bool> {
+    fn signed<T>(&self, received: &[(T, Message)]) -> Vec<bool> {
         let transactions = received.iter().filter_map(|(_, message)| match message {
             Message::Prepare { transaction, .. } => Some(transaction.signed()),
-            Message::Vote { .. } | Message::Decision { .. } | Message::Configure(_) => None,
+            _ => None,
         });
         let items: Vec<_> = transactions.collect();
         let bad: BTreeSet<usize> = self.state.scheme.verify_batch(&items).into_iter().collect();
@@ -223,7 +233,26 @@ impl Executor<'_> {
 
     /// A transaction of the block's own.
     fn execute(&mut self, signed: &SignedTransaction, id: TxId) {
-        match self.state.place(&signed.transaction) {
+        let (transaction, deferred) = (&signed.transaction, self.result.deferred.len());
+        let place = self.state.place(transaction);
+        let is_user = place != Place::Elsewhere && self.state.me != GroupId::ROOT;
+        match self.state.access.check(transaction, self.now_ms, 0) {
+            Err(_) if is_user && self.is_full() => self.defer(id, Stopped::Full),
+            Err(reason) if is_user => {
+                self.state.locks.drop_claim(&id);
+                self.receipt(transaction, id, TransactionOutcome::Failed { reason }, Vec::new());
+            }
+            _ => {
+                self.execute_at(place, signed, id);
+                if is_user && self.result.deferred.len() == deferred {
+                    self.state.access.charge(transaction, self.now_ms, &mut self.state.records);
+                }
+            }
+        }
+    }
+
+    fn execute_at(&mut self, place: Place, signed: &SignedTransaction, id: TxId) {
+        match place {
             Place::Here if self.state.me == GroupId::ROOT => self.execute_approval(&signed.transaction, id),
             Place::Here => self.execute_here(&signed.transaction, id),
             Place::Across(_) if signed.transaction.check_form().is_err() => {
@@ -328,9 +357,9 @@ impl Executor<'_> {
         self.overlay.count_at_most(MAX_LOADED_BYTES / 2);
     }
 
-    fn finish(self, is_idle: bool) -> Execution {
+    fn finish(self, header: &Header, is_idle: bool) -> Execution {
         let mut result = self.result;
-        let outbox_root = self.state.end_block(self.height, is_idle);
+        let outbox_root = self.state.end_block(header, is_idle);
         let mut changes = std::mem::take(&mut self.state.records).into_changes(self.height);
         // Reserved keys sort before all others.
         changes.append(&mut self.overlay.into_changes());

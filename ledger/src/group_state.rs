@@ -1,8 +1,11 @@
 //! What a group keeps in state beside the keys of users, each part in a table of its own. In memory while the node runs;
 //! every change is a record in state, from which it is read back.
 
+mod boundary;
+
 use crate::channels::{Channels, Incoming, Outgoing, Sent};
-use crate::configuration::{ActiveConfiguration, EpochRecord, SlotMapRecord, ValidatorRecord};
+use crate::configuration::{Access, ActiveConfiguration, OwnEpoch, SlotMapRecord, ValidatorRecord};
+use crate::directory::Directory;
 use crate::error::LedgerError;
 use crate::execute::groups_of;
 use crate::locks::{ClaimRecord, Holder, LockTable, Mode, modes_of};
@@ -13,8 +16,9 @@ use crate::two_phase::{
     ParticipantStage, ParticipantTable, Place, Planted, PlantedFault, only_reads,
 };
 use crate::value::{Entry, Value};
-use std::collections::BTreeSet;
-use witan_types::{ChainId, Genesis, GroupId, Hash, Height, Key, Scheme, Transaction, Wire};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use witan_types::{ChainId, Epoch, Genesis, GroupId, Hash, Header, Height, Key, Scheme, Transaction, Wire};
 
 /// The state of one group, the keys of users left out.
 ///
@@ -32,6 +36,13 @@ pub(crate) struct GroupState {
     pub(crate) remember_ms: u64,
     /// What the group goes by.
     pub(crate) configuration: ActiveConfiguration,
+    /// The group's own epoch.
+    pub(crate) epoch: OwnEpoch,
+    /// The network's membership. It changes only in the root group.
+    pub(crate) directory: Arc<Directory>,
+    /// For each other group, the oldest epoch whose envelopes count, if that is not the first.
+    fences: BTreeMap<GroupId, Epoch>,
+    pub(crate) access: Access,
     /// What is said to other groups and heard from them.
     pub(crate) channels: Channels,
     /// The keys that undecided transactions hold, whoever coordinates them.
@@ -56,6 +67,10 @@ impl GroupState {
             scheme,
             remember_ms: prepare_timeout_ms,
             configuration: ActiveConfiguration::first(genesis, me),
+            epoch: OwnEpoch::first(genesis, me),
+            directory: Arc::new(Directory::first(genesis)),
+            fences: BTreeMap::new(),
+            access: Access::default(),
             channels: Channels::default(),
             locks: LockTable::new(prepare_timeout_ms),
             coordinator: CoordinatorTable::default(),
@@ -103,7 +118,15 @@ impl GroupState {
             Record::Approval(operator) => self.configuration.restore_approval(operator, decode(bytes)?),
             Record::Configuration => self.configuration.restore_configuration(decode(bytes)?),
             Record::Parameters => self.configuration.restore_parameters(decode(bytes)?),
-            Record::Epoch(..) => drop(decode::<EpochRecord>(bytes)?),
+            Record::Epoch(..) | Record::Group(_) | Record::Roster | Record::Recovery(..) => {
+                Arc::make_mut(&mut self.directory)
+                    .restore(record, bytes)
+                    .map_err(|error| error.to_string())?;
+            }
+            Record::OwnEpoch => self.epoch = decode(bytes)?,
+            Record::Fence(group) => drop(self.fences.insert(group, decode::<boundary::Fence>(bytes)?.0)),
+            Record::Signer(account) => drop(self.access.signers.insert(account, decode(bytes)?)),
+            Record::Restricted => self.access.is_restricted = true,
             Record::SlotMap => drop(decode::<SlotMapRecord>(bytes)?),
             Record::Validator(_) => drop(decode::<ValidatorRecord>(bytes)?),
         }
@@ -158,8 +181,9 @@ impl GroupState {
     }
 
     /// Ends a block, whose records are complete then: the root of its outbox.
-    pub(crate) fn end_block(&mut self, height: Height, is_idle: bool) -> Hash {
-        let outbox_root = self.channels.close(height, is_idle, &mut self.records);
+    pub(crate) fn end_block(&mut self, header: &Header, is_idle: bool) -> Hash {
+        self.start_due_epochs(header);
+        let outbox_root = self.channels.close(header.height, is_idle, &mut self.records);
         for id in self.locks.changed_claims() {
             match self.locks.claim_record(&id) {
                 Some(claim) => self.records.put(Record::Claim(id), &claim),

@@ -2,6 +2,7 @@
 //! not flushed yet included.
 
 mod cross_group;
+mod epochs;
 mod proofs;
 mod recover;
 mod seen;
@@ -60,6 +61,8 @@ pub struct Ledger<S> {
     unflushed: Unflushed,
     seen: SeenSet,
     state: GroupState,
+    /// The epoch that operators imposed after the tip. It enters the state with its first block.
+    imposed: Option<configuration::RecoveryRecord>,
 }
 
 /// The state as the newest block left it.
@@ -123,6 +126,7 @@ impl<S: Store> Ledger<S> {
             unflushed,
             seen: SeenSet::default(),
             state: GroupState::first(genesis, group, Scheme::Ed25519),
+            imposed: None,
         };
         (ledger, commit)
     }
@@ -156,6 +160,7 @@ impl<S: Store> Ledger<S> {
             unflushed,
             seen,
             state,
+            imposed: None,
         })
     }
 
@@ -167,6 +172,9 @@ impl<S: Store> Ledger<S> {
         let header = &block.header;
         assert_eq!(header.height, self.tip.height + 1, "blocks must execute in order");
         assert_eq!(header.parent, self.outcome.block_id, "a block must execute on its parent's state");
+        if header.epoch != self.tip.epoch {
+            self.state.enter_epoch(&self.tip, self.imposed.take());
+        }
         let Ledger { store, unflushed, seen, state, genesis_parameters, .. } = self;
         let view = Latest { store: &*store, unflushed };
         let is_seen =
@@ -177,7 +185,8 @@ impl<S: Store> Ledger<S> {
         let root = self.trees.advance(hashes(&changes));
         self.seen.advance(header.time_ms);
         self.seen.extend(receipts.iter().map(|receipt| (receipt.id, receipt.expires_at_ms)));
-        self.outcome = outcome_of(header, root, &receipts, outbox_root);
+        let next_epoch = self.state.epoch.next.as_ref().map(|next| next.record.hash());
+        self.outcome = Outcome { next_epoch, ..outcome_of(header, root, &receipts, outbox_root) };
         self.tip = header.clone();
         let outcome = self.outcome.clone();
         let commit = Arc::new(BlockCommit { block, outcome, receipts, parties, changes });

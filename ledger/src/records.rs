@@ -24,6 +24,13 @@ const EPOCH: u8 = b'E';
 const SLOT_MAP: u8 = b'M';
 const PARAMETERS: u8 = b'P';
 const VALIDATOR: u8 = b'V';
+const FENCE: u8 = b'F';
+const GROUP: u8 = b'G';
+const OWN_EPOCH: u8 = b'N';
+const ROSTER: u8 = b'R';
+const SIGNER: u8 = b'S';
+const RESTRICTED: u8 = b'T';
+const RECOVERY: u8 = b'Y';
 
 /// Names a record.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -54,6 +61,20 @@ pub enum Record {
     Parameters,
     /// In the root group, a validator by its place among all.
     Validator(ValidatorIndex),
+    /// The oldest epoch of a group whose envelopes still count.
+    Fence(GroupId),
+    /// In the root group, a group's latest terms and pending enrolments.
+    Group(GroupId),
+    /// The group's own epoch, once the first has ended.
+    OwnEpoch,
+    /// In the root group, the validators, engines and protocol version that operators want.
+    Roster,
+    /// An account's permission and quota.
+    Signer(Account),
+    /// Whether only allowed accounts may sign.
+    Restricted,
+    /// In the root group, an epoch that operators imposed on a group.
+    Recovery(GroupId, Epoch),
 }
 
 impl Record {
@@ -75,6 +96,15 @@ impl Record {
             Record::SlotMap => vec![0, SLOT_MAP],
             Record::Parameters => vec![0, PARAMETERS],
             Record::Validator(place) => [&[0, VALIDATOR][..], &place.0.to_be_bytes()].concat(),
+            Record::Fence(group) => of_group(FENCE, group),
+            Record::Group(group) => of_group(GROUP, group),
+            Record::OwnEpoch => vec![0, OWN_EPOCH],
+            Record::Roster => vec![0, ROSTER],
+            Record::Signer(Account(PublicKey(bytes))) => [&[0, SIGNER][..], bytes].concat(),
+            Record::Restricted => vec![0, RESTRICTED],
+            Record::Recovery(group, epoch) => {
+                [of_group(RECOVERY, group), epoch.0.to_be_bytes().to_vec()].concat()
+            }
         })
     }
 
@@ -104,6 +134,13 @@ impl Record {
             SLOT_MAP if rest.is_empty() => Some(Record::SlotMap),
             PARAMETERS if rest.is_empty() => Some(Record::Parameters),
             VALIDATOR => place().map(Record::Validator),
+            FENCE => group().map(Record::Fence),
+            GROUP => group().map(Record::Group),
+            OWN_EPOCH if rest.is_empty() => Some(Record::OwnEpoch),
+            ROSTER if rest.is_empty() => Some(Record::Roster),
+            SIGNER => rest.try_into().ok().map(|bytes| Record::Signer(Account(PublicKey(bytes)))),
+            RESTRICTED if rest.is_empty() => Some(Record::Restricted),
+            RECOVERY => Some(Record::Recovery(group()?, Epoch(after_group()?))),
             _ => None,
         }
     }

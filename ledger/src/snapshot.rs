@@ -12,6 +12,7 @@
 
 mod cut;
 mod export;
+mod links;
 mod sort;
 #[cfg(test)]
 mod tests;
@@ -20,20 +21,20 @@ mod verify;
 pub use crate::tree::chunk::{Position, StateChunk, Subtree};
 pub use cut::{Outline, Progress, cut_state};
 pub use export::Export;
+pub use links::RootLink;
 pub use sort::Scratch;
 pub use verify::SnapshotVerifier;
 
-use crate::configuration::reading;
+use crate::configuration::{EpochRecord, reading};
 use crate::directory::Directory;
 use crate::records::Record;
 use crate::slots::SLOTS;
 use crate::tree::{SlotMarker, SlotState, Tree};
 use crate::value::{Entry, Receipt};
 use borsh::{BorshDeserialize, BorshSerialize};
+use std::collections::BTreeMap;
 use witan_types::codec::bounded;
-use witan_types::{
-    ChainId, Committee, Epoch, GroupId, Header, Height, Key, Scheme, SealedBlock, SealedHeader, Wire,
-};
+use witan_types::{ChainId, Epoch, GroupId, Header, Height, Key, Scheme, SealedBlock, SealedHeader, Wire};
 
 /// The number of blocks below its tip for which a store can reproduce the whole state, reserved keys included.
 pub const STATE_WINDOW: u64 = 256;
@@ -47,12 +48,14 @@ const MAX_PAST_BLOCKS: usize = 256;
 const MAX_RECEIPTS: usize = crate::execute::MAX_RECEIPT_BYTES / 32;
 
 /// The first part of a snapshot.
-#[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Head {
     /// The block after which the state was taken.
     pub block: SealedBlock,
     /// The number of keys. No seal covers it, so it serves only to show progress.
     pub keys: u64,
+    /// For the root group: the steps from its first epoch to the block's. Encoded only if that is a later one.
+    pub links: Vec<RootLink>,
 }
 
 /// The sealed header of the snapshot's block or an earlier one.
@@ -113,6 +116,9 @@ pub enum SnapshotError {
     /// A part belongs to another chain, group or epoch.
     #[error("block {0} belongs to a different chain, group or epoch")]
     Foreign(Height),
+    /// A shard's block belongs to an epoch that the root group has not announced yet.
+    #[error("block {0} belongs to an epoch that the root group's state does not list")]
+    UnknownEpoch(Height),
     /// A seal lacks a quorum of valid signatures, or is another block's.
     #[error("the seal of block {0} is not a valid quorum certificate for that block")]
     Seal(Height),
@@ -136,13 +142,13 @@ pub enum SnapshotError {
     Aborted(String),
 }
 
-/// The facts about a group, all derived from genesis, that determine a valid snapshot.
+/// The facts about a group, derived from genesis and the root group's state, that determine a valid snapshot.
 #[derive(Clone, Debug)]
 pub struct Rules {
     chain: ChainId,
     group: GroupId,
-    epoch: Epoch,
-    committee: Committee,
+    epochs: BTreeMap<Epoch, EpochRecord>,
+    scheme: Scheme,
     tx_lifetime_ms: u64,
     markers: Vec<Option<SlotMarker>>,
 }
@@ -150,18 +156,24 @@ pub struct Rules {
 impl Rules {
     /// Returns a group's rules, or `None` if there is no such group.
     pub fn new(directory: &Directory, group: GroupId, tx_lifetime_ms: u64, scheme: Scheme) -> Option<Rules> {
-        let (entry, marker) =
-            (directory.group(group)?, SlotMarker { incarnation: 0, state: SlotState::Serving });
+        directory.group(group)?;
+        let marker = SlotMarker { incarnation: 0, state: SlotState::Serving };
         let markers =
             (0..SLOTS).map(|slot| (directory.slots().owner_of_slot(slot) == group).then_some(marker));
         Some(Rules {
             chain: directory.chain(),
             group,
-            epoch: entry.epoch,
-            committee: entry.committee.clone().under(scheme),
+            epochs: directory.epochs(group).map(|record| (record.epoch, record.clone())).collect(),
+            scheme,
             tx_lifetime_ms,
             markers: markers.collect(),
         })
+    }
+
+    /// Returns the same rules with the epochs of a newer directory.
+    #[must_use]
+    pub fn with_epochs(&self, directory: &Directory) -> Rules {
+        Rules::new(directory, self.group, self.tx_lifetime_ms, self.scheme).unwrap_or_else(|| self.clone())
     }
 
     /// The group.
@@ -180,16 +192,22 @@ impl Rules {
     /// If it is another group's, or the seal is invalid.
     pub fn verify_seal(&self, sealed: &SealedHeader) -> Result<(), SnapshotError> {
         let Header { chain, group, epoch, height, .. } = sealed.header;
-        if (chain, group, epoch) != (self.chain, self.group, self.epoch) {
+        if (chain, group) != (self.chain, self.group) {
             return Err(SnapshotError::Foreign(height));
         }
-        let is_valid = sealed.is_consistent() && sealed.seal.verify(&self.committee).is_ok();
+        let record = self.epochs.get(&epoch).ok_or(SnapshotError::UnknownEpoch(height))?;
+        if record.closed.is_some_and(|(last, _)| height > last) {
+            return Err(SnapshotError::Foreign(height));
+        }
+        let is_valid =
+            sealed.is_consistent() && sealed.seal.verify(&record.committee().under(self.scheme)).is_ok();
         if is_valid { Ok(()) } else { Err(SnapshotError::Seal(height)) }
     }
 
     /// Whether the consecutive blocks from `oldest` to `head` are all that a node needs to continue after `head`.
     fn is_enough_history(&self, head: &Header, oldest: &Header) -> bool {
-        let headers = self.committee.size().saturating_mul(HEADERS_PER_MEMBER) as u64;
+        let members = self.epochs.get(&head.epoch).map_or(0, |record| record.members.len());
+        let headers = members.saturating_mul(HEADERS_PER_MEMBER) as u64;
         oldest.height <= 1
             || (oldest.time_ms.saturating_add(self.tx_lifetime_ms) < head.time_ms
                 && head.height.saturating_sub(oldest.height) + 1 >= headers)

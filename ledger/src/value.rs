@@ -149,6 +149,10 @@ pub enum FailureReason {
     StaleVersion,
     /// An approval of a change that can't be.
     BadChange,
+    /// The network admits only listed signers, and this one is not listed.
+    NotPermitted,
+    /// The signer has used up its quota for this minute, or a validator has rejoined too often.
+    QuotaExceeded,
 }
 
 impl FailureReason {
@@ -164,6 +168,8 @@ impl FailureReason {
             FailureReason::NotAnOperator => "NOT_AN_OPERATOR",
             FailureReason::StaleVersion => "STALE_VERSION",
             FailureReason::BadChange => "BAD_CHANGE",
+            FailureReason::NotPermitted => "NOT_PERMITTED",
+            FailureReason::QuotaExceeded => "QUOTA_EXCEEDED",
         }
     }
 }

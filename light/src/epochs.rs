@@ -5,9 +5,12 @@ use crate::{VerifiedBlock, Verifier};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeMap;
 use witan_ledger::records::Record;
-use witan_ledger::{EpochLink, EpochRecord, PortableEpoch, PortableStateProof, Value};
+use witan_ledger::{
+    Directory, EpochLink, EpochRecord, Member, PortableEpoch, PortableStateProof, ValidatorRecord, Value,
+};
 use witan_types::{
-    BlockId, ChainId, Committee, EngineKind, Epoch, Genesis, GroupId, Hash, Height, Seal, Wire,
+    BlockId, ChainId, Committee, EngineKind, Epoch, Genesis, GroupId, Hash, Height, Seal, ValidatorIndex,
+    Wire,
 };
 
 /// The most epochs of all groups together that a verifier keeps. Each one that it learns was proved, so nobody but a network
@@ -34,6 +37,7 @@ impl Wire for Checkpoint {
 #[derive(Clone, Debug)]
 pub(crate) struct Era {
     committee: Committee,
+    members: Vec<Member>,
     engine: EngineKind,
     hash: Hash,
     /// Its last block, if that is known.
@@ -84,7 +88,10 @@ impl Eras {
             None if is_full => return Err(LightError::TooManyEpochs),
             None => {
                 let (committee, engine, last) = (record.committee(), record.engine, record.closed);
-                self.0.insert((group, epoch), Era { committee, engine, hash, last });
+                self.0.insert(
+                    (group, epoch),
+                    Era { committee, members: record.members.clone(), engine, hash, last },
+                );
             }
             Some(known) => {
                 let agree = known.last.is_none() || record.closed.is_none() || known.last == record.closed;
@@ -135,6 +142,19 @@ impl Eras {
 }
 
 impl Verifier {
+    /// A verifier that trusts every epoch of a directory: for a node, which has executed the root group's chain itself.
+    ///
+    /// # Errors
+    /// If the directory has more than [`MAX_EPOCHS`] epochs.
+    pub fn of_directory(directory: &Directory) -> Result<Verifier, LightError> {
+        let mut eras = Eras::default();
+        directory
+            .groups()
+            .flat_map(|(group, _)| directory.epochs(group))
+            .try_for_each(|record| eras.learn(record))?;
+        Ok(Verifier { chain: directory.chain(), eras })
+    }
+
     /// A verifier that starts at a checkpoint. It trusts no genesis: the epochs of all other groups, the first ones included,
     /// have to be proved to it ([`Verifier::learn_epoch`]).
     ///
@@ -234,6 +254,11 @@ impl Verifier {
         }
         record.check().map_err(|why| LightError::UnsoundEpoch(group, epoch, why))?;
         Ok(VerifiedEpoch { at: VerifiedBlock::of(&header.header), record })
+    }
+
+    /// The member at a committee index, in an epoch that is known.
+    pub fn member(&self, group: GroupId, epoch: Epoch, index: ValidatorIndex) -> Option<&ValidatorRecord> {
+        self.eras.0.get(&(group, epoch))?.members.get(index.at()).map(|member| &member.validator)
     }
 
     /// The engine of a group in an epoch that is known.

@@ -5,3 +5,4 @@ pub(crate) mod backend;
 pub(crate) mod epoch_view;
 pub(crate) mod peer_queries;
 pub(crate) mod readiness_log;
+pub(crate) mod rejoin;

@@ -118,7 +118,8 @@ pub enum NodeError {
     Panicked,
     /// Genesis lists the validator key with a different node id.
     #[error(
-        "genesis lists this validator key with node id {listed}, but keys/node.key is {own}: restore that node key"
+        "genesis lists this validator key with node id {listed}, but keys/node.key is {own}: restore that node key, \
+         or set node.newcomer = true if it has been rotated"
     )]
     OtherNode {
         /// The node id in genesis.
@@ -130,7 +131,7 @@ pub enum NodeError {
     #[error(
         "genesis lists this node as validator {name}, but keys/validator.key is missing or is a different \
          key: restore the listed key together with signed/. A non-voting node needs its own home (`witan \
-         init --follower`)"
+         init --follower`). If the key has been rotated, set node.newcomer = true"
     )]
     NoValidatorKey {
         /// The validator's name in genesis.
@@ -139,11 +140,23 @@ pub enum NodeError {
     /// The genesis of a permissioned network does not list this node.
     #[error(
         "the network is permissioned, and its genesis lists node {node} neither in validators nor in \
-         followers, so no member would accept its connections. Use the home of a listed node"
+         followers, so no member would accept its connections. Use the home of a listed node, or set \
+         node.newcomer = true if the operators have added this one since"
     )]
     NotAdmitted {
         /// This node's id.
         node: NodeId,
+    },
+    /// The chain has moved to a protocol version that this release lacks.
+    #[error(
+        "the network has moved to protocol version {needed}, but this release (witan {}) supports only up to \
+         version {}: install a release that supports version {needed} and start the node again. Its data is intact",
+        env!("CARGO_PKG_VERSION"),
+        witan_types::NEWEST_PROTOCOL
+    )]
+    UnsupportedProtocol {
+        /// The version of the next epoch.
+        needed: u32,
     },
     /// An existing home lacks a file that must be restored from a backup.
     #[error("{} is missing: restore that file, and start again", path.display())]

@@ -5,6 +5,7 @@
 //! genesis.json         the parameters on which all validators agree
 //! keys/node.key        the network identity key
 //! keys/validator.key   the consensus signing key; a node without one is a follower
+//! keys/validator-next.key   the key that replaces it, during a rotation
 //! data/                the databases, the process lock and the admin socket
 //! ```
 
@@ -110,6 +111,16 @@ impl Home {
         self.keys_path().join("validator.key")
     }
 
+    /// Returns the path of the key that replaces the consensus signing key during a rotation.
+    pub fn next_validator_key_path(&self) -> PathBuf {
+        self.keys_path().join("validator-next.key")
+    }
+
+    /// Returns the path of the file that makes a validator ask for its vote back when it starts.
+    pub fn rejoin_request_path(&self) -> PathBuf {
+        self.data_path().join("REJOIN")
+    }
+
     /// Returns the path of the data directory.
     pub fn data_path(&self) -> PathBuf {
         self.root.join("data")
@@ -183,6 +194,15 @@ impl Home {
                 .then(|| keys::load_with(&validator, password, self.access))
                 .transpose()?,
         })
+    }
+
+    /// Loads the next consensus signing key, if a rotation has made one.
+    ///
+    /// # Errors
+    /// If the key file is unusable.
+    pub fn next_validator_key(&self, password: &PasswordSource) -> Result<Option<SecretKey>, NodeError> {
+        let path = self.next_validator_key_path();
+        exists(&path)?.then(|| keys::load_with(&path, password, self.access)).transpose()
     }
 
     /// Reads the bearer token from `path`, which is relative to the home unless absolute.

@@ -45,6 +45,7 @@ mod health;
 pub mod home;
 mod ingress;
 pub mod keys;
+mod log_keys;
 pub mod maintenance;
 mod os;
 pub mod prune;
@@ -52,11 +53,10 @@ mod remote;
 mod run;
 mod runtime;
 mod state_sync;
+mod topology;
 mod wire;
 
 pub use api::epoch_view::epoch_view;
 pub use error::NodeError;
 pub use run::run;
-
-/// The epoch that genesis starts.
-const FIRST_EPOCH: witan_types::Epoch = witan_types::Epoch(1);
+pub use witan_consensus::equivocation;

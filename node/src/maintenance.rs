@@ -17,6 +17,7 @@ pub use verify::{Damage, VerifiedGroup, VerifyReport, verify};
 use crate::config::{Config, Overrides};
 use crate::error::NodeError;
 use crate::home::{DataLock, Home};
+use crate::topology::Live;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -36,7 +37,7 @@ pub type Report<'a> = &'a dyn Fn(&str);
 #[derive(Clone, Debug)]
 pub(crate) struct Ledgers {
     pub(crate) db: LedgerDb,
-    pub(crate) directory: Arc<Directory>,
+    pub(crate) directory: Live<Directory>,
     tx_lifetime_ms: u64,
     /// The free space that temporary files must leave. It is twice the node's limit, so that they never make it stop.
     pub(crate) reserve_bytes: u64,
@@ -47,7 +48,7 @@ impl Ledgers {
     pub(crate) fn new(
         db: LedgerDb,
         genesis: &Genesis,
-        directory: Arc<Directory>,
+        directory: Live<Directory>,
         config: &Config,
     ) -> Ledgers {
         let (tx_lifetime_ms, reserve_bytes) =
@@ -63,13 +64,15 @@ impl Ledgers {
             return Err(NodeError::NoLedger { home: home.root().to_owned() });
         }
         let db = LedgerDb::open(&home.data_path(), genesis.chain(), Options::default())?;
-        let ledgers = Ledgers::new(db, &genesis, Arc::new(Directory::first(&genesis)), &config);
+        // A damaged root group is for `db verify` to report.
+        let directory = Directory::read(&genesis, &Failures::default().watch(&db).ledger(GroupId::ROOT));
+        let ledgers = Ledgers::new(db, &genesis, directory.into(), &config);
         // No running node needs a reserve.
         Ok((Ledgers { reserve_bytes: 0, ..ledgers }, lock))
     }
 
     pub(crate) fn rules(&self, group: GroupId) -> Result<Rules, NodeError> {
-        let rules = Rules::new(&self.directory, group, self.tx_lifetime_ms, Scheme::Ed25519);
+        let rules = Rules::new(&self.directory.get(), group, self.tx_lifetime_ms, Scheme::Ed25519);
         Ok(rules.ok_or(witan_ledger::LedgerError::UnknownGroup(group))?)
     }
 

@@ -4,6 +4,7 @@ use crate::config::{Config, Overrides};
 use crate::error::NodeError;
 use crate::home::Home;
 use crate::os::priority;
+use crate::topology::Live;
 use serde::{Deserialize, Serialize};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -58,7 +59,8 @@ pub fn prune_home(
     let (config, genesis, _lock) = (home.config(&Overrides::default())?, home.genesis()?, home.lock()?);
     let storage = Storage::open(&home.data_path(), Options::default())?;
     storage.set_identity(genesis.chain())?;
-    let pruner = Pruner::new(storage, &genesis, Arc::new(Directory::first(&genesis)), &config);
+    let directory = Directory::read(&genesis, &storage.ledger(GroupId::ROOT));
+    let pruner = Pruner::new(storage, &genesis, directory.into(), &config);
     Ok(pruner.prune_and_compact(Some(keep_blocks), progress)?)
 }
 
@@ -67,7 +69,7 @@ pub(crate) type Limit = Box<dyn Fn(GroupId, Height, bool) -> Height + Send + Syn
 
 pub(crate) struct Pruner {
     storage: Storage,
-    directory: Arc<Directory>,
+    directory: Live<Directory>,
     tx_lifetime_ms: u64,
     min_free_bytes: u64,
     configured: Retention,
@@ -81,7 +83,7 @@ impl Pruner {
     pub(crate) fn new(
         storage: Storage,
         genesis: &Genesis,
-        directory: Arc<Directory>,
+        directory: Live<Directory>,
         config: &Config,
     ) -> Pruner {
         let tx_lifetime_ms = genesis.parameters.max_tx_lifetime_ms;
@@ -191,7 +193,7 @@ impl Pruner {
         let prune_group = |group| {
             let store = self.storage.ledger(group);
             let (before, plan) =
-                (store.floor(), retention.plan(&store, &self.directory, group, self.tx_lifetime_ms));
+                (store.floor(), retention.plan(&store, &self.directory.get(), group, self.tx_lifetime_ms));
             let target = (self.limit)(group, plan.floor, is_requested);
             let mut floor = store.prune_step(target, &plan.pinned)?;
             // A state sync may replace the group meanwhile, which leaves it without a sealed block for a time.

@@ -12,6 +12,7 @@ mod responses;
 pub(crate) use queries::{IncomingQuery, PendingQueries};
 
 use crate::os::clock::Clock;
+use crate::topology::Topology;
 use crate::wire;
 use message::{Answer, FORWARDED_BYTES, MAX_FORWARDED, MAX_KEYS, PartStep, Query, QueryKind, TxStatus};
 use outbox::Outbox;
@@ -27,7 +28,9 @@ use witan_light::{LightError, Verifier};
 use witan_p2p::{Misbehaviour, Network};
 use witan_replica::Admission;
 use witan_rpc::{NotReady, RpcError};
-use witan_types::{BlockId, Genesis, GroupId, Height, IdentifiedTransaction, Key, NodeId, TxId, Wire as _};
+use witan_types::{
+    BlockId, Epoch, Genesis, GroupId, Height, IdentifiedTransaction, Key, NodeId, TxId, Wire as _,
+};
 
 /// The timeout before trying the next member.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -40,27 +43,19 @@ const READ_RETRY: Duration = Duration::from_millis(50);
 /// The maximum number of concurrent requests per member. It is below the network's limit, which replicas share.
 const MAX_IN_FLIGHT: usize = 24;
 
-/// The members of a remote group.
-#[derive(Debug)]
-struct Members {
-    names: Vec<String>,
-    nodes: Vec<NodeId>,
-    /// The number of matching answers that includes an honest one: f + 1.
-    enough: usize,
-}
-
 /// The remote groups, with this node's outstanding requests and transactions for them.
 #[derive(Debug)]
 pub(crate) struct RemoteGroups {
-    groups: BTreeMap<GroupId, Members>,
-    verifier: Verifier,
+    topology: Topology,
+    /// The verifier of proofs, with the directory that it was made from.
+    verifier: Mutex<(Arc<Directory>, Arc<Verifier>)>,
     network: Network,
     clock: Clock,
     started: Instant,
     next_member: AtomicUsize,
     queries: Arc<PendingQueries>,
     /// Limits concurrent requests to each member.
-    places: BTreeMap<NodeId, Semaphore>,
+    places: Mutex<BTreeMap<NodeId, Arc<Semaphore>>>,
     /// The maximum distance from the local clock to a transaction's expiry.
     longest_ms: u64,
     kept: Mutex<Outbox>,
@@ -100,36 +95,25 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl RemoteGroups {
-    /// Creates the client for all shards that are not in `hosted`.
+    /// Creates the client for all shards that are not hosted.
     ///
     /// # Errors
     /// If the genesis is invalid.
     pub(crate) fn new(
-        (genesis, directory): (&Genesis, &Directory),
-        hosted: &[GroupId],
+        genesis: &Genesis,
+        topology: Topology,
         limits: Limits,
         network: Network,
         queries: Arc<PendingQueries>,
         clock: Clock,
     ) -> Result<RemoteGroups, LightError> {
-        let members = |group: GroupId| {
-            let members = directory.members(group);
-            let max_faulty = directory.group(group).map_or(0, |entry| entry.committee.max_faulty());
-            Members {
-                names: members.iter().map(|member| member.name.clone()).collect(),
-                nodes: members.iter().map(|member| member.node).collect(),
-                enough: max_faulty.saturating_add(1),
-            }
-        };
-        let others = directory.shards().filter(|group| !hosted.contains(group));
-        let groups: BTreeMap<GroupId, Members> = others.map(|group| (group, members(group))).collect();
-        let nodes = groups.values().flat_map(|members| members.nodes.iter().copied());
+        let directory = topology.directory.get();
         let parameters = &genesis.parameters;
         Ok(RemoteGroups {
-            places: nodes.map(|node| (node, Semaphore::new(MAX_IN_FLIGHT))).collect(),
+            places: Mutex::default(),
             longest_ms: parameters.max_tx_lifetime_ms.saturating_add(parameters.max_drift_ms),
-            groups,
-            verifier: Verifier::new(genesis)?,
+            verifier: Mutex::new((Arc::clone(&directory), Arc::new(Verifier::of_directory(&directory)?))),
+            topology,
             network,
             started: Instant::now(),
             clock,
@@ -142,28 +126,51 @@ impl RemoteGroups {
 
     /// Whether `group` is remote.
     pub(crate) fn has(&self, group: GroupId) -> bool {
-        self.groups.contains_key(&group)
+        !self.topology.hosts(group) && self.topology.directory.get().group(group).is_some()
     }
 
     /// Returns the remote groups.
     pub(crate) fn groups(&self) -> impl Iterator<Item = GroupId> {
-        self.groups.keys().copied()
+        let shards: Vec<GroupId> = self.topology.directory.get().shards().collect();
+        shards.into_iter().filter(|group| !self.topology.hosts(*group))
+    }
+
+    fn names(&self, group: GroupId) -> Vec<String> {
+        self.topology.directory.get().members(group).iter().map(|member| member.name.clone()).collect()
+    }
+
+    /// The verifier for the latest directory.
+    fn verifier(&self) -> Arc<Verifier> {
+        let (mut cached, directory) = (lock(&self.verifier), self.topology.directory.get());
+        if !Arc::ptr_eq(&cached.0, &directory)
+            && let Ok(verifier) = Verifier::of_directory(&directory)
+        {
+            *cached = (directory, Arc::new(verifier));
+        }
+        Arc::clone(&cached.1)
+    }
+
+    /// Reports a member for a proof that does not verify, unless this node's root group has not reached its epoch.
+    fn report_forgery(&self, node: NodeId, group: GroupId, epochs: impl IntoIterator<Item = Epoch>) {
+        let latest = self.topology.directory.get().group(group).map(|entry| entry.epoch);
+        if epochs.into_iter().all(|epoch| Some(epoch) <= latest) {
+            self.network.report(node, Misbehaviour::Forged);
+        }
     }
 
     /// Returns the error for a query that only a host of `group` can serve, naming its members.
     pub(crate) fn not_hosted(&self, group: GroupId) -> RpcError {
-        match self.groups.get(&group) {
-            Some(members) => RpcError::NotHosted { group, nodes: members.names.clone() },
-            None => RpcError::not_found(format!("group {group}")),
+        match self.has(group) {
+            true => RpcError::NotHosted { group, nodes: self.names(group) },
+            false => RpcError::not_found(format!("group {group}")),
         }
     }
 
     /// Returns the connected members, rotated on each call to spread the load.
     fn in_turn(&self, group: GroupId) -> Vec<NodeId> {
-        let Some(members) = self.groups.get(&group) else { return Vec::new() };
         let connected: BTreeSet<NodeId> = self.network.peers().into_iter().map(|peer| peer.node).collect();
-        let mut nodes: Vec<NodeId> =
-            members.nodes.iter().filter(|node| connected.contains(node)).copied().collect();
+        let mut nodes = self.topology.directory.get().nodes(group);
+        nodes.retain(|node| connected.contains(node));
         let turn = self.next_member.fetch_add(1, Ordering::Relaxed);
         if let Some(first) = turn.checked_rem(nodes.len()) {
             nodes.rotate_left(first);
@@ -171,19 +178,27 @@ impl RemoteGroups {
         nodes
     }
 
+    /// The number of matching answers that includes an honest one: f + 1.
     fn enough(&self, group: GroupId) -> usize {
-        self.groups.get(&group).map_or(usize::MAX, |members| members.enough)
+        self.topology
+            .directory
+            .get()
+            .group(group)
+            .map_or(usize::MAX, |entry| entry.committee.max_faulty().saturating_add(1))
     }
 
     pub(crate) fn unreachable(&self, group: GroupId) -> RpcError {
-        let names = self.groups.get(&group).map(|members| members.names.join(", ")).unwrap_or_default();
+        let names = self.names(group).join(", ");
         let detail = format!("no member of group {group} is responding; its members are {names}");
         RpcError::NotReady { reason: NotReady::NoQuorum, detail }
     }
 
     /// Queries one member; `None` on a timeout, a failure or a malformed response.
     async fn ask(&self, node: NodeId, group: GroupId, what: QueryKind) -> Option<Answer> {
-        let place = tokio::time::timeout(RESPONSE_TIMEOUT, self.places.get(&node)?.acquire()).await;
+        let places = Arc::clone(
+            lock(&self.places).entry(node).or_insert_with(|| Arc::new(Semaphore::new(MAX_IN_FLIGHT))),
+        );
+        let place = tokio::time::timeout(RESPONSE_TIMEOUT, places.acquire()).await;
         let _place = place.ok()?.ok()?;
         let (id, receiver) = self.queries.open();
         let query = Query { group, what };
@@ -345,12 +360,13 @@ impl RemoteGroups {
     /// member for forgery.
     fn proves(&self, node: NodeId, group: GroupId, id: &TxId, proved: &PortableReceipt) -> bool {
         let header = &proved.header.header;
-        let proves =
-            header.group == group && proved.receipt.id == *id && self.verifier.verify_receipt(proved).is_ok();
+        let proves = header.group == group
+            && proved.receipt.id == *id
+            && self.verifier().verify_receipt(proved).is_ok();
         if proves {
             self.is_sealed(group, header.height);
         } else {
-            self.network.report(node, Misbehaviour::Forged);
+            self.report_forgery(node, group, [header.epoch]);
         }
         proves
     }
@@ -438,7 +454,7 @@ impl RemoteGroups {
                 Some(_) | None => return Err(None),
             };
             let Some((height, block_id)) = self.proven(group, left, at, &proofs) else {
-                self.network.report(node, Misbehaviour::Forged);
+                self.report_forgery(node, group, proofs.iter().map(|proof| proof.header.header.epoch));
                 return Err(None);
             };
             if height < at_least {
@@ -464,7 +480,7 @@ impl RemoteGroups {
     ) -> Option<(Height, BlockId)> {
         let mut block = None;
         for (place, proof) in proofs.iter().enumerate() {
-            let verified = self.verifier.verify_state(proof).ok()?;
+            let verified = self.verifier().verify_state(proof).ok()?;
             let this = (verified.height, verified.block_id);
             let fits = verified.group == group
                 && keys.get(place) == Some(&verified.key)

@@ -1,13 +1,14 @@
 //! The node's lifecycle: opening storage, starting threads, serving, and graceful shutdown.
 
 mod background;
+mod identity;
 
 use crate::api::admin::NodeAdmin;
 use crate::api::backend::{
     ExpensiveReads, LockCache, MAX_STRICT_READS, NodeBackend, StrictRead, serve_strict_reads, trials,
 };
 use crate::api::peer_queries;
-use crate::api::readiness_log;
+use crate::api::{readiness_log, rejoin};
 use crate::chaos::faults::Faults;
 use crate::chaos::injector::Injector;
 use crate::config::{Config, Overrides};
@@ -27,6 +28,7 @@ use crate::os::signals::Signals;
 use crate::prune::Pruner;
 use crate::remote::RemoteGroups;
 use crate::runtime::Command;
+use crate::runtime::adopt::{self, Adopter, GroupTask, Senders};
 use crate::runtime::checkpoints;
 use crate::runtime::event_loop::EventLoop;
 use crate::runtime::groups::{self, mempool_limits};
@@ -34,11 +36,11 @@ use crate::runtime::outbound::Outbound;
 use crate::runtime::shared::Shared;
 use crate::runtime::writers::Writers;
 use crate::state_sync::{Inboxes, Installer};
+use crate::topology::{Stores, Topology};
 use background::Background;
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
@@ -47,7 +49,7 @@ use witan_p2p::{Network, NetworkConfig, NetworkEvent};
 use witan_replica::host::Host;
 use witan_rpc::{FollowingConfig, RpcConfig, RpcServer};
 use witan_storage::{EXIT_DISK_FAILED, MAX_EVIDENCE, Options, Storage, StorageError};
-use witan_types::{Genesis, GroupId, NodeId, SecretKey, ValidatorIndex};
+use witan_types::{Genesis, GroupId, NodeId, SecretKey};
 
 /// The capacity of the event loop's command queue.
 const COMMANDS: usize = 8192;
@@ -91,12 +93,33 @@ fn start_and_serve(
     let home = &home.with_access(Access::of(&config));
     logging::start(&config).map_err(NodeError::Thread)?;
     let genesis = home.genesis()?;
-    let keys = signals.while_prompting(|| home.keys(password))?;
+    let load = || Ok::<_, NodeError>((home.keys(password)?, home.next_validator_key(password)?));
+    let (keys, next_key) = signals.while_prompting(load)?;
+    let validator_keys: Vec<SecretKey> = keys.validator.iter().cloned().chain(next_key).collect();
     let lock = home.lock()?;
-    let directory = Arc::new(Directory::first(&genesis));
-    let node =
-        Starting { home, config: &config, genesis: &genesis, directory, keys: &keys, signals }.start(lock)?;
+    priority::start_storage_threads().map_err(NodeError::Thread)?;
+    let storage = open_storage(home, &config, &genesis)?;
+    let directory = Directory::read(&genesis, &storage.ledger(GroupId::ROOT));
+    if identity::check(&directory, keys.node_id(), &validator_keys, config.node.newcomer)? {
+        storage.require_original()?;
+    }
+    let validator = (!validator_keys.is_empty()).then(|| keys.node_id());
+    let hosted = groups::hosted(&directory, validator, &config.node.follow)?;
+    let (config, genesis, topology) = (&config, &genesis, Topology::new(directory, hosted));
+    let node = Starting { home, config, genesis, topology, keys: &keys, validator_keys, signals }
+        .start(lock, storage)?;
     node.serve(signals)
+}
+
+fn open_storage(home: &Home, config: &Config, genesis: &Genesis) -> Result<Storage, NodeError> {
+    let cache_bytes = usize::try_from(config.storage.cache_bytes).unwrap_or(usize::MAX);
+    let resident_keys = usize::try_from(config.storage.resident_keys).unwrap_or(usize::MAX);
+    let storage = Storage::open(
+        &home.data_path(),
+        Options { cache_bytes, resident_keys, on_failure: Arc::new(exit_on_disk_failure) },
+    )?;
+    storage.set_identity(genesis.chain())?;
+    Ok(storage)
 }
 
 /// Exits after a failed ledger read, since the node cannot continue safely with unknown state.
@@ -112,8 +135,10 @@ struct Starting<'a> {
     home: &'a Home,
     config: &'a Config,
     genesis: &'a Genesis,
-    directory: Arc<Directory>,
+    topology: Topology,
     keys: &'a Keys,
+    /// The validator key and, during a rotation, the next one.
+    validator_keys: Vec<SecretKey>,
     signals: &'a Signals,
 }
 
@@ -125,7 +150,7 @@ struct ClientQueues {
 
 /// The handles of a running node.
 struct Running {
-    event_loop: JoinHandle<Result<(), StorageError>>,
+    event_loop: JoinHandle<Result<(), NodeError>>,
     commands: SyncSender<Command>,
     shared: Arc<Shared>,
     background: Background,
@@ -137,14 +162,9 @@ struct Running {
 }
 
 impl Starting<'_> {
-    fn start(&self, lock: DataLock) -> Result<Running, NodeError> {
+    fn start(&self, lock: DataLock, storage: Storage) -> Result<Running, NodeError> {
         let rpc_config = self.rpc_config()?;
         let network_runtime = runtime("network", half_the_cores().min(RUNTIME_THREADS), || {})?;
-        priority::start_storage_threads().map_err(NodeError::Thread)?;
-        let storage = self.open_storage()?;
-        if self.keys.are_of_validator(self.genesis)? {
-            storage.require_original()?;
-        }
         let rpc_runtime = runtime("rpc", RUNTIME_THREADS, || lower_priority(priority::USERS))?;
         let (network, events) = network_runtime.block_on(async { self.start_network() })?;
         if let Some(address) = self.config.metrics.listen.0 {
@@ -156,24 +176,24 @@ impl Starting<'_> {
         let signatures = Arc::new(Signatures::default());
         let disk = Arc::new(DiskWatch::default());
         let writers = self.start_writers(&storage, &disk, &commands)?;
-        let event_loop = self.event_loop(&network, writers, &shared)?;
+        let (senders, tasks) = (self.senders(), channel());
+        let event_loop =
+            self.event_loop(&network, writers, &shared).adopting(self.adopter(&network, &senders, tasks.0));
         let (asked, queries) = tokio::sync::mpsc::channel(peer_queries::MAX_WAITING);
-        let (installer, inboxes) = (self.installer(&storage, &shared, &commands)?, Inboxes::new());
-        let mut peer_verifier = PeerVerifier {
-            verifiers: Arc::default(),
+        let (installer, inboxes) = (self.installer(&storage, &shared, &commands), Inboxes::new());
+        let peer_verifier = PeerVerifier {
+            senders,
             signatures: Arc::clone(&signatures),
             network: network.clone(),
-            validators: Arc::new(self.nodes().into_iter().collect()),
             groups: self.groups().into_iter().collect(),
-            own_groups: self.own_groups(),
             commands: commands.clone(),
             queries: Arc::default(),
             asked,
             state_sync: inboxes.0.clone(),
         };
-        let event_loop = self.start_loop(event_loop, inbox, &installer, &mut peer_verifier)?;
+        let event_loop = self.start_loop(event_loop, inbox, &installer, &peer_verifier.senders)?;
         let ledgers = installer.ledgers.clone();
-        let background = Background::start(installer, &network, inboxes)?;
+        let background = Background::start(installer, tasks.1, &network, inboxes)?;
         let (load, client_verifier) =
             client_signatures::start(&peer_verifier, self.genesis.chain(), half_the_cores())
                 .map_err(NodeError::Thread)?;
@@ -213,37 +233,60 @@ impl Starting<'_> {
         storage: &Storage,
         shared: &Arc<Shared>,
         commands: &SyncSender<Command>,
-    ) -> Result<Installer, NodeError> {
+    ) -> Installer {
         let db = storage.ledger_db().clone();
-        Ok(Installer {
+        Installer {
             genesis: self.genesis.clone(),
             config: self.config.clone(),
             home: self.home.root().to_owned(),
             storage: storage.clone(),
             staging: db.dir().join(STAGED_SNAPSHOT),
-            ledgers: Ledgers::new(db, self.genesis, Arc::clone(&self.directory), self.config),
-            hosted: self.hosted()?,
+            ledgers: Ledgers::new(db, self.genesis, self.topology.directory.clone(), self.config),
+            topology: self.topology.clone(),
             node: self.keys.node_id(),
-            validator: self.validator()?.map(|(_, key)| key),
+            keys: self.validator_keys.clone(),
+            reopening: Default::default(),
             shared: Arc::clone(shared),
             commands: commands.clone(),
-        })
+        }
     }
 
-    fn event_loop(
-        &self,
-        network: &Network,
-        writers: Writers,
-        shared: &Arc<Shared>,
-    ) -> Result<EventLoop, NodeError> {
-        let key = self.validator()?.map(|(_, key)| key);
-        let injector = Injector::new(Arc::clone(&shared.script), self.genesis, &self.directory, key);
-        let outbound = Outbound::new(self.members(), network.clone(), injector);
-        let host = Host::new(self.keys.node_id(), Arc::clone(&self.directory), 0);
-        Ok(EventLoop::new(host, outbound, writers, Arc::clone(shared)))
+    fn event_loop(&self, network: &Network, writers: Writers, shared: &Arc<Shared>) -> EventLoop {
+        let (directory, key) = (self.topology.directory.get(), self.keys.validator.clone());
+        let injector = Injector::new(Arc::clone(&shared.script), self.genesis, &directory, key);
+        let members = directory.groups().map(|(group, _)| (group, directory.nodes(group))).collect();
+        let outbound = Outbound::new(members, network.clone(), injector);
+        EventLoop::new(Host::new(self.keys.node_id(), directory, 0), outbound, writers, Arc::clone(shared))
     }
 
-    /// Spawns the periodic tasks: fault expiry, retries of forwarded transactions, and readiness logging.
+    fn senders(&self) -> Senders {
+        let directory = self.topology.directory.get();
+        let validators = directory.validators().iter().map(|validator| validator.node);
+        Senders {
+            verifiers: Default::default(),
+            validators: validators.collect::<std::collections::BTreeSet<_>>().into(),
+            own_groups: adopt::own_groups(&directory, self.keys.node_id()).into(),
+        }
+    }
+
+    fn adopter(&self, network: &Network, senders: &Senders, tasks: Sender<GroupTask>) -> Adopter {
+        Adopter {
+            node: self.keys.node_id(),
+            topology: self.topology.clone(),
+            senders: senders.clone(),
+            network: network.clone(),
+            trusted: self.trusted_peers(),
+            tasks,
+            claimed: self.hosted().into_iter().collect(),
+        }
+    }
+
+    fn trusted_peers(&self) -> Vec<NodeId> {
+        self.config.p2p.peers.iter().filter(|_| self.config.node.newcomer).map(|peer| peer.node).collect()
+    }
+
+    /// Spawns the periodic tasks: fault expiry, retries of forwarded transactions, readiness logging, and a
+    /// pending rejoin request.
     fn spawn_maintenance(&self, runtime: &Runtime, backend: &Arc<NodeBackend>) {
         if self.genesis.devnet {
             let faults = Arc::clone(&backend.faults);
@@ -251,18 +294,8 @@ impl Starting<'_> {
         }
         let remote = Arc::clone(&backend.remote);
         runtime.spawn(async move { remote.run_retries().await });
+        runtime.spawn(rejoin::serve_request(Arc::clone(backend), self.home.rejoin_request_path()));
         runtime.spawn(readiness_log::log_changes(Arc::clone(backend)));
-    }
-
-    fn open_storage(&self) -> Result<Storage, NodeError> {
-        let cache_bytes = usize::try_from(self.config.storage.cache_bytes).unwrap_or(usize::MAX);
-        let resident_keys = usize::try_from(self.config.storage.resident_keys).unwrap_or(usize::MAX);
-        let storage = Storage::open(
-            &self.home.data_path(),
-            Options { cache_bytes, resident_keys, on_failure: Arc::new(exit_on_disk_failure) },
-        )?;
-        storage.set_identity(self.genesis.chain())?;
-        Ok(storage)
     }
 
     fn start_writers(
@@ -272,31 +305,16 @@ impl Starting<'_> {
         done: &SyncSender<Command>,
     ) -> Result<Writers, NodeError> {
         let (home, min_free) = (self.home.root().to_owned(), self.config.storage.min_free_bytes);
-        let hosted = self.hosted()?.into_iter();
-        Writers::start(storage, home, hosted, min_free, disk, done).map_err(NodeError::Thread)
+        Writers::start(storage, home, self.groups().into_iter(), min_free, disk, done)
+            .map_err(NodeError::Thread)
     }
 
-    /// Returns the groups that this node hosts.
-    fn hosted(&self) -> Result<Vec<GroupId>, NodeError> {
-        groups::hosted(&self.directory, self.keys.validator.as_ref(), &self.config.node.follow)
-    }
-
-    /// Returns the node ids of each group's members.
-    fn members(&self) -> BTreeMap<GroupId, Vec<NodeId>> {
-        self.directory.groups().map(|(group, _)| (group, self.directory.nodes(group))).collect()
-    }
-
-    fn own_groups(&self) -> BTreeSet<GroupId> {
-        let me = self.keys.node_id();
-        self.members().into_iter().filter(|(_, nodes)| nodes.contains(&me)).map(|(group, _)| group).collect()
-    }
-
-    fn nodes(&self) -> Vec<NodeId> {
-        self.directory.validators().iter().map(|validator| validator.node).collect()
+    fn hosted(&self) -> Vec<GroupId> {
+        self.topology.hosted.get().iter().copied().collect()
     }
 
     fn groups(&self) -> Vec<GroupId> {
-        self.directory.groups().map(|(group, _)| group).collect()
+        self.topology.directory.get().groups().map(|(group, _)| group).collect()
     }
 
     fn start_network(&self) -> Result<(Network, tokio::sync::mpsc::Receiver<NetworkEvent>), NodeError> {
@@ -306,34 +324,20 @@ impl Starting<'_> {
             inbound_per_address: p2p.max_inbound_per_address as usize,
             ..witan_p2p::Limits::default()
         };
+        let directory = self.topology.directory.get();
+        let (validators, allowed) = adopt::peers_of(&directory, &self.trusted_peers());
         let config = NetworkConfig {
             identity_seed: self.keys.node.seed(),
             listen: p2p.listen,
             peers: p2p.peers.clone(),
             chain: self.genesis.chain(),
-            validators: self.nodes(),
-            allowed: self.genesis.admitted(),
-            groups: self.hosted()?,
-            member_of: self.own_groups().into_iter().collect(),
+            validators,
+            allowed,
+            groups: self.hosted(),
+            member_of: adopt::own_groups(&directory, self.keys.node_id()).into_iter().collect(),
             limits,
         };
         Ok(witan_p2p::start(config, &tokio::runtime::Handle::current())?)
-    }
-
-    /// Returns this node's index among all validators and its key, if genesis lists the key.
-    fn validator(&self) -> Result<Option<(ValidatorIndex, SecretKey)>, NodeError> {
-        let Some(key) = &self.keys.validator else { return Ok(None) };
-        let listed =
-            self.directory.validators().iter().zip(0_u16..).find(|(entry, _)| entry.key == key.public());
-        let Some((entry, place)) = listed else {
-            tracing::warn!("genesis does not list this validator key: running as a non-voting follower");
-            return Ok(None);
-        };
-        let own = self.keys.node_id();
-        if entry.node != own {
-            return Err(NodeError::OtherNode { listed: entry.node, own });
-        }
-        Ok(Some((ValidatorIndex(place), key.clone())))
     }
 
     /// Opens the hosted groups and starts the event loop thread.
@@ -342,16 +346,14 @@ impl Starting<'_> {
         mut event_loop: EventLoop,
         inbox: Receiver<Command>,
         installer: &Installer,
-        peer_verifier: &mut PeerVerifier,
-    ) -> Result<JoinHandle<Result<(), StorageError>>, NodeError> {
-        let mut verifiers = BTreeMap::new();
-        for id in self.hosted()? {
+        senders: &Senders,
+    ) -> Result<JoinHandle<Result<(), NodeError>>, NodeError> {
+        for id in self.hosted() {
             checkpoints::build_if_missing(&installer.ledgers, &installer.ledgers.rules(id)?);
             let open = installer.opening().open(id)?;
-            verifiers.insert(id, open.verifier);
+            senders.verifiers.update(|verifiers| drop(verifiers.insert(id, open.verifier)));
             event_loop.add_group(id, open.group, open.effects);
         }
-        peer_verifier.verifiers = Arc::new(verifiers);
         self.signals.enable_graceful_stop(self.config.node.shutdown_timeout).map_err(NodeError::Thread)?;
         let builder = thread::Builder::new().name("event-loop".into());
         builder.spawn(move || event_loop.run(inbox)).map_err(NodeError::Thread)
@@ -365,11 +367,11 @@ impl Starting<'_> {
         queues: ClientQueues,
         disk: Arc<DiskWatch>,
     ) -> Result<NodeBackend, NodeError> {
-        let (hosted, limits) = (self.hosted()?, mempool_limits(self.config));
+        let (topology, limits) = (self.topology.clone(), mempool_limits(self.config));
         let (network, queries) = (peer_verifier.network.clone(), Arc::clone(&peer_verifier.queries));
         let elsewhere = RemoteGroups::new(
-            (self.genesis, &self.directory),
-            &hosted,
+            self.genesis,
+            topology.clone(),
             limits,
             network,
             queries,
@@ -380,13 +382,15 @@ impl Starting<'_> {
             name: self.config.node.name.clone(),
             node: self.keys.node_id(),
             reader: self.keys.node.clone(),
-            validator: self.validator()?.map(|(place, _)| place),
+            keys: self.validator_keys.iter().map(SecretKey::public).collect(),
             chain: self.genesis.chain(),
             genesis: self.genesis.clone(),
-            directory: Arc::clone(&self.directory),
             mempool: limits,
             shared: Arc::clone(shared),
-            stores: hosted.into_iter().map(|group| (group, storage.ledger(group))).collect(),
+            stores: Stores {
+                all: self.groups().into_iter().map(|group| (group, storage.ledger(group))).collect(),
+                topology,
+            },
             network: peer_verifier.network.clone(),
             signatures: Arc::clone(&peer_verifier.signatures),
             client_verifier: queues.client_verifier,
@@ -480,7 +484,7 @@ impl Running {
         let end = self.event_loop.join().map_err(|_| NodeError::Panicked)?;
         self.network_runtime.block_on(flush(&self.network));
         self.network_runtime.block_on(self.network.shutdown());
-        self.background.stop(end.is_ok());
+        self.background.stop(!matches!(end, Err(NodeError::Storage(_))));
         // Remaining tasks hold the stores; wait for them, so that the stores close before the process exits.
         self.rpc_runtime.shutdown_timeout(CLOSE_TIMEOUT);
         self.network_runtime.shutdown_background();
@@ -488,7 +492,7 @@ impl Running {
             Ok(()) => tracing::info!("stopped"),
             Err(error) => tracing::error!(%error, "stopped"),
         }
-        end.map_err(NodeError::from)
+        end
     }
 }
 

@@ -21,8 +21,10 @@ use libp2p::{PeerId, StreamProtocol, Swarm, SwarmBuilder, identify, noise, ping,
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io;
 use std::net::SocketAddr;
+use std::sync::{Arc, RwLock};
 use std::time::Duration;
-use witan_types::{ChainId, sha256};
+use witan_types::genesis::MAX_GROUPS;
+use witan_types::{ChainId, GroupId, NEWEST_PROTOCOL, sha256};
 
 /// A connection without use is closed after this time.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3600);
@@ -60,13 +62,16 @@ pub(crate) type Requests = request_response::Behaviour<BytesCodec>;
 
 /// Refuses gossip on all topics but these. libp2p would keep it for some seconds and tell nobody of it: a stranger could fill the
 /// memory unseen.
-pub(crate) struct OwnTopics(HashSet<TopicHash>);
+pub(crate) struct OwnTopics(TopicSet);
+
+/// The topics of the hosted groups, which the swarm's task changes.
+pub(crate) type TopicSet = Arc<RwLock<HashSet<TopicHash>>>;
 
 impl DataTransform for OwnTopics {
     fn inbound_transform(&self, message: RawMessage) -> io::Result<Message> {
         // libp2p forwards the unused key field, with which a peer could pad a message beyond the next receiver's limit.
         let is_oversized = message.key.is_some() || message.data.len() > MAX_GOSSIP_BYTES;
-        if is_oversized || !self.0.contains(&message.topic) {
+        if is_oversized || !self.0.read().is_ok_and(|own| own.contains(&message.topic)) {
             return Err(io::ErrorKind::InvalidData.into());
         }
         IdentityTransform.inbound_transform(message)
@@ -89,6 +94,8 @@ pub(crate) struct Members {
 /// A second name of the request protocol, by which a node announces that it understands state sync requests. The first
 /// release penalizes the sender of a request that it does not know.
 pub(crate) const STATE_SYNC: &str = "state-sync";
+/// With a number appended, it announces support for that protocol version.
+pub(crate) const VERSION: &str = "version/";
 
 /// The version of Witan's protocols in every protocol name.
 pub(crate) fn protocol_name(chain: ChainId, protocol: &str) -> String {
@@ -118,10 +125,9 @@ pub(crate) fn topic_name(chain: ChainId, topic: Topic) -> IdentTopic {
 }
 
 /// A node's topics by their names on the wire.
-pub(crate) fn topics(config: &NetworkConfig) -> BTreeMap<TopicHash, Topic> {
-    let both =
-        config.groups.iter().flat_map(|group| [Topic::Transactions(*group), Topic::SealedHeaders(*group)]);
-    both.map(|topic| (topic_name(config.chain, topic).hash(), topic)).collect()
+pub(crate) fn topics(chain: ChainId, groups: &[GroupId]) -> BTreeMap<TopicHash, Topic> {
+    let both = groups.iter().flat_map(|group| [Topic::Transactions(*group), Topic::SealedHeaders(*group)]);
+    both.map(|topic| (topic_name(chain, topic).hash(), topic)).collect()
 }
 
 /// The topics that bring this node no news.
@@ -134,8 +140,9 @@ pub(crate) fn listening_swarm(
     config: &NetworkConfig,
     keypair: Keypair,
     members: &Members,
+    own_topics: &TopicSet,
 ) -> Result<(Swarm<Behaviour>, SocketAddr), NetworkError> {
-    let behaviour = behaviour(config, &keypair, members)?;
+    let behaviour = behaviour(config, &keypair, members, own_topics)?;
     let streams = config.limits.requests_per_peer.saturating_mul(2).saturating_add(SPARE_STREAMS);
     let transport = transport(&keypair, streams)?;
     let mut swarm = SwarmBuilder::with_existing_identity(keypair)
@@ -176,6 +183,7 @@ fn behaviour(
     config: &NetworkConfig,
     keypair: &Keypair,
     members: &Members,
+    own_topics: &TopicSet,
 ) -> Result<Behaviour, NetworkError> {
     let Members { validators, partners, allowed } = members.clone();
     let chain = config.chain;
@@ -188,11 +196,12 @@ fn behaviour(
     let protocols = [
         (stream_protocol(chain, "request")?, ProtocolSupport::Full),
         (stream_protocol(chain, STATE_SYNC)?, ProtocolSupport::Inbound),
+        (stream_protocol(chain, &format!("{VERSION}{NEWEST_PROTOCOL}"))?, ProtocolSupport::Inbound),
     ];
     Ok(Behaviour {
         admission: admission::Behaviour::new(config.limits.clone(), validators, allowed),
         link: link::Behaviour::new(stream_protocol(chain, "link")?, partners),
-        gossip: gossip(config)?,
+        gossip: gossip(config, own_topics)?,
         requests: Requests::new(protocols, requests),
         identify: identify::Behaviour::new(about),
         ping: ping::Behaviour::new(
@@ -201,7 +210,7 @@ fn behaviour(
     })
 }
 
-fn gossip(config: &NetworkConfig) -> Result<Gossip, NetworkError> {
+fn gossip(config: &NetworkConfig, own_topics: &TopicSet) -> Result<Gossip, NetworkError> {
     let Limits { queued_gossip, .. } = config.limits;
     let settings = gossipsub::ConfigBuilder::default()
         .validation_mode(ValidationMode::Anonymous)
@@ -214,9 +223,12 @@ fn gossip(config: &NetworkConfig) -> Result<Gossip, NetworkError> {
         .duplicate_cache_time(GOSSIP_KNOWN_FOR)
         .build()
         .map_err(libp2p_error)?;
-    let topics = topics(config);
-    let names: HashSet<TopicHash> = topics.keys().cloned().collect();
-    let (filter, own) = (WhitelistSubscriptionFilter(names.clone()), OwnTopics(names));
+    let topics = topics(config.chain, &config.groups);
+    // Peers announce a subscription only once, so those to a group that this node may host later must be kept too.
+    let all_groups: Vec<GroupId> =
+        (0..).map(GroupId).take(MAX_GROUPS).chain(config.groups.iter().copied()).collect();
+    let filter = WhitelistSubscriptionFilter(self::topics(config.chain, &all_groups).into_keys().collect());
+    let own = OwnTopics(Arc::clone(own_topics));
     let anonymous = MessageAuthenticity::Anonymous;
     let mut gossip = Gossip::new_with_subscription_filter_and_transform(anonymous, settings, filter, own)
         .map_err(libp2p_error)?;

@@ -326,6 +326,8 @@ pub struct PeerInfo {
     pub version: String,
     /// Whether it has announced that it understands state sync requests.
     pub state_sync: bool,
+    /// The newest protocol version that it supports, once it has identified itself.
+    pub protocol: Option<u32>,
     /// Frames that wait to be written to it.
     pub queued_frames: usize,
     /// Bytes of those frames.
@@ -342,4 +344,9 @@ pub fn node_id(identity_seed: [u8; 32]) -> Result<NodeId, NetworkError> {
     let peer = network::identity(identity_seed)?.public().to_peer_id();
     address::node_of(&peer)
         .ok_or_else(|| NetworkError::Libp2p("the identity is not an ed25519 key".to_owned()))
+}
+
+/// Whether an ID is an ed25519 public key, as that of every node is.
+pub fn is_node_id(node: NodeId) -> bool {
+    address::peer_of(node).is_some()
 }

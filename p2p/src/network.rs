@@ -1,7 +1,7 @@
 //! The node's handle on the network.
 
 use crate::address::{PeerAddress, node_of, peer_of};
-use crate::behaviour::{Members, libp2p_error, listening_swarm};
+use crate::behaviour::{Members, TopicSet, libp2p_error, listening_swarm, topics};
 use crate::codec::{MAX_REQUEST_BYTES, MAX_RESPONSE_BYTES};
 use crate::counters::{Counters, Tally};
 use crate::cuts::{Cut, Cuts};
@@ -19,13 +19,13 @@ use crate::{
 };
 use libp2p::PeerId;
 use libp2p::identity::Keypair;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
-use witan_types::NodeId;
+use witan_types::{GroupId, NodeId};
 
 /// Commands that wait for the swarm. More are refused: the swarm is stuck or flooded by its own node.
 const MAX_COMMANDS: usize = 4096;
@@ -47,6 +47,7 @@ pub(crate) struct Shared {
     pub(crate) tally: Tally,
     pub(crate) others: Others,
     pub(crate) cuts: Arc<Cuts>,
+    pub(crate) own_topics: TopicSet,
     lines: Lines,
     runtime: Handle,
 }
@@ -76,14 +77,17 @@ pub(crate) fn start_with(
         return Err(NetworkError::NoKey(unknown.node));
     }
     let _inside = runtime.enter();
-    let (swarm, listen) = listening_swarm(&config, keypair, &members)?;
+    let own_topics =
+        TopicSet::new(topics(config.chain, &config.groups).into_keys().collect::<HashSet<_>>().into());
+    let (swarm, listen) = listening_swarm(&config, keypair, &members, &own_topics)?;
     let (bounds, cuts) = (&config.limits, Arc::new(Cuts::default()));
     let (events, receiver) =
         EventQueue::new(bounds.queued_events, bounds.queued_event_bytes, Arc::clone(&cuts));
     let me = node_of(&me).ok_or_else(|| libp2p_error("the identity is not an ed25519 key"))?;
     let (peers, tally, others) = (PeerTable::default(), Tally::default(), Others::default());
     let (lines, kept) = (Lines::default(), runtime.clone());
-    let shared = Arc::new(Shared { me, listen, peers, events, tally, others, cuts, lines, runtime: kept });
+    let shared =
+        Arc::new(Shared { me, listen, peers, events, tally, others, cuts, own_topics, lines, runtime: kept });
     let (commands, inbox) = mpsc::channel(MAX_COMMANDS);
     runtime.spawn(Driver::new(config, swarm, members, resolver, Arc::clone(&shared)).run(inbox));
     Ok((Network { shared, commands }, receiver))
@@ -263,6 +267,11 @@ impl Network {
         let members = members(&me, validators, allowed)?;
         self.command(Command::SetMembers(members));
         Ok(())
+    }
+
+    /// Changes [`NetworkConfig::groups`] and [`NetworkConfig::member_of`]. A group that was listed before stays subscribed.
+    pub fn set_groups(&self, groups: Vec<GroupId>, member_of: Vec<GroupId>) {
+        self.command(Command::SetGroups { groups, member_of });
     }
 
     /// The nodes of other chains that were met lately, and not again with the right one: at most 64.

@@ -17,6 +17,7 @@ pub(crate) struct Peer {
     pub(crate) rtt: Option<Duration>,
     pub(crate) version: String,
     pub(crate) state_sync: bool,
+    pub(crate) protocol: Option<u32>,
     pub(crate) since: SystemTime,
     /// What waits for it, if it is a link partner.
     pub(crate) queue: Option<Arc<SendQueue>>,
@@ -63,6 +64,7 @@ impl Peer {
             rtt: self.rtt,
             version: self.version.clone(),
             state_sync: self.state_sync,
+            protocol: self.protocol,
             queued_frames,
             queued_bytes,
             connected_since: self.since,

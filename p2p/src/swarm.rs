@@ -55,6 +55,10 @@ pub(crate) enum Command {
     AddPeer(PeerAddress),
     RemovePeer(NodeId),
     SetMembers(Members),
+    SetGroups {
+        groups: Vec<witan_types::GroupId>,
+        member_of: Vec<witan_types::GroupId>,
+    },
     /// Keeps these nodes apart from this one, and no others.
     Part(BTreeSet<NodeId>),
     Shutdown(oneshot::Sender<()>),
@@ -127,7 +131,7 @@ impl Driver {
         let now = Instant::now();
         let (notices, notice_inbox) = mpsc::channel(MAX_NOTICES);
         let mut dialer = Dialer::default();
-        let (topics, own_headers) = (topics(&config), own_headers(&config).collect());
+        let (topics, own_headers) = (topics(config.chain, &config.groups), own_headers(&config).collect());
         for address in config.peers.into_iter().filter(|peer| peer.node != shared.me) {
             dialer.add(address, false, now);
         }
@@ -214,6 +218,7 @@ impl Driver {
                 self.disconnect(node);
             }
             Command::SetMembers(members) => self.set_members(members),
+            Command::SetGroups { groups, member_of } => self.set_groups(&groups, &member_of),
             Command::Part(nodes) => self.part(&nodes),
         }
     }

@@ -86,11 +86,9 @@ impl Batches {
         sealed: Height,
         stored: Vec<(u64, Vec<u8>)>,
     ) {
-        if !cx.members.is_bft() {
-            return;
-        }
         let (tip, lifetime_ms) = (cx.ledger.tip(), cx.ledger.parameters().max_tx_lifetime_ms);
-        for block in (1..=tip.height).rev().map_while(|height| cx.ledger.block(height)) {
+        let heights = (1..=tip.height).rev().take_while(|_| cx.members.is_bft());
+        for block in heights.map_while(|height| cx.ledger.block(height)) {
             if block.header.time_ms.saturating_add(lifetime_ms) < tip.time_ms && block.header.height <= sealed
             {
                 break;
@@ -99,13 +97,25 @@ impl Batches {
         }
         for (number, bytes) in stored {
             match self.store.restore(step.now.tick, number, &bytes) {
-                Some((author, name)) if cx.members.own_index() == Some(author) => {
+                Some((author, name)) if cx.members.own_index() == Some(author) && cx.members.is_bft() => {
                     self.acknowledge_own(cx, step, pool, &name);
                 }
                 Some(_) => {}
                 None => step.effects.forget_batches.push(number),
             }
         }
+    }
+
+    /// Starts an epoch: drops the blocks that the old engine decided too late, and returns the transactions of all
+    /// unexecuted batches to the mempool.
+    pub(crate) fn on_epoch<S: Store>(&mut self, cx: &Context<S>, step: &mut Step, pool: &mut Pool) {
+        (self.decided, self.bypass, self.newest) = Default::default();
+        self.buffer.take(step.now);
+        let latest = cx.latest_expiry(step.now);
+        for tx in self.store.retire_all() {
+            pool.offer(&cx.ledger, latest, Origin::Local, &tx);
+        }
+        pool.on_epoch(cx, step);
     }
 
     /// Buffers transactions accepted here. A node without an engine forwards them immediately.

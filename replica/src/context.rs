@@ -3,14 +3,18 @@
 use crate::event::{Class, Effects, Now, Outgoing, Recipient};
 use crate::faults::Mutant;
 use crate::membership::Membership;
-use crate::message::Message;
+use crate::message::{Message, tag_epoch};
 use crate::peers::Peers;
-use witan_ledger::{Ledger, Store};
+use std::sync::Arc;
+use witan_ledger::{Directory, Ledger, Store};
+use witan_types::Epoch;
 
 /// The shared state. Components borrow it immutably, and only the pipeline changes it.
 #[derive(Debug)]
 pub(crate) struct Context<S> {
     pub(crate) members: Membership,
+    /// The latest directory of the root group's replica on this node.
+    pub(crate) directory: Arc<Directory>,
     pub(crate) ledger: Ledger<S>,
     pub(crate) peers: Peers,
     /// Whether this node runs an engine.
@@ -39,11 +43,21 @@ impl<S: Store> Context<S> {
 pub(crate) struct Step {
     pub(crate) now: Now,
     pub(crate) effects: Effects,
+    /// The number of outgoing messages that already carry their epoch.
+    tagged: usize,
 }
 
 impl Step {
     pub(crate) fn new(now: Now) -> Step {
-        Step { now, effects: Effects::default() }
+        Step { now, effects: Effects::default(), tagged: 0 }
+    }
+
+    /// Marks the messages queued since the last call as sent in `epoch`.
+    pub(crate) fn tag(&mut self, epoch: Epoch) {
+        for outgoing in self.effects.send.iter_mut().skip(self.tagged).filter(|_| epoch > Epoch(1)) {
+            outgoing.bytes = tag_epoch(epoch, Arc::clone(&outgoing.bytes));
+        }
+        self.tagged = self.effects.send.len();
     }
 
     /// Sends a one-way message.

@@ -1,12 +1,14 @@
 //! Inputs ([`Event`]) and outputs ([`Effects`]) of a replica's step function.
 
+use crate::log_head::LogHead;
 use crate::message::Message;
-use crate::verify::VerifiedMessage;
+use crate::verify::{MessageVerifier, VerifiedMessage};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Evidence, Seq, Tick};
-use witan_ledger::{BlockCommit, Origin};
+use witan_ledger::configuration::Certificate;
+use witan_ledger::{BlockCommit, Directory, Origin};
 use witan_types::{Envelope, GroupId, Height, IdentifiedTransaction, NodeId, Seal, SealedHeader, TxId};
 
 /// A reading of the host's two clocks.
@@ -103,6 +105,14 @@ pub enum Event {
     PeerPruned(NodeId, Height),
     /// Suspends (`true`) or resumes the fetching of blocks, while the host waits for a snapshot.
     HoldBlockSync(bool),
+    /// The root group's replica on this node has reported a new [`Effects::directory`].
+    Directory(Arc<Directory>),
+    /// The newest protocol version that the root group's members support. Upgrades beyond it are not admitted.
+    Upgradable(u32),
+    /// The operator asks a validator that has lost its vote to request it back.
+    Rejoin,
+    /// A recovery of the root group. It is ignored unless [`Group::check_recovery`](crate::Group::check_recovery) passes.
+    Recover(Box<Certificate>),
 }
 
 /// The result of submitting one transaction.
@@ -125,6 +135,12 @@ pub enum Admission {
     MempoolFull,
     /// The signer has reached its limit of pending transactions.
     SignerFull,
+    /// The network admits only listed signers, and this one is not listed.
+    NotPermitted,
+    /// The signer has used up its quota for this minute.
+    QuotaExceeded,
+    /// The transaction needs this protocol version, which the network does not run or its members do not support.
+    NeedsProtocol(u32),
 }
 
 /// The priority class of a message.
@@ -185,6 +201,13 @@ pub enum LedgerWrite {
     Block(Arc<BlockCommit>),
     /// A block's seal.
     Seal(Box<Seal>),
+}
+
+impl LedgerWrite {
+    /// Whether this is the seal of an epoch's last block. The next epoch waits for its fsync.
+    pub fn ends_epoch(&self) -> bool {
+        matches!(self, LedgerWrite::Seal(seal) if seal.outcome.next_epoch.is_some())
+    }
 }
 
 /// A notification for the host's clients, emitted once the data is readable from the store. Power loss may
@@ -250,4 +273,17 @@ pub struct Effects {
     /// Set if this member started without consensus records but its signature is on the sealed block at this
     /// height. It will not vote in this epoch, and the host should persist that fact.
     pub signed_before: Option<Height>,
+    /// The new head of the consensus log, to persist in the same write as `persist`.
+    pub head: Option<Box<LogHead>>,
+    /// The verifier for all further messages. The host installs it before it sends `requests`.
+    pub verifier: Option<Box<MessageVerifier>>,
+    /// From the root group: the changed directory, for the host and its other replicas.
+    pub directory: Option<Arc<Directory>>,
+    /// This validator's request for a vote, to submit to the root group.
+    pub enrolment: Option<Box<IdentifiedTransaction>>,
+    /// A recovery has dropped the unsealed blocks above this height. The host closes the replica, deletes those blocks
+    /// and opens it again.
+    pub rewind: Option<Height>,
+    /// The next epoch has this protocol version, which this release lacks. The host stops.
+    pub unsupported: Option<u32>,
 }

@@ -12,6 +12,18 @@ pub enum PlantedFault {
     StableAtWritten,
     /// The mempool ignores its limits.
     UnboundedMempool,
+    /// Blocks that the old engine decides after the epoch's last block are executed.
+    ExecutesPastClosingBlock,
+    /// A new epoch keeps the previous epoch's committee.
+    CountsRetiredKeys,
+    /// A joiner starts the next epoch as soon as the root group lists it, before the previous one has ended.
+    JoinerVotesEarly,
+    /// A validator that lost its log asks to rejoin with the same log ID as before, so an old grant answers it.
+    ReplaysRejoin,
+    /// A validator without records or a marker for the current epoch takes itself for new, and votes.
+    OldBackupVotes,
+    /// A validator enrols a new log ID before that ID is durable.
+    EnrolsBeforeDurable,
 }
 
 /// The enabled mutant, if any. Zero-sized outside tests and without the `planted-faults` feature.

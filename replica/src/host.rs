@@ -18,10 +18,11 @@ use crate::event::{
     Admission, Class, Effects, Event, LedgerWrite, Notice, Now, Outgoing, Recipient, Relay, Source, Ticket,
     Timer, Truncation, WriteSeq,
 };
+use crate::log_head::LogHead;
 use crate::message::Message;
 use crate::replica::Group;
 use crate::stretch::Stretch;
-use crate::verify::VerifiedMessage;
+use crate::verify::{MessageVerifier, VerifiedMessage};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,6 +45,8 @@ pub struct LogWrite {
     pub evidence: Vec<Evidence>,
     /// See [`Effects::signed_before`].
     pub signed_before: Option<Height>,
+    /// The log's new head.
+    pub head: Option<Box<LogHead>>,
 }
 
 /// I/O to perform for a group. `R` is the transport's handle for responding to a request.
@@ -65,6 +68,14 @@ pub enum Action<R> {
     SetTimer(Timer, Duration),
     /// Notifies clients.
     Notify(Notice),
+    /// Replaces the group's message verifier.
+    Verify(Box<MessageVerifier>),
+    /// Adopts the root group's new directory: its peers, and the groups that this node must host.
+    Adopt(Arc<Directory>),
+    /// See [`Effects::rewind`].
+    Rewind(Height),
+    /// Stops the node, which lacks this protocol version.
+    Unsupported(u32),
 }
 
 /// The replicas of one node. Each input queues actions, which the caller takes and performs in order.
@@ -92,6 +103,11 @@ impl<R> Host<R> {
     pub fn add_group(&mut self, now: Now, id: GroupId, group: Box<dyn Group>, effects: Effects) {
         self.groups.insert(id, group);
         self.queue(now, id, effects, None);
+    }
+
+    /// The latest directory of the root group's replica.
+    pub fn directory(&self) -> &Arc<Directory> {
+        &self.directory
     }
 
     /// Drops a replica with its outstanding requests. The caller must drop its timers, and finish its disk writes and their
@@ -198,7 +214,23 @@ impl<R> Host<R> {
     }
 
     /// Converts effects to actions: disk writes first, then messages, timers and notifications.
-    fn queue(&mut self, now: Now, id: GroupId, effects: Effects, response: Option<Action<R>>) {
+    fn queue(&mut self, now: Now, id: GroupId, mut effects: Effects, response: Option<Action<R>>) {
+        let (directory, enrolment) = (effects.directory.take(), effects.enrolment.take());
+        self.actions.extend(effects.verifier.take().map(|verifier| (id, Action::Verify(verifier))));
+        self.actions.extend(directory.clone().map(|directory| (id, Action::Adopt(directory))));
+        self.queue_io(now, id, effects, response);
+        if let Some(directory) = directory {
+            self.directory = Arc::clone(&directory);
+            for shard in self.groups.keys().copied().filter(|shard| *shard != id).collect::<Vec<_>>() {
+                self.step(now, shard, Event::Directory(Arc::clone(&directory)));
+            }
+        }
+        if let Some(enrolment) = enrolment {
+            self.submit(now, GroupId::ROOT, vec![(Origin::Local, *enrolment)]);
+        }
+    }
+
+    fn queue_io(&mut self, now: Now, id: GroupId, effects: Effects, response: Option<Action<R>>) {
         let Effects {
             persist: records,
             truncate,
@@ -206,9 +238,10 @@ impl<R> Host<R> {
             forget_batches,
             accuse: evidence,
             signed_before,
+            head,
             ..
         } = effects;
-        let log = LogWrite { records, truncate, batches, forget_batches, evidence, signed_before };
+        let log = LogWrite { records, truncate, batches, forget_batches, evidence, signed_before, head };
         if !effects.writes.is_empty() {
             self.stretch.wrote(id, now.tick);
         }
@@ -216,10 +249,14 @@ impl<R> Host<R> {
             self.actions.push((id, Action::Store(log, effects.writes)));
         }
         for Outgoing { to, class, bytes } in effects.send {
-            let members = self.directory.members(id).iter().map(|member| member.node);
             let nodes = match to {
                 Recipient::Node(node) => vec![node],
-                Recipient::Validators => members.filter(|node| *node != self.node).collect(),
+                Recipient::Validators => {
+                    let members = self.groups.get(&id).and_then(|group| group.members());
+                    let mut nodes = members.map_or_else(|| self.directory.nodes(id), <[NodeId]>::to_vec);
+                    nodes.retain(|node| *node != self.node);
+                    nodes
+                }
             };
             self.actions.push((id, Action::Send(nodes, class, bytes)));
         }
@@ -232,7 +269,9 @@ impl<R> Host<R> {
             .chain(effects.relays.into_iter().map(Action::Relay))
             .chain(effects.gossip.into_iter().map(Action::Gossip))
             .chain(effects.timers.into_iter().map(|(timer, after)| Action::SetTimer(timer, after)))
-            .chain(effects.notices.into_iter().map(Action::Notify));
+            .chain(effects.notices.into_iter().map(Action::Notify))
+            .chain(effects.rewind.map(Action::Rewind))
+            .chain(effects.unsupported.map(Action::Unsupported));
         self.actions.extend(rest.map(|action| (id, action)));
     }
 }

@@ -25,6 +25,12 @@
 //!    execution certificate behind client proofs, cross-group messages and catch-up. Once a seal is durable,
 //!    the consensus records and batches up to its block can be deleted.
 //!
+//! # Epochs
+//!
+//! An epoch ends with the block whose result names the next one. Once that block's seal is durable, the replica swaps
+//! its engine and keeps its ledger and mempool. Only a replica from [`open_member`] votes after the first epoch, because
+//! its host stores the [`LogHead`].
+//!
 //! # Host obligations
 //!
 //! - Apply the fields of [`Effects`] in declaration order, and ledger writes in sequence order.
@@ -52,10 +58,12 @@ pub mod attack;
 mod batches;
 mod commit;
 mod context;
+mod deferred;
 mod engine;
 pub mod event;
 mod faults;
 pub mod host;
+mod log_head;
 mod membership;
 pub mod message;
 mod peers;
@@ -66,6 +74,7 @@ mod relay;
 mod replica;
 mod retry;
 mod screening;
+mod signing;
 mod stretch;
 mod sync;
 pub mod verify;
@@ -76,9 +85,11 @@ pub use event::{
     Timer, Truncation, WriteSeq,
 };
 pub use faults::PlantedFault;
+pub use log_head::{LogHead, Standing};
 pub use membership::Identity;
 pub use message::Message;
-pub use replica::{Group, GroupStatus, Open, Opened, Replica, open_group, open_group_screened};
+pub use replica::{Group, GroupStatus, Open, Opened, Replica, open_group, open_group_screened, open_member};
+pub use signing::Credentials;
 pub use stretch::Stretch;
 pub use verify::{
     MessageVerifier, NoCache, OtherGroup, ReadMessage, Rejection, Sent, SignatureCache, VerifiedMessage,

@@ -1,8 +1,11 @@
 //! The group's members in the current epoch, and this node's role among them.
 
+use std::sync::Arc;
 use witan_consensus::engine::Instance;
+use witan_ledger::configuration::Terms;
+use witan_ledger::directory::GroupEntry;
 use witan_ledger::{Directory, Origin};
-use witan_types::{Committee, FaultModel, GroupId, Holders, NodeId, Scheme, SecretKey, ValidatorIndex};
+use witan_types::{Committee, FaultModel, Header, Holders, NodeId, Scheme, SecretKey, ValidatorIndex};
 
 /// This node's identity in the group.
 #[derive(Clone, Debug)]
@@ -13,10 +16,14 @@ pub struct Identity {
     pub validator: Option<(ValidatorIndex, SecretKey)>,
 }
 
-/// One group's entry of the directory, from this node's point of view.
+/// The epoch that a replica runs, from this node's point of view.
 #[derive(Debug)]
 pub(crate) struct Membership {
     instance: Instance,
+    terms: Terms,
+    entry: Arc<GroupEntry>,
+    /// The block before the epoch's first.
+    base: Header,
     committee: Committee,
     nodes: Vec<NodeId>,
     outsiders: Vec<NodeId>,
@@ -24,24 +31,37 @@ pub(crate) struct Membership {
 }
 
 impl Membership {
-    /// Returns `None` if the group does not exist.
-    pub(crate) fn new(
-        directory: &Directory,
-        group: GroupId,
-        identity: Identity,
-        scheme: Scheme,
-    ) -> Option<Self> {
-        let (entry, nodes) = (directory.group(group)?, directory.nodes(group));
-        let validators = directory.validators().iter().map(|validator| validator.node);
-        let outsiders = validators.filter(|node| !nodes.contains(node)).collect();
-        let instance = Instance { chain: directory.chain(), group, epoch: entry.epoch };
-        Some(Membership {
-            instance,
+    pub(crate) fn new(terms: Terms, base: Header, identity: Identity, scheme: Scheme) -> Membership {
+        let entry = Arc::new(GroupEntry::of(terms.record.clone()));
+        Membership {
+            instance: Instance { chain: base.chain, group: base.group, epoch: entry.epoch },
             committee: entry.committee.clone().under(scheme),
-            nodes,
-            outsiders,
+            nodes: entry.members.iter().map(|member| member.node).collect(),
+            outsiders: Vec::new(),
+            terms,
+            entry,
+            base,
             identity,
-        })
+        }
+    }
+
+    /// Notes which validators have no part in this group.
+    pub(crate) fn set_outsiders(&mut self, directory: &Directory) {
+        let (hosts, validators) = (directory.hosts(self.instance.group), directory.validators().iter());
+        let is_outsider = |node: &NodeId| !self.nodes.contains(node) && !hosts.contains(node);
+        self.outsiders = validators.map(|validator| validator.node).filter(is_outsider).collect();
+    }
+
+    pub(crate) fn terms(&self) -> &Terms {
+        &self.terms
+    }
+
+    pub(crate) fn entry(&self) -> &Arc<GroupEntry> {
+        &self.entry
+    }
+
+    pub(crate) fn base(&self) -> &Header {
+        &self.base
     }
 
     pub(crate) fn instance(&self) -> Instance {

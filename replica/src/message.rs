@@ -2,10 +2,11 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::sync::Arc;
+use witan_ledger::configuration::Certificate;
 use witan_types::batch::MAX_BATCH_TRANSACTIONS;
 use witan_types::codec::{bounded, bounded_bytes, encode};
 use witan_types::{
-    BatchName, Envelope, Hash, Height, HeldBatch, IdentifiedTransaction, Seal, SealShare, SealedBlock,
+    BatchName, Envelope, Epoch, Hash, Height, HeldBatch, IdentifiedTransaction, Seal, SealShare, SealedBlock,
     SealedHeader, Signature, ValidatorIndex, Wire, bounded_transactions,
 };
 
@@ -97,6 +98,8 @@ pub enum Message {
     BatchesRequest(#[borsh(deserialize_with = "bounded::<MAX_BATCHES_ASKED, _, _>")] Vec<Hash>),
     /// The requested batches that the sender has.
     Batches(#[borsh(deserialize_with = "bounded::<MAX_BATCHES_ASKED, _, _>")] Vec<BatchContents>),
+    /// A recovery of the root group, for a peer whose chain ends at its last kept block.
+    Recovery(Box<Certificate>),
 }
 
 /// The transactions of one batch, bounded like a batch inside a block.
@@ -108,12 +111,38 @@ pub struct BatchContents(
 
 /// The Borsh variant tags of [`Message::Transactions`] and [`Message::Batch`].
 const TRANSACTIONS: [u8; 2] = [1, 10];
+/// The tags of the messages that only count in one epoch: engine messages, shares, seals, and batches with their
+/// acknowledgements and certificates.
+const EPOCH_BOUND: [u8; 6] = [0, 3, 4, 10, 11, 12];
+/// The first byte of a message that is prefixed with its epoch. No [`Message`] has this tag.
+const IN_EPOCH: u8 = 0xf0;
+
+/// Prefixes an encoded message with the sender's epoch, if that is not the first and the message counts only in it.
+pub fn tag_epoch(epoch: Epoch, bytes: Arc<[u8]>) -> Arc<[u8]> {
+    match epoch > Epoch(1) && bytes.first().is_some_and(|tag| EPOCH_BOUND.contains(tag)) {
+        true => [&[IN_EPOCH][..], &epoch.0.to_le_bytes(), &bytes].concat().into(),
+        false => bytes,
+    }
+}
+
+/// Splits off the prefix of [`tag_epoch`]. Without one, the epoch is the first.
+pub fn split_epoch(bytes: &[u8]) -> (Epoch, &[u8]) {
+    let tagged = bytes.strip_prefix(&[IN_EPOCH]).and_then(<[u8]>::split_first_chunk);
+    tagged.map_or((Epoch(1), bytes), |(epoch, message)| (Epoch(u64::from_le_bytes(*epoch)), message))
+}
 
 impl Message {
+    /// Whether the message counts only in the epoch in which it was sent.
+    pub(crate) fn is_epoch_bound(&self) -> bool {
+        use Message::{Batch, BatchHeld, BatchReady, Engine, Seals, Shares};
+        matches!(self, Engine(_) | Shares { .. } | Seals(_) | Batch(_) | BatchHeld { .. } | BatchReady(_))
+    }
+
     /// Whether `bytes` look like a message with client transactions, going by the tag alone. Such messages
     /// are expensive to verify and none is urgent, so the host may queue many. Messages larger than members
     /// send are excluded, to keep them out of that queue.
     pub fn brings_transactions(bytes: &[u8]) -> bool {
+        let (_, bytes) = split_epoch(bytes);
         bytes.len() <= 2 * CHUNK_BYTES && bytes.first().is_some_and(|first| TRANSACTIONS.contains(first))
     }
 

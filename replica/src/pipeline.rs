@@ -4,6 +4,8 @@
 //! The pipeline never calls the engine. It returns inputs for it to the replica, so an engine can start and
 //! stop while the ledger and the mempool live on.
 
+mod epochs;
+
 use crate::batches::{BatchFetcher, Batches};
 use crate::commit::{Sealing, WriteQueue};
 use crate::context::{Context, Step};
@@ -19,7 +21,7 @@ use crate::sync::{BLOCK_BYTES_PER_SECOND, BlockFetcher, ServeQuota, read_blocks}
 use crate::verify::Content;
 use std::sync::Arc;
 use witan_consensus::engine::{Draft, Turn, Verdict};
-use witan_ledger::{BlockCommit, Directory, Limits, Mempool, Origin, Store};
+use witan_ledger::{BlockCommit, Limits, Mempool, Origin, Store};
 use witan_types::{
     Block, BlockId, Envelope, Height, IdentifiedTransaction, NodeId, Outcome, SealShare, SealedBlock,
     SealedHeader, ValidatorIndex,
@@ -59,7 +61,6 @@ impl<S: Store> Pipeline<S> {
     pub(crate) fn new(
         cx: Context<S>,
         now: Now,
-        directory: &Directory,
         screening: Screening,
         (mempool, min_batch_bytes): (Limits, usize),
     ) -> Pipeline<S> {
@@ -73,7 +74,7 @@ impl<S: Store> Pipeline<S> {
             sealing: Sealing::new(cx.ledger.store().sealed_tip()),
             writes: WriteQueue::default(),
             inbox: Inbox::default(),
-            outbox: Outbox::new(directory, &cx.members),
+            outbox: Outbox::new(&cx.directory, &cx.members),
             block_fetcher: BlockFetcher::default(),
             quota: ServeQuota::new(BLOCK_BYTES_PER_SECOND),
             prefetched: 0,
@@ -118,6 +119,10 @@ impl<S: Store> Pipeline<S> {
             let max = u32::MAX as usize;
             self.pool = Pool::new(Limits { max_transactions: max, max_bytes: max, max_per_signer: max });
         }
+    }
+
+    pub(crate) fn set_upgradable(&mut self, protocol: u32) {
+        self.pool.set_upgradable(protocol);
     }
 
     pub(crate) fn on_engine_started(&mut self) {
@@ -187,13 +192,13 @@ impl<S: Store> Pipeline<S> {
     }
 
     fn is_first_block_due(&self, now: Now) -> bool {
-        self.cx.ledger.tip().height == 0 && self.reaches_quorum(now)
+        self.cx.ledger.tip().height == self.cx.members.base().height && self.reaches_quorum(now)
     }
 
     /// Whether there is pending work that needs a block.
     pub(crate) fn has_work(&self, now: Now) -> bool {
-        self.proposer.pacing(&self.cx, now, (&self.pool, &self.batches, &self.inbox)).has_work()
-            || self.is_first_block_due(now)
+        let pacing = self.proposer.pacing(&self.cx, now, (&self.pool, &self.batches, &self.inbox));
+        !self.has_ended() && (pacing.has_work() || self.is_first_block_due(now))
     }
 }
 
@@ -211,7 +216,8 @@ impl<S: Store> Pipeline<S> {
 
     pub(crate) fn on_envelope(&mut self, envelope: Arc<Envelope>) {
         let group = self.cx.members.instance().group;
-        if envelope.contents.destination == group && envelope.source() != group {
+        let is_dropped = self.cx.directory.is_dropped(&envelope.seal.outcome);
+        if envelope.contents.destination == group && envelope.source() != group && !is_dropped {
             self.inbox.insert(envelope, &self.cx.ledger);
         }
     }
@@ -234,7 +240,7 @@ impl<S: Store> Pipeline<S> {
                 }
             }
             Content::Plain(message) => return self.on_plain_message(step, source.node(), *message),
-            Content::Engine(..) => {}
+            Content::Engine(..) | Content::Early(_) | Content::Ignored => {}
         }
         None
     }
@@ -258,6 +264,9 @@ impl<S: Store> Pipeline<S> {
                 self.seal_ready(step);
             }
             Message::Blocks(blocks) => self.on_blocks(step, from, blocks),
+            Message::SealedHeader(sealed) if sealed.seal.outcome.next_epoch.is_some() => {
+                self.on_closing_seal(step, from, sealed.seal);
+            }
             Message::SealedHeader(sealed) => {
                 let is_follower = self.cx.members.own_index().is_none();
                 if is_follower && self.cx.peers.on_seal(step.now, from, sealed.header.height) {
@@ -278,6 +287,7 @@ impl<S: Store> Pipeline<S> {
             Message::BlocksRequest { .. }
             | Message::BatchesRequest(_)
             | Message::Accepted
+            | Message::Recovery(_)
             | Message::Engine(_)
             | Message::Batch(_)
             | Message::Transactions(_) => {}
@@ -420,8 +430,8 @@ impl<S: Store> Pipeline<S> {
     /// while the disk is behind, because a block's state changes take more memory than the block.
     fn execute_decided(&mut self, step: &mut Step) {
         while let Some(block) = self.batches.decided().front().cloned() {
-            // Block sync may have executed it already.
-            if block.header.height <= self.cx.ledger.tip().height {
+            // Block sync may have executed it already, and no block after the epoch's last one executes.
+            if block.header.height <= self.cx.ledger.tip().height || self.has_ended() {
                 self.batches.pop_decided();
                 continue;
             }
@@ -558,12 +568,19 @@ impl<S: Store> Pipeline<S> {
         }
     }
 
-    /// Sends a heartbeat: one-way between validators, and otherwise as a request if the peer may have a replica.
+    /// Sends a heartbeat: one-way between validators, and otherwise as a request if the peer may have a replica. A silent
+    /// member is asked too, because it sends none to a validator that a later epoch has removed.
     fn send_heartbeat(&self, step: &mut Step, node: NodeId) {
         let (message, members) = (Message::Heartbeat(self.heartbeat(step.now)), &self.cx.members);
         match (members.own_index().is_some(), members.contains(&node)) {
+            (true, true) if !self.cx.peers.is_reachable(step.now, &node) && self.is_cut_off(step.now) => {
+                step.effects.requests.push((node, message));
+            }
             (true, true) => step.send(Recipient::Node(node), Class::Sync, &message),
-            (false, _) if !members.is_outsider(&node) => step.effects.requests.push((node, message)),
+            _ if members.is_outsider(&node) => {}
+            (false, _) => step.effects.requests.push((node, message)),
+            // The members may have been replaced in an epoch that this node has not reached.
+            (true, false) if self.is_cut_off(step.now) => step.effects.requests.push((node, message)),
             _ => {}
         }
     }
@@ -588,7 +605,8 @@ impl<S: Store> Pipeline<S> {
     }
 
     fn fetch(&mut self, step: &mut Step) {
-        if !self.writes.is_full() {
+        let is_complete = self.has_ended() && self.sealed() == self.cx.ledger.tip().height;
+        if !self.writes.is_full() && !is_complete {
             self.block_fetcher.request(&self.cx, step, self.sealing.sealed());
         }
     }
@@ -638,6 +656,9 @@ impl<S: Store> Pipeline<S> {
             return false;
         }
         if block.header.height == self.cx.ledger.tip().height.saturating_add(1) {
+            if self.has_ended() {
+                return false;
+            }
             if block.header.parent != self.cx.ledger.tip_outcome().block_id {
                 self.has_forked = true;
                 return false;

@@ -9,8 +9,9 @@ use forward::Forwarder;
 use parking::UnlockedKeys;
 use std::collections::BTreeSet;
 use witan_ledger::cost::EntrySizes;
-use witan_ledger::{Executed, Ledger, Limits, Mempool, Origin, Refusal, Stopped, Store};
-use witan_types::{Block, IdentifiedTransaction, TxId, ValidatorIndex};
+use witan_ledger::{Executed, FailureReason, Ledger, Limits, Mempool, Origin, Refusal, Stopped, Store};
+use witan_types::action::ACTIONS_PROTOCOL;
+use witan_types::{Action, Block, FIRST_PROTOCOL, IdentifiedTransaction, TxId, ValidatorIndex};
 
 /// The mempool and the state that maintains it.
 #[derive(Debug)]
@@ -19,6 +20,8 @@ pub(crate) struct Pool {
     sizes: EntrySizes,
     forwarder: Forwarder,
     unlocked: UnlockedKeys,
+    /// The newest protocol version that the root group's members support.
+    upgradable: u32,
 }
 
 /// The result of offering a transaction to the mempool.
@@ -41,7 +44,42 @@ pub(crate) struct PoolChanges {
 impl Pool {
     pub(crate) fn new(limits: Limits) -> Pool {
         let (sizes, forwarder, unlocked) = Default::default();
-        Pool { mempool: Mempool::new(limits), sizes, forwarder, unlocked }
+        Pool { mempool: Mempool::new(limits), sizes, forwarder, unlocked, upgradable: FIRST_PROTOCOL }
+    }
+
+    pub(crate) fn set_upgradable(&mut self, protocol: u32) {
+        self.upgradable = protocol;
+    }
+
+    /// The reason for which the network's configuration keeps a transaction out.
+    fn barrier<S: Store>(
+        &self,
+        ledger: &Ledger<S>,
+        latest: u64,
+        tx: &IdentifiedTransaction,
+    ) -> Option<Admission> {
+        let transaction = &tx.transaction;
+        // Older releases would ban the peer that forwards it.
+        let unsupported = match transaction.action() {
+            Some(Action::Upgrade { protocol }) if ACTIONS_PROTOCOL.max(*protocol) > self.upgradable => {
+                Some(ACTIONS_PROTOCOL.max(*protocol))
+            }
+            _ => ledger.lacks_protocol(transaction),
+        };
+        let now_ms = latest.saturating_sub(ledger.parameters().max_tx_lifetime_ms);
+        match ledger.permits(transaction, now_ms, || self.mempool.count_of(&transaction.signer)) {
+            Ok(()) => unsupported.map(Admission::NeedsProtocol),
+            Err(FailureReason::QuotaExceeded) => Some(Admission::QuotaExceeded),
+            Err(_) => Some(Admission::NotPermitted),
+        }
+    }
+
+    /// Starts an epoch, in which no earlier batch carries a transaction any more.
+    pub(crate) fn on_epoch<S>(&mut self, cx: &Context<S>, step: &mut Step) {
+        for id in self.mempool.iter().map(IdentifiedTransaction::id).collect::<Vec<_>>() {
+            self.mempool.set_batched(&id, false);
+        }
+        self.forwarder.on_epoch(cx, step, &self.mempool);
     }
 
     pub(crate) fn mempool(&self) -> &Mempool {
@@ -76,6 +114,8 @@ impl Pool {
             Admission::Expired
         } else if expires > latest {
             Admission::ExpiryTooFar(latest)
+        } else if let Some(barred) = self.barrier(ledger, latest, tx) {
+            barred
         } else if let Some(cost) = self.sizes.estimate(ledger, tx) {
             match self.mempool.admit(tx.clone(), origin, cost) {
                 Ok(()) => return Offer::Added,

@@ -1,22 +1,31 @@
 //! The replica's step function, which connects an engine to the pipeline.
 
+mod epochs;
 mod open;
 
-pub use open::{Open, Opened, open_group, open_group_screened};
+pub(crate) use open::open_member_with;
+pub use open::{Open, Opened, open_group, open_group_screened, open_member};
 
 use crate::context::Step;
-use crate::engine::{Driver, Startup};
+use crate::deferred::Deferred;
+use crate::engine::{EngineInput as Input, EngineOutputs, Running, Startup};
 use crate::event::{Class, Effects, Event, Now, Source, Timer, WriteSeq};
 use crate::faults::PlantedFault;
+use crate::log_head::Standing;
+use crate::message::Message;
 use crate::peers::HEARTBEAT;
 use crate::pipeline::Pipeline;
-use crate::verify::{Content, VerifiedMessage};
+use crate::signing::SigningLog;
+use crate::verify::{Content, MessageVerifier, VerifiedMessage};
 use std::collections::VecDeque;
 use std::fmt::Debug;
+use std::sync::Arc;
 use std::time::Duration;
-use witan_consensus::engine::{Engine, EngineStatus, Input, Outputs, Seq, Setup, Verified};
+use witan_consensus::engine::{Engine, EngineStatus, Outputs, Seq, Setup};
+use witan_ledger::configuration::Certificate;
+use witan_ledger::directory::GroupEntry;
 use witan_ledger::{LedgerError, Origin, ProofWindow, Store};
-use witan_types::{EngineKind, GroupId, Header, Height, Outcome, TxId, ValidatorIndex, Wire};
+use witan_types::{EngineKind, GroupId, Header, Height, LogId, NodeId, Outcome, TxId, ValidatorIndex};
 
 /// A snapshot of a group's status on this node.
 #[derive(Clone, Debug)]
@@ -57,6 +66,14 @@ pub struct GroupStatus {
     pub next_timeout: Option<Duration>,
     /// Each other validator's clock offset from this node, in milliseconds, according to recent heartbeats.
     pub clocks_ahead_ms: Vec<(ValidatorIndex, i64)>,
+    /// The epoch that this replica runs. The validator indices above refer to its members.
+    pub epoch: Arc<GroupEntry>,
+    /// That epoch's protocol version.
+    pub protocol: u32,
+    /// This node's part in the latest epoch that it knows.
+    pub standing: Standing,
+    /// The ID of this node's consensus log, if it has a validator key.
+    pub log: Option<LogId>,
 }
 
 /// The host's interface to a replica, independent of the engine type.
@@ -72,15 +89,31 @@ pub trait Group: Send + Debug {
     fn is_pending(&self, id: &TxId) -> bool;
     /// Whether any outgoing message is waiting for its consensus records to become durable.
     fn holds_back(&self) -> bool;
+    /// The node IDs of the current epoch's members, if they may differ from those of genesis.
+    fn members(&self) -> Option<&[NodeId]> {
+        None
+    }
+    /// Checks whether [`Event::Recover`] would accept a certificate.
+    ///
+    /// # Errors
+    /// The reason, as a sentence for users.
+    fn check_recovery(&self, _certificate: &Certificate) -> Result<(), String> {
+        Err("this group cannot be recovered".into())
+    }
 }
 
-/// The state machine of one consensus group on one node.
+/// The state machine of one consensus group on one node. `E` is the engine of the group's first epoch.
 #[derive(Debug)]
 pub struct Replica<E: Engine, S: Store> {
-    engine: Option<Driver<E>>,
+    engine: Option<Running<E>>,
     /// The engine's recovery state, while it waits for screening or for missing blocks.
     startup: Option<Startup>,
     pipeline: Pipeline<S>,
+    log: SigningLog,
+    /// A copy of the host's verifier, for deferred messages.
+    verifier: MessageVerifier,
+    deferred: Deferred,
+    boundary: epochs::Boundary,
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
@@ -96,10 +129,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             }
             Event::SubmitFrom(ticket, list) => self.pipeline.on_submit(step, ticket, list),
             Event::Timer(timer) => self.on_timer(step, timer),
-            Event::Durable(seq) => {
-                self.pipeline.on_records_durable(step);
-                self.drive(step, [Input::Durable(seq)]);
-            }
+            Event::Durable(seq) => self.on_records_durable(step, seq),
             Event::BatchesDurable(number) => self.pipeline.on_batches_durable(step, number),
             Event::Written(seq) => {
                 self.pipeline.on_written(step, seq);
@@ -117,6 +147,10 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             Event::PauseVoting(is_paused) => self.pipeline.set_paused(is_paused),
             Event::PeerPruned(node, floor) => self.pipeline.on_peer_pruned(&node, floor),
             Event::HoldBlockSync(is_held) => self.pipeline.hold_block_sync(is_held),
+            Event::Directory(directory) => self.set_directory(step, directory),
+            Event::Upgradable(protocol) => self.pipeline.set_upgradable(protocol),
+            Event::Rejoin => self.on_rejoin(step),
+            Event::Recover(certificate) => self.on_certificate(*certificate),
             Event::Leaving => {
                 self.pipeline.on_shutdown(step);
                 self.drive(step, [Input::Leaving]);
@@ -132,14 +166,22 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         if let Source::Request(node, ticket) = source {
             step.effects.replies.push((ticket, self.pipeline.respond(step.now, node, &message.content)));
         }
+        let is_stale = message.epoch != self.pipeline.context().members.instance().epoch;
         match message.content {
+            Content::Early(early) => self.defer(*early),
+            Content::Plain(plain) if matches!(*plain, Message::Recovery(_)) => {
+                if let Message::Recovery(certificate) = *plain {
+                    self.on_certificate(*certificate);
+                }
+            }
+            Content::Engine(..) | Content::Batch(_) if is_stale => {}
+            Content::Plain(plain)
+                if is_stale && (plain.is_epoch_bound() || matches!(*plain, Message::SealedHeader(_))) => {}
             Content::Engine(..) if self.pipeline.is_overloaded() => {}
             Content::Engine(message, blocks) => {
-                if let Ok(message) = message.downcast::<Verified<E::Message>>() {
-                    self.pipeline.validator().set_verified(blocks);
-                    self.drive(step, [Input::Message(*message)]);
-                    self.pipeline.validator().set_verified(Vec::new());
-                }
+                self.pipeline.validator().set_verified(blocks);
+                self.drive(step, [Input::Message(message)]);
+                self.pipeline.validator().set_verified(Vec::new());
             }
             other => {
                 let ahead = self.pipeline.on_message(step, source, other);
@@ -154,7 +196,12 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             Timer::Engine(_) if self.pipeline.is_overloaded() => {
                 step.effects.timers.push((timer, 2 * HEARTBEAT))
             }
-            Timer::Engine(bytes) => self.drive(step, E::Timer::decode(&bytes).map(Input::Timeout)),
+            Timer::Engine(bytes) => self.drive(step, [Input::Timeout(bytes)]),
+            Timer::Heartbeat => {
+                self.pipeline.on_timer(step, &timer);
+                self.enrol(step);
+                self.offer_certificates(step);
+            }
             Timer::Revalidate => {
                 for block in self.pipeline.validator().take_too_early() {
                     let validated = self.pipeline.validate(step, block);
@@ -165,9 +212,21 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
+    fn on_records_durable(&mut self, step: &mut Step, seq: Seq) {
+        if self.log.on_durable(seq) {
+            self.enrol(step);
+        }
+        // A record of an earlier epoch says nothing about this one.
+        if seq > self.log.head().start {
+            self.pipeline.on_records_durable(step);
+            self.drive(step, [Input::Durable(seq)]);
+        }
+    }
+
     fn on_ledger_durable(&mut self, step: &mut Step, seq: WriteSeq) {
         let stable = self.pipeline.on_ledger_durable(step, seq);
         if let Some(height) = stable.last().map(|sealed| sealed.header.height) {
+            self.boundary.stable = height;
             self.drive(step, stable.into_iter().map(Input::Stable));
             self.start_waiting_engine(step, height);
         }
@@ -176,12 +235,27 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     /// Runs after every event: informs the engine of pending work, proposes if a block is due, and releases
     /// messages whose records are durable.
     fn finish_step(&mut self, step: &mut Step) {
+        if step.effects.signed_before.is_some() {
+            self.log.lose();
+        }
+        self.cross_boundary(step);
         if let Some(stable) = self.pipeline.pass_screening() {
+            self.log.confirm();
             self.start_waiting_engine(step, stable);
         }
-        let Some(engine) = &mut self.engine else { return self.pipeline.set_due_timer(step) };
+        self.replay_deferred(step);
+        self.run_engine(step);
+        self.publish_directory(step);
+        self.store_head(step);
+        step.tag(self.pipeline.context().members.instance().epoch);
+    }
+
+    fn run_engine(&mut self, step: &mut Step) {
+        let Some(engine) = self.engine.as_mut().map(Running::get_mut) else {
+            return self.pipeline.set_due_timer(step);
+        };
         if !self.pipeline.context().members.is_bft() {
-            let status = engine.engine().status();
+            let status = engine.status();
             self.pipeline.on_leader(step, status.view, status.leader);
         }
         let pending = self.pipeline.has_work(step.now);
@@ -191,27 +265,25 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let proposal = self.pipeline.propose(step);
         self.drive(step, proposal.map(|(turn, draft)| Input::Payload(turn, draft)));
         self.pipeline.set_due_timer(step);
-        step.effects.send.extend(self.engine.iter_mut().flat_map(Driver::released));
+        step.effects.send.extend(self.engine.iter_mut().flat_map(|engine| engine.get_mut().released()));
     }
 
     /// Feeds inputs to the engine in order and applies its outputs, which may queue further inputs.
-    fn drive(&mut self, step: &mut Step, inputs: impl IntoIterator<Item = Input<E>>) {
-        let mut inputs: VecDeque<Input<E>> = inputs.into_iter().collect();
+    fn drive(&mut self, step: &mut Step, inputs: impl IntoIterator<Item = Input>) {
+        let mut inputs: VecDeque<Input> = inputs.into_iter().collect();
         while let (Some(input), Some(engine)) = (inputs.pop_front(), &mut self.engine) {
-            let outputs = engine.step(step.now.tick, input);
+            let outputs = engine.get_mut().step(step.now.tick, input);
             inputs.extend(self.apply(step, outputs));
         }
     }
 
     /// Applies the engine's outputs, and returns the validation results for it.
-    fn apply(&mut self, step: &mut Step, mut outputs: Outputs<E>) -> Vec<Input<E>> {
+    fn apply(&mut self, step: &mut Step, outputs: EngineOutputs) -> Vec<Input> {
         let effects = &mut step.effects;
-        effects.persist.extend(outputs.persist.iter().map(|(seq, record)| (*seq, record.encode())));
-        effects.truncate =
-            effects.truncate.max(self.engine.as_mut().and_then(|engine| engine.hold(&mut outputs)));
-        effects
-            .timers
-            .extend(outputs.timers.iter().map(|(timer, after)| (Timer::Engine(timer.encode()), *after)));
+        outputs.persist.last().into_iter().for_each(|(seq, _)| self.log.on_recorded(*seq));
+        effects.persist.extend(outputs.persist);
+        effects.truncate = effects.truncate.max(outputs.truncate);
+        effects.timers.extend(outputs.timers);
         let validated = outputs.validate.into_iter().filter_map(|block| self.pipeline.validate(step, block));
         let inputs = validated.map(|(id, verdict)| Input::Validated(id, verdict)).collect();
         for block in outputs.decided {
@@ -236,19 +308,16 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         sealed: Height,
         open: impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>),
     ) -> Result<(), LedgerError> {
-        let may_start = |startup: &mut Startup| sealed >= startup.stable && !self.pipeline.is_screening();
+        let cx = self.pipeline.context();
+        let may_start = |startup: &mut Startup| {
+            sealed >= startup.records.stable
+                && !self.pipeline.is_screening()
+                && !Startup::is_overtaken_by_pruning(cx, sealed)
+        };
         let Some(startup) = self.startup.take_if(may_start) else { return Ok(()) };
-        let setup = startup.setup(self.pipeline.context(), sealed);
-        if Startup::is_overtaken_by_pruning(self.pipeline.context(), sealed) {
-            self.startup = Some(startup);
-            return Ok(());
-        }
-        let Some(setup) = setup? else { return Ok(()) };
-        let (engine, outputs) = open(setup, startup.decode_records::<E>());
-        let durable = startup.records.last().map_or(0, |(seq, _)| *seq);
-        let mut driver = Driver::new(engine, durable, self.pipeline.context().members.nodes().to_vec());
-        driver.note_view_timer(step.now.tick, &outputs);
-        self.engine = Some(driver);
+        let Some(launch) = startup.launch(cx, step.now.tick, sealed)? else { return Ok(()) };
+        let (engine, outputs) = Running::start(cx.members.entry().engine, launch, open);
+        self.engine = Some(engine);
         self.pipeline.on_engine_started();
         let inputs = self.apply(step, outputs);
         self.drive(step, inputs);
@@ -280,11 +349,11 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
         let is_reported = cx.members.own_index().is_none() && cx.peers.any_reaches_quorum(now, &cx.members);
         GroupStatus {
             group: cx.members.instance().group,
-            engine: E::KIND,
+            engine: cx.members.entry().engine,
             tip: cx.ledger.tip().clone(),
             outcome: cx.ledger.tip_outcome().clone(),
             sealed: pipeline.sealed(),
-            consensus: self.engine.as_ref().map(|driver| driver.engine().status()),
+            consensus: self.engine.as_ref().map(|engine| engine.get().status()),
             mempool_count: pipeline.mempool().len(),
             mempool_bytes: pipeline.mempool().bytes(),
             has_quorum: voters.len() >= quorum || is_reported,
@@ -294,8 +363,12 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
             contradicted: pipeline.has_forked(),
             waits_for_disk: pipeline.is_overloaded(),
             has_work: pipeline.has_work(now),
-            next_timeout: self.engine.as_ref().and_then(|driver| driver.next_timeout(now.tick)),
+            next_timeout: self.engine.as_ref().and_then(|engine| engine.get().next_timeout(now.tick)),
             clocks_ahead_ms: cx.peers.clock_offsets_ms(now, &cx.members),
+            epoch: Arc::clone(cx.members.entry()),
+            protocol: cx.members.terms().protocol,
+            standing: self.standing(),
+            log: self.log.id(),
         }
     }
 
@@ -308,6 +381,14 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
     }
 
     fn holds_back(&self) -> bool {
-        self.engine.as_ref().is_some_and(Driver::holds_back)
+        self.engine.as_ref().is_some_and(|engine| engine.get().holds_back())
+    }
+
+    fn members(&self) -> Option<&[NodeId]> {
+        Some(self.pipeline.context().members.nodes())
+    }
+
+    fn check_recovery(&self, certificate: &Certificate) -> Result<(), String> {
+        self.check_certificate(certificate)
     }
 }

@@ -65,7 +65,9 @@ impl Screening {
         let is_signed = |height: &Height| {
             cx.ledger.store().seal(*height).is_some_and(|seal| seal.signatures.signers.contains(me))
         };
-        (cx.ledger.store().oldest_receipts().max(1)..=sealed).rev().find(is_signed)
+        (cx.ledger.store().oldest_receipts().max(cx.members.base().height.saturating_add(1))..=sealed)
+            .rev()
+            .find(is_signed)
     }
 
     /// Whether a newly verified seal shows that this member has signed or proposed before.

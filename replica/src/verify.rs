@@ -1,16 +1,19 @@
 //! Verification of peer messages before a replica sees them: decoding, membership and signatures. It uses no
 //! replica state, so it can run on any thread.
 
+mod epochs;
 mod together;
 
 pub use together::{Sent, verify_together};
 
-use crate::message::Message;
+use crate::deferred::Early;
+use crate::message::{Message, split_epoch};
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use witan_consensus::engine::{Engine, Instance, Rejected, Verified};
+use witan_ledger::Directory;
 use witan_types::{
     BatchName, Block, BlockId, CodecError, Committee, Envelope, Epoch, FaultModel, GroupId, Holders,
     IdentifiedTransaction, NodeId, Outcome, Scheme, SealedBlock, SealedHeader, Signature, Signed,
@@ -72,6 +75,8 @@ impl SignatureCache for NoCache {
 /// A message verified for one group, and valid only for that group. Only [`MessageVerifier`] constructs one.
 pub struct VerifiedMessage {
     group: GroupId,
+    /// The verifier's epoch, which the replica may have left since.
+    pub(crate) epoch: Epoch,
     pub(crate) content: Content,
 }
 
@@ -85,6 +90,10 @@ pub(crate) enum Content {
     Batch(VerifiedBatch),
     /// Any other message, unchanged.
     Plain(Box<Message>),
+    /// A validator's message that needs an epoch which the verifier does not know. It is not verified.
+    Early(Box<Early>),
+    /// A message of another epoch, which is neither used nor held against its sender.
+    Ignored,
 }
 
 /// A verified batch with its name and the encoding that its digest covers.
@@ -108,6 +117,16 @@ impl VerifiedMessage {
         matches!(self.content, Content::Transactions(..))
     }
 
+    /// Whether the message belongs to another epoch and is therefore unverified. It must not be forwarded.
+    pub fn is_of_another_epoch(&self) -> bool {
+        matches!(self.content, Content::Early(_) | Content::Ignored)
+    }
+
+    /// Whether the message holds a transaction that releases of protocol version 1 cannot decode.
+    pub fn has_actions(&self) -> bool {
+        matches!(&self.content, Content::Transactions(list) if list.iter().any(|tx| tx.transaction.action().is_some()))
+    }
+
     /// Whether the message is a cross-group envelope.
     pub fn is_envelope(&self) -> bool {
         matches!(&self.content, Content::Plain(message) if matches!(**message, Message::Envelope(_)))
@@ -126,6 +145,7 @@ impl fmt::Debug for VerifiedMessage {
             Content::Transactions(list) => write!(f, "{} transactions", list.len()),
             Content::Batch(batch) => write!(f, "a batch of {} transactions", batch.transactions.len()),
             Content::Plain(message) => message.fmt(f),
+            Content::Early(_) | Content::Ignored => f.write_str("a message of another epoch"),
         }
     }
 }
@@ -135,6 +155,8 @@ impl fmt::Debug for VerifiedMessage {
 pub struct ReadMessage {
     from: NodeId,
     is_trusted: bool,
+    /// The sender's epoch.
+    epoch: Epoch,
     message: Message,
 }
 
@@ -170,7 +192,7 @@ enum Clients<'a> {
 /// A verified, type-erased engine message, and its blocks, whose transactions and envelopes are still
 /// unverified.
 type VerifiedEngineMessage = (Box<dyn Any + Send>, Vec<Arc<Block>>);
-type EngineVerify =
+pub(crate) type EngineVerify =
     fn(&Instance, &Committee, ValidatorIndex, &[u8]) -> Result<VerifiedEngineMessage, Rejection>;
 
 /// The members of another group, who sign its seals and may deliver its envelopes.
@@ -190,6 +212,8 @@ pub struct MessageVerifier {
     validators: Arc<BTreeMap<NodeId, ValidatorIndex>>,
     /// The other groups' members, for verifying the seals on envelopes.
     others: Arc<BTreeMap<GroupId, OtherGroup>>,
+    /// All epochs of the other groups. It replaces `others` in the verifiers that replicas make.
+    directory: Option<Arc<Directory>>,
     engine: EngineVerify,
 }
 
@@ -210,7 +234,14 @@ impl MessageVerifier {
         let indexes = committee.validators();
         let validators = Arc::new(validators.iter().copied().zip(indexes).collect());
         let others = Arc::new(others);
-        MessageVerifier { instance, committee, validators, others, engine: verify_engine::<E> }
+        MessageVerifier {
+            instance,
+            committee,
+            validators,
+            others,
+            directory: None,
+            engine: verify_engine::<E>,
+        }
     }
 
     /// Decodes and verifies a message that `from` sent directly, as opposed to forwarding it as gossip.
@@ -223,7 +254,8 @@ impl MessageVerifier {
         from: NodeId,
         bytes: &[u8],
     ) -> Result<VerifiedMessage, Rejection> {
-        self.verify_message(self.clients(cache, from), from, Message::decode(bytes)?)
+        let (epoch, bytes) = split_epoch(bytes);
+        self.verify_in_epoch(self.clients(cache, from), from, epoch, Message::decode(bytes)?)
     }
 
     /// Decodes a direct message from `from` and checks the format of its transactions. The caller can then
@@ -233,7 +265,9 @@ impl MessageVerifier {
     /// # Errors
     /// If the message or a transaction is malformed, or a transaction is for another chain.
     pub fn read(&self, from: NodeId, bytes: &[u8]) -> Result<ReadMessage, Rejection> {
-        let read = ReadMessage { from, is_trusted: self.trusts(&from), message: Message::decode(bytes)? };
+        let (epoch, bytes) = split_epoch(bytes);
+        let read =
+            ReadMessage { from, is_trusted: self.trusts(&from), epoch, message: Message::decode(bytes)? };
         self.check_forms(read.transactions().iter())?;
         Ok(read)
     }
@@ -247,7 +281,7 @@ impl MessageVerifier {
         cache: &dyn SignatureCache,
         read: ReadMessage,
     ) -> Result<VerifiedMessage, Rejection> {
-        self.verify_message(self.clients(cache, read.from), read.from, read.message)
+        self.verify_in_epoch(self.clients(cache, read.from), read.from, read.epoch, read.message)
     }
 
     /// Decodes and verifies a message that `from` forwarded unverified. Client signatures are checked even if
@@ -261,7 +295,7 @@ impl MessageVerifier {
         from: NodeId,
         bytes: &[u8],
     ) -> Result<VerifiedMessage, Rejection> {
-        self.verify_message(Clients::Check(cache), from, Message::decode(bytes)?)
+        self.verify_in_epoch(Clients::Check(cache), from, Epoch(1), Message::decode(bytes)?)
     }
 
     fn clients<'a>(&self, cache: &'a dyn SignatureCache, from: NodeId) -> Clients<'a> {
@@ -279,11 +313,16 @@ impl MessageVerifier {
         clients: Clients<'_>,
         from: NodeId,
         message: Message,
-    ) -> Result<VerifiedMessage, Rejection> {
-        let content = match message {
+    ) -> Result<Content, Rejection> {
+        Ok(match message {
             Message::Engine(bytes) => {
                 let index = *self.validators.get(&from).ok_or(Rejection::NotAValidator)?;
                 let (message, blocks) = (self.engine)(&self.instance, &self.committee, index, &bytes)?;
+                if let Some(needs) =
+                    self.unknown_source(blocks.iter().flat_map(|block| &block.payload.envelopes))
+                {
+                    return Ok(self.early(from, self.instance.epoch, Message::Engine(bytes), needs));
+                }
                 let check_block = |block: &Arc<Block>| {
                     self.check_envelopes(&block.payload.envelopes)?;
                     self.check_transactions(clients, block.payload.transactions())?;
@@ -307,6 +346,9 @@ impl MessageVerifier {
                 Content::Plain(Box::new(Message::BatchHeld { name, by, signature }))
             }
             Message::Envelope(envelope) => {
+                if let Some(needs) = self.unknown_source([&*envelope].into_iter()) {
+                    return Ok(self.early(from, self.instance.epoch, Message::Envelope(envelope), needs));
+                }
                 self.check_envelope_sender(from, &envelope)?;
                 self.check_envelopes(std::slice::from_ref(&*envelope))?;
                 Content::Plain(Box::new(Message::Envelope(envelope)))
@@ -315,8 +357,7 @@ impl MessageVerifier {
                 self.check_seals(from, &other)?;
                 Content::Plain(Box::new(other))
             }
-        };
-        Ok(VerifiedMessage { group: self.instance.group, content })
+        })
     }
 
     /// Checks the format, chain ID and signature of client transactions. Uncached signatures are
@@ -382,6 +423,8 @@ impl MessageVerifier {
             | Message::BatchesRequest(_)
             | Message::Batches(_)
             | Message::BlocksRequest { .. } => true,
+            // Only the replica knows the operators.
+            Message::Recovery(_) => self.instance.group == GroupId::ROOT,
         };
         if valid { Ok(()) } else { Err(Rejection::Seal) }
     }
@@ -412,8 +455,7 @@ impl MessageVerifier {
     /// Accepts an envelope only from a member of its source group. Other senders would only add verification
     /// cost.
     fn check_envelope_sender(&self, from: NodeId, envelope: &Envelope) -> Result<(), Rejection> {
-        let other = self.others.get(&envelope.source());
-        match other.is_some_and(|other| other.nodes.contains(&from)) {
+        match self.may_relay(&from, envelope.source()) {
             true => Ok(()),
             false => Err(Rejection::NotAValidator),
         }
@@ -430,13 +472,11 @@ impl MessageVerifier {
 
     fn is_authentic(&self, envelope: &Envelope) -> bool {
         let outcome = &envelope.seal.outcome;
-        let other = self.others.get(&outcome.group);
         outcome.chain == self.instance.chain
-            && outcome.epoch == Epoch(1)
             && envelope.contents.destination == self.instance.group
             && envelope.is_consistent()
-            && other.is_some_and(|other| {
-                envelope.seal.verify(&self.committee.believed_like_this(&other.committee)).is_ok()
+            && self.committee_of(outcome.group, outcome.epoch).is_some_and(|committee| {
+                envelope.seal.verify(&self.committee.believed_like_this(&committee)).is_ok()
             })
     }
 
@@ -491,7 +531,7 @@ pub fn wrong_signatures(
     invalid
 }
 
-fn verify_engine<E: Engine>(
+pub(crate) fn verify_engine<E: Engine>(
     instance: &Instance,
     committee: &Committee,
     from: ValidatorIndex,

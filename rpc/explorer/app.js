@@ -2,6 +2,7 @@
 
 import { html, render, useEffect, useRef, useState } from "./vendor/preact.js";
 import { NODE, locked, unlock } from "./lib/api.js";
+import { epochsLoaded } from "./lib/epochs.js";
 import { live, network, start, status } from "./lib/live.js";
 import { destination } from "./lib/search.js";
 import { useStore } from "./lib/store.js";
@@ -13,6 +14,7 @@ import { Block } from "./pages/block.js";
 import { Account } from "./pages/account.js";
 import { Key } from "./pages/key.js";
 import { Validators } from "./pages/validators.js";
+import { Membership } from "./pages/membership.js";
 import { Consensus } from "./pages/consensus.js";
 import { Network } from "./pages/network.js";
 import { Faults } from "./pages/faults.js";
@@ -21,6 +23,7 @@ import { Search } from "./pages/search.js";
 const TABS = [
   ["", "Overview", Overview],
   ["validators", "Validators", Validators],
+  ["membership", "Membership", Membership],
   ["consensus", "Consensus", Consensus],
   ["network", "Network", Network],
   ["faults", "Faults", Faults],
@@ -174,6 +177,8 @@ function Foot() {
 function App() {
   const { page, about } = usePlace();
   const isLocked = useStore(locked);
+  // Any page may show names from an epoch that is still loading.
+  useStore(epochsLoaded);
   const Page = PAGES.get(page);
   return html`<a class="skip" href="#main" onClick=${(event) => { event.preventDefault(); document.querySelector("main").focus(); }}>Skip to content</a>
     <${Head} page=${page} />

@@ -16,6 +16,7 @@
 mod endpoint;
 mod failure;
 mod faults;
+mod membership;
 mod options;
 mod subscriber;
 mod tls;

@@ -29,10 +29,16 @@ pub enum Rejection {
     Malformed,
     /// It writes a key that its signer may not write.
     ForbiddenKey,
+    /// The network admits only listed signers, and this one is not listed.
+    NotPermitted,
+    /// Its signer has used up its quota for this minute.
+    QuotaExceeded,
+    /// It needs a protocol version that the network does not run, or that its validators do not support.
+    NeedsProtocol,
 }
 
 impl Rejection {
-    const ALL: [Rejection; 7] = [
+    const ALL: [Rejection; 10] = [
         Rejection::BadSignature,
         Rejection::WrongChain,
         Rejection::Expired,
@@ -40,6 +46,9 @@ impl Rejection {
         Rejection::TooLarge,
         Rejection::Malformed,
         Rejection::ForbiddenKey,
+        Rejection::NotPermitted,
+        Rejection::QuotaExceeded,
+        Rejection::NeedsProtocol,
     ];
 
     /// The name users meet.
@@ -52,6 +61,9 @@ impl Rejection {
             Rejection::TooLarge => "TOO_LARGE",
             Rejection::Malformed => "MALFORMED",
             Rejection::ForbiddenKey => "FORBIDDEN_KEY",
+            Rejection::NotPermitted => "NOT_PERMITTED",
+            Rejection::QuotaExceeded => "QUOTA_EXCEEDED",
+            Rejection::NeedsProtocol => "NEEDS_PROTOCOL",
         }
     }
 
@@ -72,6 +84,15 @@ impl Rejection {
             Rejection::ForbiddenKey => {
                 "use another key: keys that start with a zero byte are reserved, keys under @<account>/ are \
                  writable only by that account, and balances change only by transfer"
+            }
+            Rejection::NotPermitted => {
+                "ask the operators to run `witan chain signers allow` for this account"
+            }
+            Rejection::QuotaExceeded => {
+                "submit it again in the next minute, or ask the operators for a higher quota"
+            }
+            Rejection::NeedsProtocol => {
+                "install the newer release on every validator, then run `witan chain upgrade`"
             }
         }
     }

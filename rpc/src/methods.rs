@@ -110,7 +110,7 @@ methods! {
         {};
 
     /// Returns the on-chain configuration and the operators' pending approvals.
-    "chain_getConfiguration" GetConfiguration {} -> view::ConfigurationView, "version, parameters, operators, approvals (change, hash, operators), group, height and blockId.",
+    "chain_getConfiguration" GetConfiguration {} -> view::ConfigurationView, "version, parameters, operators, approvals and actionApprovals (change, hash, operators), group, height and blockId.",
         {};
 
     /// Returns one block.
@@ -170,6 +170,35 @@ methods! {
         prove "prove": Option<bool>,
     } -> view::EpochView, "chain, group, epoch, engine, faults, maxFaulty, quorum, members, closed, lastHeight, lastBlockId, hash, record, at (the root group's block), and proof if requested.",
         {"group": 1};
+
+    /// Returns the steps that lead from an epoch of the root group to later ones. A verifier that is more than 128
+    /// epochs behind follows them before it verifies an epoch proof.
+    "chain_getEpochLinks" GetEpochLinks {
+        /// The latest epoch of the root group that the verifier knows.
+        from "from": Height,
+    } -> view::EpochLinks, "links, and recovered if a recovery ends them.",
+        {"from": 1}, costs 2;
+
+    /// Returns the validators, each group's latest epoch, and the changes under way.
+    "chain_getMembership" GetMembership {} -> view::MembershipView, "version, protocol, authority, validators, followers, groups, restrictedSigners, roster, nodeId, group, height and blockId.",
+        {}, costs 2;
+
+    /// Lists the accounts that are allowed to sign or have a quota.
+    "chain_listSigners" ListSigners {
+        /// The maximum number of accounts, up to 1000. Default: 100.
+        limit "limit": Option<u32>,
+        /// The nextCursor of the previous page.
+        cursor "cursor": Option<String>,
+    } -> view::SignerPage, "restricted, items (account, allowed, perMinute) and nextCursor.",
+        {"limit": 10}, costs 2;
+
+    /// Submits a recovery of a root group that has lost its quorum. The certificate carries the operators' signatures, and
+    /// the node passes it to its peers. `witan chain recover` makes it.
+    "chain_recover" Recover {
+        /// The encoded certificate, as 0x hex.
+        certificate "certificate": String,
+    } -> view::RecoveryAccepted, "epoch.",
+        {"certificate": "0x00"}, costs 10;
 
     /// Returns the exact bytes to sign for an unsigned transaction, and its id.
     "tx_prepare" PrepareTransaction {

@@ -9,6 +9,7 @@ mod configuration;
 mod explain;
 mod fault;
 mod listing;
+mod membership;
 mod network;
 mod news;
 mod node;
@@ -29,6 +30,10 @@ pub use fault::{
 pub use listing::{
     AccountRole, EvidencePage, EvidenceView, HistoryItem, HistoryPage, ListedTransaction, LockedKeyView,
     SignedMessageView, SimulatedState, SimulationView, TransactionPage, WriteView,
+};
+pub use membership::{
+    ChannelView, EpochLinks, GroupMembership, HostedGroup, MembershipView, RecoveryAccepted, SignerPage,
+    SignerView, Standing, ValidatorEntry, ValidatorState,
 };
 pub use network::{
     ConsensusStatusView, Direction, MempoolStatus, MempoolView, NetInfo, PeerList, PeerView,

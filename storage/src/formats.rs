@@ -12,12 +12,18 @@ pub(crate) const CONSENSUS: Formats = Formats { oldest: 1, steps: &[] };
 /// Formats of the ledger. Formats 1 and 2 were never released.
 pub(crate) const LEDGER: Formats = Formats {
     oldest: 3,
-    steps: &[Step { format: PRUNED_LEDGER, passes: &[] }, Step { format: SNAPSHOT_LEDGER, passes: &[] }],
+    steps: &[
+        Step { format: PRUNED_LEDGER, passes: &[] },
+        Step { format: SNAPSHOT_LEDGER, passes: &[] },
+        Step { format: EPOCH_LEDGER, passes: &[] },
+    ],
 };
 /// The format of a ledger that has been pruned: it has a floor, and values inside the history index.
 pub(crate) const PRUNED_LEDGER: u32 = 4;
 /// The format of a ledger that started from a snapshot, or whose receipts refer to the values that they read.
 pub(crate) const SNAPSHOT_LEDGER: u32 = 5;
+/// The format of a ledger with blocks or records of protocol version 2.
+pub(crate) const EPOCH_LEDGER: u32 = 6;
 
 /// Key of the format number (big-endian `u32`) in the `default` column family.
 pub(crate) const FORMAT_KEY: &[u8] = b"format";

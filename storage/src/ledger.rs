@@ -10,6 +10,7 @@ mod listing;
 mod past_state;
 mod prune;
 mod receipts;
+mod rewind;
 mod snapshot;
 mod store;
 
@@ -21,7 +22,7 @@ pub use snapshot::LedgerSnapshot;
 
 use crate::database::Trees;
 use crate::error::StorageError;
-use crate::formats::SNAPSHOT_LEDGER;
+use crate::formats::{EPOCH_LEDGER, SNAPSHOT_LEDGER};
 use crate::instance::Instance;
 use crate::keys;
 use crate::options::{FailureHandler, Family, Shape};
@@ -194,11 +195,13 @@ impl LedgerStore {
         batch.put_cf(self.instance.family(BLOCKS), &at_height, compress(&block_bytes));
         batch.put_cf(self.instance.family(OUTCOMES), &at_height, commit.outcome.encode());
         batch.put(self.meta_key(TIP), height.to_be_bytes());
-        let raises_format = has_references && self.instance.format()? < Some(SNAPSHOT_LEDGER);
+        let format =
+            uses_epochs(commit).then_some(EPOCH_LEDGER).or(has_references.then_some(SNAPSHOT_LEDGER));
+        let raises_format = format.is_some() && self.instance.format()? < format;
         // The lock keeps a concurrent pruning step from lowering the format again.
         let floors = raises_format.then(|| self.trees.lock_floors());
-        if floors.is_some() {
-            self.instance.require_format(&mut batch, SNAPSHOT_LEDGER)?;
+        if let Some(format) = format.filter(|_| floors.is_some()) {
+            self.instance.require_format(&mut batch, format)?;
         }
         self.instance.write(batch, false)
     }
@@ -258,4 +261,13 @@ impl LedgerStore {
             T::default()
         })
     }
+}
+
+/// Whether a release of protocol version 1 would misread a block.
+fn uses_epochs(BlockCommit { block, outcome, .. }: &BlockCommit) -> bool {
+    let has_actions = || block.payload.transactions().any(|known| known.transaction.action().is_some());
+    outcome.epoch > Epoch(1)
+        || outcome.next_epoch.is_some()
+        || block.payload.envelopes.iter().any(|envelope| envelope.seal.outcome.epoch > Epoch(1))
+        || (outcome.group == GroupId::ROOT && has_actions())
 }

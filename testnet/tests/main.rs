@@ -7,6 +7,7 @@ mod common;
 mod scenarios;
 mod sim_configuration;
 mod sim_crossing;
+mod sim_epochs;
 mod sim_fairness;
 mod sim_pipeline;
 mod sim_planted_faults;

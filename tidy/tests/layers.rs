@@ -3,13 +3,15 @@
 use super::{none, sources};
 
 /// The top-level modules of `node/src`, lowest first.
-const NODE_LAYERS: [&str; 17] = [
+const NODE_LAYERS: [&str; 19] = [
     "config",
     "error",
     "keys",
     "genesis_file",
     "home",
     "wire",
+    "log_keys",
+    "topology",
     "os",
     "health",
     "chaos",
@@ -28,10 +30,13 @@ const REPLICA_LAYERS: &[&str] = &[
     "faults",
     "retry",
     "message",
-    "verify",
-    "event",
-    "stretch",
     "membership",
+    "deferred",
+    "verify",
+    "log_head",
+    "event",
+    "signing",
+    "stretch",
     "peers",
     "context",
     "screening",

@@ -1,7 +1,8 @@
 //! Changes of the configuration: what operators approve.
 
+use crate::action::{Action, MAX_ACTION_BYTES};
 use crate::codec::{Wire, encode};
-use crate::genesis::{MAX_OPERATORS, Operators, Parameters};
+use crate::genesis::{Operators, Parameters};
 use crate::hash::{Hash, sha256};
 use borsh::{BorshDeserialize, BorshSerialize};
 
@@ -21,6 +22,8 @@ pub enum ChangeKind {
     Parameters(Parameters),
     /// Who may change the configuration.
     Operators(Operators),
+    /// A change to validators, engines or permissions.
+    Action(Action),
 }
 
 impl Change {
@@ -41,10 +44,12 @@ impl Change {
                     .into())
             }
             ChangeKind::Operators(operators) => operators.check(),
+            // Its validity depends on the membership, which the ledger holds.
+            ChangeKind::Action(_) => Ok(()),
         }
     }
 }
 
 impl Wire for Change {
-    const MAX_BYTES: usize = 8 + 1 + 4 + 32 * MAX_OPERATORS + 2;
+    const MAX_BYTES: usize = 8 + 1 + MAX_ACTION_BYTES;
 }

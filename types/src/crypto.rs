@@ -114,6 +114,12 @@ pub struct Domain {
 pub const SIGNING_PREFIX: &[u8; 8] = b"witan\0v1";
 
 impl Domain {
+    /// Splits [`Domain::signing_bytes`] into the domain and the encoded statement.
+    pub fn split(signed: &[u8]) -> Option<(Domain, &[u8])> {
+        let mut rest = signed.strip_prefix(SIGNING_PREFIX)?;
+        Some((BorshDeserialize::deserialize(&mut rest).ok()?, rest))
+    }
+
     /// The domain of transactions on `chain`.
     pub fn transaction(chain: ChainId) -> Domain {
         Domain { chain, group: GroupId(0), epoch: Epoch(0), role: Role::Transaction }

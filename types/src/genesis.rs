@@ -1,6 +1,6 @@
 //! Genesis: everything validators must agree on before the first block. Its hash is the chain's id.
 
-mod json;
+pub(crate) mod json;
 mod operators;
 mod parameters;
 mod rules;

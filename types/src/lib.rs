@@ -46,6 +46,7 @@
 //! ```
 
 pub mod account;
+pub mod action;
 pub mod batch;
 pub mod block;
 pub mod change;
@@ -65,6 +66,7 @@ pub mod seal;
 pub mod transaction;
 
 pub use account::Account;
+pub use action::{Action, FIRST_PROTOCOL, LogId, NEWEST_PROTOCOL, Recovery, Survivor};
 pub use batch::{Batch, BatchName, HeldBatch, Holders};
 pub use block::{Block, Header, Payload};
 pub use change::{Change, ChangeKind};

@@ -232,6 +232,14 @@ impl Transaction {
         }
     }
 
+    /// The action that it approves, if that is all it does.
+    pub fn action(&self) -> Option<&crate::Action> {
+        match &self.approves()?.kind {
+            crate::ChangeKind::Action(action) => Some(action),
+            _ => None,
+        }
+    }
+
     /// Judges everything but signature, chain and time: size, counts, lengths, and who may write which key.
     ///
     /// # Errors

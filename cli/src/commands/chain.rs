@@ -1,10 +1,14 @@
-//! `witan chain`: blocks and seals, and the configuration.
+//! `witan chain`: blocks, seals and the configuration.
 
+mod access;
+mod changes;
 mod configuration;
 mod evidence;
 mod light;
+mod recover;
 
 use crate::commands::contact::Contact;
+use crate::commands::epoch_proofs::{EpochProofs, epochs_of};
 use crate::commands::follow;
 use crate::commands::remote::{failed, with_encoding, write_readable};
 use crate::commands::state::write_document;
@@ -25,19 +29,20 @@ Example:
   witan chain light --group 2 --json | witan verify -
   witan chain epoch --group 2 --prove --json | witan verify -
   witan chain config
+  witan chain set-engine --group 1 pbft
 
 Each consensus group has its own chain. The root group (0) holds the configuration; the others are shards.";
 
 /// Blocks in a page of a list.
 const PAGE: u32 = 200;
 
-/// Show blocks, seals, epochs and the chain configuration.
+/// Show blocks, seals and epochs, and change the chain configuration.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
     #[command(subcommand)]
     what: What,
-    /// Group to query; 0 is the root group
+    /// Group; 0 is the root group
     #[arg(long, global = true, default_value_t = 1)]
     group: u32,
 }
@@ -112,6 +117,8 @@ enum What {
         #[arg(long, value_name = "FILE")]
         out: Option<PathBuf>,
     },
+    #[command(flatten)]
+    Change(changes::What),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -140,9 +147,16 @@ fn parse_at(text: &str) -> Result<At, String> {
 /// # Errors
 /// If the node has no answer.
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let contact = Contact::find(context)?;
     let group = GroupId(args.group);
+    if let What::Change(change) = args.what {
+        return changes::run(change, group, context).await;
+    }
+    let contact = Contact::find(context)?;
+    let provable = async |document: Value, epochs: Vec<(GroupId, Epoch)>| {
+        EpochProofs::fetch(contact.node(), epochs).await.map(|proofs| proofs.attach(document))
+    };
     match args.what {
+        What::Change(_) => Ok(()),
         What::Block { at, prove: true, out, .. } => {
             let at = if at == At::Latest { At::Sealed } else { at };
             let (document, text) = proved_block(&contact, group, at).await?;
@@ -156,16 +170,23 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         What::Config => {
             let configuration = contact.node().configuration().await.map_err(failed)?;
             let document = serde_json::to_value(&configuration).map_err(CliError::failed)?;
-            finish(&document, configuration::describe(&configuration), None, context)
+            // Older nodes have no actions, and no method that names their validators.
+            let validators = match configuration.action_approvals.is_empty() {
+                true => Vec::new(),
+                false => contact.node().membership().await.map_err(failed)?.validators,
+            };
+            finish(&document, configuration::describe(&configuration, &validators), None, context)
         }
         What::Light { at, out } => {
             let block = contact.ask(async |node| node.light_block(group, at).await).await?;
             let document = serde_json::to_value(&block).map_err(CliError::failed)?;
+            let document = provable(document, vec![(group, block.epoch)]).await?;
             finish(&document, light::describe_block(&block), out, context)
         }
         What::Epoch { epoch, prove, out } => {
             let epoch = contact.ask(async |node| node.epoch(group, epoch.map(Epoch), prove).await).await?;
             let document = serde_json::to_value(&epoch).map_err(CliError::failed)?;
+            let document = provable(document, epochs_of(epoch.proof.as_ref())).await?;
             finish(&document, light::describe_epoch(&epoch), out, context)
         }
         What::Blocks { from, follow: true, .. } => follow::blocks(group, from, context).await,
@@ -173,12 +194,15 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         What::Evidence => {
             let page = evidence::fetch(contact.node()).await?;
             let document = serde_json::to_value(&page).map_err(CliError::failed)?;
+            let document =
+                provable(document, page.items.iter().map(|it| (it.group, it.epoch)).collect()).await?;
             finish(&document, evidence::describe(&page), None, context)
         }
         What::Seal { at, out } => {
             let height = sealed_height(&contact, group, at).await?;
             let seal = contact.ask(async |node| node.seal(group, height).await).await?;
             let document = serde_json::to_value(&seal).map_err(CliError::failed)?;
+            let document = provable(document, vec![(group, seal.epoch)]).await?;
             finish(&document, describe_seal(&seal), out, context)
         }
     }
@@ -207,7 +231,8 @@ async fn sealed_height(contact: &Contact, group: GroupId, at: At) -> Result<Heig
 async fn proved_block(contact: &Contact, group: GroupId, at: At) -> Result<(Value, String), CliError> {
     let block = contact.ask(async |node| node.block(group, at, TransactionDetail::Full).await).await?;
     let seal = contact.ask(async |node| node.seal(group, block.height).await).await?;
-    let mut document = with_encoding(&block, Encoding::Hex)?;
+    let epochs = EpochProofs::fetch(contact.node(), vec![(group, block.epoch)]).await?;
+    let mut document = epochs.attach(with_encoding(&block, Encoding::Hex)?);
     if let Some(object) = document.as_object_mut() {
         object.insert("seal".into(), serde_json::to_value(&seal).map_err(CliError::failed)?);
     }

@@ -9,9 +9,9 @@ use futures::future::join_all;
 use merge::{Answer, GroupFacts};
 use std::time::Duration;
 use tokio::task::JoinSet;
-use witan_node::home::read_genesis;
 use witan_rpc::{Client, ClientError, ClientOptions, Explanation, NodeStatus, redact_url};
-use witan_testnet::local::Network;
+use witan_testnet::local::{GroupEntry, Network};
+use witan_types::{Committee, GroupId, PublicKey};
 
 const EXAMPLE: &str = "\
 Example:
@@ -82,7 +82,7 @@ fn reason(error: &ClientError) -> String {
 /// What all nodes of the local network say, put together.
 async fn whole_network(context: &Context) -> Result<(String, Vec<Answer>), CliError> {
     let network = context.network()?;
-    let groups = groups_of(&network)?;
+    let groups = groups_of(&network);
     let options = context.client_options()?.timeout(ANSWER_TIMEOUT);
     let mut asking = JoinSet::new();
     for (place, node) in network.description().nodes.iter().enumerate() {
@@ -104,11 +104,10 @@ async fn ask(url: &str, options: &ClientOptions) -> Option<Explanation> {
 }
 
 /// Who votes in each group, and how many of them a block needs.
-fn groups_of(network: &Network) -> Result<Vec<GroupFacts>, CliError> {
-    let genesis = read_genesis(&network.genesis_path())?;
-    let facts = |group| {
-        let members = genesis.members(group).iter().map(|member| member.name.clone()).collect();
-        Some(GroupFacts { group, members, quorum: genesis.committee(group)?.quorum() })
+fn groups_of(network: &Network) -> Vec<GroupFacts> {
+    let facts = |entry: &GroupEntry| {
+        let quorum = Committee::new(vec![PublicKey([0; 32]); entry.validators.len()], entry.faults).quorum();
+        GroupFacts { group: GroupId(entry.id), members: entry.validators.clone(), quorum }
     };
-    Ok(genesis.groups.iter().filter_map(|group| facts(group.id)).collect())
+    network.description().groups.iter().map(facts).collect()
 }

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 /// The headings of `witan --help`, each with its commands.
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Read and write data", &["tx", "state", "import"]),
-    ("Inspect a network", &["chain", "shard", "explain", "verify"]),
+    ("Inspect and change a network", &["chain", "validator", "shard", "explain", "verify"]),
     ("Run a node", &["init", "start", "keys", "db", "snapshot"]),
     ("Test and measure", &["testnet", "sim", "bench"]),
     ("Set up your shell", &["completions", "man"]),

@@ -24,7 +24,8 @@ const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
     (&["tx watch"], &["from"]),
     (&["tx list", "state account"], &["hex"]),
     (&["state watch"], &["at"]),
-    (&["chain config", "chain evidence"], &["group"]),
+    (&["chain config", "chain evidence", "chain upgrade", "chain signers", "chain followers"], &["group"]),
+    (&["validator rejoin"], &[RPC, "dir", "name"]),
 ];
 /// Commands, subcommands included, with the inherited flags that they reject with an error.
 const REFUSED_FLAGS: &[(&[&str], &[&str])] = &[(&["testnet"], &["rpc"]), (&["state history"], &["at"])];

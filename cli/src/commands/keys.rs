@@ -162,6 +162,9 @@ pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
             if home.validator_key_path().exists() {
                 reports.push(KeyReport::read("validator", &home.validator_key_path(), access)?);
             }
+            if home.next_validator_key_path().exists() {
+                reports.push(KeyReport::read("validator-next", &home.next_validator_key_path(), access)?);
+            }
             context.output.result(&reports, || KeyReport::table(&reports).to_string());
         }
     }

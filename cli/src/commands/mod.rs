@@ -5,9 +5,11 @@ pub(crate) mod chain;
 pub(crate) mod completions;
 mod contact;
 pub(crate) mod db;
+mod epoch_proofs;
 pub(crate) mod explain;
 pub(crate) mod follow;
 mod genesis;
+mod governance;
 mod help;
 mod ignored;
 pub(crate) mod import;
@@ -24,6 +26,7 @@ pub(crate) mod start;
 pub(crate) mod state;
 pub(crate) mod testnet;
 pub(crate) mod tx;
+pub(crate) mod validator;
 pub(crate) mod verify;
 
 use crate::context::{Context, Global};
@@ -138,11 +141,12 @@ pub(crate) enum Command {
     State(state::Args),
     /// Show shards, key placement and locks
     Shard(shard::Args),
-    /// Show blocks, seals, epochs and the chain configuration
+    /// Show blocks, seals and epochs, and change the chain configuration
     Chain(chain::Args),
+    Validator(validator::Args),
     /// Diagnose a network: report its health, or why it has stalled
     Explain(explain::Args),
-    /// Verify a proof, block, seal or epoch offline
+    /// Verify a proof, block, seal, epoch or evidence offline
     Verify(verify::Args),
     /// Load keys and values from a file
     Import(import::Args),
@@ -172,6 +176,7 @@ pub(crate) fn run(command: Command, context: &Context) -> Result<(), CliError> {
         Command::State(args) => block_on(state::run(args, context)),
         Command::Shard(args) => block_on(shard::run(args, context)),
         Command::Chain(args) => block_on(chain::run(args, context)),
+        Command::Validator(args) => block_on(validator::run(args, context)),
         Command::Explain(args) => block_on(explain::run(args, context)),
         Command::Verify(args) => verify::run(&args, context),
         Command::Import(args) => block_on(import::run(args, context)),

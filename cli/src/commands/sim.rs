@@ -30,6 +30,7 @@ Example:
   witan sim run -n 7 --seeds 1..1000 --byzantine --json
   witan sim run -n 4 --shards 3 --group-engines 2=pbft,3=raft
   witan sim run -n 4 --shards 2 --root --prune
+  witan sim run -n 4 --shards 2 --epochs
   witan sim run testnet/scenarios/twin-raft.toml
   witan sim run -n 4 --for 10m --signatures real
 
@@ -68,7 +69,8 @@ struct RunArgs {
     #[arg(
         value_name = "FILE",
         conflicts_with_all = [
-            "nodes", "engine", "shards", "group_engines", "root", "prune", "group_nodes", "seeds", "time", "byzantine", "signatures"
+            "nodes", "engine", "shards", "group_engines", "root", "prune", "epochs", "group_nodes",
+            "seeds", "time", "byzantine", "signatures"
         ]
     )]
     file: Option<PathBuf>,
@@ -90,6 +92,9 @@ struct RunArgs {
     /// Prune every ledger, and add outages and lost ledgers that make nodes fetch snapshots
     #[arg(long)]
     prune: bool,
+    /// Change validators, keys and engines during the faults, and make validators lose their disks and rejoin
+    #[arg(long)]
+    epochs: bool,
     /// Members of individual groups, such as 1=n0+n1+n2+n3 [default: all validators]
     #[arg(long, value_name = "GROUP=NODE+..,..", value_delimiter = ',', value_parser = group_nodes)]
     group_nodes: Vec<(GroupId, Vec<u16>)>,
@@ -171,6 +176,7 @@ impl RunArgs {
         let members = self.group_nodes.iter().cloned().collect();
         let plan = if self.prune { Plan::Pruning(None) } else { Plan::Drawn };
         let scenario = Scenario { engines, members, root: self.root, plan, ..scenario };
+        let scenario = if self.epochs { scenario.with_epochs() } else { scenario };
         scenario.signed(self.signatures).under(attacks)
     }
 

@@ -3,6 +3,7 @@
 mod history;
 
 use crate::commands::contact::Contact;
+use crate::commands::epoch_proofs::{EpochProofs, epochs_of};
 use crate::commands::follow;
 use crate::commands::remote::{failed, with_encoding, write_readable};
 use crate::commands::tx::signer;
@@ -136,7 +137,8 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             let value =
                 if strict { client.strict_state(&key).await } else { client.state(&key, at, prove).await };
             let value = value.map_err(failed)?;
-            show(value, args.hex, out.as_deref(), context)
+            let epochs = EpochProofs::fetch(client, epochs_of(value.proof.as_ref())).await?;
+            show(value, &epochs, args.hex, out.as_deref(), context)
         }
         What::Slot { key, slot, prove, out } => {
             let at = args.at.unwrap_or(if prove { At::Sealed } else { At::Latest });
@@ -148,7 +150,8 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
                 }
             };
             let view = contact.ask(async |node| node.slot(slot, at, prove).await).await?;
-            show_slot(view, args.hex, out.as_deref(), context)
+            let epochs = EpochProofs::fetch(client, epochs_of(view.proof.as_ref())).await?;
+            show_slot(view, &epochs, args.hex, out.as_deref(), context)
         }
         What::Scan { prefix, limit } => {
             let prefix = text::bytes(&prefix, args.hex).map_err(CliError::Usage)?;
@@ -193,10 +196,16 @@ fn place(at: &ReadPoint) -> String {
 }
 
 /// The value on stdout, and what is to be known of it on stderr: so that a script gets the value alone.
-fn show(mut value: StateValue, hex: bool, out: Option<&Path>, context: &Context) -> Result<(), CliError> {
+fn show(
+    mut value: StateValue,
+    epochs: &EpochProofs,
+    hex: bool,
+    out: Option<&Path>,
+    context: &Context,
+) -> Result<(), CliError> {
     let shown = value.value.as_ref().map(|value| text::show_value(value, hex));
     let encoding = write_readable(&mut value, hex);
-    let document = with_encoding(&value, encoding)?;
+    let document = epochs.attach(with_encoding(&value, encoding)?);
     if let Some(path) = out {
         write_document(path, &document)?;
     }
@@ -209,10 +218,16 @@ fn show(mut value: StateValue, hex: bool, out: Option<&Path>, context: &Context)
     Ok(())
 }
 
-fn show_slot(mut view: SlotView, hex: bool, out: Option<&Path>, context: &Context) -> Result<(), CliError> {
+fn show_slot(
+    mut view: SlotView,
+    epochs: &EpochProofs,
+    hex: bool,
+    out: Option<&Path>,
+    context: &Context,
+) -> Result<(), CliError> {
     let table = table_of(&view.items, hex);
     let encoding = write_readable(&mut view, hex);
-    let document = with_encoding(&view, encoding)?;
+    let document = epochs.attach(with_encoding(&view, encoding)?);
     if let Some(path) = out {
         write_document(path, &document)?;
     }

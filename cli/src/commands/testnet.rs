@@ -13,6 +13,7 @@ mod watch;
 
 pub(super) use up::{group_engine, group_nodes, interrupted};
 
+use crate::commands::{governance, validator};
 use crate::context::Context;
 use crate::error::CliError;
 use std::time::Duration;
@@ -63,8 +64,9 @@ enum What {
     /// List the development accounts and their secret keys
     #[command(after_help = "Example:\n  witan testnet keys --json")]
     Keys,
-    /// Add and start a follower (a non-voting node), and wait until it responds
-    #[command(after_help = "Example:\n  witan testnet add n4\n  witan testnet add --sync snapshot")]
+    /// Add and start a follower (a non-voting node) or a validator
+    #[command(after_help = "Example:\n  witan testnet add n4\n  witan testnet add --sync snapshot\n  \
+        witan testnet add --validator")]
     Add {
         /// Expected name of the new node; the command fails if the next name differs
         #[arg(value_name = "NODE")]
@@ -72,6 +74,9 @@ enum What {
         /// Catch up from a snapshot, by replaying blocks, or in whichever way is possible [default: auto]
         #[arg(long, value_name = "MODE", value_parser = ["auto", "snapshot", "blocks"])]
         sync: Option<String>,
+        /// Make it a validator of all groups, and wait until it votes
+        #[arg(long)]
+        validator: bool,
     },
     /// Stop the most recently added follower and delete its data
     #[command(after_help = "Example:\n  witan testnet remove n4")]
@@ -125,7 +130,9 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             context.output.result(accounts, || report::accounts(accounts).to_string());
             Ok(())
         }
-        What::Add { node, sync } => add(node.as_deref(), sync.as_deref(), context).await,
+        What::Add { node, sync, validator } => {
+            add(node.as_deref(), sync.as_deref(), validator, context).await
+        }
         What::Remove { node } => remove(&node, context).await,
         What::Fault(args) => fault::run(args, context).await,
         What::Run(args) => run::run(args, context).await,
@@ -167,8 +174,13 @@ fn env(context: &Context) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Adds a follower, starts it, and waits until it answers.
-async fn add(wanted: Option<&str>, sync: Option<&str>, context: &Context) -> Result<(), CliError> {
+/// Adds a node and starts it. Waits until a follower responds, or a validator votes.
+async fn add(
+    wanted: Option<&str>,
+    sync: Option<&str>,
+    votes: bool,
+    context: &Context,
+) -> Result<(), CliError> {
     let mut network = context.network()?;
     let next = format!("n{}", network.node_names().len());
     if let Some(wanted) = wanted.filter(|wanted| *wanted != next) {
@@ -176,12 +188,24 @@ async fn add(wanted: Option<&str>, sync: Option<&str>, context: &Context) -> Res
             "can't add {wanted:?}: nodes are numbered in order, and the next node is {next}"
         )));
     }
-    let name = network.add_follower()?;
+    if votes {
+        // A network that cannot approve the node must not be left with its files.
+        let nodes = governance::Nodes::of_local(network.clone(), context)?;
+        governance::upgrade(&nodes, governance::Options::default().timeout, context).await?;
+    }
+    let name = if votes { network.add_candidate()? } else { network.add_follower()? };
     if let Some(mode) = sync {
         network.configure(&name, &format!("[sync]\nmode = \"{mode}\"\n"))?;
     }
     network.start(&name)?;
     network.wait_answering(std::slice::from_ref(&name), ANSWER_TIMEOUT).await?;
+    if votes {
+        let identity = validator::local::candidate(&mut network, &name, false).await?;
+        let nodes = governance::Nodes::of_local(network.clone(), context)?;
+        let action = validator::addition(&nodes.best(context).await?.view, identity, None);
+        governance::enact(&nodes, action, &governance::Options::default(), context).await?;
+        network.refresh()?;
+    }
     let node = network.node(&name)?;
     context.output.result(node, || report::nodes([node]).to_string());
     Ok(())

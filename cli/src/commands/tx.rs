@@ -6,10 +6,11 @@ mod dry_run;
 mod file;
 mod listing;
 pub(crate) mod signer;
-mod submitting;
+pub(super) mod submitting;
 pub(crate) mod text;
 
 use crate::commands::contact::Contact;
+use crate::commands::epoch_proofs::{EpochProofs, epochs_of};
 use crate::commands::follow;
 use crate::commands::remote::{failed, with_encoding, write_readable};
 use crate::commands::state::{find_account, write_document};
@@ -224,12 +225,13 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             true => contact.ask(async |node| node.proved_transaction(*id).await).await?,
             false => contact.node().transaction(*id).await.map_err(failed)?,
         };
+        let epochs = EpochProofs::fetch(contact.node(), epochs_of(status.proof.as_ref())).await?;
         if let Some(path) = out {
             let mut written = status.clone();
             let encoding = write_readable(&mut written, args.options.hex);
-            write_document(path, &with_encoding(&written, encoding)?)?;
+            write_document(path, &epochs.attach(with_encoding(&written, encoding)?))?;
         }
-        return report(status, None, &args.options, context);
+        return report(status, None, &epochs, &args.options, context);
     }
     if let What::Watch { id, account } = &args.what {
         return watch(*id, account.as_deref(), args.options.hex, context).await;
@@ -275,7 +277,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         Some(change) => Some(Standing::of(&change, client).await?),
         None => None,
     };
-    report(status, standing, &args.options, context)
+    report(status, standing, &EpochProofs::default(), &args.options, context)
 }
 
 /// Follows a transaction, or an account.
@@ -338,12 +340,13 @@ impl What {
 fn report(
     mut status: TxStatusView,
     standing: Option<Standing>,
+    epochs: &EpochProofs,
     options: &Options,
     context: &Context,
 ) -> Result<(), CliError> {
     let mut text = describe(&status, options.hex);
     let encoding = write_readable(&mut status, options.hex);
-    let mut document = with_encoding(&status, encoding)?;
+    let mut document = epochs.attach(with_encoding(&status, encoding)?);
     if let Some(standing) = standing {
         text += &format!("\n{}", standing.describe());
         if let Some(object) = document.as_object_mut() {
@@ -360,7 +363,7 @@ fn report(
 }
 
 /// One line on what became of it, and one for each read.
-fn describe(status: &TxStatusView, hex: bool) -> String {
+pub(super) fn describe(status: &TxStatusView, hex: bool) -> String {
     let mut text = status.status.name().to_owned();
     if let Some(reason) = status.result.as_ref().and_then(|result| result.reason.as_ref()) {
         text += &format!(": {reason}");

@@ -3,14 +3,17 @@
 mod document;
 
 use crate::commands::genesis;
+use crate::commands::remote::failed;
 use crate::context::Context;
 use crate::error::CliError;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use witan_input::Document;
 use witan_light::Verifier;
+use witan_rpc::Client;
 use witan_testnet::local::LocalError;
-use witan_types::{EngineKind, FaultModel, GroupId};
+use witan_types::genesis::GenesisValidator;
+use witan_types::{EngineKind, FaultModel, GroupId, Hash};
 
 const EXAMPLE: &str = "\
 Example:
@@ -22,7 +25,8 @@ Example:
   witan verify proof.json --checkpoint checkpoint.json --epoch epoch.json
 
 FILE is the output of `state get`, `state slot`, `tx status`, `chain block` or `chain epoch` with --prove --json,
-or of `chain light` or `chain seal` with --json. Every field in it is compared with the proof; no node is contacted.
+or of `chain light`, `chain seal` or `chain evidence` with --json. Every field in it is compared with the proof; no node
+is contacted.
 
 Verification from genesis assumes that no epoch has ever had a quorum of its keys compromised. Verification from a
 checkpoint assumes that the checkpoint is authentic, and the same about the keys of its epoch and all later ones.";
@@ -30,7 +34,7 @@ checkpoint assumes that the checkpoint is authentic, and the same about the keys
 /// The most bytes a document may have: a block of the largest payload in hex, with what stands around it.
 const MAX_DOCUMENT_BYTES: u64 = 32 * 1024 * 1024;
 
-/// Verify a proof, block, seal or epoch offline.
+/// Verify a proof, block, seal, epoch or evidence offline.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
@@ -81,6 +85,27 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
     }
     context.output.result(&document, || format!("verified: {}{caveat} Chain {chain}.", proved.statement));
     Ok(())
+}
+
+/// Verifies a file of evidence against a node's genesis, and returns the hash of an item that convicts `validator`.
+///
+/// # Errors
+/// If the evidence is invalid, or none of it is against that validator.
+pub(super) async fn evidence_against(
+    file: &Path,
+    validator: &GenesisValidator,
+    client: &Client,
+) -> Result<Hash, CliError> {
+    let text = read(file)?;
+    let genesis = client.genesis().await.map_err(failed)?.genesis;
+    let mut verifier = Verifier::new(&genesis).map_err(|error| refuse(file, &error))?;
+    let items = document::read_with_epochs(text.text(), &mut verifier)
+        .and_then(|document| document::evidence::items(&document, &verifier))
+        .map_err(|error| refuse(file, &error))?;
+    let against = items.iter().filter(|item| item.key.0 == validator.key.0);
+    against.map(document::evidence::hash).min().ok_or_else(|| {
+        CliError::failed(format!("{} has no evidence against the key of {}", file.display(), validator.name))
+    })
 }
 
 /// A verifier that knows what the user trusts.

@@ -39,6 +39,7 @@ mod configuration;
 mod conformance;
 mod copied_network;
 mod crashes;
+mod epochs;
 mod fairness;
 mod faults;
 mod followers;

@@ -9,8 +9,8 @@ const NETWORKS: usize = 2;
 const FIRST: u16 = 20_000;
 /// Ports from which each one chooses.
 const EACH: u16 = 4_000;
-/// Ports that four validators and two more nodes need, ten apart.
-const NEEDED: u16 = 60;
+/// Ports that eight nodes need, ten apart.
+const NEEDED: u16 = 80;
 
 static TAKEN: Mutex<[bool; NETWORKS]> = Mutex::new([false; NETWORKS]);
 static GIVEN_BACK: Condvar = Condvar::new();

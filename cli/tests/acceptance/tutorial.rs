@@ -1,4 +1,4 @@
-//! docs/tutorial.md and docs/backup.md, done as they say: each command runs in one folder, one after another, and must print what the page shows.
+//! The tutorial and the runbooks, done as they say: each command runs in one folder, one after another, and must print what the page shows.
 //! `...` in the page stands for anything within a line, and alone on a line for any lines.
 
 use crate::command::text;
@@ -90,6 +90,11 @@ fn every_step_of_the_tutorial_prints_what_the_page_shows() {
 #[test]
 fn every_step_of_the_backup_page_prints_what_the_page_shows() {
     follow(include_str!("../../../docs/backup.md"));
+}
+
+#[test]
+fn every_step_of_the_page_on_changes_prints_what_the_page_shows() {
+    follow(include_str!("../../../docs/changing.md"));
 }
 
 fn follow(page: &str) {

@@ -140,7 +140,13 @@ export const u128 = big(16, false);
 export const i128 = big(16, true);
 
 export const bool: Codec<boolean> = {
-  write: (to, value) => u8.write(to, value ? 1 : 0),
+  write(to, value) {
+    // Actions carry flags from callers, where a missing one or the string "false" must not be signed as a choice.
+    if (typeof value !== "boolean") {
+      throw new TypeError(`expected true or false, got ${shown(value)}`);
+    }
+    u8.write(to, value ? 1 : 0);
+  },
   read(from) {
     const byte = u8.read(from);
     if (byte > 1) {

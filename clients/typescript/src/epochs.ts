@@ -3,7 +3,7 @@
 import { type Bytes, equal, toHex } from "./bytes.js";
 import { type ValueOf, decode } from "./codec.js";
 import { isOfSmallOrder, verifySignature } from "./keys.js";
-import { refuse } from "./proof-error.js";
+import { MissingEpochError, refuse } from "./proof-error.js";
 import {
   type EpochRecord,
   LIMITS,
@@ -37,6 +37,7 @@ interface Committee {
 
 /** What is known of an epoch. */
 interface Era {
+  record: EpochRecord;
   committee: Committee;
   hash: Bytes;
   /** Its last block, if that is known. */
@@ -121,6 +122,12 @@ export class Epochs {
     return this.#root ?? refuse("UNKNOWN_GROUP", "no epoch of the root group is known");
   }
 
+  /** A copy of a known epoch's record. */
+  record(group: number, epoch: bigint): EpochRecord | undefined {
+    const era = this.#known.get(group)?.get(epoch);
+    return era && structuredClone({ ...era.record, closed: era.last });
+  }
+
   /** Takes in what a record says, which was proved. */
   learn(record: EpochRecord): void {
     checkRecord(record);
@@ -138,7 +145,7 @@ export class Epochs {
     if (this.#count >= MAX_EPOCHS) {
       refuse("TOO_MANY_EPOCHS", `the limit of ${MAX_EPOCHS} known epochs is reached`);
     }
-    ofGroup.set(epoch, { committee: committeeOf(record), hash, last: closed });
+    ofGroup.set(epoch, { record, committee: committeeOf(record), hash, last: closed });
     this.#known.set(group, ofGroup);
     this.#count += 1;
     if (group === ROOT_GROUP) {
@@ -152,18 +159,23 @@ export class Epochs {
     const { group, epoch, height } = outcome;
     const ofGroup = this.#known.get(group);
     if (ofGroup === undefined) {
-      refuse(
+      throw new MissingEpochError(
         "UNKNOWN_GROUP",
         `the validators of group ${group} are unknown: either genesis has no such group, or verification started from a ` +
           "checkpoint and the group's epoch record must be verified first",
+        group,
+        epoch,
       );
     }
-    const era =
-      ofGroup.get(epoch) ??
-      refuse(
+    const era = ofGroup.get(epoch);
+    if (era === undefined) {
+      throw new MissingEpochError(
         "UNKNOWN_EPOCH",
-        `the validators of epoch ${epoch} of group ${group} are unknown: verify that epoch's record first`,
+        `the validators of epoch ${epoch} of group ${group} are unknown: verify that epoch's record first, or use an OnlineVerifier`,
+        group,
+        epoch,
       );
+    }
     const outside = (bound: string) =>
       refuse("OUTSIDE_EPOCH", `block ${height} of group ${group} is sealed by epoch ${epoch}, which ${bound}`);
     const before = ofGroup.get(epoch - 1n)?.last ?? null;

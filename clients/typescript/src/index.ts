@@ -18,6 +18,7 @@ export type { Engine } from "./epochs.js";
 export { GenesisError } from "./genesis.js";
 export { SecretKey, verifySignature } from "./keys.js";
 export { slotOf } from "./merkle.js";
+export { OnlineVerifier, type OnlineVerifierOptions } from "./online.js";
 export type { Position } from "./positions.js";
 export { ProofError, type ProofReason } from "./proof-error.js";
 export type * as Rpc from "./rpc-types.js";
@@ -46,6 +47,7 @@ export {
 } from "./transaction.js";
 export {
   type Checkpoint,
+  type EpochEvidence,
   type ProofInput,
   Verifier,
   type Verified,
@@ -57,6 +59,7 @@ export {
   type VerifiedSlot,
 } from "./verifier.js";
 export type {
+  Action,
   Change,
   Entry,
   EpochRecord,

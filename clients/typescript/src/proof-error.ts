@@ -21,6 +21,8 @@ export type ProofReason =
   | "OUTSIDE_EPOCH"
   | "PAYLOAD_OF_ANOTHER_BLOCK"
   | "ROOT_GROUP"
+  /** The node reports a recovery of the root group, which only a new checkpoint can cross. */
+  | "ROOT_RECOVERED"
   /** No quorum of the committee signed. */
   | "SEAL"
   | "SEAL_OF_ANOTHER_BLOCK"
@@ -47,6 +49,18 @@ export class ProofError extends Error {
     message: string,
   ) {
     super(message);
+  }
+}
+
+/** A proof that cannot be verified until an epoch is known. */
+export class MissingEpochError extends ProofError {
+  constructor(
+    reason: ProofReason,
+    why: string,
+    readonly group: number,
+    readonly epoch: bigint,
+  ) {
+    super(reason, `not proved: ${why}`);
   }
 }
 

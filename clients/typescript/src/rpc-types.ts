@@ -42,6 +42,80 @@ export type AccountView = {
   version: Decimal;
 };
 
+/**
+ * A change to the validators, engines or permissions. A `place` is a validator's index among all validators, which is
+ * never reused.
+ */
+export type Action = {
+  /** The new version. */
+  protocol: number;
+  type: "upgrade";
+} | {
+  /** The shards that it joins. */
+  shards: GroupId[];
+  type: "addValidator";
+  /** The new validator. */
+  validator: GenesisValidator;
+} | {
+  /** The hash of the equivocation evidence that the operators cite, or zero. */
+  evidence: Hash;
+  /** The validator. */
+  place: ValidatorIndex;
+  type: "removeValidator";
+} | {
+  /** The validator. */
+  place: ValidatorIndex;
+  type: "replaceValidator";
+  /** Its new name and keys. */
+  validator: GenesisValidator;
+} | {
+  /** The shard. */
+  group: GroupId;
+  /** The members, in ascending order. */
+  places: ValidatorIndex[];
+  type: "setMembers";
+} | {
+  /** The new engine. */
+  engine: EngineKind;
+  /** The group. */
+  group: GroupId;
+  type: "setEngine";
+} | {
+  /** The group's new base block and members. */
+  recovery: Recovery;
+  type: "recover";
+} | {
+  /** True to admit only allowed accounts. */
+  restricted: boolean;
+  type: "restrictSigners";
+} | {
+  /** The accounts. */
+  accounts: Account[];
+  /** False to remove them. */
+  allowed: boolean;
+  type: "allowSigners";
+} | {
+  /** The account. */
+  account: Account;
+  /** Transactions per shard and minute of block time, or 0 for no limit. */
+  perMinute: number;
+  type: "setQuota";
+} | {
+  /** False to remove it. */
+  allowed: boolean;
+  /** The node. */
+  node: NodeId;
+  type: "allowFollower";
+} | {
+  /** The group's latest epoch. The request is void in any other. */
+  epoch: Epoch;
+  /** The group. */
+  group: GroupId;
+  /** The log with which the validator will vote. */
+  log: LogId;
+  type: "enrol";
+};
+
 /** A change that has approvals but has not taken effect. */
 export type ApprovalView = {
   /** The proposed change. */
@@ -174,8 +248,10 @@ export type Bytes = string;
 /** A chain id: the hash of the network's genesis. */
 export type ChainId = string;
 
-/** A configuration change, which replaces either `parameters` or `operators` entirely. */
+/** A configuration change, which replaces either `parameters` or `operators` entirely, or performs an `action`. */
 export type ChangeView = {
+  /** The change to validators, engines or permissions, if it is one. */
+  action?: Action | null;
   /** The new operators, if it changes them. */
   operators?: Operators | null;
   /** The new parameters, if it changes them. */
@@ -184,9 +260,21 @@ export type ChangeView = {
   version: number;
 };
 
+/** The message counts between a group and another. */
+export type ChannelView = {
+  /** The messages consumed from it. */
+  consumed: number;
+  /** The other group. */
+  group: GroupId;
+  /** The messages sent to it by sealed blocks. */
+  sent: number;
+};
+
 /** The on-chain configuration: the result of `chain_getConfiguration`. */
 export type ConfigurationView = {
-  /** Approved changes that have not taken effect. */
+  /** Approved actions that have not taken effect. */
+  actionApprovals: ApprovalView[];
+  /** Approved changes of parameters or operators that have not taken effect. */
   approvals: ApprovalView[];
   /** The block. */
   blockId: BlockId;
@@ -264,6 +352,14 @@ export type EngineKind = "hotstuff" | "pbft" | "raft";
 
 /** An epoch of a group: a range of blocks with a fixed committee and engine. The first is 1. */
 export type Epoch = number;
+
+/** Steps between consecutive epochs of the root group: the result of `chain_getEpochLinks`. */
+export type EpochLinks = {
+  /** At most 128 encoded steps, in order. Empty if the epoch has not ended. */
+  links: HexBytes[];
+  /** The recovered epoch that follows the last step, if any. No step leads to it: a verifier needs a new checkpoint. */
+  recovered: Epoch | null;
+};
 
 /** A member of a group's committee in an epoch. */
 export type EpochMemberView = {
@@ -605,6 +701,28 @@ export type GroupEngine = {
  */
 export type GroupId = number;
 
+/** A group's latest epoch, and what operators want it to become. */
+export type GroupMembership = {
+  /** The joiners that have not caught up yet. The members change once there are none. */
+  awaited: string[];
+  /** That epoch's engine. */
+  engine: EngineKind;
+  /** Its latest epoch. */
+  epoch: Epoch;
+  /** The group. */
+  group: GroupId;
+  /** This node's replica, if it hosts the group. */
+  hosted: HostedGroup | null;
+  /** That epoch's members, in committee order. */
+  members: string[];
+  /** That epoch's protocol version. */
+  protocol: number;
+  /** Whether the group has reached the roster, with no change in flight. */
+  settled: boolean;
+  /** Whether that epoch still waits for its first block. */
+  starting: boolean;
+};
+
 /** The status of one group on this node. */
 export type GroupStatus = {
   /** Its id. */
@@ -613,6 +731,8 @@ export type GroupStatus = {
   connectedValidators: number;
   /** Its engine. */
   engine: EngineKind;
+  /** The epoch that this node's replica runs. Absent on nodes that predate epochs. */
+  epoch?: Epoch | null;
   /** The fault model. */
   faults: FaultModel;
   /** The group. */
@@ -629,6 +749,8 @@ export type GroupStatus = {
   sealedHeight: number;
   /** The state root at the sealed height. */
   sealedStateRoot: Hash;
+  /** This node's part in the group. Absent on nodes that predate epochs. */
+  standing?: Standing | null;
   /** The state root after the block. */
   stateRoot: Hash;
   /** The progress of state sync, while the node needs or fetches a snapshot of this group. */
@@ -698,6 +820,32 @@ export type HistoryPage = {
   items: HistoryItem[];
   /** The cursor for the next page; null on the last page. */
   nextCursor: string | null;
+};
+
+/** The facts about a node's replica that a change of membership or a recovery needs. */
+export type HostedGroup = {
+  /** The channels to and from other groups that have carried messages. */
+  channels: ChannelView[];
+  /** The epoch that the replica runs. */
+  epoch: Epoch;
+  /** Whether they make a quorum. */
+  hasQuorum: boolean;
+  /** The height of the latest executed block. */
+  height: number;
+  /** Whether the replica has every block that its peers have reported as sealed. */
+  isCurrent: boolean;
+  /** The ID of this node's consensus log, if it has a validator key. */
+  log: LogId | null;
+  /** The ID of that block. */
+  sealedBlockId: BlockId;
+  /** The height of the latest sealed block. */
+  sealedHeight: number;
+  /** This node's part in the group. */
+  standing: Standing;
+  /** The number of transactions that the blocks above it ended. */
+  unsealedTransactions: number;
+  /** The reachable members that vote, including this node. */
+  voters: string[];
 };
 
 /** A key's slot and shard: the result of `shard_forKey`. */
@@ -832,12 +980,46 @@ export type LockedKeyView = {
   txId: TxId;
 };
 
+/**
+ * Identifies one unbroken consensus log of a validator in a group. A node draws a new ID when it loses its log, and
+ * votes only in epochs that list the ID that it holds.
+ */
+export type LogId = Hash;
+
 /** Values at several keys: the result of `state_getMany`. */
 export type ManyValues = {
   /** The block read in each group. */
   at: ReadPoint[];
   /** The values, in the order of the requested keys. */
   items: ScanItem[];
+};
+
+/** The validators and each group's epoch: the result of `chain_getMembership`. */
+export type MembershipView = {
+  /** The accounts that approve changes: the operators or, if there are none, all validators by their keys. */
+  authority: Operators;
+  /** The block. */
+  blockId: BlockId;
+  /** The followers that a permissioned network admits. */
+  followers: NodeId[];
+  /** The group. */
+  group: GroupId;
+  /** Every group, starting with the root group. */
+  groups: GroupMembership[];
+  /** The block's height. */
+  height: number;
+  /** The node that answers. */
+  nodeId: NodeId;
+  /** The protocol version that operators have chosen. Each group adopts it with its next epoch. */
+  protocol: number;
+  /** Whether only allowed accounts may sign transactions. */
+  restrictedSigners: boolean;
+  /** The encoded roster: the validators, engines and members that operators want. */
+  roster: HexBytes;
+  /** The validators, including those that are joining or leaving. */
+  validators: ValidatorEntry[];
+  /** The configuration version. */
+  version: number;
 };
 
 /** The mempools of this node: the result of `mempool_status`. */
@@ -1055,6 +1237,28 @@ export type ReadView = {
   version: Decimal;
 };
 
+/** A new epoch that operators impose on a group, in place of the one that its own quorum would have ended. */
+export type Recovery = {
+  /** The ID of that block. */
+  blockId: BlockId;
+  /** Its engine. */
+  engine: EngineKind;
+  /** The new epoch. */
+  epoch: Epoch;
+  /** The group. */
+  group: GroupId;
+  /** The height of the last block that is kept, which must be sealed. */
+  height: number;
+  /** The new members, by ascending place. */
+  members: Survivor[];
+};
+
+/** The result of `chain_recover`. */
+export type RecoveryAccepted = {
+  /** The epoch of the root group that the node now enters. */
+  epoch: Epoch;
+};
+
 /** One key with its value, in a list. */
 export type ScanItem = {
   /** The encoding of the key and value, if they could not be represented in the requested one. */
@@ -1163,6 +1367,26 @@ export type SignedTransactionJson = {
   signer: Account;
 };
 
+/** A page of the accounts that are allowed or have a quota: the result of `chain_listSigners`. */
+export type SignerPage = {
+  /** The accounts, in ascending order of their keys. */
+  items: SignerView[];
+  /** The cursor of the next page, if there is one. */
+  nextCursor: string | null;
+  /** Whether only allowed accounts may sign transactions. */
+  restricted: boolean;
+};
+
+/** An account's permission and quota. */
+export type SignerView = {
+  /** The account. */
+  account: Account;
+  /** Whether it may sign while signers are restricted. */
+  allowed: boolean;
+  /** Its limit of transactions per shard and minute, if it has one. */
+  perMinute: number | null;
+};
+
 /** The predicted outcome of a transaction. */
 export type SimulatedState = "committed" | "failed" | "aborted" | "deferred" | "repeated";
 
@@ -1208,6 +1432,9 @@ export type SlotView = {
   /** The slot. */
   slot: number;
 };
+
+/** A node's part in a group. */
+export type Standing = "follower" | "joining" | "starting" | "voting" | "lost" | "rejoining";
 
 /** A key's state after a block. Several writes in one block are reported as one change. */
 export type StateChange = {
@@ -1275,6 +1502,16 @@ export type StateValue = {
   value: ValueForms | null;
   /** The version of the last write; 0 if the key is absent. */
   version: Decimal;
+};
+
+/** A member of a recovered group. */
+export type Survivor = {
+  /** The log with which it votes. */
+  log: LogId;
+  /** Its index among all validators. */
+  place: ValidatorIndex;
+  /** Its name and keys. */
+  validator: GenesisValidator;
 };
 
 /** An account in a list. */
@@ -1428,6 +1665,24 @@ export type UnsignedTransaction = {
   signer: Account;
 };
 
+/** One validator. */
+export type ValidatorEntry = {
+  /** Whether it is this node or connected to it. */
+  connected: boolean;
+  /** The groups in whose latest epoch it is a member. */
+  groups: GroupId[];
+  /** Its index among all validators. A replacement has the index of the validator that it replaces. */
+  place: ValidatorIndex;
+  /** Whether its membership is changing. */
+  state: ValidatorState;
+  /** The newest protocol version that it supports, if it is connected. */
+  supportedProtocol: number | null;
+  /** Its name and keys. */
+  validator: GenesisValidator;
+  /** Whether it votes in the root group, as far as this node sees. */
+  votes: boolean;
+};
+
 /** A validator's index in its group's committee. */
 export type ValidatorIndex = number;
 
@@ -1450,6 +1705,9 @@ export type ValidatorSetView = {
   /** The members, in committee order. */
   validators: ValidatorView[];
 };
+
+/** The stage of a validator's membership. */
+export type ValidatorState = "active" | "joining" | "leaving";
 
 /** One validator. */
 export type ValidatorView = {
@@ -1474,6 +1732,8 @@ export type ValueType = "bytes" | "list" | "counter" | "balance";
 export type VersionView = {
   /** The supported engines. */
   engines: EngineKind[];
+  /** The newest supported protocol version. Absent means 1. */
+  protocol?: number | null;
   /** The release version. */
   version: string;
 };
@@ -1596,6 +1856,43 @@ export interface Methods {
       prove?: boolean;
     };
     result: EpochView;
+  };
+  /**
+   * Returns the steps that lead from an epoch of the root group to later ones. A verifier that is more than 128 epochs
+   * behind follows them before it verifies an epoch proof.
+   */
+  chain_getEpochLinks: {
+    params: {
+      /** The latest epoch of the root group that the verifier knows. */
+      from: number;
+    };
+    result: EpochLinks;
+  };
+  /** Returns the validators, each group's latest epoch, and the changes under way. */
+  chain_getMembership: {
+    params: {};
+    result: MembershipView;
+  };
+  /** Lists the accounts that are allowed to sign or have a quota. */
+  chain_listSigners: {
+    params: {
+      /** The maximum number of accounts, up to 1000. Default: 100. */
+      limit?: number;
+      /** The nextCursor of the previous page. */
+      cursor?: string;
+    };
+    result: SignerPage;
+  };
+  /**
+   * Submits a recovery of a root group that has lost its quorum. The certificate carries the operators' signatures, and
+   * the node passes it to its peers. `witan chain recover` makes it.
+   */
+  chain_recover: {
+    params: {
+      /** The encoded certificate, as 0x hex. */
+      certificate: string;
+    };
+    result: RecoveryAccepted;
   };
   /** Returns the exact bytes to sign for an unsigned transaction, and its id. */
   tx_prepare: {

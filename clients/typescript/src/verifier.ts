@@ -13,7 +13,7 @@ import { type Engine, Epochs, ROOT_GROUP, provedRecord } from "./epochs.js";
 import { readGenesis } from "./genesis.js";
 import { verifySignature } from "./keys.js";
 import { payloadRoot, rootOfListProof, rootOfReservedProof, rootOfSlot, rootOfStateProof } from "./merkle.js";
-import { exact, refuse } from "./proof-error.js";
+import { MissingEpochError, exact, refuse } from "./proof-error.js";
 import { type Text, transactionSigningBytes } from "./transaction.js";
 import {
   type Entry,
@@ -129,6 +129,14 @@ export interface Checkpoint {
   hash: string;
   /** The record itself. */
   record: string;
+}
+
+/** The optional fields with which an offline document proves the epochs that sealed it, as `0x` hex. */
+export interface EpochEvidence {
+  /** Links between consecutive epochs of the root group, oldest first. */
+  epochLinks?: string[];
+  /** Proofs in the format `witan-epoch-proof-1`. */
+  epochProofs?: string[];
 }
 
 /** A proof as methods with `prove` answer it. */
@@ -256,8 +264,32 @@ export class Verifier {
     this.#step(decode(epochLink, bytesOf(step, "step"), LIMITS.epochLink));
   }
 
+  /**
+   * Learns the epochs that an offline document carries. Call it before verifying the document's proof. Throws a
+   * `ProofError` or `MalformedError`.
+   */
+  learnEpochsOf({ epochLinks = [], epochProofs = [] }: EpochEvidence): void {
+    if (!Array.isArray(epochLinks) || !Array.isArray(epochProofs)) {
+      throw new MalformedError("epochLinks and epochProofs must be lists of 0x hex");
+    }
+    epochLinks.forEach((link) => this.learnRootEpoch(link));
+    epochProofs.forEach((proof) => this.learnEpoch(proof));
+  }
+
+  /** The record of an epoch, if it is trusted or proved. A result's `signers` are indices into its `members`. */
+  knownEpoch(group: number, epoch: number): EpochRecord | undefined {
+    return this.#epochs.record(group, BigInt(epoch));
+  }
+
+  /** The oldest and the newest known epoch of the root group. */
+  get rootEpochs(): { first: number; newest: number } {
+    const { first, newest } = this.#epochs.root;
+    return { first: exact(first, "epoch"), newest: exact(newest, "epoch") };
+  }
+
   /** Checks a block without its payload, over the epochs that lead to it: what chain_getLightBlock answers. Throws likewise. */
-  verifyLightBlock({ encoded, epochs }: { encoded: string; epochs: string[] }): VerifiedHeader {
+  verifyLightBlock({ encoded, epochs, ...evidence }: { encoded: string; epochs: string[] } & EpochEvidence): VerifiedHeader {
+    this.learnEpochsOf(evidence);
     epochs.forEach((step) => this.learnRootEpoch(step));
     return this.verifySealedHeader(encoded);
   }
@@ -416,10 +448,11 @@ export class Verifier {
       return;
     }
     if (header.epoch + 1n !== record.epoch || header.epoch < first || header.epoch > newest) {
-      refuse(
-        "EPOCH_SKIPPED",
-        `epoch ${record.epoch} of the root group does not directly follow the latest known epoch, ${newest}`,
-      );
+      const why = `epoch ${record.epoch} of the root group does not directly follow the latest known epoch, ${newest}`;
+      if (header.epoch + 1n === record.epoch) {
+        throw new MissingEpochError("EPOCH_SKIPPED", why, ROOT_GROUP, header.epoch);
+      }
+      refuse("EPOCH_SKIPPED", why);
     }
     this.#header(closing);
     const { height, blockId: id, nextEpoch } = seal.outcome;

@@ -47,6 +47,7 @@ const MAX_ENVELOPE_MESSAGES = 4096;
 const MAX_MESSAGE_BYTES = 320 * 1024;
 const MAX_CONTENTS_BYTES = 640 * 1024;
 const MAX_FOLLOWERS = 1024;
+const MAX_ACTION_ACCOUNTS = 256;
 
 /** The most bytes that an encoding of each kind may have. */
 export const LIMITS = (() => {
@@ -102,9 +103,33 @@ export const parameters = struct({
   readTimeoutMs: u64,
 });
 export const operators = struct({ accounts: list(account, MAX_OPERATORS), threshold: u16 });
+export const engine = oneOf("hotstuff", "pbft", "raft");
+const validator = struct({ name: text(MAX_NAME_BYTES), key: hash, node: hash });
+const recovery = struct({
+  group: u32,
+  epoch: u64,
+  engine,
+  height: u64,
+  blockId: hash,
+  members: list(struct({ place: u16, validator, log: hash }), MAX_VALIDATORS),
+});
+export const action = choice("type", {
+  upgrade: { protocol: u32 },
+  addValidator: { validator, shards: list(u32, MAX_GROUPS) },
+  removeValidator: { place: u16, evidence: hash },
+  replaceValidator: { place: u16, validator },
+  setMembers: { group: u32, places: list(u16, MAX_VALIDATORS) },
+  setEngine: { group: u32, engine },
+  recover: { recovery },
+  restrictSigners: { restricted: bool },
+  allowSigners: { accounts: list(account, MAX_ACTION_ACCOUNTS), allowed: bool },
+  setQuota: { account, perMinute: u32 },
+  allowFollower: { node: hash, allowed: bool },
+  enrol: { group: u32, epoch: u64, log: hash },
+});
 export const change = struct({
   version: u64,
-  kind: choice("kind", { parameters: { parameters }, operators: { operators } }),
+  kind: choice("kind", { parameters: { parameters }, operators: { operators }, action: { action } }),
 });
 
 export const check = choice("check", {
@@ -195,6 +220,8 @@ const failure = oneOf(
   "NOT_AN_OPERATOR",
   "STALE_VERSION",
   "BAD_CHANGE",
+  "NOT_PERMITTED",
+  "QUOTA_EXCEEDED",
 );
 const given = oneOf("CONFLICT", "DEADLINE", "failed there");
 /** Why a transaction was aborted; a reason for which it would have failed in another group stands for itself. */
@@ -247,7 +274,6 @@ export const portableOutcome = struct({
 /** What a group remembers of the channel from another. */
 export const incoming = struct({ consumed: u64, told: u64 });
 
-export const engine = oneOf("hotstuff", "pbft", "raft");
 export const epochRecord = struct({
   group: u32,
   epoch: u64,
@@ -275,6 +301,7 @@ export type Transaction = ValueOf<typeof transaction>;
 export type SignedTransaction = ValueOf<typeof signedTransaction>;
 export type Check = ValueOf<typeof check>;
 export type Op = ValueOf<typeof op>;
+export type Action = ValueOf<typeof action>;
 export type Change = ValueOf<typeof change>;
 export type Header = ValueOf<typeof header>;
 export type Outcome = ValueOf<typeof outcome>;

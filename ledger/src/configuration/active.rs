@@ -1,7 +1,7 @@
 //! The configuration as a group goes by it. In memory while the node runs; every change is a record in state, from which
 //! it is read back.
 
-use super::{Configuration, FIRST_VERSION, ParametersRecord};
+use super::{Authority, Configuration, EpochRecord, FIRST_VERSION, ParametersRecord};
 use crate::records::{Record, Records};
 use crate::value::FailureReason;
 use std::collections::BTreeMap;
@@ -79,31 +79,52 @@ impl ActiveConfiguration {
         self.used.version != self.newest.version
     }
 
+    /// The accounts that approve changes while the root group is in this epoch.
+    pub(crate) fn authority(&self, root: &EpochRecord) -> Authority {
+        Authority::of(&self.operators, root)
+    }
+
+    pub(crate) fn has_operators(&self) -> bool {
+        !self.operators.is_empty()
+    }
+
+    /// The version that the next change creates.
+    pub(crate) fn next_version(&self) -> Option<u64> {
+        self.newest.version.checked_add(1)
+    }
+
     /// Whether an account may approve a change now.
-    pub(crate) fn judge(&self, signer: &Account, change: &Change) -> Result<(), FailureReason> {
-        if !self.operators.contains(signer) {
+    pub(crate) fn judge(
+        &self,
+        authority: &Authority,
+        signer: &Account,
+        change: &Change,
+    ) -> Result<(), FailureReason> {
+        if !authority.accounts.contains(signer) {
             return Err(FailureReason::NotAnOperator);
         }
-        if Some(change.version) != self.newest.version.checked_add(1) {
+        if Some(change.version) != self.next_version() {
             return Err(FailureReason::StaleVersion);
         }
         change.check(&self.newest.parameters).map_err(|_| FailureReason::BadChange)
     }
 
-    /// An operator approves a change that was judged, in the place of what it approved before. Once as many as it takes
-    /// approve the same, it happens; new parameters are returned, since the other groups have to be told.
+    /// Records a valid approval in place of the operator's previous one. Returns whether the change has enough.
     pub(crate) fn approve(
         &mut self,
+        authority: &Authority,
         operator: Account,
         change: &Change,
         records: &mut Records,
-    ) -> Option<ParametersRecord> {
+    ) -> bool {
         records.put(Record::Approval(operator), change);
         self.approvals.insert(operator, change.clone());
-        let agree = self.approvals.values().filter(|approved| *approved == change).count();
-        if agree < usize::from(self.operators.threshold) {
-            return None;
-        }
+        let approves = |account: &&Account| self.approvals.get(account) == Some(change);
+        authority.accounts.iter().filter(approves).count() >= authority.threshold
+    }
+
+    /// Moves to the version of an approved change. Returns the new parameters, which the other groups must be told.
+    pub(crate) fn enact(&mut self, change: &Change, records: &mut Records) -> Option<ParametersRecord> {
         for (operator, _) in std::mem::take(&mut self.approvals) {
             records.delete(Record::Approval(operator));
         }
@@ -117,6 +138,7 @@ impl ActiveConfiguration {
                 self.operators = operators.clone();
                 None
             }
+            ChangeKind::Action(_) => None,
         };
         let ParametersRecord { version, parameters } = self.newest.clone();
         let operators = self.operators.clone();

@@ -1,9 +1,17 @@
-//! The root group's transactions: operators approve changes of the configuration.
+//! The root group's transactions: operators approve changes, and validators enrol.
 
+use super::{Access, Authority, Certificate, RecoveryRecord, RootProof, Roster};
 use crate::execute::{Executor, Stopped};
+use crate::group_state::GroupState;
 use crate::two_phase::Message;
 use crate::value::{FailureReason, TransactionOutcome};
-use witan_types::{Change, Transaction, TxId, Wire};
+use std::sync::Arc;
+use witan_types::action::ACTIONS_PROTOCOL;
+use witan_types::codec::encoded_length;
+use witan_types::{Account, Action, Change, ChangeKind, GroupId, Transaction, TxId, Wire};
+
+/// What a message with parameters takes, and some more.
+const CONFIGURE_BYTES: usize = 128;
 
 impl Executor<'_> {
     /// Executes a transaction of the root group. At most one change happens in a block: what it says to each group stays
@@ -12,38 +20,139 @@ impl Executor<'_> {
         if self.is_full() || self.state.configuration.has_changed() {
             return self.defer(id, Stopped::Full);
         }
-        let change = transaction.approves().filter(|_| transaction.check_form().is_ok());
-        let judged = match change {
-            Some(change) => self.state.configuration.judge(&transaction.signer, change).map(|()| change),
+        let (state, signer) = (&mut *self.state, transaction.signer);
+        let result = match transaction.approves().filter(|_| transaction.check_form().is_ok()) {
             // Voted in by a faulty quorum.
             None => Err(FailureReason::ForbiddenKey),
-        };
-        let outcome = match judged {
-            Err(reason) => TransactionOutcome::Failed { reason },
-            Ok(change) => {
-                let others = self.state.configuration.others();
-                let has_room = |group| self.state.channels.has_room_for_prepare(group, CONFIGURE_BYTES);
-                if let Some(group) = others.iter().copied().find(|group| !has_room(*group)) {
+            Some(Change { kind: ChangeKind::Action(Action::Enrol { group, epoch, log }), .. }) => {
+                state.judge_root_transaction(transaction, self.now_ms).and_then(|()| {
+                    let directory = Arc::make_mut(&mut state.directory);
+                    directory.enrol((signer.0, *log), (*group, *epoch), self.now_ms, &mut state.records)
+                })
+            }
+            Some(change) => {
+                let verdict = state.judge_root_transaction(transaction, self.now_ms);
+                if let Some(group) = state.full_channel(change).filter(|_| verdict.is_ok()) {
                     return self.defer(id, Stopped::Group(group));
                 }
-                self.approve(transaction, change);
-                TransactionOutcome::Applied { reads: Vec::new() }
+                verdict.map(|()| state.approve(signer, change))
             }
+        };
+        let outcome = match result {
+            Ok(()) => TransactionOutcome::Applied { reads: Vec::new() },
+            Err(reason) => TransactionOutcome::Failed { reason },
         };
         self.receipt(transaction, id, outcome, Vec::new());
     }
+}
 
-    fn approve(&mut self, transaction: &Transaction, change: &Change) {
-        let state = &mut *self.state;
-        let Some(told) = state.configuration.approve(transaction.signer, change, &mut state.records) else {
-            return;
+impl GroupState {
+    /// The accounts that approve changes.
+    pub(crate) fn authority(&self) -> Authority {
+        self.configuration.authority(&self.epoch.terms.record)
+    }
+
+    /// Checks an approval or an enrolment against the current state.
+    pub(crate) fn judge_root_transaction(
+        &self,
+        transaction: &Transaction,
+        now_ms: u64,
+    ) -> Result<(), FailureReason> {
+        let change = transaction.approves().ok_or(FailureReason::ForbiddenKey)?;
+        let has_actions = self.epoch.terms.protocol >= ACTIONS_PROTOCOL;
+        match transaction.action() {
+            Some(Action::Upgrade { .. }) => {}
+            Some(_) if !has_actions => return Err(FailureReason::BadChange),
+            Some(Action::Enrol { group, epoch, .. }) => {
+                return self
+                    .directory
+                    .check_enrolment(&transaction.signer.0, *group, *epoch, now_ms)
+                    .map(drop);
+            }
+            // Version 1 gives validators no authority, except to leave it.
+            None if !has_actions && !self.configuration.has_operators() => {
+                return Err(FailureReason::NotAnOperator);
+            }
+            _ => {}
+        }
+        self.configuration.judge(&self.authority(), &transaction.signer, change)?;
+        match transaction.action() {
+            Some(Action::Recover { recovery }) if recovery.group == GroupId::ROOT => {
+                Err(FailureReason::BadChange)
+            }
+            Some(action) => self.roster_after(action).map(drop).map_err(|_| FailureReason::BadChange),
+            None => Ok(()),
+        }
+    }
+
+    /// The roster after an action, or the rule that the action breaks.
+    pub(crate) fn roster_after(&self, action: &Action) -> Result<Roster, String> {
+        if let Action::Recover { recovery } = action {
+            let latest = self.directory.group(recovery.group).map_or(0, |entry| entry.epoch.0);
+            // An imposed epoch of the root group that never got a block leaves no trace here, so its number is skipped.
+            let skips = if recovery.group == GroupId::ROOT { MAX_SKIPPED_EPOCHS } else { 0 };
+            if !(1..=1 + skips).contains(&recovery.epoch.0.saturating_sub(latest)) {
+                return Err(format!("epoch {} does not follow the latest epoch, {latest}", recovery.epoch));
+            }
+        }
+        if !self.access.has_room(action) {
+            return Err(format!("at most {} accounts may be listed", super::MAX_SIGNERS));
+        }
+        self.directory.roster().after(action)
+    }
+
+    /// A group whose channel has no room for the change. Membership changes need none, so that a dead group cannot block
+    /// its own recovery.
+    fn full_channel(&self, change: &Change) -> Option<GroupId> {
+        let bytes = match &change.kind {
+            ChangeKind::Action(action) if Access::concerns(action) => encoded_length(action) + 1,
+            ChangeKind::Action(_) => return None,
+            ChangeKind::Parameters(_) | ChangeKind::Operators(_) => CONFIGURE_BYTES,
         };
-        let message = Message::Configure(told).encode();
-        for group in state.configuration.others() {
-            state.channels.send(*group, message.clone(), false);
+        self.configuration
+            .others()
+            .iter()
+            .copied()
+            .find(|group| !self.channels.has_room_for_prepare(*group, bytes))
+    }
+
+    fn approve(&mut self, operator: Account, change: &Change) {
+        if self.configuration.approve(&self.authority(), operator, change, &mut self.records) {
+            self.enact(change, Vec::new(), None);
+        }
+    }
+
+    /// Puts an approved change into effect. A recovery of the root group comes with its approvals and their proof.
+    pub(crate) fn enact(
+        &mut self,
+        change: &Change,
+        approvals: Vec<(Account, witan_types::Signature)>,
+        proof: Option<RootProof>,
+    ) {
+        if let Some(parameters) = self.configuration.enact(change, &mut self.records) {
+            self.tell_shards(&Message::Configure(parameters));
+        }
+        let ChangeKind::Action(action) = &change.kind else { return };
+        if Access::concerns(action) {
+            self.access.apply(action, &mut self.records);
+            return self.tell_shards(&Message::Access(action.clone()));
+        }
+        let Ok(roster) = self.roster_after(action) else { return };
+        let (protocol, directory) = (roster.protocol, Arc::make_mut(&mut self.directory));
+        directory.put_roster(roster, &mut self.records);
+        if let Action::Recover { recovery } = action {
+            let certificate = Certificate { recovery: recovery.clone(), approvals };
+            directory.recover(RecoveryRecord { certificate, protocol, proof }, &mut self.records);
+        }
+    }
+
+    fn tell_shards(&mut self, message: &Message) {
+        let message = message.encode();
+        for group in self.configuration.others() {
+            self.channels.send(*group, message.clone(), false);
         }
     }
 }
 
-/// What a message with parameters takes, and some more.
-const CONFIGURE_BYTES: usize = 128;
+/// The number of attempts to recover the root group that may have failed before a successful one.
+const MAX_SKIPPED_EPOCHS: u64 = 64;

@@ -24,7 +24,8 @@ pub struct ValidatorRecord {
 }
 
 impl ValidatorRecord {
-    pub(super) fn of(validator: &GenesisValidator) -> ValidatorRecord {
+    /// The record of a validator.
+    pub fn of(validator: &GenesisValidator) -> ValidatorRecord {
         let GenesisValidator { name, key, node } = validator;
         ValidatorRecord { key: *key, node: *node, name: name.clone().into_bytes() }
     }

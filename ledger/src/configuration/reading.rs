@@ -1,7 +1,7 @@
 //! What a stored ledger tells users of the configuration. Read from flushed records alone, on any thread. A record that
 //! can't be read is told as absent: no ledger opens over one.
 
-use super::{Configuration, EpochRecord, ParametersRecord};
+use super::{Configuration, EpochRecord, ParametersRecord, SignerRecord};
 use crate::records::Record;
 use crate::store::Store;
 use crate::value::{Entry, Value};
@@ -34,6 +34,32 @@ pub fn approvals(root: &dyn Store) -> Vec<(Change, Vec<Account>)> {
         ControlFlow::Continue(())
     });
     found.sort_by_key(|(change, _)| -> Hash { change.hash() });
+    found
+}
+
+/// Whether only allowed accounts may sign.
+pub fn is_restricted(store: &dyn Store) -> bool {
+    store.entry(&Record::Restricted.key()).is_some()
+}
+
+/// An account's permission and quota.
+pub fn signer(store: &dyn Store, account: Account) -> SignerRecord {
+    read(store, Record::Signer(account)).unwrap_or_default()
+}
+
+/// At most `limit` of the accounts that are allowed or have a quota, in ascending order of their keys from `first` on.
+pub fn signers(store: &dyn Store, first: Account, limit: usize) -> Vec<(Account, SignerRecord)> {
+    let mut found = Vec::new();
+    store.visit_reserved(
+        &Record::Signer(first).key(),
+        &mut |key, entry| match (Record::of(&key), entry.value) {
+            (Some(Record::Signer(account)), Value::Record(bytes)) if found.len() < limit => {
+                found.extend(SignerRecord::decode(&bytes).map(|record| (account, record)));
+                ControlFlow::Continue(())
+            }
+            _ => ControlFlow::Break(()),
+        },
+    );
     found
 }
 

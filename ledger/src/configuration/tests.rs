@@ -2,6 +2,7 @@
 //! time, and what groups say to each other is carried by hand. Nothing here judges signatures or seals, so none is real.
 
 mod approvals;
+mod epochs;
 mod genesis;
 mod laws;
 mod parameters;
@@ -66,6 +67,7 @@ impl Network {
         let batches = vec![Batch::of(list.into_iter().map(signed))];
         block.payload = Payload { batches, envelopes };
         block.header.payload_root = block.payload.root();
+        block.header.epoch = ledger.next_epoch().unwrap_or(ledger.epoch().0).epoch();
         let executed = ledger.execute(Arc::new(block));
         let (height, outcome) = (executed.commit.outcome.height, executed.commit.outcome.clone());
         ledger.store_mut().apply(&executed.commit);

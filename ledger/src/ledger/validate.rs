@@ -67,6 +67,12 @@ impl<S: Store> Ledger<S> {
         block.is_consistent() && block.payload.transactions().all(is_formed) && self.fits(block)
     }
 
+    /// Whether the epoch's protocol version has every operation of the payload. It is fixed for the epoch, so all voters
+    /// agree on it.
+    fn has_protocol(&self, payload: &Payload) -> bool {
+        payload.transactions().all(|known| self.lacks_protocol(&known.transaction).is_none())
+    }
+
     /// What is left to judge of a block that is well made: its place, its size, repetitions and expiry.
     fn fits(&self, block: &Block) -> bool {
         let Block { header, payload } = block;
@@ -77,6 +83,9 @@ impl<S: Store> Ledger<S> {
             && envelopes_fit(header.group, payload)
             && transactions_bytes(payload).saturating_add(envelopes_bytes(payload)) <= MAX_TRANSACTIONS_BYTES
             && named_fit(header.time_ms..=latest_expiry, payload)
+            && (header.group != GroupId::ROOT
+                || header.epoch > self.state.epoch.terms.epoch()
+                || self.has_protocol(payload))
             && payload
                 .transactions()
                 .all(|known| known.transaction.expires_at_ms <= latest_expiry && is_first(known.id()))

@@ -184,3 +184,8 @@ fn read<T: Wire>(store: &dyn Store, record: Record) -> Option<T> {
 
 #[cfg(test)]
 mod tests;
+
+/// The number of a group's messages that `other` has acknowledged, and that the group has therefore deleted.
+pub fn acknowledged(store: &dyn Store, other: GroupId) -> u64 {
+    read(store, Record::Outgoing(other)).map_or(0, |outgoing: Outgoing| outgoing.acknowledged)
+}

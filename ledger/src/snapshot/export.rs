@@ -42,6 +42,11 @@ impl<S: Scratch> Export<S> {
     ) -> Result<Export<S>, SnapshotError> {
         let block = store.block(height).ok_or(SnapshotError::Missing("block", height))?;
         let seal = store.seal(height).ok_or(SnapshotError::Missing("seal", height))?;
+        // A shard can be ahead of the root group that lists its epochs.
+        if !rules.epochs.contains_key(&block.header.epoch) {
+            return Err(SnapshotError::UnknownEpoch(height));
+        }
+        let links = rules.links_to(store, &block.header)?;
         let mut pages = Pages { max_bytes: part_bytes, ..Pages::default() };
         // The history comes first, because it is the part most likely to be missing.
         let mut oldest = height;
@@ -75,8 +80,11 @@ impl<S: Scratch> Export<S> {
             )?;
         }
         pages.flush(&mut scratch)?;
-        let head =
-            Head { block: SealedBlock { block: Arc::unwrap_or_clone(block), seal }, keys: outline.keys() };
+        let head = Head {
+            block: SealedBlock { block: Arc::unwrap_or_clone(block), seal },
+            keys: outline.keys(),
+            links,
+        };
         Ok(Export { rules: rules.clone(), head, outline, scratch, chunks, pages: pages.written })
     }
 
@@ -118,7 +126,7 @@ impl<S: Scratch> Export<S> {
     }
 }
 
-fn sealed_header(store: &dyn Store, height: Height) -> Result<SealedHeader, SnapshotError> {
+pub(super) fn sealed_header(store: &dyn Store, height: Height) -> Result<SealedHeader, SnapshotError> {
     let found = store.block_header(height).zip(store.seal(height));
     found.map(|(header, seal)| SealedHeader { header, seal }).ok_or(SnapshotError::Missing("seal", height))
 }

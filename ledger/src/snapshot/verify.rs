@@ -31,7 +31,8 @@ impl SnapshotVerifier {
     ///
     /// # Errors
     /// If its block is not sealed by the group.
-    pub fn new(rules: Rules, head: &Head) -> Result<SnapshotVerifier, SnapshotError> {
+    pub fn new(mut rules: Rules, head: &Head) -> Result<SnapshotVerifier, SnapshotError> {
+        head.links.iter().try_for_each(|link| rules.follow(link))?;
         let (block, seal) = (&head.block.block, &head.block.seal);
         rules.verify_seal(&SealedHeader { header: block.header.clone(), seal: seal.clone() })?;
         if !block.is_whole() {

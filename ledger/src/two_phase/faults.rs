@@ -27,6 +27,10 @@ pub enum PlantedFault {
     GapsAreConsumed,
     /// What the root group says of new parameters is consumed and not obeyed.
     ParametersUnheard,
+    /// Envelopes of a group's earlier epochs still count after its new epoch has been heard.
+    NoEpochFence,
+    /// The root group starts a group's next epoch change before the previous one has completed.
+    TwoChangesInFlight,
 }
 
 /// The mistake planted, if any. Without the feature `planted-faults` there is no room for one.

@@ -1,12 +1,12 @@
 //! What groups say to each other: those of a transaction, and the root group to all others.
 
-use crate::configuration::ParametersRecord;
+use crate::configuration::{ParametersRecord, Terms};
 use crate::value::{FailureReason, Read};
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::codec::bounded;
 use witan_types::envelope::MAX_MESSAGE_BYTES;
 use witan_types::transaction::MAX_OPS;
-use witan_types::{SignedTransaction, TxId, Wire};
+use witan_types::{Action, BlockId, Height, SignedTransaction, TxId, Wire};
 
 /// One message in a channel. Those of a transaction name the attempt they are about.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
@@ -40,6 +40,15 @@ pub enum Message {
     },
     /// From the root group: go by these parameters from the next block on.
     Configure(ParametersRecord),
+    /// From the root group: the block that consumes this ends the epoch, and these terms follow.
+    Close(Box<Terms>),
+    /// From the first block of an epoch, to every other group. The envelope's seal names the epoch.
+    Opened {
+        /// The height and ID of the previous block.
+        base: (Height, BlockId),
+    },
+    /// From the root group: a change to the allowed signers or their quotas.
+    Access(Action),
 }
 
 impl Wire for Message {

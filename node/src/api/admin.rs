@@ -99,6 +99,12 @@ impl AdminBackend for NodeAdmin {
         Ok(())
     }
 
+    async fn rejoin(&self) -> Result<Value, RpcError> {
+        let told = self.backend.commands.try_send(Command::Rejoin);
+        told.map_err(|_| RpcError::internal("the node is too busy: try again"))?;
+        Ok(json!(self.backend.membership().await?))
+    }
+
     async fn shut_down(&self) -> Result<(), RpcError> {
         tracing::warn!("stopping on admin request");
         kill(Pid::this(), Signal::SIGTERM).map_err(|error| RpcError::internal(error.to_string()))

@@ -13,6 +13,7 @@ mod fixtures;
 mod following;
 mod listing;
 mod locks;
+mod membership;
 mod network;
 mod proofs;
 mod remote_groups;
@@ -36,14 +37,15 @@ use crate::ingress::signatures::Signatures;
 use crate::remote::RemoteGroups;
 use crate::runtime::Command;
 use crate::runtime::shared::{Shared, View};
+use crate::topology::Stores;
 use jsonrpsee::core::async_trait;
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc};
 use witan_ledger::Directory;
+use witan_ledger::directory::Validator;
 use witan_ledger::{Origin, Store as _};
 use witan_p2p::Network;
 use witan_rpc::parameter::{At, Order, TransactionDetail, Wait};
@@ -52,16 +54,16 @@ use witan_rpc::server::{
     LockNext, LockSlice, ScanNext, ScanRange, ScanSlice, TransactionSlice, Trial,
 };
 use witan_rpc::view::{
-    AccountView, BlockView, ConfigurationView, ConsensusStatusView, EpochView, Explanation, FaultView,
-    GenesisView, Health, KeyShardView, LightBlockView, ManyValues, MempoolView, NetInfo, NodeStatus,
-    PeerView, ReadPoint, SealView, ShardView, SimulationView, SlotView, StateValue, TxStatusView,
-    ValidatorSetView, VersionView,
+    AccountView, BlockView, ConfigurationView, ConsensusStatusView, EpochLinks, EpochView, Explanation,
+    FaultView, GenesisView, Health, KeyShardView, LightBlockView, ManyValues, MembershipView, MempoolView,
+    NetInfo, NodeStatus, PeerView, ReadPoint, RecoveryAccepted, SealView, ShardView, SignerPage,
+    SimulationView, SlotView, StateValue, TxStatusView, ValidatorSetView, VersionView,
 };
 use witan_rpc::{NotReady, RpcError};
 use witan_storage::{ConsensusLog, LedgerStore};
 use witan_types::{
-    Account, ChainId, EngineKind, Epoch, Genesis, GroupId, Height, Key, NodeId, SecretKey, SignedTransaction,
-    TxId, ValidatorIndex,
+    Account, ChainId, EngineKind, Epoch, Genesis, GroupId, Height, Key, NEWEST_PROTOCOL, NodeId, PublicKey,
+    SecretKey, SignedTransaction, TxId, ValidatorIndex,
 };
 
 /// The retry delay suggested to a client when a queue or the mempool is full.
@@ -74,13 +76,13 @@ pub(crate) struct NodeBackend {
     pub(crate) node: NodeId,
     /// The node's network identity key, which signs strict reads.
     pub(crate) reader: SecretKey,
-    pub(crate) validator: Option<ValidatorIndex>,
+    /// The public validator keys.
+    pub(crate) keys: Vec<PublicKey>,
     pub(crate) genesis: Genesis,
-    pub(crate) directory: Arc<Directory>,
     pub(crate) chain: ChainId,
     pub(crate) mempool: witan_ledger::Limits,
     pub(crate) shared: Arc<Shared>,
-    pub(crate) stores: BTreeMap<GroupId, LedgerStore>,
+    pub(crate) stores: Stores,
     /// The groups that this node does not host.
     pub(crate) remote: Arc<RemoteGroups>,
     pub(crate) network: Network,
@@ -159,12 +161,21 @@ impl NodeBackend {
     }
 
     fn validator_name(&self, node: &NodeId) -> Option<String> {
-        self.directory.validators().iter().find(|entry| entry.node == *node).map(|entry| entry.name.clone())
+        self.directory().validators().iter().find(|entry| entry.node == *node).map(|entry| entry.name.clone())
     }
 
     fn place(&self, node: &NodeId) -> Option<ValidatorIndex> {
-        let place = self.directory.validators().iter().position(|entry| entry.node == *node)?;
-        u16::try_from(place).ok().map(ValidatorIndex)
+        self.directory().validators().iter().find(|entry| entry.node == *node).map(|entry| entry.place)
+    }
+
+    /// This node's index among all validators, if it is one.
+    fn own_place(&self) -> Option<ValidatorIndex> {
+        let is_own = |entry: &&Validator| entry.node == self.node && self.keys.contains(&entry.key);
+        self.directory().validators().iter().find(is_own).map(|entry| entry.place)
+    }
+
+    fn directory(&self) -> Arc<Directory> {
+        self.stores.topology.directory.get()
     }
 }
 
@@ -204,7 +215,11 @@ impl Backend for NodeBackend {
     }
 
     fn version(&self) -> VersionView {
-        VersionView { version: env!("CARGO_PKG_VERSION").into(), engines: EngineKind::ALL.to_vec() }
+        VersionView {
+            version: env!("CARGO_PKG_VERSION").into(),
+            engines: EngineKind::ALL.to_vec(),
+            protocol: Some(NEWEST_PROTOCOL),
+        }
     }
 
     fn genesis(&self) -> GenesisView {
@@ -239,6 +254,22 @@ impl Backend for NodeBackend {
 
     async fn epoch(&self, group: GroupId, epoch: Option<Epoch>, prove: bool) -> Result<EpochView, RpcError> {
         self.unless_installing(self.read_epoch(group, epoch, prove).await)
+    }
+
+    async fn epoch_links(&self, from: Epoch) -> Result<EpochLinks, RpcError> {
+        self.unless_installing(self.expensive.run(|| self.read_epoch_links(from)).await)
+    }
+
+    async fn membership(&self) -> Result<MembershipView, RpcError> {
+        self.unless_installing(self.expensive.run(|| self.read_membership()).await)
+    }
+
+    async fn signers(&self, from: Option<Account>, limit: usize) -> Result<SignerPage, RpcError> {
+        self.unless_installing(self.expensive.run(|| self.read_signers(from, limit)).await)
+    }
+
+    async fn recover(&self, certificate: Vec<u8>) -> Result<RecoveryAccepted, RpcError> {
+        self.submit_recovery(&certificate).await
     }
 
     async fn submit(

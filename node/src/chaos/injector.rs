@@ -35,6 +35,13 @@ impl Injector {
         Injector { script, validator: key.and_then(|key| ByzantineValidator::new(genesis, directory, key)) }
     }
 
+    /// Forges messages for the latest epochs from now on.
+    pub(crate) fn adopt(&mut self, directory: &Arc<Directory>) {
+        if let Some(validator) = &mut self.validator {
+            (validator.directory, validator.attackers) = (Arc::clone(directory), BTreeMap::new());
+        }
+    }
+
     /// Returns the messages to send in place of a one-way message, or `None` if no fault affects it.
     pub(crate) fn intercept(
         &mut self,

@@ -92,6 +92,8 @@ impl Meter {
         gauge!("witan_mempool_bytes", "group" => group.clone()).set(status.mempool_bytes as f64);
         let connected = status.connected_validators.len() as f64;
         gauge!("witan_connected_validators", "group" => group.clone()).set(connected);
+        gauge!("witan_epoch", "group" => group.clone()).set(status.epoch.epoch.0 as f64);
+        gauge!("witan_protocol_version", "group" => group.clone()).set(f64::from(status.protocol));
         if let Some(consensus) = &status.consensus {
             gauge!("witan_view", "group" => group.clone()).set(consensus.view as f64);
             gauge!("witan_consecutive_timeouts", "group" => group)

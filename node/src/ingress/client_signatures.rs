@@ -10,6 +10,7 @@ use crate::os::shortage::CpuPressure;
 use crate::runtime::Command;
 use crate::runtime::submission::{Refused, Routed, Submission, Submitted};
 use crate::wire;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{io, thread};
@@ -18,7 +19,7 @@ use witan_p2p::LinkRoom;
 use witan_replica::{
     MessageVerifier, Origin, ReadMessage, SignatureCache, Source, learn_together, wrong_signatures,
 };
-use witan_types::{ChainId, IdentifiedTransaction, NodeId, Scheme};
+use witan_types::{ChainId, GroupId, IdentifiedTransaction, NodeId, Scheme};
 
 /// The queue capacity for client submissions, and the total for validator frames. Frames beyond a validator's share are
 /// dropped; the validator retransmits transactions that it admitted.
@@ -82,7 +83,8 @@ pub(crate) fn start(
     chain: ChainId,
     threads: usize,
 ) -> io::Result<(Producer<Load>, ClientVerifier)> {
-    let share = CAPACITY.checked_div(peer_verifier.validators.len()).unwrap_or(CAPACITY).max(MIN_SHARE);
+    let share =
+        CAPACITY.checked_div(peer_verifier.senders.validators.get().len()).unwrap_or(CAPACITY).max(MIN_SHARE);
     let queue = BatchQueue::new(Capacity { clients: CAPACITY, each_validator: share }, weigh, Load::sender);
     let (frames, lists) = (queue.producer(Lane::Validators), queue.producer(Lane::Clients));
     for number in 0..threads.max(1) {
@@ -123,7 +125,9 @@ fn verify_batch(
     shortage: &mut CpuPressure,
     (taken, waited): (Vec<Load>, Duration),
 ) -> Option<()> {
-    let read: Vec<Read<'_>> = taken.into_iter().filter_map(|load| read(peer_verifier, load)).collect();
+    let verifiers = peer_verifier.senders.verifiers.get();
+    let read: Vec<Read<'_>> =
+        taken.into_iter().filter_map(|load| read(peer_verifier, &verifiers, load)).collect();
     if shortage.watched(|| learn(peer_verifier.signatures.as_ref(), &read, HALVINGS)) {
         // If the loop's queue is full, a later batch will report the contention.
         drop(peer_verifier.commands.try_send(Command::CpuPressure { waited }));
@@ -152,12 +156,16 @@ fn learn(signatures: &dyn SignatureCache, read: &[Read<'_>], halvings: u32) {
     }
 }
 
-fn read(peer_verifier: &PeerVerifier, load: Load) -> Option<Read<'_>> {
+fn read<'a>(
+    peer_verifier: &PeerVerifier,
+    verifiers: &'a BTreeMap<GroupId, MessageVerifier>,
+    load: Load,
+) -> Option<Read<'a>> {
     match load {
         Load::List(list) => Some(Read::List(list)),
         Load::Frame { from, bytes } => {
             let (group, message) = wire::split(&bytes)?;
-            let Some(verifier) = peer_verifier.verifiers.get(&group) else {
+            let Some(verifier) = verifiers.get(&group) else {
                 peer_verifier.refuse_group(from, &bytes);
                 return None;
             };

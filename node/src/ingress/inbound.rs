@@ -14,6 +14,7 @@ use crate::os::priority::{self, lower_priority};
 use crate::remote::IncomingQuery;
 use crate::remote::PendingQueries;
 use crate::runtime::Command;
+use crate::runtime::adopt::Senders;
 use crate::state_sync::{ClientInput, Inboxes, PeerRequest};
 use crate::wire;
 use schedule::{Schedule, Size, Turn};
@@ -39,14 +40,11 @@ const MAX_BATCH_BYTES: usize = 32 << 10;
 /// The context shared by the verification workers.
 #[derive(Clone)]
 pub(crate) struct PeerVerifier {
-    pub(crate) verifiers: Arc<BTreeMap<GroupId, MessageVerifier>>,
+    pub(crate) senders: Senders,
     pub(crate) signatures: Arc<Signatures>,
     pub(crate) network: Network,
-    pub(crate) validators: Arc<BTreeSet<NodeId>>,
     /// All groups, hosted or not.
     pub(crate) groups: BTreeSet<GroupId>,
-    /// The groups of which this node is a member.
-    pub(crate) own_groups: BTreeSet<GroupId>,
     pub(crate) commands: SyncSender<Command>,
     /// This node's outstanding queries to remote groups.
     pub(crate) queries: Arc<PendingQueries>,
@@ -122,13 +120,14 @@ pub(crate) fn start(
     // Separate workers keep a request flood from delaying gossip.
     let (gossip, requests) =
         (peer_verifier.start("verify-gossip")?, peer_verifier.start("verify-strangers")?);
-    let (validators, verifiers) =
-        (Arc::clone(&peer_verifier.validators), Arc::clone(&peer_verifier.verifiers));
+    let Senders { validators, verifiers, .. } = peer_verifier.senders.clone();
     let network = peer_verifier.network.clone();
     runtime.spawn(async move {
         while let Some(event) = events.recv().await {
             let is_queued = match event {
-                NetworkEvent::Frame { from, bytes, .. } if has_signatures(&verifiers, &from, &bytes) => {
+                NetworkEvent::Frame { from, bytes, .. }
+                    if has_signatures(&verifiers.get(), &from, &bytes) =>
+                {
                     load.offer(Load::Frame { from, bytes })
                 }
                 NetworkEvent::Gossip { .. } => {
@@ -138,7 +137,7 @@ pub(crate) fn start(
                     }
                     is_queued
                 }
-                NetworkEvent::Request { from, .. } if !validators.contains(&from) => {
+                NetworkEvent::Request { from, .. } if !validators.get().contains(&from) => {
                     requests.put(event).is_some()
                 }
                 _ => peers.put(event),
@@ -214,13 +213,18 @@ impl PeerVerifier {
     /// Batch-verifies the events' messages. The result is `None` for gossip, for groups that are not hosted, and for
     /// events without a message.
     fn verify_all(&self, events: &[NetworkEvent]) -> Vec<Option<Verdict>> {
-        let sent: Vec<Option<Sent<'_>>> = events.iter().map(|event| self.sent(event)).collect();
+        let verifiers = self.senders.verifiers.get();
+        let sent: Vec<Option<Sent<'_>>> =
+            events.iter().map(|event| PeerVerifier::sent(&verifiers, event)).collect();
         let to_judge: Vec<Sent<'_>> = sent.iter().flatten().copied().collect();
         let mut verdicts = verify_together(self.signatures.as_ref(), &to_judge).into_iter();
         sent.iter().map(|sent| sent.and_then(|_| verdicts.next())).collect()
     }
 
-    fn sent<'a>(&'a self, event: &'a NetworkEvent) -> Option<Sent<'a>> {
+    fn sent<'a>(
+        verifiers: &'a BTreeMap<GroupId, MessageVerifier>,
+        event: &'a NetworkEvent,
+    ) -> Option<Sent<'a>> {
         let (NetworkEvent::Frame { from, bytes, .. }
         | NetworkEvent::Request { from, bytes, .. }
         | NetworkEvent::Response { from, result: Ok(bytes), .. }) = event
@@ -228,7 +232,7 @@ impl PeerVerifier {
             return None;
         };
         let (group, bytes) = wire::split(bytes)?;
-        Some(Sent { verifier: self.verifiers.get(&group)?, from: *from, bytes })
+        Some(Sent { verifier: verifiers.get(&group)?, from: *from, bytes })
     }
 
     fn to_command(&self, event: NetworkEvent, verdict: Option<Verdict>) -> Option<Command> {
@@ -240,10 +244,13 @@ impl PeerVerifier {
                 .map(|message| Command::Message(Source::Node(from), message, room)),
             NetworkEvent::Gossip { topic, from, token, bytes } => {
                 let message = self.accept_gossip(topic, from, &bytes)?;
-                self.network.pass_on(token);
+                // A peer with a release of protocol version 1 would ban this node for an action.
+                if !message.has_actions() {
+                    self.network.pass_on(token);
+                }
                 // Members forward their own group's sealed headers but need not process them.
-                let is_known =
-                    matches!(topic, Topic::SealedHeaders(_)) && self.own_groups.contains(&message.group());
+                let is_known = matches!(topic, Topic::SealedHeaders(_))
+                    && self.senders.own_groups.get().contains(&message.group());
                 (!is_known).then(|| Command::Message(Source::Gossip(from), message, LinkRoom::default()))
             }
             NetworkEvent::Request { from, token, bytes } if is_for_host(&bytes) => {
@@ -280,9 +287,12 @@ impl PeerVerifier {
     /// node verifies before forwarding, so the forwarding peer is penalized for invalid gossip.
     fn accept_gossip(&self, topic: Topic, from: NodeId, bytes: &[u8]) -> Option<VerifiedMessage> {
         let (group, message) = wire::split(bytes)?;
-        let verifier = self.verifiers.get(&group)?;
-        let verified = verifier.verify_passed_on(self.signatures.as_ref(), from, message);
+        let verifiers = self.senders.verifiers.get();
+        let verified = verifiers.get(&group)?.verify_passed_on(self.signatures.as_ref(), from, message);
         let message = verified.inspect_err(|rejection| self.refuse(from, rejection)).ok()?;
+        if message.is_of_another_epoch() {
+            return None;
+        }
         let fits = match topic {
             Topic::Transactions(about) => about == group && message.is_transactions(),
             Topic::SealedHeaders(about) => about == group && message.is_sealed_header(),

@@ -110,7 +110,7 @@ impl Ledgers {
             return Err(failure.into());
         }
         let (bytes, groups) = result?;
-        let (path, chain) = (out.to_owned(), self.directory.chain().to_string());
+        let (path, chain) = (out.to_owned(), self.directory.get().chain().to_string());
         Ok(SnapshotReport { path, bytes, chain, groups, consistent: Some(consistent), previous_ledger: None })
     }
 
@@ -121,7 +121,8 @@ impl Ledgers {
         out: &Path,
         report: Report<'_>,
     ) -> Result<(u64, Vec<SnapshotGroup>), NodeError> {
-        let manifest = Manifest { chain: self.directory.chain(), groups: cut.clone().into_iter().collect() };
+        let manifest =
+            Manifest { chain: self.directory.get().chain(), groups: cut.clone().into_iter().collect() };
         let mut groups = Vec::new();
         let bytes = write_atomically(out, &manifest, |writer| {
             for ((group, view), height) in views.iter().zip(cut.values()) {

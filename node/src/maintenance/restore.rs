@@ -9,7 +9,7 @@ use witan_ledger::Directory;
 use witan_ledger::snapshot::{Head, Part, Rules, SnapshotError, SnapshotVerifier};
 use witan_storage::snapshot_file::SnapshotReader;
 use witan_storage::{LedgerStore, Options, StagedLedger};
-use witan_types::{Genesis, Height, Scheme};
+use witan_types::{Genesis, GroupId, Height, Scheme};
 
 /// The verified parts of one group in a file.
 #[derive(Debug)]
@@ -19,6 +19,8 @@ pub(crate) struct Parts<'a> {
     rules: Rules,
     head: Head,
     pub(crate) verifier: SnapshotVerifier,
+    /// Learns the epochs in the root group's verified state, by which the shards are verified.
+    directory: Option<Directory>,
 }
 
 fn rejected(path: &Path, why: impl ToString) -> NodeError {
@@ -43,7 +45,7 @@ impl<'a> Parts<'a> {
         };
         let verifier =
             SnapshotVerifier::new(rules.clone(), &head).map_err(|error| forged(path, &rules, &error))?;
-        Ok(Parts { reader, path, rules, head, verifier })
+        Ok(Parts { reader, path, rules, head, verifier, directory: None })
     }
 
     /// Reads and verifies the next part. Returns `None` once the group is complete.
@@ -53,6 +55,9 @@ impl<'a> Parts<'a> {
         }
         let part = self.reader.part().map_err(|error| rejected(self.path, error))?;
         let accepted = self.verifier.accept(part).and_then(|new| new.ok_or(SnapshotError::Unexpected));
+        if let (Ok(Part::State(chunk)), Some(directory)) = (&accepted, &mut self.directory) {
+            chunk.entries.iter().for_each(|(key, entry)| directory.learn(key, entry));
+        }
         accepted.map(Some).map_err(|error| forged(self.path, &self.rules, &error))
     }
 
@@ -88,7 +93,7 @@ fn read(
     mut consume: impl FnMut(&mut Parts<'_>) -> Result<(), NodeError>,
 ) -> Result<SnapshotReport, NodeError> {
     let (mut reader, manifest) = SnapshotReader::open(path).map_err(|error| rejected(path, error))?;
-    let (directory, chain, mut groups) = (Directory::first(genesis), genesis.chain(), Vec::new());
+    let (mut directory, chain, mut groups) = (Directory::first(genesis), genesis.chain(), Vec::new());
     if manifest.chain != chain {
         return Err(rejected(
             path,
@@ -103,7 +108,9 @@ fn read(
         let rules = rules
             .ok_or_else(|| rejected(path, format!("it holds group {group}, which the genesis lacks")))?;
         let mut parts = Parts::begin(&mut reader, path, rules, height)?;
+        parts.directory = (group == GroupId::ROOT).then(|| directory.clone());
         consume(&mut parts)?;
+        directory = parts.directory.take().unwrap_or(directory);
         groups.push(SnapshotGroup::of(&parts.verifier));
     }
     let (end, bytes) = reader.position();

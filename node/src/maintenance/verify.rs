@@ -1,9 +1,9 @@
 //! Verification of a stored ledger against the validators' seals.
 
 use super::{Failures, Ledgers, Report};
-use crate::FIRST_EPOCH;
 use crate::error::NodeError;
 use crate::home::Home;
+use crate::log_keys::LOG_EPOCH;
 use serde::{Deserialize, Serialize};
 use witan_ledger::snapshot::{PART_BYTES, Rules, SnapshotError, cut_state};
 use witan_ledger::{Entry, Receipt, Store as _};
@@ -87,7 +87,7 @@ pub fn verify(home: &Home, report: Report<'_>) -> Result<VerifyReport, NodeError
                 Storage::open(&home.data_path(), Options::default()).map(|storage| storage.consensus_log());
             let read = |log: witan_storage::ConsensusLog| {
                 verified.groups.iter().try_for_each(|it| {
-                    log.load(it.group, FIRST_EPOCH).and_then(|_| log.batches(it.group, FIRST_EPOCH)).map(drop)
+                    log.load(it.group, LOG_EPOCH).and_then(|_| log.batches(it.group, LOG_EPOCH)).map(drop)
                 })
             };
             let damage = log.and_then(read).err().map(|error| Damage::of(None, &error));
@@ -140,8 +140,7 @@ impl Ledgers {
         let is_pruned = |height| height < self.db.ledger(rules.group()).oldest_receipts();
         for height in pinned_heights(view, rules.group()).range(..oldest) {
             let sealed = view.block_header(*height).zip(view.seal(*height));
-            if sealed.is_none_or(|(header, seal)| rules.verify_seal(&SealedHeader { header, seal }).is_err())
-            {
+            if sealed.is_none_or(|(header, seal)| !is_sound(rules, &SealedHeader { header, seal })) {
                 found.push(format!(
                     "the seal of block {height}, which the state refers to, is missing or invalid"
                 ));
@@ -216,7 +215,7 @@ fn check_block(
     if (1..=view.sealed_tip()).contains(&height) {
         let sealed =
             SealedHeader { header: header.clone(), seal: view.seal(height).ok_or("its seal is missing")? };
-        require(rules.verify_seal(&sealed).is_ok(), "its seal is invalid")?;
+        require(is_sound(rules, &sealed), "its seal is invalid")?;
         require(
             *outcome.get_or_insert(sealed.seal.outcome.clone()) == sealed.seal.outcome,
             "its result differs from its seal",
@@ -242,4 +241,12 @@ fn check_block(
         receipts.iter().all(is_indexed) || is_pruned(height),
         "the transaction index lacks one of its receipts",
     )
+}
+
+/// Whether a seal is valid. A shard may be in an epoch that the root group's ledger has not reached, which is no damage.
+fn is_sound(rules: &Rules, sealed: &SealedHeader) -> bool {
+    match rules.verify_seal(sealed) {
+        Err(SnapshotError::UnknownEpoch(_)) => rules.group() != GroupId::ROOT && sealed.is_consistent(),
+        verdict => verdict.is_ok(),
+    }
 }

@@ -74,7 +74,13 @@ impl Outbox {
     ) {
         let Some(waiting) = self.waiting.get_mut(id) else { return };
         match admission {
-            Admission::Final(_) | Admission::Expired | Admission::ExpiryTooFar(_) | Admission::Elsewhere => {
+            Admission::Final(_)
+            | Admission::Expired
+            | Admission::ExpiryTooFar(_)
+            | Admission::Elsewhere
+            | Admission::NotPermitted
+            | Admission::QuotaExceeded
+            | Admission::NeedsProtocol(_) => {
                 waiting.ended.insert(member);
                 waiting.due = now.saturating_add(RETRY_DELAY);
                 if waiting.ended.len() >= enough {

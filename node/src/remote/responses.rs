@@ -24,19 +24,12 @@ impl Responses {
 
 /// Whether a member rejected the transaction.
 pub(super) fn is_refusal(admission: &Admission) -> bool {
-    match admission {
-        Admission::Pending | Admission::Started | Admission::Final(_) => false,
-        Admission::Expired
-        | Admission::ExpiryTooFar(_)
-        | Admission::Elsewhere
-        | Admission::MempoolFull
-        | Admission::SignerFull => true,
-    }
+    !matches!(admission, Admission::Pending | Admission::Started | Admission::Final(_))
 }
 
 /// Whether a rejection is permanent.
 fn is_void(admission: &Admission) -> bool {
-    matches!(admission, Admission::Expired | Admission::ExpiryTooFar(_) | Admission::Elsewhere)
+    is_refusal(admission) && !matches!(admission, Admission::MempoolFull | Admission::SignerFull)
 }
 
 #[cfg(test)]

@@ -100,8 +100,8 @@ impl Stage {
         let (own, mut events) = network(&runtime, ASKER, peers);
         let queries = Arc::new(PendingQueries::default());
         let elsewhere = RemoteGroups::new(
-            (&genesis(), &Directory::first(&genesis())),
-            &[GroupId(1)],
+            &genesis(),
+            Topology::new(Directory::first(&genesis()), [GroupId::ROOT, GroupId(1)]),
             Limits::default(),
             own.clone(),
             Arc::clone(&queries),

@@ -1,9 +1,10 @@
-//! The threads that maintain the ledger beside the event loop: state sync, tree checkpoints and pruning.
+//! The threads that maintain the ledger beside the event loop: state sync, tree checkpoints, pruning, and reopening groups.
 
 use crate::config::SyncMode;
 use crate::error::NodeError;
 use crate::maintenance::Ledgers;
 use crate::prune::Pruner;
+use crate::runtime::adopt::GroupTask;
 use crate::runtime::checkpoints::Checkpoints;
 use crate::state_sync::{Client, ClientInput, Inboxes, Installer, PeerRequest, Server};
 use std::sync::Arc;
@@ -21,25 +22,27 @@ pub(super) struct Background {
     checkpoints: Arc<Checkpoints>,
     client: Sender<ClientInput>,
     pruning: Option<JoinHandle<()>>,
-    threads: [JoinHandle<()>; 2],
+    threads: [JoinHandle<()>; 3],
 }
 
 impl Background {
     /// Starts them. Call it before the event loop hears of any peer.
     pub(super) fn start(
         installer: Installer,
+        tasks: Receiver<GroupTask>,
         network: &Network,
         (inboxes, requests, responses): (Inboxes, Receiver<PeerRequest>, Receiver<ClientInput>),
     ) -> Result<Background, NodeError> {
-        let Installer { ledgers, config, shared, hosted, storage, genesis, .. } = &installer;
-        let (ledgers, shared, directory) =
-            (ledgers.clone(), Arc::clone(shared), Arc::clone(&ledgers.directory));
+        let installer = Arc::new(installer);
+        let Installer { ledgers, config, shared, topology, storage, genesis, .. } = &*installer;
+        let hosted = &topology.hosted;
+        let (ledgers, shared, directory) = (ledgers.clone(), Arc::clone(shared), ledgers.directory.clone());
         let checkpoints = Arc::new(Checkpoints::new(ledgers.clone(), Arc::clone(&shared)));
         let server =
             Arc::new(Server::new(ledgers.clone(), hosted.clone(), config.sync.serve_bytes_per_second));
         server.start(network.clone(), requests).map_err(NodeError::Thread)?;
         let saver = Arc::clone(&checkpoints);
-        let pruner = Pruner::new(storage.clone(), genesis, Arc::clone(&directory), config);
+        let pruner = Pruner::new(storage.clone(), genesis, directory.clone(), config);
         let pruner = Arc::new(pruner.limited_by(Box::new(move |group, floor, is_requested| {
             saver.save_before_pruning(group, floor.min(server.max_floor(group, is_requested)));
             floor.min(server.max_floor(group, false))
@@ -49,16 +52,20 @@ impl Background {
             SyncMode::Snapshot => state_sync::SyncMode::Snapshot,
             SyncMode::Blocks => state_sync::SyncMode::Blocks,
         };
+        let hosted = hosted.get();
         let groups =
             hosted.iter().map(|group| Ok((ledgers.rules(*group)?, ledgers.db.ledger(*group).sealed_tip())));
         let sync = StateSync::new(
-            directory,
+            directory.get(),
             groups.collect::<Result<_, NodeError>>()?,
             (mode, config.retention()),
             0,
         );
+        let opener = Arc::clone(&installer);
+        let opener =
+            || std::thread::Builder::new().name("group-tasks".into()).spawn(move || opener.serve(&tasks));
         let client = Client::new(sync, installer, network.clone(), shared, inboxes.responses.clone());
-        let spawn = || Ok((pruner.start()?, [client.start(responses)?, checkpoints.start()?]));
+        let spawn = || Ok((pruner.start()?, [client.start(responses)?, checkpoints.start()?, opener()?]));
         let (pruning, threads) = spawn().map_err(NodeError::Thread)?;
         Ok(Background { pruner, ledgers, checkpoints, client: inboxes.responses, pruning, threads })
     }

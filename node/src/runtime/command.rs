@@ -6,6 +6,7 @@ use super::writers::{Barrier, Durable};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::oneshot;
+use witan_ledger::configuration::Certificate;
 use witan_p2p::{LinkRoom, ResponseToken};
 use witan_replica::{Event, Source, VerifiedMessage, WriteSeq};
 use witan_storage::StorageError;
@@ -30,6 +31,10 @@ pub(crate) enum Command {
     Submit(Vec<Submission>),
     /// The operator pauses (`true`) or resumes voting.
     PauseVoting(bool),
+    /// The operator asks for the vote back wherever the signing records are lost.
+    Rejoin,
+    /// A recovery of the root group, with the channel for the reason of a refusal.
+    Recover(Box<Certificate>, oneshot::Sender<Result<(), String>>),
     /// Asks whether a transaction is pending in any hosted group.
     IsPending(TxId, oneshot::Sender<bool>),
     /// Consensus records and batches are durable.
@@ -44,7 +49,7 @@ pub(crate) enum Command {
     Step(GroupId, Box<Event>),
     /// Drops a group's replica, so that its ledger can be replaced. The barrier is released when its writes are done.
     Close(GroupId, Barrier),
-    /// Adds the new replica of a closed group.
+    /// Adds the new replica of a closed group, or the first of a group that this node joins.
     Open(GroupId, Box<OpenGroup>),
     /// The disk failed.
     DiskFailed(StorageError),

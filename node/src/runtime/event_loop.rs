@@ -4,12 +4,14 @@
 //! clients, and the loop never blocks on any of them.
 
 use super::Command;
+use super::adopt::{Adopter, GroupTask};
 use super::groups::OpenGroup;
 use super::outbound::Outbound;
 use super::shared::Shared;
 use super::submission;
 use super::timers::Timers;
 use super::writers::{Barrier, Durable, LedgerJob, LogJob, Writers};
+use crate::error::NodeError;
 use crate::health::metrics::{self, Meter};
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow;
@@ -19,9 +21,9 @@ use std::time::{Duration, Instant};
 use witan_consensus::engine::Tick;
 use witan_p2p::{Misbehaviour, ResponseToken};
 use witan_replica::host::{Action, Host, LogWrite};
-use witan_replica::{Admission, Effects, Event, Group, Now};
+use witan_replica::{Admission, Effects, Event, Group, GroupStatus, Now, Origin, Standing};
 use witan_storage::StorageError;
-use witan_types::{Envelope, GroupId, NodeId};
+use witan_types::{Envelope, GroupId, IdentifiedTransaction, NodeId};
 
 /// The maximum number of queued events handled before timers are checked again.
 const MAX_EVENTS_PER_ITERATION: usize = 256;
@@ -55,6 +57,10 @@ pub(crate) struct EventLoop {
     closed: BTreeSet<GroupId>,
     /// The shutdown deadline, once a stop is requested.
     deadline: Option<Instant>,
+    /// Absent in tests of the loop alone.
+    adopter: Option<Adopter>,
+    /// The protocol version that this release lacks, once a group has reached it.
+    unsupported: Option<u32>,
 }
 
 impl EventLoop {
@@ -79,7 +85,14 @@ impl EventLoop {
             peers: BTreeSet::new(),
             closed: BTreeSet::new(),
             deadline: None,
+            adopter: None,
+            unsupported: None,
         }
+    }
+
+    /// Makes the loop follow changes of the directory.
+    pub(crate) fn adopting(self, adopter: Adopter) -> EventLoop {
+        EventLoop { adopter: Some(adopter), ..self }
     }
 
     /// Reads the monotonic and wall clocks.
@@ -103,19 +116,32 @@ impl EventLoop {
     }
 
     /// Adds the new replica of a closed group, and tells it what the old one knew of this node.
-    fn reopen_group(&mut self, id: GroupId, OpenGroup { group, effects, .. }: OpenGroup) {
+    fn reopen_group(&mut self, id: GroupId, OpenGroup { group, effects, verifier }: OpenGroup) {
+        self.adopter.iter().for_each(|adopter| adopter.set_verifier(id, verifier.clone()));
         self.closed.remove(&id);
         self.changed = true;
         self.host.add_group(self.now(), id, group, effects);
+        if id != GroupId::ROOT {
+            self.step(id, Event::Directory(Arc::clone(self.host.directory())));
+        }
         self.step(id, Event::PauseVoting(self.shared.is_voting_paused()));
         self.peers.clone().into_iter().for_each(|node| self.step(id, Event::PeerUp(node)));
+        self.publish();
+        self.adopter.iter().for_each(|adopter| adopter.on_opened(id));
+    }
+
+    /// Tells the root group which upgrades it may admit.
+    fn report_upgradable(&mut self) {
+        if let Some(protocol) = self.adopter.as_ref().map(Adopter::upgradable) {
+            self.step(GroupId::ROOT, Event::Upgradable(protocol));
+        }
     }
 
     /// Runs until [`Command::Stop`] or a disk failure.
     ///
     /// # Errors
-    /// If the disk fails, since votes can then no longer be made durable.
-    pub(crate) fn run(mut self, commands: Receiver<Command>) -> Result<(), StorageError> {
+    /// If the disk fails, since votes can then no longer be made durable, or a group needs a newer release.
+    pub(crate) fn run(mut self, commands: Receiver<Command>) -> Result<(), NodeError> {
         let end = loop {
             if let ControlFlow::Break(end) = self.iterate(&commands) {
                 break end;
@@ -124,7 +150,8 @@ impl EventLoop {
         // Drop the receiver first, so that the writers cannot block on it while they drain.
         drop(commands);
         self.writers.finish();
-        end
+        end?;
+        self.unsupported.map_or(Ok(()), |needed| Err(NodeError::UnsupportedProtocol { needed }))
     }
 
     /// Runs one iteration: queued events, timers, local envelopes, then status publication.
@@ -147,6 +174,9 @@ impl EventLoop {
         self.fire_timers();
         self.deliver_envelopes();
         self.host.update_stretch(self.now());
+        if self.unsupported.is_some() {
+            self.begin_shutdown();
+        }
         self.perform_actions();
         if self.is_shut_down() {
             return ControlFlow::Break(Ok(()));
@@ -201,15 +231,13 @@ impl EventLoop {
             Command::Step(group, event) => host.step(now, group, *event),
             Command::Close(group, barrier) => self.close_group(group, barrier),
             Command::Open(group, open) => self.reopen_group(group, *open),
-            Command::Submit(all) => submission::admit(all, |group, list| {
-                if self.closed.contains(&group) {
-                    // Clients retry after this answer.
-                    return vec![Admission::MempoolFull; list.len()];
-                }
-                let admissions = self.host.submit(self.now(), group, list);
-                self.perform_actions();
-                admissions
-            }),
+            Command::Submit(all) => submission::admit(all, |group, list| self.admit(group, list)),
+            Command::Rejoin => host.step_all(now, || Event::Rejoin),
+            Command::Recover(certificate, answer) => {
+                let verdict = host.group(GroupId::ROOT).map(|root| root.check_recovery(&certificate));
+                host.step(now, GroupId::ROOT, Event::Recover(certificate));
+                answer.send(verdict.unwrap_or(Err("the root group is being reopened".into()))).ok();
+            }
             Command::IsPending(id, answer) => {
                 // The requester may have timed out.
                 answer.send(host.groups().any(|(_, group)| group.is_pending(&id))).ok();
@@ -229,6 +257,22 @@ impl EventLoop {
         }
         self.perform_actions();
         ControlFlow::Continue(())
+    }
+
+    fn admit(&mut self, group: GroupId, list: Vec<(Origin, IdentifiedTransaction)>) -> Vec<Admission> {
+        if self.closed.contains(&group) {
+            // Clients retry after this answer.
+            return vec![Admission::MempoolFull; list.len()];
+        }
+        if list
+            .iter()
+            .any(|(_, tx)| matches!(tx.transaction.action(), Some(witan_types::Action::Upgrade { .. })))
+        {
+            self.report_upgradable();
+        }
+        let admissions = self.host.submit(self.now(), group, list);
+        self.perform_actions();
+        admissions
     }
 
     fn step(&mut self, group: GroupId, event: Event) {
@@ -277,6 +321,18 @@ impl EventLoop {
                     self.meter.notice(&notice);
                     self.shared.notify(group, &notice);
                 }
+                Action::Verify(verifier) => {
+                    self.changed = true;
+                    self.adopter.iter().for_each(|adopter| adopter.set_verifier(group, (*verifier).clone()));
+                }
+                Action::Adopt(directory) => {
+                    self.outbound.adopt(&directory);
+                    self.adopter.iter_mut().for_each(|adopter| adopter.adopt(Arc::clone(&directory)));
+                }
+                Action::Rewind(height) => {
+                    self.adopter.iter().for_each(|adopter| adopter.run(GroupTask::Rewind(group, height)));
+                }
+                Action::Unsupported(protocol) => self.unsupported = Some(protocol),
             }
         }
     }
@@ -311,6 +367,7 @@ impl EventLoop {
             if measure {
                 self.meter.status(&status);
             }
+            log_changes(self.shared.view(id).as_ref().map(|view| &view.status), &status);
             self.shared.publish(id, status, group.proofs());
         }
         if measure {
@@ -318,6 +375,25 @@ impl EventLoop {
             self.measured = elapsed;
         }
         (self.changed, self.published) = (false, elapsed);
+        if measure {
+            self.report_upgradable();
+        }
+    }
+}
+
+/// Logs the start of an epoch, and the loss of this validator's vote.
+fn log_changes(before: Option<&GroupStatus>, now: &GroupStatus) {
+    let (group, entry) = (now.group.0, &now.epoch);
+    if before.is_some_and(|before| before.epoch.epoch != entry.epoch) {
+        let (epoch, members, protocol) = (entry.epoch.0, entry.members.len(), now.protocol);
+        tracing::info!(group, epoch, engine = %entry.engine, members, protocol, standing = ?now.standing, "new epoch");
+    }
+    if now.standing == Standing::Lost && before.is_none_or(|before| before.standing != Standing::Lost) {
+        tracing::error!(
+            group,
+            "this validator's consensus records are gone, or another node has taken its place: it does not vote, because \
+             it could contradict its earlier votes. Run `witan validator rejoin --home DIR` to get its vote back"
+        );
     }
 }
 

@@ -1,16 +1,17 @@
 //! Selection of the hosted groups, and their recovery from disk.
 
-use crate::FIRST_EPOCH;
 use crate::config::{Config, Follow};
 use crate::error::NodeError;
+use crate::log_keys::{LOG_EPOCH, LOG_HEAD};
 use crate::runtime::signing_records;
 use std::path::Path;
+use std::sync::Arc;
 use witan_ledger::{Directory, Limits, Store as _};
 use witan_replica::{
-    Effects, Group, Identity, MIN_BATCH_BYTES, MessageVerifier, Now, Open, open_group, open_group_screened,
+    Credentials, Effects, Group, Identity, LogHead, MIN_BATCH_BYTES, MessageVerifier, Now, Open, open_member,
 };
-use witan_storage::Storage;
-use witan_types::{Genesis, GroupId, NodeId, Scheme, SecretKey, ValidatorIndex};
+use witan_storage::{Storage, StorageError};
+use witan_types::{Genesis, GroupId, NodeId, Scheme, SecretKey, Wire as _};
 
 /// An opened group, ready to be added to the event loop.
 #[derive(Debug)]
@@ -23,13 +24,13 @@ pub(crate) struct OpenGroup {
 /// The inputs for opening groups.
 pub(crate) struct Opening<'a> {
     pub(crate) genesis: &'a Genesis,
-    pub(crate) directory: &'a Directory,
+    pub(crate) directory: Arc<Directory>,
     pub(crate) home: &'a Path,
     pub(crate) storage: &'a Storage,
     pub(crate) config: &'a Config,
     pub(crate) node: NodeId,
-    /// The validator key, if genesis lists it.
-    pub(crate) validator: Option<SecretKey>,
+    /// The validator keys: two during a rotation.
+    pub(crate) keys: &'a [SecretKey],
     pub(crate) now: Now,
 }
 
@@ -37,23 +38,17 @@ impl Opening<'_> {
     /// Restores a group from disk. A validator whose consensus records are lost opens it without voting.
     pub(crate) fn open(&self, id: GroupId) -> Result<OpenGroup, NodeError> {
         let log = self.storage.consensus_log();
-        let (records, stable) = (log.load(id, FIRST_EPOCH)?, log.stable(id, FIRST_EPOCH)?);
+        let (records, stable) = (log.load(id, LOG_EPOCH)?, log.stable(id, LOG_EPOCH)?);
         let store = self.storage.ledger(id);
-        let mut validator = self.membership(id);
-        if validator.is_some() {
+        if self.directory.hosts(id).contains(&self.node) && !self.keys.is_empty() {
             signing_records::require_durable_syncs(std::env::consts::OS, self.genesis)?;
         }
-        let newest = records.last().map(|(seq, _)| *seq);
-        if validator.is_some() && signing_records::are_lost(self.home, &store, newest)? {
-            tracing::error!(
-                group = id.0,
-                "this validator has signed in this epoch, but its consensus records are gone: it does not vote until \
-                 the next epoch, because it could contradict its earlier votes"
-            );
-            validator = None;
-        }
+        let head = self.head(id)?;
+        let newest = records.last().map(|(seq, _)| *seq).max(head.as_ref().map(|head| head.start));
+        let lost =
+            if self.keys.is_empty() { None } else { signing_records::lost(self.home, &store, newest)? };
         let sealed = store.sealed_tip();
-        if validator.is_some() && sealed < stable {
+        if !self.keys.is_empty() && lost.is_none() && sealed < stable {
             tracing::warn!(
                 group = id.0,
                 sealed,
@@ -64,27 +59,34 @@ impl Opening<'_> {
         let open = Open {
             genesis: self.genesis,
             group: id,
-            identity: Identity { node: self.node, validator },
+            identity: Identity { node: self.node, validator: None },
             store,
             records,
             stable,
-            batches: log.batches(id, FIRST_EPOCH)?,
+            batches: log.batches(id, LOG_EPOCH)?,
             mempool: mempool_limits(self.config),
             min_batch_bytes: MIN_BATCH_BYTES,
             seed: u64::from_le_bytes(first_bytes(&self.node)),
             scheme: Scheme::Ed25519,
         };
-        let (group, verifier, effects) = match signing_records::needs_screening(self.home, self.genesis) {
-            true => open_group_screened(open, self.now)?,
-            false => open_group(open, self.now)?,
+        let credentials = Credentials {
+            keys: self.keys.to_vec(),
+            head,
+            lost,
+            screens: signing_records::needs_screening(self.home, self.genesis),
+            entropy: rand::random(),
+            directory: Arc::clone(&self.directory),
         };
+        let (group, verifier, effects) = open_member(open, credentials, self.now)?;
         Ok(OpenGroup { group, verifier, effects })
     }
 
-    /// Returns this node's index in a group and its key, if it is a member.
-    fn membership(&self, id: GroupId) -> Option<(ValidatorIndex, SecretKey)> {
-        let key = self.validator.as_ref()?;
-        Some((self.directory.group(id)?.index_of(&key.public())?, key.clone()))
+    fn head(&self, id: GroupId) -> Result<Option<LogHead>, StorageError> {
+        let stored = self.storage.consensus_log().load(id, LOG_HEAD.0)?.pop();
+        stored.map(|(_, bytes)| LogHead::decode(&bytes)).transpose().map_err(|error| StorageError::Io {
+            path: self.storage.dir().to_owned(),
+            reason: format!("the head of the consensus log of group {id} is unreadable: {error}"),
+        })
     }
 }
 
@@ -99,7 +101,7 @@ fn first_bytes(node: &NodeId) -> [u8; 8] {
 /// If the configuration names a shard that is not in genesis.
 pub(crate) fn hosted(
     directory: &Directory,
-    validator: Option<&SecretKey>,
+    validator: Option<NodeId>,
     follow: &Follow,
 ) -> Result<Vec<GroupId>, NodeError> {
     if let Follow::Listed(listed) = follow
@@ -108,10 +110,7 @@ pub(crate) fn hosted(
         let groups = directory.shards().map(|group| group.0).collect();
         return Err(NodeError::NoGroup { unknown: *unknown, groups });
     }
-    let is_own = |group: &GroupId| {
-        let own = |key: &SecretKey| directory.members(*group).iter().any(|member| member.key == key.public());
-        validator.is_some_and(own)
-    };
+    let is_own = |group: &GroupId| validator.is_some_and(|node| directory.hosts(*group).contains(&node));
     let votes = directory.shards().any(|group| is_own(&group));
     let follows = |group: &GroupId| match follow {
         Follow::Auto => !votes,

@@ -4,6 +4,7 @@ use crate::chaos::injector::{Delivery, Injector};
 use crate::wire;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use witan_ledger::Directory;
 use witan_p2p::{Network, Priority, ResponseToken, Topic};
 use witan_replica::{Class, Message, Relay};
 use witan_types::{GroupId, NodeId};
@@ -23,6 +24,11 @@ impl Outbound {
         injector: Injector,
     ) -> Outbound {
         Outbound { members, network, injector }
+    }
+
+    pub(super) fn adopt(&mut self, directory: &Arc<Directory>) {
+        self.members = directory.groups().map(|(group, _)| (group, directory.nodes(group))).collect();
+        self.injector.adopt(directory);
     }
 
     pub(super) fn network(&self) -> &Network {

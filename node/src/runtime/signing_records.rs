@@ -1,7 +1,7 @@
 //! Startup checks of whether a validator can rely on its consensus records for a group.
 
-use crate::FIRST_EPOCH;
 use crate::error::NodeError;
+use crate::log_keys::LOG_EPOCH;
 use std::path::Path;
 use witan_consensus::engine::Seq;
 use witan_replica::host::LogWitnesses;
@@ -11,19 +11,23 @@ use witan_types::Genesis;
 /// The file that marks the home of a devnet validator's second process, which the `twin` fault starts in order to equivocate.
 const TWIN_FILE: &str = "TWIN";
 
-/// Whether the log, whose last record is `newest`, has lost records. If so, the signing marker preserves that result
-/// across restarts.
-pub(crate) fn are_lost(home: &Path, store: &LedgerStore, newest: Option<Seq>) -> Result<bool, StorageError> {
+/// The position that the log, whose last record is `newest`, lacks, if it has lost records. The signing marker preserves
+/// that result across restarts.
+pub(crate) fn lost(
+    home: &Path,
+    store: &LedgerStore,
+    newest: Option<Seq>,
+) -> Result<Option<Seq>, StorageError> {
     let group = store.group();
     let witnesses = LogWitnesses {
-        ledger: store.recorded(FIRST_EPOCH)?,
-        marker: marker::recorded(home, group, FIRST_EPOCH)?,
+        ledger: store.recorded(LOG_EPOCH)?,
+        marker: marker::recorded(home, group, LOG_EPOCH)?,
     };
-    let Some(required) = witnesses.lost(newest) else { return Ok(false) };
+    let Some(required) = witnesses.lost(newest) else { return Ok(None) };
     if witnesses.marker != Some(required) {
-        marker::mark_recorded(home, group, FIRST_EPOCH, required)?;
+        marker::mark_recorded(home, group, LOG_EPOCH, required)?;
     }
-    Ok(true)
+    Ok(Some(required))
 }
 
 /// Whether a validator without records checks the sealed chain for its own signature before it votes.

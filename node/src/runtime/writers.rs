@@ -4,8 +4,8 @@
 //! for them. The ledger writer fsyncs only a few times a second: blocks lost in a power failure are re-executed from
 //! the consensus records.
 
-use crate::FIRST_EPOCH;
 use crate::health::disk::DiskWatch;
+use crate::log_keys::{LOG_EPOCH, LOG_HEAD};
 use crate::runtime::Command;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ use witan_consensus::engine::{Evidence, Seq, Tick};
 use witan_replica::host::{LedgerSync, LogWrite};
 use witan_replica::{LedgerWrite, Truncation, WriteSeq};
 use witan_storage::{LedgerStore, LogBatch, SignedMessage, Storage, StorageError, StoredEvidence, marker};
-use witan_types::{GroupId, Signed};
+use witan_types::{Domain, GroupId, Signed, Wire as _};
 
 /// The interval between free space checks.
 const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -38,9 +38,10 @@ pub(crate) struct LogJob {
 fn stored(group: GroupId, evidence: Evidence, seen_ms: u64) -> StoredEvidence {
     let Evidence { validator, key, conflict, first, second } = evidence;
     let signed = |signed: Signed| SignedMessage { message: signed.message, signature: signed.signature };
+    let epoch = Domain::split(&first.message).map_or(LOG_EPOCH, |(domain, _)| domain.epoch);
     StoredEvidence {
         group,
-        epoch: FIRST_EPOCH,
+        epoch,
         validator,
         conflict: conflict.to_owned(),
         key,
@@ -207,12 +208,11 @@ impl LogWriter {
         let Durable { records: mut marks, batches: mut held } = Durable::default();
         for LogJob { group, write, time_ms } in jobs {
             if let Some(height) = write.signed_before {
-                marker::mark(&self.home, group, FIRST_EPOCH)?;
+                marker::mark(&self.home, group, LOG_EPOCH)?;
                 tracing::error!(
                     group = group.0,
                     height,
-                    "a sealed block carries this validator's signature, but its consensus records are gone: it does not vote \
-                     until the next epoch, because it could contradict its earlier votes"
+                    "a sealed block carries this validator's signature, but its consensus records are gone"
                 );
             }
             if let Some((seq, _)) = write.records.last() {
@@ -221,11 +221,12 @@ impl LogWriter {
             if let Some((number, _)) = write.batches.last() {
                 held.insert(group, *number);
             }
-            batch.append(group, FIRST_EPOCH, write.records);
-            batch.hold(group, FIRST_EPOCH, write.batches);
-            batch.forget(group, FIRST_EPOCH, write.forget_batches);
+            batch.append(group, LOG_HEAD.0, write.head.map(|head| (LOG_HEAD.1, head.encode())));
+            batch.append(group, LOG_EPOCH, write.records);
+            batch.hold(group, LOG_EPOCH, write.batches);
+            batch.forget(group, LOG_EPOCH, write.forget_batches);
             if let Some(Truncation { before, stable }) = write.truncate {
-                batch.truncate_before(group, FIRST_EPOCH, before, stable);
+                batch.truncate_before(group, LOG_EPOCH, before, stable);
             }
             batch.keep_evidence(write.evidence.into_iter().map(|evidence| stored(group, evidence, time_ms)));
         }
@@ -241,8 +242,8 @@ impl LogWriter {
         }
         self.disk.sync(|| self.storage.consensus_log().commit(batch))?;
         for group in marks.keys() {
-            if self.marked.insert(*group) && !marker::has_signed(&self.home, *group, FIRST_EPOCH)? {
-                marker::mark(&self.home, *group, FIRST_EPOCH)?;
+            if self.marked.insert(*group) && !marker::has_signed(&self.home, *group, LOG_EPOCH)? {
+                marker::mark(&self.home, *group, LOG_EPOCH)?;
             }
         }
         self.recorded.lock().unwrap_or_else(PoisonError::into_inner).extend(&marks);
@@ -327,6 +328,9 @@ impl LedgerWriter {
         for (group, writes) in by_group {
             let Some(newest) = writes.last().map(|(seq, _)| *seq) else { continue };
             self.policy.wrote(Tick(self.started.elapsed()), group, writes.len(), newest);
+            if writes.iter().any(|(_, write)| write.ends_epoch()) {
+                self.policy.hurry();
+            }
             self.write(group, writes)?;
             report_to(&self.done, Command::Written(group, newest));
         }
@@ -357,9 +361,9 @@ impl LedgerWriter {
         self.disk.inject_delay();
         let recorded = mem::take(&mut *self.recorded.lock().unwrap_or_else(PoisonError::into_inner));
         for (group, seq) in recorded {
-            self.stores.get(&group).map_or(Ok(()), |store| store.note_recorded(FIRST_EPOCH, seq))?;
+            self.stores.get(&group).map_or(Ok(()), |store| store.note_recorded(LOG_EPOCH, seq))?;
             // Not fatal: the directory may be mounted read-only with the key, and the ledger stores the number too.
-            if let Err(error) = marker::note_recorded(&self.home, group, FIRST_EPOCH, seq)
+            if let Err(error) = marker::note_recorded(&self.home, group, LOG_EPOCH, seq)
                 && !mem::replace(&mut self.has_warned, true)
             {
                 tracing::warn!(%error, "cannot update a signing marker");

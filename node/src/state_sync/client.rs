@@ -52,12 +52,11 @@ pub(crate) struct Client {
 impl Client {
     pub(crate) fn new(
         sync: StateSync,
-        installer: Installer,
+        installer: Arc<Installer>,
         network: Network,
         shared: Arc<Shared>,
         inputs: Sender<ClientInput>,
     ) -> Client {
-        let installer = Arc::new(installer);
         let mut client = Client {
             sync,
             installer,
@@ -95,6 +94,7 @@ impl Client {
                 Err(RecvTimeoutError::Timeout) => {}
             }
             if Instant::now() >= next_tick {
+                self.follow_topology();
                 let peers = self.network.peers().into_iter().filter(|peer| peer.state_sync);
                 let (peers, db): (Vec<NodeId>, _) =
                     (peers.map(|peer| peer.node).collect(), &self.installer.ledgers.db);
@@ -103,6 +103,18 @@ impl Client {
             }
             self.publish(&log);
             self.perform_actions()?;
+        }
+    }
+
+    fn follow_topology(&mut self) {
+        let Installer { ledgers, topology, .. } = &*self.installer;
+        self.sync.set_directory(&topology.directory.get());
+        for group in
+            topology.hosted.get().iter().filter(|group| !self.sync.has_group(**group)).collect::<Vec<_>>()
+        {
+            if let Ok(rules) = ledgers.rules(*group) {
+                self.sync.add_group(rules, ledgers.db.ledger(*group).sealed_tip());
+            }
         }
     }
 
@@ -117,7 +129,7 @@ impl Client {
 
     fn publish(&self, log: &dyn Fn(&str)) {
         let progress = self.sync.progress();
-        for group in &self.installer.hosted {
+        for group in self.installer.topology.hosted.get().iter() {
             let (now, before) = (progress.get(group), self.shared.sync_progress(*group));
             if now != before.as_ref() {
                 metrics::state_sync(*group, now);
@@ -172,7 +184,7 @@ impl Client {
             let groups = vec![(group, head.block.block.header.height)];
             self.staged = Some(SnapshotWriter::create(
                 staging,
-                &Manifest { chain: ledgers.directory.chain(), groups },
+                &Manifest { chain: ledgers.directory.get().chain(), groups },
             )?);
         }
         self.staged.as_mut().map_or(Ok(()), |staged| staged.append(part))

@@ -1,19 +1,23 @@
-//! Installs a fetched snapshot in a running node: closes the group's replica, replaces its ledger, and opens it again.
+//! Changes to a running node's ledgers: installing a fetched snapshot, dropping unsealed blocks for a recovery, and
+//! opening a further group. The group's replica is closed meanwhile.
 
 use crate::config::Config;
 use crate::error::NodeError;
 use crate::maintenance::{Ledgers, Parts, install, logged};
 use crate::runtime::Command;
+use crate::runtime::adopt::GroupTask;
+use crate::runtime::checkpoints;
 use crate::runtime::groups::Opening;
 use crate::runtime::shared::Shared;
+use crate::topology::Topology;
 use std::path::PathBuf;
-use std::sync::Arc;
-use std::sync::mpsc::{SyncSender, channel};
+use std::sync::mpsc::{Receiver, SyncSender, channel};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 use witan_ledger::Store as _;
 use witan_storage::snapshot_file::SnapshotReader;
 use witan_storage::{Storage, StorageError, require_space};
-use witan_types::{Genesis, GroupId, NodeId, SecretKey};
+use witan_types::{Genesis, GroupId, Height, NodeId, SecretKey};
 
 /// A ledger takes up to this many times its snapshot: the state, the history index and the tree.
 const EXPANSION: u64 = 3;
@@ -25,9 +29,12 @@ pub(crate) struct Installer {
     pub(crate) home: PathBuf,
     pub(crate) storage: Storage,
     pub(crate) ledgers: Ledgers,
-    pub(crate) hosted: Vec<GroupId>,
+    pub(crate) topology: Topology,
     pub(crate) node: NodeId,
-    pub(crate) validator: Option<SecretKey>,
+    /// The validator keys.
+    pub(crate) keys: Vec<SecretKey>,
+    /// Held while a group is closed.
+    pub(crate) reopening: Mutex<()>,
     pub(crate) shared: Arc<Shared>,
     pub(crate) commands: SyncSender<Command>,
     /// The file of the fetched parts.
@@ -39,12 +46,12 @@ impl Installer {
     pub(crate) fn opening(&self) -> Opening<'_> {
         Opening {
             genesis: &self.genesis,
-            directory: &self.ledgers.directory,
+            directory: self.ledgers.directory.get(),
             home: &self.home,
             storage: &self.storage,
             config: &self.config,
             node: self.node,
-            validator: self.validator.clone(),
+            keys: &self.keys,
             now: self.shared.now(),
         }
     }
@@ -52,18 +59,54 @@ impl Installer {
     /// Installs the staged snapshot, and returns whether the group runs again. A failure stops the node, and its next
     /// start resumes from the staged file.
     pub(super) fn run(&self, group: GroupId) -> bool {
+        self.reopen(group, || self.replace(group))
+    }
+
+    /// Performs the event loop's tasks until the loop ends.
+    pub(crate) fn serve(&self, tasks: &Receiver<GroupTask>) {
+        for task in tasks {
+            match task {
+                GroupTask::Host(group) => self.reopen(group, || {
+                    checkpoints::build_if_missing(&self.ledgers, &self.ledgers.rules(group)?);
+                    Ok(())
+                }),
+                GroupTask::Rewind(group, height) => self.reopen(group, || self.rewind(group, height)),
+            };
+        }
+    }
+
+    fn rewind(&self, group: GroupId, height: Height) -> Result<(), NodeError> {
+        let store = self.storage.ledger(group);
+        // A snapshot may have replaced the ledger since.
+        if store.sealed_tip() <= height {
+            let (tip, copy) = (store.tip(), self.ledgers.db.keep_copy()?);
+            store.rewind(height)?;
+            tracing::warn!(
+                group = group.0,
+                height,
+                tip,
+                path = %copy.display(),
+                "a recovery dropped the unsealed blocks above this height; the previous ledger is kept until you delete it"
+            );
+        }
+        Ok(())
+    }
+
+    /// Closes a group's replica, changes its ledger and opens it. Returns whether it runs. A failure stops the node.
+    fn reopen(&self, group: GroupId, change: impl FnOnce() -> Result<(), NodeError>) -> bool {
+        let _turn = self.reopening.lock().unwrap_or_else(PoisonError::into_inner);
         let (closed, writers) = channel();
         if self.commands.send(Command::Close(group, closed)).is_err() {
             return false;
         }
         // Each disk writer drops its sender when it has finished the replica's writes.
         writers.into_iter().for_each(drop);
-        let command = match self.replace(group).and_then(|()| self.opening().open(group)) {
+        let command = match change().and_then(|()| self.opening().open(group)) {
             Ok(open) => Command::Open(group, Box::new(open)),
             Err(_) if self.ledgers.require_running().is_err() => return false,
             Err(NodeError::Storage(error)) => Command::DiskFailed(error),
             Err(error) => Command::DiskFailed(StorageError::Io {
-                path: self.staging.clone(),
+                path: self.ledgers.db.dir().to_owned(),
                 reason: error.to_string(),
             }),
         };

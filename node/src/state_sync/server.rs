@@ -2,8 +2,10 @@
 
 use crate::maintenance::{Ledgers, logged};
 use crate::os::priority::{self, lower_priority};
+use crate::topology::Live;
 use crate::wire;
 use metrics::counter;
+use std::collections::BTreeSet;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -26,12 +28,12 @@ pub(crate) struct PeerRequest(pub(crate) ResponseToken, pub(crate) Vec<u8>);
 pub(crate) struct Server {
     state: Mutex<SnapshotServer<ScratchFile>>,
     ledgers: Ledgers,
-    hosted: Vec<GroupId>,
+    hosted: Live<BTreeSet<GroupId>>,
     started: Instant,
 }
 
 impl Server {
-    pub(crate) fn new(ledgers: Ledgers, hosted: Vec<GroupId>, bytes_per_second: u64) -> Server {
+    pub(crate) fn new(ledgers: Ledgers, hosted: Live<BTreeSet<GroupId>>, bytes_per_second: u64) -> Server {
         let state = Mutex::new(SnapshotServer::new(usize::try_from(bytes_per_second).unwrap_or(usize::MAX)));
         Server { state, ledgers, hosted, started: Instant::now() }
     }
@@ -90,7 +92,8 @@ impl Server {
                 }
             };
         };
-        let is_validator = self.ledgers.directory.validators().iter().any(|validator| validator.node == from);
+        let is_validator =
+            self.ledgers.directory.get().validators().iter().any(|validator| validator.node == from);
         let mut state = self.state();
         let (response, build) = (
             state.respond(self.now(), (from, is_validator), request, || self.holdings()),
@@ -120,7 +123,7 @@ impl Server {
             let store = self.ledgers.db.ledger(*group);
             Holding { group: *group, floor: store.floor(), sealed: store.sealed_tip() }
         };
-        self.hosted.iter().map(holding).collect()
+        self.hosted.get().iter().map(holding).collect()
     }
 
     fn export(&self, group: GroupId, height: Height) {

@@ -5,7 +5,7 @@ use witan_types::{GroupId, Hash};
 fn gossip_on_a_topic_that_is_not_joined_is_refused_before_it_is_remembered() {
     let chain = ChainId(Hash([9; 32]));
     let name = |group| topic_name(chain, Topic::Transactions(GroupId(group))).hash();
-    let own = OwnTopics([name(1)].into());
+    let own = OwnTopics(Arc::new(RwLock::new([name(1)].into())));
     let said_on = |topic| {
         let (source, sequence_number, signature, key) = (None, None, None, None);
         let data = b"news".to_vec();
@@ -20,7 +20,7 @@ fn gossip_on_a_topic_that_is_not_joined_is_refused_before_it_is_remembered() {
 #[test]
 fn gossip_that_is_oversized_or_padded_with_a_key_is_refused() {
     let topic = TopicHash::from_raw("joined");
-    let own = OwnTopics([topic.clone()].into());
+    let own = OwnTopics(Arc::new(RwLock::new([topic.clone()].into())));
     let is_accepted = |bytes, key| {
         let (source, sequence_number, signature) = (None, None, None);
         let (data, topic) = (vec![0; bytes], topic.clone());

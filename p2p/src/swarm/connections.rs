@@ -123,6 +123,7 @@ impl Driver {
             rtt: None,
             version: String::new(),
             state_sync: false,
+            protocol: None,
             since: SystemTime::now(),
             queue: self.new_queue(&id),
         };

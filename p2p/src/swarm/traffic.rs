@@ -2,7 +2,7 @@
 
 use super::{Driver, Peer};
 use crate::address::{node_of, peer_of};
-use crate::behaviour::{STATE_SYNC, chain_in, chain_name, protocol_name, topic_name};
+use crate::behaviour::{STATE_SYNC, VERSION, chain_in, chain_name, protocol_name, topic_name, topics};
 use crate::codec::Request;
 use crate::gossip_limits::MAX_PAYLOAD_BYTES_SENT;
 use crate::score::Misbehaviour;
@@ -52,6 +52,23 @@ impl Driver {
             let changed = if needed { gossip.subscribe(&topic).is_ok() } else { gossip.unsubscribe(&topic) };
             if !changed {
                 tracing::warn!(%topic, "could not change a gossip subscription");
+            }
+        }
+    }
+
+    pub(super) fn set_groups(&mut self, groups: &[witan_types::GroupId], member_of: &[witan_types::GroupId]) {
+        self.topics.extend(topics(self.chain, groups));
+        self.own_headers = member_of.iter().map(|group| Topic::SealedHeaders(*group)).collect();
+        if let Ok(mut own) = self.shared.own_topics.write() {
+            own.extend(self.topics.keys().cloned());
+        }
+        let gossip = &mut self.swarm.behaviour_mut().gossip;
+        for topic in self.topics.values() {
+            let name = topic_name(self.chain, *topic);
+            if self.own_headers.contains(topic) && !self.passes_headers_on {
+                gossip.unsubscribe(&name);
+            } else if let Err(error) = gossip.subscribe(&name) {
+                tracing::warn!(topic = %name, %error, "could not subscribe to a gossip topic");
             }
         }
     }
@@ -200,7 +217,13 @@ impl Driver {
         let version = printable.take(MAX_VERSION_CHARS).collect();
         let state_sync = protocol_name(self.chain, STATE_SYNC);
         let state_sync = info.protocols.iter().any(|protocol| protocol.as_ref() == state_sync);
-        self.shared.peers.change(node, |peer| (peer.version, peer.state_sync) = (version, state_sync));
+        let prefix = protocol_name(self.chain, VERSION);
+        let announced =
+            info.protocols.iter().filter_map(|name| name.as_ref().strip_prefix(&prefix)?.parse().ok());
+        let protocol = Some(announced.max().unwrap_or(witan_types::FIRST_PROTOCOL));
+        self.shared.peers.change(node, |peer| {
+            (peer.version, peer.state_sync, peer.protocol) = (version, state_sync, protocol)
+        });
     }
 
     /// Notes once that a peer is not of this chain, however often it says so.

@@ -9,8 +9,9 @@ mod slow_leader;
 mod tests;
 mod withhold;
 
-pub use slow_leader::open_slow_leader;
+pub use slow_leader::{open_slow_leader, open_slow_member};
 
+use crate::message::{split_epoch, tag_epoch};
 use dialect::{Forger, forger};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -99,7 +100,7 @@ impl FromStr for Attack {
 
 /// Whether an encoded [`crate::Message`] is a block proposal under this engine.
 pub fn is_proposal(engine: EngineKind, bytes: &[u8]) -> bool {
-    match crate::Message::decode(bytes) {
+    match crate::Message::decode(split_epoch(bytes).1) {
         Ok(crate::Message::Engine(bytes)) => forger(engine).is_proposal(&bytes),
         _ => false,
     }
@@ -191,6 +192,11 @@ impl Attacker {
         Attacker { attack, instance, forger: forger(engine), place, key, said: Vec::new(), named: Vec::new() }
     }
 
+    /// The group and epoch for which it forges messages.
+    pub fn instance(&self) -> Instance {
+        self.instance
+    }
+
     /// The attack that this validator performs.
     pub fn attack(&self) -> Attack {
         self.attack
@@ -199,6 +205,12 @@ impl Attacker {
     /// Returns the messages to send in place of `letter`. [`Attack::Twin`], [`Attack::Forget`] and
     /// [`Attack::SlowLeader`] change no message: the host implements them.
     pub fn say(&mut self, letter: &Letter, chance: &mut dyn Chance) -> Vec<Said> {
+        let (epoch, bytes) = split_epoch(&letter.bytes);
+        let said = self.forge(&Letter { to: letter.to, bytes: bytes.into() }, chance);
+        said.into_iter().map(|said| Said { bytes: tag_epoch(epoch, said.bytes), ..said }).collect()
+    }
+
+    fn forge(&mut self, letter: &Letter, chance: &mut dyn Chance) -> Vec<Said> {
         let signer = Signer { instance: &self.instance, key: &self.key };
         match self.attack {
             Attack::Mute => Vec::new(),

@@ -6,6 +6,8 @@
 
 use crate::event::Now;
 use crate::replica::{Open, Opened, Replica, open_group};
+use crate::replica::{open_member, open_member_with};
+use crate::signing::Credentials;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::sync::Arc;
 use witan_consensus::engine::{
@@ -32,6 +34,22 @@ pub fn open_slow_leader<S: Store + Send + 'static>(
         Some(EngineKind::HotStuff) => open_with::<HotStuff, S>(open, now),
         Some(EngineKind::Pbft) => open_with::<Pbft, S>(open, now),
         Some(EngineKind::Raft) | None => open_group(open, now),
+    }
+}
+
+/// Like [`open_slow_leader`], for [`open_member`]. The validator is slow in the epochs of its group's first engine.
+///
+/// # Errors
+/// As [`open_member`].
+pub fn open_slow_member<S: Store + Send + 'static>(
+    open: Open<'_, S>,
+    credentials: Credentials,
+    now: Now,
+) -> Result<Opened, LedgerError> {
+    match open.genesis.engine(open.group) {
+        Some(EngineKind::HotStuff) => open_member_with::<Slow<HotStuff>, S>(open, credentials, now),
+        Some(EngineKind::Pbft) => open_member_with::<Slow<Pbft>, S>(open, credentials, now),
+        Some(EngineKind::Raft) | None => open_member(open, credentials, now),
     }
 }
 

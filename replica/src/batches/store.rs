@@ -258,6 +258,22 @@ impl BatchStore {
         self.transactions(digest).cloned().unwrap_or_default()
     }
 
+    /// Retires every batch at the start of an epoch, and returns the transactions of the unexecuted ones. The contents
+    /// stay until they expire: after a restart they may belong to the new epoch, and peers may need them.
+    pub(crate) fn retire_all(&mut self) -> Vec<IdentifiedTransaction> {
+        self.ready.clear();
+        let mut pending = Vec::new();
+        for digest in self.entries.keys().copied().collect::<Vec<Hash>>() {
+            self.charge_to(None, &digest);
+            let Some(entry) = self.entries.get_mut(&digest) else { continue };
+            entry.availability = Availability::Retired;
+            if !self.executed.contains_key(&digest) {
+                pending.extend_from_slice(entry.transactions());
+            }
+        }
+        pending
+    }
+
     /// The author's batches whose transactions are still withheld from inline proposal.
     pub(crate) fn pending_of(&self, author: ValidatorIndex) -> impl Iterator<Item = &BatchEntry> {
         self.entries.values().filter(move |entry| {

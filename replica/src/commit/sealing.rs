@@ -31,6 +31,8 @@ pub(crate) struct Sealing {
     /// The local execution results above the last seal.
     executed: BTreeMap<Height, (Header, Outcome)>,
     sealed: Height,
+    /// The last block that a recovery keeps. No seal above it is accepted.
+    ceiling: Option<Height>,
     /// Validators already reported for signing two results, so that each is reported once.
     reported: BTreeSet<ValidatorIndex>,
     /// Peers that were sent seals since the last heartbeat. Honest members ask once per heartbeat, and
@@ -47,6 +49,15 @@ impl Sealing {
     /// The latest sealed height.
     pub(crate) fn sealed(&self) -> Height {
         self.sealed
+    }
+
+    pub(crate) fn set_ceiling(&mut self, ceiling: Option<Height>) {
+        self.ceiling = ceiling;
+    }
+
+    /// Whether a recovery drops the block at `height`.
+    pub(crate) fn is_dropped(&self, height: Height) -> bool {
+        self.ceiling.is_some_and(|ceiling| height > ceiling)
     }
 
     /// Resets the per-heartbeat limit on seal responses.
@@ -91,7 +102,7 @@ impl Sealing {
     /// If more than `f` validators signed a different result: local execution has diverged, and continuing
     /// would spread the damage.
     pub(crate) fn next_seal(&mut self, committee: &Committee) -> Option<SealedHeader> {
-        let height = self.sealed.checked_add(1)?;
+        let height = self.sealed.checked_add(1).filter(|height| !self.is_dropped(*height))?;
         let (header, ours) = self.executed.get(&height)?;
         let shares = self.shares.get(&height)?;
         let agreeing = shares.values().filter(|share| share.outcome == *ours);
@@ -116,7 +127,7 @@ impl Sealing {
     /// If the sealed result differs from the local one.
     pub(crate) fn accept(&mut self, seal: Seal) -> Option<SealedHeader> {
         let height = seal.outcome.height;
-        if height != self.sealed.saturating_add(1) {
+        if height != self.sealed.saturating_add(1) || self.is_dropped(height) {
             return None;
         }
         let (header, ours) = self.executed.remove(&height)?;

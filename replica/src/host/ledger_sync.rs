@@ -30,6 +30,11 @@ impl LedgerSync {
         self.newest.insert(group, newest);
     }
 
+    /// Makes the next fsync due at once, for a write that [ends an epoch](crate::LedgerWrite::ends_epoch).
+    pub fn hurry(&mut self) {
+        self.count = self.count.max(SYNC_AFTER_WRITES);
+    }
+
     /// Time until the next fsync: zero if it is due, and `None` if everything is synced.
     pub fn due_in(&self, now: Tick) -> Option<Duration> {
         let waited = now.0.saturating_sub(self.since?.0);

@@ -62,7 +62,7 @@ impl Retention {
         let within = |age_ms: u64| first_within(store, sealed, age_ms);
         let by_age = self.age.map(|age| within(u64::try_from(age.as_millis()).unwrap_or(u64::MAX)));
         let wanted = self.blocks.map(last).into_iter().chain(by_age).min().unwrap_or(0);
-        let proposers = directory.members(group).len().saturating_mul(PROPOSERS_A_MEMBER);
+        let proposers = directory.running_nodes(group).len().saturating_mul(PROPOSERS_A_MEMBER);
         let required = within(tx_lifetime_ms).saturating_sub(1).min(last(proposers.max(PROOF_WINDOW) as u64));
         let floor = wanted.min(required).max(store.floor());
         PrunePlan { floor, pinned: pinned_heights(store, group) }

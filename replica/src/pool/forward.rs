@@ -16,6 +16,8 @@ use witan_types::{IdentifiedTransaction, NodeId, TxId, ValidatorIndex};
 const RETRANSMIT_AFTER: Duration = Duration::from_secs(3);
 /// Maximum bytes retransmitted per heartbeat, that is, per second.
 const RETRANSMIT_BYTES: usize = 256 * 1024;
+/// Maximum bytes forwarded at the start of an epoch. Retransmission covers the rest.
+const HANDOVER_BYTES: usize = 4 * 1024 * 1024;
 
 #[derive(Debug, Default)]
 pub(super) struct Forwarder {
@@ -83,6 +85,18 @@ impl Forwarder {
             self.sent.entry(tx.id()).and_modify(|sent| *sent = step.now.tick);
         }
         self.send(cx, step, Some(to), pending);
+    }
+
+    /// Sends this node's transactions to the members of a new epoch, some of whom may be new.
+    pub(super) fn on_epoch<S>(&mut self, cx: &Context<S>, step: &mut Step, mempool: &Mempool) {
+        self.leader = (0, None);
+        let mut bytes = 0;
+        let own = mempool.since(0).map(|(_, tx)| tx).filter(|tx| self.sent.contains_key(&tx.id()));
+        let list = own.take_while(|tx| {
+            bytes += tx.size();
+            bytes <= HANDOVER_BYTES
+        });
+        self.send(cx, step, Some(Recipient::Validators), list.cloned().collect());
     }
 
     /// The next reachable validator in round-robin order.

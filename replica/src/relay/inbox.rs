@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use witan_ledger::mempool::Parked;
-use witan_ledger::{Ledger, MAX_BLOCK_MESSAGES, MAX_ENVELOPES_BYTES, Mempool, Store};
+use witan_ledger::{Directory, Ledger, MAX_BLOCK_MESSAGES, MAX_ENVELOPES_BYTES, Mempool, Store};
 use witan_types::block::MAX_ENVELOPES;
 use witan_types::{Envelope, GroupId, codec::encoded_length};
 
@@ -60,6 +60,13 @@ impl Inbox {
     pub(crate) fn on_executed<S: Store>(&mut self, ledger: &Ledger<S>) {
         for waiting in self.waiting.values_mut() {
             waiting.retain(|_, waiting| is_useful(&waiting.envelope, ledger));
+        }
+    }
+
+    /// Drops the envelopes of blocks that a recovery has dropped.
+    pub(crate) fn on_directory(&mut self, directory: &Directory) {
+        for waiting in self.waiting.values_mut() {
+            waiting.retain(|_, waiting| !directory.is_dropped(&waiting.envelope.seal.outcome));
         }
     }
 
@@ -161,7 +168,9 @@ impl Inbox {
 /// Whether an envelope has unconsumed messages or a new acknowledgement.
 fn is_useful<S: Store>(envelope: &Envelope, ledger: &Ledger<S>) -> bool {
     let (source, contents) = (envelope.source(), &envelope.contents);
-    contents.next() > ledger.consumed(source) || contents.consumed > ledger.acknowledged(source)
+    let has_news =
+        contents.next() > ledger.consumed(source) || contents.consumed > ledger.acknowledged(source);
+    has_news && !ledger.is_retired(envelope)
 }
 
 #[cfg(test)]

@@ -24,8 +24,7 @@ pub(crate) struct Outbox {
 
 impl Outbox {
     pub(crate) fn new(directory: &Directory, members: &Membership) -> Outbox {
-        let routes =
-            members.own_index().map(|_| routes(directory, members.instance().group, &members.own_node()));
+        let routes = members.own_index().map(|_| routes(directory, members));
         Outbox { routes: routes.unwrap_or_default(), cursors: BTreeMap::new() }
     }
 

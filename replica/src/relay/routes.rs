@@ -1,5 +1,6 @@
 //! Network routes for envelopes to destination members that have no local replica of the source group.
 
+use crate::membership::Membership;
 use std::collections::BTreeMap;
 use witan_ledger::Directory;
 use witan_types::{GroupId, NodeId};
@@ -14,18 +15,20 @@ pub(super) struct Route {
     pub(super) all: Vec<NodeId>,
 }
 
-/// A node's routes from `group` to each other group. Empty if the node is not a member of `group`.
+/// A node's routes from its group to each other group. Empty if the node is not a member of its group.
 ///
 /// When a block is sealed, each destination member outside this group gets `f + 1` copies, where `f` is this
 /// group's fault bound. The senders are consecutive members, starting at the receiver's index and wrapping
 /// around. Retransmission covers lost copies.
-pub(super) fn routes(directory: &Directory, group: GroupId, me: &NodeId) -> BTreeMap<GroupId, Route> {
-    let members: Vec<NodeId> = directory.nodes(group);
-    let Some(index) = members.iter().position(|member| member == me) else { return BTreeMap::new() };
-    let copies = directory.group(group).map_or(1, |entry| entry.committee.max_faulty().saturating_add(1));
+pub(super) fn routes(directory: &Directory, own: &Membership) -> BTreeMap<GroupId, Route> {
+    let (group, members) = (own.instance().group, own.nodes());
+    let Some(index) = members.iter().position(|member| *member == own.own_node()) else {
+        return BTreeMap::new();
+    };
+    let copies = own.committee().max_faulty().saturating_add(1);
     let others = directory.groups().map(|(id, _)| id).filter(|other| *other != group);
     let route = |other: GroupId| {
-        let receivers = directory.nodes(other).into_iter();
+        let receivers = directory.running_nodes(other).into_iter();
         let all: Vec<NodeId> = receivers.filter(|node| !members.contains(node)).collect();
         let sends = |at: usize| {
             let behind = index.saturating_add(members.len()).saturating_sub(at % members.len().max(1));

@@ -1,19 +1,25 @@
 //! Startup and crash recovery of a replica from its on-disk state.
 
+use super::epochs::Boundary;
 use super::{Group, Replica};
 use crate::context::{Context, Step};
-use crate::engine::Startup;
+use crate::deferred::Deferred;
+use crate::engine::{Startup, verify_function};
 use crate::event::{Effects, Now};
+use crate::faults::Mutant;
 use crate::membership::{Identity, Membership};
 use crate::pipeline::Pipeline;
 use crate::screening::Screening;
-use crate::verify::{MessageVerifier, OtherGroup};
+use crate::signing::{Credentials, Records, SigningLog};
+use crate::verify::MessageVerifier;
+use std::sync::Arc;
 use witan_consensus::engine::{Engine, Outputs, Seq, Setup};
 use witan_consensus::hotstuff::HotStuff;
 use witan_consensus::pbft::Pbft;
 use witan_consensus::raft::Raft;
-use witan_ledger::{Directory, Ledger, LedgerError, Limits, Store};
-use witan_types::{EngineKind, Genesis, GroupId, Height, Scheme};
+use witan_ledger::configuration::Terms;
+use witan_ledger::{Directory, EpochRecord, Ledger, LedgerError, Limits, Store};
+use witan_types::{EngineKind, Epoch, Genesis, GroupId, Height, Scheme};
 
 /// The configuration and persisted state that a replica opens with.
 #[derive(Debug)]
@@ -54,7 +60,7 @@ pub type Opened = (Box<dyn Group>, MessageVerifier, Effects);
 /// # Errors
 /// If the stored ledger is inconsistent or does not match the genesis.
 pub fn open_group<S: Store + Send + 'static>(open: Open<'_, S>, now: Now) -> Result<Opened, LedgerError> {
-    open_any(open, now, false)
+    open_any(open, now, Signing::FirstEpoch { screens: false })
 }
 
 /// Like [`open_group`], but a member without consensus records first catches up with a quorum. If the sealed
@@ -67,28 +73,56 @@ pub fn open_group_screened<S: Store + Send + 'static>(
     open: Open<'_, S>,
     now: Now,
 ) -> Result<Opened, LedgerError> {
-    open_any(open, now, true)
+    open_any(open, now, Signing::FirstEpoch { screens: true })
 }
 
-/// Dispatches on the engine kind. A new engine needs an arm here.
+/// Opens a group for a node that takes part in every epoch. The functions above sign only in the first. The validator of
+/// [`Open::identity`] is ignored, and the host stores each [`Effects::head`].
+///
+/// # Errors
+/// If the stored ledger is inconsistent or does not match the genesis.
+pub fn open_member<S: Store + Send + 'static>(
+    open: Open<'_, S>,
+    credentials: Credentials,
+    now: Now,
+) -> Result<Opened, LedgerError> {
+    open_any(open, now, Signing::AllEpochs(Box::new(credentials), Mutant::default()))
+}
+
+/// Like [`open_member`], with `E` for the epochs of its kind.
+pub(crate) fn open_member_with<E: Engine + Send + 'static, S: Store + Send + 'static>(
+    open: Open<'_, S>,
+    credentials: Credentials,
+    now: Now,
+) -> Result<Opened, LedgerError> {
+    open_with::<E, S>(open, now, Signing::AllEpochs(Box::new(credentials), Mutant::default()))
+}
+
+/// The epochs in which a replica may sign.
+enum Signing {
+    FirstEpoch { screens: bool },
+    AllEpochs(Box<Credentials>, Mutant),
+}
+
+/// Dispatches on the first epoch's engine.
 fn open_any<S: Store + Send + 'static>(
     open: Open<'_, S>,
     now: Now,
-    screens: bool,
+    signing: Signing,
 ) -> Result<Opened, LedgerError> {
     match open.genesis.engine(open.group).ok_or(LedgerError::UnknownGroup(open.group))? {
-        EngineKind::HotStuff => open_with::<HotStuff, S>(open, now, screens),
-        EngineKind::Pbft => open_with::<Pbft, S>(open, now, screens),
-        EngineKind::Raft => open_with::<Raft, S>(open, now, screens),
+        EngineKind::HotStuff => open_with::<HotStuff, S>(open, now, signing),
+        EngineKind::Pbft => open_with::<Pbft, S>(open, now, signing),
+        EngineKind::Raft => open_with::<Raft, S>(open, now, signing),
     }
 }
 
 fn open_with<E: Engine + Send + 'static, S: Store + Send + 'static>(
     open: Open<'_, S>,
     now: Now,
-    screens: bool,
+    signing: Signing,
 ) -> Result<Opened, LedgerError> {
-    let (replica, verifier, effects) = Replica::<E, S>::build(open, now, screens, E::open)?;
+    let (replica, verifier, effects) = Replica::<E, S>::build(open, now, signing, E::open)?;
     Ok((Box::new(replica), verifier, effects))
 }
 
@@ -109,7 +143,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         open: Open<'_, S>,
         now: Now,
     ) -> Result<(Self, MessageVerifier, Effects), LedgerError> {
-        Replica::build(open, now, true, E::open)
+        Replica::build(open, now, Signing::FirstEpoch { screens: true }, E::open)
     }
 
     /// Opens the group with `start` in place of [`Engine::open`]. Tests use this to run an engine mutant that
@@ -122,37 +156,77 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         now: Now,
         start: impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>),
     ) -> Result<(Self, MessageVerifier, Effects), LedgerError> {
-        Replica::build(open, now, false, start)
+        Replica::build(open, now, Signing::FirstEpoch { screens: false }, start)
+    }
+
+    /// Opens the group like [`open_member`], with a mutant that the simulator must detect.
+    ///
+    /// # Errors
+    /// If the stored ledger is inconsistent or does not match the genesis.
+    #[cfg(feature = "planted-faults")]
+    pub fn open_mutant(
+        open: Open<'_, S>,
+        credentials: Credentials,
+        now: Now,
+        fault: Option<crate::faults::PlantedFault>,
+    ) -> Result<(Self, MessageVerifier, Effects), LedgerError> {
+        Replica::build(
+            open,
+            now,
+            Signing::AllEpochs(Box::new(credentials), fault.map(Mutant::new).unwrap_or_default()),
+            E::open,
+        )
     }
 
     fn build(
         open: Open<'_, S>,
         now: Now,
-        screens: bool,
+        signing: Signing,
         start: impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>),
     ) -> Result<(Self, MessageVerifier, Effects), LedgerError> {
-        let Open { genesis, group, identity, store, records, stable, batches, seed, scheme, .. } = open;
-        let directory = Directory::first(genesis);
-        let members =
-            Membership::new(&directory, group, identity, scheme).ok_or(LedgerError::UnknownGroup(group))?;
-        let verifier = verifier::<E>(&directory, &members, scheme);
+        let Open { genesis, group, mut identity, store, records, stable, batches, seed, scheme, .. } = open;
+        let first = Terms::first(EpochRecord::first(genesis, group).ok_or(LedgerError::UnknownGroup(group))?);
         let (ledger, genesis_commit) = Ledger::open(store, genesis, group)?;
         let (sealed, tip) = (ledger.store().sealed_tip(), ledger.tip().height);
         if sealed > tip {
             return Err(LedgerError::Missing { what: "block", height: sealed, tip });
         }
-        let is_screened = screens && members.own_index().is_some() && records.is_empty();
+        let keeps_head = matches!(signing, Signing::AllEpochs(..));
+        let (credentials, mutant) = signing.credentials(genesis, &identity);
+        let (screens, directory) = (credentials.screens, Arc::clone(&credentials.directory));
+        let mut log =
+            SigningLog::open(identity.node, credentials, Records { list: records, stable }, &first, mutant);
+        let (mut step, (terms, base)) = (Step::new(now), ledger.epoch());
+        let (seat, records) = log.enter(terms, base.height, &mut step.effects).unzip();
+        identity.validator =
+            if keeps_head { seat } else { identity.validator.filter(|_| terms.epoch() == Epoch(1)) };
+        let startup = Startup { records: records.unwrap_or_default(), offset: log.head().start, seed };
+        let is_screened = screens && identity.validator.is_some() && startup.records.list.is_empty();
+        if !screens {
+            log.confirm();
+        }
+        let mut members = Membership::new(terms.clone(), base.clone(), identity, scheme);
+        members.set_outsiders(&directory);
+        let verifier =
+            MessageVerifier::of(&members, &directory, verify_function::<E>(members.entry().engine));
         let screening = if is_screened { Screening::start(sealed) } else { Screening::default() };
-        let (peers, mutant) = Default::default();
-        let cx =
-            Context { members, ledger: ledger.under(scheme), peers, has_engine: false, stretch: 1, mutant };
-        let pipeline = Pipeline::new(cx, now, &directory, screening, (open.mempool, open.min_batch_bytes));
-        let startup = Some(Startup { stable, records, base: genesis.base_header(group), seed });
-        let (mut replica, mut step) = (Replica { engine: None, startup, pipeline }, Step::new(now));
+        let (ledger, peers) = (ledger.under(scheme), Default::default());
+        let cx = Context { members, directory, ledger, peers, has_engine: false, stretch: 1, mutant };
+        let mut replica = Replica {
+            engine: None,
+            startup: Some(startup),
+            pipeline: Pipeline::new(cx, now, screening, (open.mempool, open.min_batch_bytes)),
+            log,
+            verifier,
+            deferred: Deferred::default(),
+            boundary: Boundary { stable: sealed, seed, screens, keeps_head, ..Boundary::default() },
+        };
         replica.pipeline.recover(&mut step, genesis_commit, batches);
+        replica.cross_boundary(&mut step);
         replica.start_engine(&mut step, sealed, start)?;
         replica.pipeline.start(&mut step);
         replica.finish_step(&mut step);
+        let verifier = replica.verifier.clone();
         Ok((replica, verifier, step.effects))
     }
 
@@ -172,14 +246,18 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     }
 }
 
-fn verifier<E: Engine>(directory: &Directory, members: &Membership, scheme: Scheme) -> MessageVerifier {
-    let others = directory.groups().filter(|(id, _)| *id != members.instance().group).map(|(id, entry)| {
-        (id, OtherGroup { committee: entry.committee.clone().under(scheme), nodes: directory.nodes(id) })
-    });
-    MessageVerifier::new::<E>(
-        members.instance(),
-        members.committee().clone(),
-        members.nodes(),
-        others.collect(),
-    )
+impl Signing {
+    fn credentials(self, genesis: &Genesis, identity: &Identity) -> (Credentials, Mutant) {
+        match self {
+            Signing::AllEpochs(credentials, mutant) => (*credentials, mutant),
+            Signing::FirstEpoch { screens } => {
+                let keys = identity.validator.iter().map(|(_, key)| key.clone()).collect();
+                let directory = Arc::new(Directory::first(genesis));
+                (
+                    Credentials { keys, head: None, lost: None, screens, entropy: [0; 32], directory },
+                    Mutant::default(),
+                )
+            }
+        }
+    }
 }

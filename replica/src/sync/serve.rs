@@ -60,7 +60,9 @@ pub(crate) fn read_blocks(
     for height in heights.take(MAX_BLOCKS) {
         let (Some(block), Some(seal)) = (store.block(height), store.seal(height)) else { break };
         let size = witan_types::codec::encoded_length(&*block);
-        if !blocks.is_empty() && bytes + size > max_bytes {
+        // The requester can verify the next epoch only after it has executed this one.
+        let is_next_epoch = |first: &SealedBlock| first.block.header.epoch != block.header.epoch;
+        if blocks.first().is_some_and(|first| bytes + size > max_bytes || is_next_epoch(first)) {
             break;
         }
         bytes += size;

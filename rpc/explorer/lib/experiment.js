@@ -3,7 +3,8 @@
 import { ProofError } from "../vendor/witan-client.js";
 import { call, calls } from "./api.js";
 import { theory } from "./faults.js";
-import { clockOffset, memberName, network } from "./live.js";
+import { loadMembership } from "./epochs.js";
+import { clockOffset, network } from "./live.js";
 import { number, plural } from "./format.js";
 import { judge } from "./proof.js";
 import { store } from "./store.js";
@@ -62,8 +63,10 @@ export async function run(kind, values, seconds) {
     const expected = sets.map((set) => theory(kind, set, status.nodeId));
     change({ expected, parameters: await parameters() });
     const offsetMs = clockOffset();
+    // Joiners are in no committee yet, but they relay blocks too.
+    const nodes = (await loadMembership())?.validators.map(({ validator }) => validator.node) ?? sets.flatMap(({ validators }) => validators.map(({ nodeId }) => nodeId));
+    const others = [...new Set(nodes)].filter((node) => node !== status.nodeId);
     const before = await heights();
-    const others = network.get().genesis.validators.map(({ name }) => name).filter((name) => name !== status.name);
     const { id } = await call("fault_set", { ...kind.stage(values, others), forMs: seconds * 1000 });
     change({ phase: "running", id, before, offsetMs, startMs: Date.now() });
     await watch(id);
@@ -178,12 +181,12 @@ async function judgeAgreement(group, base, blocks, samples) {
     const { sealedHeight } = (await call("node_status")).groups.find((one) => one.group === group);
     const at = Math.min(sealedHeight, blocks.at(-1)?.height ?? base.height);
     const light = await call("chain_getLightBlock", { group, at });
-    const { verified } = await judge((verifier) => verifier.verifyLightBlock(light));
+    const { verified, names } = await judge((verifier) => verifier.verifyLightBlock(light));
     if (at !== verified.height || !ids.has(at)) return { ...about, isRight: undefined, text: `None of the new blocks is sealed yet; the latest sealed block is ${number(verified.height)}.` };
     if (ids.get(at) !== verified.blockId) return { ...about, isRight: false, text: `The quorum sealed a different block ${verified.height}: FORK.` };
-    return { ...about, isRight: true, text: `${plural(blocks.length + 1, "block")} from ${number(base.height)} on form a chain, none changed, and block ${number(verified.height)} is sealed by ${verified.signers.map((index) => memberName(group, index)).join(", ")} (verified here).` };
+    return { ...about, isRight: true, text: `${plural(blocks.length + 1, "block")} from ${number(base.height)} on form a chain, none changed, and block ${number(verified.height)} is sealed by ${names.join(", ")} (verified here).` };
   } catch (error) {
-    const isRefused = error instanceof ProofError;
+    const isRefused = error instanceof ProofError && error.reason !== "ROOT_RECOVERED";
     return { ...about, isRight: isRefused ? false : undefined, text: `The latest seal ${isRefused ? "is invalid" : "could not be checked"}: ${error.message}` };
   }
 }

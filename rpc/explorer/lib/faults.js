@@ -9,7 +9,7 @@ import { plural } from "./format.js";
  * And what becomes of the node itself: `halts` (it learns of no block), `follows` or `either`.
  *
  * `fields` are numbers that the user may choose: { name, label, unit, value, min, max, step }. `stage` makes the parameters of
- * fault_set from them and from the names of all other nodes.
+ * fault_set from them and from the ids of all other nodes.
  */
 export const KINDS = [
   {

@@ -51,12 +51,13 @@ function take(group, blocks, isNews) {
   let kept = groups.get(group) ?? [];
   let counted = seconds.get(group) ?? new Seconds();
   for (const block of blocks) {
-    if (kept[0] !== undefined && block.height <= kept[0].height) continue;
+    // A recovery discards unsealed blocks, so a later epoch may repeat their heights.
+    if (kept[0] !== undefined && block.height <= kept[0].height && block.epoch <= kept[0].epoch) continue;
     if (kept[0] !== undefined && block.height !== kept[0].height + 1) [kept, counted] = [[], new Seconds()];
-    const { blockId, height, timeMs, txCount, proposer, parent } = block;
+    const { blockId, epoch, height, timeMs, txCount, proposer, parent } = block;
     const delayMs = isNews ? Date.now() - timeMs : undefined;
     counted.add(block, kept[0] && timeMs - kept[0].timeMs, delayMs);
-    kept = [{ group, blockId, height, timeMs, txCount, proposer, parent, delayMs }, ...kept].slice(0, MAX_BLOCKS);
+    kept = [{ group, blockId, epoch, height, timeMs, txCount, proposer, parent, delayMs }, ...kept].slice(0, MAX_BLOCKS);
   }
   groups.set(group, kept);
   seconds.set(group, counted);
@@ -79,12 +80,16 @@ async function fetchNewest(groups) {
 const nextPlaces = (groups) =>
   groups.map((group) => ({ group, height: (live.get().groups.get(group)?.[0]?.height ?? -1) + 1 }));
 
+/** The groups that the node hosts, which change with its membership. */
+const hostedGroups = () => status.get().data.groups.map(({ group }) => group);
+
 /** Follows until nobody sees the page, or the subscription ends. */
 async function follow(groups) {
   await fetchNewest(groups);
   const news = await subscribe("chain_subscribeBlocks", { from: nextPlaces(groups) });
   const leave = () => document.hidden && news.close();
   document.addEventListener("visibilitychange", leave);
+  const stopListening = status.listen(() => hostedGroups().join() !== groups.join() && news.close());
   draw({ how: "live" });
   try {
     for await (const block of news) take(block.group, [block], true);
@@ -93,16 +98,18 @@ async function follow(groups) {
     if (!(error instanceof SubscriptionError)) throw error;
   } finally {
     document.removeEventListener("visibilitychange", leave);
+    stopListening();
     news.close();
   }
 }
 
-async function followForever(groups) {
+async function followForever() {
   let pause = MIN_PAUSE_MS;
   for (;;) {
     if (document.hidden) draw({ how: "paused" });
     await seen();
     const began = Date.now();
+    const groups = hostedGroups();
     try {
       if (canSubscribe()) {
         await follow(groups);
@@ -148,20 +155,12 @@ export function start() {
   const stop = status.listen(({ data }) => {
     if (data === undefined) return;
     stop();
-    followForever(data.groups.map(({ group }) => group));
+    followForever();
   });
 }
 
 /** How a group stands, by its number. */
 export const groupStatus = (id) => status.get().data?.groups.find(({ group }) => group === id);
-/** The names of a group's members in the order of its committee: those that genesis lists for it, or else all validators. */
-export function memberNames(group) {
-  const { validators, groups } = network.get()?.genesis ?? { validators: [], groups: [] };
-  const places = groups.find(({ id }) => id === group)?.members ?? validators.keys();
-  return Array.from(places, (place) => validators[place].name);
-}
-/** Who has a place in a group's committee; each group counts its own members. */
-export const memberName = (group, index) => memberNames(group)[index] ?? `#${index}`;
 
 /** How far blocks' times are behind the moment they come here: the clocks' difference, and the way; 0 while that is not known. */
 export function clockOffset() {

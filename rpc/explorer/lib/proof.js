@@ -1,10 +1,10 @@
 // Proofs, judged here by the TypeScript client, so that what the node says about its state needs no belief.
 
-import { MalformedError, ProofError, Verifier } from "../vendor/witan-client.js";
+import { MalformedError, OnlineVerifier, ProofError, Verifier } from "../vendor/witan-client.js";
 import { html } from "../vendor/preact.js";
 import { call } from "./api.js";
 import { date, listed, number, plural } from "./format.js";
-import { memberName, network } from "./live.js";
+import { network } from "./live.js";
 import { BlockRef, Failure } from "./ui.js";
 
 let kept;
@@ -20,23 +20,14 @@ export function verifier() {
   return kept.verifier;
 }
 
-/**
- * Proves with `prove(verifier)`. Where the epoch that sealed it is not known yet, its record is proved first, from genesis on.
- */
-export async function judge(prove, signal) {
+/** Proves with `prove(verifier)`, fetching the epochs that it lacks. The signers' names come from the proved epoch. */
+export async function judge(prove) {
   const began = performance.now();
   const judged = verifier();
-  try {
-    return { verified: prove(judged), tookMs: performance.now() - began };
-  } catch (error) {
-    if (!(error instanceof ProofError) || error.reason !== "UNKNOWN_EPOCH") throw error;
-  }
-  const { groups } = network.get();
-  for (const { group } of groups) {
-    const { proof } = await call("chain_getEpoch", { group, prove: true }, { signal });
-    judged.learnEpoch(proof);
-  }
-  return { verified: prove(judged), tookMs: performance.now() - began };
+  const verified = await new OnlineVerifier(judged, { call }).verify(prove);
+  const { members } = judged.knownEpoch(verified.group, verified.epoch);
+  const names = verified.signers.map((index) => new TextDecoder().decode(members[index].name));
+  return { verified, names, tookMs: performance.now() - began };
 }
 
 const isRefusal = (error) => error instanceof ProofError || error instanceof MalformedError;
@@ -44,6 +35,10 @@ const isRefusal = (error) => error instanceof ProofError || error instanceof Mal
 /** What came of a proof: verified or refused, and on what that rests. */
 export function Judgement({ state, testid = "proof" }) {
   // What was proved before says nothing of what is refused now.
+  if (state.error?.reason === "ROOT_RECOVERED") {
+    return html`<div class="verdict open" role="status" data-testid=${testid} data-verdict="needs-checkpoint"><strong>not verified</strong>
+      <p>The node reports that the root group was recovered, so genesis no longer proves its blocks. Run <code>witan verify --checkpoint</code> with a new checkpoint from a trusted source.</p></div>`;
+  }
   if (state.error !== undefined) {
     if (!isRefusal(state.error)) return html`<${Failure} error=${state.error} testid=${`${testid}-error`} />`;
     return html`<div class="verdict bad" role="alert" data-testid=${testid} data-verdict="refused">
@@ -51,13 +46,12 @@ export function Judgement({ state, testid = "proof" }) {
       <p class="faint">The node's response does not match what a quorum signed: do not trust it.</p></div>`;
   }
   if (state.data === undefined) return html`<p class="empty loading">Fetching and verifying the proof…</p>`;
-  const { verified, tookMs } = state.data;
-  const names = verified.signers.map((index) => memberName(verified.group, index));
+  const { verified, names, tookMs } = state.data;
   return html`<div class="verdict good" data-testid=${testid} data-verdict="verified">
     <strong>✓ verified in this browser</strong>
     <p>Valid as of block <${BlockRef} group=${verified.group} height=${verified.height} />, sealed by <b data-testid="seal-signers">${plural(verified.signers.length, "validator")}</b>${" "}
       (${listed(names)}) at ${date(verified.timeMs)}. ${verified.trust === "members"
-        ? "This group runs Raft, so this holds only if none of its members is Byzantine."
+        ? "The block was sealed under Raft, so this holds only if none of its members is Byzantine."
         : "This holds unless more members are Byzantine than the engine tolerates."}</p>
     <p class="faint">Checked in ${Math.max(1, Math.round(tookMs))} ms: ${number(verified.signers.length)} signatures, and the Merkle path from the data shown to the sealed root.
       The trust anchor is the genesis with chain id <span class="mono whole">${network.get().chain}</span>. This node supplied it, and this browser computed its id:

@@ -1,9 +1,9 @@
 // An account: what it has, and its transactions.
 
 import { html, useState } from "../vendor/preact.js";
-import { calls } from "../lib/api.js";
+import { call, calls } from "../lib/api.js";
 import { date, decimal, listed } from "../lib/format.js";
-import { memberNames, network } from "../lib/live.js";
+import { network } from "../lib/live.js";
 import { usePoll, useStore } from "../lib/store.js";
 import { Asked, BlockRef, Card, Copy, Facts, Failure, Group, Heading, Table, Tx } from "../lib/ui.js";
 import { Outcome } from "./transaction.js";
@@ -24,8 +24,9 @@ export function transactionRows(items) {
 /** What the list is without: the groups that this node does not host. */
 function Missing({ covered }) {
   const groups = (useStore(network)?.groups ?? []).filter(({ group }) => !covered.some((at) => at.group === group));
+  const latest = usePoll((signal) => Promise.all(groups.map(({ group }) => call("chain_getEpoch", { group }, { signal }))), LOOK_MS, [groups.map(({ group }) => group).join()]);
   return groups.map(({ group }) => {
-    const names = memberNames(group);
+    const names = latest.data?.find((epoch) => epoch.group === group)?.members.map(({ name }) => name) ?? ["another node"];
     return html`<p class="faint" key=${group} data-testid="missing">This list omits transactions decided by <${Group} id=${group} />,
       which ${listed(names)} ${names.length === 1 ? "hosts" : "host"} and this node does not.</p>`;
   });

@@ -2,10 +2,11 @@
 
 import { html } from "../vendor/preact.js";
 import { call, calls } from "../lib/api.js";
+import { epochOf, memberName } from "../lib/epochs.js";
 import { date, decimal, number, plural } from "../lib/format.js";
-import { memberName, network, status } from "../lib/live.js";
+import { network, status } from "../lib/live.js";
 import { usePoll, useStore } from "../lib/store.js";
-import { Asked, Badge, Card, Facts, Group, Heading, Name, Table, Tx } from "../lib/ui.js";
+import { Asked, Badge, Card, Engine, Facts, Group, Heading, Name, Table, Tx } from "../lib/ui.js";
 
 /** The transactions of a block that are listed. */
 const LISTED = 500;
@@ -22,12 +23,12 @@ function load(group, at, signal) {
 }
 
 function Seal({ block, seal }) {
-  const members = useStore(status).data?.groups.find(({ group }) => group === block.group)?.validators;
+  const members = epochOf(block.group, block.epoch)?.members.length;
   if (seal === undefined) {
     return html`<p class="empty">${block.height === 0 ? "The first block comes from genesis, and needs no seal." : "This node has no seal for the block yet: validators sign once they have executed the block."}</p>`;
   }
   return html`<p data-testid="signers">${plural(seal.signers.length, "validator")}${members ? ` of ${members}` : ""} signed this block's execution result:
-      ${seal.signers.map((index) => html` <${Badge} kind="good" key=${index}>${memberName(block.group, index)}</${Badge}>`)}</p>
+      ${seal.signers.map((index) => html` <${Badge} kind="good" key=${index}>${memberName(block, index)}</${Badge}>`)}</p>
     <${Facts} rows=${[
       ["State root", html`<${Name} of=${seal.stateRoot} />`],
       ["Receipts root", html`<${Name} of=${seal.receiptsRoot} />`],
@@ -43,6 +44,7 @@ export function Block({ about: [group, height] }) {
   const newest = useStore(status).data?.groups.find((one) => one.group === id)?.height;
   return html`<${Asked} state=${state}>${({ block, seal }) => {
     const txs = block.txs ?? [];
+    const epoch = epochOf(id, block.epoch);
     return html`<div class="heading row"><div><h1>Block ${number(block.height)}</h1><p><${Group} id=${id} /></p></div>
       <nav class="steps" aria-label="Adjacent blocks">
         ${block.height > 0 && html`<a class="button" href=${`#/block/${id}/${block.height - 1}`}>← ${number(block.height - 1)}</a>`}
@@ -54,8 +56,9 @@ export function Block({ about: [group, height] }) {
           ["Block id", html`<${Name} of=${block.blockId} testid="block-id" />`],
           ["Parent", html`<${Name} of=${block.parent} href=${block.height > 0 ? `#/block/${id}/${block.height - 1}` : undefined} />`],
           ["Block time", html`<span class="num">${date(block.timeMs)}</span>`],
-          ["Proposer", memberName(id, block.proposer)],
+          ["Proposer", memberName(block, block.proposer)],
           ["Epoch", number(block.epoch)],
+          epoch && ["Engine", html`<${Engine} ...${epoch} />`],
           ["Tag", html`<span class="num" title="HotStuff's round, Raft's term, 0 under PBFT">${number(block.tag)}</span>`],
           ["Payload root", html`<${Name} of=${block.payloadRoot} />`],
         ]} />

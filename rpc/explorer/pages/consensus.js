@@ -2,8 +2,9 @@
 
 import { html } from "../vendor/preact.js";
 import { call, calls } from "../lib/api.js";
+import { memberName } from "../lib/epochs.js";
 import { listed, number, span } from "../lib/format.js";
-import { memberName, network, status } from "../lib/live.js";
+import { network, status } from "../lib/live.js";
 import { usePoll, useStore } from "../lib/store.js";
 import { Asked, Badge, BlockRef, Card, Engine, Facts, Failure, Group, Heading } from "../lib/ui.js";
 
@@ -31,11 +32,11 @@ function GroupConsensus({ one, explained }) {
     <${Steps} one=${one} />
     <${Facts} rows=${[
       [one.engine === "raft" ? "Term" : "View", html`<span class="num">${number(one.view)}</span>`],
-      ["Leader", one.leader === null ? html`<span class="bad-text">none</span>` : memberName(one.group, one.leader)],
+      ["Leader", one.leader === null ? html`<span class="bad-text">none</span>` : memberName(one, one.leader)],
       ["Timer", one.timerRunning ? html`<${Badge} kind="warn">running</${Badge}>` : html`<span class="faint">stopped: there is no work</span>`],
       explained?.nextTimeoutMs !== null && explained?.nextTimeoutMs !== undefined && ["Next timeout in", html`<span class="num">${span(explained.nextTimeoutMs)}</span>`],
       ["Consecutive timeouts", html`<span class=${one.consecutiveTimeouts > 0 ? "num bad-text" : "num"}>${number(one.consecutiveTimeouts)}</span>`],
-      ["Timed out in this view", one.timedOut.length === 0 ? html`<span class="faint">none</span>` : listed(one.timedOut.map((index) => memberName(one.group, index)))],
+      ["Timed out in this view", one.timedOut.length === 0 ? html`<span class="faint">none</span>` : listed(one.timedOut.map((index) => memberName(one, index)))],
       explained && ["Reachable", html`<span class="num">${explained.reached}</span> <span class="faint">validators, quorum ${explained.quorum}${explained.missing.length > 0 ? `; missing ${listed(explained.missing)}` : ""}</span>`],
       ["Epoch", html`<span class="num">${number(one.epoch)}</span>`],
     ]} />

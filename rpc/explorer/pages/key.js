@@ -26,7 +26,7 @@ function Proof({ hex }) {
   const state = usePoll(async (signal) => {
     if (known === undefined) return new Promise(() => {});
     const { proof } = await call("state_get", { key: hex, at: "sealed", prove: true }, { signal });
-    return judge((verifier) => verifier.verifyState(proof, fromHex(hex)), signal);
+    return judge((verifier) => verifier.verifyState(proof, fromHex(hex)));
   }, 0, [hex, count, known?.chain]);
   const proved = state.error === undefined && state.data && shown(state.data.verified.entry);
   return html`<${Card} title="Proof" side=${html`<button type="button" onClick=${() => setCount(count + 1)} data-testid="prove">Prove again</button>`}>

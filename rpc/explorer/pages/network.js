@@ -61,7 +61,7 @@ export function Network() {
         ["Release", version.version],
         ["Engines", version.engines.join(", ")],
         ["Peers", html`<span class="num" data-testid="peer-count">${info.peers}</span> <span class="faint">${info.validators} of them validators</span>`],
-        ["Admission", info.permissioned ? "only nodes listed in genesis" : "open to followers"],
+        ["Admission", info.permissioned ? "only validators and listed followers" : "open to followers"],
         known && ["Network", html`${known.genesis.name} <span class="faint">since ${date(known.genesis.timeMs)}</span>`],
         known && ["Chain", html`<${Name} of=${known.chain} />`],
       ]} /></${Card}></div>

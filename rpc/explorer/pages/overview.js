@@ -2,8 +2,9 @@
 
 import { html, useEffect, useMemo, useState } from "../vendor/preact.js";
 import { Chart } from "../lib/chart.js";
+import { memberName } from "../lib/epochs.js";
 import { age, number, span, time } from "../lib/format.js";
-import { clockOffset, live, memberName, network, status } from "../lib/live.js";
+import { clockOffset, live, network, status } from "../lib/live.js";
 import { lately, pace, series } from "../lib/rates.js";
 import { useStore } from "../lib/store.js";
 import { Asked, BlockRef, Card, Engine, Facts, Group, Heading, Table } from "../lib/ui.js";
@@ -30,7 +31,8 @@ function GroupCard({ group, blocks }) {
     <${Facts} rows=${[
       ["Interval", html`<span class="num">${span(median)}</span> <span class="faint">median, ${span(high)} p95</span>`],
       ["Latency", html`<span class="num">${span(delay)}</span> <span class="faint">median${highDelay === undefined ? "" : `, ${span(highDelay)} p95`}</span>`],
-      ["Leader", group.leader === null ? "none" : html`${memberName(group.group, group.leader)} <span class="faint">view ${number(group.view)}</span>`],
+      ["Leader", group.leader === null ? "none" : html`${memberName(group, group.leader)} <span class="faint">view ${number(group.view)}</span>`],
+      ["Epoch", html`<a class="num" href="#/membership">${number(group.epoch ?? 1)}</a>`],
       ["Validators", html`<span class="num">${group.connectedValidators} of ${group.validators}</span> <span class="faint">connected</span>`],
       ["Waiting", html`<span class="num">${number(group.mempool)}</span> <span class="faint">transactions</span>`],
       ...(group.oldestHeight > 0 ? [["History", html`<span class="faint">pruned below</span> <span class="num">${number(group.oldestHeight)}</span>`]] : []),
@@ -44,7 +46,7 @@ function Blocks({ id, blocks, sealedHeight, now }) {
     html`<${BlockRef} group=${id} height=${block.height}>${number(block.height)}</${BlockRef}>`,
     html`<a class="mono" href=${`#/block/${id}/${block.height}`} title=${block.blockId}>${block.blockId.slice(0, 10)}…</a>`,
     html`<span class="num">${number(block.txCount)}</span>`,
-    memberName(id, block.proposer),
+    memberName(block, block.proposer),
     block.height <= sealedHeight ? html`<span class="good-text">sealed</span>` : html`<span class="faint">executed</span>`,
     html`<span class="num" title=${time(block.timeMs)}>${age(block.timeMs, now)}</span>`,
   ]);

@@ -2,6 +2,8 @@
 
 import { html, useEffect, useState } from "../vendor/preact.js";
 import { call, calls, canSubscribe, subscribe } from "../lib/api.js";
+import { describeAction } from "../lib/changes.js";
+import { epochOf } from "../lib/epochs.js";
 import { date, decimal, plural } from "../lib/format.js";
 import { network } from "../lib/live.js";
 import { Judgement, judge } from "../lib/proof.js";
@@ -68,7 +70,7 @@ async function origin(tx, seen, signal) {
   if (found === undefined) return undefined;
   const block = await call("chain_getBlock", { group: coordinator, at: found.height, txs: "full" }, { signal });
   const signed = block.txs?.find(({ txId }) => txId === tx.txId);
-  return { group: coordinator, height: block.height, timeMs: block.timeMs, signed };
+  return { group: coordinator, epoch: block.epoch, height: block.height, timeMs: block.timeMs, signed };
 }
 
 /** The times of the blocks that took a step. */
@@ -95,7 +97,14 @@ function Ladder({ tx }) {
       aria-current=${index === at ? "step" : undefined}><b>${name}</b><span>${text}</span></li>`)}</ol>`;
 }
 
-function opRow(op) {
+/** Places are resolved in the epoch of the transaction's block, because the validator may have left since. */
+function actionRow({ version, action }, { group, epoch }) {
+  const words = html`<span class="prose">${describeAction(action, epochOf(group, epoch)?.members ?? [])}</span>`;
+  return action.type === "enrol" ? ["enrol", html`<${Group} id=${action.group} />`, words] : ["approve", `version ${version}`, words];
+}
+
+function opRow(op, block) {
+  if (op.change?.action) return actionRow(op.change, block);
   const key = op.key && html`<${KeyName} hex=${op.key} />`;
   switch (op.op) {
     case "put": return ["put", key, html`<${Value} type="bytes" value=${op.value} />`];
@@ -127,7 +136,7 @@ function Contents({ found, tx }) {
     <h3>Checks</h3>
     <${Table} head=${["Check", "Target", "Value"]} rows=${(signed.checks ?? []).map(checkRow)} empty="No checks: the transaction is unconditional." />
     <h3>Operations</h3>
-    <${Table} head=${["Op", "Target", "Value"]} rows=${(signed.ops ?? []).map(opRow)} empty="None." testid="ops" />`;
+    <${Table} head=${["Op", "Target", "Value"]} rows=${(signed.ops ?? []).map((op) => opRow(op, found))} empty="None." testid="ops" />`;
 }
 
 function Proof({ tx }) {
@@ -136,7 +145,7 @@ function Proof({ tx }) {
   const state = usePoll(async (signal) => {
     if (!ready) return undefined;
     const { proof } = await call("tx_get", { txId: tx.txId, prove: true }, { signal });
-    return judge((verifier) => verifier.verifyOutcome(proof, tx.txId), signal);
+    return judge((verifier) => verifier.verifyOutcome(proof, tx.txId));
   }, 0, [tx.txId, ready]);
   if (!ready) return html`<p class="empty">${tx.status === "expired" ? "An expired transaction has no receipt to prove." : "It can be proved once it is finished and sealed in every group."}</p>`;
   return html`<${Judgement} state=${state} />${state.error === undefined && state.data && html`<p class="faint">Proved: it was <b>${state.data.verified.receipt.outcome.status}</b>${

@@ -2,6 +2,7 @@
 
 import { html, useEffect, useRef, useState } from "../vendor/preact.js";
 import { call, calls } from "../lib/api.js";
+import { epochOf } from "../lib/epochs.js";
 import { number, plural } from "../lib/format.js";
 import { live, network, status } from "../lib/live.js";
 import { usePoll, useStore } from "../lib/store.js";
@@ -34,8 +35,14 @@ function useSeals(group) {
   }, LOOK_MS, [group]);
 }
 
-function Grid({ group, validators, data, proposers }) {
+/** The members of a seal's epoch. Indices differ between epochs, so validators are matched by key. */
+const membersOf = (group, { epoch }) => epochOf(group, epoch)?.members ?? [];
+const indexIn = (group, seal, key) => membersOf(group, seal).find((member) => member.key === key)?.index;
+
+function Grid({ group, members, data, proposers }) {
   const { heights, seals } = data;
+  const everyone = [...members, ...heights.flatMap((at) => membersOf(group, seals.get(at)))];
+  const validators = [...new Map(everyone.map((one) => [one.key, one])).values()];
   const place = useRef(null);
   // On narrow screens the newest blocks are what is seen first.
   useEffect(() => {
@@ -47,13 +54,15 @@ function Grid({ group, validators, data, proposers }) {
   const left = (column) => WIDTH - (heights.length - column) * (CELL + GAP);
   return html`<div class="scroll grid" ref=${place} tabindex="0" role="region" aria-label="Seal signatures by block">
     <svg class="names" viewBox=${`0 0 ${NAME} ${height}`} aria-hidden="true">
-      ${validators.map(({ index, name }, row) => html`<text key=${index} x="0" y=${rowAt(row) + CELL - 3}>${name.slice(0, 8)}</text>`)}</svg>
+      ${validators.map(({ key, name }, row) => html`<text key=${key} x="0" y=${rowAt(row) + CELL - 3}>${name.slice(0, 8)}</text>`)}</svg>
     <svg viewBox=${`0 0 ${WIDTH} ${height}`} role="img" data-testid="votes-grid"
       aria-label=${`Signatures of ${validators.length} validators on the seals of blocks ${heights[0]} to ${heights.at(-1)}`}>
       ${heights.length > 20 && html`<text class="axis" x=${left(0)} y="12">${number(heights[0])}</text>`}
       <text class="axis end" x=${WIDTH - GAP} y="12">${number(heights.at(-1))}</text>
-      ${validators.map(({ index, name }, row) => html`<g key=${index}>
+      ${validators.map(({ key, name }, row) => html`<g key=${key}>
         ${heights.map((at, column) => {
+          const index = indexIn(group, seals.get(at), key);
+          if (index === undefined) return null;
           const signed = seals.get(at).signers.has(index);
           const [x, y] = [left(column), rowAt(row)];
           return html`<a key=${at} href=${`#/block/${group}/${at}`} tabindex="-1"><rect class=${signed ? "signed" : "absent"} x=${x} y=${y} width=${CELL} height=${CELL} rx="2">
@@ -62,31 +71,30 @@ function Grid({ group, validators, data, proposers }) {
         })}</g>`)}
     </svg></div>
     <p class="legend"><i class="signed"></i> in the seal <i class="absent"></i> not in it <i class="dot"></i> proposed the block. A seal contains the first quorum of signatures
-      to arrive, so a missing validator may have signed a moment later.</p>`;
+      to arrive, so a missing validator may have signed a moment later. A gap means that it was not a member.</p>`;
 }
 
 function GroupValidators({ group }) {
   const { groups } = useStore(live);
-  const { data } = useStore(status);
   const members = usePoll((signal) => call("consensus_validators", { group }, { signal }), LOOK_MS, [group]);
   const seals = useSeals(group);
   const proposers = new Map((groups.get(group) ?? []).map(({ height, proposer }) => [height, proposer]));
-  const engine = data?.groups.find((one) => one.group === group)?.engine;
   return html`<${Asked} state=${members}>${(set) => {
-    const counted = (index) => {
-      const heights = seals.data?.heights ?? [];
-      const signed = heights.filter((height) => seals.data.seals.get(height).signers.has(index)).length;
-      return heights.length === 0 ? "–" : `${Math.round((signed * 100) / heights.length)}%`;
+    const engine = epochOf(group, set.epoch)?.engine;
+    const counted = (key) => {
+      const eligible = [...(seals.data?.seals.values() ?? [])].filter((seal) => indexIn(group, seal, key) !== undefined);
+      const signed = eligible.filter((seal) => seal.signers.has(indexIn(group, seal, key))).length;
+      return eligible.length === 0 ? "–" : `${Math.round((signed * 100) / eligible.length)}%`;
     };
     return html`<${Card} title="Votes by block" side=${html`<span class="faint">the newest ${BLOCKS} seals</span>`}>
-      <${Asked} state=${seals}>${(found) => html`<${Grid} group=${group} validators=${set.validators} data=${found} proposers=${proposers} />`}</${Asked}></${Card}>
+      <${Asked} state=${seals}>${(found) => html`<${Grid} group=${group} members=${set.validators} data=${found} proposers=${proposers} />`}</${Asked}></${Card}>
     <${Card} title="Members" side=${engine && html`<${Engine} engine=${engine} faults=${set.faults} />`}>
       <${Facts} rows=${[["Epoch", number(set.epoch)], ["Quorum", html`<span class="num" data-testid="quorum">${set.quorum} of ${set.validators.length}</span>`],
         ["Tolerates", plural(set.maxFaulty, set.faults === "crash" ? "crashed member" : "Byzantine member", set.faults === "crash" ? "crashed members" : "Byzantine members")]]} />
       <${Table} head=${["Index", "Name", "Connected", "In seals", "Signing key", "Node id"]} testid="members"
         rows=${set.validators.map((one) => [html`<span class="num">${one.index}</span>`, html`<b>${one.name}</b>`,
           one.connected ? html`<${Badge} kind="good">yes</${Badge}>` : html`<${Badge} kind="bad">no</${Badge}>`,
-          html`<span class="num">${counted(one.index)}</span>`, html`<${Name} of=${one.key} />`, html`<${Name} of=${one.nodeId} />`])} />
+          html`<span class="num">${counted(one.key)}</span>`, html`<${Name} of=${one.key} />`, html`<${Name} of=${one.nodeId} />`])} />
     </${Card}>`;
   }}</${Asked}>`;
 }

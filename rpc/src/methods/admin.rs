@@ -32,6 +32,10 @@ methods! {
     /// Resumes participation in consensus.
     "admin_resumeVoting" ResumeVoting {} -> view::Voting, "paused: false.", {};
 
+    /// Asks for this validator's vote back in every group where it has lost its signing records. It changes nothing
+    /// in other groups, so it can be repeated.
+    "admin_rejoin" Rejoin {} -> Value, "The result of chain_getMembership.", {};
+
     /// Writes a snapshot of all hosted groups to data/latest.snapshot in the node's home, replacing an earlier one.
     "admin_snapshot" MakeSnapshot {} -> Value, "path, bytes, chain, consistent, and groups (each with group, height, timeMs, stateRoot and keys).", {};
 

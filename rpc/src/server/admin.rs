@@ -9,7 +9,7 @@ use crate::error::RpcError;
 use crate::method::{Arguments, Method};
 use crate::methods::admin::{
     self, AddPeer, DbStats, DbVerify, DebugBundle, Discover, MakeSnapshot, PauseVoting, Prune, PruneBlocks,
-    RemovePeer, ResumeVoting, SetLogFilter, Shutdown, SnapshotTo, for_every_method,
+    Rejoin, RemovePeer, ResumeVoting, SetLogFilter, Shutdown, SnapshotTo, for_every_method,
 };
 use crate::openrpc;
 use crate::view::{LogFilter, PeerChange, Stopping, Voting};
@@ -73,6 +73,11 @@ pub trait AdminBackend: Send + Sync + 'static {
     /// Verifies the ledger.
     async fn verify_database(&self) -> Result<Value, RpcError> {
         Err(RpcError::Unsupported { what: "database verification".into() })
+    }
+
+    /// Asks for the vote back where the signing records are lost, and returns the membership.
+    async fn rejoin(&self) -> Result<Value, RpcError> {
+        Err(RpcError::Unsupported { what: "rejoining".into() })
     }
 }
 
@@ -255,6 +260,12 @@ impl HandleAdmin for DbStats {
 impl HandleAdmin for DbVerify {
     async fn handle(self, backend: &dyn AdminBackend) -> Result<Value, RpcError> {
         backend.verify_database().await
+    }
+}
+
+impl HandleAdmin for Rejoin {
+    async fn handle(self, backend: &dyn AdminBackend) -> Result<Value, RpcError> {
+        backend.rejoin().await
     }
 }
 

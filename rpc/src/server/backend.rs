@@ -7,10 +7,11 @@ use super::listing::{
 use crate::error::RpcError;
 use crate::parameter::{At, Order, TransactionDetail, Wait};
 use crate::view::{
-    AccountView, BlockView, ConfigurationView, ConsensusStatusView, EpochView, Explanation, FaultEffect,
-    FaultView, GenesisView, Health, KeyShardView, LightBlockView, LockView, ManyValues, MempoolView, NetInfo,
-    NodeStatus, PeerView, ReadPoint, ScanItem, SealView, ShardView, SimulationView, SlotView, StateValue,
-    TxStatusView, ValidatorSetView, VersionView,
+    AccountView, BlockView, ConfigurationView, ConsensusStatusView, EpochLinks, EpochView, Explanation,
+    FaultEffect, FaultView, GenesisView, Health, KeyShardView, LightBlockView, LockView, ManyValues,
+    MembershipView, MempoolView, NetInfo, NodeStatus, PeerView, ReadPoint, RecoveryAccepted, ScanItem,
+    SealView, ShardView, SignerPage, SimulationView, SlotView, StateValue, TxStatusView, ValidatorSetView,
+    VersionView,
 };
 use std::net::IpAddr;
 use std::time::Duration;
@@ -154,6 +155,26 @@ pub trait Backend: Followed {
 
     /// An epoch of a group, the newest if none is named, with a proof if `prove`.
     async fn epoch(&self, group: GroupId, epoch: Option<Epoch>, prove: bool) -> Result<EpochView, RpcError>;
+
+    /// The steps from an epoch of the root group to later ones.
+    async fn epoch_links(&self, _from: Epoch) -> Result<EpochLinks, RpcError> {
+        Err(RpcError::Unsupported { what: "epoch links".into() })
+    }
+
+    /// The validators and each group's latest epoch.
+    async fn membership(&self) -> Result<MembershipView, RpcError> {
+        Err(RpcError::Unsupported { what: "membership".into() })
+    }
+
+    /// At most `limit` listed signers, starting at `from`. The next cursor is an account.
+    async fn signers(&self, _from: Option<Account>, _limit: usize) -> Result<SignerPage, RpcError> {
+        Err(RpcError::Unsupported { what: "signer lists".into() })
+    }
+
+    /// Verifies and applies an encoded recovery of the root group.
+    async fn recover(&self, _certificate: Vec<u8>) -> Result<RecoveryAccepted, RpcError> {
+        Err(RpcError::Unsupported { what: "recovery".into() })
+    }
 
     /// Takes a transaction of right form, and answers when it has come as far as `wait` says or never will.
     /// Signature, chain and expiry are for the backend to judge. A transaction already known answers its status.

@@ -1,4 +1,4 @@
-//! Changes of the configuration in JSON: `{version, parameters}` or `{version, operators}`. What is left out is never taken
+//! Changes of the configuration in JSON: `{version, parameters}`, `{version, operators}` or `{version, action}`. What is left out is never taken
 //! from somewhere else: a change names the whole new value.
 
 use super::TransactionJsonError;
@@ -6,7 +6,7 @@ use super::read::{Object, Result};
 use crate::view::ChangeView;
 use serde_json::{Map, Value};
 use witan_types::genesis::{MAX_OPERATORS, Parameters};
-use witan_types::{Account, Change, ChangeKind, Operators};
+use witan_types::{Account, Action, Change, ChangeKind, Operators, Wire as _, codec::encode};
 
 /// Reads the change that an approval names.
 pub(super) fn read_change(change: &Object<'_>) -> Result<Change> {
@@ -14,11 +14,27 @@ pub(super) fn read_change(change: &Object<'_>) -> Result<Change> {
     let kind = if change.has("operators") {
         change.only(&["version", "operators"])?;
         ChangeKind::Operators(read_operators(&change.object("operators")?)?)
+    } else if change.has("action") {
+        change.only(&["version", "action"])?;
+        ChangeKind::Action(read_action(&change.object("action")?)?)
     } else {
         change.only(&["version", "parameters"])?;
         ChangeKind::Parameters(read_parameters(&change.object("parameters")?)?)
     };
     Ok(Change { version, kind })
+}
+
+fn read_action(action: &Object<'_>) -> Result<Action> {
+    let wrong = |found: String| TransactionJsonError {
+        path: action.path.clone(),
+        expected: "an action as in the schema Action".into(),
+        found: Some(crate::text::shorten(&found)),
+    };
+    let read: Action = serde_json::from_value(Value::Object(action.json.clone()))
+        .map_err(|error| wrong(error.to_string()))?;
+    // Only the binary form checks the lengths of names and lists.
+    let change = Change { version: 0, kind: ChangeKind::Action(read.clone()) };
+    Change::decode(&encode(&change)).map(|_| read).map_err(|error| wrong(error.to_string()))
 }
 
 fn read_operators(operators: &Object<'_>) -> Result<Operators> {

@@ -124,7 +124,7 @@ fn read_op(object: &Object<'_>) -> Result<Op> {
 
 /// A JSON object under its path.
 pub(super) struct Object<'a> {
-    json: &'a Map<String, Value>,
+    pub(super) json: &'a Map<String, Value>,
     pub(super) path: String,
     encoding: Encoding,
 }

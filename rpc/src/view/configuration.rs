@@ -5,7 +5,7 @@ use crate::text;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use witan_types::genesis::Parameters;
-use witan_types::{Account, Change, ChangeKind, Hash, Operators};
+use witan_types::{Account, Action, Change, ChangeKind, Hash, Operators};
 
 /// The on-chain configuration: the result of `chain_getConfiguration`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
@@ -17,8 +17,11 @@ pub struct ConfigurationView {
     pub parameters: Parameters,
     /// The operators and their approval threshold.
     pub operators: Operators,
-    /// Approved changes that have not taken effect.
+    /// Approved changes of parameters or operators that have not taken effect.
     pub approvals: Vec<ApprovalView>,
+    /// Approved actions that have not taken effect.
+    #[serde(default)]
+    pub action_approvals: Vec<ApprovalView>,
     /// Where the read stands in the root group.
     #[serde(flatten)]
     pub at: ReadPoint,
@@ -47,7 +50,7 @@ pub struct TextAccount(
     pub Account,
 );
 
-/// A configuration change, which replaces either `parameters` or `operators` entirely.
+/// A configuration change, which replaces either `parameters` or `operators` entirely, or performs an `action`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ChangeView {
@@ -59,18 +62,19 @@ pub struct ChangeView {
     /// The new operators, if it changes them.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub operators: Option<Operators>,
+    /// The change to validators, engines or permissions, if it is one.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub action: Option<Action>,
 }
 
 impl From<Change> for ChangeView {
     fn from(change: Change) -> ChangeView {
         let Change { version, kind } = change;
+        let empty = ChangeView { version, parameters: None, operators: None, action: None };
         match kind {
-            ChangeKind::Parameters(parameters) => {
-                ChangeView { version, parameters: Some(parameters), operators: None }
-            }
-            ChangeKind::Operators(operators) => {
-                ChangeView { version, parameters: None, operators: Some(operators) }
-            }
+            ChangeKind::Parameters(parameters) => ChangeView { parameters: Some(parameters), ..empty },
+            ChangeKind::Operators(operators) => ChangeView { operators: Some(operators), ..empty },
+            ChangeKind::Action(action) => ChangeView { action: Some(action), ..empty },
         }
     }
 }

@@ -81,6 +81,12 @@ pub struct GroupStatus {
     /// The progress of state sync, while the node needs or fetches a snapshot of this group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state_sync: Option<StateSyncView>,
+    /// The epoch that this node's replica runs. Absent on nodes that predate epochs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub epoch: Option<witan_types::Epoch>,
+    /// This node's part in the group. Absent on nodes that predate epochs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub standing: Option<super::Standing>,
 }
 
 /// The progress of fetching a snapshot from peers.
@@ -149,4 +155,7 @@ pub struct VersionView {
     pub version: String,
     /// The supported engines.
     pub engines: Vec<EngineKind>,
+    /// The newest supported protocol version. Absent means 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub protocol: Option<u32>,
 }

@@ -41,6 +41,10 @@ fn requests_of_chains() -> Vec<Request> {
         ("chain_getSeal", vec![group.clone(), ("height", json!(7))]),
         ("chain_getLightBlock", vec![group.clone(), ("at", json!(7))]),
         ("chain_getEpoch", vec![group, ("epoch", json!(1)), ("prove", json!(true))]),
+        ("chain_getEpochLinks", vec![("from", json!(1))]),
+        ("chain_getMembership", vec![]),
+        ("chain_listSigners", vec![("limit", json!(1))]),
+        ("chain_recover", vec![("certificate", json!("0x0102"))]),
         ("tx_prepare", vec![("unsigned", unsigned.into()), ("encoding", json!("hex"))]),
         (
             "tx_submit",

@@ -4,12 +4,13 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { after, afterEach, before, beforeEach, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { applied, client, far, first, keyOfEachGroup, keys, launch, signed, until, upApart } from "./support.mjs";
+import { SecretKey } from "../../../clients/typescript/dist/index.js";
+import { applied, client, far, first, keyOfEachGroup, keys, launch, signed, until, upApart, upChanging } from "./support.mjs";
 
 const UI = `${first.rpc}/ui`;
 /** Where pictures go if they are asked for; else they go with the network. */
 const KEPT = process.env.WITAN_SCREENSHOTS === "1" ? fileURLToPath(new URL("../../../docs/images/", import.meta.url)) : undefined;
-const TABS = ["overview", "validators", "consensus", "network", "faults"];
+const TABS = ["overview", "validators", "membership", "consensus", "network", "faults"];
 /** How long the page may take to show what has happened. */
 const PATIENCE = 30_000;
 
@@ -92,7 +93,7 @@ for (const [width, colorScheme] of [[1440, "light"], [1440, "dark"], [375, "ligh
       await at(`tab-${tab}`).click();
       await shown(`page-${tab}`);
       assert.equal(await at(`tab-${tab}`).getAttribute("aria-current"), "page");
-      await { overview: () => shown("blocks-1"), validators: () => shown("votes-grid"), consensus: () => shown("explain"), network: () => shown("peers"), faults: () => shown("expect-isolate") }[tab]();
+      await { overview: () => shown("blocks-1"), validators: () => shown("votes-grid"), membership: () => shown("epochs-2"), consensus: () => shown("explain"), network: () => shown("peers"), faults: () => shown("expect-isolate") }[tab]();
       await fits(tab);
       await picture(`${tab}-${width}-${colorScheme}`);
     }
@@ -189,6 +190,131 @@ test("where groups have members of their own, each is told by their names, and w
   await open({}, other);
   await page.goto(`${other.rpc}/ui#/consensus`);
   await at("consensus-2").getByText("n1", { exact: true }).waitFor();
+});
+
+/** The text of a table's cells, by row. */
+const cells = (id) => at(id).locator("tbody tr").evaluateAll((rows) => rows.map((row) => [...row.cells].map((cell) => cell.textContent)));
+const rowWith = (id, ...texts) => texts.reduce((rows, hasText) => rows.filter({ hasText }), at(id).locator("tbody tr")).first().waitFor();
+
+/** Replaces the node's answers to single calls with what `replace(request)` returns, if anything. */
+const intercept = (replace) => page.route(`${first.rpc}/`, async (route) => {
+  const request = route.request().postDataJSON();
+  const answer = await replace(request);
+  return answer ? route.fulfill({ json: { jsonrpc: "2.0", id: request.id, ...answer } }) : route.continue();
+});
+
+test("the pages follow changes of validators and engines", async (t) => {
+  const { rpc, node, witan, apply } = await upChanging(t);
+  await context.close();
+  await open({}, { rpc });
+  const visit = (place) => page.goto(`${rpc}/ui#/${place}`);
+  await visit("membership");
+  await at("protocol").getByText("1").waitFor();
+  await witan("chain", "upgrade");
+  await at("protocol").getByText("2").waitFor();
+  await witan("testnet", "add", "--validator");
+  await witan("validator", "remove", "n0");
+  await witan("chain", "set-engine", "--group", "1", "pbft");
+  await rowWith("epochs-1", "pbft", "current");
+  const history = await Promise.all([4, 3, 2, 1].map((epoch) => node.call("chain_getEpoch", { group: 1, epoch })));
+  assert.deepEqual(await cells("epochs-1"), [
+    ["5", "pbft byzantine", "n1, n2, n3, n4", "current"],
+    ...["n1, n2, n3, n4", "n0, n1, n2, n3, n4", "n0, n1, n2, n3", "n0, n1, n2, n3"].map((names, row) =>
+      [String(4 - row), "hotstuff byzantine", names, String(history[row].lastHeight)]),
+  ]);
+
+  const key = (await keyOfEachGroup("plum", { rpc })).get(1);
+  const { height } = await apply({ op: "put", key, value: "ripe" });
+  await visit(`key/0x${Buffer.from(key).toString("hex")}`);
+  const verdict = await page.locator('[data-testid="proof"][data-verdict="verified"]').textContent();
+  assert.match(verdict, /\(n[12], (n[23], )?n[23] and n[34]\)/);
+  // Index 0 is n0 in the first epoch and n1 in the last.
+  for (const [block, names] of [[1, ["n0", "n1", "n2", "n3"]], [height, ["n1", "n2", "n3", "n4"]]]) {
+    await visit(`block/1/${block}`);
+    await page.getByRole("heading", { name: `Block ${block}`, exact: true }).waitFor();
+    await at("signers").getByText("of 4 signed").waitFor();
+    const { signers } = await node.call("chain_getSeal", { group: 1, height: block });
+    const { proposer } = await node.call("chain_getBlock", { group: 1, at: block });
+    assert.deepEqual(await at("signers").locator(".badge").allTextContents(), signers.map((index) => names[index]));
+    await at("block-header").getByText(names[proposer], { exact: true }).waitFor();
+  }
+  await visit("validators");
+  await at("votes-grid").locator("title", { hasText: /^n0 .* block 1(,|$)/ }).waitFor({ state: "attached" });
+  await at("votes-grid").locator("title", { hasText: new RegExp(`^n4 .* block ${height}(,|$)`) }).waitFor({ state: "attached" });
+  assert.equal(await at("votes-grid").locator("title", { hasText: new RegExp(`^(n4 .* block 1|n0 .* block ${height})(,|$)`) }).count(), 0);
+  await picture("validators-changed");
+
+  // A validator that never starts stays a joiner. Its name is markup.
+  const name = "<img src=x onerror=alert(1)>";
+  const [validatorKey, nodeKey] = ["11", "22"].map((byte) => new SecretKey(`0x${byte.repeat(32)}`).publicKey);
+  const action = { type: "addValidator", validator: { name, key: validatorKey, node: nodeKey }, shards: [2] };
+  const version = BigInt((await node.call("chain_getConfiguration")).version + 1);
+  const approval = { op: "approve", change: { version, kind: { kind: "action", action } } };
+  const { txId } = await apply(approval, 0);
+  await visit(`tx/${txId}`);
+  await rowWith("ops", `Add validator ${name}`, "to the root group and group 2");
+  await page.locator('[data-testid="proof"][data-verdict="verified"]').waitFor();
+  await picture("action");
+  await visit("membership");
+  await rowWith("approvals", `Add validator ${name}`, "1 of 2");
+  await picture("membership-approval");
+  await apply(approval, 1);
+  await rowWith("roster", name, "joining");
+  await rowWith("waiting", "group 2", `once ${name} has caught up`);
+  assert.equal(await page.locator("main img").count(), 0);
+  await picture("membership-changed");
+  await page.setViewportSize({ width: 375, height: 760 });
+  await fits("membership");
+});
+
+test("a leaving validator, an epoch without a block and pending changes are shown in words", async () => {
+  const [membership, configuration] = await Promise.all([client.call("chain_getMembership"), client.call("chain_getConfiguration")]);
+  membership.validators[3].state = "leaving";
+  Object.assign(membership.groups[1], { starting: true, settled: false });
+  const { validator } = membership.validators[3];
+  const [account, zero] = [keys[0].address, `0x${"00".repeat(32)}`];
+  const changes = [
+    [{ parameters: { ...configuration.parameters, maxDriftMs: 1234 } }, /^Set maxDriftMs to 1,234$/],
+    [{ operators: { accounts: [account], threshold: 1 } }, /^Set the operators to witan1\w+, with a threshold of 1$/],
+    ...[
+      [{ type: "upgrade", protocol: 2 }, /^Upgrade to protocol version 2$/],
+      [{ type: "removeValidator", place: 1, evidence: zero }, /^Remove validator n1$/],
+      [{ type: "replaceValidator", place: 0, validator }, /^Replace validator n0 with n3 \(key 0x/],
+      [{ type: "setMembers", group: 1, places: [0, 2, 9] }, /^Set the members of group 1 to n0, n2 and #9$/],
+      [{ type: "setEngine", group: 0, engine: "pbft" }, /^Switch the root group to pbft$/],
+      [{ type: "recover", recovery: { group: 2, epoch: 3, engine: "pbft", height: 7, members: [{ validator }] } }, /^Recover group 2 from block 7: epoch 3 runs pbft with n3$/],
+      [{ type: "restrictSigners", restricted: true }, /only from allowed accounts$/],
+      [{ type: "allowSigners", accounts: [account], allowed: false }, /^Remove witan1\w+ from the allowed signers$/],
+      [{ type: "setQuota", account, perMinute: 5 }, /^Limit witan1\w+ to 5 transactions per shard and minute$/],
+      [{ type: "allowFollower", node: zero, allowed: true }, /^Admit follower 0x0/],
+    ].map(([action, words]) => [{ action }, words]),
+  ];
+  const pending = changes.map(([change], index) => ({ change, hash: `0x${index}`, operators: [account] }));
+  Object.assign(configuration, { approvals: pending.slice(0, 2), actionApprovals: pending.slice(2) });
+  const answers = { chain_getMembership: { result: membership }, chain_getConfiguration: { result: configuration } };
+  await intercept(({ method }) => answers[method]);
+  await go("membership");
+  await rowWith("roster", "n3", "leaving");
+  await rowWith("waiting", "group 1", "Epoch 1 is waiting for its first block");
+  await rowWith("epochs-1", "starting");
+  const rows = await cells("approvals");
+  changes.forEach(([, words], index) => assert.match(rows[index][0], words));
+});
+
+test("a node that predates epoch changes shows its first epochs", async () => {
+  await intercept(async ({ method }) => {
+    if (method === "chain_getMembership") return { error: { code: -32601, message: "Method not found" } };
+    if (method === "chain_getConfiguration") return { result: { ...(await client.call(method)), actionApprovals: undefined } };
+    if (method !== "node_status") return undefined;
+    const status = await client.call(method);
+    return { result: { ...status, groups: status.groups.map((group) => ({ ...group, epoch: undefined, standing: undefined })) } };
+  });
+  await go("membership");
+  await page.getByText("does not support changes of validators").waitFor();
+  await rowWith("epochs-2", "n0, n1, n2, n3", "current");
+  assert.equal(await at("error").count(), 0);
+  await go("");
+  await at("group-1").getByText(/^n\d view/).waitFor();
 });
 
 test("a transaction across groups is followed to applied on its page", async () => {

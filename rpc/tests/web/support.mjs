@@ -1,8 +1,9 @@
 // A browser with the page, and the network behind it.
 
-import { execFileSync } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
+import { promisify } from "node:util";
 import { chromium } from "playwright-core";
 import { SecretKey, WitanClient, sign, submit, transaction } from "../../../clients/typescript/dist/index.js";
 
@@ -47,6 +48,22 @@ export function upApart(test) {
   test.after(() => testnet("down"));
   testnet("up", "-n", "2", "-s", "2", "--group-nodes", "1=n0,2=n1", "--port-base", "0", "--detach");
   return JSON.parse(readFileSync(`${place}/apart/testnet.json`, "utf8")).nodes;
+}
+
+/** Starts a network whose membership a test may change, until the test ends. Returns its second node, and its CLI. */
+export async function upChanging(test) {
+  const place = dirname(dirname(process.env.WITAN_TESTNET));
+  const witan = (...words) => promisify(execFile)(`/proc/${first.pid}/exe`, [...words, "--dir", place, "--name", "changing"]);
+  test.after(() => witan("testnet", "down"));
+  await witan("testnet", "up", "-s", "2", "--port-base", "0", "--detach");
+  const { nodes, chain, accounts } = JSON.parse(readFileSync(`${place}/changing/testnet.json`, "utf8"));
+  const node = new WitanClient(nodes[1].rpc);
+  /** Applies one op, signed by a development account. */
+  const apply = (op, account = 0) => {
+    const key = new SecretKey(accounts[account].secret);
+    return submit([node.url], sign(transaction({ chain, signer: key.address, ops: [op] }), key), { wait: "applied" });
+  };
+  return { rpc: node.url, node, witan, apply };
 }
 
 /** Asks again and again until it is so. */

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::error::StorageError;
 use crate::files::remove_if_present;
-use crate::formats::SNAPSHOT_LEDGER;
+use crate::formats::{EPOCH_LEDGER, SNAPSHOT_LEDGER};
 use crate::keys;
 use crate::options::{self, Shape};
 use rocksdb::{IngestExternalFileOptions, SstFileWriter, WriteBatch};
@@ -48,7 +48,9 @@ impl LedgerStore {
         // A reader that overlaps the deletion checks the floor afterwards, and so reports its height as pruned.
         batch.put(self.meta_key(FLOOR), head.block.block.header.height.to_be_bytes());
         batch.put(self.meta_key(INSTALLING), []);
-        self.instance.require_format(&mut batch, SNAPSHOT_LEDGER)?;
+        let is_later = head.block.block.header.epoch > witan_types::Epoch(1)
+            || head.block.seal.outcome.next_epoch.is_some();
+        self.instance.require_format(&mut batch, if is_later { EPOCH_LEDGER } else { SNAPSHOT_LEDGER })?;
         self.instance.write(batch, true)?;
         drop(floors);
         Ok(Installer {

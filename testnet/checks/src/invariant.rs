@@ -36,11 +36,14 @@ pub enum Promise {
     /// A flood of expensive transactions neither delays another client nor fills blocks with transactions that cannot
     /// execute.
     Fairness,
+    /// Blocks, signatures and cross-group messages count only in their own epoch, and each group has at most one epoch
+    /// change in flight.
+    Epochs,
 }
 
 impl Promise {
     /// All invariants.
-    pub const ALL: [Promise; 14] = [
+    pub const ALL: [Promise; 15] = [
         Promise::Agreement,
         Promise::ValidSeals,
         Promise::Durability,
@@ -55,6 +58,7 @@ impl Promise {
         Promise::Bounds,
         Promise::NoPanic,
         Promise::Fairness,
+        Promise::Epochs,
     ];
 }
 
@@ -76,6 +80,7 @@ impl fmt::Display for Promise {
             Promise::Bounds => "bounds",
             Promise::NoPanic => "no panic",
             Promise::Fairness => "fairness",
+            Promise::Epochs => "epoch boundaries",
         })
     }
 }

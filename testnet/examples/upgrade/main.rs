@@ -1,4 +1,5 @@
 //! Rolling upgrade test: starts four validators on one binary and replaces them one by one with another, under load.
+//! It then raises the protocol version and adds a validator.
 //!
 //! `make test-upgrade` runs `upgrade OLD NEW`. The network has one group for each released engine. Whenever a node is
 //! stopped, every quorum needs the other three, so commits in that stage prove that the replaced nodes vote.
@@ -71,8 +72,12 @@ async fn run() -> Result<(), Failure> {
 async fn test(dir: &Path, binaries: &Binaries) -> Result<(), Failure> {
     let mut network = start(dir, &binaries.old).await?.with_binary(&binaries.new);
     let load = Load::new(&network)?;
+    let steps = async {
+        replace_all(&mut network, binaries, &load).await?;
+        add_validator(dir, &mut network, binaries, &load).await
+    };
     tokio::select! {
-        result = replace_all(&mut network, binaries, &load) => result?,
+        result = steps => result?,
         error = load.run() => return Err(error),
     }
     let writes = load.into_writes();
@@ -108,6 +113,34 @@ async fn replace_all(network: &mut Network, binaries: &Binaries, load: &Load) ->
         stage(network, binaries, load, &upgraded, None).await?;
     }
     Ok(())
+}
+
+/// Raises the protocol version and adds n4. With n3 stopped, the quorum of four in five needs its vote.
+async fn add_validator(
+    dir: &Path,
+    network: &mut Network,
+    binaries: &Binaries,
+    load: &Load,
+) -> Result<(), Failure> {
+    let originals = network.node_names();
+    for line in ["chain upgrade", "testnet add --validator"] {
+        let mut command = Command::new(&binaries.new);
+        command.args(line.split(' ')).args(["--name", NAME, "--dir"]).arg(dir);
+        let output = command.kill_on_drop(true).output().await?;
+        if !output.status.success() {
+            return Err(format!("`{line}` failed: {}", String::from_utf8_lossy(&output.stderr)).into());
+        }
+        let commits = load.wait_for_commits(&originals, Instant::now(), DEADLINE).await?;
+        println!("after `{line}`: {commits} commits");
+    }
+    network.refresh()?;
+    let (stopped, others) = originals.split_last().ok_or("the network has no nodes")?;
+    network.stop(stopped).await?;
+    let commits = load.wait_for_commits(others, Instant::now(), DEADLINE).await?;
+    println!("with {stopped} down and the new validator voting: {commits} commits");
+    verify::no_blame(network).await?;
+    network.start(stopped)?;
+    Ok(network.wait_ready(DEADLINE).await?)
 }
 
 /// Verifies one mix of versions: every node but the stopped one runs its binary, commits, and blames no peer.

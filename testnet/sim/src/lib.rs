@@ -21,6 +21,8 @@
 //! Byzantine for the whole run: they run the production replica, but with rewritten messages, a twin, lost records or a
 //! slowed engine.
 //!
+//! With [`Epochs`], operators also change the validators, keys and engines, and validators lose their disks and rejoin.
+//!
 //! # Invariants
 //!
 //! The checkers observe honest nodes from outside, and each [`Promise`] names one invariant.
@@ -59,10 +61,10 @@ pub use faults::pruning::RetentionFault;
 pub use faults::timetable::{Course, Timetable};
 pub use host::hardware::{Costs, Hardware, REGIONS};
 pub use report::total::Total;
-pub use report::{Across, Beside, Report, Violation};
+pub use report::{Across, Beside, EpochCounts, Report, Violation};
 pub use runner::{run, run_all};
 pub use scenario::plan::Plan;
-pub use scenario::{Attacks, CannotRun, Disks, Relays, Scenario, Signatures};
+pub use scenario::{Attacks, CannotRun, Disks, Epochs, Relays, Scenario, Signatures};
 pub use witan_checks::Promise;
 pub use witan_replica::attack::Attack;
 pub use workload::flood::{Flood, FloodCost};

@@ -17,9 +17,12 @@ const GOSSIP_LOSS: u64 = 20;
 
 impl World {
     pub(crate) fn send(&mut self, at: usize, group: GroupId, nodes: &[NodeId], bytes: Arc<[u8]>) {
-        if self.is_honest(at) {
-            let index = self.scenario.validator_index(group, at);
-            let verdict = self.hosted(at, group).write_ahead.check_send(at, index, &bytes);
+        if let Some(id) = self.ids.get(at).copied().filter(|_| self.is_honest(at)) {
+            if self.scenario.has_epochs() {
+                self.check_epoch_send(at, group, &bytes);
+            }
+            let directory = Arc::clone(&self.directory);
+            let verdict = self.hosted(at, group).write_ahead.check_send((at, id), &bytes, &directory);
             self.record_group_result(group, verdict);
         }
         self.send_to_all(nodes, &Packet { from: at, group, delivery: Delivery::OneWay, bytes });

@@ -28,6 +28,11 @@ impl Random {
         usize::try_from(self.below(length as u64)).unwrap_or(0)
     }
 
+    /// Returns a random element, unless the list is empty.
+    pub(crate) fn pick<T: Clone>(&mut self, list: &[T]) -> Option<T> {
+        list.get(self.index(list.len())).cloned()
+    }
+
     pub(crate) fn within(&mut self, range: RangeInclusive<u64>) -> u64 {
         let span = range.end().saturating_sub(*range.start()).saturating_add(1);
         range.start().saturating_add(self.below(span))

@@ -1,30 +1,37 @@
 //! The configuration, for people.
 
+use crate::commands::governance::describe_action;
 use crate::output::Table;
 use serde_json::Value;
-use witan_rpc::{ApprovalView, ConfigurationView};
+use witan_rpc::{ApprovalView, ConfigurationView, ValidatorEntry};
 use witan_types::genesis::Parameters;
 
 /// The configuration, and what operators approve.
-pub(super) fn describe(configuration: &ConfigurationView) -> String {
-    let ConfigurationView { version, parameters, operators, approvals, at } = configuration;
+pub(super) fn describe(configuration: &ConfigurationView, validators: &[ValidatorEntry]) -> String {
+    let ConfigurationView { version, parameters, operators, approvals, action_approvals, at } = configuration;
     let mut text = format!("configuration version {version}, block {} of the root group\n", at.height);
     let mut table = Table::new(["PARAMETER", "VALUE"]);
     for (name, value) in values(parameters) {
         table.row([name, value.to_string()]);
     }
     text += &format!("{table}\n");
-    if operators.is_empty() {
-        return text + "genesis lists no operators, so the configuration can't be changed";
-    }
-    text += &format!("a change needs the approval of {} of these operators:\n", operators.threshold);
+    text += &match operators.is_empty() {
+        true => {
+            "there are no operators: all validators together can upgrade the network and name some\n".into()
+        }
+        false => format!("a change needs the approval of {} of these operators:\n", operators.threshold),
+    };
     for account in &operators.accounts {
         text += &format!("  {account}\n");
     }
-    if approvals.is_empty() {
+    if approvals.is_empty() && action_approvals.is_empty() {
         return text + "no pending approvals";
     }
-    let approved: Vec<String> = approvals.iter().map(|approval| approved(approval, parameters)).collect();
+    let approved: Vec<String> = approvals
+        .iter()
+        .chain(action_approvals)
+        .map(|approval| approved(approval, parameters, validators))
+        .collect();
     text + &approved.join("\n")
 }
 
@@ -36,7 +43,7 @@ fn values(parameters: &Parameters) -> Vec<(String, Value)> {
 }
 
 /// A change that waits: what it would make other, and who approves it.
-fn approved(approval: &ApprovalView, now: &Parameters) -> String {
+fn approved(approval: &ApprovalView, now: &Parameters, validators: &[ValidatorEntry]) -> String {
     let what: Vec<String> = match (&approval.change.parameters, &approval.change.operators) {
         (Some(wanted), _) => {
             let pairs = values(wanted).into_iter().zip(values(now));
@@ -47,7 +54,9 @@ fn approved(approval: &ApprovalView, now: &Parameters) -> String {
             let accounts = operators.accounts.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
             vec![format!("operators {accounts} with threshold {}", operators.threshold)]
         }
-        (None, None) => Vec::new(),
+        (None, None) => {
+            approval.change.action.iter().map(|action| describe_action(action, validators)).collect()
+        }
     };
     let by: Vec<String> = approval.operators.iter().map(|operator| operator.0.to_string()).collect();
     let (version, what) = (approval.change.version, what.join(" "));

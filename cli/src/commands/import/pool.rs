@@ -124,7 +124,11 @@ fn refusal(error: ClientError) -> Answer {
             Rejection::TooLarge | Rejection::Malformed | Rejection::ForbiddenKey => {
                 Answer::Refused(reason.name().to_owned())
             }
-            Rejection::BadSignature | Rejection::WrongChain => Answer::Hopeless(text),
+            Rejection::QuotaExceeded => Answer::Later(NOT_READY_MS),
+            Rejection::BadSignature
+            | Rejection::WrongChain
+            | Rejection::NotPermitted
+            | Rejection::NeedsProtocol => Answer::Hopeless(text),
         },
         ClientError::Rpc(RpcError::Unauthorized) => Answer::Hopeless(text),
         ClientError::Rpc(_)

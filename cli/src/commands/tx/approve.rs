@@ -95,6 +95,7 @@ impl Standing {
         let holds = match &change.kind {
             ChangeKind::Parameters(parameters) => *parameters == now.parameters,
             ChangeKind::Operators(operators) => *operators == now.operators,
+            ChangeKind::Action(_) => false,
         };
         Standing {
             version: change.version,

@@ -17,7 +17,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 ///
 /// # Errors
 /// If the node refuses it, can't be reached, or the wait ends first. Says whether the transaction may still commit.
-pub(super) async fn submit(
+pub(in crate::commands) async fn submit(
     client: &Client,
     signed: &SignedTransaction,
     wait: Wait,

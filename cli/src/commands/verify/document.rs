@@ -3,6 +3,7 @@
 
 mod block;
 mod epoch;
+pub(super) mod evidence;
 mod outcome;
 mod slot;
 mod state;
@@ -20,7 +21,7 @@ use witan_types::{Epoch, GroupId, Height, Wire};
 /// What was proved.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Proved {
-    /// `state`, `slot`, `outcome`, `epoch`, `light`, `block` or `seal`.
+    /// `state`, `slot`, `outcome`, `epoch`, `light`, `block`, `seal` or `evidence`.
     pub(super) kind: &'static str,
     pub(super) group: GroupId,
     pub(super) epoch: Epoch,
@@ -53,12 +54,19 @@ fn read(text: &str) -> Result<Map<String, Value>, String> {
     })
 }
 
+/// Reads a document, and teaches the verifier the epoch proofs that it carries.
+pub(super) fn read_with_epochs(text: &str, verifier: &mut Verifier) -> Result<Map<String, Value>, String> {
+    let mut document = read(text)?;
+    crate::commands::epoch_proofs::learn(&mut document, verifier)?;
+    Ok(document)
+}
+
 /// Judges a document, by what the verifier knows and the epochs that the document itself proves.
 ///
 /// # Errors
 /// Why it proves nothing.
 pub(super) fn verify(text: &str, verifier: &mut Verifier) -> Result<Proved, String> {
-    let document = &read(text)?;
+    let document = &read_with_epochs(text, verifier)?;
     if document.contains_key("proof") {
         let proof = proof_of(document)?;
         match proof.format.as_str() {
@@ -77,6 +85,12 @@ pub(super) fn verify(text: &str, verifier: &mut Verifier) -> Result<Proved, Stri
         epoch::verify_light(document, verifier)
     } else if document.contains_key("encoded") {
         block::verify_seal(document, verifier)
+    } else if document
+        .get("items")
+        .and_then(|items| items.get(0))
+        .is_some_and(|it| it.get("conflict").is_some())
+    {
+        evidence::verify(document, verifier)
     } else {
         Err("the document contains no proof: create one with --prove --json on `witan state get`, `witan state slot`, `witan tx status`, \
              `witan chain epoch` or `witan chain block`, or by `witan chain light` or `witan chain seal`"

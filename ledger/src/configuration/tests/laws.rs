@@ -67,6 +67,7 @@ proptest! {
                 let expected = match &change.kind {
                     ChangeKind::Parameters(parameters) => (parameters.clone(), before.operators),
                     ChangeKind::Operators(operators) => (before.parameters, operators.clone()),
+ ChangeKind::Action(_) => unreachable!(),
                 };
                 prop_assert_eq!((after.parameters, after.operators), expected);
             }

@@ -87,7 +87,7 @@ fn parameters_that_are_said_again_or_that_are_older_change_nothing() {
     let second = network.said(0, 1);
     let change = match change.kind {
         ChangeKind::Parameters(parameters) => parameters,
-        ChangeKind::Operators(_) => unreachable!(),
+        ChangeKind::Operators(_) | ChangeKind::Action(_) => unreachable!(),
     };
     let third = network.changed(3, |it| it.prepare_timeout_ms = change.prepare_timeout_ms + 1);
     network.approve(1, &third).unwrap();

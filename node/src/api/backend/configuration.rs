@@ -20,11 +20,14 @@ impl NodeBackend {
             // A block may commit between the reads. The approvals match the configuration only if it is unchanged.
             if reading::configuration(store).as_ref() == Some(&configuration) {
                 let approvals = approvals.into_iter().map(|(change, who)| ApprovalView::new(change, who));
+                // Released clients refuse a change with an unknown field.
+                let (action_approvals, approvals) = approvals.partition(|it| it.change.action.is_some());
                 return Ok(ConfigurationView {
                     version: configuration.version,
                     parameters: configuration.parameters,
                     operators: configuration.operators,
-                    approvals: approvals.collect(),
+                    approvals,
+                    action_approvals,
                     at,
                 });
             }

@@ -35,7 +35,8 @@ impl NodeBackend {
                 Fault::Network { nodes: others("drop", &drop)?, cut }
             }
             FaultEffect::Line { nodes, line } => {
-                let everyone = || self.directory.validators().iter().map(|entry| entry.node);
+                let directory = self.directory();
+                let everyone = || directory.validators().iter().map(|entry| entry.node);
                 let nodes = match nodes {
                     Some(named) => others("nodes", &named)?,
                     None => everyone().filter(|node| *node != self.node).collect(),
@@ -43,7 +44,7 @@ impl NodeBackend {
                 Fault::Line { nodes, line: line_of(line) }
             }
             FaultEffect::Byzantine { behaviour } => {
-                let votes = self.directory.validators().iter().any(|entry| entry.node == self.node);
+                let votes = self.directory().validators().iter().any(|entry| entry.node == self.node);
                 if !votes {
                     return Err(RpcError::parameter(
                         "kind",
@@ -65,14 +66,14 @@ impl NodeBackend {
     }
 
     fn known_group(&self, parameter: &'static str, group: GroupId) -> Result<(), RpcError> {
-        let known = self.directory.group(group).is_some();
+        let known = self.directory().group(group).is_some();
         known.then_some(()).ok_or_else(|| RpcError::parameter_got(parameter, "an existing group", group))
     }
 
     /// Resolves a validator name or node id, and rejects this node's own.
     fn other_node(&self, parameter: &'static str, named: &str) -> Result<NodeId, RpcError> {
         let by_name =
-            self.directory.validators().iter().find(|entry| entry.name == named).map(|entry| entry.node);
+            self.directory().validators().iter().find(|entry| entry.name == named).map(|entry| entry.node);
         let node = by_name.or_else(|| named.parse().ok());
         node.filter(|node| *node != self.node).ok_or_else(|| {
             let named: String = named.chars().take(80).collect();

@@ -123,7 +123,7 @@ impl NodeBackend {
         from: Option<EvidenceFrom>,
         limit: usize,
     ) -> Result<EvidenceSlice, RpcError> {
-        evidence(&self.log, &self.directory, from, limit)
+        evidence(&self.log, &self.directory(), from, limit)
     }
 }
 
@@ -155,7 +155,7 @@ fn evidence(
 
 fn evidence_view(directory: &Directory, evidence: StoredEvidence) -> EvidenceView {
     let StoredEvidence { group, epoch, validator, conflict, key, first, second, seen_ms } = evidence;
-    let members = directory.members(group);
+    let members = directory.epoch(group, epoch).map_or(&[][..], |entry| &entry.members);
     let name = members.get(usize::from(validator.0)).map(|member| member.name.clone());
     EvidenceView {
         group,

@@ -23,7 +23,7 @@ impl NodeBackend {
             version: env!("CARGO_PKG_VERSION").into(),
             name: Some(self.own_name()),
             node_id: self.node,
-            validator: self.validator,
+            validator: self.own_place(),
             chain: self.chain,
             devnet: self.genesis.devnet,
             ready,
@@ -73,12 +73,14 @@ impl NodeBackend {
             sealed_state_root: root(sealed_height),
             view: status.consensus.as_ref().map_or(0, |consensus| consensus.view),
             leader: status.consensus.as_ref().and_then(|consensus| consensus.leader),
-            validators: self.directory.members(status.group).len(),
+            validators: status.epoch.members.len(),
             connected_validators: status.connected_validators.len(),
             mempool: status.mempool_count,
             syncing: is_syncing(view) || progress.is_some(),
             oldest_height: store.floor(),
             state_sync: progress.map(state_sync_view),
+            epoch: Some(status.epoch.epoch),
+            standing: Some(super::membership::standing_of(status)),
         })
     }
 
@@ -129,7 +131,7 @@ impl NodeBackend {
             group,
             engine: status.engine,
             faults: status.engine.faults(),
-            epoch: status.tip.epoch,
+            epoch: status.epoch.epoch,
             view: consensus.map_or(0, |consensus| consensus.view),
             leader: consensus.and_then(|consensus| consensus.leader),
             decided_height: consensus.map_or(status.tip.height, |consensus| consensus.decided),
@@ -146,8 +148,15 @@ impl NodeBackend {
         let view = self.view(group)?;
         let at = self.point(group, at)?;
         let header = self.store(group)?.header(at.height);
-        let entry =
-            self.directory.group(group).ok_or_else(|| RpcError::not_found(format!("group {group}")))?;
+        let (directory, running) = (self.directory(), &*view.status.epoch);
+        let entry = match header.map(|header| header.epoch).filter(|epoch| *epoch != running.epoch) {
+            Some(epoch) => directory
+                .epoch(group, epoch)
+                .ok_or_else(|| RpcError::not_found(format!("epoch {epoch} of group {group}")))?,
+            None => running,
+        };
+        let voters =
+            view.status.connected_validators.iter().filter_map(|index| running.members.get(index.at()));
         let committee = &entry.committee;
         let entries = entry.members.iter().zip(0_u16..);
         let validators = entries.map(|(entry, place)| ValidatorView {
@@ -155,12 +164,12 @@ impl NodeBackend {
             name: entry.name.clone(),
             key: Hash(entry.key.0),
             node_id: entry.node,
-            connected: view.status.connected_validators.contains(&ValidatorIndex(place)),
+            connected: voters.clone().any(|voter| voter.key == entry.key),
         });
         Ok(ValidatorSetView {
             at,
-            epoch: header.map_or(view.status.tip.epoch, |header| header.epoch),
-            faults: view.status.engine.faults(),
+            epoch: entry.epoch,
+            faults: entry.engine.faults(),
             max_faulty: committee.max_faulty(),
             quorum: committee.quorum(),
             validators: validators.collect(),

@@ -18,8 +18,8 @@ use witan_ledger::{
 };
 use witan_rpc::parameter::At;
 use witan_rpc::view::{
-    EPOCH_PROOF_FORMAT, EpochView, LightBlockView, OUTCOME_PROOF_FORMAT, ProofView, ReadPoint,
-    SLOT_PROOF_FORMAT, SlotView, TransactionState, TxStatusView,
+    EPOCH_PROOF_FORMAT, EpochLinks, EpochView, HexBytes, LightBlockView, OUTCOME_PROOF_FORMAT, ProofView,
+    ReadPoint, SLOT_PROOF_FORMAT, SlotView, TransactionState, TxStatusView,
 };
 use witan_rpc::{NotReady, RpcError};
 use witan_storage::LedgerStore;
@@ -92,19 +92,40 @@ impl NodeBackend {
         Ok(LightBlockView::new(&sealed, links.iter().map(EpochLink::encode).collect()))
     }
 
-    /// Returns the links between consecutive epochs of the root group, at most the latest [`MAX_LINKS`].
+    /// Returns the latest links between consecutive epochs of the root group: at most [`MAX_LINKS`], and none from before
+    /// a recovery.
     fn root_links(&self) -> Result<Vec<EpochLink>, RpcError> {
-        let store = self.store(GroupId::ROOT)?;
-        let epochs = configuration::epochs(store, GroupId::ROOT);
+        let directory = self.directory();
+        let oldest =
+            directory.epochs(GroupId::ROOT).rev().nth(MAX_LINKS).map_or(Epoch(1), |record| record.epoch);
+        let recovered =
+            directory.recoveries(GroupId::ROOT, oldest).last().map(|it| it.certificate.recovery.epoch);
+        Ok(self.links_from(recovered.unwrap_or(oldest))?.0)
+    }
+
+    /// Returns at most [`MAX_LINKS`] links from an epoch of the root group, and the recovered epoch at which they end.
+    fn links_from(&self, from: Epoch) -> Result<(Vec<EpochLink>, Option<Epoch>), RpcError> {
+        let (directory, sealed) = (self.directory(), self.store(GroupId::ROOT)?.sealed_tip());
+        let recovered =
+            directory.recoveries(GroupId::ROOT, from).next().map(|it| it.certificate.recovery.epoch);
+        let epochs: Vec<&EpochRecord> =
+            directory.epochs(GroupId::ROOT).filter(|it| it.epoch >= from).take(MAX_LINKS + 1).collect();
         let mut links = Vec::new();
-        for (over, next) in epochs.iter().zip(epochs.iter().skip(1)).rev().take(MAX_LINKS) {
-            let Some((height, _)) = over.closed else { continue };
+        for (over, next) in epochs.iter().zip(epochs.iter().skip(1)) {
+            if Some(next.epoch) == recovered {
+                return Ok((links, recovered));
+            }
+            let Some((height, _)) = over.closed.filter(|(height, _)| *height <= sealed) else { break };
             let closing = self.sealed_header(GroupId::ROOT, height)?;
             // The seal commits to the record as it was when the epoch opened.
-            links.push(EpochLink { closing, record: EpochRecord { closed: None, ..next.clone() } });
+            links.push(EpochLink { closing, record: EpochRecord { closed: None, ..(*next).clone() } });
         }
-        links.reverse();
-        Ok(links)
+        Ok((links, None))
+    }
+
+    pub(super) fn read_epoch_links(&self, from: Epoch) -> Result<EpochLinks, RpcError> {
+        let (links, recovered) = self.links_from(from)?;
+        Ok(EpochLinks { links: links.iter().map(|link| HexBytes(link.encode())).collect(), recovered })
     }
 
     pub(super) async fn read_epoch(
@@ -252,7 +273,7 @@ impl NodeBackend {
 
     /// Returns all entries of a slot, optionally with a proof.
     pub(super) async fn read_slot(&self, slot: u16, at: At, prove: bool) -> Result<SlotView, RpcError> {
-        let group = self.directory.slots().owner_of_slot(slot);
+        let group = self.directory().slots().owner_of_slot(slot);
         let store = self.store(group)?.clone();
         let at = if prove { self.sealed_point(group, at)? } else { self.point(group, at)? };
         // Prove before scanning, because the height may leave the proof window during the scan.

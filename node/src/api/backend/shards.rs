@@ -15,10 +15,11 @@ impl NodeBackend {
 
     pub(super) fn read_shard_of(&self, key: &Key) -> KeyShardView {
         let slot = slot_of(key);
-        KeyShardView { slot, group: self.directory.slots().owner_of_slot(slot) }
+        KeyShardView { slot, group: self.directory().slots().owner_of_slot(slot) }
     }
 
     pub(super) fn read_shards(&self) -> Vec<ShardView> {
+        let directory = self.directory();
         // The root group has no slots.
         let is_listed =
             |id: GroupId| id != GroupId::ROOT && (self.stores.contains_key(&id) || self.remote.has(id));
@@ -27,14 +28,13 @@ impl NodeBackend {
             group,
             engine: entry.engine,
             faults: entry.engine.faults(),
-            slots: self
-                .directory
+            slots: directory
                 .slots()
                 .ranges_of(group)
                 .map(|(first, last)| SlotRange { first, last })
                 .collect(),
             parameters_version: self.stores.get(&group).map(|store| version(store)),
         };
-        self.directory.groups().filter(|(id, _)| is_listed(*id)).map(shard).collect()
+        directory.groups().filter(|(id, _)| is_listed(*id)).map(shard).collect()
     }
 }

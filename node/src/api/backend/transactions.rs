@@ -11,12 +11,14 @@ use std::sync::mpsc::TrySendError;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
+use witan_ledger::configuration::reading as configuration;
 use witan_ledger::execute::groups_of;
 use witan_ledger::{Origin, Store as _};
 use witan_replica::Admission;
 use witan_rpc::parameter::Wait;
 use witan_rpc::view::{TransactionState, TxStatusView};
 use witan_rpc::{Rejection, RpcError};
+use witan_types::Op;
 use witan_types::{GroupId, Height, IdentifiedTransaction, SignedTransaction, TxId};
 
 /// The timeout for a remote group to admit a batch.
@@ -27,6 +29,10 @@ type Admitted = Result<Admission, RpcError>;
 
 /// Transactions by coordinator, each with its index in the request.
 type ByGroup = BTreeMap<GroupId, Vec<(usize, IdentifiedTransaction)>>;
+
+fn not_permitted() -> RpcError {
+    RpcError::rejected(Rejection::NotPermitted, "this network admits only listed signers")
+}
 
 impl NodeBackend {
     /// Submits a transaction and waits as `wait` specifies. Rarely used futures are boxed to keep every request's
@@ -115,6 +121,17 @@ impl NodeBackend {
     }
 
     fn route(&self, pooled: IdentifiedTransaction) -> Result<Routed, RpcError> {
+        // Groups admit every read-only transaction, because nodes sign strict reads with their own keys.
+        let transaction = &pooled.transaction;
+        if transaction.signer.0 != self.reader.public()
+            && transaction.ops.iter().all(|op| matches!(op, Op::Get { .. }))
+        {
+            let root = self.store(GroupId::ROOT)?;
+            if configuration::is_restricted(root) && !configuration::signer(root, transaction.signer).allowed
+            {
+                return Err(not_permitted());
+            }
+        }
         Ok((self.coordinator_of(&pooled)?, pooled))
     }
 
@@ -177,6 +194,17 @@ impl NodeBackend {
             Admission::Elsewhere => {
                 Err(RpcError::internal("it was submitted to a group that does not own its first key"))
             }
+            Admission::NotPermitted => Err(not_permitted()),
+            Admission::QuotaExceeded => Err(RpcError::rejected(
+                Rejection::QuotaExceeded,
+                "the signer has used up its quota for this minute",
+            )),
+            Admission::NeedsProtocol(version) => Err(RpcError::rejected(
+                Rejection::NeedsProtocol,
+                format!(
+                    "it needs protocol version {version}, which the network does not run or its validators do not all support"
+                ),
+            )),
             Admission::MempoolFull | Admission::SignerFull => {
                 Err(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })
             }

@@ -39,7 +39,7 @@ fn batched_signatures_are_accepted_or_rejected_individually() {
     let runtime = runtime();
     let (commands, inbox) = sync_channel(8);
     let peer_verifier = PeerVerifier { commands, ..peer_verifier(&runtime) };
-    let from = *peer_verifier.validators.first().unwrap();
+    let from = *peer_verifier.senders.validators.get().first().unwrap();
     let bytes = |transactions: Vec<SignedTransaction>| {
         let list = transactions.into_iter().map(Into::into).collect();
         wire::frame(GROUP, &Message::Batch(list).bytes())

@@ -71,12 +71,14 @@ pub(crate) fn peer_verifier(runtime: &tokio::runtime::Runtime) -> PeerVerifier {
     let verifier = MessageVerifier::new::<HotStuff>(instance, committee, &[node], BTreeMap::new());
     PeerVerifier {
         state_sync: Inboxes::new().0,
-        verifiers: Arc::new(BTreeMap::from([(GROUP, verifier)])),
+        senders: Senders {
+            verifiers: BTreeMap::from([(GROUP, verifier)]).into(),
+            validators: BTreeSet::from([node]).into(),
+            ..Senders::default()
+        },
         signatures: Arc::default(),
         network,
-        validators: Arc::new(BTreeSet::from([node])),
         groups: BTreeSet::from([GROUP, GroupId(2)]),
-        own_groups: BTreeSet::new(),
         commands: sync_channel(1).0,
         queries: Arc::default(),
         asked: mpsc::channel(1).0,
@@ -158,8 +160,8 @@ fn members_ignore_the_gossip_of_their_own_group() {
     let sealed = Message::SealedHeader(SealedHeader { header, seal: Seal { outcome, signatures } });
     let told = || gossip(Topic::SealedHeaders(GROUP), &sealed);
     assert!(matches!(judged(&follower, told()), Some(Command::Message(Source::Gossip(_), ..))));
-    let member = PeerVerifier { own_groups: BTreeSet::from([GROUP]), ..follower };
-    assert!(judged(&member, told()).is_none());
+    follower.senders.own_groups.set(BTreeSet::from([GROUP]));
+    assert!(judged(&follower, told()).is_none());
 }
 
 #[test]
@@ -256,7 +258,8 @@ impl Workers {
         let (commands, inbox) = sync_channel(1_024);
         let peer_verifier = peer_verifier(&runtime);
         let validators = Arc::new(BTreeSet::from([peer_verifier.network.node(), BYZANTINE]));
-        let peer_verifier = PeerVerifier { commands, validators, ..peer_verifier };
+        peer_verifier.senders.validators.set(validators);
+        let peer_verifier = PeerVerifier { commands, ..peer_verifier };
         let (load, _) = crate::ingress::client_signatures::start(&peer_verifier, CHAIN, 1).unwrap();
         let (events, received) = mpsc::channel(1_024);
         start(&peer_verifier, workers, load, received, runtime.handle()).unwrap();

@@ -36,8 +36,8 @@ pub(crate) fn directory() -> std::sync::Arc<Directory> {
 
 /// Returns the hosted groups other than the root group, which every node hosts.
 fn hosts(validator: Option<u8>, follow: &Follow) -> Vec<u32> {
-    let key = validator.map(key);
-    let mut hosted = hosted(&directory(), key.as_ref(), follow).unwrap().into_iter();
+    let node = validator.map(|place| NodeId(Hash([place; 32])));
+    let mut hosted = hosted(&directory(), node, follow).unwrap().into_iter();
     assert_eq!(hosted.next(), Some(GroupId::ROOT));
     hosted.map(|group| group.0).collect()
 }

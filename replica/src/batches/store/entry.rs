@@ -46,6 +46,8 @@ pub(super) enum Availability {
     Acknowledged(BTreeMap<ValidatorIndex, Signature>),
     /// Certified by a quorum, so blocks may reference it.
     Certified { held_by: QuorumSignatures, stage: Stage },
+    /// Received in an earlier epoch, whose acknowledgements and certificates no longer count.
+    Retired,
 }
 
 /// The inclusion status of a certified batch.
@@ -110,15 +112,18 @@ impl BatchEntry {
     /// The batch's name and availability certificate, if it is certified.
     pub(crate) fn certificate(&self) -> Option<HeldBatch> {
         match &self.availability {
-            Availability::Acknowledged(_) => None,
+            Availability::Acknowledged(_) | Availability::Retired => None,
             Availability::Certified { held_by, .. } => {
                 Some(HeldBatch { name: self.name, held_by: held_by.clone() })
             }
         }
     }
 
-    /// Whether the batch is spent or dissolved, so that its transactions reach blocks without it.
+    /// Whether the batch is spent, dissolved or retired, so that its transactions reach blocks without it.
     pub(super) fn is_spent(&self) -> bool {
-        matches!(self.availability, Availability::Certified { stage: Stage::Spent | Stage::Dissolved, .. })
+        matches!(
+            self.availability,
+            Availability::Certified { stage: Stage::Spent | Stage::Dissolved, .. } | Availability::Retired
+        )
     }
 }

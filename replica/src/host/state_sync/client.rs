@@ -136,19 +136,8 @@ impl StateSync {
         policy: (SyncMode, Retention),
         last_id: u64,
     ) -> StateSync {
-        let (mut groups, mut actions) = (BTreeMap::new(), Vec::new());
-        for (rules, sealed) in hosted {
-            // On a short chain, block sync would otherwise finish first.
-            let holds_block_sync = policy.0 == SyncMode::Snapshot && sealed == 0;
-            actions.extend(holds_block_sync.then(|| SyncAction::HoldBlockSync(rules.group(), true)));
-            let (lag, need, failures, not_before, retained) = Default::default();
-            groups.insert(
-                rules.group(),
-                GroupSync { rules, lag, need, failures, not_before, holds_block_sync, retained },
-            );
-        }
-        let (peers, turns, attempt, requests, retained_at) = Default::default();
-        StateSync {
+        let (groups, peers, turns, attempt, requests, retained_at, actions) = Default::default();
+        let mut sync = StateSync {
             directory,
             policy,
             groups,
@@ -159,6 +148,32 @@ impl StateSync {
             last_id,
             retained_at,
             actions,
+        };
+        hosted.into_iter().for_each(|(rules, sealed)| sync.add_group(rules, sealed));
+        sync
+    }
+
+    /// Whether the group has been added.
+    pub fn has_group(&self, group: GroupId) -> bool {
+        self.groups.contains_key(&group)
+    }
+
+    /// Adds a hosted group with its sealed height.
+    pub fn add_group(&mut self, rules: Rules, sealed: Height) {
+        // On a short chain, block sync would otherwise finish first.
+        let holds_block_sync = self.policy.0 == SyncMode::Snapshot && sealed == 0;
+        self.actions.extend(holds_block_sync.then(|| SyncAction::HoldBlockSync(rules.group(), true)));
+        let (lag, need, failures, not_before, retained) = Default::default();
+        let group = rules.group();
+        self.groups
+            .insert(group, GroupSync { rules, lag, need, failures, not_before, holds_block_sync, retained });
+    }
+
+    /// Adopts the root group's latest directory, whose epochs verify the shards' snapshots.
+    pub fn set_directory(&mut self, directory: &Arc<Directory>) {
+        if !Arc::ptr_eq(&self.directory, directory) {
+            self.directory = Arc::clone(directory);
+            self.groups.values_mut().for_each(|state| state.rules = state.rules.with_epochs(directory));
         }
     }
 

@@ -179,7 +179,11 @@ impl Download {
         let (previous, acceptable) = (source.stage, self.heights.0..=self.heights.1);
         let (stage, result) = match (request, response) {
             (SyncRequest::Part(_, _, id), Some(SyncResponse::Part(part))) if part.matches(id) => {
-                (Stage::Ready, self.accept(part))
+                match self.accept(part) {
+                    // This node's root group has to catch up first.
+                    Err(SnapshotError::UnknownEpoch(_)) => (Stage::Unavailable, Ok(None)),
+                    accepted => (Stage::Ready, accepted),
+                }
             }
             (SyncRequest::Prepare { .. }, Some(SyncResponse::Ready(height)))
                 if acceptable.contains(&height) =>

@@ -2,6 +2,14 @@ use super::*;
 use witan_types::genesis::{GenesisGroup, GenesisValidator, Operators, Parameters};
 use witan_types::{EngineKind, FaultModel, Genesis, Hash, PublicKey};
 
+/// A node's routes from group 1.
+fn routes_of(genesis: &Genesis, node: NodeId) -> BTreeMap<GroupId, Route> {
+    let (directory, group) = (Directory::first(genesis), GroupId(1));
+    let (terms, identity) =
+        (directory.record(group).unwrap().terms.clone(), crate::Identity { node, validator: None });
+    routes(&directory, &Membership::new(terms, genesis.base_header(group), identity, Default::default()))
+}
+
 fn node(index: u16) -> NodeId {
     NodeId(Hash([byte(index) + 1; 32]))
 }
@@ -41,8 +49,7 @@ fn genesis(groups: &[(EngineKind, &[u16])]) -> Genesis {
 fn heard(genesis: &Genesis) -> BTreeMap<NodeId, (Vec<NodeId>, Vec<NodeId>)> {
     let mut heard: BTreeMap<NodeId, (Vec<NodeId>, Vec<NodeId>)> = BTreeMap::new();
     for from in genesis.members(GroupId(1)) {
-        let Some(route) = routes(&Directory::first(genesis), GroupId(1), &from.node).remove(&GroupId(2))
-        else {
+        let Some(route) = routes_of(genesis, from.node).remove(&GroupId(2)) else {
             continue;
         };
         route.first.into_iter().for_each(|to| heard.entry(to).or_default().0.push(from.node));
@@ -80,19 +87,19 @@ fn nothing_is_sent_if_every_node_hosts_every_group() {
     let all: Vec<u16> = (0..10).collect();
     let genesis = genesis(&[(EngineKind::HotStuff, &all), (EngineKind::HotStuff, &all)]);
     for validator in &genesis.validators {
-        assert_eq!(routes(&Directory::first(&genesis), GroupId(1), &validator.node), BTreeMap::new());
+        assert_eq!(routes_of(&genesis, validator.node), BTreeMap::new());
     }
 }
 
 #[test]
 fn a_non_member_does_not_relay_for_a_group() {
     let genesis = genesis(&[(EngineKind::HotStuff, &[0, 1, 2, 3]), (EngineKind::HotStuff, &[4, 5, 6, 7])]);
-    assert_eq!(routes(&Directory::first(&genesis), GroupId(1), &node(4)), BTreeMap::new());
+    assert_eq!(routes_of(&genesis, node(4)), BTreeMap::new());
 }
 
 #[test]
 fn messages_for_the_root_group_go_to_nodes_that_do_not_host_the_sender() {
     let genesis = genesis(&[(EngineKind::HotStuff, &[0, 1, 2, 3])]);
-    let route = routes(&Directory::first(&genesis), GroupId(1), &node(0)).remove(&GroupId(0)).unwrap();
+    let route = routes_of(&genesis, node(0)).remove(&GroupId(0)).unwrap();
     assert_eq!(route.all, (4..10).map(node).collect::<Vec<_>>());
 }

@@ -1,8 +1,11 @@
-//! Blocks, seals and genesis.
+//! Blocks, seals, genesis and membership.
 
 use super::{Handle, Service, page, write_as};
 use crate::error::RpcError;
-use crate::methods::{GetBlock, GetConfiguration, GetEpoch, GetGenesis, GetLightBlock, GetSeal, ListBlocks};
+use crate::methods::{
+    GetBlock, GetConfiguration, GetEpoch, GetEpochLinks, GetGenesis, GetLightBlock, GetMembership, GetSeal,
+    ListBlocks, ListSigners, Recover,
+};
 use crate::parameter::{At, Order};
 use crate::server::cursor::{self, BlockCursor};
 use crate::view;
@@ -63,5 +66,32 @@ impl Handle for GetLightBlock {
 impl Handle for GetEpoch {
     async fn handle(self, service: &Service) -> Result<view::EpochView, RpcError> {
         service.backend.epoch(self.group, self.epoch.map(Epoch), self.prove.unwrap_or_default()).await
+    }
+}
+
+impl Handle for GetEpochLinks {
+    async fn handle(self, service: &Service) -> Result<view::EpochLinks, RpcError> {
+        service.backend.epoch_links(Epoch(self.from)).await
+    }
+}
+
+impl Handle for GetMembership {
+    async fn handle(self, service: &Service) -> Result<view::MembershipView, RpcError> {
+        service.backend.membership().await
+    }
+}
+
+impl Handle for ListSigners {
+    async fn handle(self, service: &Service) -> Result<view::SignerPage, RpcError> {
+        let from =
+            self.cursor.map(|cursor| cursor.parse().map_err(|_| RpcError::CursorInvalid)).transpose()?;
+        service.backend.signers(from, page(self.limit)?).await
+    }
+}
+
+impl Handle for Recover {
+    async fn handle(self, service: &Service) -> Result<view::RecoveryAccepted, RpcError> {
+        let bytes = crate::encoding::read_hex(&self.certificate);
+        service.backend.recover(bytes.map_err(|_| RpcError::parameter("certificate", "0x hex"))?).await
     }
 }

@@ -59,6 +59,8 @@ impl Backend for FakeNode {
             syncing: false,
             oldest_height: 0,
             state_sync: None,
+            epoch: None,
+            standing: None,
         };
         Ok(NodeStatus {
             version: "0.1.0".into(),
@@ -75,7 +77,7 @@ impl Backend for FakeNode {
     }
 
     fn version(&self) -> VersionView {
-        VersionView { version: "0.1.0".into(), engines: vec![EngineKind::HotStuff] }
+        VersionView { version: "0.1.0".into(), engines: vec![EngineKind::HotStuff], protocol: None }
     }
 
     fn genesis(&self) -> GenesisView {
@@ -254,13 +256,48 @@ impl Backend for FakeNode {
         Ok(ManyValues { items, at: vec![self.point(at)?] })
     }
 
+    async fn epoch_links(&self, from: Epoch) -> Result<EpochLinks, RpcError> {
+        Ok(EpochLinks { links: Vec::new(), recovered: Some(Epoch(from.0.saturating_add(1))) })
+    }
+
+    async fn membership(&self) -> Result<MembershipView, RpcError> {
+        Ok(MembershipView {
+            version: 1,
+            protocol: 1,
+            authority: Operators { accounts: vec![Account(secret().public())], threshold: 1 },
+            validators: Vec::new(),
+            followers: Vec::new(),
+            groups: Vec::new(),
+            restricted_signers: false,
+            roster: HexBytes(Vec::new()),
+            node_id: NodeId(Hash::ZERO),
+            at: self.point(At::Latest)?,
+        })
+    }
+
+    async fn signers(&self, _: Option<Account>, limit: usize) -> Result<SignerPage, RpcError> {
+        let item = SignerView { account: Account(secret().public()), allowed: true, per_minute: None };
+        Ok(SignerPage { restricted: true, items: vec![item; limit.min(2)], next_cursor: None })
+    }
+
+    async fn recover(&self, certificate: Vec<u8>) -> Result<RecoveryAccepted, RpcError> {
+        Ok(RecoveryAccepted { epoch: Epoch(certificate.len() as u64) })
+    }
+
     async fn configuration(&self) -> Result<ConfigurationView, RpcError> {
         let parameters = Parameters::default();
         let operator = Account(secret().public());
         let operators = Operators { accounts: vec![operator], threshold: 1 };
         let change = Change { version: 2, kind: ChangeKind::Operators(operators.clone()) };
         let approvals = vec![ApprovalView::new(change, vec![operator])];
-        Ok(ConfigurationView { version: 1, parameters, operators, approvals, at: self.point(At::Latest)? })
+        Ok(ConfigurationView {
+            version: 1,
+            parameters,
+            operators,
+            approvals,
+            action_approvals: Vec::new(),
+            at: self.point(At::Latest)?,
+        })
     }
 
     fn shards(&self) -> Vec<ShardView> {

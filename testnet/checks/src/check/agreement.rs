@@ -200,7 +200,10 @@ async fn fork_evidence<S: Source>(
         shown.push(HeldBlock {
             block_id: block.block_id.to_string(),
             state_root: block.state_root.map(|root| root.to_string()),
-            proposer: network.member(group, block.proposer),
+            proposer: match block.epoch {
+                witan_types::Epoch(1) => network.member(group, block.proposer),
+                epoch => format!("member {} of epoch {epoch}", block.proposer),
+            },
             time_ms: block.time_ms,
             nodes: nodes.clone(),
             seal: seal.map(|seal| witan_rpc::encoding::write_hex(&seal.encoded)),

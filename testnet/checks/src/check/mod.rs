@@ -248,7 +248,7 @@ impl<'a, S: Source> Network<'a, S> {
         self.live_nodes.iter().filter(|live| live.group(group).is_some()).collect()
     }
 
-    /// Returns the name of the validator at a committee index of `group`.
+    /// Returns the name of the validator at a committee index of the first epoch of `group`.
     fn member(&self, group: GroupId, index: ValidatorIndex) -> String {
         let members = self.genesis.groups.iter().find(|entry| entry.id == group);
         let index = match members.and_then(|entry| entry.members.as_ref()) {

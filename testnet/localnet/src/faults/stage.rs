@@ -101,12 +101,10 @@ impl Stage {
 
     /// Returns the network parameters that predictions need.
     pub fn setting(&self) -> Setting {
-        let groups = self.genesis.groups.iter().map(|group| Members {
-            group: group.id,
+        let groups = self.network.description().groups.iter().map(|group| Members {
+            group: GroupId(group.id),
             engine: group.engine,
-            places: (group.members.clone()).unwrap_or_else(|| {
-                (0..self.genesis.validators.len()).filter_map(|at| at.try_into().ok()).collect()
-            }),
+            places: group.validators.iter().filter_map(|name| self.index_of(name)).collect(),
         });
         let parameters = &self.genesis.parameters;
         Setting {

@@ -25,7 +25,7 @@ pub struct Description {
     /// The URL of the explorer on the first node.
     #[serde(default)]
     pub explorer: String,
-    /// All nodes, in order; validators come first.
+    /// All nodes, in the order of their creation.
     pub nodes: Vec<NodeEntry>,
     /// The development accounts, all funded at genesis.
     pub accounts: Vec<AccountEntry>,
@@ -52,7 +52,7 @@ pub struct NodeEntry {
     pub metrics: String,
     /// The peer-to-peer node id, as `0x` hex.
     pub node_id: String,
-    /// Whether the node has a validator key.
+    /// Whether the node is a validator.
     pub validator: bool,
     /// The process id, if the node was started and has not been stopped.
     pub pid: Option<u32>,

@@ -26,6 +26,8 @@ const MAX_SHARDS: usize = MAX_GROUPS - 1;
 const MAX_ACCOUNTS: usize = 10_000;
 /// The number of development accounts that are also operators.
 const OPERATORS: usize = 3;
+/// The setting of a validator that genesis does not list.
+pub(super) const NEWCOMER: &str = "newcomer = true\n";
 /// The number of spare node identities in a permissioned genesis, for followers added later.
 const SPARES: usize = 8;
 /// The genesis time of a seeded network (2026-01-01). Using the clock would change the chain id on
@@ -185,8 +187,12 @@ fn spare_key(folder: &Path, index: usize) -> PathBuf {
     spare_folder(folder).join(format!("n{index}.key"))
 }
 
-/// Creates the home of a new non-voting follower and adds it to the description.
-pub(super) fn add_follower(folder: &Path, description: &mut Description) -> Result<NodeEntry, LocalError> {
+/// Creates the home of a follower, or of a candidate for a validator's seat, and adds it to the description.
+pub(super) fn add_node(
+    folder: &Path,
+    description: &mut Description,
+    is_candidate: bool,
+) -> Result<NodeEntry, LocalError> {
     let index = description.nodes.len();
     let first = description.nodes.iter().map(|node| node.ports).max();
     let wanted = first.and_then(|[p2p, ..]| p2p.checked_add(10)).map(|p2p| [p2p, p2p + 1, p2p + 2]);
@@ -196,8 +202,10 @@ pub(super) fn add_follower(folder: &Path, description: &mut Description) -> Resu
     };
     let genesis_path = folder.join("genesis.json");
     let genesis = read_document(&genesis_path)?;
-    let keys = NodeKeys { node: follower_key(folder, index, &read_json(&genesis_path)?)?, validator: None };
-    let node = entry(folder, index, &keys, ports);
+    let random = || SecretKey::from_seed(rand::random());
+    let node = if is_candidate { random() } else { follower_key(folder, index, &read_json(&genesis_path)?)? };
+    let keys = NodeKeys { node, validator: is_candidate.then(random) };
+    let node = NodeEntry { validator: false, ..entry(folder, index, &keys, ports) };
     write_home(folder, &node, &keys, &description.nodes, genesis.text())?;
     description.nodes.push(node.clone());
     description.write(folder)?;
@@ -391,7 +399,8 @@ pub(super) fn write_twin(
         let (from, to) = (first.home.join(file), twin.home.join(file));
         std::fs::copy(&from, &to).map_err(LocalError::file("copy", &from))?;
     }
-    write_private(&twin.home.join("config.toml"), &config(twin, audience))
+    let is_newcomer = read_document(&first.home.join("config.toml"))?.text().contains(NEWCOMER);
+    write_private(&twin.home.join("config.toml"), &config(twin, audience, is_newcomer))
 }
 
 /// Writes a node's home, with all other `nodes` as its peers.
@@ -407,7 +416,9 @@ fn write_home(
         make_folder(&folder)?;
     }
     write_private(&node.home.join("genesis.json"), genesis)?;
-    write_private(&node.home.join("config.toml"), &config(node, nodes))?;
+    // Genesis does not list a candidate, so it has to trust its peers until it has caught up.
+    let is_newcomer = keys.validator.is_some() && !node.validator;
+    write_private(&node.home.join("config.toml"), &config(node, nodes, is_newcomer))?;
     write_key(&node.home.join("keys/node.key"), &keys.node)?;
     match &keys.validator {
         Some(secret) => write_key(&node.home.join("keys/validator.key"), secret),
@@ -416,7 +427,7 @@ fn write_home(
 }
 
 /// Writes an unencrypted key file in the node's format.
-fn write_key(path: &Path, secret: &SecretKey) -> Result<(), LocalError> {
+pub(super) fn write_key(path: &Path, secret: &SecretKey) -> Result<(), LocalError> {
     let file = serde_json::json!({
         "scheme": "ed25519",
         "public": Hash(secret.public().0).to_string(),
@@ -425,16 +436,18 @@ fn write_key(path: &Path, secret: &SecretKey) -> Result<(), LocalError> {
     write_private(path, &to_json(&file, path)?)
 }
 
-fn config(node: &NodeEntry, nodes: &[NodeEntry]) -> String {
-    let peers: String = nodes
-        .iter()
-        .filter(|peer| peer.name != node.name)
-        .map(|peer| format!("    \"{}@{}\",\n", peer.node_id, peer.p2p))
-        .collect();
+/// Formats a node as an item of `p2p.peers`.
+pub(super) fn peer_line(peer: &NodeEntry) -> String {
+    format!("    \"{}@{}\",\n", peer.node_id, peer.p2p)
+}
+
+fn config(node: &NodeEntry, nodes: &[NodeEntry], is_newcomer: bool) -> String {
+    let peers: String = nodes.iter().filter(|peer| peer.name != node.name).map(peer_line).collect();
+    let newcomer = if is_newcomer { NEWCOMER } else { "" };
     let [p2p, rpc, metrics] = node.ports;
     format!(
         "# Node {name} of a local network. `witan init` writes a file with every setting explained.\n\
-         [node]\nname = \"{name}\"\n\n\
+         [node]\nname = \"{name}\"\n{newcomer}\n\
          [p2p]\nlisten = \"127.0.0.1:{p2p}\"\npeers = [\n{peers}]\n\n\
          [rpc]\nlisten = \"127.0.0.1:{rpc}\"\n\n\
          [metrics]\nlisten = \"127.0.0.1:{metrics}\"\n\n\
@@ -443,7 +456,7 @@ fn config(node: &NodeEntry, nodes: &[NodeEntry]) -> String {
     )
 }
 
-fn node_id(key: &SecretKey) -> NodeId {
+pub(super) fn node_id(key: &SecretKey) -> NodeId {
     NodeId(Hash(key.public().0))
 }
 

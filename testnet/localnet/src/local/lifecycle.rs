@@ -194,7 +194,7 @@ impl Network {
         let mut name = String::new();
         self.change(|folder, description| {
             conflicts::require_own_peers(folder, description)?;
-            name = generate::add_follower(folder, description)?.name;
+            name = generate::add_node(folder, description, false)?.name;
             Ok(())
         })?;
         Ok(name)

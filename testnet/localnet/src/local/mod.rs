@@ -20,6 +20,7 @@ mod error;
 mod folder;
 mod generate;
 mod lifecycle;
+mod members;
 mod ports;
 mod process;
 mod ready;

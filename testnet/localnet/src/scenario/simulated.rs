@@ -85,10 +85,10 @@ fn totals(scenario: &Scenario, report: &Report) -> String {
 /// group.
 fn promises(scenario: &Scenario) -> impl Iterator<Item = Promise> {
     let changes = scenario.uses_root();
-    // Fairness is checked only under a flood, which scenarios do not have.
+    // Scenarios have neither a flood nor epoch changes.
     Promise::ALL
         .into_iter()
-        .filter(|promise| *promise != Promise::Fairness)
+        .filter(|promise| !matches!(promise, Promise::Fairness | Promise::Epochs))
         .filter(move |promise| changes || *promise != Promise::Configuration)
 }
 

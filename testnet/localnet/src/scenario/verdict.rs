@@ -96,6 +96,7 @@ impl Kind {
             | Promise::WriteAhead
             | Promise::Innocence
             | Promise::Bounds
+            | Promise::Epochs
             | Promise::NoPanic => Kind::Safety,
         }
     }

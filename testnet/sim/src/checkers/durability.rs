@@ -32,9 +32,9 @@ impl Durability {
     }
 
     /// Checks that a restarting member derives its leaders from as many proposers as its peers do. With fewer, it would
-    /// silently expect other leaders, which shows only as timeouts.
-    pub(crate) fn at_restart(node: usize, store: &dyn Store, members: usize) -> CheckResult {
-        let mut recent = (1..=store.sealed_tip()).rev().take(members * PROPOSERS_A_MEMBER);
+    /// silently expect other leaders, which shows only as timeouts. Its epoch follows the block at `base`.
+    pub(crate) fn at_restart(node: usize, store: &dyn Store, base: Height, members: usize) -> CheckResult {
+        let mut recent = (base + 1..=store.sealed_tip()).rev().take(members * PROPOSERS_A_MEMBER);
         let missing = recent.find(|height| store.block_header(*height).is_none());
         ensure(Promise::Durability, missing.is_none(), || {
             format!(

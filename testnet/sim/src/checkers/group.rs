@@ -1,6 +1,6 @@
 //! The checkers of one group's chain, across all nodes.
 
-use super::{Agreement, Durability, Fairness, Liveness, Seals};
+use super::{Agreement, Durability, EpochChecker, Fairness, Liveness, Seals};
 use crate::scenario::Scenario;
 use witan_types::{Genesis, GroupId};
 
@@ -10,6 +10,7 @@ pub(crate) struct GroupCheckers {
     pub(crate) agreement: Agreement,
     pub(crate) seals: Seals,
     pub(crate) durability: Durability,
+    pub(crate) epochs: EpochChecker,
     pub(crate) fairness: Fairness,
     /// Set once all faults have healed.
     pub(crate) liveness: Option<Liveness>,
@@ -23,6 +24,7 @@ impl GroupCheckers {
             agreement: Agreement::default(),
             seals: Seals::new(genesis, group, scenario.scheme),
             durability: Durability::default(),
+            epochs: EpochChecker::default(),
             fairness: Fairness::default(),
             liveness: None,
             views: 0,

@@ -3,8 +3,8 @@
 use super::*;
 use crate::scenario::{GROUP, Scenario};
 use std::sync::Arc;
-use witan_ledger::{BlockCommit, Ledger, MemoryStore, Receipt, TransactionOutcome, Value};
-use witan_types::{Genesis, GroupId, Hash, QuorumSignatures, Seal, SealShare, TxId, ValidatorIndex};
+use witan_ledger::{BlockCommit, Directory, Ledger, MemoryStore, Receipt, TransactionOutcome, Value};
+use witan_types::{Epoch, Genesis, GroupId, Hash, QuorumSignatures, Seal, SealShare, TxId, ValidatorIndex};
 
 /// The genesis commit with the given height and receipts.
 fn commit(height: u64, receipts: &[u8]) -> BlockCommit {
@@ -111,6 +111,19 @@ fn a_seal_without_a_quorum_or_on_another_result_is_not_valid() {
     assert_eq!(promise(seals.sealed(0, &seal(&outcome, 2), &agreement)), Some(Promise::ValidSeals));
     let other = witan_types::Outcome { state_root: Hash([1; 32]), ..outcome };
     assert_eq!(promise(seals.sealed(0, &seal(&other, 3), &agreement)), Some(Promise::ValidSeals));
+}
+
+#[test]
+fn a_signature_needs_the_closing_block_a_seat_and_the_records_of_its_epoch() {
+    let scenario = Scenario::of(1, 4);
+    let (mut epochs, directory) = (EpochChecker::default(), Directory::first(&scenario.genesis()));
+    assert_eq!(epochs.ordered(&directory.record(GROUP).unwrap().terms), Ok(()));
+    let node = |at| (at, scenario.node_id(at));
+    assert_eq!(epochs.signs(node(0), Epoch(1), 0), Ok(()));
+    assert_eq!(promise(epochs.signs(node(4), Epoch(1), 0)), Some(Promise::Epochs), "not a member");
+    assert_eq!(promise(epochs.signs(node(1), Epoch(2), 9)), Some(Promise::Epochs), "no closing block");
+    epochs.loses_records(0);
+    assert_eq!(promise(epochs.signs(node(0), Epoch(1), 0)), Some(Promise::Epochs), "lost records");
 }
 
 #[test]

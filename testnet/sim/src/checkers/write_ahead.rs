@@ -4,30 +4,41 @@
 //! block or seal notification requires that block or seal in the ledger store.
 
 use super::{CheckResult, Promise, ensure};
-use crate::engines::{DurableState, EngineAdapter};
+use crate::engines::{DurableState, adapter};
 use crate::host::disk::Synced;
 use std::collections::BTreeMap;
-use witan_ledger::Store;
+use witan_ledger::{Directory, Store};
+use witan_replica::message::split_epoch;
 use witan_replica::{Message, Notice};
-use witan_types::{Hash, ValidatorIndex, Wire, sha256};
+use witan_types::{Epoch, GroupId, Hash, NodeId, Wire, sha256};
 
 /// The checker's view of one replica's durable records and batches.
 #[derive(Debug)]
 pub(crate) struct WriteAhead {
-    durable: Box<dyn DurableState>,
+    group: GroupId,
+    /// The safety state of each epoch with durable records.
+    durable: BTreeMap<Epoch, Box<dyn DurableState>>,
     /// Digests of the batches on disk, by batch number.
     batches: BTreeMap<u64, Hash>,
 }
 
 impl WriteAhead {
     /// Creates the view of an empty disk.
-    pub(crate) fn new(adapter: &dyn EngineAdapter) -> WriteAhead {
-        WriteAhead { durable: adapter.disk(), batches: BTreeMap::new() }
+    pub(crate) fn new(group: GroupId) -> WriteAhead {
+        WriteAhead { group, durable: BTreeMap::new(), batches: BTreeMap::new() }
     }
 
     /// Applies the writes and deletions that became durable.
-    pub(crate) fn synced(&mut self, synced: &Synced) {
-        synced.records.iter().for_each(|(_, record)| self.durable.apply(record));
+    pub(crate) fn synced(&mut self, synced: &Synced, directory: &Directory) {
+        let (epoch, start) = synced.head.unwrap_or((Epoch(1), 0));
+        if let Some(entry) = directory.epoch(self.group, epoch) {
+            let durable = self.durable.entry(epoch).or_insert_with(|| adapter(entry.engine).disk());
+            synced
+                .records
+                .iter()
+                .filter(|(seq, _)| *seq > start)
+                .for_each(|(_, record)| durable.apply(record));
+        }
         for (number, bytes) in &synced.batches {
             // Skip the two-byte author index that precedes the transactions.
             let encoding = bytes.get(2..).unwrap_or_default();
@@ -36,18 +47,31 @@ impl WriteAhead {
         self.batches.retain(|number, _| !synced.forgotten.contains(number));
     }
 
-    /// Checks an outgoing message. `index` is the sender's validator index in the group, if it is a member.
-    pub(crate) fn check_send(&self, node: usize, index: Option<u16>, bytes: &[u8]) -> CheckResult {
+    /// Checks an outgoing message. The epoch checker reports one of an unknown epoch.
+    pub(crate) fn check_send(
+        &self,
+        (node, id): (usize, NodeId),
+        bytes: &[u8],
+        directory: &Directory,
+    ) -> CheckResult {
+        let (epoch, bytes) = split_epoch(bytes);
+        let Some(entry) = directory.epoch(self.group, epoch) else { return Ok(()) };
+        let index = entry.members.iter().position(|member| member.node == id);
         let held = match Message::decode(bytes) {
             Ok(Message::Engine(bytes)) => {
-                let allowed = self.durable.allows(&bytes);
+                let allowed = match self.durable.get(&epoch) {
+                    Some(durable) => durable.allows(&bytes),
+                    None => adapter(entry.engine).disk().allows(&bytes),
+                };
                 return ensure(Promise::WriteAhead, allowed.is_ok(), || {
                     let said = allowed.err().unwrap_or_default();
                     format!("node {node} sent a message before its records were durable: {said}")
                 });
             }
             Ok(Message::BatchHeld { name, .. }) => name.digest,
-            Ok(Message::BatchReady(held)) if signed(index, held.held_by.signers.iter()) => held.name.digest,
+            Ok(Message::BatchReady(held)) if held.held_by.signers.iter().any(|it| Some(it.at()) == index) => {
+                held.name.digest
+            }
             _ => return Ok(()),
         };
         ensure(Promise::WriteAhead, self.batches.values().any(|digest| *digest == held), || {
@@ -66,8 +90,4 @@ impl WriteAhead {
             format!("node {node} announced {what} {height}, but its ledger is at {on_disk:?}")
         })
     }
-}
-
-fn signed(index: Option<u16>, mut signers: impl Iterator<Item = ValidatorIndex>) -> bool {
-    signers.any(|signer| Some(signer.0) == index)
 }

@@ -8,7 +8,7 @@ use witan_consensus::pbft::{self, Pbft};
 use witan_consensus::raft::{self, Raft};
 use witan_ledger::LedgerError;
 use witan_ledger::two_phase::PlantedFault;
-use witan_replica::{Effects, MessageVerifier, Now, Open, Opened, Replica};
+use witan_replica::{Credentials, Effects, MessageVerifier, Now, Open, Opened, Replica};
 use witan_types::EngineKind;
 
 /// A deliberate bug (mutant) in an engine's rules. A new engine needs a variant here and an arm in each `match` of this
@@ -72,6 +72,33 @@ pub(crate) fn open_with_replica_fault(
     fault: witan_replica::PlantedFault,
 ) -> Result<Opened, LedgerError> {
     open_planted(open, now, Mutant::OfReplica(fault))
+}
+
+/// A mutant of the replica and one of the ledger.
+type Faults = (Option<witan_replica::PlantedFault>, Option<PlantedFault>);
+
+/// Opens a replica that takes part in every epoch, with these mutants.
+pub(crate) fn open_member_with_faults(
+    open: Open<'_, SharedStore>,
+    credentials: Credentials,
+    now: Now,
+    faults: Faults,
+) -> Result<Opened, LedgerError> {
+    match open.genesis.engine(open.group).ok_or(LedgerError::UnknownGroup(open.group))? {
+        EngineKind::HotStuff => open_member_under::<HotStuff>(open, credentials, now, faults),
+        EngineKind::Pbft => open_member_under::<Pbft>(open, credentials, now, faults),
+        EngineKind::Raft => open_member_under::<Raft>(open, credentials, now, faults),
+    }
+}
+
+fn open_member_under<E: Engine + Send + 'static>(
+    open: Open<'_, SharedStore>,
+    credentials: Credentials,
+    now: Now,
+    (of_replica, of_ledger): Faults,
+) -> Result<Opened, LedgerError> {
+    let (replica, verifier, effects) = Replica::<E, _>::open_mutant(open, credentials, now, of_replica)?;
+    Ok(boxed((of_ledger.into_iter().fold(replica, Replica::planted), verifier, effects)))
 }
 
 /// An engine-independent mutant.

@@ -11,6 +11,7 @@ use crate::world::{ReplicaEvent, World};
 use serde::Serialize;
 use witan_replica::Message;
 use witan_replica::attack::is_proposal;
+use witan_replica::message::split_epoch;
 use witan_types::{GroupId, IdentifiedTransaction, Wire as _};
 
 /// The time after submission for which crash points count, in µs. By then the transactions are durable everywhere
@@ -93,10 +94,19 @@ pub enum Step {
     Truncating,
     /// The log has been truncated.
     Truncated,
+    /// The node has a new log head, but has not queued it for writing.
+    HeadToWrite,
+    /// A log sync that contains a head is in progress.
+    HeadWriting,
+    /// The head is on disk.
+    HeadWritten,
 }
 
 impl Step {
-    /// All steps.
+    /// The further steps of an epoch change.
+    pub const OF_EPOCHS: [Step; 3] = [Step::HeadToWrite, Step::HeadWriting, Step::HeadWritten];
+
+    /// All steps within one epoch.
     pub const ALL: [Step; 31] = [
         Step::Asked,
         Step::BatchToWrite,
@@ -150,6 +160,9 @@ impl Step {
                 | Step::LedgerTold
                 | Step::Truncating
                 | Step::Truncated
+                | Step::HeadToWrite
+                | Step::HeadWriting
+                | Step::HeadWritten
         )
     }
 }
@@ -220,18 +233,27 @@ impl CrashPoints {
     pub(crate) fn loses(&self, to: usize, bytes: &[u8]) -> bool {
         self.open_until_us.is_some()
             && to == WITHOUT_BATCHES
-            && matches!(Message::decode(bytes), Ok(Message::Batch(_)))
+            && matches!(Message::decode(split_epoch(bytes).1), Ok(Message::Batch(_)))
     }
 }
 
 impl World {
     /// Returns the kind of crash, if this run enumerates pipeline crash points.
     pub(crate) fn planned_crash(&self) -> Option<Crash> {
-        if let Plan::CrashInPipeline(planned) = self.scenario.plan { Some(planned.crash) } else { None }
+        if let Plan::CrashInPipeline(planned) = *self.scenario.inner_plan() {
+            Some(planned.crash)
+        } else {
+            None
+        }
     }
 
-    /// Submits all transactions at once and starts counting crash points.
+    /// Submits all transactions at once and starts counting crash points. In a run with epochs, the operators also
+    /// replace the last validator.
     pub(crate) fn fill_pipeline(&mut self) {
+        if self.scenario.has_epochs() {
+            self.plan_change();
+            self.approve_planned();
+        }
         self.crash_points.open_until_us = Some(self.now_us.saturating_add(WINDOW_US));
         let wall_ms = self.wall_ms();
         for at in std::iter::repeat_n(AUTHOR, TO_AUTHOR).chain([SECOND_AUTHOR]) {
@@ -244,9 +266,9 @@ impl World {
 
     /// Registers a crash point and triggers the planned crash if it is due. Returns whether this node crashed.
     pub(crate) fn crash_point(&mut self, at: usize, step: Step) -> bool {
-        let Plan::CrashInPipeline(planned) = self.scenario.plan else { return false };
+        let Plan::CrashInPipeline(planned) = *self.scenario.inner_plan() else { return false };
         let is_open = self.crash_points.open_until_us.is_some_and(|until| self.now_us < until);
-        if !is_open || at >= self.scenario.nodes {
+        if !is_open || at >= self.scenario.nodes + usize::from(self.scenario.has_epochs()) {
             self.crash_points.open_until_us = self.crash_points.open_until_us.filter(|_| is_open);
             return false;
         }
@@ -276,7 +298,7 @@ impl World {
         if self.crash_points.open_until_us.is_none() {
             return false;
         }
-        let (sent, delay) = match Message::decode(bytes) {
+        let (sent, delay) = match Message::decode(split_epoch(bytes).1) {
             Ok(Message::Batch(_)) => (Step::BatchSent, Step::BatchHeard),
             Ok(Message::BatchHeld { .. }) => (Step::HeldSent, Step::HeldHeard),
             Ok(Message::BatchReady(_)) => (Step::ReadySent, Step::ReadyHeard),
@@ -293,6 +315,7 @@ impl World {
     /// Like `crash_point`, for a log sync that is in progress or, with `is_done`, just completed.
     pub(crate) fn sync_crash_point(&mut self, at: usize, content: SyncContent, is_done: bool) -> bool {
         let (during, after) = match content {
+            SyncContent::Head => (Step::HeadWriting, Step::HeadWritten),
             SyncContent::Batches => (Step::BatchWriting, Step::BatchWritten),
             SyncContent::Forgetting => (Step::Forgetting, Step::Forgotten),
             SyncContent::Truncation => (Step::Truncating, Step::Truncated),

@@ -3,6 +3,7 @@
 pub(crate) mod active;
 pub(crate) mod byzantine;
 pub(crate) mod crash_points;
+pub(crate) mod epochs;
 pub(crate) mod pruning;
 pub(crate) mod timetable;
 mod window;

@@ -34,6 +34,8 @@ pub enum RetentionFault {
     Proposers,
     /// The latest sealed block.
     SealedTip,
+    /// The seals that end the root group's epochs, by which its snapshots verify from genesis.
+    ClosingSeals,
 }
 
 /// An event of the pruning plan.
@@ -131,7 +133,7 @@ impl World {
         for group in self.groups_of(at) {
             let Some(limit) = self.sync_process(at).map(|sync| sync.server.max_floor(group)) else { return };
             let store = self.hosted(at, group).disk.store.clone();
-            let plan = self.prune_plan(&store, group);
+            let plan = self.prune_plan(at, &store, group);
             let floor = plan.floor.min(limit);
             self.pruned_blocks += floor.saturating_sub(store.floor());
             self.hosted(at, group).disk.prune(floor, &plan.pinned);
@@ -142,12 +144,12 @@ impl World {
         }
     }
 
-    fn prune_plan(&self, store: &dyn Store, group: GroupId) -> PrunePlan {
+    fn prune_plan(&self, at: usize, store: &dyn Store, group: GroupId) -> PrunePlan {
         let (lifetime_ms, sealed) = (self.genesis.parameters.max_tx_lifetime_ms, store.sealed_tip());
-        let plan =
-            |lifetime_ms| Retention::new(Some(1), None).plan(store, &self.directory, group, lifetime_ms);
+        let directory = self.directory_of(at);
+        let plan = |lifetime_ms| Retention::new(Some(1), None).plan(store, &directory, group, lifetime_ms);
         let time_ms = |height| store.block_header(height).map_or(0, |header| header.time_ms);
-        match self.scenario.plan {
+        match *self.scenario.inner_plan() {
             Plan::Pruning(Some(RetentionFault::SeenSet)) => plan(0),
             Plan::Pruning(Some(RetentionFault::OutboxSeals)) => {
                 PrunePlan { pinned: Default::default(), ..plan(lifetime_ms) }
@@ -159,6 +161,12 @@ impl World {
             }
             Plan::Pruning(Some(RetentionFault::SealedTip)) if sealed > 0 => {
                 PrunePlan { floor: sealed + 1, pinned: (0..=sealed).collect() }
+            }
+            Plan::Pruning(Some(RetentionFault::ClosingSeals)) if group == GroupId::ROOT => {
+                let mut plan = plan(lifetime_ms);
+                plan.pinned
+                    .retain(|height| store.seal(*height).is_none_or(|it| it.outcome.next_epoch.is_none()));
+                plan
             }
             _ => plan(lifetime_ms),
         }
@@ -177,7 +185,11 @@ impl World {
         };
         let Some((at, group)) = self.honest().find_map(lagging) else { return self.heal() };
         let verdict = ensure(Promise::Liveness, self.now_us < deadline_us, || {
-            format!("node {at} has not caught up {} s after all faults ended", CATCH_UP_US / 1_000_000)
+            format!(
+                "node {at} has not caught up {} s after all faults ended{}",
+                CATCH_UP_US / 1_000_000,
+                self.describe_epochs()
+            )
         });
         self.done = verdict.is_err();
         self.record_group_result(group, verdict);

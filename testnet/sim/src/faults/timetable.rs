@@ -85,7 +85,7 @@ pub struct Course {
 
 impl Scenario {
     fn timetable(&self) -> Option<&Arc<Timetable>> {
-        if let Plan::Timetable(timetable) = &self.plan { Some(timetable) } else { None }
+        if let Plan::Timetable(timetable) = self.inner_plan() { Some(timetable) } else { None }
     }
 
     /// Returns the timetable's chain parameters.
@@ -255,7 +255,7 @@ impl World {
     }
 
     /// Returns a replica's status, if its node is running.
-    fn status(&self, at: usize, group: GroupId) -> Option<GroupStatus> {
+    pub(crate) fn status(&self, at: usize, group: GroupId) -> Option<GroupStatus> {
         let replica = self.nodes.get(at)?.replica(group)?;
         Some(replica.status(Now { tick: Tick(Duration::ZERO), wall_ms: 0 }))
     }

@@ -25,7 +25,7 @@ impl Scenario {
     /// Returns PBFT's window in heights, if this run shrinks it. One seed in seven does, given a single group and
     /// random faults.
     pub fn small_window(&self) -> Option<usize> {
-        let is_eligible = self.plan == Plan::Drawn
+        let is_eligible = *self.inner_plan() == Plan::Drawn
             && self.running().eq([GROUP])
             && self.engine_of(GROUP) == EngineKind::Pbft;
         let size = 1 + self.seed / SMALL_WINDOW_SEEDS % LARGEST_SMALL_WINDOW;

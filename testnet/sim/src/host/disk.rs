@@ -12,8 +12,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use witan_consensus::engine::Seq;
 use witan_ledger::{Entry, MemoryStore, Receipt, Store};
 use witan_replica::host::LogWitnesses;
-use witan_replica::{LedgerWrite, Truncation, WriteSeq};
-use witan_types::{Block, Header, Height, Key, Outcome, Seal, TxId};
+use witan_replica::{LedgerWrite, LogHead, Truncation, WriteSeq};
+use witan_types::{Block, Epoch, Header, Height, Key, LogId, Outcome, Seal, TxId};
 
 /// Percentage of deletions (log truncations and batch removals) that a sync applies. Replicas must tolerate a deletion
 /// that is late or does not happen before a crash.
@@ -125,6 +125,7 @@ impl<T> Queue<T> {
 
 #[derive(Debug)]
 enum LogWrite {
+    Head(Box<LogHead>),
     Record(Seq, Vec<u8>),
     Truncate(Truncation),
     Batch(u64, Vec<u8>),
@@ -134,6 +135,7 @@ enum LogWrite {
 /// The main content of a log sync, which selects its crash point. Earlier variants take precedence.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum SyncContent {
+    Head,
     Batches,
     Forgetting,
     Truncation,
@@ -146,6 +148,8 @@ pub(crate) struct Synced {
     pub(crate) records: Vec<(Seq, Vec<u8>)>,
     pub(crate) batches: Vec<(u64, Vec<u8>)>,
     pub(crate) forgotten: Vec<u64>,
+    /// The epoch and start of the head that is durable now.
+    pub(crate) head: Option<(Epoch, Seq)>,
 }
 
 /// The disk of one replica.
@@ -156,6 +160,11 @@ pub(crate) struct Disk {
     /// The part of the ledger that is guaranteed to survive a crash.
     durable_ledger: MemoryStore,
     log: BTreeMap<Seq, Vec<u8>>,
+    pub(crate) head: Option<LogHead>,
+    /// Whether the disk was erased, and no head has replaced the lost log yet.
+    pub(crate) is_erased: bool,
+    /// The IDs of all logs that were ever durable here, for the checkers.
+    stored_logs: Vec<LogId>,
     /// The stable height at the last log truncation.
     pub(crate) stable: Height,
     batches: BTreeMap<u64, Vec<u8>>,
@@ -177,6 +186,11 @@ impl Disk {
             delete_percent: if always_deletes { 100 } else { DELETE_PERCENT },
             ..Disk::default()
         }
+    }
+
+    /// Queues a head, which must precede the records that it covers.
+    pub(crate) fn write_head(&mut self, head: Option<Box<LogHead>>) {
+        self.log_queue.waiting.extend(head.map(LogWrite::Head));
     }
 
     /// Queues consensus records and an optional truncation.
@@ -204,6 +218,11 @@ impl Disk {
         self.ledger_writes.syncing.last().map(|(seq, _)| (self.ledger_writes.syncing.len(), *seq))
     }
 
+    /// Whether a ledger write in progress ends an epoch.
+    pub(crate) fn is_ending_epoch(&self) -> bool {
+        self.ledger_writes.syncing.iter().any(|(_, write)| write.ends_epoch())
+    }
+
     /// Starts a log sync if writes are waiting and none is in progress. Returns whether it did.
     pub(crate) fn start_log_sync(&mut self) -> bool {
         self.log_queue.start()
@@ -217,7 +236,9 @@ impl Disk {
     /// Classifies the log sync in progress.
     pub(crate) fn sync_content(&self) -> SyncContent {
         let any = |is: fn(&LogWrite) -> bool| self.log_queue.syncing.iter().any(is);
-        if any(|write| matches!(write, LogWrite::Batch(..))) {
+        if any(|write| matches!(write, LogWrite::Head(_))) {
+            SyncContent::Head
+        } else if any(|write| matches!(write, LogWrite::Batch(..))) {
             SyncContent::Batches
         } else if any(|write| matches!(write, LogWrite::Forget(_))) {
             SyncContent::Forgetting
@@ -233,6 +254,7 @@ impl Disk {
         let mut synced = Synced::default();
         for write in std::mem::take(&mut self.log_queue.syncing) {
             match write {
+                LogWrite::Head(head) => self.store_head(*head),
                 LogWrite::Record(seq, bytes) => {
                     self.log.insert(seq, bytes.clone());
                     self.witnesses.marker.get_or_insert(0);
@@ -252,7 +274,7 @@ impl Disk {
                 LogWrite::Truncate(_) | LogWrite::Forget(_) => {}
             }
         }
-        synced
+        Synced { head: self.head.as_ref().map(|head| (head.epoch, head.start)), ..synced }
     }
 
     /// Completes the ledger writes and returns the sequence number of the latest readable one.
@@ -271,8 +293,8 @@ impl Disk {
         for (_, write) in std::mem::take(&mut self.ledger_syncs.syncing) {
             write_to(&mut self.durable_ledger, write);
         }
-        if let (Some(_), Some(seq)) = (self.witnesses.marker, self.log.keys().next_back()) {
-            self.witnesses = LogWitnesses { ledger: *seq, marker: Some(*seq) };
+        if let (Some(_), Some(seq)) = (self.witnesses.marker, self.position().filter(|_| !self.is_erased)) {
+            self.witnesses = LogWitnesses { ledger: seq, marker: Some(seq) };
         }
     }
 
@@ -293,6 +315,7 @@ impl Disk {
         let mut survived = Synced::default();
         for write in self.log_queue.surviving(random) {
             match write {
+                LogWrite::Head(head) => self.store_head(*head),
                 LogWrite::Record(seq, bytes) => survived.records.push((seq, bytes)),
                 LogWrite::Batch(number, bytes) => survived.batches.push((number, bytes)),
                 LogWrite::Truncate(_) | LogWrite::Forget(_) => {}
@@ -318,7 +341,7 @@ impl Disk {
         }
         // The old store can be replaced, because its only reader died with the process.
         self.store = SharedStore(Arc::new(Mutex::new(self.durable_ledger.clone())));
-        survived
+        Synced { head: self.head.as_ref().map(|head| (head.epoch, head.start)), ..survived }
     }
 
     /// Prunes the ledger. Like a real pruning step, this makes all readable writes durable.
@@ -350,11 +373,45 @@ impl Disk {
         self.behaviour == Disks::LoseLog
     }
 
-    /// Runs the startup check for lost records.
-    pub(crate) fn has_lost_records(&mut self) -> bool {
-        let required = self.witnesses.lost(self.log.keys().next_back().copied());
+    fn store_head(&mut self, head: LogHead) {
+        self.stored_logs.push(head.id);
+        (self.head, self.is_erased) = (Some(head), false);
+    }
+
+    /// Whether a log with this ID was ever durable here.
+    pub(crate) fn has_stored(&self, log: LogId) -> bool {
+        log == LogId::GENESIS || self.stored_logs.contains(&log)
+    }
+
+    /// The newest position that the log has reached.
+    fn position(&self) -> Option<Seq> {
+        self.log.keys().next_back().copied().max(self.head.as_ref().map(|head| head.start))
+    }
+
+    /// The ID of the stored log, if there is one.
+    pub(crate) fn log_id(&self) -> Option<LogId> {
+        self.head.as_ref().map(|head| head.id).or((!self.log.is_empty()).then_some(LogId::GENESIS))
+    }
+
+    /// The position in the signing marker.
+    pub(crate) fn marker(&self) -> Option<Seq> {
+        self.witnesses.marker
+    }
+
+    /// Replaces the disk of a stopped node with one that holds only this signing marker.
+    pub(crate) fn erase(&mut self, marker: Option<Seq>) {
+        let (behaviour, delete_percent, witnesses) =
+            (self.behaviour, self.delete_percent, LogWitnesses { ledger: 0, marker });
+        let stored_logs = std::mem::take(&mut self.stored_logs);
+        *self =
+            Disk { behaviour, delete_percent, witnesses, stored_logs, is_erased: true, ..Disk::default() };
+    }
+
+    /// Runs the startup check for lost records, and returns the position that the log lacks.
+    pub(crate) fn lost_records(&mut self) -> Option<Seq> {
+        let required = self.witnesses.lost(self.position());
         self.witnesses.marker = required.or(self.witnesses.marker);
-        required.is_some()
+        required
     }
 
     /// Erases the consensus log and the batches.

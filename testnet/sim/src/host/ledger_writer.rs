@@ -47,6 +47,9 @@ impl World {
         for (group, hosted) in groups {
             if let Some((count, newest)) = hosted.disk.start_ledger_write() {
                 writer.policy.wrote(now, *group, count, newest);
+                if hosted.disk.is_ending_epoch() {
+                    writer.policy.hurry();
+                }
                 writer.is_busy = true;
             }
         }

@@ -3,10 +3,11 @@
 pub(crate) mod disk;
 pub(crate) mod hardware;
 pub(crate) mod ledger_writer;
+mod member;
 pub(crate) mod node;
 pub(crate) mod state_sync;
 
-use crate::checkers::{Durability, Order, WriteAhead};
+use crate::checkers::{Durability, Order, Promise, WriteAhead, ensure};
 #[cfg(feature = "planted-faults")]
 use crate::engines::{open_with_fault, open_with_ledger_fault, open_with_replica_fault};
 use crate::faults::crash_points::Step;
@@ -17,12 +18,13 @@ use disk::SharedStore;
 use node::Process;
 use std::sync::Arc;
 use std::time::Duration;
-use witan_ledger::{LedgerError, Store as _};
+use witan_ledger::{Directory, LedgerError, Store as _};
 use witan_replica::host::{Action, Host, LogWrite};
 use witan_replica::{
-    Identity, LedgerWrite, Notice, Now, Open, Opened, Relay, Timer, WriteSeq, open_group, open_group_screened,
+    Event, Identity, LedgerWrite, Notice, Now, Open, Opened, Relay, Timer, WriteSeq, open_group,
+    open_group_screened,
 };
-use witan_types::{Envelope, GroupId, TxId, ValidatorIndex};
+use witan_types::{Envelope, Epoch, GroupId, TxId, ValidatorIndex};
 
 /// Duration of a sync on a slow disk, in microseconds.
 const SLOW_SYNC: std::ops::RangeInclusive<u64> = 20_000..=400_000;
@@ -34,8 +36,15 @@ impl World {
     pub(crate) fn start(&mut self, at: usize) {
         self.trace.event(self.now_us, at, TraceEvent::Start);
         let Some(id) = self.ids.get(at).copied() else { return };
+        let directory = match self.scenario.has_epochs() {
+            true => {
+                let root = self.hosted(at, GroupId::ROOT).disk.store.clone();
+                Arc::new(Directory::read(&self.genesis, &root))
+            }
+            false => Arc::clone(&self.directory),
+        };
         // A response may arrive after a restart or at the other twin, so each process has its own request IDs.
-        let host = Host::new(id, Arc::clone(&self.directory), self.next_id() << 32);
+        let host = Host::new(id, directory, self.next_id() << 32);
         let (verifiers, timers, connections) = Default::default();
         self.node(at).process =
             Some(Process { started_us: self.now_us, host, verifiers, timers, connections, sync: None });
@@ -63,13 +72,18 @@ impl World {
         hosted.order = Order::starts(at, store.tip(), store.sealed_tip());
         let (records, batches) = (hosted.disk.records(), hosted.disk.batches());
         let stable = hosted.disk.stable;
-        let is_lost = detects_loss && hosted.disk.has_lost_records();
+        let lost = detects_loss.then(|| hosted.disk.lost_records()).flatten();
         assert!(
-            !is_lost || hosted.disk.loses_log(),
+            lost.is_none() || hosted.disk.loses_log() || hosted.disk.is_erased,
             "node {at} reports lost records of group {group}, but its log is intact"
         );
-        let validator = validator.filter(|_| !is_lost);
-        let has_proposers = Durability::at_restart(at, &store, self.directory.members(group).len());
+        hosted.opened_unmarked = hosted.disk.is_erased && hosted.disk.marker().is_none();
+        let validator = validator.filter(|_| lost.is_none());
+        let epoch = store.block_header(store.sealed_tip()).map_or(Epoch(1), |header| header.epoch);
+        let members = self.directory.epoch(group, epoch).map_or(0, |entry| entry.members.len());
+        let base = self.checkers(group).epochs.base(epoch).unwrap_or(0);
+        let has_proposers = Durability::at_restart(at, &store, base, members);
+        let credentials = self.scenario.has_epochs().then(|| self.credentials(at, group, lost));
         let open = Open {
             genesis: &self.genesis,
             group,
@@ -83,7 +97,11 @@ impl World {
             seed: self.scenario.seed,
             scheme: self.scenario.scheme,
         };
-        let (replica, verifier, effects) = match self.open_replica(at, open, now) {
+        let opened = match credentials {
+            Some(credentials) => self.open_member(open, credentials, now),
+            None => self.open_replica(at, open, now),
+        };
+        let (replica, verifier, effects) = match opened {
             Ok(opened) => opened,
             Err(error) => return self.record_group_result(group, Durability::cannot_restart(at, &error)),
         };
@@ -92,6 +110,10 @@ impl World {
             process.verifiers.insert(group, verifier);
         }
         self.with_host(at, |host, now| host.add_group(now, group, replica, effects));
+        if self.scenario.has_epochs() {
+            self.retarget_attacker(at, group);
+            self.step(at, group, Event::Upgradable(self.upgradable()));
+        }
     }
 
     fn open_replica(&self, at: usize, open: Open<'_, SharedStore>, now: Now) -> Result<Opened, LedgerError> {
@@ -151,12 +173,28 @@ impl World {
             Action::Gossip(message) => self.gossip(at, group, &message),
             Action::SetTimer(timer, after) => self.set_timer(at, group, timer, after),
             Action::Notify(notice) => self.notify(at, group, &notice),
+            Action::Verify(verifier) => {
+                self.node(at)
+                    .process
+                    .iter_mut()
+                    .for_each(|it| drop(it.verifiers.insert(group, (*verifier).clone())));
+                if self.scenario.has_epochs() && !self.is_honest(at) {
+                    self.retarget_attacker(at, group);
+                }
+            }
+            // Every node of a run with epochs hosts all groups.
+            Action::Adopt(directory) => self.adopt_in_state_sync(at, &directory),
+            Action::Rewind(height) => {
+                panic!("node {at} rewinds group {group} to {height} without a recovery")
+            }
+            Action::Unsupported(protocol) => self.on_unsupported(at, group, protocol),
         }
     }
 
     /// Queues the disk writes, unless the node crashes at a crash point first.
     fn store(&mut self, at: usize, group: GroupId, log: LogWrite, writes: Vec<(WriteSeq, LedgerWrite)>) {
         let steps = [
+            (log.head.is_none(), Step::HeadToWrite),
             (log.batches.is_empty(), Step::BatchToWrite),
             (log.forget_batches.is_empty(), Step::ForgetToWrite),
             (log.records.is_empty(), Step::RecordsToWrite),
@@ -165,12 +203,11 @@ impl World {
         if steps.into_iter().any(|(is_none, step)| !is_none && self.crash_point(at, step)) {
             return;
         }
-        assert!(
-            log.signed_before.is_none(),
-            "node {at} passed the check for lost records of group {group}, but failed screening"
-        );
+        if let Some(height) = log.signed_before {
+            self.check_failed_screening(at, group, height);
+        }
         for evidence in &log.evidence {
-            let verdict = self.accountability.accused(at, evidence);
+            let verdict = self.accountability.accused(at, evidence, self.directory.epochs(group));
             self.record_group_result(group, verdict);
         }
         if self.is_honest(at) {
@@ -184,10 +221,22 @@ impl World {
             self.schedule_replica(50, at, group, ReplicaEvent::Durable(*seq));
         }
         let disk = &mut self.hosted(at, group).disk;
+        disk.write_head(log.head);
         disk.write_batches(log.batches, log.forget_batches);
         disk.write_log(log.records, log.truncate);
         self.sync_log(at, group);
         self.write(at, group, writes);
+    }
+
+    /// Screening is the last defence, which only a backup without a signing marker needs, and only in the first epoch.
+    fn check_failed_screening(&mut self, at: usize, group: GroupId, height: u64) {
+        let is_first_epoch = self.checkers(group).epochs.base(Epoch(2)).is_none_or(|last| height <= last);
+        let is_expected = is_first_epoch && self.hosted(at, group).opened_unmarked;
+        let promise = if self.scenario.has_epochs() { Promise::Epochs } else { Promise::NoPanic };
+        let verdict = ensure(promise, is_expected, || {
+            format!("node {at} passed the check for lost records, but failed screening at block {height}")
+        });
+        self.record_group_result(group, verdict);
     }
 
     /// Delivers a cross-group envelope to the listed nodes, and to the target group's local replica if there is one.
@@ -242,11 +291,11 @@ impl World {
         if self.sync_crash_point(at, content, false) {
             return;
         }
-        let World { nodes, random, .. } = self;
+        let World { nodes, random, directory, .. } = self;
         let hosted = nodes.get_mut(at).and_then(|node| node.groups.get_mut(&group));
         let Some(hosted) = hosted else { return };
         let synced = hosted.disk.finish_log_sync(random);
-        hosted.write_ahead.synced(&synced);
+        hosted.write_ahead.synced(&synced, directory);
         if self.sync_crash_point(at, content, true) {
             return;
         }
@@ -275,6 +324,9 @@ impl World {
         match write {
             LedgerWrite::Block(commit) => {
                 self.trace.bytes(commit.outcome.block_id.0.as_bytes());
+                if self.scenario.has_epochs() {
+                    self.check_epoch_block(at, commit);
+                }
                 let ascends = self.hosted(at, group).order.executes(commit.outcome.height);
                 let agrees = self.checkers(group).agreement.executed(at, &commit.outcome);
                 self.record_group_result(group, agrees.and(ascends));

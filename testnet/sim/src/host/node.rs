@@ -8,6 +8,7 @@ use crate::faults::crash_points::Crash;
 use crate::random::Random;
 use crate::world::NodeEvent;
 use std::collections::BTreeMap;
+use witan_ledger::Directory;
 use witan_ledger::snapshot::Part;
 use witan_replica::host::Host;
 use witan_replica::{Group, MessageVerifier, Timer};
@@ -50,6 +51,8 @@ pub(crate) struct Hosted {
     pub(crate) disk: Disk,
     pub(crate) write_ahead: WriteAhead,
     pub(crate) order: Order,
+    /// Whether the replica was opened on an erased disk without a signing marker.
+    pub(crate) opened_unmarked: bool,
 }
 
 impl Node {
@@ -59,7 +62,7 @@ impl Node {
     }
 
     /// Kills the process and discards all state that does not survive on disk.
-    pub(crate) fn crash(&mut self, planned: Option<Crash>, random: &mut Random) {
+    pub(crate) fn crash(&mut self, planned: Option<Crash>, random: &mut Random, directory: &Directory) {
         self.process = None;
         self.incarnation += 1;
         self.paused_events.clear();
@@ -70,7 +73,7 @@ impl Node {
         }
         for hosted in self.groups.values_mut() {
             let survived = hosted.disk.crash(planned, random);
-            hosted.write_ahead.synced(&survived);
+            hosted.write_ahead.synced(&survived, directory);
         }
     }
 }

@@ -5,7 +5,7 @@ use crate::report::trace::TraceEvent;
 use crate::world::{Delivery, NodeEvent, Packet, World};
 use std::sync::Arc;
 use witan_ledger::snapshot::{Export, Part, Rules, SnapshotVerifier};
-use witan_ledger::{MemoryStore, Store as _};
+use witan_ledger::{Directory, MemoryStore, Store as _};
 use witan_replica::Event;
 use witan_replica::host::Retention;
 use witan_replica::host::state_sync::{
@@ -48,17 +48,17 @@ pub(crate) struct SyncProcess {
 }
 
 impl World {
-    fn rules(&self, group: GroupId) -> Rules {
+    fn rules(&self, at: usize, group: GroupId) -> Rules {
         let lifetime_ms = self.genesis.parameters.max_tx_lifetime_ms;
-        Rules::new(&self.directory, group, lifetime_ms, self.scenario.scheme)
+        Rules::new(&self.directory_of(at), group, lifetime_ms, self.scenario.scheme)
             .expect("the group is in genesis")
     }
 
     /// Starts a node's state sync, which resumes from the staged parts.
     pub(crate) fn start_state_sync(&mut self, at: usize) {
-        let hosted = self.holdings(at).into_iter().map(|it| (self.rules(it.group), it.sealed)).collect();
+        let hosted = self.holdings(at).into_iter().map(|it| (self.rules(at, it.group), it.sealed)).collect();
         let policy = (SyncMode::Auto, Retention::default());
-        let mut client = StateSync::new(Arc::clone(&self.directory), hosted, policy, self.next_id() << 32);
+        let mut client = StateSync::new(self.directory_of(at), hosted, policy, self.next_id() << 32);
         if let Some(verifier) = self.verify_staged(at) {
             client.resume(self.clocks(at).tick, verifier);
             self.resumed_syncs += 1;
@@ -68,9 +68,14 @@ impl World {
         self.schedule_node(TICK_US, at, NodeEvent::Sync(SyncEvent::Tick));
     }
 
+    /// Passes a node's new directory to its state sync.
+    pub(super) fn adopt_in_state_sync(&mut self, at: usize, directory: &Arc<Directory>) {
+        self.sync_process(at).into_iter().for_each(|sync| sync.client.set_directory(directory));
+    }
+
     fn verify_staged(&self, at: usize) -> Option<SnapshotVerifier> {
         let (Part::Head(head), rest) = self.nodes.get(at)?.staged.split_first()? else { return None };
-        let mut verifier = SnapshotVerifier::new(self.rules(head.block.block.header.group), head).ok()?;
+        let mut verifier = SnapshotVerifier::new(self.rules(at, head.block.block.header.group), head).ok()?;
         rest.iter().all(|part| verifier.accept(part.clone()).is_ok()).then_some(verifier)
     }
 
@@ -147,7 +152,7 @@ impl World {
     }
 
     fn start_export(&mut self, at: usize, group: GroupId, height: Height) {
-        let (store, rules) = (self.hosted(at, group).disk.store.clone(), self.rules(group));
+        let (store, rules) = (self.hosted(at, group).disk.store.clone(), self.rules(at, group));
         let export = Export::build((&store, height), &rules, Default::default(), PART_BYTES, &mut |_| Ok(()));
         self.sync_process(at).into_iter().zip(export).for_each(|(sync, export)| sync.export = Some(export));
         let takes = self.random.within(WORK_US);

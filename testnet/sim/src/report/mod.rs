@@ -67,6 +67,11 @@ pub struct Report {
     pub beside_stall: BTreeMap<GroupId, Beside>,
     /// Number of configuration changes; 0 unless the root group runs.
     pub changes: u64,
+    /// The epoch changes; all 0 unless the run has [`Epochs`](crate::Epochs).
+    pub epochs: EpochCounts,
+    /// The protocol version that each node's root replica reported as unsupported, by node index.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub unsupported: BTreeMap<usize, u32>,
     /// Number of completed snapshots of all balances.
     pub snapshots: usize,
     /// Longest time that a cross-shard transaction held locks, in milliseconds of block time.
@@ -106,6 +111,30 @@ pub struct Report {
     /// The predicted performance, if this was a prediction run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub prediction: Option<Prediction>,
+}
+
+/// Counts of the completed epoch changes of all groups, and of the faults that concern them. One change may be of
+/// several kinds.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct EpochCounts {
+    /// All changes.
+    pub changes: u64,
+    /// Changes that added a node.
+    pub joins: u64,
+    /// Changes that removed a node.
+    pub departures: u64,
+    /// Changes that gave a member another key.
+    pub rotations: u64,
+    /// Changes of the engine.
+    pub engine_swaps: u64,
+    /// Changes that gave a member its vote back.
+    pub rejoins: u64,
+    /// Disks that were lost or restored from a backup.
+    pub lost_disks: u64,
+    /// Envelopes forged with the keys of a retired epoch.
+    pub forged_envelopes: u64,
 }
 
 /// Counts of cross-shard transactions by outcome.
@@ -148,7 +177,9 @@ impl fmt::Display for Report {
                 "cross-shard {applied} applied, {conflicts} conflicted, {late} timed out, {failed} failed, "
             )?;
         }
-        if self.changes > 0 {
+        if self.epochs.changes > 0 {
+            write!(f, "{} epoch changes, {} lost disks, ", self.epochs.changes, self.epochs.lost_disks)?;
+        } else if self.changes > 0 {
             write!(f, "{} parameter changes, ", self.changes)?;
         }
         if self.pruned_blocks > 0 {

@@ -7,8 +7,9 @@ use crate::engines::EngineAdapter;
 use crate::world::Delivery;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use witan_replica::message::split_epoch;
 use witan_replica::{Admission, Message, Timer};
-use witan_types::{GroupId, TxId, Wire};
+use witan_types::{Epoch, GroupId, TxId, Wire};
 
 /// The number of events that are kept for a failure report.
 const RETAINED_EVENTS: usize = 40;
@@ -109,7 +110,7 @@ impl TraceEvent {
 
 /// Formats a message, truncated to 160 characters.
 fn name(adapter: &dyn EngineAdapter, bytes: &[u8]) -> String {
-    let full = match Message::decode(bytes) {
+    let full = match Message::decode(split_epoch(bytes).1) {
         Ok(Message::Engine(bytes)) => adapter.message(&bytes),
         Ok(message) => format!("{message:?}"),
         Err(error) => format!("{error}"),
@@ -132,13 +133,20 @@ struct Entry {
 pub(crate) struct Trace {
     /// The message and timer formatter of each group.
     adapters: BTreeMap<GroupId, &'static dyn EngineAdapter>,
+    /// The formatters of later epochs.
+    later: BTreeMap<(GroupId, Epoch), &'static dyn EngineAdapter>,
     hash: u64,
     newest: VecDeque<Entry>,
 }
 
 impl Trace {
     pub(crate) fn new(adapters: BTreeMap<GroupId, &'static dyn EngineAdapter>) -> Trace {
-        Trace { adapters, hash: 0xcbf2_9ce4_8422_2325, newest: VecDeque::new() }
+        Trace { adapters, later: BTreeMap::new(), hash: 0xcbf2_9ce4_8422_2325, newest: VecDeque::new() }
+    }
+
+    /// Sets the formatter for the messages of an epoch.
+    pub(crate) fn set_engine(&mut self, group: GroupId, epoch: Epoch, adapter: &'static dyn EngineAdapter) {
+        self.later.insert((group, epoch), adapter);
     }
 
     /// Mixes a number into the hash.
@@ -167,6 +175,9 @@ impl Trace {
             Admission::Elsewhere => (5, 0),
             Admission::MempoolFull => (6, 0),
             Admission::SignerFull => (7, 0),
+            Admission::NotPermitted => (8, 0),
+            Admission::QuotaExceeded => (9, 0),
+            Admission::NeedsProtocol(version) => (10, u64::from(*version)),
         };
         self.number(code);
         self.number(number);
@@ -211,7 +222,10 @@ impl Trace {
     pub(crate) fn newest(&self) -> Vec<String> {
         let line = |entry: &Entry| {
             let Entry { at_us, node, group, line } = entry;
-            let adapter = group.and_then(|group| self.adapters.get(&group).copied());
+            let epoch =
+                if let TraceEvent::Message { bytes, .. } = line { split_epoch(bytes).0 } else { Epoch(1) };
+            let adapter = group
+                .and_then(|group| self.later.get(&(group, epoch)).or(self.adapters.get(&group)).copied());
             let group = self.named(entry).map_or(String::new(), |group| format!("group {group}  "));
             let (ms, us) = (at_us / 1_000, at_us % 1_000);
             format!("{ms:>9}.{us:03} ms  node {node}  {group}{}", line.describe(adapter))

@@ -18,6 +18,9 @@ const BALANCE: u128 = 1_000;
 const OPERATORS: usize = 3;
 const THRESHOLD: u16 = 2;
 
+/// Number of validator keys that each node of a run with epochs holds.
+pub(crate) const KEYS_PER_NODE: usize = 3;
+
 impl Scenario {
     pub(crate) fn node_id(&self, index: usize) -> NodeId {
         NodeId(named_hash("node", index))
@@ -25,6 +28,29 @@ impl Scenario {
 
     pub(crate) fn validator_key(&self, index: usize) -> SecretKey {
         SecretKey::from_seed(named_hash("validator", index).0).under(self.scheme)
+    }
+
+    /// Returns a node's validator keys. The first is the one that genesis lists.
+    pub(crate) fn validator_keys(&self, index: usize) -> Vec<SecretKey> {
+        (0..if self.has_epochs() { KEYS_PER_NODE } else { 1 })
+            .map(|number| self.nth_key(index, number))
+            .collect()
+    }
+
+    fn nth_key(&self, index: usize, number: usize) -> SecretKey {
+        match number {
+            0 => self.validator_key(index),
+            _ => SecretKey::from_seed(named_hash(&format!("key {number}"), index).0).under(self.scheme),
+        }
+    }
+
+    /// Returns a node's identity with one of its keys.
+    pub(crate) fn validator(&self, index: usize, key: usize) -> GenesisValidator {
+        GenesisValidator {
+            name: format!("n{index}"),
+            key: self.nth_key(index, key).public(),
+            node: self.node_id(index),
+        }
     }
 
     /// Returns the operators' keys; empty without the root group.
@@ -52,7 +78,7 @@ impl Scenario {
     /// Returns the chain parameters. Except in predictions, timeouts are short, so that much happens in little virtual
     /// time.
     pub(crate) fn parameters(&self) -> Parameters {
-        if let Plan::Prospect(_) = self.plan {
+        if let Plan::Prospect(_) = *self.inner_plan() {
             return Parameters::default();
         }
         let block_time_ms = match self.seed % 3 {
@@ -61,7 +87,7 @@ impl Scenario {
             _ => 60,
         };
         let usual = Parameters::default();
-        let is_flood = matches!(self.plan, Plan::Flood(_));
+        let is_flood = matches!(*self.inner_plan(), Plan::Flood(_));
         Parameters {
             max_block_bytes: if is_flood { flood::BLOCK_BYTES } else { usual.max_block_bytes },
             block_time_ms,
@@ -77,7 +103,7 @@ impl Scenario {
 
     /// Returns the mempool limits of each replica.
     pub(crate) fn mempool(&self) -> Limits {
-        match self.plan {
+        match *self.inner_plan() {
             // A few accounts sign the whole load, so lift the per-signer limit.
             Plan::Prospect(_) => Limits { max_per_signer: usize::MAX, ..Limits::default() },
             Plan::Flood(flood) => flood.mempool(),
@@ -87,12 +113,12 @@ impl Scenario {
 
     /// Returns the ranges of the random delays.
     pub(crate) fn delays(&self) -> Delays {
-        if let Plan::Prospect(_) = self.plan { Delays::REALISTIC } else { Delays::WIDE }
+        if let Plan::Prospect(_) = *self.inner_plan() { Delays::REALISTIC } else { Delays::WIDE }
     }
 
     /// Returns the hardware model, which is empty except in predictions.
     pub(crate) fn machines(&self) -> Machines {
-        match &self.plan {
+        match self.inner_plan() {
             Plan::Prospect(prospect) => Machines::new(prospect.hardware),
             _ => Machines::default(),
         }
@@ -101,18 +127,13 @@ impl Scenario {
     pub(crate) fn genesis(&self) -> Genesis {
         let group =
             |id| GenesisGroup { id, engine: self.engine_of(id), members: self.members.get(&id).cloned() };
-        let validator = |index| GenesisValidator {
-            name: format!("n{index}"),
-            key: self.validator_key(index).public(),
-            node: self.node_id(index),
-        };
         let groups: Vec<_> = (0..=self.shards).map(GroupId).map(group).collect();
         let mut genesis = Genesis {
             name: "simulation".into(),
             time_ms: GENESIS_MS,
             devnet: true,
-            permissioned: groups.iter().any(|group| group.engine == EngineKind::Raft),
-            validators: (0..self.nodes).map(validator).collect(),
+            permissioned: self.has_epochs() || groups.iter().any(|group| group.engine == EngineKind::Raft),
+            validators: (0..self.nodes).map(|index| self.validator(index, 0)).collect(),
             followers: Vec::new(),
             operators: self.operators(),
             groups,

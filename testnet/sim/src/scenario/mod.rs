@@ -74,6 +74,16 @@ pub enum Relays {
     OfferOnce,
 }
 
+/// The epoch changes of a run.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Epochs {
+    /// Operators upgrade the network, and then change its validators, keys, shard members and engines. Validators lose
+    /// their disks and rejoin. Under [`Plan::CrashInPipeline`], the only change is the replacement of one validator.
+    Changing,
+    /// Operators upgrade to a protocol version that no node implements. The run ends once all nodes have reported it.
+    Unsupported,
+}
+
 /// The choice of signature scheme for a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Signatures {
@@ -193,6 +203,9 @@ pub enum CannotRun {
     /// Attacks were requested with more than one group.
     #[error("Byzantine validators are supported with one group only, but this run has {0}")]
     AttackedShards(u32),
+    /// Epoch changes were requested without the root group.
+    #[error("epoch changes need the root group")]
+    NoRoot,
 }
 
 impl fmt::Display for Scenario {
@@ -201,7 +214,7 @@ impl fmt::Display for Scenario {
         if let Some(file) = self.file() {
             return write!(f, "witan sim run {file} --seed {seed}");
         }
-        let prospect = if let Plan::Prospect(prospect) = &self.plan { Some(prospect) } else { None };
+        let prospect = if let Plan::Prospect(prospect) = self.inner_plan() { Some(prospect) } else { None };
         let verb = if prospect.is_some() { "predict" } else { "run" };
         write!(f, "witan sim {verb} -n {nodes} --engine {engine}")?;
         if self.shards != 1 {
@@ -212,7 +225,9 @@ impl fmt::Display for Scenario {
             let others = others.iter().map(|(group, engine)| format!("{group}={engine}"));
             write!(f, " --group-engines {}", others.collect::<Vec<_>>().join(","))?;
         }
-        if self.root {
+        if self.has_epochs() {
+            f.write_str(" --epochs")?;
+        } else if self.root {
             f.write_str(" --root")?;
         }
         if self.prunes() {
@@ -287,6 +302,13 @@ impl Scenario {
         Scenario { root: true, ..self }
     }
 
+    /// Enables epoch changes, with the root group and two spare nodes.
+    #[must_use]
+    pub fn with_epochs(self) -> Scenario {
+        let plan = Plan::Epochs(Epochs::Changing, Box::new(self.inner_plan().clone()));
+        Scenario { plan, root: true, followers: 2, ..self }
+    }
+
     /// Creates one shard per member list. Each list contains ascending validator indexes.
     #[must_use]
     pub fn among(self, members: &[&[u16]]) -> Scenario {
@@ -302,10 +324,13 @@ impl Scenario {
         Scenario { engines, ..self }
     }
 
-    /// Sets the fault plan.
+    /// Sets the fault plan. Epoch changes stay enabled.
     #[must_use]
     pub fn planned(self, plan: Plan) -> Scenario {
-        Scenario { plan, ..self }
+        match self.epochs().filter(|_| !matches!(plan, Plan::Epochs(..))) {
+            Some(epochs) => Scenario { plan: Plan::Epochs(epochs, Box::new(plan)), ..self },
+            None => Scenario { plan, ..self },
+        }
     }
 
     /// Sets the Byzantine behaviour.
@@ -336,14 +361,17 @@ impl Scenario {
         if let Some(group) = self.members.keys().find(|group| !self.has_members(**group)) {
             return Err(CannotRun::Members(*group, self.nodes.saturating_sub(1)));
         }
+        if self.has_epochs() && !self.root {
+            return Err(CannotRun::NoRoot);
+        }
         if self.attacks == Attacks::None {
             return Ok(());
         }
-        if self.shards > 1 || self.root {
+        if (self.shards > 1 || self.root) && !self.has_epochs() {
             return Err(CannotRun::AttackedShards(self.shards.saturating_add(u32::from(self.root))));
         }
-        match self.engine_of(GROUP) {
-            engine if engine.faults() == FaultModel::Crash => Err(CannotRun::Trusting(engine)),
+        match self.running().map(|group| self.engine_of(group)).find(|it| it.faults() == FaultModel::Crash) {
+            Some(engine) => Err(CannotRun::Trusting(engine)),
             _ if self.max_attackers() == 0 => Err(CannotRun::TooFew(self.nodes)),
             _ => Ok(()),
         }
@@ -361,7 +389,30 @@ impl Scenario {
 
     /// Whether nodes prune and run state sync.
     pub(crate) fn prunes(&self) -> bool {
-        matches!(self.plan, Plan::Pruning(_))
+        matches!(*self.inner_plan(), Plan::Pruning(_))
+    }
+
+    /// Whether groups leave their first epoch.
+    pub(crate) fn has_epochs(&self) -> bool {
+        self.epochs().is_some()
+    }
+
+    pub(crate) fn epochs(&self) -> Option<Epochs> {
+        if let Plan::Epochs(epochs, _) = self.plan { Some(epochs) } else { None }
+    }
+
+    /// Returns the plan without its epoch changes.
+    pub(crate) fn inner_plan(&self) -> &Plan {
+        let mut plan = &self.plan;
+        while let Plan::Epochs(_, inner) = plan {
+            plan = inner;
+        }
+        plan
+    }
+
+    /// Returns the number of Byzantine members that every group of genesis is large enough to tolerate.
+    pub(crate) fn tolerance(&self) -> usize {
+        self.members.values().map(Vec::len).fold(self.nodes, usize::min).saturating_sub(1) / 3
     }
 
     fn has_members(&self, group: GroupId) -> bool {
@@ -381,7 +432,7 @@ impl Scenario {
 
     /// Whether a node hosts a group, as a member or as a follower.
     pub(crate) fn is_hosted(&self, group: GroupId, at: usize) -> bool {
-        at >= self.nodes || self.validator_index(group, at).is_some()
+        self.has_epochs() || at >= self.nodes || self.validator_index(group, at).is_some()
     }
 
     pub(crate) fn engine_of(&self, group: GroupId) -> EngineKind {
@@ -406,6 +457,10 @@ impl Scenario {
     }
 
     fn max_attackers(&self) -> usize {
+        if self.has_epochs() {
+            // Larger groups keep room for a lost disk.
+            return self.tolerance().saturating_sub(1).max(self.tolerance().min(1));
+        }
         self.genesis().committee(GROUP).map_or(0, |committee| committee.max_faulty())
     }
 
@@ -420,7 +475,7 @@ impl Scenario {
         #[cfg(not(feature = "planted-faults"))]
         let is_planted = false;
         let is_plain = !is_planted && self.disks == Disks::Honest && self.relays == Relays::Patient;
-        match self.plan {
+        match *self.inner_plan() {
             Plan::CrashInPipeline(_) => 1,
             Plan::Prospect(_) => MIN_BATCH_BYTES,
             _ if is_plain && self.seed.is_multiple_of(2) => 1,
@@ -430,7 +485,7 @@ impl Scenario {
 
     /// The attackers and their attacks. Any twelve consecutive seeds cover every attack.
     pub fn attackers(&self) -> BTreeMap<usize, Attack> {
-        if let Plan::Timetable(timetable) = &self.plan {
+        if let Plan::Timetable(timetable) = self.inner_plan() {
             return timetable.attackers();
         }
         let mut random = Random::of(self.seed ^ ATTACKERS);

@@ -6,6 +6,7 @@ use crate::faults::pruning::RetentionFault;
 use crate::faults::timetable::Timetable;
 use crate::report::Beside;
 use crate::report::trace::TraceEvent;
+use crate::scenario::Epochs;
 use crate::workload::flood::{self, Flood};
 use crate::workload::operators;
 use crate::workload::prediction::Prospect;
@@ -56,6 +57,9 @@ pub enum Plan {
     /// Random faults while every node prunes as much as it may, optionally with a mutant of the retention rule. Long
     /// outages and deleted ledgers make nodes fetch snapshots.
     Pruning(Option<RetentionFault>),
+    /// Another plan with epoch changes, which need the root group. All nodes host all groups, and followers are spare
+    /// validators.
+    Epochs(Epochs, Box<Plan>),
 }
 
 /// Counts of the transactions that other groups commit while one is stalled.
@@ -90,11 +94,15 @@ impl StallWatch {
 impl World {
     /// Schedules the plan's initial events.
     pub(crate) fn begin_plan(&mut self) {
-        if self.scenario.root {
+        if self.scenario.has_epochs() {
+            self.plan_change();
+            self.schedule(operators::UPGRADE, SimEvent::OperatorTick);
+            self.schedule(operators::FIRST, SimEvent::EpochTick);
+        } else if self.scenario.root {
             self.schedule(operators::FIRST, SimEvent::OperatorTick);
         }
-        match &self.scenario.plan {
-            Plan::Drawn | Plan::Pruning(_) => {
+        match self.scenario.inner_plan() {
+            Plan::Drawn | Plan::Pruning(_) | Plan::Epochs(..) => {
                 self.schedule(1_000_000, SimEvent::ClientTick);
                 self.schedule(1_000_000, SimEvent::InjectFault);
                 if self.scenario.prunes() {
@@ -128,8 +136,8 @@ impl World {
 
     /// Runs the plan's action that is due.
     pub(crate) fn plan_step(&mut self) {
-        match self.scenario.plan {
-            Plan::Drawn | Plan::Timetable(_) | Plan::Pruning(_) => {}
+        match *self.scenario.inner_plan() {
+            Plan::Drawn | Plan::Timetable(_) | Plan::Pruning(_) | Plan::Epochs(..) => {}
             Plan::Prospect(_) => self.begin_to_measure(),
             Plan::Flood(flood) => self.flood_step(flood),
             Plan::CrashAt { .. } => self.submit_everywhere(),
@@ -155,7 +163,7 @@ impl World {
     /// Counts a cross-group message that is about to reach a node, and triggers the planned crash if it is due.
     pub(crate) fn count_crossing(&mut self) {
         self.crossings += u64::from(self.healed_us.is_none());
-        if let Plan::CrashAt { node, message } = self.scenario.plan
+        if let Plan::CrashAt { node, message } = *self.scenario.inner_plan()
             && self.crossings == message
             && self.healed_us.is_none()
             && self.crashes == 0

@@ -2,5 +2,6 @@
 
 pub(crate) mod clients;
 pub(crate) mod flood;
+mod membership;
 pub(crate) mod operators;
 pub(crate) mod prediction;

@@ -1,8 +1,9 @@
 //! Simulated operators, for runs with the root group.
 //!
-//! They approve parameter changes during the fault phase. After the heal, every group must adopt the latest parameters.
+//! They approve parameter changes during the fault phase, and in runs with epochs mostly membership changes. After the heal, every group must adopt the latest parameters.
 
 use crate::checkers::{Failure, Promise};
+use crate::scenario::plan::Plan;
 use crate::scenario::{LIFETIME_MS, Scenario};
 use crate::world::{ReplicaEvent, SimEvent, World};
 use witan_checks::sign;
@@ -14,6 +15,9 @@ use witan_types::{Change, ChangeKind, Genesis, GroupId, Op, SecretKey, SignedTra
 /// Time of the first approval, and (`PAUSE`) the interval between approvals, in microseconds.
 pub(crate) const FIRST: u64 = 1_200_000;
 const PAUSE: std::ops::RangeInclusive<u64> = 50_000..=600_000;
+/// Time of the first approval in a run with epochs, in microseconds. Half of the runs with random faults wait
+/// until `FIRST`, so that the upgrade meets faults.
+pub(crate) const UPGRADE: u64 = 500_000;
 
 /// The operators that may change the configuration.
 #[derive(Debug)]
@@ -23,11 +27,19 @@ pub(crate) struct SimOperators {
     salt: u64,
     /// The version that the run must reach: one above the version at the heal.
     target: Option<u64>,
+    /// In a run with epochs: the change that all operators approve until it commits.
+    planned: Option<Change>,
 }
 
 impl SimOperators {
     pub(crate) fn new(scenario: &Scenario, genesis: &Genesis) -> SimOperators {
-        SimOperators { keys: scenario.operator_keys(), genesis: genesis.clone(), salt: 0, target: None }
+        SimOperators {
+            keys: scenario.operator_keys(),
+            genesis: genesis.clone(),
+            salt: 0,
+            target: None,
+            planned: None,
+        }
     }
 
     /// Returns one of two competing changes for a version.
@@ -65,7 +77,49 @@ impl World {
     /// Requires one more change after the heal.
     pub(crate) fn require_change(&mut self) {
         let version = self.newest_configuration().map(|configuration| configuration.version);
+        // Approvals of the planned change may still be on their way.
+        let version = version.max(self.operators.planned.as_ref().map(|change| change.version));
         self.operators.target = version.map(|version| version.saturating_add(1));
+    }
+
+    /// Draws the change that follows the planned one.
+    pub(crate) fn plan_change(&mut self) {
+        let version = self.operators.planned.as_ref().map_or(1, |change| change.version) + 1;
+        self.operators.planned = Some(match self.draw_action() {
+            Some(action) => Change { version, kind: ChangeKind::Action(action) },
+            None => self.operators.change(version, 0),
+        });
+    }
+
+    /// Submits every operator's approval of the planned change.
+    pub(crate) fn approve_planned(&mut self) {
+        if let Some(change) = self.operators.planned.clone() {
+            self.submit_approvals(&change, 0..self.operators.keys.len());
+        }
+    }
+
+    /// Approves the planned change until it has reached `version`, and then plans the next.
+    fn pursue_plan(&mut self, version: u64) {
+        let is_random = matches!(*self.scenario.inner_plan(), Plan::Drawn | Plan::Pruning(_));
+        if is_random && self.now_us < FIRST && self.scenario.seed % 4 < 2 {
+            return;
+        }
+        if self.operators.planned.as_ref().is_some_and(|change| change.version <= version) {
+            if !is_random || self.is_settling {
+                return;
+            }
+            self.plan_change();
+        }
+        self.approve_planned();
+    }
+
+    fn submit_approvals(&mut self, change: &Change, operators: std::ops::Range<usize>) {
+        let wall_ms = self.wall_ms();
+        for index in operators {
+            let Some(approval) = self.operators.approval(index, change.clone(), wall_ms) else { continue };
+            let at = self.random.index(self.nodes.len());
+            self.schedule_replica(500, at, GroupId::ROOT, ReplicaEvent::Submit(approval.into()));
+        }
     }
 
     /// Submits approvals. Before the heal, one random operator approves one of two competing changes. After it, all
@@ -78,6 +132,9 @@ impl World {
         let pause = self.random.within(PAUSE);
         self.schedule(pause, SimEvent::OperatorTick);
         let Some(version) = newest else { return };
+        if self.scenario.has_epochs() && self.operators.target.is_none() {
+            return self.pursue_plan(version);
+        }
         let count = self.operators.keys.len();
         let (choice, places) = match self.operators.target {
             Some(_) => (0, 0..count),
@@ -87,12 +144,7 @@ impl World {
             }
         };
         let change = self.operators.change(version.saturating_add(1), choice);
-        let wall_ms = self.wall_ms();
-        for index in places {
-            let Some(approval) = self.operators.approval(index, change.clone(), wall_ms) else { continue };
-            let at = self.random.index(self.nodes.len());
-            self.schedule_replica(500, at, GroupId::ROOT, ReplicaEvent::Submit(approval.into()));
-        }
+        self.submit_approvals(&change, places);
     }
 
     /// Checks that the change required after the heal has committed, and that every group on every honest disk has the
@@ -123,6 +175,6 @@ impl World {
                 }
             }
         }
-        Ok(())
+        if self.scenario.has_epochs() { self.check_epochs_settled() } else { Ok(()) }
     }
 }

@@ -161,7 +161,7 @@ impl fmt::Display for Prediction {
 
 impl World {
     fn prospect(&self) -> Option<&Prospect> {
-        if let Plan::Prospect(prospect) = &self.scenario.plan { Some(prospect) } else { None }
+        if let Plan::Prospect(prospect) = self.scenario.inner_plan() { Some(prospect) } else { None }
     }
 
     pub(crate) fn begin_prediction(&mut self, lasts: Duration) {

@@ -63,6 +63,10 @@ impl World {
                     self.with_host(at, |host, now| host.on_request_failed(now, id));
                 }
             }
+            ReplicaEvent::Rejoin => {
+                self.trace.event_in(self.now_us, at, group, TraceEvent::Fault("asks to rejoin".into()));
+                self.step(at, group, Event::Rejoin);
+            }
             ReplicaEvent::Load(list) => self.admit(at, group, list),
             ReplicaEvent::Submit(_) if self.crash_point(at, Step::Asked) => {}
             ReplicaEvent::Submit(transaction) => self.submit(at, group, transaction),

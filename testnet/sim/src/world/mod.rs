@@ -1,6 +1,7 @@
 //! The discrete-event loop and the state of a run: nodes, network, clocks and checkers.
 
 mod delivery;
+mod epochs;
 mod phases;
 mod sampling;
 
@@ -11,6 +12,7 @@ use crate::faults::CLOCK_ERROR_MS;
 use crate::faults::active::Faults;
 use crate::faults::byzantine::Attackers;
 use crate::faults::crash_points::CrashPoints;
+use crate::faults::epochs::EpochFaults;
 use crate::faults::pruning::PruningEvent;
 use crate::faults::timetable::{Course, TimetableEvent};
 use crate::host::disk::Disk;
@@ -34,7 +36,7 @@ use witan_consensus::engine::{Seq, Tick};
 use witan_ledger::Directory;
 use witan_replica::attack::Attack;
 use witan_replica::{Now, Timer, WriteSeq};
-use witan_types::{Envelope, Genesis, GroupId, Height, IdentifiedTransaction, NodeId};
+use witan_types::{Envelope, Genesis, GroupId, Height, IdentifiedTransaction, NodeId, SecretKey};
 
 /// Interval of the periodic checks, in microseconds.
 pub(crate) const CHECK_INTERVAL_US: u64 = 40_000;
@@ -95,6 +97,8 @@ pub(crate) enum ReplicaEvent {
     /// A cross-group message from another group's replica on this node.
     Envelope(Arc<Envelope>),
     Submit(IdentifiedTransaction),
+    /// The node's operator asks for its vote back.
+    Rejoin,
     /// A bulk submission from a prediction or flood workload.
     Load(Vec<IdentifiedTransaction>),
 }
@@ -108,6 +112,7 @@ pub(crate) enum SimEvent {
     CpuDone(usize, u64, NodeEvent),
     ClientTick,
     OperatorTick,
+    EpochTick,
     /// The plan's next action is due.
     PlanStep,
     /// All faults heal, in a run without random faults.
@@ -127,6 +132,7 @@ pub(crate) enum SimEvent {
 pub(crate) struct World {
     pub(crate) scenario: Scenario,
     pub(crate) genesis: Genesis,
+    /// The newest directory that an honest node has executed.
     pub(crate) directory: Arc<Directory>,
     pub(crate) random: Random,
     pub(crate) now_us: u64,
@@ -137,6 +143,11 @@ pub(crate) struct World {
     pub(crate) last_id: u64,
     pub(crate) nodes: Vec<Node>,
     pub(crate) ids: Vec<NodeId>,
+    /// The validator keys of each machine.
+    pub(crate) keys: Vec<Vec<SecretKey>>,
+    pub(crate) epoch_faults: EpochFaults,
+    /// The protocol version that each node has reported as unsupported.
+    pub(crate) unsupported: BTreeMap<usize, u32>,
     pub(crate) faults: Faults,
     /// The ID of each open connection, keyed by its two node indexes, lower first.
     pub(crate) links: BTreeMap<(usize, usize), u64>,
@@ -191,15 +202,21 @@ impl World {
         let attackers = attackers(&scenario, &places, &genesis);
         let mut homes: Vec<usize> = (0..scenario.all_nodes()).collect();
         homes.extend(attackers.twins().originals());
-        let keys = (0..scenario.nodes).map(|place| scenario.validator_key(place).public()).collect();
+        let keys: Vec<_> = (0..scenario.all_nodes()).map(|at| scenario.validator_keys(at)).collect();
+        let public = keys.iter().map(|keys| keys.iter().map(SecretKey::public).collect()).collect();
         let nodes = homes.iter().map(|home| node(&scenario, *home, &mut random)).collect();
         let drawn_us = [20_000, 40_000, 100_000].get(random.index(3)).copied().unwrap_or(40_000);
+        // Transactions take most of a run's CPU time, which runs with epochs spend on more seeds.
+        let drawn_us = if scenario.has_epochs() { 3 * drawn_us } else { drawn_us };
         let client_pause_us = scenario.client_pause_us().unwrap_or(drawn_us);
         let chain = |group| (group, GroupCheckers::new(&scenario, &genesis, group));
         World {
             ids: homes.iter().map(|home| scenario.node_id(*home)).collect(),
-            accountability: Accountability::new(keys, scenario.scheme, places.into_keys().collect()),
+            accountability: Accountability::new(public, scenario.scheme, places.into_keys().collect()),
             attackers,
+            keys,
+            epoch_faults: EpochFaults::default(),
+            unsupported: BTreeMap::new(),
             clients: Clients::new(&scenario, &genesis),
             operators: SimOperators::new(&scenario, &genesis),
             checkers: scenario.running().map(chain).collect(),
@@ -246,6 +263,7 @@ impl World {
 
     /// Runs to the end or to the first violated invariant.
     pub(crate) fn run(&mut self) {
+        self.adopt_directory();
         self.apply_faults();
         self.begin_plan();
         self.schedule(1_000_000, SimEvent::PeriodicCheck);
@@ -258,7 +276,7 @@ impl World {
             self.now_us = at;
             self.dispatch(event);
         }
-        if self.violation.is_none() {
+        if self.violation.is_none() && self.unsupported.is_empty() {
             self.final_checks();
         }
     }
@@ -363,6 +381,7 @@ impl World {
             }
             SimEvent::ClientTick => self.client_tick(),
             SimEvent::OperatorTick => self.operator_tick(),
+            SimEvent::EpochTick => self.epoch_tick(),
             SimEvent::PlanStep => self.plan_step(),
             SimEvent::Heal => {
                 self.counts = true;
@@ -403,21 +422,30 @@ impl World {
 fn attackers(scenario: &Scenario, places: &BTreeMap<usize, Attack>, genesis: &Genesis) -> Attackers {
     let of = |(place, attack): (&usize, &Attack)| (*place, scenario.rewriters(*place, *attack, genesis));
     let attackers = Attackers::new(places.iter().map(of).collect(), scenario.seed, scenario.all_nodes());
-    if matches!(scenario.plan, Plan::Timetable(_)) { attackers.initially_honest() } else { attackers }
+    if matches!(*scenario.inner_plan(), Plan::Timetable(_)) {
+        attackers.initially_honest()
+    } else {
+        attackers
+    }
 }
 
 /// Creates a node on machine `home`, not yet started.
 fn node(scenario: &Scenario, home: usize, random: &mut Random) -> Node {
     let hosted = |group| Hosted {
-        disk: Disk::new(scenario.disks.of(home), matches!(scenario.plan, Plan::CrashInPipeline(_))),
-        write_ahead: WriteAhead::new(scenario.adapter(group)),
+        disk: Disk::new(scenario.disks.of(home), matches!(*scenario.inner_plan(), Plan::CrashInPipeline(_))),
+        write_ahead: WriteAhead::new(group),
         order: Order::starts(home, None, 0),
+        opened_unmarked: false,
     };
     let drawn_ms = i64::try_from(random.below(2 * CLOCK_ERROR_MS)).unwrap_or(0) - CLOCK_ERROR_MS as i64;
     Node {
         incarnation: 0,
         // Timetables and predictions have no baseline clock error; only explicit faults skew their clocks.
-        skew_ms: if matches!(scenario.plan, Plan::Timetable(_) | Plan::Prospect(_)) { 0 } else { drawn_ms },
+        skew_ms: if matches!(*scenario.inner_plan(), Plan::Timetable(_) | Plan::Prospect(_)) {
+            0
+        } else {
+            drawn_ms
+        },
         process: None,
         paused_events: Vec::new(),
         staged: Vec::new(),

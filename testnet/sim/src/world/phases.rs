@@ -15,6 +15,11 @@ use witan_types::{GroupId, Height, IdentifiedTransaction, Key, SignedTransaction
 const MIN_BLOCKS: u64 = 50;
 /// A run counts only if it injected this many kinds of fault.
 const MIN_FAULT_KINDS: usize = 3;
+/// A run with epochs counts only if its groups completed this many changes, on average, during the fault phase.
+const MIN_EPOCH_CHANGES: u64 = 3;
+/// Runs with epochs have more nodes and groups, so they divide the minimum number of blocks and the minimum length of
+/// the fault phase by this.
+const EPOCH_RUNS_SHORTER: u64 = 2;
 /// Minimum length of the fault phase, in microseconds. It is extended until the run counts.
 const MIN_FAULT_PHASE_US: u64 = 10_000_000;
 /// Maximum length of the fault phase, in microseconds, even if the run does not count yet.
@@ -33,7 +38,7 @@ impl World {
         if self.healed_us.is_some() {
             return;
         }
-        if let Plan::Prospect(prospect) = &self.scenario.plan {
+        if let Plan::Prospect(prospect) = self.scenario.inner_plan() {
             return self.offer(prospect.offered);
         }
         // A cross-shard transaction holds its locks for many blocks, so a higher rate would only queue on the few keys.
@@ -66,10 +71,15 @@ impl World {
 
     pub(crate) fn inject_random_fault(&mut self) {
         let kinds = self.faults.counts.len();
-        self.counts = self.lowest_height() >= MIN_BLOCKS && kinds >= MIN_FAULT_KINDS;
+        let divisor = if self.scenario.has_epochs() { EPOCH_RUNS_SHORTER } else { 1 };
+        self.counts = self.lowest_height() >= MIN_BLOCKS / divisor && kinds >= MIN_FAULT_KINDS;
+        if self.scenario.has_epochs() {
+            self.counts &= self.epoch_counts().changes >= MIN_EPOCH_CHANGES * self.checkers.len() as u64;
+        }
         let planted = !self.scenario.disks.are_durable();
         let most = if planted { MAX_MUTANT_FAULT_PHASE_US } else { MAX_FAULT_PHASE_US };
-        let least = if self.scenario.prunes() { pruning::FAULT_PHASE_US } else { MIN_FAULT_PHASE_US };
+        let least =
+            if self.scenario.prunes() { pruning::FAULT_PHASE_US } else { MIN_FAULT_PHASE_US / divisor };
         if self.now_us >= most || (self.counts && self.now_us >= least) {
             return if self.scenario.prunes() { self.settle() } else { self.heal() };
         }
@@ -103,7 +113,10 @@ impl World {
             for (place, at) in honest.iter().enumerate() {
                 // Crash enumeration studies specific transactions, so it adds no other cross-shard ones.
                 let reads_all = place == 0
-                    && !matches!(self.scenario.plan, Plan::CrashAt { .. } | Plan::CrashInPipeline(_));
+                    && !matches!(
+                        *self.scenario.inner_plan(),
+                        Plan::CrashAt { .. } | Plan::CrashInPipeline(_)
+                    );
                 let wanted = self.clients.long_lived(&mut self.random, wall_ms, group, reads_all);
                 if let Some(transaction) = wanted {
                     liveness.submitted(transaction.id());
@@ -141,9 +154,9 @@ impl World {
         self.crashes += 1;
         let lags = self.faults.has_ledger_lag(self.home(at));
         let planned = self.planned_crash().or(lags.then_some(Crash::Power));
-        let World { nodes, random, .. } = self;
+        let World { nodes, random, directory, .. } = self;
         if let Some(node) = nodes.get_mut(at) {
-            node.crash(planned, random);
+            node.crash(planned, random, directory);
         }
         // Shards persist at different moments, so with several the sum of balances is only meaningful at rest.
         let has_ledger = self.scenario.disks.of(self.home(at)) != Disks::LoseLedger;

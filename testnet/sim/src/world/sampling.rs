@@ -97,6 +97,9 @@ impl World {
             }
         }
         late.sort_by_key(|(reached, ..)| *reached);
+        if let Some((_, _, broken)) = late.first_mut().filter(|_| self.scenario.has_epochs()) {
+            broken.what += &self.describe_epochs();
+        }
         self.recovered = recovered;
         self.done = recovered || !late.is_empty();
         late.into_iter().for_each(|(_, group, broken)| self.record_group_result(group, Err(broken)));
@@ -126,7 +129,7 @@ impl World {
         let result = self.recorder.check_history();
         self.record_result(result);
         // Random faults can stall a group for longer than any timeout, so lock durations are bounded only here.
-        if matches!(self.scenario.plan, Plan::CrashAt { .. }) {
+        if matches!(*self.scenario.inner_plan(), Plan::CrashAt { .. }) {
             let locked = self.locking.within(self.genesis.parameters.prepare_timeout_ms);
             self.record_result(locked);
         }
@@ -170,6 +173,8 @@ impl World {
             messages: self.messages,
             crossings: self.crossings,
             changes: self.changes(),
+            epochs: self.epoch_counts(),
+            unsupported: self.unsupported.clone(),
             across: self.recorder.across(),
             beside_stall: self.stall.beside,
             snapshots: self.recorder.snapshots_read,

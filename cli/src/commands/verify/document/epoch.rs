@@ -32,7 +32,7 @@ pub(in super::super) fn checkpoint(text: &str) -> Result<Verifier, String> {
 /// # Errors
 /// Why it proves none.
 pub(in super::super) fn learn(text: &str, verifier: &mut Verifier) -> Result<(), String> {
-    let document = read(text)?;
+    let document = super::read_with_epochs(text, verifier)?;
     let proof = proof_of(&document)?;
     if proof.format != EPOCH_PROOF_FORMAT {
         return Err(format!(

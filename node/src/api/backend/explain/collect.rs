@@ -37,7 +37,7 @@ impl NodeBackend {
         let mut situation = self.situation();
         match self.log.evidence(None, MAX_EVIDENCE) {
             Ok(evidence) => {
-                situation.accused = accused(&self.directory, evidence, self.shared.clock.wall_ms());
+                situation.accused = accused(&self.directory(), evidence, self.shared.clock.wall_ms());
             }
             // Continue: the rest of the diagnosis matters most when the disk is failing.
             Err(error) => tracing::error!(%error, "can't read the equivocation evidence"),
@@ -58,7 +58,10 @@ impl NodeBackend {
             node: self.own_name(),
             live: self.shared.is_live(),
             stopping: self.shared.is_stopping(),
-            is_validator: self.validator.is_some(),
+            is_validator: self.own_place().is_some(),
+            standings: views.iter().map(|view| (view.status.group, view.status.standing)).collect(),
+            has_actions: self.directory().roster().protocol >= witan_types::action::ACTIONS_PROTOCOL,
+            changes: self.changes_under_way(),
             clocks: self.clocks(&views),
             groups,
             elsewhere: self.remote_groups(&connected, &on_other_chain),
@@ -96,7 +99,7 @@ impl NodeBackend {
     ) -> GroupSituation {
         let (status, progress) = (&view.status, &view.progress);
         let reached = &status.connected_validators;
-        let members = self.directory.members(status.group).iter().zip(0_u16..);
+        let members = status.epoch.members.iter().zip(0_u16..);
         // Every responsive member reports its clock, so a clock sample shows that it is sending.
         let is_sending =
             |place| status.clocks_ahead_ms.iter().any(|(told, _)| *told == ValidatorIndex(place));
@@ -105,7 +108,7 @@ impl NodeBackend {
             reached: reached.contains(&ValidatorIndex(place)) && !on_other_chain.contains(&entry.node),
             connected: connected.contains(&entry.node) && !on_other_chain.contains(&entry.node),
             heard: is_sending(place),
-            is_me: entry.node == self.node && self.validator.is_some(),
+            is_me: entry.node == self.node && self.keys.contains(&entry.key),
         });
         let consensus = status.consensus.as_ref();
         let next = status.next_timeout.map(|left| u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
@@ -138,14 +141,24 @@ impl NodeBackend {
         }
     }
 
+    /// The groups that wait for joiners, with their names.
+    fn changes_under_way(&self) -> Vec<(GroupId, Vec<String>)> {
+        let directory = self.directory();
+        let awaited = directory
+            .groups()
+            .map(|(group, _)| (group, super::super::membership::awaited(&directory, group)));
+        awaited.filter(|(_, names)| !names.is_empty()).collect()
+    }
+
     /// Describes the remote groups, using only the connection state of their members.
     fn remote_groups(
         &self,
         connected: &BTreeSet<NodeId>,
         on_other_chain: &BTreeSet<NodeId>,
     ) -> Vec<RemoteGroup> {
+        let directory = self.directory();
         let remote = |group: GroupId| {
-            let members = self.directory.members(group).iter().map(|entry| {
+            let members = directory.members(group).iter().map(|entry| {
                 let connected = connected.contains(&entry.node) && !on_other_chain.contains(&entry.node);
                 Member {
                     name: entry.name.clone(),
@@ -155,17 +168,17 @@ impl NodeBackend {
                     is_me: false,
                 }
             });
-            let quorum = self.directory.group(group)?.committee.quorum();
+            let quorum = directory.group(group)?.committee.quorum();
             Some(RemoteGroup { group, members: members.collect(), quorum })
         };
-        self.directory.shards().filter(|group| self.remote.has(*group)).filter_map(remote).collect()
+        directory.shards().filter(|group| self.remote.has(*group)).filter_map(remote).collect()
     }
 
     /// Returns the clock offset of each other validator, once per validator; positive means ahead of this node.
     fn clocks(&self, views: &[std::sync::Arc<View>]) -> Vec<(String, i64)> {
         let mut clocks: Vec<(String, i64)> = Vec::new();
         for view in views {
-            let members = self.directory.members(view.status.group);
+            let members = &view.status.epoch.members;
             for (place, ahead) in &view.status.clocks_ahead_ms {
                 let Some(entry) = members.get(usize::from(place.0)) else { continue };
                 if !clocks.iter().any(|(name, _)| *name == entry.name) {
@@ -180,7 +193,7 @@ impl NodeBackend {
     fn locks_held(&self) -> Vec<Lock> {
         let now_ms = self.shared.clock.wall_ms();
         let mut held: Vec<Lock> = Vec::new();
-        for (group, store) in &self.stores {
+        for (group, store) in self.stores.iter() {
             let owns = |key: &Key| self.group_of(key) == *group;
             let (locks, _) = reading::locks(store, &owns, None, MAX_LOCKED, MAX_RECORDS);
             for StoredLock { key, id, since_height, awaits, .. } in locks {
@@ -221,9 +234,14 @@ impl NodeBackend {
 pub(super) fn accused(directory: &Directory, mut evidence: Vec<StoredEvidence>, now_ms: u64) -> Vec<Accused> {
     evidence.sort_by_key(|piece| Reverse(piece.seen_ms));
     let mut accused: Vec<Accused> = Vec::new();
-    for StoredEvidence { group, validator, conflict, seen_ms, .. } in evidence {
-        let members = directory.members(group);
-        let Some(entry) = members.get(usize::from(validator.0)) else { continue };
+    for StoredEvidence { group, epoch, validator, conflict, seen_ms, .. } in evidence {
+        let Some(entry) = directory.epoch(group, epoch).and_then(|it| it.members.get(validator.at())) else {
+            continue;
+        };
+        // The evidence against a key that has been retired needs no more action.
+        if directory.validators().iter().all(|known| known.key != entry.key) {
+            continue;
+        }
         if accused.iter().all(|known| known.name != entry.name) {
             let age = Duration::from_millis(now_ms.saturating_sub(seen_ms));
             accused.push(Accused { name: entry.name.clone(), group, conflict, age });

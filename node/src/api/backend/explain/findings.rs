@@ -39,6 +39,7 @@ pub(super) fn diagnose(situation: &Situation) -> Vec<Found> {
     network::strangers(situation, &mut found);
     network::mute(situation, &mut found);
     network::absent(situation, &mut found);
+    joiners(situation, &mut found);
     node::faults(situation, &mut found);
     network::foreign_peers(situation, &mut found);
     found
@@ -53,4 +54,14 @@ fn info(reason: &str, group: Option<GroupId>, nodes: &[&str], text: String, fix:
 /// Creates a finding that makes the node not ready.
 fn critical(reason: &str, group: Option<GroupId>, nodes: &[&str], text: String, fix: String) -> Found {
     Found { ready: false, ..info(reason, group, nodes, text, fix) }
+}
+
+/// Reports the joiners that a change of members waits for.
+fn joiners(situation: &Situation, found: &mut Vec<Found>) {
+    let Some((group, names)) = situation.changes.first() else { return };
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    let text = format!("Group {group} keeps its members until {} has caught up.", names.join(", "));
+    let fix =
+        "Start the joining validator with its new key, or cancel with `witan validator remove NAME`.".into();
+    found.push(info("AWAITING_JOINER", Some(*group), &names, text, fix));
 }

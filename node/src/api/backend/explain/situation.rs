@@ -19,8 +19,14 @@ pub(super) struct Situation {
     pub(super) node: String,
     pub(super) live: bool,
     pub(super) stopping: bool,
-    /// Whether genesis lists this node as a validator.
+    /// Whether this node is a validator.
     pub(super) is_validator: bool,
+    /// This node's part in each hosted group.
+    pub(super) standings: BTreeMap<GroupId, witan_replica::Standing>,
+    /// Whether the network's protocol version lets validators rejoin.
+    pub(super) has_actions: bool,
+    /// The groups whose change of members waits for these joiners.
+    pub(super) changes: Vec<(GroupId, Vec<String>)>,
     /// The hosted groups.
     pub(super) groups: Vec<GroupSituation>,
     /// The remote groups, of which only member connectivity is known.

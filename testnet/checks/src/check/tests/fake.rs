@@ -357,6 +357,8 @@ impl Source for FakeNode {
                 syncing: false,
                 oldest_height: 0,
                 state_sync: None,
+                epoch: None,
+                standing: None,
             }
         };
         Ok(NodeStatus {

@@ -14,7 +14,7 @@ use crate::scenario::Scenario;
 use std::collections::{BTreeMap, BTreeSet};
 use witan_consensus::engine::Instance;
 use witan_replica::attack::{Attack, Attacker, Letter, Said};
-use witan_types::{Epoch, Genesis, GroupId, NodeId, ValidatorIndex};
+use witan_types::{EngineKind, Epoch, Genesis, GroupId, NodeId, SecretKey, ValidatorIndex};
 
 /// A Byzantine node's message rewriter for each of its groups.
 pub(crate) type Rewriters = BTreeMap<GroupId, Attacker>;
@@ -45,6 +45,21 @@ impl Attackers {
     /// Replaces a node's behaviour. With empty `rewriters`, its messages pass unchanged.
     pub(crate) fn set_rewriters(&mut self, at: usize, rewriters: Rewriters) {
         self.attackers.insert(at, rewriters);
+    }
+
+    /// Moves an attacker to its seat in another epoch of a group.
+    pub(crate) fn retarget(
+        &mut self,
+        at: usize,
+        instance: Instance,
+        engine: EngineKind,
+        (index, key): (ValidatorIndex, SecretKey),
+    ) -> Option<()> {
+        let attacker = self.attackers.get_mut(&at)?.get_mut(&instance.group)?;
+        if attacker.instance() != instance {
+            *attacker = Attacker::new(attacker.attack(), instance, engine, index, key);
+        }
+        Some(())
     }
 
     /// Starts the twin of `first` with this audience, or stops it if the audience is empty.

@@ -4,6 +4,7 @@ use super::super::situation::{GroupSituation, Situation};
 use super::super::words::{by_count, listed, seconds};
 use super::{Found, critical, info};
 use std::time::Duration;
+use witan_replica::Standing;
 use witan_replica::host::state_sync::{SyncPhase, SyncProgress};
 
 /// The allowance for message latency, added to the clock drift that genesis permits.
@@ -62,6 +63,7 @@ pub(super) fn vote(situation: &Situation, found: &mut Vec<Found>) {
     if !situation.groups.iter().any(GroupSituation::lacks_own_vote) {
         return;
     }
+    let has = |standing: Standing| situation.standings.values().any(|own| *own == standing);
     let (text, fix) = if situation.voting_paused {
         (
             format!("{me} is not voting: voting was paused through its admin socket."),
@@ -74,13 +76,26 @@ pub(super) fn vote(situation: &Situation, found: &mut Vec<Found>) {
                 "Check {me}'s disk and other processes that write to it. Voting resumes once the disk has caught up."
             ),
         )
+    } else if has(Standing::Lost) {
+        let upgrade =
+            if situation.has_actions { "" } else { " The network needs `witan chain upgrade` first." };
+        (
+            format!("{me} is not voting: it has lost its signing records."),
+            format!(
+                "Make sure that no other node runs with its key, then run `witan validator rejoin --home DIR`.{upgrade}"
+            ),
+        )
+    } else if has(Standing::Rejoining) {
+        (
+            format!("{me} is not voting: it has asked to rejoin, and waits for the next epoch."),
+            "It rejoins once it has caught up and the other members have a quorum. After five rejoins, a validator gets one \
+             every eight hours."
+                .into(),
+        )
     } else {
         (
-            format!("{me} is not voting: it has lost its voting records, or blocks from its ledger."),
-            format!(
-                "{me}'s startup log says which was lost and when voting resumes. See docs/operating.md for \
-                 the causes."
-            ),
+            format!("{me} is not voting: it lacks blocks, or has not heard from a quorum since it started."),
+            "It votes once it has caught up.".into(),
         )
     };
     // The node stays ready: it still serves reads and accepts transactions.

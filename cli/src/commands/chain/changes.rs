@@ -1,0 +1,69 @@
+//! The commands of `witan chain` that operators approve.
+
+use super::{access, recover};
+use crate::commands::governance::{self, Options};
+use crate::commands::validator;
+use crate::context::Context;
+use crate::error::CliError;
+use std::collections::BTreeSet;
+use witan_rpc::MembershipView;
+use witan_types::{Action, EngineKind, GroupId, NEWEST_PROTOCOL};
+
+#[derive(clap::Subcommand, Debug)]
+pub(super) enum What {
+    /// Raise the protocol version to the newest that this release supports
+    #[command(after_help = "Example:\n  witan chain upgrade --from operator.key\n\n\
+        If the network has no operators, every validator approves with --from HOME/keys/validator.key.")]
+    Upgrade(Options),
+    /// Change a group's consensus engine, keeping its data
+    #[command(after_help = "Example:\n  witan chain set-engine --group 1 pbft --from operator.key")]
+    SetEngine {
+        /// New engine: hotstuff, pbft or raft (permissioned networks only)
+        engine: EngineKind,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Change which validators run a shard
+    #[command(after_help = "Example:\n  witan chain set-members --group 2 v0,v1,v2,v5 --from operator.key")]
+    SetMembers {
+        /// Names of all new members
+        #[arg(required = true, value_name = "NAME", value_delimiter = ',')]
+        members: Vec<String>,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Restart a group that has lost its quorum for good; may lose unsealed blocks
+    #[command(after_help = recover::EXAMPLE)]
+    Recover(recover::Args),
+    /// List and change the accounts that may sign, and their quotas
+    #[command(
+        subcommand,
+        after_help = "Example:\n  witan chain signers allow 0 1\n  witan chain signers restrict"
+    )]
+    Signers(access::Signers),
+    /// List and change the followers of a permissioned network
+    #[command(subcommand, after_help = "Example:\n  witan chain followers list")]
+    Followers(access::Followers),
+}
+
+pub(super) async fn run(what: What, group: GroupId, context: &Context) -> Result<(), CliError> {
+    match what {
+        What::Upgrade(options) => {
+            governance::run(&options, context, |_| Ok(Action::Upgrade { protocol: NEWEST_PROTOCOL })).await
+        }
+        What::SetEngine { engine, options } => {
+            governance::run(&options, context, |_| Ok(Action::SetEngine { group, engine })).await
+        }
+        What::SetMembers { members, options } => {
+            let action = |view: &MembershipView| {
+                let places = members.iter().map(|name| Ok(validator::find(view, name)?.place));
+                let places = places.collect::<Result<BTreeSet<_>, CliError>>()?;
+                Ok(Action::SetMembers { group, places: places.into_iter().collect() })
+            };
+            governance::run(&options, context, action).await
+        }
+        What::Recover(args) => recover::run(args, group, context).await,
+        What::Signers(what) => access::signers(what, context).await,
+        What::Followers(what) => access::followers(what, context).await,
+    }
+}

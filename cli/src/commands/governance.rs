@@ -1,0 +1,232 @@
+//! The steps that every governance command shares: print the plan, approve it, and wait until it is in force.
+
+mod approvals;
+mod nodes;
+mod plan;
+mod progress;
+
+pub(super) use approvals::signers;
+pub(super) use nodes::{Node, Nodes};
+pub(super) use plan::{Plan, describe_action};
+pub(super) use progress::Goal;
+
+use crate::commands::tx::text;
+use crate::context::Context;
+use crate::error::CliError;
+use approvals::Approval;
+use serde::Serialize;
+use std::time::Duration;
+use witan_rpc::MembershipView;
+use witan_types::action::ACTIONS_PROTOCOL;
+use witan_types::{Action, NEWEST_PROTOCOL};
+
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The options of every governance command.
+#[derive(clap::Args, Clone, Debug)]
+#[command(next_help_heading = "Approval options")]
+pub(super) struct Options {
+    /// Sign one approval with this key file or development account [default: enough development accounts]
+    #[arg(long, value_name = "KEY")]
+    pub(super) from: Option<String>,
+    /// Only print the plan
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// Accept a plan that lowers a group's fault tolerance, or a recovery that cannot be fully checked
+    #[arg(long)]
+    pub(super) force: bool,
+    /// Time to wait for a local network to apply the change
+    #[arg(long, default_value = "5m", value_parser = text::duration, value_name = "TIME")]
+    pub(super) timeout: Duration,
+}
+
+impl Default for Options {
+    fn default() -> Options {
+        Options { from: None, dry_run: false, force: false, timeout: DEFAULT_TIMEOUT }
+    }
+}
+
+/// How far a change has come.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) enum Status {
+    /// The network already is as the change wants it.
+    Unchanged,
+    /// Nothing was signed.
+    Planned,
+    /// It needs more approvals.
+    Pending,
+    /// It has enough approvals, and groups are adopting it.
+    Approved,
+    /// Every running node has applied it.
+    InForce,
+}
+
+/// The result of a governance command.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Report {
+    pub(super) status: Status,
+    pub(super) plan: Plan,
+    /// The number of approvals that the change has.
+    pub(super) approvals: usize,
+    /// The joiners that groups still wait for.
+    pub(super) awaited: Vec<String>,
+}
+
+impl Report {
+    pub(super) fn new(status: Status, plan: Plan) -> Report {
+        Report { status, plan, approvals: 0, awaited: Vec::new() }
+    }
+
+    /// Prints the outcome. People have already seen the plan.
+    pub(super) fn print(&self, context: &Context) {
+        context.output.result(self, || self.describe(context));
+    }
+
+    fn describe(&self, context: &Context) -> String {
+        let (version, list) = (self.plan.version, context.command("validator list"));
+        match self.status {
+            Status::Unchanged => "Nothing to do: the network is already configured this way.".into(),
+            Status::Planned => "Dry run: nothing was signed.".into(),
+            Status::Pending => format!(
+                "{} of {} required approvals. Another operator must run the same command with their key.",
+                self.approvals, self.plan.required_approvals
+            ),
+            Status::Approved if self.awaited.is_empty() => {
+                format!("Approved as configuration version {version}. `{list}` shows the progress.")
+            }
+            Status::Approved => format!(
+                "Approved as configuration version {version}. The members change once {} has started and caught up. \
+                 `{list}` shows the progress.",
+                self.awaited.join(", ")
+            ),
+            Status::InForce => format!("In force on every running node: configuration version {version}."),
+        }
+    }
+}
+
+/// Runs a whole command: `action` builds the change from the current membership.
+///
+/// # Errors
+/// If the plan is refused, an approval fails, or a local network does not apply the change in time.
+pub(super) async fn run(
+    options: &Options,
+    context: &Context,
+    action: impl FnOnce(&MembershipView) -> Result<Action, CliError>,
+) -> Result<(), CliError> {
+    let nodes = Nodes::find(context)?;
+    let action = action(&nodes.best(context).await?.view)?;
+    enact(&nodes, action, options, context).await?.print(context);
+    Ok(())
+}
+
+/// Plans and approves an action. A local network that lacks the protocol version for it is upgraded first.
+///
+/// # Errors
+/// As [`run`].
+pub(super) async fn enact(
+    nodes: &Nodes,
+    action: Action,
+    options: &Options,
+    context: &Context,
+) -> Result<Report, CliError> {
+    let proposed = propose(nodes, (action, Vec::new()), options, context).await?;
+    complete(nodes, proposed, options, context).await
+}
+
+/// The first half of [`enact`], with further notes for the plan. The goal is present if the change has all approvals.
+///
+/// # Errors
+/// As [`run`].
+pub(super) async fn propose(
+    nodes: &Nodes,
+    (action, notes): (Action, Vec<String>),
+    options: &Options,
+    context: &Context,
+) -> Result<(Report, Option<Goal>), CliError> {
+    let mut node = nodes.best(context).await?;
+    let mut plan = Plan::new(&node.view, action.clone(), options.force)?;
+    if node.view.protocol < ACTIONS_PROTOCOL && !matches!(action, Action::Upgrade { .. }) && plan.changes {
+        if !nodes.is_local() || options.from.is_some() {
+            return Err(needs_upgrade(&node.view, &context.command("chain upgrade --from KEY")));
+        }
+        if options.dry_run {
+            plan.notes.push(format!("The network is first upgraded to protocol version {NEWEST_PROTOCOL}."));
+        } else {
+            upgrade(nodes, options.timeout, context).await?;
+            node = nodes.best(context).await?;
+            plan = Plan::new(&node.view, action, options.force)?;
+        }
+    }
+    plan.notes.extend(notes);
+    if !plan.changes {
+        return Ok((Report::new(Status::Unchanged, plan), None));
+    }
+    plan.print(context);
+    if options.dry_run {
+        return Ok((Report::new(Status::Planned, plan), None));
+    }
+    approve(nodes, &node, plan, options, context).await
+}
+
+/// The error for a network whose protocol version is too old for a command.
+pub(super) fn needs_upgrade(view: &MembershipView, command: &str) -> CliError {
+    CliError::failed(format!(
+        "this needs protocol version {ACTIONS_PROTOCOL}, and the network runs version {}: first approve `{command}` with \
+         {} of the keys that govern it",
+        view.protocol, view.authority.threshold
+    ))
+}
+
+/// Raises a local network to the newest protocol version.
+///
+/// # Errors
+/// As [`run`].
+pub(super) async fn upgrade(nodes: &Nodes, timeout: Duration, context: &Context) -> Result<(), CliError> {
+    let node = nodes.best(context).await?;
+    let plan = Plan::new(&node.view, Action::Upgrade { protocol: NEWEST_PROTOCOL }, false)?;
+    if plan.changes {
+        context.output.note(&format!("Upgrading the network to protocol version {NEWEST_PROTOCOL} first."));
+        let options = Options { timeout, ..Options::default() };
+        complete(nodes, approve(nodes, &node, plan, &options, context).await?, &options, context).await?;
+    }
+    Ok(())
+}
+
+async fn approve(
+    nodes: &Nodes,
+    node: &Node,
+    plan: Plan,
+    options: &Options,
+    context: &Context,
+) -> Result<(Report, Option<Goal>), CliError> {
+    let keys = signers(nodes, &node.view, options.from.as_deref(), context)?;
+    let stalled = nodes.stalled_groups().await;
+    let (status, approvals, goal) = match approvals::submit(node, &plan, &keys, context).await? {
+        Approval::Pending(approvals) => (Status::Pending, approvals, None),
+        Approval::Enacted(height) => {
+            (Status::Approved, plan.required_approvals, Some(Goal::of(&plan, height, &node.view, &stalled)))
+        }
+    };
+    Ok((Report { approvals, ..Report::new(status, plan) }, goal))
+}
+
+/// The second half of [`enact`]: waits for a local network to apply an approved change.
+///
+/// # Errors
+/// If that takes too long.
+pub(super) async fn complete(
+    nodes: &Nodes,
+    (mut report, goal): (Report, Option<Goal>),
+    options: &Options,
+    context: &Context,
+) -> Result<Report, CliError> {
+    if let Some(goal) = goal.filter(|_| nodes.is_local()) {
+        report.awaited = progress::wait(nodes, &goal, options.timeout, context).await?;
+        if report.awaited.is_empty() && goal.is_complete {
+            report.status = Status::InForce;
+        }
+    }
+    Ok(report)
+}

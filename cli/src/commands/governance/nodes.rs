@@ -1,0 +1,120 @@
+//! The nodes that a governance command asks: the running nodes of a local network, or those named with `--rpc`.
+
+use crate::commands::remote::failed;
+use crate::context::Context;
+use crate::error::CliError;
+use futures::future::join_all;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use witan_rpc::{Client, ClientError, GroupMembership, HostedGroup, MembershipView, Standing, redact_url};
+use witan_testnet::local::Network;
+use witan_types::GroupId;
+
+/// The time after which a node counts as not running.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The nodes of one network.
+pub(in crate::commands) struct Nodes {
+    pub(in crate::commands) local: Option<Network>,
+    clients: Vec<(String, Client)>,
+}
+
+/// A node with its view of the membership.
+pub(in crate::commands) struct Node {
+    pub(in crate::commands) name: String,
+    pub(in crate::commands) client: Client,
+    pub(in crate::commands) view: MembershipView,
+}
+
+impl Node {
+    pub(in crate::commands) fn group(&self, group: GroupId) -> Option<&GroupMembership> {
+        self.view.groups.iter().find(|entry| entry.group == group)
+    }
+
+    pub(in crate::commands) fn hosted(&self, group: GroupId) -> Option<&HostedGroup> {
+        self.group(group)?.hosted.as_ref()
+    }
+}
+
+impl Nodes {
+    /// Finds the nodes that the command line means.
+    ///
+    /// # Errors
+    /// If it names none and there is no local network.
+    pub(in crate::commands) fn find(context: &Context) -> Result<Nodes, CliError> {
+        if let Some(network) = context.whole_network() {
+            return Nodes::of_local(network, context);
+        }
+        if context.rpcs().next().is_none() {
+            context.rpc_url()?;
+        }
+        let options = context.client_options()?;
+        let client = |url| Ok((redact_url(url), Client::with_options(url, &options).map_err(failed)?));
+        Ok(Nodes { local: None, clients: context.rpcs().map(client).collect::<Result<_, CliError>>()? })
+    }
+
+    /// Returns the running nodes of a local network.
+    ///
+    /// # Errors
+    /// If none is running.
+    pub(in crate::commands) fn of_local(network: Network, context: &Context) -> Result<Nodes, CliError> {
+        let (options, mut clients) = (context.client_options()?, Vec::new());
+        for node in network.description().nodes.iter().filter(|node| network.is_running(&node.name)) {
+            clients.push((node.name.clone(), Client::with_options(&node.rpc, &options).map_err(failed)?));
+        }
+        if clients.is_empty() {
+            Err(context.none_runs())
+        } else {
+            Ok(Nodes { local: Some(network), clients })
+        }
+    }
+
+    pub(in crate::commands) fn is_local(&self) -> bool {
+        self.local.is_some()
+    }
+
+    /// Returns the responses that arrive in time.
+    async fn ask(&self) -> Vec<Result<Node, ClientError>> {
+        let ask = async |(name, client): &(String, Client)| {
+            let view = tokio::time::timeout(RESPONSE_TIMEOUT, client.membership()).await.ok()?;
+            Some(view.map(|view| Node { name: name.clone(), client: client.clone(), view }))
+        };
+        join_all(self.clients.iter().map(ask)).await.into_iter().flatten().collect()
+    }
+
+    /// Returns the nodes that respond.
+    pub(in crate::commands) async fn all(&self) -> Vec<Node> {
+        self.ask().await.into_iter().flatten().collect()
+    }
+
+    /// Returns the names of the nodes that are not among `responding`.
+    pub(in crate::commands) fn silent(&self, responding: &[Node]) -> Vec<&str> {
+        let names = self.clients.iter().map(|(name, _)| name.as_str());
+        names.filter(|name| responding.iter().all(|node| node.name != *name)).collect()
+    }
+
+    /// Returns the node with the newest configuration, preferring a voter that reaches a quorum.
+    ///
+    /// # Errors
+    /// If no node responds.
+    pub(in crate::commands) async fn best(&self, context: &Context) -> Result<Node, CliError> {
+        let rank = |node: &Node| {
+            let root = node.hosted(GroupId::ROOT);
+            let standing =
+                root.map(|root| (root.has_quorum, root.standing == Standing::Voting, root.voters.len()));
+            (node.view.version, standing, node.view.at.height)
+        };
+        let best = self.ask().await.into_iter().max_by_key(|answer| answer.as_ref().ok().map(rank));
+        let silent = || format!("no node responds: run `{}`", context.command("explain"));
+        best.ok_or_else(|| CliError::failed(silent()))?.map_err(failed)
+    }
+
+    /// Returns the groups for which no running member of a local network reaches a quorum.
+    pub(super) async fn stalled_groups(&self) -> BTreeSet<GroupId> {
+        let nodes = if self.is_local() { self.all().await } else { Vec::new() };
+        let groups = nodes.iter().flat_map(|node| &node.view.groups).map(|entry| entry.group);
+        groups
+            .filter(|group| !nodes.iter().filter_map(|node| node.hosted(*group)).any(|it| it.has_quorum))
+            .collect()
+    }
+}

@@ -1,0 +1,163 @@
+//! The steps on a validator's own machine, which commands perform themselves for the nodes of a local network.
+
+use super::find;
+use crate::commands::governance::{self, Nodes, Options, Plan, Report, Status};
+use crate::context::Context;
+use crate::error::CliError;
+use std::path::Path;
+use std::time::Duration;
+use witan_ledger::configuration::Roster;
+use witan_node::home::Home;
+use witan_node::keys::{self, Access};
+use witan_rpc::ValidatorEntry;
+use witan_testnet::local::Network;
+use witan_types::genesis::GenesisValidator;
+use witan_types::{Action, Hash, NodeId, PublicKey, Wire as _};
+
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+
+fn public_key(path: &Path) -> Result<PublicKey, CliError> {
+    Ok(keys::inspect(path, Access::from_environment().map_err(CliError::failed)?)?.0)
+}
+
+async fn restart_if_running(network: &mut Network, name: &str) -> Result<(), CliError> {
+    if network.is_running(name) {
+        network.restart(name).await?;
+        network.wait_answering(&[name.to_owned()], START_TIMEOUT).await?;
+    }
+    Ok(())
+}
+
+/// Returns the key in a node's key file. If there is none, generates one and restarts the node to load it.
+async fn ensure_key(
+    network: &mut Network,
+    name: &str,
+    path: &Path,
+    dry_run: bool,
+) -> Result<PublicKey, CliError> {
+    if path.exists() {
+        return public_key(path);
+    }
+    let secret = keys::generate();
+    if !dry_run {
+        keys::write_plain(path, &secret)?;
+        restart_if_running(network, name).await?;
+    }
+    Ok(secret.public())
+}
+
+/// Prepares a node to become a validator, and returns its identity.
+///
+/// # Errors
+/// If its files cannot be read or written.
+pub(in crate::commands) async fn candidate(
+    network: &mut Network,
+    name: &str,
+    dry_run: bool,
+) -> Result<GenesisValidator, CliError> {
+    let home = Home::new(&network.node(name)?.home);
+    if !dry_run {
+        network.mark_newcomer(name)?;
+    }
+    let key = ensure_key(network, name, &home.validator_key_path(), dry_run).await?;
+    Ok(GenesisValidator {
+        name: name.to_owned(),
+        key,
+        node: NodeId(Hash(public_key(&home.node_key_path())?.0)),
+    })
+}
+
+/// Lists a leaver of a permissioned local network as a follower, so that its process goes on serving clients.
+pub(super) async fn keep_as_follower(
+    nodes: &Nodes,
+    leaver: &ValidatorEntry,
+    action: &Action,
+    options: &Options,
+    context: &Context,
+) -> Result<(), CliError> {
+    let is_convicted =
+        matches!(action, Action::RemoveValidator { evidence, .. } if *evidence != Hash::default());
+    if !nodes.is_local() || options.from.is_some() || options.dry_run || is_convicted {
+        return Ok(());
+    }
+    let view = nodes.best(context).await?.view;
+    // A refused plan must change nothing.
+    Plan::new(&view, action.clone(), options.force)?;
+    if Roster::decode(&view.roster.0).is_ok_and(|roster| roster.permissioned) {
+        let allow = Action::AllowFollower { node: leaver.validator.node, allowed: true };
+        governance::enact(nodes, allow, options, context).await?;
+    }
+    Ok(())
+}
+
+/// Generates a new key for a validator, has it approved, and installs it.
+pub(super) async fn rotate(
+    name: &str,
+    node_key: bool,
+    options: &Options,
+    context: &Context,
+) -> Result<(), CliError> {
+    let network =
+        context.whole_network().filter(|network| network.node(name).is_ok() && options.from.is_none());
+    let mut network = network.ok_or_else(|| {
+        CliError::Usage("pass the new public key with --key or --node: `witan keys new` prints it".into())
+    })?;
+    let view = Nodes::find(context)?.best(context).await?.view;
+    let entry = find(&view, name)?;
+    if !options.dry_run {
+        network.mark_newcomer(name)?;
+    }
+    let report = if node_key {
+        rotate_node_key(&mut network, entry, options, context).await?
+    } else {
+        rotate_validator_key(&mut network, entry, options, context).await?
+    };
+    report.print(context);
+    Ok(())
+}
+
+async fn rotate_validator_key(
+    network: &mut Network,
+    entry: &ValidatorEntry,
+    options: &Options,
+    context: &Context,
+) -> Result<Report, CliError> {
+    let ValidatorEntry { place, validator: old, .. } = entry;
+    let home = Home::new(&network.node(&old.name)?.home);
+    let next = home.next_validator_key_path();
+    let promote = || {
+        std::fs::rename(&next, home.validator_key_path())
+            .map_err(|error| CliError::failed(format!("cannot rename {}: {error}", next.display())))
+    };
+    // An earlier rotation may have been interrupted after its approval.
+    if next.exists() && public_key(&next)? == old.key && entry.votes && !options.dry_run {
+        promote()?;
+    }
+    let key = ensure_key(network, &old.name, &next, options.dry_run).await?;
+    let action =
+        Action::ReplaceValidator { place: *place, validator: GenesisValidator { key, ..old.clone() } };
+    let report = governance::enact(&Nodes::find(context)?, action, options, context).await?;
+    if report.status == Status::InForce {
+        promote()?;
+    }
+    Ok(report)
+}
+
+/// A node has one network identity at a time, so it restarts with the new one as soon as that is approved.
+async fn rotate_node_key(
+    network: &mut Network,
+    entry: &ValidatorEntry,
+    options: &Options,
+    context: &Context,
+) -> Result<Report, CliError> {
+    let ValidatorEntry { place, validator: old, .. } = entry;
+    let secret = keys::generate();
+    let validator = GenesisValidator { node: NodeId(Hash(secret.public().0)), ..old.clone() };
+    let (nodes, action) = (Nodes::find(context)?, Action::ReplaceValidator { place: *place, validator });
+    let (report, goal) = governance::propose(&nodes, (action, Vec::new()), options, context).await?;
+    if goal.is_some() {
+        network.replace_node_key(&old.name, &secret)?;
+        restart_if_running(network, &old.name).await?;
+    }
+    governance::complete(&nodes, (report, goal), options, context).await
+}

@@ -1,0 +1,405 @@
+//! Changes of validators and engines on real processes, under load.
+
+use crate::command::{run, text};
+use crate::network::{
+    DEADLINE, Testnet, from_nothing, in_four_groups, in_two_groups, on_four_validators, put, text_of, until,
+};
+use serde_json::Value;
+use std::cell::Cell;
+use std::time::Duration;
+use witan_rpc::{At, ClientError, Rejection, RpcError, Standing, TransactionState, Wait};
+use witan_testnet::workload::{Bank, BankPlan, ListsPlan, run_lists};
+use witan_types::{EngineKind, GroupId};
+
+stories! {
+    on_four_validators: [each_validator_in_turn_loses_its_disk_and_votes_again];
+}
+
+const ACCOUNTS: usize = 40;
+
+async fn json(testnet: &Testnet, line: &str) -> Value {
+    testnet.run(&line.split(' ').chain(["--json"]).collect::<Vec<_>>()).await.json()
+}
+
+async fn govern(testnet: &Testnet, line: &str) {
+    assert_eq!(json(testnet, line).await["status"], "inForce", "{line}");
+}
+
+async fn refusal(testnet: &Testnet, line: &str) -> String {
+    let said = testnet.run(&line.split(' ').collect::<Vec<_>>()).await;
+    assert_eq!(said.code, Some(1), "{said:?}");
+    said.stderr
+}
+
+/// Saves a command's document, and verifies it from genesis.
+async fn verify(testnet: &Testnet, line: &str) -> Value {
+    let file = testnet.path("document.json");
+    std::fs::write(&file, json(testnet, line).await.to_string()).unwrap();
+    run(&["verify", text(&file), "--genesis", text(&testnet.network.genesis_path()), "--json"]).await.json()
+}
+
+async fn change_everything(testnet: &Testnet) {
+    for engine in ["pbft", "raft", "hotstuff"] {
+        json(testnet, "testnet add --validator").await;
+        govern(testnet, &format!("chain set-engine --group 1 {engine}")).await;
+    }
+    assert!(refusal(testnet, "validator remove n0").await.contains("from 2 to 1"));
+    govern(testnet, "validator remove n0 --force").await;
+    govern(testnet, "validator remove n1").await;
+    govern(testnet, "validator remove n2 --force").await;
+    json(testnet, "testnet add").await;
+    govern(testnet, "validator replace n3 n7").await;
+}
+
+#[test]
+fn all_validators_and_an_engine_change_under_cross_shard_load() {
+    in_four_groups(&EngineKind::ALL, ACCOUNTS, async |testnet: &mut Testnet| {
+        let clients: Vec<_> = testnet.names().iter().map(|name| testnet.client(name)).collect();
+        let keys = (1..ACCOUNTS).map(|place| testnet.secret(place)).collect();
+        let (bank, is_done) = (Bank::open(clients.clone(), keys).await.unwrap(), Cell::new(false));
+        let (window, lifetime) = (Duration::from_secs(4), Duration::from_secs(30));
+        let transfers = async {
+            while !is_done.get() {
+                bank.play(&BankPlan { clients: 4, hot: 4, across: 50, window, lifetime }).await;
+            }
+        };
+        let lists = async {
+            let (plan, mut across) =
+                (ListsPlan { clients: 2, lists: 8, strict_reads: 10, window, lifetime }, 0);
+            while !is_done.get() {
+                let report = run_lists(&clients, testnet.genesis().chain(), &testnet.secret(0), &plan).await;
+                across += report.unwrap_or_else(|violation| panic!("{violation}")).across;
+            }
+            assert!(across > 0);
+        };
+        let changes = async {
+            change_everything(testnet).await;
+            is_done.set(true);
+        };
+        tokio::join!(transfers, lists, changes);
+        testnet.network.refresh().unwrap();
+        let report = bank.close().await;
+        println!("    {} transfers committed, {} across shards", report.committed, report.across);
+        assert!(report.across > 0 && !report.snapshots.is_empty(), "{report:?}");
+        assert!(report.snapshots.iter().all(|snapshot| snapshot.total == bank.total()), "{report:?}");
+        assert_eq!((report.lost, report.unknown, &report.wrong), (0, 0, &vec![]));
+
+        for name in ["n0", "n1", "n2", "n3"] {
+            testnet.network.stop(name).await.unwrap();
+        }
+        let list = json(testnet, "validator list").await;
+        assert_eq!(list["groups"][1]["members"], serde_json::json!(["n7", "n4", "n5", "n6"]));
+        let id = json(testnet, "tx put last word --wait sealed").await["txId"].as_str().unwrap().to_owned();
+        for line in [
+            "state get last --prove",
+            "state slot last --prove",
+            &format!("tx status {id} --prove"),
+            "chain block --prove",
+            "chain seal",
+            "chain light --group 0",
+            "chain light --group 2",
+            "chain epoch --prove",
+        ] {
+            assert!(verify(testnet, line).await["epoch"].as_u64().unwrap() > 7, "{line}");
+        }
+        json(testnet, "testnet check").await;
+    });
+}
+
+async fn each_validator_in_turn_loses_its_disk_and_votes_again(testnet: &mut Testnet) {
+    let names = testnet.names();
+    for (index, name) in names.iter().enumerate() {
+        let home = testnet.network.node(name).unwrap().home.clone();
+        testnet.put(name, "before", name).await;
+        testnet.network.kill(name).await.unwrap();
+        std::fs::remove_dir_all(home.join("data")).unwrap();
+        let rejoin = async || run(&["validator", "rejoin", "--home", text(&home), "--json"]).await.json();
+        // The last one asks while it is stopped.
+        if index == 3 {
+            assert_eq!(rejoin().await["voting"], false);
+        }
+        testnet.network.start(name).unwrap();
+        testnet.network.wait_answering(std::slice::from_ref(name), DEADLINE).await.unwrap();
+        if index == 3 {
+            until("the request is served", async || (!home.join("data/REJOIN").exists()).then_some(())).await;
+        } else {
+            until("explain names the command", async || {
+                testnet.run(&["explain"]).await.stdout.contains("validator rejoin").then_some(())
+            })
+            .await;
+            assert_eq!(rejoin().await["voting"], true);
+        }
+        // With another one down, every quorum needs the restored validator.
+        let other = &names[(index + 1) % names.len()];
+        testnet.network.stop(other).await.unwrap();
+        testnet.put(name, "after", name).await;
+        testnet.network.start(other).unwrap();
+        testnet.network.wait_answering(&names, DEADLINE).await.unwrap();
+        testnet.agreement(&names).await;
+    }
+    testnet.same_chain(&names).await;
+}
+
+async fn lose_quorum(testnet: &mut Testnet, group: GroupId, dead: &[&str]) {
+    for name in dead {
+        testnet.network.kill(name).await.unwrap();
+    }
+    for name in testnet.names().iter().filter(|name| testnet.network.is_running(name)) {
+        until("the quorum is lost", async || {
+            let view = testnet.client(name).membership().await.ok()?;
+            view.groups[group.0 as usize].hosted.as_ref().is_none_or(|it| !it.has_quorum).then_some(())
+        })
+        .await;
+    }
+}
+
+#[test]
+fn a_recovered_shard_keeps_its_data_and_releases_its_locks() {
+    in_two_groups(EngineKind::HotStuff, &[2, 3], async |testnet: &mut Testnet| {
+        let client = testnet.client("n0");
+        let mut keys = [None, None];
+        for key in (0..100).map(|number| format!("key{number}")) {
+            let group = client.shard_of(key.as_bytes()).await.unwrap().group;
+            keys[group.0 as usize - 1] = Some(key);
+        }
+        let [first, second] = keys.map(Option::unwrap);
+        govern(testnet, "chain upgrade").await;
+        assert!(refusal(testnet, "chain recover --group 2").await.contains("reaches a quorum"));
+        // Group 1 prepares, and its coordinator never hears of it.
+        json(testnet, "testnet fault two-phase --from 1 --to 2").await;
+        let pending = testnet.signed(vec![put(&second, "both"), put(&first, "both")]);
+        testnet.client("n2").submit(&pending, Wait::Accepted, DEADLINE).await.unwrap();
+        let locks = async || client.locks(GroupId(1), 10, None).await.unwrap().items.len();
+        until("group 1 holds a lock", async || (locks().await == 1).then_some(())).await;
+        lose_quorum(testnet, GroupId(2), &["n3"]).await;
+        for name in ["n0", "n1", "n2"] {
+            testnet.client(name).clear_faults(None).await.unwrap();
+        }
+
+        govern(testnet, "chain recover --group 2").await;
+        until("the lock is released", async || (locks().await == 0).then_some(())).await;
+        let read = client.strict_states(&[first.into_bytes(), second.clone().into_bytes()]).await.unwrap();
+        assert_eq!(read.items[0].value, read.items[1].value, "both writes or neither");
+        json(testnet, &format!("tx put {second} again --wait sealed")).await;
+        assert_eq!(verify(testnet, &format!("state get {second} --prove")).await["epoch"], 3);
+    });
+}
+
+#[test]
+fn operators_recover_the_root_group_with_a_certificate() {
+    on_four_validators(EngineKind::Pbft, async |testnet: &mut Testnet| {
+        json(testnet, "tx put kept yes --wait sealed").await;
+        lose_quorum(testnet, GroupId::ROOT, &["n2", "n3"]).await;
+        let recover =
+            format!("chain recover --group 0 --certificate {}", text(&testnet.path("recovery.json")));
+        assert!(refusal(testnet, &format!("{recover} --from 5")).await.contains("may not approve"));
+        for (operator, status) in [(0, "pending"), (0, "pending"), (2, "inForce")] {
+            assert_eq!(json(testnet, &format!("{recover} --from {operator}")).await["status"], status);
+        }
+        govern(testnet, "chain recover --group 1").await;
+        json(testnet, "testnet add --validator").await;
+        testnet.network.refresh().unwrap();
+        assert_eq!(testnet.text_at("n4", "kept").await.as_deref(), Some("yes"));
+
+        let [proof, checkpoint] = ["proof.json", "checkpoint.json"].map(|name| testnet.path(name));
+        std::fs::write(&checkpoint, json(testnet, "chain epoch --group 0 --epoch 2").await.to_string())
+            .unwrap();
+        json(testnet, &format!("state get kept --prove --out {}", text(&proof))).await;
+        assert!(refusal(testnet, &format!("verify {}", text(&proof))).await.contains("--checkpoint"));
+        run(&["verify", text(&proof), "--checkpoint", text(&checkpoint), "--json"]).await.json();
+    });
+}
+
+#[test]
+fn a_removal_cites_evidence_that_verifies_offline() {
+    on_four_validators(EngineKind::HotStuff, async |testnet: &mut Testnet| {
+        govern(testnet, "chain upgrade").await;
+        json(testnet, "testnet fault byzantine n3 false-shares").await;
+        json(testnet, "testnet fault byzantine n3 equivocate").await;
+        let witness = until("a node has evidence", async || {
+            testnet.put("n0", "load", "1").await;
+            for name in ["n0", "n1", "n2"] {
+                if !testnet.client(name).evidence(1, None).await.unwrap().items.is_empty() {
+                    return Some(testnet.client(name).url().to_owned());
+                }
+            }
+            None
+        })
+        .await;
+        json(testnet, "testnet fault heal").await;
+        let proved = verify(testnet, &format!("chain evidence --rpc {witness}")).await;
+        assert!(proved["statement"].as_str().unwrap().starts_with("validator n3 "), "{proved}");
+        let (file, forged) = (testnet.path("document.json"), testnet.path("forged.json"));
+        let mut document: Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
+        document["items"][0]["second"] = document["items"][0]["first"].clone();
+        std::fs::write(&forged, document.to_string()).unwrap();
+        let remove = |name, file| format!("validator remove {name} --force --evidence {}", text(file));
+        assert!(refusal(testnet, &remove("n3", &forged)).await.contains("do not conflict"));
+        assert!(refusal(testnet, &remove("n2", &file)).await.contains("no evidence against"));
+        govern(testnet, &remove("n3", &file)).await;
+        let root = testnet.client("n3").membership().await.unwrap().groups.remove(0);
+        assert_eq!(root.hosted.unwrap().standing, Standing::Follower);
+    });
+}
+
+#[test]
+fn a_plan_without_a_live_quorum_is_refused() {
+    on_four_validators(EngineKind::HotStuff, async |testnet: &mut Testnet| {
+        testnet.network.stop("n3").await.unwrap();
+        until("n3 is missed", async || {
+            (json(testnet, "validator list").await["validators"][3]["votes"] == false).then_some(())
+        })
+        .await;
+        let said = refusal(testnet, "chain set-members --group 1 n2,n3 --force").await;
+        assert!(said.contains("would need 2 voting members and have 1; not voting: n3"), "{said}");
+        assert!(refusal(testnet, "chain set-engine raft").await.contains("requires a permissioned network"));
+        assert!(refusal(testnet, "chain set-engine pbft --from 0").await.contains("chain upgrade"));
+        assert_eq!(json(testnet, "chain set-engine pbft --dry-run").await["status"], "planned");
+        assert_eq!(json(testnet, "validator list").await["version"], 1);
+    });
+}
+
+#[test]
+fn restricted_signers_and_quotas_hold_on_every_shard() {
+    in_two_groups(EngineKind::Pbft, &[1, 2, 3], async |testnet: &mut Testnet| {
+        let submit = async |account: usize, key: &str| {
+            let signed = testnet.unsigned(account, vec![put(key, "1")]).sign(&testnet.secret(account));
+            match testnet.client("n0").submit(&signed, Wait::Committed, DEADLINE).await {
+                Ok(status) => Ok(status.status == TransactionState::Committed),
+                Err(ClientError::Rpc(RpcError::Rejected { reason, .. })) => Err(reason),
+                Err(error) => panic!("{error}"),
+            }
+        };
+        for line in ["allow 3 4", "quota 4 2", "restrict"] {
+            govern(testnet, &format!("chain signers {line}")).await;
+        }
+        for key in ["a", "b", "c", "d", "e", "f"] {
+            assert_eq!(
+                (submit(3, key).await, submit(5, key).await),
+                (Ok(true), Err(Rejection::NotPermitted))
+            );
+        }
+        // Five transactions span at most two minutes of block time.
+        let mut results = Vec::new();
+        for _ in 0..5 {
+            results.push(submit(4, "a").await);
+        }
+        assert_eq!(results[..2], [Ok(true), Ok(true)]);
+        assert!(results.contains(&Err(Rejection::QuotaExceeded)), "{results:?}");
+        json(testnet, "state get a --strict").await;
+        govern(testnet, "chain signers revoke 3").await;
+        assert_eq!(submit(3, "a").await, Err(Rejection::NotPermitted));
+        govern(testnet, "chain signers open").await;
+        assert_eq!(submit(5, "a").await, Ok(true));
+    });
+}
+
+/// `fixtures/README.md` lists what the stored network went through.
+#[test]
+fn stored_homes_of_protocol_2_open_and_replay_from_genesis() {
+    from_nothing(EngineKind::HotStuff, async |_| {
+        let folder = tempfile::tempdir().unwrap();
+        let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/acceptance/fixtures/protocol-2.tar.gz");
+        let tar =
+            std::process::Command::new("tar").args(["-xzf", archive, "-C", text(folder.path())]).status();
+        assert!(tar.unwrap().success());
+        let mut testnet = Testnet::open(folder);
+        let proof = testnet.network.folder().join("proof.json");
+        assert_eq!(json(&testnet, &format!("verify {}", text(&proof))).await["verified"], true);
+        json(&testnet, "testnet up --detach --port-base 0").await;
+        json(&testnet, "testnet add --sync blocks").await;
+        json(&testnet, "testnet add --sync snapshot").await;
+        testnet.network.refresh().unwrap();
+        json(&testnet, "tx put after reopening --wait sealed").await;
+        testnet.agreement(&testnet.names()).await;
+        for name in testnet.names() {
+            for key in ["first", "second", "third"] {
+                until(&format!("{name} has {key}"), async || {
+                    let value =
+                        testnet.client(&name).state(key.as_bytes(), At::Latest, false).await.ok()?.value;
+                    (text_of(value).as_deref() == Some("kept")).then_some(())
+                })
+                .await;
+            }
+        }
+        assert!(refusal(&testnet, "tx put a b --from 5").await.contains("only listed signers"));
+    });
+}
+
+#[test]
+fn a_recovery_drops_unsealed_blocks_and_says_so() {
+    on_four_validators(EngineKind::HotStuff, async |testnet: &mut Testnet| {
+        json(testnet, "tx put key sealed --wait sealed").await;
+        testnet.agreement(&testnet.names()).await;
+        // Blocks still commit, but two honest shares make no seal.
+        for name in ["n2", "n3"] {
+            json(testnet, &format!("testnet fault byzantine {name} false-shares")).await;
+        }
+        let dropped = testnet.signed(vec![put("key", "unsealed"), put("other", "unsealed")]);
+        testnet.client("n0").submit(&dropped, Wait::Committed, DEADLINE).await.unwrap();
+        lose_quorum(testnet, GroupId::ROOT, &["n2", "n3"]).await;
+        govern(testnet, "chain recover --group 0").await;
+        let report = json(testnet, "chain recover --group 1").await;
+        assert!(report["plan"]["notes"][1].as_str().unwrap().contains("know of 1 committed"), "{report}");
+        for name in ["n0", "n1"] {
+            assert_eq!(testnet.text_at(name, "key").await.as_deref(), Some("sealed"));
+            assert_eq!(testnet.text_at(name, "other").await, None);
+            let home = testnet.network.node(name).unwrap().home.clone();
+            testnet.network.kill(name).await.unwrap();
+            run(&["db", "verify", "--home", text(&home), "--json"]).await.json();
+            testnet.network.start(name).unwrap();
+            testnet.network.wait_answering(&[name.to_owned()], DEADLINE).await.unwrap();
+        }
+        let again = testnet.client("n0").submit(&dropped, Wait::Sealed, DEADLINE).await.unwrap();
+        assert_eq!(again.status, TransactionState::Committed);
+        assert_eq!(testnet.text_at("n0", "key").await.as_deref(), Some("unsealed"));
+    });
+}
+
+#[test]
+fn a_network_that_lost_every_ledger_is_recovered_from_a_snapshot() {
+    on_four_validators(EngineKind::HotStuff, async |testnet: &mut Testnet| {
+        let (file, names) = (testnet.path("backup.snapshot"), testnet.names());
+        let homes: Vec<_> =
+            testnet.network.description().nodes.iter().map(|node| node.home.clone()).collect();
+        govern(testnet, "chain upgrade").await;
+        json(testnet, "tx put key saved --wait sealed").await;
+        run(&["snapshot", "create", "--home", text(&homes[0]), "--out", text(&file), "--json"]).await.json();
+        json(testnet, "tx put key lost --wait sealed").await;
+        testnet.network.kill_all().await.unwrap();
+        for home in &homes {
+            std::fs::remove_dir_all(home.join("data")).unwrap();
+            run(&["snapshot", "restore", text(&file), "--home", text(home), "--json"]).await.json();
+        }
+        testnet.network.start_all().unwrap();
+        testnet.network.wait_answering(&names, DEADLINE).await.unwrap();
+        govern(testnet, "chain recover --group 0").await;
+        govern(testnet, "chain recover --group 1").await;
+        testnet.goes_on("the recovery").await;
+        assert_eq!(testnet.text_at("n3", "key").await.as_deref(), Some("saved"));
+    });
+}
+
+#[test]
+fn a_recovery_that_would_drop_an_acknowledged_block_is_refused() {
+    in_two_groups(EngineKind::HotStuff, &[2, 3], async |testnet: &mut Testnet| {
+        govern(testnet, "chain upgrade").await;
+        let (file, home) = (testnet.path("old.snapshot"), testnet.network.node("n2").unwrap().home.clone());
+        run(&["snapshot", "create", "--home", text(&home), "--out", text(&file), "--json"]).await.json();
+        // Group 2 only acknowledges this message, and sends none.
+        govern(testnet, "chain signers allow 1").await;
+        until("the root group has the acknowledgement", async || {
+            let root = testnet.client("n0").membership().await.ok()?.groups.remove(0).hosted?;
+            root.channels.iter().all(|channel| channel.acknowledged == channel.sent).then_some(())
+        })
+        .await;
+        testnet.network.stop("n3").await.unwrap();
+        testnet.network.stop("n2").await.unwrap();
+        assert!(
+            refusal(testnet, "chain recover --group 0").await.contains("no responding node hosts group 2")
+        );
+        run(&["snapshot", "restore", text(&file), "--home", text(&home), "--json"]).await.json();
+        json(testnet, "testnet start n2").await;
+        assert!(refusal(testnet, "chain recover --group 2").await.contains("group 0 has acted on a block"));
+    });
+}

@@ -1,0 +1,37 @@
+// The encodings that protocol version 2 adds. A real node checks them in reconfiguration.test.ts.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { decode, encode } from "../dist/codec.js";
+import { type Action, MalformedError, fromHex, toHex } from "../dist/index.js";
+import * as wire from "../dist/wire.js";
+import { ACTIONS } from "./actions.js";
+
+test("every action has the layout of types/src/action.rs", () => {
+  for (const [action, layout] of ACTIONS) {
+    const change: wire.Change = { version: 5n, kind: { kind: "action", action } };
+    const hex = `0x050000000000000002${layout.replaceAll(" ", "")}`;
+    assert.equal(toHex(encode(wire.change, change)), hex, action.type);
+    assert.deepEqual(decode(wire.change, fromHex(hex), 1024), change);
+  }
+  assert.throws(() => decode(wire.action, Uint8Array.of(ACTIONS.length), 1), MalformedError);
+});
+
+test("an action with a long name, or with a flag that is not a boolean, is not encoded", () => {
+  const validator = { name: "n".repeat(65), key: new Uint8Array(32), node: new Uint8Array(32) };
+  assert.throws(() => encode(wire.action, { type: "replaceValidator", place: 0, validator }), RangeError);
+  for (const restricted of [undefined, "false"]) {
+    assert.throws(() => encode(wire.action, { type: "restrictSigners", restricted } as unknown as Action), TypeError);
+  }
+});
+
+test("receipts fail and abort with the new reasons", () => {
+  for (const [tag, reason] of [["09", "NOT_PERMITTED"], ["0a", "QUOTA_EXCEEDED"]]) {
+    for (const [prefix, status] of [["01", "failed"], ["0202", "aborted"]]) {
+      const bytes = fromHex(`0x${"00".repeat(44)}${prefix}${tag}00000000`);
+      const receipt = decode(wire.receipt, bytes, bytes.length);
+      assert.deepEqual(receipt.outcome, { status, reason });
+      assert.deepEqual(encode(wire.receipt, receipt), bytes);
+    }
+  }
+});

@@ -1,0 +1,30 @@
+// One action of each type, with its encoding.
+
+import { type Action, addressOf } from "../dist/index.js";
+
+const filled = (byte: number) => new Uint8Array(32).fill(byte);
+const [AA, BB, CC] = ["aa", "bb", "cc"].map((byte) => byte.repeat(32));
+const validator = { name: "n4", key: filled(0xaa), node: filled(0xbb) };
+const VALIDATOR = `02000000 6e34 ${AA} ${BB}`;
+const [account, log] = [addressOf(filled(0xaa)), filled(0xcc)];
+
+export const ACTIONS: [Action, string][] = [
+  [{ type: "upgrade", protocol: 2 }, "00 02000000"],
+  [{ type: "addValidator", validator, shards: [1] }, `01 ${VALIDATOR} 01000000 01000000`],
+  [{ type: "removeValidator", place: 3, evidence: log }, `02 0300 ${CC}`],
+  [{ type: "replaceValidator", place: 3, validator }, `03 0300 ${VALIDATOR}`],
+  [{ type: "setMembers", group: 1, places: [0, 2] }, "04 01000000 02000000 0000 0200"],
+  [{ type: "setEngine", group: 2, engine: "pbft" }, "05 02000000 01"],
+  [
+    {
+      type: "recover",
+      recovery: { group: 1, epoch: 7n, engine: "raft", height: 9n, blockId: filled(0xbb), members: [{ place: 3, validator, log }] },
+    },
+    `06 01000000 0700000000000000 02 0900000000000000 ${BB} 01000000 0300 ${VALIDATOR} ${CC}`,
+  ],
+  [{ type: "restrictSigners", restricted: true }, "07 01"],
+  [{ type: "allowSigners", accounts: [account], allowed: false }, `08 01000000 ${AA} 00`],
+  [{ type: "setQuota", account, perMinute: 16 }, `09 ${AA} 10000000`],
+  [{ type: "allowFollower", node: filled(0xbb), allowed: true }, `0a ${BB} 01`],
+  [{ type: "enrol", group: 1, epoch: 7n, log }, `0b 01000000 0700000000000000 ${CC}`],
+];

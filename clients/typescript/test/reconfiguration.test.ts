@@ -1,0 +1,145 @@
+// The package against a real network of its own, whose validators and engine change.
+
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { promisify } from "node:util";
+import { WebSocket } from "ws";
+import {
+  type OpInput,
+  OnlineVerifier,
+  SecretKey,
+  Verifier,
+  WitanClient,
+  sign,
+  slotOf,
+  submit,
+  toHex,
+  transaction,
+  transactionId,
+  utf8,
+} from "../dist/index.js";
+import { ACTIONS } from "./actions.js";
+import { type Testnet, WITHOUT_TESTNET, testnet } from "./support.js";
+
+/** Starts a network with the binary of the shared one, which other tests need unchanged. */
+async function startNetwork(t: TestContext) {
+  const { pid } = JSON.parse(readFileSync(testnet().path, "utf8")).nodes[0];
+  const folder = mkdtempSync(join(tmpdir(), "witan-epochs-"));
+  const witan = (command: string) => promisify(execFile)(`/proc/${pid}/exe`, command.split(" "), { cwd: folder });
+  t.after(async () => {
+    await witan("testnet down");
+    rmSync(folder, { recursive: true });
+  });
+  await witan("testnet up -d -s 2 --port-base 0");
+  const read = (name: string) => JSON.parse(readFileSync(join(folder, `.witan/local/${name}.json`), "utf8"));
+  const network: Testnet = read("testnet");
+  const url = network.nodes[1]?.rpc ?? assert.fail("no second node");
+  const client = new WitanClient(url, { webSocket: (address) => new WebSocket(address) });
+  const key = new SecretKey(network.accounts[0]?.secret ?? assert.fail("no account"));
+  const genesis: unknown = read("genesis");
+  const { chain } = new Verifier(genesis);
+  const build = (...ops: OpInput[]) => transaction({ chain, signer: key.address, ops });
+  const apply = async (...ops: OpInput[]) => {
+    const signed = sign(build(...ops), key);
+    // An outcome proof needs both, and neither implies the other at one node.
+    await submit([url], signed, { wait: "sealed" });
+    return submit([url], signed, { wait: "applied" });
+  };
+  return { witan, client, genesis, build, apply, fresh: () => new OnlineVerifier(new Verifier(genesis), client) };
+}
+
+async function keyIn(client: WitanClient, group: number): Promise<string> {
+  for (let at = 0; ; at += 1) {
+    const key = `key-${at}`;
+    if ((await client.call("shard_forKey", { key, encoding: "utf8" })).group === group) return key;
+  }
+}
+
+/** A byte array as hex and a bigint as a number, as in the JSON form of a change. */
+const asJson = (value: unknown) =>
+  JSON.parse(JSON.stringify(value, (_, it) => (it instanceof Uint8Array ? toHex(it) : typeof it === "bigint" ? Number(it) : it)));
+
+test("proofs verify from genesis after validators and an engine have changed", { skip: WITHOUT_TESTNET }, async (t) => {
+  const { witan, client, genesis, build, apply, fresh } = await startNetwork(t);
+  const blocks = await client.subscribe("chain_subscribeBlocks", { group: 1 });
+  t.after(() => blocks.close());
+  for (const command of ["chain upgrade", "testnet add --validator", "validator remove n0", "chain set-engine --group 1 pbft"]) {
+    await witan(command);
+  }
+  const [key, other] = [await keyIn(client, 1), await keyIn(client, 2)];
+  const { txId } = await apply({ op: "put", key, value: "new" }, { op: "put", key: other, value: "new" });
+  const outcome = (await client.call("tx_get", { txId, prove: true })).proof ?? assert.fail("no proof");
+  const read = { key, encoding: "utf8", at: "sealed", prove: true } as const;
+  const state = (await client.call("state_get", read)).proof ?? assert.fail("no proof");
+
+  await t.test("a key, a slot and a cross-shard outcome", async () => {
+    assert.throws(() => new Verifier(genesis).verifyState(state, key), { reason: "UNKNOWN_EPOCH" });
+    const online = fresh();
+    const { entry, engine, epoch } = await online.verifyState(state, key);
+    assert.deepEqual([entry?.value.value, engine], [new TextEncoder().encode("new"), "pbft"]);
+    assert.deepEqual(online.verifier.knownEpoch(1, epoch)?.members.map(({ name }) => utf8(name)), ["n1", "n2", "n3", "n4"]);
+    const slot = slotOf(new TextEncoder().encode(key));
+    const { proof } = await client.call("state_getSlot", { slot, prove: true });
+    assert.deepEqual((await fresh().verifySlot(proof ?? assert.fail(), slot)).entries.map((it) => utf8(it.key)), [key]);
+    const { receipt, parts } = await fresh().verifyOutcome(outcome, txId);
+    assert.deepEqual([receipt.outcome.status, parts.length], ["applied", 1]);
+  });
+
+  await t.test("from a checkpoint", async () => {
+    const verifier = Verifier.fromCheckpoint(await client.call("chain_getEpoch", { group: 0 }));
+    assert.equal((await new OnlineVerifier(verifier, client).verifyOutcome(outcome, txId)).txId, txId);
+  });
+
+  await t.test("offline, from the documents that the CLI writes", async () => {
+    const [entry, light] = await Promise.all(
+      [`state get ${key} --prove --json`, "chain light --group 1 --json"].map(async (command) => JSON.parse((await witan(command)).stdout)),
+    );
+    const verifier = new Verifier(genesis);
+    verifier.learnEpochsOf(entry);
+    assert.equal(verifier.verifyState(entry.proof, key).blockId, entry.blockId);
+    assert.equal(new Verifier(genesis).verifyLightBlock(light).blockId, light.blockId);
+  });
+
+  await t.test("the blocks of a subscription that spans the changes", async () => {
+    const online = fresh();
+    const last = await fresh().verifyState(state, key);
+    const epochs = new Set<number>();
+    for await (const { height, blockId } of blocks) {
+      const { encoded } = await client.call("chain_getSeal", { group: 1, height });
+      const verified = await online.verifySeal(encoded);
+      assert.equal(verified.blockId, blockId);
+      epochs.add(verified.epoch);
+      if (height === last.height) break;
+    }
+    assert.deepEqual([...epochs], [1, 2, 3, 4, 5]);
+  });
+
+  await t.test("root blocks and transactions with actions", async () => {
+    const online = fresh();
+    const types = new Set<string>();
+    const { height } = await client.call("chain_getBlock", { group: 0, at: "sealed" });
+    for (let at = 1; at <= height; at += 1) {
+      const { blockId, txs } = await client.call("chain_getBlock", { group: 0, at, txs: "ids" });
+      assert.equal((await online.verifyLightBlock(await client.call("chain_getLightBlock", { group: 0, at }))).blockId, blockId);
+      for (const id of txs as string[]) {
+        const { proof } = await client.call("tx_get", { txId: id, prove: true });
+        const op = (await online.verifyOutcome(proof ?? assert.fail(), id)).transaction?.transaction.ops[0];
+        assert.ok(op?.op === "approve" && op.change.kind.kind === "action");
+        types.add(op.change.kind.action.type);
+      }
+    }
+    assert.deepEqual([...types], ["upgrade", "addValidator", "enrol", "removeValidator", "setEngine"]);
+  });
+
+  await t.test("the node encodes every action as this package does", async () => {
+    for (const [action] of ACTIONS) {
+      const built = build({ op: "approve", change: { version: 9n, kind: { kind: "action", action } } });
+      const unsigned = asJson({ ...built, salt: String(built.salt), ops: [{ op: "approve", change: { version: 9, action } }] });
+      assert.equal((await client.call("tx_prepare", { unsigned })).txId, transactionId(built), action.type);
+    }
+  });
+});

@@ -1,0 +1,129 @@
+//! Allowed signers and their quotas. The root group decides them, and every shard enforces its own copy.
+
+use crate::records::{Record, Records};
+use crate::two_phase::only_reads;
+use crate::value::FailureReason;
+use borsh::{BorshDeserialize, BorshSerialize};
+use std::collections::BTreeMap;
+use witan_types::{Account, Action, Transaction, Wire};
+
+/// The maximum number of accounts that are allowed or have a quota.
+pub const MAX_SIGNERS: usize = 65_536;
+const MINUTE_MS: u64 = 60_000;
+
+/// An account's permission and quota.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, BorshSerialize, BorshDeserialize)]
+pub struct SignerRecord {
+    /// Whether it may sign while signers are restricted.
+    pub allowed: bool,
+    /// Its transactions per shard and minute of block time, or 0 for no limit.
+    pub per_minute: u32,
+    /// The Unix minute of its last transaction in this shard, and the number of its transactions in that minute.
+    used: (u64, u32),
+}
+
+impl Wire for SignerRecord {
+    const MAX_BYTES: usize = 1 + 4 + 8 + 4;
+}
+
+impl SignerRecord {
+    fn used_at(&self, now_ms: u64) -> u32 {
+        if self.used.0 == now_ms / MINUTE_MS { self.used.1 } else { 0 }
+    }
+}
+
+/// The value of [`Record::Restricted`], which exists only while signers are restricted.
+#[derive(BorshSerialize, BorshDeserialize)]
+struct Restricted;
+
+impl Wire for Restricted {
+    const MAX_BYTES: usize = 0;
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Access {
+    pub(crate) is_restricted: bool,
+    pub(crate) signers: BTreeMap<Account, SignerRecord>,
+}
+
+impl Access {
+    /// Whether an action changes signers or quotas.
+    pub(crate) fn concerns(action: &Action) -> bool {
+        matches!(
+            action,
+            Action::RestrictSigners { .. } | Action::AllowSigners { .. } | Action::SetQuota { .. }
+        )
+    }
+
+    /// Whether the table has room for the accounts that an action adds.
+    pub(crate) fn has_room(&self, action: &Action) -> bool {
+        let added = match action {
+            Action::AllowSigners { accounts, allowed: true } => accounts.as_slice(),
+            Action::SetQuota { account, per_minute: 1.. } => std::slice::from_ref(account),
+            _ => &[],
+        };
+        self.signers.len() + added.iter().filter(|it| !self.signers.contains_key(it)).count() <= MAX_SIGNERS
+    }
+
+    pub(crate) fn apply(&mut self, action: &Action, records: &mut Records) {
+        match action {
+            Action::RestrictSigners { restricted } => {
+                self.is_restricted = *restricted;
+                match restricted {
+                    true => records.put(Record::Restricted, &Restricted),
+                    false => records.delete(Record::Restricted),
+                }
+            }
+            Action::AllowSigners { accounts, allowed } => {
+                accounts
+                    .iter()
+                    .for_each(|account| self.update(*account, records, |it| it.allowed = *allowed));
+            }
+            Action::SetQuota { account, per_minute } => {
+                self.update(*account, records, |it| it.per_minute = *per_minute);
+            }
+            _ => {}
+        }
+    }
+
+    fn update(&mut self, account: Account, records: &mut Records, change: impl FnOnce(&mut SignerRecord)) {
+        let record = self.signers.entry(account).or_default();
+        change(record);
+        if record.allowed || record.per_minute > 0 {
+            records.put(Record::Signer(account), record);
+        } else {
+            self.signers.remove(&account);
+            records.delete(Record::Signer(account));
+        }
+    }
+
+    /// Checks a transaction whose signer has `pending` others ahead of it. Read-only transactions always pass, because
+    /// nodes sign strict reads with their own keys.
+    pub(crate) fn check(
+        &self,
+        transaction: &Transaction,
+        now_ms: u64,
+        pending: usize,
+    ) -> Result<(), FailureReason> {
+        let record = self.signers.get(&transaction.signer).copied().unwrap_or_default();
+        let left = record.per_minute.saturating_sub(record.used_at(now_ms)) as usize;
+        let reason = if self.is_restricted && !record.allowed {
+            FailureReason::NotPermitted
+        } else if record.per_minute > 0 && pending >= left {
+            FailureReason::QuotaExceeded
+        } else {
+            return Ok(());
+        };
+        if only_reads(transaction) { Ok(()) } else { Err(reason) }
+    }
+
+    /// Counts an executed transaction against its signer's quota.
+    pub(crate) fn charge(&mut self, transaction: &Transaction, now_ms: u64, records: &mut Records) {
+        let has_quota = self.signers.get(&transaction.signer).is_some_and(|record| record.per_minute > 0);
+        if has_quota && !only_reads(transaction) {
+            let count =
+                |it: &mut SignerRecord| it.used = (now_ms / MINUTE_MS, it.used_at(now_ms).saturating_add(1));
+            self.update(transaction.signer, records, count);
+        }
+    }
+}

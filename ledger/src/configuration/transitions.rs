@@ -1,0 +1,219 @@
+//! The root group's side of epoch changes: enrolments, the decision to start a group's next epoch, and its completion.
+
+use super::{Member, RecoveryRecord, Roster, Terms};
+use crate::configuration::EpochRecord;
+use crate::directory::Directory;
+use crate::records::{Record, Records};
+use crate::value::FailureReason;
+use borsh::{BorshDeserialize, BorshSerialize};
+use witan_types::codec::bounded;
+use witan_types::committee::MAX_VALIDATORS;
+use witan_types::{BlockId, Epoch, GroupId, Height, LogId, PublicKey, Wire};
+
+/// Each rejoin costs an epoch, which verifiers keep for good. A validator may rejoin a group `REJOIN_BURST` times at
+/// once, and regains one rejoin per interval of block time.
+const REJOIN_INTERVAL_MS: u64 = 8 * 60 * 60 * 1000;
+const REJOIN_BURST: u64 = 5;
+
+/// The root group's record of a group's latest epoch.
+#[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
+pub struct GroupRecord {
+    /// The terms of the latest epoch.
+    pub terms: Terms,
+    /// Whether that epoch has a block. Until then the change is in flight, and no other starts.
+    pub is_open: bool,
+    /// The logs with which joining and rejoining validators want to vote.
+    #[borsh(deserialize_with = "bounded::<{ 2 * MAX_VALIDATORS }, _, _>")]
+    pub enrolments: Vec<(PublicKey, LogId)>,
+    /// For members that have rejoined: the block time at which they have regained all rejoins.
+    #[borsh(deserialize_with = "bounded::<MAX_VALIDATORS, _, _>")]
+    rejoins: Vec<(PublicKey, u64)>,
+}
+
+impl Wire for GroupRecord {
+    const MAX_BYTES: usize = Terms::MAX_BYTES + 9 + MAX_VALIDATORS * (2 * 64 + 40);
+}
+
+impl GroupRecord {
+    pub(crate) fn first(record: EpochRecord) -> GroupRecord {
+        GroupRecord {
+            terms: Terms::first(record),
+            is_open: true,
+            enrolments: Vec::new(),
+            rejoins: Vec::new(),
+        }
+    }
+
+    /// The log that a validator has enrolled for the next epoch.
+    pub fn enrolment(&self, key: &PublicKey) -> Option<LogId> {
+        self.enrolments.iter().find(|(enrolled, _)| enrolled == key).map(|(_, log)| *log)
+    }
+
+    /// The block time from which a member may rejoin, in Unix milliseconds.
+    pub fn may_rejoin_at_ms(&self, key: &PublicKey) -> u64 {
+        self.rested_at_ms(key).saturating_sub((REJOIN_BURST - 1) * REJOIN_INTERVAL_MS)
+    }
+
+    fn rested_at_ms(&self, key: &PublicKey) -> u64 {
+        self.rejoins.iter().find(|(member, _)| member == key).map_or(0, |(_, at_ms)| *at_ms)
+    }
+
+    /// The log that a validator would have in the next epoch, or `None` for a joiner that has not enrolled.
+    pub fn next_log(&self, member: &Member) -> Option<LogId> {
+        let key = &member.validator.key;
+        self.enrolment(key).or_else(|| self.terms.log_of(key))
+    }
+
+    /// The terms of the group's next epoch, unless they equal the latest. The members change only when every joiner has
+    /// enrolled, so that a replacement never lowers the fault tolerance.
+    fn next_terms(&self, roster: &Roster) -> Option<Terms> {
+        let latest = &self.terms.record;
+        let seats = |members: &mut dyn Iterator<Item = &Member>| -> Option<(Vec<Member>, Vec<LogId>)> {
+            members.map(|member| Some((member.clone(), self.next_log(member)?))).collect()
+        };
+        let (members, logs) =
+            seats(&mut roster.members(latest.group)).or_else(|| seats(&mut latest.members.iter()))?;
+        let record = EpochRecord { engine: roster.plan(latest.group)?.engine, members, ..latest.clone() };
+        let mut next = Terms { record, protocol: roster.protocol, logs };
+        (next != self.terms).then_some(())?;
+        next.record.epoch = Epoch(latest.epoch.0.checked_add(1)?);
+        Some(next)
+    }
+
+    /// Drops the enrolments that are granted or that no epoch can grant, and the limits of former members.
+    fn tidy(&mut self, roster: &Roster) {
+        let terms = &self.terms;
+        let is_wanted =
+            |key: &PublicKey| roster.members(terms.record.group).any(|it| it.validator.key == *key);
+        self.enrolments
+            .retain(|(key, log)| terms.log_of(key).map_or_else(|| is_wanted(key), |it| it != *log));
+        self.rejoins.retain(|(key, _)| terms.log_of(key).is_some());
+    }
+}
+
+impl Directory {
+    /// Records a validator's request for a vote in a group's next epoch.
+    pub(crate) fn enrol(
+        &mut self,
+        (key, log): (PublicKey, LogId),
+        (group, epoch): (GroupId, Epoch),
+        now_ms: u64,
+        records: &mut Records,
+    ) -> Result<(), FailureReason> {
+        let mut record = self.check_enrolment(&key, group, epoch, now_ms)?.clone();
+        if record.enrolment(&key).or(record.terms.log_of(&key)) == Some(log) {
+            return Ok(());
+        }
+        if record.terms.log_of(&key).is_some() {
+            let rested_at_ms = record.rested_at_ms(&key).max(now_ms).saturating_add(REJOIN_INTERVAL_MS);
+            record.rejoins.retain(|(member, _)| *member != key);
+            record.rejoins.push((key, rested_at_ms));
+        }
+        record.enrolments.retain(|(enrolled, _)| *enrolled != key);
+        record.enrolments.push((key, log));
+        self.put_group(record, records);
+        Ok(())
+    }
+
+    /// Checks an enrolment, and returns the group's record.
+    pub(crate) fn check_enrolment(
+        &self,
+        key: &PublicKey,
+        group: GroupId,
+        epoch: Epoch,
+        now_ms: u64,
+    ) -> Result<&GroupRecord, FailureReason> {
+        let record = self.record(group).ok_or(FailureReason::BadChange)?;
+        let is_member = record.terms.log_of(key).is_some();
+        if !is_member && !self.roster().members(group).any(|member| member.validator.key == *key) {
+            Err(FailureReason::NotPermitted)
+        } else if epoch != record.terms.epoch() {
+            Err(FailureReason::StaleVersion)
+        } else if is_member && now_ms < record.may_rejoin_at_ms(key) {
+            Err(FailureReason::QuotaExceeded)
+        } else {
+            Ok(record)
+        }
+    }
+
+    /// The epochs that are due to start.
+    pub(crate) fn due_epochs(&self, ignores_changes_in_flight: bool) -> Vec<Terms> {
+        let records = self.groups().filter_map(|(group, _)| self.record(group));
+        let settled = records.filter(|record| record.is_open || ignores_changes_in_flight);
+        settled.filter_map(|record| record.next_terms(self.roster())).collect()
+    }
+
+    /// Makes `terms` a group's latest epoch.
+    pub(crate) fn start_epoch(&mut self, terms: Terms, records: &mut Records) {
+        let Some(record) = self.record(terms.record.group).cloned() else { return };
+        self.put_epoch(terms.record.clone(), records);
+        self.put_group(GroupRecord { terms, is_open: false, ..record }, records);
+    }
+
+    /// Records that the epochs of a group below `epoch` end with the block `last`, except those that ended earlier.
+    pub(crate) fn close_epochs(
+        &mut self,
+        group: GroupId,
+        epoch: Epoch,
+        last: (Height, BlockId),
+        records: &mut Records,
+    ) {
+        let unclosed = self.epochs(group).filter(|record| record.epoch < epoch && record.closed.is_none());
+        for record in unclosed.cloned().collect::<Vec<_>>() {
+            self.put_epoch(EpochRecord { closed: Some(last), ..record }, records);
+        }
+    }
+
+    /// Records that an epoch's first block follows `base`.
+    pub(crate) fn open_epoch(
+        &mut self,
+        group: GroupId,
+        epoch: Epoch,
+        base: (Height, BlockId),
+        records: &mut Records,
+    ) {
+        self.close_epochs(group, epoch, base, records);
+        if let Some(record) = self.record(group).filter(|record| record.terms.epoch() == epoch) {
+            self.put_group(GroupRecord { is_open: true, ..record.clone() }, records);
+        }
+    }
+
+    /// Imposes an epoch on a group.
+    pub(crate) fn recover(&mut self, imposed: RecoveryRecord, records: &mut Records) {
+        let recovery = &imposed.certificate.recovery;
+        // An earlier epoch that is still in flight may have ended by itself, so only the group can report its end.
+        if let Some(latest) = self.epochs(recovery.group).last().filter(|latest| latest.closed.is_none()) {
+            let closed = Some((recovery.height, recovery.block_id));
+            self.put_epoch(EpochRecord { closed, ..latest.clone() }, records);
+        }
+        self.start_epoch(imposed.terms(), records);
+        records.put(Record::Recovery(recovery.group, recovery.epoch), &imposed);
+        self.set_recovery(imposed);
+    }
+
+    /// Replaces the roster.
+    pub(crate) fn put_roster(&mut self, roster: Roster, records: &mut Records) {
+        for former in self.roster().validators.iter().filter(|it| !roster.validators.contains(it)) {
+            records.delete(Record::Validator(former.place));
+        }
+        for new in roster.validators.iter().filter(|it| !self.roster().validators.contains(it)) {
+            records.put(Record::Validator(new.place), &new.validator);
+        }
+        records.put(Record::Roster, &roster);
+        self.set_roster(roster);
+        let enrolled =
+            self.groups().filter_map(|(group, _)| self.record(group)).filter(|it| !it.enrolments.is_empty());
+        enrolled.cloned().collect::<Vec<_>>().into_iter().for_each(|record| self.put_group(record, records));
+    }
+
+    fn put_epoch(&mut self, record: EpochRecord, records: &mut Records) {
+        records.put(Record::Epoch(record.group, record.epoch), &record);
+        self.set_epoch(record);
+    }
+
+    fn put_group(&mut self, mut record: GroupRecord, records: &mut Records) {
+        record.tidy(self.roster());
+        records.put(Record::Group(record.terms.record.group), &record);
+        self.set_record(record);
+    }
+}

@@ -1,0 +1,89 @@
+//! A ledger's epoch, its recovery, and the checks that keep unwanted transactions out of the mempool.
+
+use super::Ledger;
+use crate::configuration::{Certificate, RecoveryRecord, RootProof, Terms};
+use crate::directory::Directory;
+use crate::records::Record;
+use crate::store::Store;
+use crate::value::FailureReason;
+use std::sync::Arc;
+use witan_types::action::ACTIONS_PROTOCOL;
+use witan_types::{Action, Envelope, GroupId, Header, Transaction};
+
+impl<S: Store> Ledger<S> {
+    /// The terms of the latest block's epoch, and the block before that epoch's first.
+    pub fn epoch(&self) -> (&Terms, &Header) {
+        (&self.state.epoch.terms, &self.state.epoch.base)
+    }
+
+    /// The terms of the next epoch, if the latest block has ended its own. No further block of that epoch may execute.
+    pub fn next_epoch(&self) -> Option<&Terms> {
+        self.state.epoch.next.as_ref()
+    }
+
+    /// The network's membership as of the latest block. Only the root group's ledger has more than genesis.
+    pub fn directory(&self) -> &Arc<Directory> {
+        &self.state.directory
+    }
+
+    /// Whether execution ignores an envelope, because a later epoch of its source has been heard.
+    pub fn is_retired(&self, envelope: &Envelope) -> bool {
+        self.state.is_retired(envelope)
+    }
+
+    /// Verifies a recovery of the root group against the operators and the roster of the latest block.
+    ///
+    /// # Errors
+    /// The reason, as a sentence for users.
+    pub fn certify(&self, certificate: &Certificate) -> Result<RecoveryRecord, String> {
+        certificate.verify(self.state.chain, &self.state.authority(), self.state.scheme)?;
+        let roster = self.state.roster_after(&Action::Recover { recovery: certificate.recovery.clone() })?;
+        let key = Record::Configuration.key();
+        let proof = self.entry(&key).zip(self.trees.window().prove(self.tip.height, &key));
+        let proof = proof.map(|(entry, path)| RootProof { entry, path });
+        Ok(RecoveryRecord { certificate: certificate.clone(), protocol: roster.protocol, proof })
+    }
+
+    /// Makes the next block the first of an imposed epoch. The tip must be the recovery's last kept block.
+    pub fn impose(&mut self, recovery: RecoveryRecord) {
+        self.imposed = Some(recovery);
+    }
+
+    /// Checks whether a signer with `pending` transactions in the mempool may add this one at block time `now_ms`.
+    /// Execution decides for good.
+    ///
+    /// # Errors
+    /// The reason for which it would fail.
+    pub fn permits(
+        &self,
+        transaction: &Transaction,
+        now_ms: u64,
+        pending: impl FnOnce() -> usize,
+    ) -> Result<(), FailureReason> {
+        let access = &self.state.access;
+        // Even a failed upgrade in a block locks out releases of version 1.
+        let is_first_upgrade = self.state.epoch.terms.protocol < ACTIONS_PROTOCOL
+            && matches!(transaction.action(), Some(Action::Upgrade { .. }));
+        if is_first_upgrade && !self.state.authority().accounts.contains(&transaction.signer) {
+            return Err(FailureReason::NotPermitted);
+        }
+        if !access.is_restricted && access.signers.is_empty() {
+            return Ok(());
+        }
+        if self.state.me != GroupId::ROOT {
+            return access.check(transaction, now_ms, pending());
+        }
+        let is_validator =
+            || self.state.directory.validators().iter().any(|it| it.key == transaction.signer.0);
+        let is_known = self.state.authority().accounts.contains(&transaction.signer) || is_validator();
+        if is_known || !access.is_restricted { Ok(()) } else { Err(FailureReason::NotPermitted) }
+    }
+
+    /// The protocol version that a transaction needs, if the epoch runs an older one. An upgrade needs none, but
+    /// releases from before it cannot decode it.
+    pub fn lacks_protocol(&self, transaction: &Transaction) -> Option<u32> {
+        let needs_actions =
+            transaction.action().is_some_and(|action| !matches!(action, Action::Upgrade { .. }));
+        (needs_actions && self.state.epoch.terms.protocol < ACTIONS_PROTOCOL).then_some(ACTIONS_PROTOCOL)
+    }
+}

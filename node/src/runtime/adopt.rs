@@ -1,0 +1,120 @@
+//! The node's reaction to a changed directory: new peers, new verifiers, and new groups to host.
+
+use crate::topology::{Live, Topology};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::mpsc::Sender;
+use witan_ledger::Directory;
+use witan_p2p::Network;
+use witan_replica::MessageVerifier;
+use witan_types::{FIRST_PROTOCOL, GroupId, Height, NEWEST_PROTOCOL, NodeId};
+
+/// Work on a group's ledger that is too slow for the event loop.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum GroupTask {
+    /// Opens a group that this node has to host from now on.
+    Host(GroupId),
+    /// Reopens a group without its blocks above this height.
+    Rewind(GroupId, Height),
+}
+
+/// The view of the membership that message verification uses.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Senders {
+    pub(crate) verifiers: Live<BTreeMap<GroupId, MessageVerifier>>,
+    pub(crate) validators: Live<BTreeSet<NodeId>>,
+    /// The groups of which this node is a settled member, so that it needs no gossip of their headers.
+    pub(crate) own_groups: Live<BTreeSet<GroupId>>,
+}
+
+/// Passes the directory on to the rest of the node.
+#[derive(Debug)]
+pub(crate) struct Adopter {
+    pub(crate) node: NodeId,
+    pub(crate) topology: Topology,
+    pub(crate) senders: Senders,
+    pub(crate) network: Network,
+    /// The configured peers that a newcomer admits whatever its directory says.
+    pub(crate) trusted: Vec<NodeId>,
+    pub(crate) tasks: Sender<GroupTask>,
+    /// The groups that are hosted or being opened.
+    pub(crate) claimed: BTreeSet<GroupId>,
+}
+
+/// The validators, and on a permissioned network the other nodes that may connect.
+pub(crate) fn peers_of(directory: &Directory, trusted: &[NodeId]) -> (Vec<NodeId>, Option<Vec<NodeId>>) {
+    // Operators may have added an ID that is no public key. It can never connect, and must not stop the others.
+    let is_usable =
+        |node: &NodeId| directory.roster().protocol == FIRST_PROTOCOL || witan_p2p::is_node_id(*node);
+    let validators = directory.validators().iter().map(|validator| validator.node).filter(is_usable);
+    let admitted =
+        directory.admitted().map(|nodes| nodes.iter().chain(trusted).copied().filter(is_usable).collect());
+    (validators.collect(), admitted)
+}
+
+/// The groups in whose latest epoch a node is a member, except those with a change in flight.
+pub(crate) fn own_groups(directory: &Directory, node: NodeId) -> BTreeSet<GroupId> {
+    let is_own = |group: &GroupId| {
+        directory.nodes(*group).contains(&node) && directory.record(*group).is_some_and(|it| it.is_open)
+    };
+    directory.groups().map(|(group, _)| group).filter(is_own).collect()
+}
+
+impl Adopter {
+    pub(super) fn adopt(&mut self, directory: Arc<Directory>) {
+        let (validators, admitted) = peers_of(&directory, &self.trusted);
+        if let Err(error) = self.network.set_members(&validators, admitted.as_deref()) {
+            tracing::error!(%error, "cannot apply the new membership to the network");
+        }
+        self.senders.validators.set(validators.into_iter().collect::<BTreeSet<_>>());
+        self.senders.own_groups.set(own_groups(&directory, self.node));
+        self.topology.directory.set(Arc::clone(&directory));
+        self.subscribe();
+        for group in directory.shards().filter(|group| directory.hosts(*group).contains(&self.node)) {
+            if self.claimed.insert(group) {
+                tracing::info!(group = group.0, "this node joins the group, and starts to host it");
+                self.run(GroupTask::Host(group));
+            }
+        }
+    }
+
+    pub(super) fn set_verifier(&self, group: GroupId, verifier: MessageVerifier) {
+        self.senders.verifiers.update(|verifiers| drop(verifiers.insert(group, verifier)));
+    }
+
+    /// Makes a group visible to clients and peers, once its replica has published a status.
+    pub(super) fn on_opened(&self, group: GroupId) {
+        if !self.topology.hosts(group) {
+            self.topology.hosted.update(|hosted| hosted.extend([group]));
+            self.subscribe();
+        }
+    }
+
+    pub(super) fn run(&self, task: GroupTask) {
+        // The thread has ended if the node is stopping.
+        self.tasks.send(task).ok();
+    }
+
+    fn subscribe(&self) {
+        let (hosted, own) = (self.topology.hosted.get(), self.senders.own_groups.get());
+        self.network
+            .set_groups(hosted.iter().copied().collect(), own.intersection(&hosted).copied().collect());
+    }
+
+    /// The newest protocol version that every connected member of the root group supports, provided that they make a
+    /// quorum. A member that is down cannot object, or it could block its own removal.
+    pub(super) fn upgradable(&self) -> u32 {
+        let (directory, peers) = (self.topology.directory.get(), self.network.peers());
+        let announced = |node: &NodeId| match *node == self.node {
+            true => Some(NEWEST_PROTOCOL),
+            false => peers
+                .iter()
+                .find(|peer| peer.node == *node)
+                .map(|peer| peer.protocol.unwrap_or(FIRST_PROTOCOL)),
+        };
+        let versions: Vec<u32> = directory.nodes(GroupId::ROOT).iter().filter_map(announced).collect();
+        let has_quorum =
+            directory.group(GroupId::ROOT).is_some_and(|root| versions.len() >= root.committee.quorum());
+        versions.into_iter().min().filter(|_| has_quorum).unwrap_or(FIRST_PROTOCOL)
+    }
+}

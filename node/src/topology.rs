@@ -1,0 +1,83 @@
+//! The directory and the hosted groups, which change while the node runs and which many threads read.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, PoisonError, RwLock};
+use witan_ledger::Directory;
+use witan_storage::LedgerStore;
+use witan_types::GroupId;
+
+/// A value that one thread replaces and others read. Clones share it.
+#[derive(Debug, Default)]
+pub(crate) struct Live<T>(Arc<RwLock<Arc<T>>>);
+
+impl<T> Clone for Live<T> {
+    fn clone(&self) -> Self {
+        Live(Arc::clone(&self.0))
+    }
+}
+
+impl<T> From<T> for Live<T> {
+    fn from(value: T) -> Self {
+        Live(Arc::new(RwLock::new(Arc::new(value))))
+    }
+}
+
+impl<T: Clone> Live<T> {
+    pub(crate) fn get(&self) -> Arc<T> {
+        Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    pub(crate) fn set(&self, value: impl Into<Arc<T>>) {
+        *self.0.write().unwrap_or_else(PoisonError::into_inner) = value.into();
+    }
+
+    pub(crate) fn update(&self, change: impl FnOnce(&mut T)) {
+        change(Arc::make_mut(&mut self.0.write().unwrap_or_else(PoisonError::into_inner)));
+    }
+}
+
+/// The network's membership, and this node's share of it.
+#[derive(Clone, Debug)]
+pub(crate) struct Topology {
+    /// The directory of the root group's latest executed block.
+    pub(crate) directory: Live<Directory>,
+    /// The hosted groups. A running node only adds to them.
+    pub(crate) hosted: Live<BTreeSet<GroupId>>,
+}
+
+impl Topology {
+    pub(crate) fn new(directory: Directory, hosted: impl IntoIterator<Item = GroupId>) -> Topology {
+        Topology { directory: directory.into(), hosted: hosted.into_iter().collect::<BTreeSet<_>>().into() }
+    }
+
+    pub(crate) fn hosts(&self, group: GroupId) -> bool {
+        self.hosted.get().contains(&group)
+    }
+}
+
+/// The ledgers of the hosted groups.
+#[derive(Debug)]
+pub(crate) struct Stores {
+    /// The ledgers of all groups, hosted or not.
+    pub(crate) all: BTreeMap<GroupId, LedgerStore>,
+    pub(crate) topology: Topology,
+}
+
+impl Stores {
+    pub(crate) fn get(&self, group: &GroupId) -> Option<&LedgerStore> {
+        self.all.get(group).filter(|_| self.contains_key(group))
+    }
+
+    pub(crate) fn contains_key(&self, group: &GroupId) -> bool {
+        self.topology.hosts(*group)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&GroupId, &LedgerStore)> {
+        let hosted = self.topology.hosted.get();
+        self.all.iter().filter(move |(group, _)| hosted.contains(group))
+    }
+
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &GroupId> {
+        self.iter().map(|(group, _)| group)
+    }
+}

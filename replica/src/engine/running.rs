@@ -1,0 +1,209 @@
+//! An epoch's engine with its types erased. This is the one place that maps an [`EngineKind`] to its implementation.
+
+use super::driver::Driver;
+use crate::event::{Outgoing, Timer, Truncation};
+use crate::verify::{EngineVerify, verify_engine};
+use std::any::Any;
+use std::fmt::Debug;
+use std::sync::Arc;
+use std::time::Duration;
+use witan_consensus::engine::{
+    Draft, Engine, EngineStatus, Evidence, Input, Outputs, Seq, Setup, Tick, Turn, Verdict, Verified,
+};
+use witan_consensus::hotstuff::HotStuff;
+use witan_consensus::pbft::Pbft;
+use witan_consensus::raft::Raft;
+use witan_types::{Block, BlockId, EngineKind, Epoch, Height, NodeId, SealedHeader, ValidatorIndex, Wire};
+
+/// An [`Input`] of any engine.
+#[expect(clippy::large_enum_variant, reason = "inputs are consumed one by one, never stored in numbers")]
+pub(crate) enum EngineInput {
+    Message(Box<dyn Any + Send>),
+    Timeout(Vec<u8>),
+    Payload(Turn, Draft),
+    Validated(BlockId, Verdict),
+    Durable(Seq),
+    Stable(SealedHeader),
+    Pending(bool),
+    Ahead(ValidatorIndex),
+    Leaving,
+}
+
+/// The [`Outputs`] of any engine, except its messages, which wait for their records.
+#[derive(Default)]
+pub(crate) struct EngineOutputs {
+    pub(crate) persist: Vec<(Seq, Vec<u8>)>,
+    pub(crate) truncate: Option<Truncation>,
+    pub(crate) timers: Vec<(Timer, Duration)>,
+    pub(crate) want: Option<Turn>,
+    pub(crate) validate: Vec<Arc<Block>>,
+    pub(crate) decided: Vec<Arc<Block>>,
+    pub(crate) behind: Option<Height>,
+    pub(crate) accuse: Vec<Evidence>,
+}
+
+/// The methods of [`Driver`], for any engine.
+pub(crate) trait AnyEngine: Send + Debug {
+    fn step(&mut self, now: Tick, input: EngineInput) -> EngineOutputs;
+    fn status(&self) -> EngineStatus;
+    fn next_timeout(&self, now: Tick) -> Option<Duration>;
+    fn released(&mut self) -> Vec<Outgoing>;
+    fn holds_back(&self) -> bool;
+    fn pending_changed(&mut self, pending: bool) -> bool;
+}
+
+/// The inputs for starting an engine.
+pub(crate) struct Launch {
+    pub(crate) now: Tick,
+    pub(crate) setup: Setup,
+    /// The members' node IDs, in committee order.
+    pub(crate) nodes: Vec<NodeId>,
+    /// The engine numbers its records from 1 in every epoch, and the log from this offset.
+    pub(crate) offset: Seq,
+    pub(crate) records: Vec<(Seq, Vec<u8>)>,
+}
+
+/// A running engine. A replica has its own type `E`, which tests use for wrappers and mutants, and runs it in every
+/// epoch of that kind.
+#[derive(Debug)]
+pub(crate) enum Running<E: Engine> {
+    Own(Box<Adapter<E>>),
+    Other(Box<dyn AnyEngine>),
+}
+
+impl<E: Engine + Send> Running<E> {
+    /// Starts an engine of `kind`, with `open` if that is the kind of `E`.
+    ///
+    /// # Panics
+    /// If a record does not decode: voting without it could cause equivocation.
+    pub(crate) fn start(
+        kind: EngineKind,
+        launch: Launch,
+        open: impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>),
+    ) -> (Running<E>, EngineOutputs) {
+        fn other<E: Engine + Send + 'static, Own: Engine>(launch: Launch) -> (Running<Own>, EngineOutputs) {
+            let (adapter, outputs) = Adapter::start(launch, E::open);
+            (Running::Other(Box::new(adapter)), outputs)
+        }
+        match kind {
+            _ if kind == E::KIND => {
+                let (adapter, outputs) = Adapter::start(launch, open);
+                (Running::Own(Box::new(adapter)), outputs)
+            }
+            EngineKind::HotStuff => other::<HotStuff, E>(launch),
+            EngineKind::Pbft => other::<Pbft, E>(launch),
+            EngineKind::Raft => other::<Raft, E>(launch),
+        }
+    }
+
+    pub(crate) fn get(&self) -> &(dyn AnyEngine + '_) {
+        match self {
+            Running::Own(adapter) => adapter.as_ref(),
+            Running::Other(engine) => engine.as_ref(),
+        }
+    }
+
+    pub(crate) fn get_mut(&mut self) -> &mut (dyn AnyEngine + '_) {
+        match self {
+            Running::Own(adapter) => adapter.as_mut(),
+            Running::Other(engine) => engine.as_mut(),
+        }
+    }
+}
+
+/// The function that verifies the messages of the engine that [`Running::start`] starts for `kind`.
+pub(crate) fn verify_function<E: Engine>(kind: EngineKind) -> EngineVerify {
+    match kind {
+        _ if kind == E::KIND => verify_engine::<E>,
+        EngineKind::HotStuff => verify_engine::<HotStuff>,
+        EngineKind::Pbft => verify_engine::<Pbft>,
+        EngineKind::Raft => verify_engine::<Raft>,
+    }
+}
+
+/// Translates between the replica's encoded values and an engine's types.
+#[derive(Debug)]
+pub(crate) struct Adapter<E: Engine> {
+    driver: Driver<E>,
+    offset: Seq,
+    /// Follows each encoded timer, so that the timers of an earlier epoch's engine are ignored.
+    timer_suffix: Vec<u8>,
+}
+
+impl<E: Engine> Adapter<E> {
+    fn start(
+        Launch { now, setup, nodes, offset, records }: Launch,
+        open: impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>),
+    ) -> (Adapter<E>, EngineOutputs) {
+        let decode = |(seq, bytes): &(Seq, Vec<u8>)| match E::Record::decode(bytes) {
+            Ok(record) => (seq.saturating_sub(offset), record),
+            Err(error) => panic!("cannot decode this node's consensus record {seq}: {error}"),
+        };
+        let records: Vec<_> = records.iter().map(decode).collect();
+        let (durable, epoch) = (records.last().map_or(0, |(seq, _)| *seq), setup.instance.epoch);
+        let (engine, outputs) = open(setup, records);
+        let timer_suffix = if epoch > Epoch(1) { epoch.0.to_le_bytes().to_vec() } else { Vec::new() };
+        let mut adapter = Adapter { driver: Driver::new(engine, durable, nodes), offset, timer_suffix };
+        adapter.driver.note_view_timer(now, &outputs);
+        let outputs = adapter.erase(outputs);
+        (adapter, outputs)
+    }
+
+    fn typed(&self, input: EngineInput) -> Option<Input<E>> {
+        Some(match input {
+            EngineInput::Message(message) => {
+                Input::Message(*message.downcast::<Verified<E::Message>>().ok()?)
+            }
+            EngineInput::Timeout(bytes) => {
+                Input::Timeout(E::Timer::decode(bytes.strip_suffix(self.timer_suffix.as_slice())?).ok()?)
+            }
+            EngineInput::Payload(turn, draft) => Input::Payload(turn, draft),
+            EngineInput::Validated(id, verdict) => Input::Validated(id, verdict),
+            EngineInput::Durable(seq) => Input::Durable(seq.checked_sub(self.offset)?),
+            EngineInput::Stable(sealed) => Input::Stable(sealed),
+            EngineInput::Pending(pending) => Input::Pending(pending),
+            EngineInput::Ahead(member) => Input::Ahead(member),
+            EngineInput::Leaving => Input::Leaving,
+        })
+    }
+
+    fn erase(&mut self, mut outputs: Outputs<E>) -> EngineOutputs {
+        let in_log = |seq: Seq| seq.saturating_add(self.offset);
+        let persist = outputs.persist.iter().map(|(seq, record)| (in_log(*seq), record.encode())).collect();
+        let truncate =
+            self.driver.hold(&mut outputs).map(|it| Truncation { before: in_log(it.before), ..it });
+        let encode =
+            |timer: &E::Timer| Timer::Engine([timer.encode().as_slice(), &self.timer_suffix].concat());
+        let timers = outputs.timers.iter().map(|(timer, after)| (encode(timer), *after)).collect();
+        let Outputs { want, validate, decided, behind, accuse, .. } = outputs;
+        EngineOutputs { persist, truncate, timers, want, validate, decided, behind, accuse }
+    }
+}
+
+impl<E: Engine + Send> AnyEngine for Adapter<E> {
+    fn step(&mut self, now: Tick, input: EngineInput) -> EngineOutputs {
+        let Some(input) = self.typed(input) else { return EngineOutputs::default() };
+        let outputs = self.driver.step(now, input);
+        self.erase(outputs)
+    }
+
+    fn status(&self) -> EngineStatus {
+        self.driver.engine().status()
+    }
+
+    fn next_timeout(&self, now: Tick) -> Option<Duration> {
+        self.driver.next_timeout(now)
+    }
+
+    fn released(&mut self) -> Vec<Outgoing> {
+        self.driver.released()
+    }
+
+    fn holds_back(&self) -> bool {
+        self.driver.holds_back()
+    }
+
+    fn pending_changed(&mut self, pending: bool) -> bool {
+        self.driver.pending_changed(pending)
+    }
+}

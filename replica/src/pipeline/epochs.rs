@@ -1,0 +1,110 @@
+//! The pipeline at an epoch boundary: it stops at the epoch's last block, and resets the components that belong to one
+//! committee. The ledger, the mempool and the inbox carry over.
+
+use super::Pipeline;
+use crate::commit::Sealing;
+use crate::context::Step;
+use crate::event::{Class, Now, Recipient};
+use crate::faults::PlantedFault;
+use crate::membership::Membership;
+use crate::message::Message;
+use crate::propose::Proposer;
+use crate::relay::Outbox;
+use crate::screening::Screening;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use witan_ledger::configuration::RecoveryRecord;
+use witan_ledger::{Directory, Store};
+use witan_types::{Height, NodeId, Seal, SealedHeader};
+
+/// A joiner counts as caught up within this many blocks of the group.
+const CAUGHT_UP: u64 = 16;
+
+impl<S: Store> Pipeline<S> {
+    /// Whether the tip is the last block of this epoch.
+    pub(crate) fn has_ended(&self) -> bool {
+        let is_closed =
+            self.cx.ledger.next_epoch().is_some_and(|next| next.epoch() > self.cx.members.instance().epoch);
+        (is_closed && !self.cx.mutant.is(PlantedFault::ExecutesPastClosingBlock))
+            || self.sealing.is_dropped(self.cx.ledger.tip().height.saturating_add(1))
+    }
+
+    /// Whether this node follows the group closely enough to vote in it.
+    pub(crate) fn is_caught_up(&self, now: Now) -> bool {
+        let elsewhere = self.cx.peers.sealed_elsewhere(&self.cx.members);
+        (1..=self.sealed().saturating_add(CAUGHT_UP)).contains(&elsewhere) && self.reaches_quorum(now)
+    }
+
+    /// Whether this member makes no progress and reaches no quorum, although the network may have changed its members.
+    pub(super) fn is_cut_off(&self, now: Now) -> bool {
+        self.block_fetcher.is_stalled() && !self.reaches_quorum(now)
+    }
+
+    pub(crate) fn set_directory(&mut self, directory: Arc<Directory>) {
+        self.cx.members.set_outsiders(&directory);
+        self.outbox = Outbox::new(&directory, &self.cx.members);
+        self.inbox.on_directory(&directory);
+        self.cx.directory = directory;
+    }
+
+    /// Handles the seal of the epoch's last block, which members send because they no longer answer for this epoch.
+    pub(super) fn on_closing_seal(&mut self, step: &mut Step, from: NodeId, seal: Seal) {
+        let height = seal.outcome.height;
+        self.sealing.accept(seal).into_iter().for_each(|sealed| self.write_seal(step, sealed));
+        if self.sealed() < height {
+            self.cx.peers.on_seal(step.now, from, height);
+            self.on_behind(step, height);
+        }
+    }
+
+    /// Stops signing, and accepts no block above `height`, which is the last that a recovery keeps.
+    pub(crate) fn halt_at(&mut self, height: Height) {
+        self.sealing.set_ceiling(Some(height));
+        self.cx.members.stop_signing();
+        (self.cx.has_engine, self.screening) = Default::default();
+    }
+
+    /// Undoes the ceiling of [`Pipeline::halt_at`] and reports that the recovery contradicts this node's sealed chain.
+    pub(crate) fn refuse_recovery(&mut self) {
+        self.sealing.set_ceiling(None);
+        self.has_forked = true;
+    }
+
+    pub(crate) fn impose(&mut self, recovery: RecoveryRecord) {
+        self.cx.ledger.impose(recovery);
+    }
+
+    /// Starts the epoch of `members` after the tip, which is sealed and durable.
+    pub(crate) fn enter_epoch(&mut self, step: &mut Step, members: Membership, is_screened: bool) {
+        let sealed = self.sealed();
+        self.announce_closing_seal(step, &members);
+        step.tag(self.cx.members.instance().epoch);
+        (self.cx.members, self.cx.has_engine, self.has_forked) = (members, false, false);
+        self.set_directory(Arc::clone(&self.cx.directory));
+        (self.sealing, self.proposer) = (Sealing::new(sealed), Proposer::new(step.now));
+        (self.validator, self.batch_fetcher) = Default::default();
+        self.batches.on_epoch(&self.cx, step, &mut self.pool);
+        self.screening = if is_screened { Screening::start(sealed) } else { Screening::default() };
+        for node in self.cx.peers.connected().collect::<Vec<_>>() {
+            if let Some(last) = self.cx.peers.heartbeat(&node).filter(|_| self.cx.members.contains(&node)) {
+                self.screening.report(node, last.sealed);
+            }
+            self.send_heartbeat(step, node);
+        }
+        self.continue_fetching(step);
+    }
+
+    /// Sends the last block's seal to the old and the new members, unless it is old news.
+    fn announce_closing_seal(&self, step: &mut Step, next: &Membership) {
+        let (header, own) = (self.cx.ledger.tip().clone(), &self.cx.members);
+        let seal =
+            self.cx.ledger.store().seal(header.height).filter(|seal| seal.outcome.next_epoch.is_some());
+        if let Some(seal) = seal.filter(|_| own.own_index().is_some() && !self.is_far_behind()) {
+            let message = Message::SealedHeader(SealedHeader { header, seal });
+            let nodes: BTreeSet<&NodeId> = own.nodes().iter().chain(next.nodes()).collect();
+            for node in nodes.into_iter().filter(|node| **node != own.own_node()) {
+                step.send(Recipient::Node(*node), Class::Consensus, &message);
+            }
+        }
+    }
+}

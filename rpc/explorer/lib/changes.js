@@ -1,0 +1,69 @@
+// Configuration changes in words. The results are plain strings, because validator names come from users.
+
+import { listed, number, plural, short } from "./format.js";
+
+/** @typedef {import("../../../clients/typescript/src/rpc-types.js").Action} Action */
+/** @typedef {import("../../../clients/typescript/src/rpc-types.js").ChangeView} ChangeView */
+/** @typedef {{ place: number, name: string }[]} Validators */
+
+/** @type {(group: number) => string} */
+export const groupName = (group) => (group === 0 ? "the root group" : `group ${group}`);
+
+/**
+ * @param {Action} action
+ * @param {Validators} validators The validators at the time of the action.
+ * @returns {string}
+ */
+export function describeAction(action, validators) {
+  const nameAt = (place) => validators.find((one) => one.place === place)?.name ?? `#${place}`;
+  const identity = ({ name, key }) => `${name} (key ${short(key)})`;
+  switch (action.type) {
+    case "upgrade":
+      return `Upgrade to protocol version ${action.protocol}`;
+    case "addValidator":
+      return `Add validator ${identity(action.validator)} to ${listed([0, ...action.shards].map(groupName))}`;
+    case "removeValidator":
+      return `Remove validator ${nameAt(action.place)}${/^0x0+$/.test(action.evidence) ? "" : `, citing evidence ${short(action.evidence)}`}`;
+    case "replaceValidator":
+      return `Replace validator ${nameAt(action.place)} with ${identity(action.validator)}`;
+    case "setMembers":
+      return `Set the members of ${groupName(action.group)} to ${listed(action.places.map(nameAt))}`;
+    case "setEngine":
+      return `Switch ${groupName(action.group)} to ${action.engine}`;
+    case "recover": {
+      const { group, epoch, engine, height, members } = action.recovery;
+      const names = listed(members.map(({ validator }) => validator.name));
+      return `Recover ${groupName(group)} from block ${number(height)}: epoch ${epoch} runs ${engine} with ${names}`;
+    }
+    case "restrictSigners":
+      return action.restricted ? "Accept transactions only from allowed accounts" : "Accept transactions from any account";
+    case "allowSigners":
+      return `${action.allowed ? "Add" : "Remove"} ${listed(action.accounts)} ${action.allowed ? "to" : "from"} the allowed signers`;
+    case "setQuota":
+      return action.perMinute === 0
+        ? `Remove the quota of ${action.account}`
+        : `Limit ${action.account} to ${plural(action.perMinute, "transaction")} per shard and minute`;
+    case "allowFollower":
+      return `${action.allowed ? "Admit" : "Remove"} follower ${short(action.node)}`;
+    case "enrol":
+      return `Request a vote in ${groupName(action.group)} after epoch ${action.epoch}`;
+    default:
+      return JSON.stringify(action);
+  }
+}
+
+/**
+ * @param {ChangeView} change
+ * @param {Record<string, number>} current The parameters in force. Only the differences are named.
+ * @param {Validators} validators
+ * @returns {string}
+ */
+export function describeChange({ action, operators, parameters }, current, validators) {
+  if (action) return describeAction(action, validators);
+  if (operators) {
+    const { accounts, threshold } = operators;
+    return accounts.length === 0 ? "Remove all operators" : `Set the operators to ${listed(accounts)}, with a threshold of ${threshold}`;
+  }
+  const changed = Object.entries(parameters).filter(([name, value]) => value !== current[name]);
+  return changed.length === 0 ? "Keep the parameters" : `Set ${listed(changed.map(([name, value]) => `${name} to ${number(value)}`))}`;
+}

@@ -1,0 +1,205 @@
+//! The validators and epochs of a network, the changes under way, and the allowed signers.
+
+use super::{HexBytes, ReadPoint};
+use crate::text;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use witan_types::genesis::GenesisValidator;
+use witan_types::{
+    Account, BlockId, EngineKind, Epoch, GroupId, Height, LogId, NodeId, Operators, ValidatorIndex,
+};
+
+/// The validators and each group's epoch: the result of `chain_getMembership`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct MembershipView {
+    /// The configuration version.
+    pub version: u64,
+    /// The protocol version that operators have chosen. Each group adopts it with its next epoch.
+    pub protocol: u32,
+    /// The accounts that approve changes: the operators or, if there are none, all validators by their keys.
+    pub authority: Operators,
+    /// The validators, including those that are joining or leaving.
+    pub validators: Vec<ValidatorEntry>,
+    /// The followers that a permissioned network admits.
+    #[schemars(with = "Vec<NodeId>")]
+    pub followers: Vec<crate::parameter::IdText<NodeId>>,
+    /// Every group, starting with the root group.
+    pub groups: Vec<GroupMembership>,
+    /// Whether only allowed accounts may sign transactions.
+    pub restricted_signers: bool,
+    /// The encoded roster: the validators, engines and members that operators want.
+    pub roster: HexBytes,
+    /// The node that answers.
+    #[serde(with = "text")]
+    #[schemars(with = "NodeId")]
+    pub node_id: NodeId,
+    /// Where the read stands in the root group.
+    #[serde(flatten)]
+    pub at: ReadPoint,
+}
+
+/// One validator.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ValidatorEntry {
+    /// Its index among all validators. A replacement has the index of the validator that it replaces.
+    pub place: ValidatorIndex,
+    /// Its name and keys.
+    pub validator: GenesisValidator,
+    /// Whether its membership is changing.
+    pub state: ValidatorState,
+    /// The groups in whose latest epoch it is a member.
+    pub groups: Vec<GroupId>,
+    /// Whether it is this node or connected to it.
+    pub connected: bool,
+    /// Whether it votes in the root group, as far as this node sees.
+    pub votes: bool,
+    /// The newest protocol version that it supports, if it is connected.
+    pub supported_protocol: Option<u32>,
+}
+
+/// The stage of a validator's membership.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum ValidatorState {
+    /// It is a member of every group that it should be in.
+    Active,
+    /// Some group waits for it to catch up.
+    Joining,
+    /// Operators have removed or replaced it, and some group still runs with it.
+    Leaving,
+}
+
+/// A group's latest epoch, and what operators want it to become.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct GroupMembership {
+    /// The group.
+    pub group: GroupId,
+    /// Its latest epoch.
+    pub epoch: Epoch,
+    /// That epoch's engine.
+    pub engine: EngineKind,
+    /// That epoch's protocol version.
+    pub protocol: u32,
+    /// That epoch's members, in committee order.
+    pub members: Vec<String>,
+    /// Whether that epoch still waits for its first block.
+    pub starting: bool,
+    /// Whether the group has reached the roster, with no change in flight.
+    pub settled: bool,
+    /// The joiners that have not caught up yet. The members change once there are none.
+    pub awaited: Vec<String>,
+    /// This node's replica, if it hosts the group.
+    pub hosted: Option<HostedGroup>,
+}
+
+/// The facts about a node's replica that a change of membership or a recovery needs.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct HostedGroup {
+    /// The epoch that the replica runs.
+    pub epoch: Epoch,
+    /// This node's part in the group.
+    pub standing: Standing,
+    /// The ID of this node's consensus log, if it has a validator key.
+    pub log: Option<LogId>,
+    /// The reachable members that vote, including this node.
+    pub voters: Vec<String>,
+    /// Whether they make a quorum.
+    pub has_quorum: bool,
+    /// Whether the replica has every block that its peers have reported as sealed.
+    pub is_current: bool,
+    /// The height of the latest executed block.
+    pub height: Height,
+    /// The height of the latest sealed block.
+    pub sealed_height: Height,
+    /// The ID of that block.
+    #[serde(with = "text")]
+    #[schemars(with = "BlockId")]
+    pub sealed_block_id: BlockId,
+    /// The number of transactions that the blocks above it ended.
+    pub unsealed_transactions: usize,
+    /// The channels to and from other groups that have carried messages.
+    pub channels: Vec<ChannelView>,
+}
+
+/// A node's part in a group.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub enum Standing {
+    /// It is not a member.
+    #[default]
+    Follower,
+    /// It becomes a member once it has caught up.
+    Joining,
+    /// It is a member that votes once it has caught up.
+    Starting,
+    /// It votes.
+    Voting,
+    /// It is a member that has lost its signing records. `witan validator rejoin` gets its vote back.
+    Lost,
+    /// It is a member that has asked for its vote back.
+    Rejoining,
+}
+
+/// The message counts between a group and another.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ChannelView {
+    /// The other group.
+    pub group: GroupId,
+    /// The messages sent to it by sealed blocks.
+    pub sent: u64,
+    /// The messages consumed from it.
+    pub consumed: u64,
+    /// The messages consumed from it by sealed blocks.
+    pub sealed_consumed: u64,
+    /// The sent messages that it has acknowledged.
+    pub acknowledged: u64,
+}
+
+/// A page of the accounts that are allowed or have a quota: the result of `chain_listSigners`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SignerPage {
+    /// Whether only allowed accounts may sign transactions.
+    pub restricted: bool,
+    /// The accounts, in ascending order of their keys.
+    pub items: Vec<SignerView>,
+    /// The cursor of the next page, if there is one.
+    pub next_cursor: Option<String>,
+}
+
+/// An account's permission and quota.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct SignerView {
+    /// The account.
+    #[serde(with = "text")]
+    #[schemars(with = "Account")]
+    pub account: Account,
+    /// Whether it may sign while signers are restricted.
+    pub allowed: bool,
+    /// Its limit of transactions per shard and minute, if it has one.
+    pub per_minute: Option<u32>,
+}
+
+/// Steps between consecutive epochs of the root group: the result of `chain_getEpochLinks`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct EpochLinks {
+    /// At most 128 encoded steps, in order. Empty if the epoch has not ended.
+    pub links: Vec<HexBytes>,
+    /// The recovered epoch that follows the last step, if any. No step leads to it: a verifier needs a new checkpoint.
+    pub recovered: Option<Epoch>,
+}
+
+/// The result of `chain_recover`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RecoveryAccepted {
+    /// The epoch of the root group that the node now enters.
+    pub epoch: Epoch,
+}

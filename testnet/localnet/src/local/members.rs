@@ -1,0 +1,85 @@
+//! Changes to the validators of a local network.
+
+use super::description::{GroupEntry, read_document, write_private};
+use super::error::LocalError;
+use super::{Network, conflicts, generate};
+use witan_rpc::MembershipView;
+use witan_types::SecretKey;
+
+impl Network {
+    /// Creates a node with a validator key and returns its name. It votes once operators have added it.
+    ///
+    /// # Errors
+    /// Fails if there are no free ports or a file cannot be written.
+    pub fn add_candidate(&mut self) -> Result<String, LocalError> {
+        let mut name = String::new();
+        self.change(|folder, description| {
+            conflicts::require_own_peers(folder, description)?;
+            name = generate::add_node(folder, description, true)?.name;
+            Ok(())
+        })?;
+        Ok(name)
+    }
+
+    /// Records the current validators and each group's members and engine in `testnet.json`.
+    ///
+    /// # Errors
+    /// Fails if the file cannot be written.
+    pub fn record_members(&mut self, view: &MembershipView) -> Result<(), LocalError> {
+        self.change(|_, description| {
+            let entry = |group: &witan_rpc::GroupMembership| GroupEntry {
+                id: group.group.0,
+                engine: group.engine,
+                faults: group.engine.faults(),
+                validators: group.members.clone(),
+            };
+            description.groups = view.groups.iter().map(entry).collect();
+            for node in &mut description.nodes {
+                node.validator =
+                    view.validators.iter().any(|it| it.validator.node.to_string() == node.node_id);
+            }
+            Ok(())
+        })
+    }
+
+    /// Lets a node whose keys change start from an empty ledger, which lists only the keys of genesis.
+    ///
+    /// # Errors
+    /// Fails if the node is unknown, or its configuration cannot be read or written.
+    pub fn mark_newcomer(&self, name: &str) -> Result<(), LocalError> {
+        let path = self.node(name)?.home.join("config.toml");
+        let document = read_document(&path)?;
+        if document.text().contains("newcomer") {
+            return Ok(());
+        }
+        write_private(
+            &path,
+            &document.text().replacen("[node]\n", &format!("[node]\n{}", generate::NEWCOMER), 1),
+        )
+    }
+
+    /// Gives a node a new node key, and updates every node's list of peers. Each takes effect at its next start.
+    ///
+    /// # Errors
+    /// Fails if the node is unknown, or a file cannot be read or written.
+    pub fn replace_node_key(&mut self, name: &str, key: &SecretKey) -> Result<(), LocalError> {
+        let (old, new) = (self.node(name)?.clone(), generate::node_id(key).to_string());
+        self.change(|_, description| {
+            generate::write_key(&old.home.join("keys/node.key"), key)?;
+            let peers: Vec<String> = description.nodes.iter().map(generate::peer_line).collect();
+            for node in &mut description.nodes {
+                let path = node.home.join("config.toml");
+                let mut config = read_document(&path)?.text().replace(&old.node_id, &new);
+                if node.name == name {
+                    // Running peers still dial the old ID, so this node has to dial all of them.
+                    let is_missing = |line: &&String| !line.contains(&old.node_id) && !config.contains(*line);
+                    let missing: String = peers.iter().filter(is_missing).map(String::as_str).collect();
+                    config = config.replacen("peers = [\n", &format!("peers = [\n{missing}"), 1);
+                    node.node_id.clone_from(&new);
+                }
+                write_private(&path, &config)?;
+            }
+            Ok(())
+        })
+    }
+}

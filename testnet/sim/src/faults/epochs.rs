@@ -1,0 +1,149 @@
+//! The faults of runs with epochs: validators that lose their disk, and envelopes forged with retired keys.
+
+use super::SimFault;
+use crate::checkers::WriteAhead;
+use crate::report::EpochCounts;
+use crate::report::trace::TraceEvent;
+use crate::scenario::plan::Plan;
+use crate::world::{Delivery, Packet, ReplicaEvent, SimEvent, World};
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+use witan_replica::{Message, Standing};
+use witan_types::envelope::Contents;
+use witan_types::{
+    Envelope, Epoch, GroupId, Outcome, QuorumSignatures, Seal, SealShare, ValidatorIndex, merkle_list,
+};
+
+/// The interval between rounds of these faults, in microseconds.
+const PAUSE_US: RangeInclusive<u64> = 100_000..=700_000;
+/// The downtime of a node that loses its disk, in microseconds.
+const DOWN_US: RangeInclusive<u64> = 10_000..=500_000;
+/// The percentage of rounds in which a disk is lost, if the fault bound allows it.
+const LOSS_PERCENT: u64 = 15;
+/// The maximum number of lost disks in a run. The root group limits how often a validator may rejoin.
+const MAX_LOSSES: u64 = 3;
+
+/// The state of these faults.
+#[derive(Debug, Default)]
+pub(crate) struct EpochFaults {
+    pub(crate) counts: EpochCounts,
+    last_victim: Option<usize>,
+}
+
+impl World {
+    /// Asks lost validators to rejoin and, until the faults end, may lose a disk or forge an envelope.
+    pub(crate) fn epoch_tick(&mut self) {
+        let pause = self.random.within(PAUSE_US);
+        self.schedule(pause, SimEvent::EpochTick);
+        for at in self.honest().collect::<Vec<_>>() {
+            for group in self.groups_of(at) {
+                if self.status(at, group).is_some_and(|status| status.standing == Standing::Lost) {
+                    self.check_really_lost(at, group);
+                    self.schedule_replica(500, at, group, ReplicaEvent::Rejoin);
+                }
+            }
+        }
+        let is_random = matches!(*self.scenario.inner_plan(), Plan::Drawn | Plan::Pruning(_));
+        if is_random && self.healed_us.is_none() && !self.is_settling {
+            self.forge_retired_envelope();
+            if self.random.chance(LOSS_PERCENT) && self.tolerates_loss() {
+                self.draw_victim().into_iter().for_each(|at| self.lose_disk(at));
+            }
+        }
+    }
+
+    /// Whether every running epoch can do without one more member.
+    fn tolerates_loss(&self) -> bool {
+        let is_intact = |(group, chain): (&GroupId, &crate::checkers::group::GroupCheckers)| {
+            let Some(record) = self.directory.record(*group) else { return false };
+            let before = chain.epochs.terms(Epoch(record.terms.epoch().0 - 1)).filter(|_| !record.is_open);
+            before.into_iter().chain([&record.terms]).all(|terms| self.member_without_log(terms).is_none())
+        };
+        // A node whose ledger was wiped may depend on the victim's copy.
+        let mut disks = self.nodes.iter().flat_map(|node| node.groups.values()).map(|hosted| &hosted.disk);
+        self.epoch_faults.counts.lost_disks < MAX_LOSSES
+            && self.scenario.attackers().len() < self.scenario.tolerance()
+            && disks.all(|disk| disk.durable_sealed_tip() >= disk.stable)
+            && self.checkers.iter().all(is_intact)
+    }
+
+    /// Draws an honest validator, often the previous one. A joiner is spared, because an enrolment of its lost log could
+    /// take effect after another loss.
+    fn draw_victim(&mut self) -> Option<usize> {
+        let directory = Arc::clone(&self.directory);
+        let drawn =
+            self.random.pick(&directory.nodes(GroupId::ROOT)).and_then(|node| self.index_of(&node))?;
+        let at = self.epoch_faults.last_victim.filter(|_| self.random.chance(50)).unwrap_or(drawn);
+        let joins = |group| {
+            let mut own =
+                directory.roster().members(group).filter(|it| Some(&it.validator.node) == self.ids.get(at));
+            own.any(|it| {
+                directory.record(group).is_some_and(|record| record.terms.log_of(&it.validator.key).is_none())
+            })
+        };
+        (self.is_honest(at) && !self.scenario.running().any(joins)).then_some(at)
+    }
+
+    /// Erases a node's ledgers and consensus logs. It keeps its keys, and its signing markers are current, or those of
+    /// a backup, which may predate its first signature.
+    fn lose_disk(&mut self, at: usize) {
+        // Without a marker only screening protects the first epoch, and it may miss a signature.
+        let kind = self.random.below(if self.has_left_first_epoch() { 3 } else { 2 });
+        let what = if kind == 0 { "its disk is lost" } else { "it is restored from a backup of its keys" };
+        self.trace.event(self.now_us, at, TraceEvent::Fault(what.into()));
+        let down = self.random.within(DOWN_US);
+        self.inject(SimFault::crash(at), down);
+        self.apply_faults();
+        self.node(at).staged.clear();
+        for group in self.groups_of(at) {
+            let current = self.hosted(at, group).disk.marker();
+            let marker = match kind {
+                0 => current,
+                1 => current.map(|seq| self.random.below(seq)),
+                _ => None,
+            };
+            let hosted = self.hosted(at, group);
+            hosted.disk.erase(marker);
+            hosted.write_ahead = WriteAhead::new(group);
+            self.checkers(group).epochs.loses_records(at);
+        }
+        self.epoch_faults.last_victim = Some(at);
+        self.epoch_faults.counts.lost_disks += 1;
+    }
+
+    /// Sends all nodes the next envelope of a channel, sealed by an epoch that the receiving group has seen replaced.
+    fn forge_retired_envelope(&mut self) -> Option<()> {
+        let groups: Vec<GroupId> = self.scenario.running().collect();
+        let (source, destination) = (self.random.pick(&groups)?, self.random.pick(&groups)?);
+        let channel = self.checkers(destination).epochs.channel(source);
+        let retired =
+            Some(Epoch(1 + self.random.below(channel.heard.0 - 1))).filter(|it| *it < channel.heard)?;
+        let contents =
+            Contents { destination, first: channel.consumed, consumed: 0, messages: vec![vec![0xff]] };
+        let envelope = self.seal_with_keys_of(source, retired, contents)?;
+        // Nodes that have not seen the upgrade accept envelopes only from the source's first members.
+        let from = self.index_of(&self.directory.epoch(source, Epoch(1))?.members.first()?.node)?;
+        let bytes = Message::Envelope(Arc::new(envelope)).bytes();
+        let packet = Packet { from, group: destination, delivery: Delivery::OneWay, bytes };
+        (0..self.scenario.all_nodes()).for_each(|to| self.transmit(to, 0, &packet));
+        self.epoch_faults.counts.forged_envelopes += 1;
+        Some(())
+    }
+
+    fn seal_with_keys_of(&self, group: GroupId, epoch: Epoch, contents: Contents) -> Option<Envelope> {
+        let (chain, leaves) = (self.checkers.get(&group)?, [contents.leaf()]);
+        let closing = chain.agreement.outcome(chain.epochs.base(Epoch(epoch.0 + 1))?)?;
+        let outcome = Outcome { outbox_root: merkle_list::root(&leaves), ..closing.clone() };
+        let members = (0..).map(ValidatorIndex).zip(&self.directory.epoch(group, epoch)?.members);
+        let shares = members.filter_map(|(index, member)| {
+            let key = self.secret_key(member)?;
+            Some((index, SealShare::sign(outcome.clone(), index, key).signature))
+        });
+        let signatures = QuorumSignatures::collect(shares);
+        Some(Envelope {
+            seal: Seal { outcome, signatures },
+            contents,
+            proof: merkle_list::prove(&leaves, 0)?,
+        })
+    }
+}

@@ -1,0 +1,91 @@
+//! The membership changes that the operators of a run with epochs approve.
+//!
+//! Every group keeps enough members for the fault tolerance that it had at genesis. Attackers never join a group or get
+//! a new key, because a joiner that does not enrol blocks the change.
+
+use crate::scenario::Epochs;
+use crate::scenario::genesis::KEYS_PER_NODE;
+use crate::scenario::plan::Plan;
+use crate::world::World;
+use witan_ledger::Member;
+use witan_types::genesis::GenesisValidator;
+use witan_types::{Action, EngineKind, FIRST_PROTOCOL, FaultModel, GroupId, Hash, NEWEST_PROTOCOL};
+
+/// The number of draws before the operators change the parameters instead.
+const ATTEMPTS: usize = 4;
+
+impl World {
+    /// The newest protocol version that the nodes claim to support.
+    pub(crate) fn upgradable(&self) -> u32 {
+        NEWEST_PROTOCOL + u32::from(self.scenario.epochs() == Some(Epochs::Unsupported))
+    }
+
+    /// Draws the operators' next action, or `None` for a parameter change.
+    pub(crate) fn draw_action(&mut self) -> Option<Action> {
+        if self.directory.roster().protocol == FIRST_PROTOCOL {
+            return Some(Action::Upgrade { protocol: self.upgradable() });
+        }
+        if let Plan::CrashInPipeline(_) = *self.scenario.inner_plan() {
+            let place = self.directory.roster().validators.last()?.place;
+            let validator = self.scenario.validator(self.scenario.nodes, 0);
+            return Some(Action::ReplaceValidator { place, validator });
+        }
+        (0..ATTEMPTS).find_map(|_| self.draw_any_action().filter(|action| self.is_acceptable(action)))
+    }
+
+    fn draw_any_action(&mut self) -> Option<Action> {
+        let roster = self.directory.roster().clone();
+        let member = self.random.pick(&roster.validators)?;
+        let shard = self.random.pick(&self.scenario.groups().collect::<Vec<_>>())?;
+        let place = member.place;
+        Some(match self.random.below(7) {
+            0 => {
+                let shards = self.scenario.groups().filter(|_| self.random.chance(60)).collect();
+                Action::AddValidator { validator: self.draw_spare()?, shards }
+            }
+            1 => Action::RemoveValidator { place, evidence: Hash([0; 32]) },
+            2 => Action::ReplaceValidator { place, validator: self.draw_spare()? },
+            3 => {
+                let at = self.index_of(&member.validator.node).filter(|at| self.is_honest(*at))?;
+                let validator = self.scenario.validator(at, self.random.index(KEYS_PER_NODE));
+                Action::ReplaceValidator { place, validator }
+            }
+            4 => {
+                let may_join = |it: &&Member| {
+                    self.index_of(&it.validator.node).is_some_and(|at| self.is_honest(at))
+                        || roster.members(shard).any(|current| current == *it)
+                };
+                let mut places: Vec<_> =
+                    roster.validators.iter().filter(may_join).map(|it| it.place).collect();
+                places.retain(|_| self.random.chance(80));
+                Action::SetMembers { group: shard, places }
+            }
+            _ => {
+                let group = if self.random.chance(40) { GroupId::ROOT } else { shard };
+                Action::SetEngine { group, engine: self.random.pick(&EngineKind::ALL)? }
+            }
+        })
+    }
+
+    /// Draws an honest node that is not a validator.
+    fn draw_spare(&mut self) -> Option<GenesisValidator> {
+        let validators = &self.directory.roster().validators;
+        let is_spare =
+            |at: &usize| validators.iter().all(|it| it.validator.node != self.scenario.node_id(*at));
+        let spares: Vec<usize> = self.honest().filter(is_spare).collect();
+        let at = self.random.pick(&spares)?;
+        Some(self.scenario.validator(at, self.random.index(KEYS_PER_NODE)))
+    }
+
+    /// Whether an action changes the roster and keeps every group within its fault bound.
+    fn is_acceptable(&self, action: &Action) -> bool {
+        let (roster, is_attacked) = (self.directory.roster(), self.honest().count() < self.nodes.len());
+        roster.after(action).is_ok_and(|next| {
+            next != *roster
+                && next.groups.iter().all(|plan| {
+                    plan.places.len() > 3 * self.scenario.tolerance()
+                        && !(is_attacked && plan.engine.faults() == FaultModel::Crash)
+                })
+        })
+    }
+}

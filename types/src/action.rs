@@ -1,0 +1,186 @@
+//! Actions: the changes that protocol version 2 adds, for validators, engines, recovery and permissions.
+
+use crate::account::Account;
+use crate::codec::{bounded, bounded_bytes};
+use crate::committee::MAX_VALIDATORS;
+use crate::crypto::PublicKey;
+use crate::genesis::json::{hex32, text, text_list};
+use crate::genesis::{EngineKind, GenesisValidator, MAX_GROUPS, MAX_NAME_BYTES};
+use crate::hash::Hash;
+use crate::ids::{BlockId, Epoch, GroupId, Height, NodeId, ValidatorIndex};
+use borsh::io::{Error, ErrorKind, Read};
+use borsh::{BorshDeserialize, BorshSerialize};
+use serde::{Deserialize, Serialize};
+
+/// The protocol version of every network's first epochs.
+pub const FIRST_PROTOCOL: u32 = 1;
+/// The newest protocol version that this release implements.
+pub const NEWEST_PROTOCOL: u32 = 2;
+/// The protocol version that introduced every action but [`Action::Upgrade`].
+pub const ACTIONS_PROTOCOL: u32 = 2;
+/// The maximum number of accounts in one action.
+pub const MAX_ACTION_ACCOUNTS: usize = 256;
+
+/// Identifies one unbroken consensus log of a validator in a group. A node draws a new ID when it loses its log, and
+/// votes only in epochs that list the ID that it holds.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(transparent)]
+pub struct LogId(
+    #[serde(with = "text")]
+    #[cfg_attr(feature = "schema", schemars(with = "Hash"))]
+    pub Hash,
+);
+
+impl LogId {
+    /// The ID of the logs with which the validators of genesis start.
+    pub const GENESIS: LogId = LogId(Hash([0; 32]));
+}
+
+/// A change to the validators, engines or permissions. A `place` is a validator's index among all validators, which is
+/// never reused.
+#[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(tag = "type", rename_all = "camelCase", rename_all_fields = "camelCase", deny_unknown_fields)]
+pub enum Action {
+    /// Raises the protocol version. Each group adopts it with its next epoch.
+    Upgrade {
+        /// The new version.
+        protocol: u32,
+    },
+    /// Adds a validator to the root group and to some shards.
+    AddValidator {
+        /// The new validator.
+        #[borsh(deserialize_with = "bounded_validator")]
+        validator: GenesisValidator,
+        /// The shards that it joins.
+        #[borsh(deserialize_with = "bounded::<MAX_GROUPS, _, _>")]
+        shards: Vec<GroupId>,
+    },
+    /// Removes a validator from all groups.
+    RemoveValidator {
+        /// The validator.
+        place: ValidatorIndex,
+        /// The hash of the equivocation evidence that the operators cite, or zero.
+        #[serde(with = "text")]
+        #[cfg_attr(feature = "schema", schemars(with = "Hash"))]
+        evidence: Hash,
+    },
+    /// Gives a validator's seats to another identity. This also rotates keys.
+    ReplaceValidator {
+        /// The validator.
+        place: ValidatorIndex,
+        /// Its new name and keys.
+        #[borsh(deserialize_with = "bounded_validator")]
+        validator: GenesisValidator,
+    },
+    /// Sets the members of a shard.
+    SetMembers {
+        /// The shard.
+        group: GroupId,
+        /// The members, in ascending order.
+        #[borsh(deserialize_with = "bounded::<MAX_VALIDATORS, _, _>")]
+        places: Vec<ValidatorIndex>,
+    },
+    /// Sets the engine of a group.
+    SetEngine {
+        /// The group.
+        group: GroupId,
+        /// The new engine.
+        engine: EngineKind,
+    },
+    /// Restarts a group that has lost its quorum for good.
+    Recover {
+        /// The group's new base block and members.
+        recovery: Recovery,
+    },
+    /// Sets whether only allowed accounts may sign transactions.
+    RestrictSigners {
+        /// True to admit only allowed accounts.
+        restricted: bool,
+    },
+    /// Adds accounts to the allowed signers, or removes them.
+    AllowSigners {
+        /// The accounts.
+        #[serde(with = "text_list")]
+        #[cfg_attr(feature = "schema", schemars(with = "Vec<Account>"))]
+        #[borsh(deserialize_with = "bounded::<MAX_ACTION_ACCOUNTS, _, _>")]
+        accounts: Vec<Account>,
+        /// False to remove them.
+        allowed: bool,
+    },
+    /// Limits the transactions of an account.
+    SetQuota {
+        /// The account.
+        #[serde(with = "text")]
+        #[cfg_attr(feature = "schema", schemars(with = "Account"))]
+        account: Account,
+        /// Transactions per shard and minute of block time, or 0 for no limit.
+        per_minute: u32,
+    },
+    /// Adds a node to the followers of a permissioned network, or removes it.
+    AllowFollower {
+        /// The node.
+        #[serde(with = "hex32")]
+        #[cfg_attr(feature = "schema", schemars(with = "NodeId"))]
+        node: NodeId,
+        /// False to remove it.
+        allowed: bool,
+    },
+    /// A validator's own request for a vote in a group's next epoch, because it joins or has lost its log. It is signed
+    /// with the validator key, needs no operator, and creates no configuration version.
+    Enrol {
+        /// The group.
+        group: GroupId,
+        /// The group's latest epoch. The request is void in any other.
+        epoch: Epoch,
+        /// The log with which the validator will vote.
+        log: LogId,
+    },
+}
+
+/// A new epoch that operators impose on a group, in place of the one that its own quorum would have ended.
+#[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Recovery {
+    /// The group.
+    pub group: GroupId,
+    /// The new epoch.
+    pub epoch: Epoch,
+    /// Its engine.
+    pub engine: EngineKind,
+    /// The height of the last block that is kept, which must be sealed.
+    pub height: Height,
+    /// The ID of that block.
+    #[serde(with = "text")]
+    #[cfg_attr(feature = "schema", schemars(with = "BlockId"))]
+    pub block_id: BlockId,
+    /// The new members, by ascending place.
+    #[borsh(deserialize_with = "bounded::<MAX_VALIDATORS, _, _>")]
+    pub members: Vec<Survivor>,
+}
+
+/// A member of a recovered group.
+#[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Survivor {
+    /// Its index among all validators.
+    pub place: ValidatorIndex,
+    /// Its name and keys.
+    #[borsh(deserialize_with = "bounded_validator")]
+    pub validator: GenesisValidator,
+    /// The log with which it votes.
+    pub log: LogId,
+}
+
+/// The encoded size of the largest action, a recovery.
+pub(crate) const MAX_ACTION_BYTES: usize = 64 + MAX_VALIDATORS * (2 + 4 + MAX_NAME_BYTES + 3 * 32);
+
+fn bounded_validator<R: Read>(reader: &mut R) -> Result<GenesisValidator, Error> {
+    let name = String::from_utf8(bounded_bytes::<MAX_NAME_BYTES, _>(reader)?)
+        .map_err(|error| Error::new(ErrorKind::InvalidData, error))?;
+    let (key, node) = <(PublicKey, NodeId)>::deserialize_reader(reader)?;
+    Ok(GenesisValidator { name, key, node })
+}
