@@ -262,10 +262,14 @@ export type ChangeView = {
 
 /** The message counts between a group and another. */
 export type ChannelView = {
+  /** The sent messages that it has acknowledged. */
+  acknowledged: number;
   /** The messages consumed from it. */
   consumed: number;
   /** The other group. */
   group: GroupId;
+  /** The messages consumed from it by sealed blocks. */
+  sealedConsumed: number;
   /** The messages sent to it by sealed blocks. */
   sent: number;
 };
