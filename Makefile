@@ -6,7 +6,7 @@ export CARGO_TARGET_DIR ?= $(CURDIR)/target
 WITAN := $(CARGO_TARGET_DIR)/release/witan
 RUN_TIER := python3 scripts/testing/run.py
 
-.PHONY: build testnet check test test-full lint unit clients web-test web-soak test-upgrade api-check
+.PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
 
 ## Builds target/release/witan.
@@ -14,6 +14,10 @@ build: install
 	$(CARGO) build --release --locked -p witan
 	@if [ "$(CARGO_TARGET_DIR)" != "$(CURDIR)/target" ]; then \
 		mkdir -p target/release && cp -f "$(WITAN)" target/release/witan; fi
+
+## Builds a tarball and a Debian package in target/dist.
+dist: build
+	python3 -B deploy/dist.py "$(WITAN)" target/dist
 
 ## Starts four validators here and shows them until Ctrl-C.
 testnet: build

@@ -4,6 +4,7 @@
 mod commands;
 mod context;
 mod error;
+mod files;
 mod output;
 #[cfg(test)]
 mod released_surface;

@@ -3,6 +3,7 @@
 pub(crate) mod admin;
 pub(crate) mod backend;
 pub(crate) mod epoch_view;
+pub(crate) mod gauges;
 pub(crate) mod peer_queries;
 pub(crate) mod readiness_log;
 pub(crate) mod rejoin;

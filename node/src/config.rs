@@ -4,15 +4,17 @@
 //! In descending precedence, a value comes from a flag, the environment (`WITAN_RPC__LISTEN` for `rpc.listen`),
 //! `config.toml`, or the default. An unknown key in any source is an error.
 
+mod document;
 mod environment;
 mod file;
 mod problems;
 mod setting;
 mod settings;
 
+pub use document::SettingInfo;
 pub use environment::{is_setting_variable, similar_variable};
 pub use problems::{ConfigError, Problem};
-pub use setting::{Follow, LogFormat, LogLevel, Optional, Setting, SyncMode};
+pub use setting::{Follow, HostPort, LogFormat, LogLevel, Optional, Setting, Switch, SyncMode};
 pub use settings::{Config, Log, Mempool, Metrics, Node, P2p, Rpc, Storage, Syncing};
 
 use std::collections::BTreeMap;

@@ -200,6 +200,14 @@ pub enum NodeError {
     /// No usable password could be obtained.
     #[error("no password: {0}")]
     Password(String),
+    /// The certificate or key of `rpc.tls` is unusable.
+    #[error("cannot use {} for rpc.tls: {why}", path.display())]
+    Tls {
+        /// The certificate file.
+        path: PathBuf,
+        /// The reason.
+        why: String,
+    },
 }
 
 fn list(groups: &[u32]) -> String {

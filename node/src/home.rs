@@ -18,8 +18,13 @@ use std::fs::{DirBuilder, File, TryLockError};
 use std::io::{Read as _, Seek as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
+use witan_rpc::server::TlsIdentity;
 use witan_rpc::server::Token;
 use witan_types::{Genesis, NodeId, SecretKey};
+
+/// The file name of [`Home::snapshot_marker_path`].
+pub(crate) const SNAPSHOT_MARKER: &str = "LAST-SNAPSHOT";
+const MAX_CERTIFICATE_BYTES: u64 = 1024 * 1024;
 
 /// A node's home directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -121,6 +126,16 @@ impl Home {
         self.data_path().join("REJOIN")
     }
 
+    /// Returns the path of the validators' discovered addresses.
+    pub fn address_book_path(&self) -> PathBuf {
+        self.data_path().join("addresses")
+    }
+
+    /// Returns the path of an empty file whose modification time is that of the latest `witan snapshot create`.
+    pub fn snapshot_marker_path(&self) -> PathBuf {
+        self.data_path().join(SNAPSHOT_MARKER)
+    }
+
     /// Returns the path of the data directory.
     pub fn data_path(&self) -> PathBuf {
         self.root.join("data")
@@ -203,6 +218,24 @@ impl Home {
     pub fn next_validator_key(&self, password: &PasswordSource) -> Result<Option<SecretKey>, NodeError> {
         let path = self.next_validator_key_path();
         exists(&path)?.then(|| keys::load_with(&path, password, self.access)).transpose()
+    }
+
+    /// Reads the RPC server's certificate and key, if the configuration names them.
+    ///
+    /// # Errors
+    /// If a file is unusable, or other users have access to the key.
+    pub fn tls_identity(&self, rpc: &crate::config::Rpc) -> Result<Option<TlsIdentity>, NodeError> {
+        let Some(chain) = rpc.tls.0.as_ref().map(|path| self.root.join(path)) else { return Ok(None) };
+        let refuse = |why: String| NodeError::Tls { path: chain.clone(), why };
+        let certificates = witan_input::Document::read(&chain, MAX_CERTIFICATE_BYTES);
+        let certificates = certificates.map_err(|error| refuse(error.redacted().details()))?;
+        let key = keys::read_secret(
+            &rpc.tls_key.0.as_ref().map_or(chain.clone(), |path| self.root.join(path)),
+            self.access,
+        )?;
+        TlsIdentity::from_pem(certificates.text(), key.text())
+            .map(Some)
+            .map_err(|error| refuse(error.to_string()))
     }
 
     /// Reads the bearer token from `path`, which is relative to the home unless absolute.

@@ -4,5 +4,6 @@ pub(crate) mod clock;
 pub(crate) mod limits;
 pub(crate) mod logging;
 pub(crate) mod priority;
+pub(crate) mod service;
 pub(crate) mod shortage;
 pub(crate) mod signals;

@@ -8,10 +8,10 @@ use crate::api::backend::{
     ExpensiveReads, LockCache, MAX_STRICT_READS, NodeBackend, StrictRead, serve_strict_reads, trials,
 };
 use crate::api::peer_queries;
-use crate::api::{readiness_log, rejoin};
+use crate::api::{gauges, readiness_log, rejoin};
 use crate::chaos::faults::Faults;
 use crate::chaos::injector::Injector;
-use crate::config::{Config, Overrides};
+use crate::config::{Config, HostPort, Overrides, Switch};
 use crate::error::NodeError;
 use crate::health::disk::DiskWatch;
 use crate::health::metrics::{self, accused};
@@ -24,6 +24,7 @@ use crate::maintenance::Ledgers;
 use crate::os::limits::max_client_connections;
 use crate::os::logging;
 use crate::os::priority::{self, lower_priority};
+use crate::os::service;
 use crate::os::signals::Signals;
 use crate::prune::Pruner;
 use crate::remote::RemoteGroups;
@@ -163,7 +164,7 @@ struct Running {
 
 impl Starting<'_> {
     fn start(&self, lock: DataLock, storage: Storage) -> Result<Running, NodeError> {
-        let rpc_config = self.rpc_config()?;
+        let (rpc_config, tls) = (self.rpc_config()?, self.home.tls_identity(&self.config.rpc)?);
         let network_runtime = runtime("network", half_the_cores().min(RUNTIME_THREADS), || {})?;
         let rpc_runtime = runtime("rpc", RUNTIME_THREADS, || lower_priority(priority::USERS))?;
         let (network, events) = network_runtime.block_on(async { self.start_network() })?;
@@ -202,12 +203,13 @@ impl Starting<'_> {
         let (strict_reads, strict) = tokio::sync::mpsc::channel(MAX_STRICT_READS);
         let queues = ClientQueues { client_verifier, strict_reads };
         let backend = Arc::new(self.backend(&storage, &shared, &peer_verifier, queues, disk)?);
-        self.spawn_maintenance(&rpc_runtime, &backend);
+        self.spawn_maintenance(&rpc_runtime, &backend, &storage);
         rpc_runtime.spawn(serve_strict_reads(Arc::clone(&backend), strict));
         rpc_runtime.spawn(peer_queries::serve(Arc::clone(&backend), network.clone(), queries));
         self.start_admin(&rpc_runtime, &backend, &background.pruner, ledgers);
         let proxies = self.config.rpc.trusted_proxies.clone();
-        let rpc = rpc_runtime.block_on(witan_rpc::start_behind_proxies(rpc_config, proxies, backend))?;
+        let rpc =
+            rpc_runtime.block_on(witan_rpc::server::start_with_tls(rpc_config, proxies, tls, backend))?;
         tracing::info!(
             node = %self.keys.node_id(),
             chain = %self.genesis.chain(),
@@ -285,9 +287,16 @@ impl Starting<'_> {
         self.config.p2p.peers.iter().filter(|_| self.config.node.newcomer).map(|peer| peer.node).collect()
     }
 
-    /// Spawns the periodic tasks: fault expiry, retries of forwarded transactions, readiness logging, and a
-    /// pending rejoin request.
-    fn spawn_maintenance(&self, runtime: &Runtime, backend: &Arc<NodeBackend>) {
+    /// Spawns the periodic tasks: fault expiry, retries of forwarded transactions, readiness logging, metrics,
+    /// and a pending rejoin request.
+    fn spawn_maintenance(&self, runtime: &Runtime, backend: &Arc<NodeBackend>, storage: &Storage) {
+        if self.config.metrics.listen.0.is_some() {
+            runtime.spawn(gauges::sample(
+                Arc::clone(backend),
+                storage.clone(),
+                self.config.storage.min_free_bytes,
+            ));
+        }
         if self.genesis.devnet {
             let faults = Arc::clone(&backend.faults);
             runtime.spawn(async move { faults.expire_faults().await });
@@ -337,7 +346,15 @@ impl Starting<'_> {
             member_of: adopt::own_groups(&directory, self.keys.node_id()).into_iter().collect(),
             limits,
         };
-        Ok(witan_p2p::start(config, &tokio::runtime::Handle::current())?)
+        let runtime = tokio::runtime::Handle::current();
+        // Fault injection and copies of a local network rely on nodes that know only their listed peers.
+        if p2p.discovery == Switch::Off || (p2p.discovery == Switch::Auto && self.genesis.devnet) {
+            return Ok(witan_p2p::start(config, &runtime)?);
+        }
+        let mut discovery = witan_p2p::DiscoveryConfig::default();
+        discovery.advertise = p2p.advertise.0.clone().map(|HostPort(host, port)| (host, port));
+        discovery.address_book = Some(self.home.address_book_path());
+        Ok(witan_p2p::start_discovering(config, discovery, &runtime)?)
     }
 
     /// Opens the hosted groups and starts the event loop thread.
@@ -475,7 +492,11 @@ impl Running {
     /// Serves until a signal arrives or the event loop exits, then shuts down in order: clears readiness, stops RPC,
     /// stops the loop after its final messages and writes, and closes the network after flushing it.
     fn serve(self, signals: &Signals) -> Result<(), NodeError> {
+        let shared = Arc::clone(&self.shared);
+        self.network_runtime.spawn(service::feed_watchdog(move || shared.is_live()));
+        service::started();
         signals.wait_for_stop(|| self.event_loop.is_finished());
+        service::stopping();
         self.shared.stop();
         self.background.cancel();
         self.rpc_runtime.block_on(self.rpc.stop());

@@ -37,6 +37,8 @@ pub(crate) enum Refusal {
     Inbound,
     #[error("too many inbound connections from this address")]
     InboundFromAddress,
+    #[error("only configured and signed addresses are dialed")]
+    Unrequested,
 }
 
 /// The behaviour.
@@ -52,6 +54,10 @@ pub(crate) struct Behaviour {
     pending: BTreeMap<ConnectionId, Option<IpAddr>>,
     /// Inbound connections of nodes that are no validators.
     inbound: BTreeMap<ConnectionId, Option<IpAddr>>,
+    /// Whether other behaviours may not dial. Kademlia would dial any address that a peer names.
+    restricts_dials: bool,
+    /// The dial that the driver is about to start.
+    own_dial: Option<ConnectionId>,
 }
 
 impl Behaviour {
@@ -61,7 +67,17 @@ impl Behaviour {
         allowed: Option<BTreeSet<PeerId>>,
     ) -> Behaviour {
         let (banned, pending, inbound) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        Behaviour { limits, validators, allowed, banned, apart: BTreeSet::new(), pending, inbound }
+        let (apart, restricts_dials, own_dial) = (BTreeSet::new(), false, None);
+        Behaviour { limits, validators, allowed, banned, apart, pending, inbound, restricts_dials, own_dial }
+    }
+
+    /// Refuses every dial that [`Behaviour::expect_dial`] has not announced.
+    pub(crate) fn restrict_dials(&mut self) {
+        self.restricts_dials = true;
+    }
+
+    pub(crate) fn expect_dial(&mut self, connection: ConnectionId) {
+        self.own_dial = Some(connection);
     }
 
     /// Changes who is admitted. Standing connections of others are the caller's to close.
@@ -177,11 +193,14 @@ impl NetworkBehaviour for Behaviour {
 
     fn handle_pending_outbound_connection(
         &mut self,
-        _: ConnectionId,
+        connection: ConnectionId,
         peer: Option<PeerId>,
         _: &[Multiaddr],
         _: Endpoint,
     ) -> Result<Vec<Multiaddr>, ConnectionDenied> {
+        if self.restricts_dials && self.own_dial != Some(connection) {
+            return Err(ConnectionDenied::new(Refusal::Unrequested));
+        }
         if let Some(peer) = peer {
             self.admits(&peer, Instant::now()).map_err(ConnectionDenied::new)?;
         }

@@ -2,6 +2,7 @@
 
 use crate::address::multiaddr_of;
 use crate::codec::BytesCodec;
+use crate::discovery::{self, Kademlia};
 use crate::gossip_limits::{MAX_BUFFERED_BYTES, MAX_CONTROL_BYTES_ACCEPTED, MAX_IDS_SENT};
 use crate::listen::{free_address, listeners};
 use crate::muxer::Yamux;
@@ -17,6 +18,7 @@ use libp2p::gossipsub::{
 use libp2p::identity::Keypair;
 use libp2p::request_response::{self, ProtocolSupport};
 use libp2p::swarm::NetworkBehaviour;
+use libp2p::swarm::behaviour::toggle::Toggle;
 use libp2p::{PeerId, StreamProtocol, Swarm, SwarmBuilder, identify, noise, ping, tcp};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::io;
@@ -31,7 +33,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(3600);
 /// How long a connection may take to stand: a half-open one costs no more than this.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(4);
 /// How often round trips are measured.
-const PING_INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const PING_INTERVAL: Duration = Duration::from_secs(1);
 /// A ping that is unanswered for so long has failed. libp2p then tries another stream for ten seconds, and only when that fails too
 /// is the connection closed: a peer may be busy.
 const PING_TIMEOUT: Duration = Duration::from_secs(5);
@@ -55,6 +57,7 @@ pub(crate) struct Behaviour {
     pub(crate) requests: Requests,
     pub(crate) identify: identify::Behaviour,
     pub(crate) ping: ping::Behaviour,
+    pub(crate) kademlia: Toggle<Kademlia>,
 }
 
 pub(crate) type Gossip = gossipsub::Behaviour<OwnTopics, WhitelistSubscriptionFilter>;
@@ -94,6 +97,7 @@ pub(crate) struct Members {
 /// A second name of the request protocol, by which a node announces that it understands state sync requests. The first
 /// release penalizes the sender of a request that it does not know.
 pub(crate) const STATE_SYNC: &str = "state-sync";
+pub(crate) const KADEMLIA: &str = "kad";
 /// With a number appended, it announces support for that protocol version.
 pub(crate) const VERSION: &str = "version/";
 
@@ -141,8 +145,14 @@ pub(crate) fn listening_swarm(
     keypair: Keypair,
     members: &Members,
     own_topics: &TopicSet,
+    discovers: bool,
 ) -> Result<(Swarm<Behaviour>, SocketAddr), NetworkError> {
-    let behaviour = behaviour(config, &keypair, members, own_topics)?;
+    let mut behaviour = behaviour(config, &keypair, members, own_topics)?;
+    if discovers {
+        let protocol = stream_protocol(config.chain, KADEMLIA)?;
+        behaviour.kademlia = Some(discovery::kademlia(keypair.public().to_peer_id(), protocol)).into();
+        behaviour.admission.restrict_dials();
+    }
     let streams = config.limits.requests_per_peer.saturating_mul(2).saturating_add(SPARE_STREAMS);
     let transport = transport(&keypair, streams)?;
     let mut swarm = SwarmBuilder::with_existing_identity(keypair)
@@ -207,6 +217,7 @@ fn behaviour(
         ping: ping::Behaviour::new(
             ping::Config::new().with_interval(PING_INTERVAL).with_timeout(PING_TIMEOUT),
         ),
+        kademlia: None.into(),
     })
 }
 

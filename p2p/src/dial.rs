@@ -21,7 +21,10 @@ pub(crate) struct Dialer {
 
 #[derive(Debug)]
 struct Target {
+    /// The address of the latest attempt.
     address: PeerAddress,
+    configured: Option<PeerAddress>,
+    discovered: Option<PeerAddress>,
     state: State,
     back_off: Duration,
 }
@@ -39,13 +42,39 @@ impl Dialer {
         let known = self.targets.contains_key(&address.node);
         if known || self.targets.len() < MAX_TARGETS {
             let state = if connected { State::Connected } else { State::Waiting(now) };
-            self.targets.insert(address.node, Target { address, state, back_off: FIRST_BACK_OFF });
+            let discovered = self.targets.remove(&address.node).and_then(|target| target.discovered);
+            let configured = Some(address.clone());
+            self.targets.insert(
+                address.node,
+                Target { address, configured, discovered, state, back_off: FIRST_BACK_OFF },
+            );
         }
     }
 
-    /// Forgets a peer.
+    /// Adds a peer's discovered address. If it also has a configured one, attempts alternate between the two.
+    pub(crate) fn discover(&mut self, address: PeerAddress, connected: bool, now: Instant) {
+        let (node, is_new) = (address.node, !self.targets.contains_key(&address.node));
+        if is_new {
+            self.add(address.clone(), connected, now);
+        }
+        if let Some(target) = self.targets.get_mut(&node) {
+            target.configured.take_if(|_| is_new);
+            target.discovered = Some(address);
+        }
+    }
+
+    /// Forgets the discovered addresses of all other nodes.
+    pub(crate) fn retain_discovered(&mut self, keeps: impl Fn(NodeId) -> bool) {
+        self.targets.retain(|node, target| {
+            target.discovered.take_if(|_| !keeps(*node));
+            target.configured.is_some() || target.discovered.is_some()
+        });
+    }
+
+    /// Forgets a peer's configured address.
     pub(crate) fn remove(&mut self, node: NodeId) {
-        self.targets.remove(&node);
+        self.targets.entry(node).and_modify(|target| target.configured = None);
+        self.targets.retain(|_, target| target.configured.is_some() || target.discovered.is_some());
     }
 
     /// Whom to dial now. Each of them must be answered by [`Dialer::connected`] or [`Dialer::failed`].
@@ -54,10 +83,24 @@ impl Dialer {
         for target in self.targets.values_mut() {
             if matches!(target.state, State::Waiting(at) if at <= now) {
                 target.state = State::Dialing;
+                let mut known = target.configured.iter().chain(&target.discovered);
+                let is_first_attempt = target.back_off == FIRST_BACK_OFF;
+                let next = known.clone().find(|address| (**address == target.address) == is_first_attempt);
+                if let Some(next) = next.or_else(|| known.next()) {
+                    target.address = next.clone();
+                }
                 due.push(target.address.clone());
             }
         }
         due
+    }
+
+    /// The address of the latest attempt, if the peer is a target and not connected.
+    pub(crate) fn pending(&self, node: NodeId) -> Option<&PeerAddress> {
+        self.targets
+            .get(&node)
+            .filter(|target| target.state != State::Connected)
+            .map(|target| &target.address)
     }
 
     /// When the next peer is due.

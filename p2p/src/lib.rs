@@ -37,6 +37,7 @@ mod codec;
 mod counters;
 mod cuts;
 mod dial;
+mod discovery;
 mod events;
 mod foreign_chains;
 mod gossip_limits;
@@ -49,17 +50,22 @@ mod peers;
 mod resolver;
 mod score;
 mod stream;
+mod suspicion;
 mod swarm;
+mod unreached;
 
 pub use address::{MAX_HOST_BYTES, ParseAddressError, PeerAddress};
 pub use codec::{MAX_FRAME_BYTES, MAX_REQUEST_BYTES, MAX_RESPONSE_BYTES};
 pub use counters::Counters;
 pub use cuts::Cut;
+pub use discovery::DiscoveryConfig;
 pub use foreign_chains::OtherChain;
 pub use line_faults::Line;
-pub use network::{Network, start};
+pub use network::{Network, start, start_discovering};
 pub use score::Misbehaviour;
 pub use stream::LinkRoom;
+pub use suspicion::MAX_SUSPICION;
+pub use unreached::Unreached;
 
 use libp2p::request_response::{InboundRequestId, ResponseChannel};
 use std::net::SocketAddr;
@@ -334,6 +340,9 @@ pub struct PeerInfo {
     pub queued_bytes: usize,
     /// Since when it is connected.
     pub connected_since: SystemTime,
+    /// The failure detector's phi, from 0 to [`MAX_SUSPICION`]: a live peer leaves pings unanswered for this long with a
+    /// probability of at most 10^-phi.
+    pub suspicion: u32,
 }
 
 /// The network identity of a seed.

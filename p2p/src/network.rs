@@ -5,6 +5,7 @@ use crate::behaviour::{Members, TopicSet, libp2p_error, listening_swarm, topics}
 use crate::codec::{MAX_REQUEST_BYTES, MAX_RESPONSE_BYTES};
 use crate::counters::{Counters, Tally};
 use crate::cuts::{Cut, Cuts};
+use crate::discovery::{Discovery, DiscoveryConfig};
 use crate::events::EventQueue;
 use crate::foreign_chains::{OtherChain, Others};
 use crate::gossip_limits::MAX_PAYLOAD_BYTES_SENT;
@@ -13,6 +14,7 @@ use crate::peers::PeerTable;
 use crate::resolver::Resolver;
 use crate::score::Misbehaviour;
 use crate::swarm::{Command, Driver};
+use crate::unreached::{Unreached, UnreachedTable};
 use crate::{
     GossipToken, NetworkConfig, NetworkError, NetworkEvent, PeerInfo, Priority, REQUEST_TIMEOUT,
     RequestError, ResponseToken, Topic,
@@ -46,6 +48,7 @@ pub(crate) struct Shared {
     pub(crate) events: EventQueue,
     pub(crate) tally: Tally,
     pub(crate) others: Others,
+    pub(crate) unreached: UnreachedTable,
     pub(crate) cuts: Arc<Cuts>,
     pub(crate) own_topics: TopicSet,
     lines: Lines,
@@ -61,12 +64,25 @@ pub fn start(
     config: NetworkConfig,
     runtime: &Handle,
 ) -> Result<(Network, mpsc::Receiver<NetworkEvent>), NetworkError> {
-    start_with(config, Resolver::system(), runtime)
+    start_with(config, None, Resolver::system(), runtime)
+}
+
+/// Like [`start`], and also finds the validators through the configured peers.
+///
+/// # Errors
+/// As [`start`].
+pub fn start_discovering(
+    config: NetworkConfig,
+    discovery: DiscoveryConfig,
+    runtime: &Handle,
+) -> Result<(Network, mpsc::Receiver<NetworkEvent>), NetworkError> {
+    start_with(config, Some(discovery), Resolver::system(), runtime)
 }
 
 /// [`start`] with a given resolver.
 pub(crate) fn start_with(
     config: NetworkConfig,
+    discovery: Option<DiscoveryConfig>,
     resolver: Resolver,
     runtime: &Handle,
 ) -> Result<(Network, mpsc::Receiver<NetworkEvent>), NetworkError> {
@@ -79,17 +95,30 @@ pub(crate) fn start_with(
     let _inside = runtime.enter();
     let own_topics =
         TopicSet::new(topics(config.chain, &config.groups).into_keys().collect::<HashSet<_>>().into());
-    let (swarm, listen) = listening_swarm(&config, keypair, &members, &own_topics)?;
+    let (swarm, listen) =
+        listening_swarm(&config, keypair.clone(), &members, &own_topics, discovery.is_some())?;
     let (bounds, cuts) = (&config.limits, Arc::new(Cuts::default()));
     let (events, receiver) =
         EventQueue::new(bounds.queued_events, bounds.queued_event_bytes, Arc::clone(&cuts));
     let me = node_of(&me).ok_or_else(|| libp2p_error("the identity is not an ed25519 key"))?;
     let (peers, tally, others) = (PeerTable::default(), Tally::default(), Others::default());
     let (lines, kept) = (Lines::default(), runtime.clone());
-    let shared =
-        Arc::new(Shared { me, listen, peers, events, tally, others, cuts, own_topics, lines, runtime: kept });
+    let shared = Arc::new(Shared {
+        me,
+        listen,
+        peers,
+        events,
+        tally,
+        others,
+        unreached: UnreachedTable::default(),
+        cuts,
+        own_topics,
+        lines,
+        runtime: kept,
+    });
     let (commands, inbox) = mpsc::channel(MAX_COMMANDS);
-    runtime.spawn(Driver::new(config, swarm, members, resolver, Arc::clone(&shared)).run(inbox));
+    let discovery = discovery.map(|settings| Discovery::new(settings, (me, keypair), config.chain, listen));
+    runtime.spawn(Driver::new(config, swarm, members, resolver, discovery, Arc::clone(&shared)).run(inbox));
     Ok((Network { shared, commands }, receiver))
 }
 
@@ -235,6 +264,11 @@ impl Network {
     /// The connected peers, in the order of their ids.
     pub fn peers(&self) -> Vec<PeerInfo> {
         self.shared.peers.list()
+    }
+
+    /// The peers that this node dials without success, in the order of their ids.
+    pub fn unreached(&self) -> Vec<Unreached> {
+        self.shared.unreached.list()
     }
 
     /// Counts a fault against a peer. Enough of them close its connections and refuse it for a time.

@@ -2,10 +2,11 @@
 
 use crate::PeerInfo;
 use crate::stream::SendQueue;
+use crate::suspicion::Detector;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, PoisonError, RwLock};
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 use witan_types::NodeId;
 
 /// One connected peer.
@@ -19,6 +20,7 @@ pub(crate) struct Peer {
     pub(crate) state_sync: bool,
     pub(crate) protocol: Option<u32>,
     pub(crate) since: SystemTime,
+    pub(crate) detector: Detector,
     /// What waits for it, if it is a link partner.
     pub(crate) queue: Option<Arc<SendQueue>>,
 }
@@ -68,6 +70,7 @@ impl Peer {
             queued_frames,
             queued_bytes,
             connected_since: self.since,
+            suspicion: self.detector.level(Instant::now()),
         }
     }
 }

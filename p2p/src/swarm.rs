@@ -1,12 +1,14 @@
 //! The task that drives libp2p: it dials, admits, keeps links open, and turns what happens into events.
 
 mod connections;
+mod discovering;
 mod links;
 mod traffic;
 
 use crate::address::PeerAddress;
 use crate::behaviour::{Behaviour, BehaviourEvent, Members, own_headers, topics};
 use crate::dial::Dialer;
+use crate::discovery::Discovery;
 use crate::network::Shared;
 use crate::resolver::Resolver;
 use crate::score::{Allowance, Misbehaviour, Scores};
@@ -109,6 +111,7 @@ pub(crate) struct Driver {
     passes_headers_on: bool,
     dialer: Dialer,
     resolver: Resolver,
+    discovery: Option<Discovery>,
     /// The dials under way, each with the addresses that it tries.
     dials: BTreeMap<ConnectionId, (NodeId, Vec<SocketAddr>)>,
     scores: Scores,
@@ -126,6 +129,7 @@ impl Driver {
         swarm: Swarm<Behaviour>,
         members: Members,
         resolver: Resolver,
+        discovery: Option<Discovery>,
         shared: Arc<Shared>,
     ) -> Driver {
         let now = Instant::now();
@@ -146,6 +150,7 @@ impl Driver {
             passes_headers_on: false,
             dialer,
             resolver,
+            discovery,
             dials: BTreeMap::new(),
             scores: Scores::default(),
             peers: BTreeMap::new(),
@@ -158,6 +163,7 @@ impl Driver {
 
     /// Runs until it is shut down or every handle is gone.
     pub(crate) async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
+        self.discover_members();
         let done = loop {
             self.act_on_time();
             let due = self.next_due();
@@ -191,6 +197,7 @@ impl Driver {
         for address in self.dialer.due(now) {
             self.dial(address);
         }
+        self.look_up_validators(now);
         self.reopen_links(now);
         self.send_away(now);
     }
@@ -199,7 +206,11 @@ impl Driver {
         let links = self.peers.values().filter_map(|peer| peer.link.due()).min();
         let astray = self.peers.values().filter_map(|peer| peer.sent_away).min();
         let idle = Instant::now() + IDLE_SLEEP;
-        [self.dialer.next(), links, astray].into_iter().flatten().min().map_or(idle, |due| due.min(idle))
+        [self.dialer.next(), self.discovery.as_ref().map(Discovery::next_due), links, astray]
+            .into_iter()
+            .flatten()
+            .min()
+            .map_or(idle, |due| due.min(idle))
     }
 
     fn on_command(&mut self, command: Command) {
@@ -238,6 +249,7 @@ impl Driver {
             SwarmEvent::Behaviour(BehaviourEvent::Requests(event)) => self.on_request_event(event),
             SwarmEvent::Behaviour(BehaviourEvent::Identify(event)) => self.on_identify(event),
             SwarmEvent::Behaviour(BehaviourEvent::Ping(event)) => self.on_ping(&event),
+            SwarmEvent::Behaviour(BehaviourEvent::Kademlia(event)) => self.on_kademlia(event),
             SwarmEvent::Behaviour(BehaviourEvent::Admission(never)) => match never {},
             SwarmEvent::ConnectionEstablished { peer_id, connection_id, endpoint, .. } => {
                 self.on_established(peer_id, connection_id, &endpoint);

@@ -9,6 +9,7 @@
 )]
 
 mod cuts;
+mod discovery;
 mod frames;
 mod gossip;
 mod harness;

@@ -68,7 +68,7 @@ read_by_serde! {
     Height, "a whole number", of::<Height>;
     GroupId, "a group number", of::<GroupId>;
     i64, "a signed whole number", of::<i64>;
-    FaultKind, r#""clock", "disk", "diskFull", "diskFailSync", "network", "line", "byzantine", "proposals" or "channel""#, of::<FaultKind>;
+    FaultKind, r#""clock", "disk", "diskFull", "diskFailSync", "network", "line", "byzantine", "proposals", "channel" or "shares""#, of::<FaultKind>;
     BadLine, "an object with any of delayMs, jitterMs, lossPercent, duplicatePercent, reorderPercent, bytesPerSecond", of::<BadLine>;
     Lie, r#""mute", "equivocate", "delay", "withhold", "replay", "corrupt", "mislead-sync" or "false-shares""#, of::<Lie>;
     CutDirection, r#""both", "in" or "out""#, of::<CutDirection>;

@@ -25,6 +25,7 @@ mod request;
 mod shares;
 mod source;
 mod subscriptions;
+mod tls;
 mod websocket;
 
 pub use admin::{AdminBackend, start_admin};
@@ -32,8 +33,9 @@ pub use auth::{Token, TokenError};
 pub use backend::{Backend, BlockSlice, FaultWanted, LockNext, LockSlice, ScanNext, ScanRange, ScanSlice};
 pub use config::{FollowingConfig, RpcConfig, RpcStartError};
 pub use followed::{Followed, Heights, NewsSlice};
-pub use listen::{RpcServer, start, start_behind_proxies};
+pub use listen::{RpcServer, start, start_behind_proxies, start_with_tls};
 pub use listing::{
     EvidenceFrom, EvidenceSlice, HistoryFrom, HistorySlice, ListFrom, TransactionSlice, Trial,
 };
 pub use metrics::start_metrics;
+pub use tls::{TlsIdentity, TlsIdentityError};

@@ -34,6 +34,7 @@ COMMANDS = {
         INSTALL_NGINX,
         ["sh", "scripts/test-web.sh", "{witan}"],
     ],
+    "deploy": [["sh", "deploy/tests/run.sh", "{witan}"]],
     "upgrade": [["make", "--no-print-directory", "test-upgrade"]],
     "api": [["make", "--no-print-directory", "api-check"]],
 }

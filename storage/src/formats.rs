@@ -28,6 +28,11 @@ pub(crate) const EPOCH_LEDGER: u32 = 6;
 /// Key of the format number (big-endian `u32`) in the `default` column family.
 pub(crate) const FORMAT_KEY: &[u8] = b"format";
 
+/// Returns the name of each database with the oldest and the newest format that this version opens.
+pub fn supported_formats() -> [(&'static str, u32, u32); 2] {
+    [("ledger", LEDGER), ("consensus log", CONSENSUS)].map(|(name, it)| (name, it.oldest, it.newest()))
+}
+
 /// The format history of one RocksDB instance.
 #[derive(Clone, Copy)]
 pub(crate) struct Formats {

@@ -37,6 +37,7 @@
 //! Start reading at `log.rs` and `ledger.rs`. `keys.rs` defines the key layout, and `formats.rs` the format versions.
 
 mod database;
+mod engine_stats;
 mod error;
 mod evidence;
 mod extents;
@@ -60,12 +61,14 @@ mod torn;
 mod usage;
 
 pub use database::LedgerDb;
+pub use engine_stats::EngineStats;
 pub use error::StorageError;
 pub use evidence::{
     EvidencePlace, MAX_EVIDENCE, MAX_EVIDENCE_MESSAGE_BYTES, MAX_EVIDENCE_OF_ONE, SignedMessage,
     StoredEvidence,
 };
 pub use files::bytes_under;
+pub use formats::supported_formats;
 pub use ledger::{
     Ended, Installer, LedgerSnapshot, LedgerStore, ListPlace, ListRole, ListedTransaction, TreeBuilder,
 };

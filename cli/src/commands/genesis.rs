@@ -1,5 +1,9 @@
 //! Genesis files as commands read them.
 
+mod draft;
+
+pub(crate) use draft::{Args, run};
+
 use crate::error::CliError;
 use crate::output::Output;
 use std::path::Path;

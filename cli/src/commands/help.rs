@@ -7,8 +7,11 @@ use std::fmt::Write as _;
 /// The headings of `witan --help`, each with its commands.
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Read and write data", &["tx", "state", "import"]),
-    ("Inspect and change a network", &["chain", "validator", "shard", "explain", "verify"]),
-    ("Run a node", &["init", "start", "keys", "db", "snapshot"]),
+    (
+        "Inspect and change a network",
+        &["status", "peers", "chain", "validator", "shard", "explain", "verify"],
+    ),
+    ("Run a node", &["init", "genesis", "config", "start", "doctor", "keys", "db", "snapshot"]),
     ("Test and measure", &["testnet", "sim", "bench"]),
     ("Set up your shell", &["completions", "man"]),
 ];

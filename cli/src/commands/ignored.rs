@@ -14,6 +14,7 @@ const SUBMITTING: &[&str] = &["check", "expires", "wait", "dry-run"];
 /// Commands, subcommands included, with the inherited flags that they do not use.
 const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
     (&["start", "init", "keys", "db", "snapshot", "sim", "completions", "man"], &[RPC, "dir", "name"]),
+    (&["genesis", "config", "doctor"], &[RPC, "dir", "name"]),
     (&["verify", "bench"], &[RPC]),
     (&["bench", "testnet run"], &["name"]),
     // These refuse `--rpc` itself.
@@ -39,7 +40,8 @@ const OVERRIDDEN_FLAGS: [(&str, &str, &[&str]); 4] = [
     ("tx", "dry-run", &["wait"]),
 ];
 /// Commands with an unused flag, and the option that its user probably wants.
-const ALTERNATIVES: [(&str, &str, &str); 8] = [
+const ALTERNATIVES: [(&str, &str, &str); 9] = [
+    ("init", "name", "--set node.name=NAME"),
     ("bench", "rpc", "`witan testnet load`"),
     ("start", "rpc", "--rpc-listen"),
     ("start", "rpc-token", "--set rpc.auth=FILE"),

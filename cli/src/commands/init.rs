@@ -1,24 +1,26 @@
 //! `witan init`: makes the home of a node.
 
-use crate::commands::genesis;
+use crate::commands::identity::Identity;
 use crate::commands::keys::{KeyReport, Protection};
+use crate::commands::start::setting;
+use crate::commands::{config, genesis};
 use crate::context::Context;
 use crate::error::CliError;
+use crate::files;
 use crate::output::Output;
 use serde::Serialize;
 use std::fmt::Write as _;
-use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use witan_node::NodeError;
-use witan_node::config::Config;
+use witan_node::config::{Config, Overrides};
 use witan_node::home::Home;
+use witan_node::keys::Access;
 use witan_types::Genesis;
 
 const EXAMPLE: &str = "\
 Example:
-  witan init --home /var/lib/witan                         Create keys before the genesis file exists
-  witan init --home /var/lib/witan --chain genesis.json    Create a node for an existing chain
+  witan init --home /var/lib/witan --set node.name=v0      Create keys before the genesis file exists
+  witan init --home /var/lib/witan --chain genesis.json    Add the genesis, or create a node for an existing chain
   witan init --home /srv/follower --chain genesis.json --follower
 
 Keys are encrypted with a password by default. If --chain names a development network, they are stored
@@ -37,6 +39,9 @@ pub(crate) struct Args {
     /// Create no validator key: the node follows the chain without voting
     #[arg(long)]
     follower: bool,
+    /// Write a setting to config.toml, such as node.name=v0; repeatable
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = setting)]
+    settings: Vec<(String, String)>,
     #[command(flatten)]
     protection: Protection,
 }
@@ -48,64 +53,94 @@ struct Report {
     home: PathBuf,
     chain: Option<String>,
     keys: Vec<KeyReport>,
+    /// The public file to send to others.
+    identity: Option<PathBuf>,
 }
 
-/// Makes the home.
+/// Creates the home, or gives one that lacks it its genesis.
 ///
 /// # Errors
-/// If the folder holds a home already, the genesis is no genesis, or a file can't be written.
+/// If the folder holds a complete home, the genesis or a setting is invalid, or a file cannot be written.
 pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
     let home = Home::new(&args.home);
+    let is_completing =
+        args.chain.is_some() && home.node_key_path().exists() && !home.genesis_path().exists();
     let taken = [home.node_key_path(), home.validator_key_path(), home.genesis_path(), home.config_path()];
-    if let Some(path) = taken.into_iter().find(|path| path.exists()) {
+    if let Some(path) = taken.into_iter().find(|path| path.exists() && !is_completing) {
         return Err(NodeError::Exists { path }.into());
     }
-    // All that can be refused is, before the first file.
+    // Everything is validated before the first file is written.
     let file = args.chain.as_deref().map(|path| genesis::read(path, context.output)).transpose()?;
     let genesis = file.as_ref().map(|file| &file.genesis);
-    let plain = genesis.is_some_and(|genesis| genesis.devnet);
-    let password = args.protection.password(plain)?;
-    home.create()?;
-    let mut keys = vec![KeyReport::make("node", &home.node_key_path(), password.as_ref())?];
-    if !args.follower {
-        keys.push(KeyReport::make("validator", &home.validator_key_path(), password.as_ref())?);
-    }
-    write_new(&home.config_path(), &Config::default().render())?;
+    let keys = if is_completing { complete(&home, args)? } else { create(&home, args, genesis)? };
     if let Some(file) = &file {
-        write_new(&home.genesis_path(), file.text())?;
+        files::create(&home.genesis_path(), file.text(), 0o600)?;
     }
     let chain = genesis.map(|genesis| genesis.chain().to_string());
-    let report = Report { home: args.home.clone(), chain, keys };
-    context.output.result(&report, || describe(&report, genesis, context.output));
+    let identity = Some(Identity::path(&home)).filter(|path| path.exists());
+    let report = Report { home: args.home.clone(), chain, keys, identity };
+    context.output.result(&report, || describe(&report, genesis, is_completing, context.output));
     Ok(())
 }
 
-fn describe(report: &Report, genesis: Option<&Genesis>, output: Output) -> String {
+fn create(home: &Home, args: &Args, genesis: Option<&Genesis>) -> Result<Vec<KeyReport>, CliError> {
+    let settings = config::edited(&Config::default().render(), &args.settings)?;
+    let password = args.protection.password(genesis.is_some_and(|genesis| genesis.devnet))?;
+    home.create()?;
+    let node = KeyReport::make("node", &home.node_key_path(), password.as_ref())?;
+    let make = || KeyReport::make("validator", &home.validator_key_path(), password.as_ref());
+    let validator = (!args.follower).then(make).transpose()?;
+    files::create(&home.config_path(), &settings, 0o600)?;
+    let named = args.settings.iter().rfind(|(key, _)| key == "node.name").map(|(_, name)| name.clone());
+    // Without a name of its own, a node gets one that no other has.
+    let name = named
+        .unwrap_or_else(|| format!("node-{}", hex::encode(node.key.0.first_chunk::<4>().unwrap_or(&[0; 4]))));
+    let identity = Identity::new(name, validator.as_ref().map(|report| report.key), node.key);
+    let text = serde_json::to_string_pretty(&identity).map_err(CliError::failed)?;
+    files::replace(&Identity::path(home), &(text + "\n"))?;
+    Ok(std::iter::once(node).chain(validator).collect())
+}
+
+fn complete(home: &Home, args: &Args) -> Result<Vec<KeyReport>, CliError> {
+    let access = Access::of(&home.config(&Overrides::default())?);
+    let mut keys = vec![KeyReport::read("node", &home.node_key_path(), access)?];
+    if home.validator_key_path().exists() {
+        keys.push(KeyReport::read("validator", &home.validator_key_path(), access)?);
+    }
+    if !args.settings.is_empty() {
+        config::set(home, &args.settings)?;
+    }
+    Ok(keys)
+}
+
+fn describe(report: &Report, genesis: Option<&Genesis>, is_completing: bool, output: Output) -> String {
     let home = report.home.display();
-    let mut text = format!("Created {home}\n\n{}", KeyReport::table(&report.keys));
+    let verb = if is_completing { "Added the genesis to" } else { "Created" };
+    let mut text = format!("{verb} {home}\n\n{}", KeyReport::table(&report.keys));
     match (&report.chain, genesis) {
         (Some(chain), Some(genesis)) => {
-            write!(text, "\nChain {chain} ({}).\n", genesis.name).ok();
-            writeln!(text, "Add peers to {home}/config.toml, then run: witan start --home {home}").ok();
+            let own = report.keys.get(1).map(|report| report.key);
+            let listed = genesis.validators.iter().find(|validator| Some(validator.key) == own);
+            let role =
+                listed.map_or("a follower".into(), |it| format!("validator {}", it.name.escape_debug()));
+            writeln!(text, "\nChain {chain} ({}). This node starts as {role}.", genesis.name).ok();
+            writeln!(
+                text,
+                "Name a seed in p2p.peers unless this is the first node, then run: witan start --home {home}"
+            )
+            .ok();
         }
         _ => {
-            text.push_str(match report.keys.len() {
-                1 => "\nFor a permissioned network, send the public key to the author of the genesis file, who \
-                 adds it to followers.\n",
-                _ => "\nSend the public keys to the author of the genesis file: the validator key goes in \
-                 validators[].key,\nand the node key in validators[].node. ",
-            });
-            writeln!(text, "Then put genesis.json into {home} and run: witan start --home {home}").ok();
+            writeln!(
+                text,
+                "\nSend {home}/identity.json, which holds no secret, to the author of the genesis file."
+            )
+            .ok();
+            writeln!(text, "Then run: witan init --home {home} --chain genesis.json").ok();
         }
     }
     if report.keys.iter().any(|key| !key.encrypted) {
         output.note("warning: the keys are stored unencrypted; use them only on a development network");
     }
     text
-}
-
-fn write_new(path: &Path, text: &str) -> Result<(), CliError> {
-    let file = std::fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path);
-    file.and_then(|mut file| file.write_all(text.as_bytes()))
-        .map_err(|error| CliError::failed(format!("can't write {}: {error}", path.display())))
 }

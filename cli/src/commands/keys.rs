@@ -1,5 +1,7 @@
 //! `witan keys`: the key files of a node.
 
+mod transfer;
+
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
@@ -9,14 +11,14 @@ use witan_node::NodeError;
 use witan_node::config::Overrides;
 use witan_node::home::Home;
 use witan_node::keys::{self, Access, Password, PasswordSource};
-use witan_types::{Account, Hash, PublicKey};
+use witan_types::{Account, Hash, PublicKey, SecretKey};
 
 const EXAMPLE: &str = "\
 Example:
   witan keys new --out operator.key --password-file secret.txt
   witan keys list --home /var/lib/witan";
 
-/// Create key files and list a node's public keys.
+/// Create, import and export key files, and list a node's public keys.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
@@ -35,6 +37,14 @@ enum What {
         #[command(flatten)]
         protection: Protection,
     },
+    /// Create a key file from a hex seed or an OpenSSL key
+    #[command(
+        after_help = "Example:\n  openssl genpkey -algorithm ed25519 | witan keys import - --out operator.key"
+    )]
+    Import(transfer::Import),
+    /// Write a key without encryption, for other tools
+    #[command(after_help = "Example:\n  witan keys export operator.key --out operator.pem")]
+    Export(transfer::Export),
     /// List the public keys in a node's home directory
     #[command(after_help = "Example:\n  witan keys list --home /var/lib/witan")]
     List {
@@ -93,6 +103,8 @@ pub(crate) struct KeyReport {
     pub(crate) encrypted: bool,
     /// Where it is.
     file: PathBuf,
+    #[serde(skip)]
+    pub(crate) key: PublicKey,
 }
 
 impl KeyReport {
@@ -101,15 +113,33 @@ impl KeyReport {
     /// # Errors
     /// If it exists or can't be written.
     pub(crate) fn make(role: &str, path: &Path, password: Option<&Password>) -> Result<KeyReport, CliError> {
-        let secret = keys::generate();
+        KeyReport::store(role, path, &keys::generate(), password)
+    }
+
+    fn print(&self, context: &Context) {
+        let text =
+            || format!("{}\n  account  {}", KeyReport::table(std::slice::from_ref(self)), self.account);
+        context.output.result(self, text);
+    }
+
+    fn store(
+        role: &str,
+        path: &Path,
+        secret: &SecretKey,
+        password: Option<&Password>,
+    ) -> Result<KeyReport, CliError> {
         match password {
-            Some(password) => keys::write_encrypted(path, &secret, password)?,
-            None => keys::write_plain(path, &secret)?,
+            Some(password) => keys::write_encrypted(path, secret, password)?,
+            None => keys::write_plain(path, secret)?,
         }
         Ok(KeyReport::new(role, secret.public(), password.is_some(), path))
     }
 
-    fn read(role: &str, path: &Path, access: Access) -> Result<KeyReport, CliError> {
+    /// Reads the public part of a key file.
+    ///
+    /// # Errors
+    /// If the file is unusable.
+    pub(crate) fn read(role: &str, path: &Path, access: Access) -> Result<KeyReport, CliError> {
         let (public, encrypted) = keys::inspect(path, access)?;
         Ok(KeyReport::new(role, public, encrypted, path))
     }
@@ -121,6 +151,7 @@ impl KeyReport {
             account: Account(public).to_string(),
             encrypted,
             file: path.to_owned(),
+            key: public,
         }
     }
 
@@ -148,11 +179,10 @@ pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
                     out.display()
                 )));
             }
-            let report = KeyReport::make("new", &out, protection.password(false)?.as_ref())?;
-            context.output.result(&report, || {
-                format!("{}\n  account  {}", KeyReport::table(std::slice::from_ref(&report)), report.account)
-            });
+            KeyReport::make("new", &out, protection.password(false)?.as_ref())?.print(context);
         }
+        What::Import(args) => transfer::import(&args, context)?,
+        What::Export(args) => transfer::export(&args, context)?,
         What::List { home } => {
             let home = Home::new(home);
             // Listing keys does not require a valid configuration.

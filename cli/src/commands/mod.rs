@@ -3,14 +3,17 @@
 pub(crate) mod bench;
 pub(crate) mod chain;
 pub(crate) mod completions;
+pub(crate) mod config;
 mod contact;
 pub(crate) mod db;
+pub(crate) mod doctor;
 mod epoch_proofs;
 pub(crate) mod explain;
 pub(crate) mod follow;
 mod genesis;
 mod governance;
 mod help;
+mod identity;
 mod ignored;
 pub(crate) mod import;
 pub(crate) mod init;
@@ -24,6 +27,7 @@ pub(crate) mod sim;
 pub(crate) mod snapshot;
 pub(crate) mod start;
 pub(crate) mod state;
+pub(crate) mod status;
 pub(crate) mod testnet;
 pub(crate) mod tx;
 pub(crate) mod validator;
@@ -35,10 +39,11 @@ use clap::parser::ValueSource;
 use clap::{Arg, CommandFactory as _, FromArgMatches as _};
 use std::ffi::OsString;
 use std::future::Future;
+use std::sync::LazyLock;
 
 /// The parsed command line.
 #[derive(clap::Parser, Debug)]
-#[command(name = "witan", version, propagate_version = true)]
+#[command(name = "witan", version, long_version = LONG_VERSION.as_str(), propagate_version = true)]
 #[command(about = ABOUT, long_about = LONG_ABOUT, after_help = EXAMPLE)]
 pub(crate) struct Cli {
     #[command(flatten)]
@@ -49,6 +54,20 @@ pub(crate) struct Cli {
     #[arg(skip)]
     pub(crate) warnings: Vec<String>,
 }
+
+static LONG_VERSION: LazyLock<String> = LazyLock::new(|| {
+    let range = |(name, oldest, newest): (&str, u32, u32)| match oldest == newest {
+        true => format!("{name} {oldest}"),
+        false => format!("{name} {oldest} to {newest}"),
+    };
+    format!(
+        "{}\ncommit: {}\n{}\nstorage formats: {}",
+        env!("CARGO_PKG_VERSION"),
+        env!("BUILD_COMMIT"),
+        range(("protocol versions:", 1, witan_types::action::NEWEST_PROTOCOL)),
+        witan_node::supported_formats().map(range).join(", ")
+    )
+});
 
 const ABOUT: &str = "Witan is a Byzantine fault-tolerant (BFT) consensus node with a sharded key-value store";
 
@@ -130,8 +149,13 @@ pub(crate) enum Command {
     Init(init::Args),
     /// Run a node in the foreground
     Start(start::Args),
-    /// Create key files and list a node's public keys
+    /// Create, import and export key files, and list a node's public keys
     Keys(keys::Args),
+    Genesis(genesis::Args),
+    Config(config::Args),
+    Doctor(doctor::Args),
+    Status(status::StatusArgs),
+    Peers(status::PeersArgs),
     /// Maintain a node's database
     Db(db::Args),
     Snapshot(snapshot::Args),
@@ -170,6 +194,11 @@ pub(crate) fn run(command: Command, context: &Context) -> Result<(), CliError> {
         Command::Init(args) => init::run(&args, context),
         Command::Start(args) => start::run(&args, context.output),
         Command::Keys(args) => keys::run(args, context),
+        Command::Genesis(args) => genesis::run(args, context),
+        Command::Config(args) => config::run(args, context),
+        Command::Doctor(args) => block_on(doctor::run(&args, context)),
+        Command::Status(_) => block_on(status::status(context)),
+        Command::Peers(_) => block_on(status::peers(context)),
         Command::Db(args) => block_on(db::run(args, context)),
         Command::Snapshot(args) => block_on(snapshot::run(args, context)),
         Command::Tx(args) => block_on(tx::run(args, context)),

@@ -44,7 +44,7 @@ pub(crate) struct Args {
     settings: Vec<(String, String)>,
 }
 
-fn setting(text: &str) -> Result<(String, String), String> {
+pub(super) fn setting(text: &str) -> Result<(String, String), String> {
     let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE, such as rpc.max_batch=50")?;
     Ok((key.to_owned(), value.to_owned()))
 }

@@ -188,7 +188,7 @@ pub(crate) fn find_account(text: &str, option: &str, context: &Context) -> Resul
     if text.starts_with("witan1") {
         return text.parse().map_err(|error| CliError::Usage(format!("{error}")));
     }
-    Ok(Account(signer::find_named(text, option, context)?.public()))
+    Ok(Account(signer::find_public(text, option, context)?))
 }
 
 fn place(at: &ReadPoint) -> String {

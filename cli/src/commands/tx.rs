@@ -1,6 +1,6 @@
 //! `witan tx`: signs a transaction here, submits it, and says what became of it.
 
-mod approve;
+pub(super) mod approve;
 pub(crate) mod check;
 mod dry_run;
 mod file;

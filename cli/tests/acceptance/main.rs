@@ -60,6 +60,7 @@ mod pruning;
 mod quorum;
 mod released_homes;
 mod released_surface;
+mod setup;
 mod shards;
 mod shell;
 mod signals;

@@ -500,7 +500,7 @@ export type Explanation = {
 };
 
 /** The kinds of faults. */
-export type FaultKind = "clock" | "disk" | "diskFull" | "diskFailSync" | "network" | "line" | "byzantine" | "proposals" | "channel";
+export type FaultKind = "clock" | "disk" | "diskFull" | "diskFailSync" | "network" | "line" | "byzantine" | "proposals" | "channel" | "shares";
 
 /** The node's active injected faults: the result of `fault_list`. */
 export type FaultList = {
@@ -563,6 +563,8 @@ export type FaultView = {
   kind: "channel";
   /** The receiving group. */
   toGroup: GroupId;
+} | {
+  kind: "shares";
 });
 
 /** The cleared faults: the result of `fault_clear`. */
@@ -1167,6 +1169,11 @@ export type PeerView = {
   nodeId: NodeId;
   /** The latest round-trip time, in microseconds. */
   roundTripUs?: number | null;
+  /**
+   * The failure detector's phi, from 0 to 99: a live peer leaves pings unanswered for this long with a probability of
+   * at most 10^-phi.
+   */
+  suspicion?: number | null;
   /** Its index among the validators, if it is one. */
   validator: ValidatorIndex | null;
   /** The version that it reports, at most 64 printable characters. */

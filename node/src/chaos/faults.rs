@@ -36,6 +36,8 @@ pub(crate) enum Fault {
     Proposals { group: GroupId, delay_ms: u64 },
     /// Drops this node's envelopes from one group to another.
     Channel { from: GroupId, to: GroupId },
+    /// Drops this node's seal shares.
+    Shares,
 }
 
 /// An active fault.
@@ -150,6 +152,7 @@ fn effect(staged: &[ActiveFault]) -> Effect {
             Fault::Disk { delay_ms } => effect.delay_ms = effect.delay_ms.max(*delay_ms),
             Fault::DiskFull => effect.full = true,
             Fault::DiskFailSync => effect.fails = true,
+            Fault::Shares => effect.part.drops_shares = true,
             Fault::Line { nodes, line } => effect.lines.extend(nodes.iter().map(|node| (*node, *line))),
             Fault::Byzantine(attack) => effect.part.attack = Some(*attack),
             Fault::Proposals { group, delay_ms } => {

@@ -7,7 +7,8 @@ use std::time::Duration;
 use witan_consensus::engine::Instance;
 use witan_ledger::Directory;
 use witan_replica::attack::{Attack, Attacker, Chance, Letter, Said, is_proposal};
-use witan_types::{Genesis, GroupId, NodeId, SecretKey};
+use witan_replica::message::{Message, split_epoch};
+use witan_types::{Genesis, GroupId, NodeId, SecretKey, Wire as _};
 
 /// A message that a fault has changed or delayed.
 #[derive(Debug, PartialEq, Eq)]
@@ -51,6 +52,11 @@ impl Injector {
         bytes: &Arc<[u8]>,
     ) -> Option<Vec<Delivery>> {
         let validator = self.validator.as_mut()?;
+        if self.script.drops_shares()
+            && matches!(Message::decode(split_epoch(bytes).1), Ok(Message::Shares { .. }))
+        {
+            return Some(Vec::new());
+        }
         if let Some(attack) = self.script.attack() {
             let forge = |to: &NodeId| {
                 let (to, forged) = (*to, validator.forge(attack, group, index_of(members, *to), bytes));
@@ -109,6 +115,8 @@ pub(crate) struct Part {
     pub(crate) proposals: BTreeMap<GroupId, Duration>,
     /// The blocked cross-group channels, as (source, destination).
     pub(crate) channels: BTreeSet<(GroupId, GroupId)>,
+    /// Whether seal shares are dropped.
+    pub(crate) drops_shares: bool,
 }
 
 impl Script {
@@ -125,6 +133,10 @@ impl Script {
     /// Whether envelopes from one group to another are dropped.
     fn blocks_channel(&self, from: GroupId, to: GroupId) -> bool {
         self.any.load(Ordering::Acquire) && self.lock().channels.contains(&(from, to))
+    }
+
+    fn drops_shares(&self) -> bool {
+        self.any.load(Ordering::Acquire) && self.lock().drops_shares
     }
 
     /// Returns the proposal delay for a group, if any.
@@ -206,6 +218,7 @@ mod tests {
         let (one, other) = (GroupId(1), GroupId(2));
         assert_eq!((script.attack(), script.blocks_channel(one, other)), (None, false));
         script.set(Part {
+            drops_shares: false,
             attack: Some(Attack::Mute),
             proposals: BTreeMap::from([(one, Duration::from_secs(3))]),
             channels: BTreeSet::from([(one, other)]),

@@ -166,6 +166,11 @@ pub(super) fn check(config: &Config, sources: &BTreeMap<String, String>) -> Vec<
         "must be 1024 to 67108864".into(),
     );
     require((1..=10_000).contains(&rpc.max_batch), "rpc.max_batch", "must be 1 to 10000".into());
+    require(
+        rpc.tls_key.0.is_none() || rpc.tls.0.is_some(),
+        "rpc.tls_key",
+        "needs rpc.tls, the certificate".into(),
+    );
     require(rpc.max_connections >= 1, "rpc.max_connections", "must be at least 1".into());
     require(rpc.max_calls >= 1, "rpc.max_calls", "must be at least 1".into());
     // One client may use at most a quarter of the budget, which must still fit one call.

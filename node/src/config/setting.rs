@@ -246,6 +246,27 @@ impl Setting for PeerAddress {
     }
 }
 
+/// An address for others to dial. A host name is not resolved.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HostPort(pub String, pub u16);
+
+impl Setting for HostPort {
+    fn read(value: &toml::Value) -> Result<HostPort, String> {
+        let expected = "a reachable host and port such as \"v0.example:27000\"";
+        let peer =
+            format!("{}@{}", witan_types::Hash::ZERO, text_of(value, expected)?).parse::<PeerAddress>().ok();
+        let is_usable = |peer: &PeerAddress| {
+            peer.socket().map_or_else(|| is_host_name(&peer.host), |socket| !socket.ip().is_unspecified())
+        };
+        peer.filter(is_usable).map(|peer| HostPort(peer.host, peer.port)).ok_or_else(|| expected.into())
+    }
+
+    fn show(&self) -> String {
+        let HostPort(host, port) = self;
+        quoted(if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") })
+    }
+}
+
 /// The shards that a node follows in addition to those in which it is a validator.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum Follow {
@@ -364,5 +385,17 @@ choice!(
         Snapshot = "snapshot",
         /// Only replays blocks.
         Blocks = "blocks",
+    }
+);
+
+choice!(
+    /// A feature whose default depends on the network.
+    Switch {
+        /// The default for this network.
+        Auto = "auto",
+        /// Enabled.
+        On = "on",
+        /// Disabled.
+        Off = "off",
     }
 );

@@ -1,6 +1,6 @@
 //! The list of all settings, from which the structs, defaults, keys and commented configuration file are generated.
 
-use super::setting::{Follow, LogFormat, LogLevel, Optional, Setting, SyncMode};
+use super::setting::{Follow, HostPort, LogFormat, LogLevel, Optional, Setting, Switch, SyncMode};
 use ipnet::IpNet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -51,6 +51,16 @@ macro_rules! settings {
                 match (section, name) {
                     $($((stringify!($section), stringify!($name)) => {
                         Some(Setting::read_text(text).map(|value| self.$section.$name = value))
+                    })*)*
+                    _ => None,
+                }
+            }
+
+            /// Returns a key's value as TOML, and its description.
+            pub(super) fn describe(&self, section: &str, name: &str) -> Option<(String, &'static str)> {
+                match (section, name) {
+                    $($((stringify!($section), stringify!($name)) => {
+                        Some((self.$section.$name.show(), concat!($($doc),*)))
                     })*)*
                     _ => None,
                 }
@@ -116,8 +126,13 @@ settings! {
     p2p: P2p {
         /// The address to listen on for other nodes: address:port or host:port.
         listen: SocketAddr = SocketAddr::from(([0, 0, 0, 0], 27000));
-        /// Nodes to stay connected to, each `"0x<node id>@host:port"`. At most 256.
+        /// Nodes to stay connected to, each `"0x<node id>@host:port"`. At most 256. With discovery, one is enough.
         peers: Vec<PeerAddress> = Vec::new();
+        /// Whether to find the validators through the peers: "on", "off", or "auto" (on, except on a devnet).
+        discovery: Switch = Switch::Auto;
+        /// The host:port at which other nodes reach this validator. With "off", it advertises its listen address or,
+        /// for 0.0.0.0, the IP address that its first peer sees. Set it behind NAT.
+        advertise: Optional<HostPort> = Optional(None);
         /// The maximum number of inbound connections.
         max_inbound: u32 = 128;
         /// The maximum number of inbound connections from one address.
@@ -157,6 +172,11 @@ settings! {
         /// A file with the bearer token that every call must present, relative to the node's home unless the
         /// path is absolute. "off" disables authentication.
         auth: Optional<PathBuf> = Optional(None);
+        /// A PEM file with the certificate chain for HTTPS and WSS, relative to the node's home unless the path is
+        /// absolute. "off" serves plain HTTP.
+        tls: Optional<PathBuf> = Optional(None);
+        /// The PEM file with its private key. With "off", the key is read from the file of rpc.tls.
+        tls_key: Optional<PathBuf> = Optional(None);
     }
     /// Prometheus metrics.
     metrics: Metrics {

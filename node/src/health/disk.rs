@@ -50,6 +50,7 @@ impl DiskWatch {
         self.lock().under_way = Some(start);
         self.inject_delay();
         let done = sync();
+        metrics::histogram!("witan_fsync_duration_seconds").record(start.elapsed());
         let mut syncs = self.lock();
         syncs.under_way = None;
         syncs.ended.push_back((Instant::now(), start.elapsed()));

@@ -1,10 +1,12 @@
 //! Prometheus metrics, derived from the replicas' notices and status because the I/O-free crates record none.
 //!
-//! The metric names are listed in docs/operating.md.
+//! The metric names are listed in docs/monitoring.md.
+
+mod help;
 
 use crate::error::NodeError;
 use metrics::{counter, gauge, histogram};
-use metrics_exporter_prometheus::PrometheusBuilder;
+use metrics_exporter_prometheus::{Matcher, PrometheusBuilder};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::net::SocketAddr;
@@ -12,12 +14,15 @@ use std::time::{Duration, Instant};
 use witan_ledger::TransactionOutcome;
 use witan_p2p::Counters;
 use witan_replica::host::state_sync::SyncProgress;
-use witan_replica::{GroupStatus, Notice};
+use witan_replica::{GroupStatus, Notice, Standing};
 use witan_rpc::server::start_metrics;
-use witan_types::GroupId;
+use witan_types::{GroupId, Header, Height, ValidatorIndex};
 
 /// The interval at which histogram samples are aggregated; until then each sample uses memory.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
+/// The upper bounds of the histograms' buckets, in seconds.
+const BUCKETS: [f64; 14] =
+    [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 
 /// Installs the metrics recorder and serves it at `address`.
 ///
@@ -25,7 +30,12 @@ const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// [`NodeError::Metrics`] if a recorder is already installed or the address cannot be bound.
 pub(crate) async fn serve(address: SocketAddr) -> Result<(), NodeError> {
     let refused = |error: &dyn Display| NodeError::Metrics(format!("{address}: {error}"));
-    let figures = PrometheusBuilder::new().install_recorder().map_err(|error| refused(&error))?;
+    let figures = PrometheusBuilder::new()
+        .set_buckets_for_metric(Matcher::Suffix("_duration_seconds".into()), &BUCKETS)
+        .and_then(PrometheusBuilder::install_recorder)
+        .map_err(|error| refused(&error))?;
+    help::describe();
+    gauge!("witan_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1);
     let shown = figures.clone();
     start_metrics(address, move || shown.render()).await.map_err(|error| refused(&error))?;
     tokio::spawn(async move {
@@ -41,10 +51,13 @@ pub(crate) async fn serve(address: SocketAddr) -> Result<(), NodeError> {
 #[derive(Debug, Default)]
 pub(crate) struct Meter {
     last_block: BTreeMap<GroupId, Instant>,
+    /// The sealed height at the previous sample.
+    sealed: BTreeMap<GroupId, Height>,
 }
 
 impl Meter {
-    pub(crate) fn notice(&mut self, notice: &Notice) {
+    pub(crate) fn notice(&mut self, notice: &Notice, wall_ms: u64) {
+        let age = |header: &Header| Duration::from_millis(wall_ms.saturating_sub(header.time_ms));
         match notice {
             Notice::Committed(commit) => {
                 let header = &commit.block.header;
@@ -61,6 +74,7 @@ impl Meter {
                 counter!("witan_transactions_applied_total", "group" => group.clone()).increment(applied);
                 counter!("witan_transactions_failed_total", "group" => group.clone()).increment(failed);
                 counter!("witan_transactions_aborted_total", "group" => group.clone()).increment(aborted);
+                histogram!("witan_commit_duration_seconds", "group" => group.clone()).record(age(header));
                 let now = Instant::now();
                 if let Some(last) = self.last_block.insert(header.group, now) {
                     histogram!("witan_block_interval_seconds", "group" => group).record(now - last);
@@ -75,8 +89,10 @@ impl Meter {
                     "block"
                 );
             }
-            // The sealed height is recorded from the status.
-            Notice::Sealed(_) => {}
+            Notice::Sealed(sealed) => {
+                let group = sealed.header.group.to_string();
+                histogram!("witan_seal_duration_seconds", "group" => group).record(age(&sealed.header));
+            }
             Notice::Expired(ids) => {
                 counter!("witan_transactions_expired_total").increment(ids.len() as u64);
             }
@@ -84,7 +100,8 @@ impl Meter {
     }
 
     #[expect(clippy::cast_precision_loss, reason = "gauges are floats; these counts stay below 2^53")]
-    pub(crate) fn status(&self, status: &GroupStatus) {
+    pub(crate) fn status(&mut self, status: &GroupStatus) {
+        self.count_missed_votes(status);
         let group = status.group.to_string();
         gauge!("witan_height", "group" => group.clone()).set(status.tip.height as f64);
         gauge!("witan_sealed_height", "group" => group.clone()).set(status.sealed as f64);
@@ -92,12 +109,27 @@ impl Meter {
         gauge!("witan_mempool_bytes", "group" => group.clone()).set(status.mempool_bytes as f64);
         let connected = status.connected_validators.len() as f64;
         gauge!("witan_connected_validators", "group" => group.clone()).set(connected);
+        gauge!("witan_validators", "group" => group.clone()).set(status.epoch.members.len() as f64);
+        gauge!("witan_quorum", "group" => group.clone()).set(status.quorum as f64);
         gauge!("witan_epoch", "group" => group.clone()).set(status.epoch.epoch.0 as f64);
         gauge!("witan_protocol_version", "group" => group.clone()).set(f64::from(status.protocol));
         if let Some(consensus) = &status.consensus {
             gauge!("witan_view", "group" => group.clone()).set(consensus.view as f64);
             gauge!("witan_consecutive_timeouts", "group" => group)
                 .set(f64::from(consensus.consecutive_timeouts));
+        }
+    }
+
+    /// A seal holds only the fastest quorum's signatures, so absence from it would blame members that are merely far away.
+    fn count_missed_votes(&mut self, status: &GroupStatus) {
+        let before = self.sealed.insert(status.group, status.sealed).unwrap_or(status.sealed);
+        if status.standing != Standing::Voter {
+            return;
+        }
+        for (member, index) in status.epoch.members.iter().zip(0..) {
+            let votes = status.connected_validators.contains(&ValidatorIndex(index));
+            let missed = if votes || !status.has_quorum { 0 } else { status.sealed.saturating_sub(before) };
+            counter!("witan_missed_votes_total", "validator" => member.name.clone()).increment(missed);
         }
     }
 

@@ -74,7 +74,22 @@ type Views<'a> = BTreeMap<GroupId, LedgerSnapshot<'a>>;
 type Cut = BTreeMap<GroupId, Height>;
 
 impl Ledgers {
+    /// Writes a snapshot, and records its time for `witan doctor`.
     pub(crate) fn create_snapshot(
+        &self,
+        groups: &[GroupId],
+        out: &Path,
+        report: Report<'_>,
+    ) -> Result<SnapshotReport, NodeError> {
+        let written = self.write_snapshot(groups, out, report)?;
+        if let Err(error) = std::fs::File::create(self.db.dir().with_file_name(crate::home::SNAPSHOT_MARKER))
+        {
+            tracing::warn!(%error, "cannot record the time of the snapshot");
+        }
+        Ok(written)
+    }
+
+    fn write_snapshot(
         &self,
         groups: &[GroupId],
         out: &Path,

@@ -318,7 +318,7 @@ impl EventLoop {
                 }
                 Action::Notify(notice) => {
                     self.changed = true;
-                    self.meter.notice(&notice);
+                    self.meter.notice(&notice, self.shared.clock.wall_ms());
                     self.shared.notify(group, &notice);
                 }
                 Action::Verify(verifier) => {

@@ -58,3 +58,21 @@ fn a_removed_peer_is_dialed_no_more() {
     dialer.lost(address(1).node, now);
     assert_eq!((dialer.due(now), dialer.next()), (vec![], None));
 }
+
+#[test]
+fn a_discovered_address_alternates_with_the_configured_one_and_outlives_it() {
+    let (mut dialer, mut now, node) = (Dialer::default(), Instant::now(), address(1).node);
+    dialer.add(address(1), false, now);
+    dialer.discover(PeerAddress { port: 2, ..address(1) }, false, now);
+    let mut attempt = |dialer: &mut Dialer| {
+        now += LAST_BACK_OFF;
+        let port = dialer.due(now)[0].port;
+        dialer.failed(node, now);
+        port
+    };
+    assert_eq!([(); 4].map(|()| attempt(&mut dialer)), [1, 2, 1, 2]);
+    dialer.remove(node);
+    assert_eq!([(); 2].map(|()| attempt(&mut dialer)), [2, 2]);
+    dialer.retain_discovered(|_| false);
+    assert_eq!(dialer.next(), None);
+}

@@ -29,7 +29,7 @@ fn start(number: u8, resolver: Resolver) -> (Network, mpsc::Receiver<NetworkEven
         member_of: Vec::new(),
         limits: Limits::default(),
     };
-    start_with(config, resolver, &Handle::current()).unwrap()
+    start_with(config, None, resolver, &Handle::current()).unwrap()
 }
 
 /// A node connects to a peer whose name lists `before` ahead of the address that it listens on.

@@ -3,10 +3,11 @@
 use super::{Connection, Driver, Notice, Peer};
 use crate::NetworkEvent;
 use crate::address::{PeerAddress, multiaddr_of, node_of, peer_of, socket_of};
-use crate::behaviour::Members;
+use crate::behaviour::{Members, PING_INTERVAL};
 use crate::listen::canonical;
 use crate::peers;
 use crate::score::{Allowance, Misbehaviour};
+use crate::suspicion::Detector;
 use crate::swarm::links::Link;
 use libp2p::PeerId;
 use libp2p::core::ConnectedPoint;
@@ -22,6 +23,7 @@ use witan_types::NodeId;
 impl Driver {
     /// Dials a peer the dialer found due, looking its name up first if it has one.
     pub(super) fn dial(&mut self, address: PeerAddress) {
+        self.shared.unreached.insert_new(&address);
         if let Some(socket) = address.socket() {
             return self.dial_sockets(address.node, vec![socket]);
         }
@@ -48,6 +50,7 @@ impl Driver {
             .allocate_new_port()
             .build();
         let connection = options.connection_id();
+        self.swarm.behaviour_mut().admission.expect_dial(connection);
         match self.swarm.dial(options) {
             Ok(()) => {
                 self.dials.insert(connection, (node, sockets));
@@ -70,7 +73,18 @@ impl Driver {
         self.on_unreached(node, error);
     }
 
+    fn note_unreached(&self, node: NodeId, is_running: bool) {
+        if let Some(address) = self.dialer.pending(node) {
+            self.shared.unreached.insert(address.clone(), is_running);
+        }
+    }
+
     fn on_unreached(&mut self, node: NodeId, why: &dyn Display) {
+        self.shared.unreached.retain(|other| self.dialer.pending(other).is_some());
+        self.note_unreached(
+            node,
+            self.discovery.as_ref().is_some_and(|discovery| discovery.is_running(node)),
+        );
         match self.dialer.failed(node, Instant::now()) {
             Some(PeerAddress { host, port, .. }) => {
                 tracing::warn!(%node, address = %format!("{host}:{port}"), %why, "can't reach a peer; retrying");
@@ -87,6 +101,7 @@ impl Driver {
             return;
         };
         self.dialer.connected(node);
+        self.shared.unreached.retain(|other| other != node);
         let connection = Connection { id: connection, address, inbound: endpoint.is_listener() };
         match self.peers.get_mut(&node) {
             Some(peer) => {
@@ -125,6 +140,7 @@ impl Driver {
             state_sync: false,
             protocol: None,
             since: SystemTime::now(),
+            detector: Detector::new(PING_INTERVAL, std::time::Instant::now()),
             queue: self.new_queue(&id),
         };
         self.shared.peers.insert(node, seen);
@@ -142,6 +158,8 @@ impl Driver {
             self.peers.remove(&node);
             self.shared.peers.remove(node);
             self.dialer.lost(node, Instant::now());
+            self.note_unreached(node, false);
+            self.forget_neighbour(id);
             self.pass_headers_on();
             self.shared.tell(NetworkEvent::Disconnected(node));
         } else {
@@ -186,6 +204,7 @@ impl Driver {
         behaviour.admission.set_members(members.validators.clone(), members.allowed.clone());
         behaviour.link.set_partners(members.partners.clone());
         self.members = members;
+        self.discover_members();
         let now = Instant::now();
         let everyone: Vec<(NodeId, PeerId)> =
             self.peers.iter().map(|(node, peer)| (*node, peer.id)).collect();

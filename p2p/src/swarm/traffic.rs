@@ -213,6 +213,7 @@ impl Driver {
             return self.note_other_chain(node, &info.protocol_version);
         }
         self.shared.others.forget(node);
+        self.discover_through(node, &info);
         let printable = info.agent_version.chars().filter(|char| !char.is_control());
         let version = printable.take(MAX_VERSION_CHARS).collect();
         let state_sync = protocol_name(self.chain, STATE_SYNC);
@@ -253,7 +254,10 @@ impl Driver {
         match &event.result {
             Ok(rtt) => {
                 if let Some(node) = node_of(&event.peer) {
-                    self.shared.peers.change(node, |peer| peer.rtt = Some(*rtt));
+                    self.shared.peers.change(node, |peer| {
+                        peer.rtt = Some(*rtt);
+                        peer.detector.heartbeat(std::time::Instant::now());
+                    });
                 }
             }
             // libp2p keeps a first failure to itself, and after it can fail to open a stream at all: a silent peer is seldom told as a

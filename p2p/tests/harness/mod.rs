@@ -64,6 +64,11 @@ impl Node {
         Node { id, network, events, passed: VecDeque::new() }
     }
 
+    pub fn discovering(config: NetworkConfig, discovery: witan_p2p::DiscoveryConfig) -> Node {
+        let (network, events) = witan_p2p::start_discovering(config, discovery, &Handle::current()).unwrap();
+        Node { id: network.node(), network, events, passed: VecDeque::new() }
+    }
+
     pub fn address(&self) -> PeerAddress {
         PeerAddress::new(self.id, self.socket())
     }

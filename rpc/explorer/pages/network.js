@@ -66,9 +66,9 @@ export function Network() {
         known && ["Chain", html`<${Name} of=${known.chain} />`],
       ]} /></${Card}></div>
       <${Card} title="Links" side=${html`<span class="num">${peers.length}</span>`}>
-        <${Table} head=${["Peer", "Role", "Round trip", "Release", "Direction", "Address", "Node id"]} testid="peers" keys=${peers.map(({ nodeId }) => nodeId)}
+        <${Table} head=${["Peer", "Role", "Round trip", "Suspicion", "Release", "Direction", "Address", "Node id"]} testid="peers" keys=${peers.map(({ nodeId }) => nodeId)}
           empty="No peers are connected." rows=${peers.slice(0, LISTED).map((peer) => [html`<b>${peer.name ?? "–"}</b>`, peer.validator === null ? "follower" : "validator",
-            html`<${RoundTrip} ms=${peer.roundTripMs} />`, peer.version ?? "–", peer.direction ?? "–", html`<span class="mono">${peer.address ?? "–"}</span>`, html`<${Name} of=${peer.nodeId} />`])} />
+            html`<${RoundTrip} ms=${peer.roundTripMs} />`, peer.suspicion ?? "–", peer.version ?? "–", peer.direction ?? "–", html`<span class="mono">${peer.address ?? "–"}</span>`, html`<${Name} of=${peer.nodeId} />`])} />
       </${Card}>
       <${Card} title="Groups and their slots">${shards instanceof Error ? html`<${Failure} error=${shards} />` : html`<${Shards} shards=${shards} />`}</${Card}>`}</${Asked}>`;
 }

@@ -32,6 +32,7 @@ impl SetFault {
             FaultEffect::Disk { delay_ms } => SetFault { delay_ms: Some(delay_ms), ..blank(FaultKind::Disk) },
             FaultEffect::DiskFull => blank(FaultKind::DiskFull),
             FaultEffect::DiskFailSync => blank(FaultKind::DiskFailSync),
+            FaultEffect::Shares => blank(FaultKind::Shares),
             FaultEffect::Network { drop, direction } => {
                 SetFault { drop: Some(drop), direction: Some(direction), ..blank(FaultKind::Network) }
             }

@@ -97,6 +97,12 @@ impl Draft {
         Draft { head: text.len(), text, limit }
     }
 
+    /// Returns a test for whether the finished answer is an error.
+    pub(super) fn error_test(&self) -> impl Fn(&str) -> bool + use<> {
+        let head = self.head;
+        move |text| text.get(head..).is_some_and(|rest| rest.starts_with(r#""error""#))
+    }
+
     /// Ends it with what a method said.
     pub(super) fn end<T: Serialize>(self, said: Result<T, RpcError>) -> String {
         match said {

@@ -4,6 +4,7 @@ use super::answer::{Answer, Answers, Draft, NO_ID, error_under};
 use super::fault::Fault;
 use super::handlers::Service;
 use super::limits::{Limits, busy};
+use super::metrics::record_call;
 use super::outflow::Outflow;
 use super::request::{self, Call, CallId, Message, Request};
 use super::shares::{Full, Share};
@@ -21,6 +22,7 @@ use jsonrpsee::types::{Id, Params};
 use jsonrpsee::{Extensions, Methods};
 use serde_json::json;
 use std::sync::Arc;
+use std::time::Instant;
 
 /// Characters of a subscription's id.
 const SUBSCRIPTION_ID_CHARS: usize = 16;
@@ -122,11 +124,17 @@ impl Caller {
         let draft = Draft::under(id.map_or(NO_ID, CallId::json), limit);
         let _under_way = match self.limits.admit(self.source, &call.method) {
             Ok(share) => share,
-            Err(error) => return Some(draft.error(error)),
+            Err(error) => {
+                metrics::counter!("witan_rpc_rate_limited_total").increment(1);
+                return Some(draft.error(error));
+            }
         };
         let params = call.params.map(|params| params.get());
-        if let Some(answer) = self.service.methods.get(&*call.method) {
-            return Some(answer(&self.service, self.source, params, draft).await);
+        if let Some((name, answer)) = self.service.methods.get_key_value(&*call.method) {
+            let (started, is_error) = (Instant::now(), draft.error_test());
+            let text = answer(&self.service, self.source, params, draft).await;
+            record_call(name, started.elapsed(), is_error(&text));
+            return Some(text);
         }
         let Some((name, method)) = self.subscriptions.method_with_name(&call.method) else {
             return Some(draft.error(Fault::unknown_method(&call.method)));

@@ -8,6 +8,7 @@ use super::outflow::Patient;
 use super::proxies::Proxies;
 use super::shares::{Share, Shares};
 use super::source::Source;
+use super::tls::TlsIdentity;
 use super::{Backend, RpcConfig, RpcStartError, subscriptions};
 use hyper::body::Bytes;
 use hyper::server::conn::http1;
@@ -21,12 +22,14 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio_util::task::TaskTracker;
 
 /// How long a connection may be open between requests, and how long the head of one may take to arrive.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The most bytes of a request that are taken in before they are looked at; its head must fit.
 const READ_BUFFER: usize = 64 * 1024;
 /// How long requests under way may take to end after [`RpcServer::stop`].
@@ -77,12 +80,25 @@ pub async fn start_behind_proxies(
     trusted_proxies: Vec<IpNet>,
     backend: Arc<dyn Backend>,
 ) -> Result<RpcServer, RpcStartError> {
+    start_with_tls(config, trusted_proxies, None, backend).await
+}
+
+/// Starts the server like [`start_behind_proxies`]. With an identity, it accepts only HTTPS and WSS.
+///
+/// # Errors
+/// As [`start`].
+pub async fn start_with_tls(
+    config: RpcConfig,
+    trusted_proxies: Vec<IpNet>,
+    tls: Option<TlsIdentity>,
+    backend: Arc<dyn Backend>,
+) -> Result<RpcServer, RpcStartError> {
     let address = config.listen;
     let refuse = |source| RpcStartError::Listen { address, source };
     let listener = bind(address).map_err(refuse)?;
     let local_addr = listener.local_addr().map_err(refuse)?;
     let (stop, handle) = stop_channel();
-    let acceptor = Acceptor::new(config, trusted_proxies, backend, stop)?;
+    let acceptor = Acceptor { tls, ..Acceptor::new(config, trusted_proxies, backend, stop)? };
     let accepting = tokio::spawn(acceptor.run(listener));
     Ok(RpcServer { local_addr, handle, accepting })
 }
@@ -112,6 +128,7 @@ struct Acceptor {
     /// Connections so far: the number of the next one.
     taken: AtomicUsize,
     stop: StopHandle,
+    tls: Option<TlsIdentity>,
 }
 
 impl Acceptor {
@@ -128,7 +145,7 @@ impl Acceptor {
         let subscriptions = subscriptions::table(&service)?;
         let openrpc = Bytes::from(service.openrpc.to_string());
         let (open, taken) = (TaskTracker::new(), AtomicUsize::new(0));
-        Ok(Acceptor { service, subscriptions, limits, proxies, openrpc, room, open, taken, stop })
+        Ok(Acceptor { service, subscriptions, limits, proxies, openrpc, room, open, taken, stop, tls: None })
     }
 
     async fn run(self, listener: TcpListener) {
@@ -167,25 +184,13 @@ impl Acceptor {
         let config = &self.service.config;
         let socket = Patient::new(socket, config.following.cut, config.max_subscriptions as usize);
         let front = Arc::new(self.front(address, &socket, room));
-        let answer = service_fn(move |request| Arc::clone(&front).answer(request));
-        let connection = http1::Builder::new()
-            .timer(TokioTimer::new())
-            .header_read_timeout(IDLE_TIMEOUT)
-            .max_buf_size(READ_BUFFER)
-            .serve_connection(TokioIo::new(socket), answer)
-            .with_upgrades();
-        let stopped = self.stop.clone().shutdown();
+        let tls = self.tls.clone();
         connections.spawn(async move {
-            tokio::pin!(connection, stopped);
-            let ended = tokio::select! {
-                ended = &mut connection => ended,
-                () = &mut stopped => {
-                    connection.as_mut().graceful_shutdown();
-                    connection.await
-                }
-            };
-            if let Err(error) = ended {
-                tracing::debug!(%address, %error, "an RPC connection ended early");
+            let Some(tls) = tls else { return serve_http(socket, front).await };
+            match tokio::time::timeout(HANDSHAKE_TIMEOUT, tls.0.accept(socket)).await {
+                Ok(Ok(stream)) => serve_http(stream, front).await,
+                Ok(Err(error)) => tracing::debug!(%address, %error, "a TLS handshake failed"),
+                Err(_) => tracing::debug!(%address, "a TLS handshake timed out"),
             }
         });
     }
@@ -209,6 +214,29 @@ impl Acceptor {
             _room: room,
             _open: self.open.token(),
         }
+    }
+}
+
+/// Serves a connection until it ends or the server stops.
+async fn serve_http(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, front: Arc<Front>) {
+    let (address, stopped) = (front.peer, front.stop.clone().shutdown());
+    let answer = service_fn(move |request| Arc::clone(&front).answer(request));
+    let connection = http1::Builder::new()
+        .timer(TokioTimer::new())
+        .header_read_timeout(IDLE_TIMEOUT)
+        .max_buf_size(READ_BUFFER)
+        .serve_connection(TokioIo::new(stream), answer)
+        .with_upgrades();
+    tokio::pin!(connection, stopped);
+    let ended = tokio::select! {
+        ended = &mut connection => ended,
+        () = &mut stopped => {
+            connection.as_mut().graceful_shutdown();
+            connection.await
+        }
+    };
+    if let Err(error) = ended {
+        tracing::debug!(%address, %error, "an RPC connection ended early");
     }
 }
 

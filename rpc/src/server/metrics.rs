@@ -1,4 +1,4 @@
-//! Figures for Prometheus, on an address of their own.
+//! The Prometheus endpoint, and the RPC server's own metrics.
 
 use super::http::HttpAnswer;
 use super::listen::bind;
@@ -61,6 +61,14 @@ async fn accept<F: Fn() -> String + Clone + Send + 'static>(listener: TcpListene
             }
             drop(place);
         });
+    }
+}
+
+/// Records a call. The label comes from the table of methods, so clients cannot create series.
+pub(super) fn record_call(method: &'static str, elapsed: Duration, is_error: bool) {
+    metrics::histogram!("witan_rpc_duration_seconds", "method" => method).record(elapsed);
+    if is_error {
+        metrics::counter!("witan_rpc_errors_total", "method" => method).increment(1);
     }
 }
 

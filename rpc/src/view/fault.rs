@@ -93,6 +93,8 @@ pub enum FaultEffect {
         /// The receiving group.
         to_group: GroupId,
     },
+    /// The node votes and executes, but sends no seal shares.
+    Shares,
 }
 
 /// The kinds of faults.
@@ -117,6 +119,8 @@ pub enum FaultKind {
     Proposals,
     /// The node does not relay one group's messages to another.
     Channel,
+    /// The node votes and executes, but sends no seal shares.
+    Shares,
 }
 
 /// The impairments of a network link. A field that is absent or 0 has no effect.

@@ -89,6 +89,10 @@ pub struct PeerView {
     /// The version that it reports, at most 64 printable characters.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub version: Option<String>,
+    /// The failure detector's phi, from 0 to 99: a live peer leaves pings unanswered for this long with a probability of
+    /// at most 10^-phi.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub suspicion: Option<u32>,
 }
 
 /// A group's consensus status, as seen by this node: the result of `consensus_status`.

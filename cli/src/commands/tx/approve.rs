@@ -60,7 +60,7 @@ impl Wanted {
 }
 
 /// Parameters with some values set, such as `idleIntervalMs=2000`.
-fn with(now: &Parameters, set: &[String]) -> Result<Parameters, String> {
+pub(in crate::commands) fn with(now: &Parameters, set: &[String]) -> Result<Parameters, String> {
     let Ok(Value::Object(mut values)) = serde_json::to_value(now) else {
         return Err("can't encode the node's parameters as JSON".into());
     };

@@ -4,7 +4,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use std::path::Path;
 use witan_node::keys::{self, Access, PasswordSource};
-use witan_types::{Hash, SecretKey};
+use witan_types::{Hash, PublicKey, SecretKey};
 
 /// The key that `--from` means: an index into the development accounts of the local network, or the path of a key
 /// file, whose password is asked for if it has one.
@@ -12,21 +12,29 @@ use witan_types::{Hash, SecretKey};
 /// # Errors
 /// If there is no such account or file.
 pub(crate) fn find(from: &str, context: &Context) -> Result<SecretKey, CliError> {
-    find_named(from, "--from ", context)
+    match account_index(from) {
+        Some(index) => development_account(index, "--from ", context),
+        None => Ok(keys::load_with(Path::new(from), &PasswordSource::choose(None), access()?)?),
+    }
 }
 
-/// The same for a key that another option than `--from` names, or none.
+/// The public key of a development account or a key file, which needs no password. `option` precedes it in errors.
 ///
 /// # Errors
 /// As [`find`].
-pub(crate) fn find_named(from: &str, option: &str, context: &Context) -> Result<SecretKey, CliError> {
-    match from.parse::<usize>() {
-        Ok(index) if !Path::new(from).exists() => development_account(index, option, context),
-        _ => {
-            let access = Access::from_environment().map_err(CliError::failed)?;
-            Ok(keys::load_with(Path::new(from), &PasswordSource::choose(None), access)?)
-        }
+pub(crate) fn find_public(text: &str, option: &str, context: &Context) -> Result<PublicKey, CliError> {
+    match account_index(text) {
+        Some(index) => Ok(development_account(index, option, context)?.public()),
+        None => Ok(keys::inspect(Path::new(text), access()?)?.0),
     }
+}
+
+fn account_index(text: &str) -> Option<usize> {
+    text.parse().ok().filter(|_| !Path::new(text).exists())
+}
+
+fn access() -> Result<Access, CliError> {
+    Access::from_environment().map_err(CliError::failed)
 }
 
 fn development_account(index: usize, option: &str, context: &Context) -> Result<SecretKey, CliError> {

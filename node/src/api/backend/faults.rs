@@ -26,6 +26,7 @@ impl NodeBackend {
             FaultEffect::Disk { delay_ms } => Fault::Disk { delay_ms },
             FaultEffect::DiskFull => Fault::DiskFull,
             FaultEffect::DiskFailSync => Fault::DiskFailSync,
+            FaultEffect::Shares => Fault::Shares,
             FaultEffect::Network { drop, direction } => {
                 let cut = match direction {
                     CutDirection::Both => Cut::Both,
@@ -104,6 +105,7 @@ impl NodeBackend {
             Fault::Disk { delay_ms } => FaultEffect::Disk { delay_ms },
             Fault::DiskFull => FaultEffect::DiskFull,
             Fault::DiskFailSync => FaultEffect::DiskFailSync,
+            Fault::Shares => FaultEffect::Shares,
             Fault::Line { nodes, line } => {
                 FaultEffect::Line { nodes: Some(nodes.iter().map(name).collect()), line: line_view(line) }
             }

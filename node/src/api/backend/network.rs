@@ -118,6 +118,7 @@ impl NodeBackend {
             address: Some(peer.address.to_string()),
             direction: Some(if peer.inbound { Direction::Inbound } else { Direction::Outbound }),
             round_trip_us: peer.rtt.and_then(|taken| u64::try_from(taken.as_micros()).ok()),
+            suspicion: Some(peer.suspicion),
             version: Some(peer.version).filter(|version| !version.is_empty()),
         };
         self.network.peers().into_iter().map(view).collect()

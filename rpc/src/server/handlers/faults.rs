@@ -47,6 +47,7 @@ fn effect(asked: SetFault) -> Result<FaultEffect, RpcError> {
         }
         FaultKind::DiskFull => FaultEffect::DiskFull,
         FaultKind::DiskFailSync => FaultEffect::DiskFailSync,
+        FaultKind::Shares => FaultEffect::Shares,
         FaultKind::Network => {
             let drop = nodes("drop", wanted("drop", "node names or ids", asked.drop)?)?;
             FaultEffect::Network { drop, direction: asked.direction.unwrap_or_default() }

@@ -382,6 +382,7 @@ impl Backend for FakeNode {
             address,
             direction,
             round_trip_us: Some(420),
+            suspicion: Some(0),
             version: None,
         }])
     }

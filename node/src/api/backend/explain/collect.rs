@@ -1,13 +1,13 @@
 //! Collection of diagnostic facts from the event loop's published state, the disk, the network and injected faults.
 
-use super::situation::{Accused, Fill, GroupSituation, Lock, Member, RemoteGroup, Situation, Stranger};
+use super::situation::{Accused, Fill, GroupSituation, Link, Lock, Member, RemoteGroup, Situation, Stranger};
 use super::words::describe_fault;
 use super::{explain, health};
 use crate::api::backend::NodeBackend;
 use crate::chaos::faults::ActiveFault;
 use crate::runtime::shared::View;
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 use witan_ledger::records::reading::{self, StoredLock};
 use witan_ledger::{Directory, Store as _};
@@ -73,12 +73,31 @@ impl NodeBackend {
             chain: short_chain(&self.chain),
             strangers: others.into_iter().map(|other| self.stranger(other)).collect(),
             faults: self.describe_faults(),
+            links: self.links(),
             voting_paused: self.shared.is_voting_paused(),
             state_sync: views
                 .iter()
                 .filter_map(|view| Some((view.status.group, self.sync_progress(view)?)))
                 .collect(),
         }
+    }
+
+    fn links(&self) -> BTreeMap<String, Link> {
+        let (peers, unreached) = (self.network.peers(), self.network.unreached());
+        let link = |node: NodeId| {
+            if let Some(peer) = peers.iter().find(|peer| peer.node == node) {
+                return Some(Link::Connected(peer.suspicion));
+            }
+            match unreached.iter().find(|peer| peer.address.node == node) {
+                Some(peer) if peer.is_running => {
+                    Some(Link::Unreachable(format!("{}:{}", peer.address.host, peer.address.port)))
+                }
+                Some(_) => None,
+                None => Some(Link::NoAddress),
+            }
+        };
+        let directory = self.directory();
+        directory.validators().iter().filter_map(|it| Some((it.name.clone(), link(it.node)?))).collect()
     }
 
     pub(in crate::api::backend) fn own_name(&self) -> String {

@@ -52,6 +52,19 @@ pub(super) struct Situation {
     pub(super) voting_paused: bool,
     /// The groups that need or fetch a snapshot.
     pub(super) state_sync: BTreeMap<GroupId, SyncProgress>,
+    /// What the network layer knows about other validators, by name.
+    pub(super) links: BTreeMap<String, Link>,
+}
+
+/// The state of the link to a validator. One that is dialed in vain and shows no sign of life has none.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum Link {
+    /// Connected, with the failure detector's phi.
+    Connected(u32),
+    /// Running, but dials of this address fail.
+    Unreachable(String),
+    /// This node has no address to dial.
+    NoAddress,
 }
 
 /// The state of a hosted group.

@@ -506,3 +506,23 @@ fn an_injected_fault_reports_its_direction() {
     let told = words(&Fault::Line { nodes: nodes.clone(), line });
     assert!(told.ends_with("is degraded: 40 ms of delay, 30% lost"), "{told}");
 }
+
+#[test]
+fn the_remedy_depends_on_the_state_of_the_link() {
+    use super::situation::Link;
+    let fix = |mut situation: Situation, link| {
+        situation.links.insert("n1".into(), link);
+        explain(&situation).findings.remove(0).fix
+    };
+    let unreachable = fix(missing(&["n1"]), Link::Unreachable("v1.example:27000".into()));
+    assert!(
+        unreachable.starts_with("n1 is running, but n0 cannot connect to v1.example:27000"),
+        "{unreachable}"
+    );
+    assert!(unreachable.contains("p2p.advertise on n1") && !unreachable.contains("Start"));
+    assert!(fix(missing(&["n1"]), Link::NoAddress).contains("add it to p2p.peers"));
+    assert!(
+        fix(connected(&["n1"], false), Link::Connected(12))
+            .starts_with("Check whether n1 (suspicion 12) is paused")
+    );
+}

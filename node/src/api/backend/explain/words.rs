@@ -63,6 +63,7 @@ pub(super) fn describe_fault(fault: &Fault, name_of: impl Fn(&NodeId) -> String)
         }
         Fault::DiskFull => "its disk is full".into(),
         Fault::DiskFailSync => "its fsyncs fail".into(),
+        Fault::Shares => "it sends no seal shares".into(),
         Fault::Line { nodes, line } => {
             format!("its link to {} is degraded: {}", names(nodes), describe_link(line))
         }

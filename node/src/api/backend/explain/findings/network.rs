@@ -1,6 +1,6 @@
 //! Findings about other nodes, as observed from this one.
 
-use super::super::situation::{Accused, GroupSituation, Lock, Member, Situation, Stranger};
+use super::super::situation::{Accused, GroupSituation, Link, Lock, Member, Situation, Stranger};
 use super::super::words::{ago, by_count, listed, seconds};
 use super::{Found, critical, info, node};
 use std::collections::BTreeMap;
@@ -152,7 +152,8 @@ pub(super) fn no_quorum(situation: &Situation, found: &mut Vec<Found>) {
             by_count(groups.len(), "produces", "produce")
         );
         let needed = quorum.saturating_sub(reached);
-        let fix = format!("{}: {needed} more {} needed.", absent.remedy(me), by_count(needed, "is", "are"));
+        let fix =
+            format!("{}: {needed} more {} needed.", absent.remedy(situation), by_count(needed, "is", "are"));
         let group = if let [only] = groups.as_slice() { Some(*only) } else { None };
         found.push(critical(reason, group, &absent.all(), text, fix));
     }
@@ -230,23 +231,46 @@ impl<'a> Absent<'a> {
         told.join(", and ")
     }
 
-    fn remedy(&self, me: &str) -> String {
+    fn remedy(&self, situation: &Situation) -> String {
+        let (me, link) = (situation.node.as_str(), |name: &str| situation.links.get(name));
+        let (mut down, mut unlisted, mut addresses) = (Vec::new(), Vec::new(), Vec::new());
+        for name in self.away.iter().copied() {
+            match link(name) {
+                Some(Link::Unreachable(address)) => addresses.push(format!(
+                    "{name} is running, but {me} cannot connect to {address}: open that port, or correct p2p.advertise on {name}"
+                )),
+                Some(Link::NoAddress) => unlisted.push(name),
+                _ => down.push(name),
+            }
+        }
+        if !unlisted.is_empty() {
+            let (names, start) = (listed(&unlisted), start_command(&unlisted));
+            addresses.push(format!(
+                "Start {names} ({start}); if running, {me} lacks the address: add it to p2p.peers, or set p2p.discovery to \"on\""
+            ));
+        }
         let network = |names: &[&str]| {
             format!("or repair the network between {me} and {}", by_count(names.len(), "it", "them"))
         };
-        let away = (!self.away.is_empty()).then(|| {
-            let (names, start) = (listed(&self.away), start_command(&self.away));
-            format!("Start {names} ({start}), {}", network(&self.away))
+        let away = (!down.is_empty()).then(|| {
+            let (names, start) = (listed(&down), start_command(&down));
+            format!("Start {names} ({start}), {}", network(&down))
         });
         let silent = (!self.silent.is_empty()).then(|| {
             let hang = by_count(self.silent.len(), "is paused or hung", "are paused or hung");
-            format!("Check whether {} {hang}, {}", listed(&self.silent), network(&self.silent))
+            let suspected = |name: &&str| match link(name) {
+                Some(Link::Connected(level @ 1..)) => format!("{name} (suspicion {level})"),
+                _ => (*name).to_owned(),
+            };
+            let names: Vec<String> = self.silent.iter().map(suspected).collect();
+            format!("Check whether {} {hang}, {}", listed(&names), network(&self.silent))
         });
         let mute = (!self.mute.is_empty()).then(|| ask_why(&self.mute));
         let on_other_chain = (!self.on_other_chain.is_empty()).then(|| {
             format!("Give {} the same genesis", listed(&[&[me], self.on_other_chain.as_slice()].concat()))
         });
-        let ways: Vec<String> = [away, silent, mute, on_other_chain].into_iter().flatten().collect();
+        let ways: Vec<String> =
+            addresses.into_iter().chain([away, silent, mute, on_other_chain].into_iter().flatten()).collect();
         if ways.is_empty() { format!("See {me}'s other findings") } else { ways.join(". ") }
     }
 }
@@ -321,7 +345,7 @@ pub(super) fn absent(situation: &Situation, found: &mut Vec<Found>) {
         let absent = Absent::of(group, situation);
         let leader = absent.down(|name| group.leader_name() == Some(name) && !told.contains(&name));
         if !leader.all().is_empty() {
-            found.push(dead_leader(me, group, &leader));
+            found.push(dead_leader(situation, group, &leader));
             told.extend(leader.all());
         }
         let others = absent.down(|name| !told.contains(&name));
@@ -337,13 +361,14 @@ pub(super) fn absent(situation: &Situation, found: &mut Vec<Found>) {
         );
         let warning =
             if group.reached() == group.quorum { ": one more failure will halt the group" } else { "" };
-        let fix = format!("{}{warning}.", others.remedy(me));
+        let fix = format!("{}{warning}.", others.remedy(situation));
         found.push(info("VALIDATOR_DOWN", Some(group.group), &others.all(), text, fix));
         told.extend(others.all());
     }
 }
 
-fn dead_leader(me: &str, group: &GroupSituation, leader: &Absent<'_>) -> Found {
+fn dead_leader(situation: &Situation, group: &GroupSituation, leader: &Absent<'_>) -> Found {
+    let me = situation.node.as_str();
     let when = match group.next_timeout_ms {
         Some(next) => format!("its view times out in {}", seconds(next)),
         None => "the next transaction must wait for its view to time out".to_owned(),
@@ -356,7 +381,7 @@ fn dead_leader(me: &str, group: &GroupSituation, leader: &Absent<'_>) -> Found {
         group.view,
         group.reached()
     );
-    let fix = format!("{}: until then, every view that it leads costs a timeout.", leader.remedy(me));
+    let fix = format!("{}: until then, every view that it leads costs a timeout.", leader.remedy(situation));
     info("DEAD_LEADER", Some(group.group), &leader.all(), text, fix)
 }
 

@@ -1,0 +1,157 @@
+//! `witan config`: checks, shows, explains and edits a node's settings.
+
+use crate::commands::maintenance::HomeArg;
+use crate::commands::start::setting;
+use crate::context::Context;
+use crate::error::CliError;
+use crate::output::Table;
+use serde_json::json;
+use std::io::Write as _;
+use witan_input::Document;
+use witan_node::NodeError;
+use witan_node::config::{Config, MAX_CONFIG_BYTES, Overrides, SettingInfo};
+use witan_node::home::Home;
+
+const EXAMPLE: &str = "\
+Example:
+  witan config check --home /var/lib/witan
+  witan config show --changed --home /var/lib/witan
+  witan config explain p2p.advertise
+  witan config set p2p.advertise=v0.example:27000 --home /var/lib/witan
+
+Values include this shell's WITAN_* variables. A node reads its settings when it starts.";
+
+/// Check, show, explain and change a node's settings.
+#[derive(clap::Args, Debug)]
+#[command(after_help = EXAMPLE)]
+pub(crate) struct Args {
+    #[command(subcommand)]
+    what: What,
+}
+
+#[derive(clap::Subcommand, Debug)]
+enum What {
+    /// Report every problem of the configuration
+    #[command(after_help = "Example:\n  witan config check --home /var/lib/witan")]
+    Check(HomeArg),
+    /// Print the settings in effect
+    #[command(after_help = "Example:\n  witan config show --changed --home /var/lib/witan")]
+    Show {
+        /// Only those that differ from the default
+        #[arg(long)]
+        changed: bool,
+        #[command(flatten)]
+        home: HomeArg,
+    },
+    /// Describe one setting, with its value, default and environment variable
+    #[command(after_help = "Example:\n  witan config explain p2p.advertise")]
+    Explain {
+        /// Key, such as rpc.listen
+        key: String,
+        #[command(flatten)]
+        home: HomeArg,
+    },
+    /// Change settings in config.toml, keeping its comments
+    #[command(after_help = "Example:\n  witan config set storage.keep_for=30d --home /var/lib/witan")]
+    Set {
+        /// Settings; separate the items of a list with commas
+        #[arg(required = true, value_name = "KEY=VALUE", value_parser = setting)]
+        settings: Vec<(String, String)>,
+        #[command(flatten)]
+        home: HomeArg,
+    },
+}
+
+/// Runs a command of `witan config`.
+///
+/// # Errors
+/// All problems of the configuration.
+pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
+    match args.what {
+        What::Check(home) => {
+            let path = home.home().config_path();
+            load(&home.home())?;
+            context
+                .output
+                .result(&json!({ "valid": true, "file": path }), || format!("{} is valid.", path.display()));
+        }
+        What::Show { changed, home } => {
+            let mut settings = load(&home.home())?.settings();
+            settings.retain(|info| !changed || info.value != info.default);
+            context.output.result(&settings, || {
+                settings.iter().map(|info| format!("{} = {}\n", info.key, info.value)).collect()
+            });
+        }
+        What::Explain { key, home } => {
+            let info = home.home().config(&Overrides::default())?.setting(&key).map_err(NodeError::from)?;
+            context.output.result(&info, || describe(&info));
+        }
+        What::Set { settings, home } => {
+            let home = home.home();
+            require_home(&home)?;
+            set(&home, &settings)?;
+            let (path, keys) =
+                (home.config_path(), settings.iter().map(|(key, _)| key.as_str()).collect::<Vec<_>>());
+            context.output.result(&json!({ "file": path, "keys": keys }), || {
+                format!(
+                    "Set {} in {}. Restart the node to apply the change.",
+                    keys.join(", "),
+                    path.display()
+                )
+            });
+        }
+    }
+    Ok(())
+}
+
+fn require_home(home: &Home) -> Result<(), CliError> {
+    if home.config_path().is_symlink() || home.config_path().exists() || home.node_key_path().exists() {
+        return Ok(());
+    }
+    let root = home.root().display();
+    Err(CliError::failed(format!(
+        "{root} is not a node's home: pass one with --home, or create it with `witan init`"
+    )))
+}
+
+fn load(home: &Home) -> Result<Config, CliError> {
+    require_home(home)?;
+    Ok(home.config(&Overrides::default())?)
+}
+
+fn describe(info: &SettingInfo) -> String {
+    let mut table = Table::new(["value".to_owned(), info.value.to_string()]);
+    table.row(["default".to_owned(), info.default.to_string()]);
+    table.row(["variable", &info.variable]);
+    format!("{}\n\n{}\n\n{table}", info.key, info.description)
+}
+
+/// Returns a configuration with these settings, and checks it as a whole.
+///
+/// # Errors
+/// If a setting or the result is invalid.
+pub(super) fn edited(text: &str, settings: &[(String, String)]) -> Result<String, CliError> {
+    let text = Config::edit(text, settings).map_err(NodeError::from)?;
+    let mut file = tempfile::NamedTempFile::new().map_err(CliError::failed)?;
+    file.write_all(text.as_bytes()).map_err(CliError::failed)?;
+    match Config::load_from(Some(file.path()), [], &Overrides::default()) {
+        Ok(_) => Ok(text),
+        Err(error) => {
+            let problems = error.to_string().replace(&file.path().display().to_string(), "config.toml");
+            Err(CliError::failed(format!("nothing was changed: {problems}")))
+        }
+    }
+}
+
+/// Changes settings in a home's configuration file.
+///
+/// # Errors
+/// As [`edited`], or if the file cannot be read or written.
+pub(super) fn set(home: &Home, settings: &[(String, String)]) -> Result<(), CliError> {
+    let path = home.config_path();
+    let text = match path.exists() || path.is_symlink() {
+        true => Document::read(&path, MAX_CONFIG_BYTES).map_err(CliError::failed)?.text().to_owned(),
+        false => Config::default().render(),
+    };
+    crate::files::replace(&path, &edited(&text, settings)?)
+}

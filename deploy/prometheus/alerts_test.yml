@@ -1,0 +1,92 @@
+# Run with `promtool test rules`. Each fault begins after 10 minutes; harmless variations come before it.
+rule_files: [alerts.yml]
+evaluation_interval: 30s
+tests:
+  - name: WitanNodeDown
+    interval: 30s
+    input_series:
+      - {series: 'up{job="witan"}', values: 1x20 0x40}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanNodeDown"}', value: 1}]}
+  - name: WitanNotReady
+    interval: 30s
+    input_series:
+      - {series: 'witan_ready', values: 1x10 0 0 1x8 0x40}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanNotReady"}', value: 1}]}
+  - name: WitanNotVoting
+    interval: 30s
+    input_series:
+      - {series: 'witan_voting', values: 1x20 0x40}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanNotVoting"}', value: 1}]}
+  - name: WitanValidatorMissesVotes
+    interval: 30s
+    input_series:
+      - {series: 'witan_missed_votes_total{validator="v3"}', values: 0 0 0 5x17 6+5x40}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanValidatorMissesVotes"}', value: 1}]}
+  - name: WitanQuorumAtRisk
+    interval: 30s
+    input_series:
+      - {series: 'witan_connected_validators', values: 4x20 3x40}
+      - {series: 'witan_quorum', values: 3x60}
+      - {series: 'witan_validators', values: 4x60}
+      - {series: 'witan_connected_validators{group="1"}', values: 1x60}
+      - {series: 'witan_quorum{group="1"}', values: 1x60}
+      - {series: 'witan_validators{group="1"}', values: 1x60}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanQuorumAtRisk"}', value: 1}]}
+  - name: WitanGroupStalled
+    interval: 30s
+    input_series:
+      - {series: 'witan_mempool_transactions', values: 0x20 3x40}
+      - {series: 'witan_height', values: 7x60}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanGroupStalled"}', value: 1}]}
+  - name: WitanSealingStalled
+    interval: 30s
+    input_series:
+      - {series: 'witan_height', values: 1+1x60}
+      - {series: 'witan_sealed_height', values: 0+1x20 20x40}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanSealingStalled"}', value: 1}]}
+  - name: WitanEquivocation
+    interval: 30s
+    input_series:
+      - {series: 'witan_accusations_total', values: 0x20 1x40}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanEquivocation"}', value: 1}]}
+  - name: WitanClockSkew
+    interval: 30s
+    input_series:
+      - {series: 'witan_problem{reason="CLOCK_SKEW"}', values: 0x20 1x40}
+      - {series: 'witan_problem{reason="SYNCING"}', values: 1x60}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanClockSkew"}', value: 1}]}
+  - name: WitanSlowDisk
+    interval: 30s
+    input_series:
+      - {series: 'witan_fsync_duration_seconds_bucket{le="0.25"}', values: 0+10x20 200x40}
+      - {series: 'witan_fsync_duration_seconds_bucket{le="1"}', values: 0+10x60}
+      - {series: 'witan_fsync_duration_seconds_bucket{le="+Inf"}', values: 0+10x60}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanSlowDisk"}', value: 1}]}
+  - name: WitanDiskAlmostFull
+    interval: 30s
+    input_series:
+      - {series: 'witan_disk_free_bytes', values: 100x20 10x40}
+      - {series: 'witan_disk_min_free_bytes', values: 1x60}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanDiskAlmostFull"}', value: 1}]}

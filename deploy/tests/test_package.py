@@ -1,0 +1,45 @@
+"""The output of `make dist`, and the deployment guide with it."""
+
+import os
+import sys
+import tarfile
+import tempfile
+import unittest
+from pathlib import Path
+
+from support import DEPLOY, WITAN, run
+
+
+class PackageTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        run(sys.executable, "-B", DEPLOY / "dist.py", WITAN, cls.folder, timeout=600)
+        (cls.deb,) = cls.folder.glob("*.deb")
+        run("dpkg-deb", "-x", cls.deb, cls.folder / "package")
+        cls.prefix = cls.folder / "package/usr"
+
+    def test_the_tarball_and_the_package_have_the_same_files(self):
+        packaged = {str(path.relative_to(self.prefix)) for path in self.prefix.rglob("*") if path.is_file()}
+        with tarfile.open(*self.folder.glob("*.tar.gz")) as tarball:
+            self.assertEqual({entry.name.split("/", 1)[1] for entry in tarball if entry.isfile()}, packaged)
+        self.assertLess({"share/man/man1/witan-start.1.gz", "share/bash-completion/completions/witan"}, packaged)
+        self.assertIn("libc6 (>=", run("dpkg-deb", "--field", self.deb, "Depends"))
+
+    def test_the_unit_is_valid_and_hardened(self):
+        unit = self.folder / "witan.service"
+        text = (self.prefix / "lib/systemd/system/witan.service").read_text()
+        unit.write_text(text.replace("=/usr/", f"={self.prefix}/"))
+        self.assertEqual(run("systemd-analyze", "verify", "--man=no", unit), "")
+        run("systemd-analyze", "security", "--offline=true", "--threshold=25", unit)
+
+    def test_the_packaged_binary_starts_a_local_network(self):
+        witan, empty = self.prefix / "bin/witan", self.enterContext(tempfile.TemporaryDirectory())
+        self.addCleanup(run, witan, "testnet", "down", cwd=empty)
+        run(witan, "testnet", "up", "--detach", "--port-base", "0", cwd=empty)
+        self.assertIn("committed", run(witan, "tx", "put", "a", "b", cwd=empty))
+
+    def test_the_deployment_guide_works_on_four_hosts(self):
+        user = [] if os.geteuid() == 0 else ["--map-root-user"]
+        isolated = ["unshare", *user, "--net", "--pid", "--mount-proc", "--kill-child"]
+        run(*isolated, sys.executable, "-B", DEPLOY / "tests/hosts.py", self.folder, timeout=600, env={"WITAN": WITAN})

@@ -1,0 +1,78 @@
+//! Periodic sampling of the metrics that the event loop does not see: health, peers, the disk and the process.
+
+use crate::api::backend::NodeBackend;
+use metrics::gauge;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use witan_p2p::MAX_SUSPICION;
+use witan_rpc::server::Backend as _;
+use witan_storage::Storage;
+use witan_types::NodeId;
+
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The label values of the previous sample. The exporter cannot remove a series, so those that end are overwritten.
+#[derive(Default)]
+struct Sampler {
+    problems: BTreeSet<String>,
+    validators: BTreeSet<String>,
+}
+
+/// Samples for the node's lifetime.
+pub(crate) async fn sample(backend: Arc<NodeBackend>, storage: Storage, min_free_bytes: u64) {
+    let (mut sampler, process) = (Sampler::default(), metrics_process::Collector::default());
+    process.describe();
+    loop {
+        sampler.health(&backend);
+        sampler.peers(&backend);
+        disk(&storage, min_free_bytes);
+        process.collect();
+        tokio::time::sleep(SAMPLE_INTERVAL).await;
+    }
+}
+
+impl Sampler {
+    fn health(&mut self, backend: &NodeBackend) {
+        let health = backend.health();
+        gauge!("witan_ready").set(u8::from(health.ready));
+        gauge!("witan_voting").set(health.voting.map_or(f64::NAN, f64::from));
+        let warnings = health.warnings.into_iter().map(|warning| warning.reason);
+        let problems: BTreeSet<String> = health.reasons.into_iter().chain(warnings).collect();
+        for reason in problems.union(&self.problems) {
+            gauge!("witan_problem", "reason" => reason.clone()).set(u8::from(problems.contains(reason)));
+        }
+        self.problems = problems;
+    }
+
+    fn peers(&mut self, backend: &NodeBackend) {
+        let peers = backend.network.peers();
+        for (role, is_validator) in [("validator", true), ("follower", false)] {
+            let count = peers.iter().filter(|peer| peer.validator == is_validator).count();
+            gauge!("witan_peers", "role" => role).set(count as f64);
+        }
+        let levels: BTreeMap<NodeId, u32> = peers.iter().map(|peer| (peer.node, peer.suspicion)).collect();
+        let mut former = std::mem::take(&mut self.validators);
+        let directory = backend.stores.topology.directory.get();
+        for validator in directory.validators().iter().filter(|validator| validator.node != backend.node) {
+            let level = levels.get(&validator.node).copied().unwrap_or(MAX_SUSPICION);
+            gauge!("witan_peer_suspicion", "validator" => validator.name.clone()).set(level);
+            former.remove(&validator.name);
+            self.validators.insert(validator.name.clone());
+        }
+        for name in former {
+            gauge!("witan_peer_suspicion", "validator" => name).set(f64::NAN);
+        }
+    }
+}
+
+fn disk(storage: &Storage, min_free_bytes: u64) {
+    gauge!("witan_disk_free_bytes").set(storage.free_bytes().map_or(f64::NAN, |bytes| bytes as f64));
+    gauge!("witan_disk_min_free_bytes").set(min_free_bytes as f64);
+    let stats = storage.ledger_db().engine_stats();
+    gauge!("witan_rocksdb_file_bytes").set(stats.file_bytes as f64);
+    gauge!("witan_rocksdb_memtable_bytes").set(stats.memtable_bytes as f64);
+    gauge!("witan_rocksdb_cache_bytes").set(stats.cache_bytes as f64);
+    gauge!("witan_rocksdb_pending_compaction_bytes").set(stats.pending_compaction_bytes as f64);
+    gauge!("witan_rocksdb_throttling").set(u8::from(stats.is_throttling));
+}

@@ -1,0 +1,78 @@
+//! The address book: the newest record of each validator, kept in a file with one record in hex per line. It is a cache,
+//! so an unreadable file or line only costs a lookup.
+
+use super::record::{MAX_RECORD_BYTES, SignedAddress};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tokio::sync::watch;
+use witan_types::committee::MAX_VALIDATORS;
+use witan_types::{ChainId, NodeId};
+
+/// Validators that are joining or leaving may double their number.
+const MAX_FILE_BYTES: usize = 2 * MAX_VALIDATORS * (2 * MAX_RECORD_BYTES + 1);
+/// The minimum interval between writes, since a validator can change its record at will.
+const WRITE_INTERVAL: Duration = Duration::from_millis(200);
+
+pub(super) struct AddressBook {
+    records: BTreeMap<NodeId, SignedAddress>,
+    /// The text that the file should have.
+    contents: watch::Sender<String>,
+}
+
+impl AddressBook {
+    pub(super) fn open(path: Option<PathBuf>, chain: ChainId) -> AddressBook {
+        let mut bytes = Vec::new();
+        if let Some(file) = path.as_ref().and_then(|path| std::fs::File::open(path).ok()) {
+            file.take(MAX_FILE_BYTES as u64).read_to_end(&mut bytes).ok();
+        }
+        let records = bytes
+            .split(|byte| *byte == b'\n')
+            .filter_map(|line| SignedAddress::parse(hex::decode(line).ok()?));
+        let records =
+            records.filter(|record| record.is_authentic(chain)).map(|record| (record.address.node, record));
+        let (contents, changes) = watch::channel(String::new());
+        if let Some(path) = path {
+            tokio::spawn(write_changes(path, changes));
+        }
+        AddressBook { records: records.collect(), contents }
+    }
+
+    pub(super) fn get(&self, node: NodeId) -> Option<&SignedAddress> {
+        self.records.get(&node)
+    }
+
+    pub(super) fn records(&self) -> impl Iterator<Item = &SignedAddress> {
+        self.records.values()
+    }
+
+    pub(super) fn insert(&mut self, record: SignedAddress) {
+        let address = record.address.clone();
+        // A renewal changes nothing that a restart needs.
+        if self.records.insert(address.node, record).is_none_or(|old| old.address != address) {
+            self.contents
+                .send_replace(self.records().map(|record| hex::encode(&record.bytes) + "\n").collect());
+        }
+    }
+
+    pub(super) fn retain(&mut self, nodes: &BTreeSet<NodeId>) {
+        self.records.retain(|node, _| nodes.contains(node));
+    }
+}
+
+async fn write_changes(path: PathBuf, mut changes: watch::Receiver<String>) {
+    while changes.changed().await.is_ok() {
+        let text = changes.borrow_and_update().clone();
+        if let Err(error) = replace(&path, text).await {
+            tracing::warn!(%error, path = %path.display(), "cannot write the address book");
+        }
+        tokio::time::sleep(WRITE_INTERVAL).await;
+    }
+}
+
+async fn replace(path: &Path, text: String) -> std::io::Result<()> {
+    let staged = path.with_extension("new");
+    tokio::fs::write(&staged, text).await?;
+    tokio::fs::rename(&staged, path).await
+}

@@ -1,0 +1,40 @@
+//! RocksDB's own statistics of the ledger, for monitoring.
+
+use crate::database::LedgerDb;
+use crate::ledger::FAMILIES;
+
+/// The load of the ledger's database. Reading it does no I/O.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct EngineStats {
+    /// The bytes of table and blob files.
+    pub file_bytes: u64,
+    /// The bytes of all memtables.
+    pub memtable_bytes: u64,
+    /// The bytes in the block cache.
+    pub cache_bytes: u64,
+    /// The estimated bytes that compaction has yet to rewrite.
+    pub pending_compaction_bytes: u64,
+    /// Whether RocksDB delays or stops writes until compaction catches up.
+    pub is_throttling: bool,
+}
+
+impl LedgerDb {
+    /// Reads the current statistics.
+    pub fn engine_stats(&self) -> EngineStats {
+        let db = self.instance.db();
+        let each = |property: &'static str| {
+            let families = FAMILIES.iter().map(|family| self.instance.family(family.0));
+            families.filter_map(move |family| db.property_int_value_cf(family, property).ok()?)
+        };
+        let is_set = |property| db.property_int_value(property).ok().flatten().is_some_and(|value| value > 0);
+        EngineStats {
+            file_bytes: FAMILIES.iter().map(|family| self.family_bytes(family.0)).sum(),
+            memtable_bytes: each("rocksdb.size-all-mem-tables").sum(),
+            // The families share one cache.
+            cache_bytes: each("rocksdb.block-cache-usage").max().unwrap_or(0),
+            pending_compaction_bytes: each("rocksdb.estimate-pending-compaction-bytes").sum(),
+            is_throttling: is_set("rocksdb.is-write-stopped") || is_set("rocksdb.actual-delayed-write-rate"),
+        }
+    }
+}
