@@ -7,7 +7,7 @@ use crate::network::{
 use serde_json::Value;
 use std::cell::Cell;
 use std::time::Duration;
-use witan_rpc::{At, ClientError, Rejection, RpcError, Standing, TransactionState, Wait};
+use witan_rpc::{At, ClientError, FaultEffect, Rejection, RpcError, Standing, TransactionState, Wait};
 use witan_testnet::workload::{Bank, BankPlan, ListsPlan, run_lists};
 use witan_types::{EngineKind, GroupId};
 
@@ -331,13 +331,15 @@ fn a_recovery_drops_unsealed_blocks_and_says_so() {
     on_four_validators(EngineKind::HotStuff, async |testnet: &mut Testnet| {
         json(testnet, "tx put key sealed --wait sealed").await;
         testnet.agreement(&testnet.names()).await;
-        // Blocks still commit, but two honest shares make no seal.
-        for name in ["n2", "n3"] {
-            json(testnet, &format!("testnet fault byzantine {name} false-shares")).await;
+        for name in testnet.names() {
+            testnet.client(&name).set_fault(FaultEffect::Shares, None).await.unwrap();
         }
         let dropped = testnet.signed(vec![put("key", "unsealed"), put("other", "unsealed")]);
         testnet.client("n0").submit(&dropped, Wait::Committed, DEADLINE).await.unwrap();
         lose_quorum(testnet, GroupId::ROOT, &["n2", "n3"]).await;
+        for name in ["n0", "n1"] {
+            testnet.client(name).clear_faults(None).await.unwrap();
+        }
         govern(testnet, "chain recover --group 0").await;
         let report = json(testnet, "chain recover --group 1").await;
         assert!(report["plan"]["notes"][1].as_str().unwrap().contains("know of 1 committed"), "{report}");
@@ -384,6 +386,10 @@ fn a_network_that_lost_every_ledger_is_recovered_from_a_snapshot() {
 fn a_recovery_that_would_drop_an_acknowledged_block_is_refused() {
     in_two_groups(EngineKind::HotStuff, &[2, 3], async |testnet: &mut Testnet| {
         govern(testnet, "chain upgrade").await;
+        // Only idle blocks carry an acknowledgement without a message.
+        for operator in [0, 1] {
+            json(testnet, &format!("tx approve --set idleIntervalMs=1000 --from {operator}")).await;
+        }
         let (file, home) = (testnet.path("old.snapshot"), testnet.network.node("n2").unwrap().home.clone());
         run(&["snapshot", "create", "--home", text(&home), "--out", text(&file), "--json"]).await.json();
         // Group 2 only acknowledges this message, and sends none.

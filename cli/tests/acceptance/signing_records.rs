@@ -25,7 +25,7 @@ fn a_shortened_log_is_still_known_after_the_ledger_is_moved_away() {
         fs::remove_file(log.join("ORIGINAL")).unwrap();
         fs::remove_dir_all(data.join("ledger")).unwrap();
         testnet.network.start("n3").unwrap();
-        logs(testnet, "its consensus records are gone").await;
+        logs(testnet, "consensus records are gone").await;
         observes(testnet).await;
     });
 }

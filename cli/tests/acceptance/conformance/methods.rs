@@ -3,6 +3,7 @@
 
 mod chain;
 mod group;
+mod membership;
 mod network;
 mod state;
 mod transaction;
@@ -28,12 +29,14 @@ pub(crate) fn case(method: &'static str, params: Value, answer: Value) -> Case {
 
 /// Every case.
 pub(crate) fn cases(world: &World) -> Vec<Case> {
-    let of_each = [network::cases, group::cases, chain::cases, transaction::cases, state::cases];
+    let of_each =
+        [network::cases, group::cases, chain::cases, membership::cases, transaction::cases, state::cases];
     of_each.into_iter().flat_map(|cases| cases(world)).collect()
 }
 
 /// Methods of the document without a case here, each with the reason.
-const EXEMPT: [(&str, &str); 9] = [
+const EXEMPT: [(&str, &str); 10] = [
+    ("chain_recover", "it needs a lost quorum: see epochs.rs"),
     ("chain_subscribeBlocks", "subscriptions have a story of their own"),
     ("chain_unsubscribeBlocks", "subscriptions have a story of their own"),
     ("tx_subscribe", "subscriptions have a story of their own"),

@@ -1,0 +1,16 @@
+//! The `chain` methods about validators, epochs and signers.
+
+use super::{Case, case};
+use crate::conformance::world::World;
+use serde_json::json;
+
+pub(super) fn cases(_: &World) -> Vec<Case> {
+    let membership = json!({"version": 1, "protocol": 1, "restrictedSigners": false, "followers": ["<hash>"],
+        "validators": [{"validator": {"name": "<text>"}, "state": "active"}], "groups": [{"group": "<number>"}], "roster": "<hex>", "nodeId": "<hash>",
+        "group": 0, "height": "<number>", "blockId": "<hash>"});
+    vec![
+        case("chain_getMembership", json!({}), membership),
+        case("chain_getEpochLinks", json!({"from": 1}), json!({"links": []})),
+        case("chain_listSigners", json!({"limit": 10}), json!({"restricted": false, "items": []})),
+    ]
+}
