@@ -39,6 +39,13 @@ class PackageTest(unittest.TestCase):
         run(witan, "testnet", "up", "--detach", "--port-base", "0", cwd=empty)
         self.assertIn("committed", run(witan, "tx", "put", "a", "b", cwd=empty))
 
+    def test_the_compose_setup_creates_four_validators_once(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        options = {"cwd": folder, "env": {"PATH": f"{self.prefix}/bin:{os.environ['PATH']}"}}
+        self.assertEqual(run("sh", DEPLOY / "docker/setup.sh", **options).count("starts as validator"), 4)
+        self.assertRegex((folder / "v3/config.toml").read_text(), "0x[0-9a-f]{64}@v0:27000")
+        self.assertEqual(run("sh", DEPLOY / "docker/setup.sh", **options), "")
+
     def test_the_deployment_guide_works_on_four_hosts(self):
         user = [] if os.geteuid() == 0 else ["--map-root-user"]
         isolated = ["unshare", *user, "--net", "--pid", "--mount-proc", "--kill-child"]
