@@ -5,6 +5,7 @@ use crate::event::{Outgoing, Timer, Truncation};
 use crate::verify::{EngineVerify, verify_engine};
 use std::any::Any;
 use std::fmt::Debug;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{
@@ -68,7 +69,8 @@ pub(crate) struct Launch {
 #[derive(Debug)]
 pub(crate) enum Running<E: Engine> {
     Own(Box<Adapter<E>>),
-    Other(Box<dyn AnyEngine>),
+    /// With these bounds, only `E` and the store decide a replica's auto traits, which are part of the released API.
+    Other(Box<dyn AnyEngine + Sync + UnwindSafe + RefUnwindSafe>),
 }
 
 impl<E: Engine + Send> Running<E> {
@@ -81,7 +83,10 @@ impl<E: Engine + Send> Running<E> {
         launch: Launch,
         open: impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>),
     ) -> (Running<E>, EngineOutputs) {
-        fn other<E: Engine + Send + 'static, Own: Engine>(launch: Launch) -> (Running<Own>, EngineOutputs) {
+        fn other<E: Engine + Send + 'static, Own: Engine>(launch: Launch) -> (Running<Own>, EngineOutputs)
+        where
+            Adapter<E>: Sync + UnwindSafe + RefUnwindSafe,
+        {
             let (adapter, outputs) = Adapter::start(launch, E::open);
             (Running::Other(Box::new(adapter)), outputs)
         }
