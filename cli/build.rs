@@ -1,4 +1,4 @@
-//! Records the commit for `witan --version`.
+//! Records the commit for `witan --version`. A build without git history can pass it in `SOURCE_COMMIT`.
 
 use std::process::Command;
 
@@ -9,7 +9,7 @@ fn git(arguments: &[&str]) -> Option<String> {
 }
 
 fn commit() -> Option<String> {
-    if let Some(commit) = std::env::var("WITAN_COMMIT").ok().filter(|commit| !commit.is_empty()) {
+    if let Some(commit) = std::env::var("SOURCE_COMMIT").ok().filter(|commit| !commit.is_empty()) {
         return Some(commit);
     }
     // Sources without their own history may be unpacked inside another repository.
@@ -23,7 +23,7 @@ fn commit() -> Option<String> {
 }
 
 fn main() {
-    println!("cargo::rerun-if-env-changed=WITAN_COMMIT");
+    println!("cargo::rerun-if-env-changed=SOURCE_COMMIT");
     // A development build would otherwise be recompiled after every commit.
     let is_release = std::env::var("PROFILE").is_ok_and(|profile| profile == "release");
     let commit = if is_release { commit() } else { Some("not recorded in a development build".into()) };

@@ -2,7 +2,7 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-ARG WITAN_COMMIT
+ARG SOURCE_COMMIT
 RUN make build && strip --strip-debug target/release/witan
 
 FROM debian:bookworm-slim

@@ -153,5 +153,9 @@ pub(super) fn set(home: &Home, settings: &[(String, String)]) -> Result<(), CliE
         true => Document::read(&path, MAX_CONFIG_BYTES).map_err(CliError::failed)?.text().to_owned(),
         false => Config::default().render(),
     };
+    if Config::edit(&text, &[]).is_err() {
+        // The loader reports a syntax error with its position.
+        load(home)?;
+    }
     crate::files::replace(&path, &edited(&text, settings)?)
 }

@@ -78,6 +78,8 @@ async fn settings_are_validated_before_they_are_written() {
     for problem in ["rpc.max_batch", "log.levl"] {
         folder.refuses("config check --home home", problem, file).await;
     }
+    folder.write(file, "[rpc]\nmax_batch\n");
+    folder.refuses("config set --home home rpc.max_batch=5", "line 2", file).await;
     let link = folder.0.path().join(file);
     std::fs::remove_file(&link).unwrap();
     std::os::unix::fs::symlink("unmounted.toml", &link).unwrap();
@@ -90,7 +92,7 @@ async fn keys_are_exchanged_in_the_format_of_rfc_8410() {
     // The example of section 10.3.
     let body = "MC4CAQAwBQYDK2VwBCIEINTuctv5E1hK1bbY8fdp+K06/nwoy/HU++CXqI9EdVhC";
     let pem = format!("-----BEGIN PRIVATE KEY-----\n{body}\n-----END PRIVATE KEY-----\n");
-    folder.write("in.pem", &pem);
+    folder.write("in.pem", &pem.replace('\n', " \r\n"));
     let public = folder.json("keys import in.pem --out a.key --plain").await["public"].clone();
     assert_eq!(public, "0x19bf44096984cdfe8541bac167dc3b96c85086aa30b6b6cb0c5c38ad703166e1");
     assert_eq!(folder.run("keys export a.key --out -").await.stdout, pem);

@@ -243,7 +243,7 @@ fn warnings(genesis: &Genesis) -> Vec<String> {
     names.sort_unstable();
     names.dedup();
     let tolerance = format!(
-        "no fault tolerance in group {}: BFT engines need 4 members to survive one failure, and Raft 3",
+        "no fault tolerance (groups: {}): BFT engines need 4 members to survive one failure, and Raft 3",
         fragile.join(", ")
     );
     let all = [

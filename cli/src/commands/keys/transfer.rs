@@ -49,7 +49,9 @@ enum Format {
 fn parse(text: &str) -> Option<SecretKey> {
     let (text, mut seed) = (text.trim(), [0; 32]);
     if hex::decode_to_slice(text, &mut seed).is_err() {
-        seed = SigningKey::from_pkcs8_pem(text).ok()?.to_bytes();
+        // Copying from a terminal or a page pads the lines, which the strict parser rejects.
+        let lines: Vec<&str> = text.lines().map(str::trim).collect();
+        seed = SigningKey::from_pkcs8_pem(&lines.join("\n")).ok()?.to_bytes();
     }
     Some(SecretKey::from_seed(seed))
 }
