@@ -29,6 +29,11 @@ pub(crate) async fn every_example(testnet: &Testnet) {
             continue;
         }
         for answer in both.call(name, &params).await {
+            // No example can hold this network's certificate, and a valid one would end its epoch.
+            if name == "chain_recover" {
+                assert_eq!(answer["error"]["data"]["parameter"], "certificate", "{answer}");
+                continue;
+            }
             assert!(answer["error"].is_null(), "{name} {params}: {answer}");
             let fault = violates(&answer["result"], &method["result"]["schema"], &document, "result");
             assert_eq!(fault, None, "{name} {params}: {answer}");
