@@ -10,7 +10,7 @@ use witan_types::action::ACTIONS_PROTOCOL;
 use witan_types::codec::encoded_length;
 use witan_types::{Account, Action, Change, ChangeKind, GroupId, Transaction, TxId, Wire};
 
-/// What a message with parameters takes, and some more.
+/// An upper bound on the encoded size of a message that carries parameters.
 const CONFIGURE_BYTES: usize = 128;
 
 impl Executor<'_> {

@@ -52,7 +52,7 @@ pub(super) struct Situation {
     pub(super) voting_paused: bool,
     /// The groups that need or fetch a snapshot.
     pub(super) state_sync: BTreeMap<GroupId, SyncProgress>,
-    /// What the network layer knows about other validators, by name.
+    /// The link state of the other validators, by name.
     pub(super) links: BTreeMap<String, Link>,
 }
 
