@@ -13,12 +13,6 @@ use error::CliError;
 use output::Output;
 use std::ffi::OsString;
 use std::process::ExitCode;
-use std::sync::{Arc, mpsc};
-use std::thread;
-use std::time::Duration;
-
-/// How long a node waits for its final error message to be written.
-const NODE_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A node allocates for every message and every key it touches; this allocator does so cheaply, and uses large buffers
 /// again instead of asking the system for fresh ones.
@@ -30,10 +24,11 @@ fn main() -> ExitCode {
     let code = match commands::Cli::read(words.iter().cloned()) {
         Ok(cli) => {
             let is_node = matches!(cli.command, commands::Command::Start(_));
-            let context = context::Context::new(cli.global);
-            for warning in &cli.warnings {
-                context.output.note(&format!("warning: {warning}"));
+            let mut context = context::Context::new(cli.global);
+            if is_node {
+                context.output = context.output.of_node();
             }
+            cli.warnings.iter().for_each(|warning| context.output.warn(warning));
             let result = commands::run(cli.command, &context);
             if is_node {
                 exit_node(context.output, result);
@@ -75,17 +70,7 @@ fn exit_node(output: Output, result: Result<(), CliError>) -> ! {
 /// A failed node must exit even if nobody reads its output, so that its supervisor can restart it. Other commands wait for
 /// their reader, which may be a pager.
 fn report_without_blocking(output: Output, error: CliError) -> u8 {
-    let (code, error) = (error.exit_code(), Arc::new(error));
-    let (done, finished) = mpsc::channel::<()>();
-    let printed = Arc::clone(&error);
-    let print = move || {
-        output.error(&printed);
-        drop(done);
-    };
-    match thread::Builder::new().spawn(print) {
-        Ok(_) => finished.recv_timeout(NODE_REPORT_TIMEOUT).unwrap_or_default(),
-        // The lack of threads may be the very error to report.
-        Err(_) => output.error(&error),
-    }
+    let code = error.exit_code();
+    output::without_blocking(move || output.error(&error));
     code
 }

@@ -4,7 +4,11 @@ use crate::error::CliError;
 use serde::Serialize;
 use std::fmt;
 use std::io::{ErrorKind, IsTerminal as _, Write as _};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock, mpsc};
+use std::time::Duration;
+
+/// How long a node waits for a message outside its log to be written.
+const NODE_WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why the first result that could not be written was not. Commands print in many places, and none of them can do more
 /// about it than end with an error.
@@ -17,6 +21,22 @@ pub(crate) struct Output {
     colours: bool,
     stdout_terminal: bool,
     stderr_terminal: bool,
+    is_node: bool,
+}
+
+/// Runs `print` on another thread, and waits for at most [`NODE_WRITE_TIMEOUT`].
+pub(crate) fn without_blocking(print: impl Fn() + Send + Sync + 'static) {
+    let ((done, finished), print) = (mpsc::channel::<()>(), Arc::new(print));
+    let shared = Arc::clone(&print);
+    let spawned = std::thread::Builder::new().spawn(move || {
+        shared();
+        drop(done);
+    });
+    match spawned {
+        Ok(_) => finished.recv_timeout(NODE_WRITE_TIMEOUT).unwrap_or_default(),
+        // The lack of threads may be the very error to report.
+        Err(_) => print(),
+    }
 }
 
 /// A shade that makes text easier to scan on a terminal. Never the only carrier of a meaning.
@@ -40,7 +60,19 @@ impl Output {
             colours: !plain,
             stdout_terminal: std::io::stdout().is_terminal(),
             stderr_terminal: std::io::stderr().is_terminal(),
+            is_node: false,
         }
+    }
+
+    /// The output of a node, which must start even if nobody reads its warnings.
+    pub(crate) fn of_node(self) -> Output {
+        Output { is_node: true, ..self }
+    }
+
+    /// Prints a warning on stderr.
+    pub(crate) fn warn(self, warning: impl fmt::Display) {
+        let text = format!("warning: {warning}");
+        if self.is_node { without_blocking(move || self.note(&text)) } else { self.note(&text) }
     }
 
     /// Whether stdout carries one JSON document.

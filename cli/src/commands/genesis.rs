@@ -16,7 +16,7 @@ use witan_node::genesis_file::GenesisFile;
 pub(crate) fn read(path: &Path, output: Output) -> Result<GenesisFile, CliError> {
     let file = GenesisFile::read(path).map_err(|error| CliError::failed(format!("the genesis {error}")))?;
     if let Some(warning) = file.warning() {
-        output.note(&format!("warning: {warning}"));
+        output.warn(warning);
     }
     Ok(file)
 }

@@ -58,6 +58,19 @@ fn a_node_whose_log_is_not_read_commits_and_stops_in_order() {
 }
 
 #[test]
+fn a_node_starts_although_its_warning_is_not_read() {
+    with_home(async |testnet, home| {
+        let (output, _unread) = full_output();
+        let mut start =
+            witan(&["start", "--home", text(home), "--set", "log.level=warn", "--log-level", "info"]);
+        let mut node = start.stderr(output).spawn().unwrap();
+        commits(testnet).await;
+        signal(node.id().unwrap(), Signal::SIGTERM);
+        assert_eq!(exit_code(&mut node).await, Some(0));
+    });
+}
+
+#[test]
 fn dropped_log_lines_are_counted_and_reported_when_the_reader_returns() {
     with_home(async |testnet, home| {
         let (output, reader) = full_output();
