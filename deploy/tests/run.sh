@@ -14,6 +14,7 @@ missing=
 for pair in jq:jq ip:iproute2 openssl:openssl systemd-analyze:systemd dpkg-shlibdeps:dpkg-dev; do
     command -v "${pair%:*}" >/dev/null || missing="$missing ${pair#*:}"
 done
+python3 -c 'import venv, ensurepip' 2>/dev/null || missing="$missing python3-venv"
 sudo=
 [ "$(id -u)" = 0 ] || sudo=sudo
 if [ -n "$missing" ] || ! command -v promtool >/dev/null; then
@@ -26,4 +27,11 @@ if ! command -v promtool >/dev/null; then
     mkdir -p "$tools"
     (cd "$tools" && apt-get download -qq prometheus && dpkg-deb -x prometheus_*.deb . && rm prometheus_*.deb)
 fi
-exec python3 -B -m unittest discover --verbose --start-directory "$(dirname "$0")" "$@"
+requirements=$(dirname "$0")/requirements.txt
+venv=$(dirname "$tools")/deploy-venv
+if ! cmp -s "$requirements" "$venv/installed"; then
+    python3 -m venv --clear "$venv"
+    "$venv/bin/pip" install --quiet --disable-pip-version-check -r "$requirements"
+    cp "$requirements" "$venv/installed"
+fi
+exec "$venv/bin/python" -B -m unittest discover --verbose --start-directory "$(dirname "$0")" "$@"

@@ -14,8 +14,8 @@ mod settings;
 pub use document::SettingInfo;
 pub use environment::{is_setting_variable, similar_variable};
 pub use problems::{ConfigError, Problem};
-pub use setting::{Follow, HostPort, LogFormat, LogLevel, Optional, Setting, Switch, SyncMode};
-pub use settings::{Config, Log, Mempool, Metrics, Node, P2p, Rpc, Storage, Syncing};
+pub use setting::{Follow, HostPort, HttpUrl, LogFormat, LogLevel, Optional, Setting, Switch, SyncMode};
+pub use settings::{Config, Log, Mempool, Metrics, Node, P2p, Rpc, Storage, Syncing, Tracing};
 
 use std::collections::BTreeMap;
 use std::path::Path;

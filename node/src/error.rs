@@ -208,6 +208,9 @@ pub enum NodeError {
         /// The reason.
         why: String,
     },
+    /// The trace exporter failed to start.
+    #[error("can't export traces: check tracing.endpoint and the OTEL_EXPORTER_OTLP_* environment variables")]
+    Tracing,
 }
 
 fn list(groups: &[u32]) -> String {

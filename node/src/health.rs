@@ -1,5 +1,6 @@
-//! Measurements of the node: disk latency, block progress and Prometheus metrics.
+//! Measurements of the node: disk latency, block progress, Prometheus metrics and traces.
 
 pub(crate) mod disk;
 pub(crate) mod metrics;
 pub(crate) mod progress;
+pub(crate) mod traces;

@@ -15,6 +15,7 @@ use crate::config::{Config, HostPort, Overrides, Switch};
 use crate::error::NodeError;
 use crate::health::disk::DiskWatch;
 use crate::health::metrics::{self, accused};
+use crate::health::traces::{BlockObserver, Tracer};
 use crate::home::{DataLock, Home, Keys};
 use crate::ingress::client_signatures::{self, ClientVerifier};
 use crate::ingress::inbound::{self, PeerVerifier};
@@ -173,13 +174,13 @@ impl Starting<'_> {
         }
         accused(storage.consensus_log().evidence(None, MAX_EVIDENCE)?.len());
         let (commands, inbox) = sync_channel(COMMANDS);
-        let shared = Arc::new(Shared::new());
+        let shared = Arc::new(self.shared()?);
         let signatures = Arc::new(Signatures::default());
         let disk = Arc::new(DiskWatch::default());
         let writers = self.start_writers(&storage, &disk, &commands)?;
         let (senders, tasks) = (self.senders(), channel());
         let event_loop =
-            self.event_loop(&network, writers, &shared).adopting(self.adopter(&network, &senders, tasks.0));
+            self.event_loop(&network, writers, &shared)?.adopting(self.adopter(&network, &senders, tasks.0));
         let (asked, queries) = tokio::sync::mpsc::channel(peer_queries::MAX_WAITING);
         let (installer, inboxes) = (self.installer(&storage, &shared, &commands), Inboxes::new());
         let peer_verifier = PeerVerifier {
@@ -253,12 +254,26 @@ impl Starting<'_> {
         }
     }
 
-    fn event_loop(&self, network: &Network, writers: Writers, shared: &Arc<Shared>) -> EventLoop {
+    fn shared(&self) -> Result<Shared, NodeError> {
+        let mut shared = Shared::new();
+        shared.tracer = Tracer::start(self.config, self.keys.node_id(), self.genesis.chain())?;
+        Ok(shared)
+    }
+
+    fn event_loop(
+        &self,
+        network: &Network,
+        writers: Writers,
+        shared: &Arc<Shared>,
+    ) -> Result<EventLoop, NodeError> {
         let (directory, key) = (self.topology.directory.get(), self.keys.validator.clone());
         let injector = Injector::new(Arc::clone(&shared.script), self.genesis, &directory, key);
         let members = directory.groups().map(|(group, _)| (group, directory.nodes(group))).collect();
         let outbound = Outbound::new(members, network.clone(), injector);
-        EventLoop::new(Host::new(self.keys.node_id(), directory, 0), outbound, writers, Arc::clone(shared))
+        let observer =
+            shared.tracer.clone().map(BlockObserver::start).transpose().map_err(NodeError::Thread)?;
+        let host = Host::new(self.keys.node_id(), directory, 0);
+        Ok(EventLoop::new(host, outbound, writers, Arc::clone(shared)).observed_by(observer))
     }
 
     fn senders(&self) -> Senders {
@@ -509,6 +524,7 @@ impl Running {
         // Remaining tasks hold the stores; wait for them, so that the stores close before the process exits.
         self.rpc_runtime.shutdown_timeout(CLOSE_TIMEOUT);
         self.network_runtime.shutdown_background();
+        self.shared.tracer.iter().for_each(Tracer::shutdown);
         match &end {
             Ok(()) => tracing::info!("stopped"),
             Err(error) => tracing::error!(%error, "stopped"),

@@ -15,6 +15,7 @@ mod store;
 
 pub use buffer::MIN_BATCH_BYTES;
 pub(crate) use fetch::BatchFetcher;
+pub use store::decode_stored_batch;
 pub(crate) use store::{BatchEntry, BatchStore};
 
 use crate::context::{Context, Step};

@@ -80,6 +80,7 @@ mod sync;
 pub mod verify;
 
 pub use batches::MIN_BATCH_BYTES;
+pub use batches::decode_stored_batch;
 pub use event::{
     Admission, Class, Effects, Event, LedgerWrite, Notice, Now, Outgoing, Recipient, Relay, Source, Ticket,
     Timer, Truncation, WriteSeq,

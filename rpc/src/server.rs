@@ -26,6 +26,7 @@ mod shares;
 mod source;
 mod subscriptions;
 mod tls;
+mod trace_context;
 mod websocket;
 
 pub use admin::{AdminBackend, start_admin};
@@ -39,3 +40,4 @@ pub use listing::{
 };
 pub use metrics::start_metrics;
 pub use tls::{TlsIdentity, TlsIdentityError};
+pub use trace_context::traceparent;

@@ -189,6 +189,7 @@ pub(super) fn check(config: &Config, sources: &BTreeMap<String, String>) -> Vec<
         above("max_transactions"),
     );
     require(pool.max_per_signer >= 1, "mempool.max_per_signer", "must be at least 1".into());
+    require(config.tracing.sample_one_in >= 1, "tracing.sample_one_in", "must be at least 1".into());
     for (key, address) in listeners_on_taken_ports(config) {
         require(false, key, format!("is {address}, but another listener uses that port"));
     }

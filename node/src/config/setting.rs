@@ -246,6 +246,33 @@ impl Setting for PeerAddress {
     }
 }
 
+/// An `http` URL without credentials, query or fragment, so that it is safe to log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HttpUrl(url::Url);
+
+impl HttpUrl {
+    /// The normalized URL.
+    pub fn as_str(&self) -> &str {
+        self.0.as_str()
+    }
+}
+
+impl Setting for HttpUrl {
+    fn read(value: &toml::Value) -> Result<HttpUrl, String> {
+        let expected = "a plain HTTP URL without credentials or query, such as \"http://127.0.0.1:4318\"";
+        let is_plain = |url: &url::Url| {
+            url.scheme() == "http"
+                && url.username().is_empty()
+                && url.password().or(url.query()).or(url.fragment()).is_none()
+        };
+        text_of(value, expected)?.parse().ok().filter(is_plain).map(HttpUrl).ok_or_else(|| expected.into())
+    }
+
+    fn show(&self) -> String {
+        quoted(&self.0)
+    }
+}
+
 /// An address for others to dial. A host name is not resolved.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostPort(pub String, pub u16);

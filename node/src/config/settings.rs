@@ -1,6 +1,6 @@
 //! The list of all settings, from which the structs, defaults, keys and commented configuration file are generated.
 
-use super::setting::{Follow, HostPort, LogFormat, LogLevel, Optional, Setting, Switch, SyncMode};
+use super::setting::{Follow, HostPort, HttpUrl, LogFormat, LogLevel, Optional, Setting, Switch, SyncMode};
 use ipnet::IpNet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -220,5 +220,12 @@ settings! {
         mode: SyncMode = SyncMode::Auto;
         /// The rate at which snapshots are served to validators, and again to all other peers. 0 serves none.
         serve_bytes_per_second: u64 = 32 * 1024 * 1024;
+    }
+    /// OpenTelemetry traces of transactions.
+    tracing: Tracing {
+        /// The OTLP/HTTP collector, such as "http://127.0.0.1:4318", or "off".
+        endpoint: Optional<HttpUrl> = Optional(None);
+        /// Traces one in this many transactions. Nodes with the same value choose the same ones.
+        sample_one_in: u32 = 100;
     }
 }

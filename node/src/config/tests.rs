@@ -230,3 +230,13 @@ proptest! {
         prop_assert!(load(&text, &[], &[]).is_ok() || !refusal(&text).is_empty());
     }
 }
+
+#[test]
+fn the_tracing_endpoint_is_a_plain_http_url() {
+    assert_eq!(HttpUrl::read_text("http://localhost:4318").unwrap().as_str(), "http://localhost:4318/");
+    for url in
+        ["localhost:4318", "https://a", "http://user@a", "http://:secret@a", "http://a/?key=1", "http://"]
+    {
+        assert!(HttpUrl::read_text(url).is_err(), "{url}");
+    }
+}

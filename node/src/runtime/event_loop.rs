@@ -13,6 +13,7 @@ use super::timers::Timers;
 use super::writers::{Barrier, Durable, LedgerJob, LogJob, Writers};
 use crate::error::NodeError;
 use crate::health::metrics::{self, Meter};
+use crate::health::traces::BlockObserver;
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -43,6 +44,8 @@ pub(crate) struct EventLoop {
     writers: Writers,
     shared: Arc<Shared>,
     meter: Meter,
+    /// Absent if tracing is off.
+    observer: Option<BlockObserver>,
     timers: Timers,
     started: Instant,
     /// Whether client-visible state has changed since it was last published.
@@ -77,6 +80,7 @@ impl EventLoop {
             started: shared.started(),
             shared,
             meter: Meter::default(),
+            observer: None,
             timers: Timers::default(),
             changed: true,
             published: Duration::ZERO,
@@ -93,6 +97,10 @@ impl EventLoop {
     /// Makes the loop follow changes of the directory.
     pub(crate) fn adopting(self, adopter: Adopter) -> EventLoop {
         EventLoop { adopter: Some(adopter), ..self }
+    }
+
+    pub(crate) fn observed_by(self, observer: Option<BlockObserver>) -> EventLoop {
+        EventLoop { observer, ..self }
     }
 
     /// Reads the monotonic and wall clocks.
@@ -204,6 +212,7 @@ impl EventLoop {
     }
 
     fn handle(&mut self, command: Command) -> ControlFlow<Result<(), StorageError>> {
+        self.observer.iter_mut().for_each(BlockObserver::begin_step);
         let (now, host) = (self.now(), &mut self.host);
         match command {
             Command::Stop => self.begin_shutdown(),
@@ -244,9 +253,10 @@ impl EventLoop {
             }
             Command::Durable(Durable { records, batches }) => {
                 records.into_iter().for_each(|(group, seq)| self.step(group, Event::Durable(seq)));
-                batches
-                    .into_iter()
-                    .for_each(|(group, number)| self.step(group, Event::BatchesDurable(number)));
+                for (group, number) in batches {
+                    self.observer.iter().for_each(|observer| observer.on_batches_durable(group, number));
+                    self.step(group, Event::BatchesDurable(number));
+                }
             }
             Command::PauseVoting(paused) => host.step_all(now, || Event::PauseVoting(paused)),
             Command::CpuPressure { waited } => host.on_cpu_pressure(now.tick, waited),
@@ -276,6 +286,7 @@ impl EventLoop {
     }
 
     fn step(&mut self, group: GroupId, event: Event) {
+        self.observer.iter_mut().for_each(BlockObserver::begin_step);
         self.host.step(self.now(), group, event);
         self.perform_actions();
     }
@@ -296,6 +307,7 @@ impl EventLoop {
 
     fn perform_actions(&mut self) {
         for (group, action) in self.host.take_actions() {
+            self.observer.iter().for_each(|observer| observer.on_action(group, &action));
             match action {
                 Action::Store(log, writes) => {
                     self.write_log(group, log);

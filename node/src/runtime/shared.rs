@@ -4,6 +4,7 @@
 
 use crate::chaos::injector::Script;
 use crate::health::progress::Progress;
+use crate::health::traces::Tracer;
 use crate::os::clock::Clock;
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -38,6 +39,8 @@ pub(crate) struct Shared {
     pub(crate) clock: Clock,
     /// The active faults that change outgoing messages.
     pub(crate) script: Arc<Script>,
+    /// Absent if tracing is off.
+    pub(crate) tracer: Option<Tracer>,
     started: Instant,
     beat_ms: AtomicU64,
     stopping: AtomicBool,
@@ -77,6 +80,7 @@ impl Shared {
         Shared {
             clock: Clock::default(),
             script: Arc::default(),
+            tracer: None,
             started: Instant::now(),
             beat_ms: AtomicU64::new(0),
             stopping: AtomicBool::new(false),

@@ -49,6 +49,12 @@ pub(crate) struct BatchStore {
 /// A batch's storage number and its on-disk encoding.
 pub(crate) type Stored = (u64, Vec<u8>);
 
+/// Decodes a record of [`Effects::batches`](crate::Effects::batches) into its author and transactions.
+pub fn decode_stored_batch(bytes: &[u8]) -> Option<(ValidatorIndex, Vec<IdentifiedTransaction>)> {
+    let (author, encoding) = bytes.split_first_chunk()?;
+    Some((ValidatorIndex(u16::from_le_bytes(*author)), borsh::from_slice(encoding).ok()?))
+}
+
 impl BatchStore {
     /// Loads a batch from disk at startup. Returns its author and name, or `None` if it does not decode.
     pub(crate) fn restore(
@@ -57,9 +63,8 @@ impl BatchStore {
         number: u64,
         bytes: &[u8],
     ) -> Option<(ValidatorIndex, BatchName)> {
-        let (author, encoding) = bytes.split_first_chunk()?;
-        let list: Vec<IdentifiedTransaction> = borsh::from_slice(encoding).ok()?;
-        let (author, name) = (ValidatorIndex(u16::from_le_bytes(*author)), BatchName::of(&list));
+        let (author, list) = decode_stored_batch(bytes)?;
+        let name = BatchName::of(&list);
         self.next_number = self.next_number.max(number.saturating_add(1));
         self.put(now, name, Contents::new(number, author, list));
         self.durable_up_to(number);

@@ -29,7 +29,7 @@ pub(super) fn preflight(may_read: bool) -> Result<HttpAnswer, BoxError> {
     let answer = Response::builder()
         .status(StatusCode::NO_CONTENT)
         .header(ACCESS_CONTROL_ALLOW_METHODS, "POST")
-        .header(ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type")
+        .header(ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, traceparent, tracestate")
         .header(ACCESS_CONTROL_MAX_AGE, MAX_AGE);
     Ok(answer.body(Full::default())?)
 }

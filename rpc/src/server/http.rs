@@ -11,6 +11,7 @@ use super::outflow::Outflow;
 use super::proxies::Proxies;
 use super::shares::Share;
 use super::source::Source;
+use super::trace_context;
 use super::websocket;
 use crate::error::{ErrorView, RpcError};
 use crate::explorer::{self, Asset};
@@ -146,8 +147,11 @@ impl Front {
             &forwarded
         };
         let limit = caller.service.config.max_body_bytes as usize;
+        let traceparent = trace_context::read(request.headers());
         match receive(request, limit).await? {
-            Received::Message(message) => reply(caller.answer(&message).await),
+            Received::Message(message) => {
+                reply(trace_context::scope(traceparent, caller.answer(&message)).await)
+            }
             Received::TooLarge(fault) => too_large(caller.charge(fault, limit)),
             Received::Refused(answer) => Ok(answer),
         }

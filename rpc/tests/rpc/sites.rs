@@ -44,7 +44,10 @@ async fn pages_of_a_site_that_the_node_names_may_call_it_and_read_the_answers() 
     let asked = ask(address, SITE).await;
     assert_eq!((asked.status, reader(&asked)), (204, Some(SITE)));
     assert_eq!(header(&asked, "access-control-allow-methods"), Some("POST"));
-    assert_eq!(header(&asked, "access-control-allow-headers"), Some("authorization, content-type"));
+    assert_eq!(
+        header(&asked, "access-control-allow-headers"),
+        Some("authorization, content-type, traceparent, tracestate")
+    );
     let called = call(address, SITE).await;
     assert_eq!((called.status, reader(&called)), (200, Some(SITE)));
     assert_eq!(called.json()["result"]["live"], true);

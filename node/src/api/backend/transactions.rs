@@ -1,6 +1,7 @@
 //! Transaction submission, waiting and lookup.
 
 use super::{NodeBackend, RETRY_AFTER_MS, stopping};
+use crate::health::traces;
 use crate::runtime::Command;
 use crate::runtime::shared::End;
 use crate::runtime::submission::{Answer, Refused, Routed, Submission, Submitted};
@@ -35,8 +36,7 @@ fn not_permitted() -> RpcError {
 }
 
 impl NodeBackend {
-    /// Submits a transaction and waits as `wait` specifies. Rarely used futures are boxed to keep every request's
-    /// future small.
+    /// Submits a transaction and waits as `wait` specifies.
     pub(super) async fn submit_and_wait(
         &self,
         origin: Origin,
@@ -44,8 +44,27 @@ impl NodeBackend {
         wait: Wait,
         timeout: Duration,
     ) -> Result<TxStatusView, RpcError> {
-        let deadline = Instant::now() + timeout;
-        let (group, pooled) = self.route(tx.into())?;
+        let tx = IdentifiedTransaction::from(tx);
+        let span = self.begin_span(&tx);
+        let result = self.submit_until(origin, tx, wait, Instant::now() + timeout).await;
+        span.into_iter().for_each(|span| span.finish(&result));
+        result
+    }
+
+    /// Boxed, so that an untraced request's future stays small.
+    fn begin_span(&self, tx: &IdentifiedTransaction) -> Option<Box<traces::Submission>> {
+        self.shared.tracer.as_ref()?.submission(tx.id()).map(Box::new)
+    }
+
+    /// Rarely used futures are boxed to keep every request's future small.
+    async fn submit_until(
+        &self,
+        origin: Origin,
+        tx: IdentifiedTransaction,
+        wait: Wait,
+        deadline: Instant,
+    ) -> Result<TxStatusView, RpcError> {
+        let (group, pooled) = self.route(tx)?;
         if self.remote.has(group) {
             admission_in(self.dispatch(origin, [(group, pooled.clone())])?.answers().await.pop())?;
             return Ok(Box::pin(self.submit_remote(group, pooled, wait, deadline)).await?.status);
@@ -70,15 +89,23 @@ impl NodeBackend {
         origin: Origin,
         txs: Vec<SignedTransaction>,
     ) -> Vec<Result<TxStatusView, RpcError>> {
-        let count = txs.len();
+        let (count, txs) = (txs.len(), IdentifiedTransaction::each(txs));
+        let spans = txs.iter().enumerate().filter_map(|(place, tx)| Some((place, self.begin_span(tx)?)));
+        let spans: Vec<_> = spans.collect();
         let answered = async {
-            let routed = IdentifiedTransaction::each(txs).into_iter().map(|pooled| self.route(pooled));
+            let routed = txs.into_iter().map(|pooled| self.route(pooled));
             let routed: Vec<Routed> = routed.collect::<Result<_, _>>()?;
             let admissions = self.admit(origin, &routed).await?;
             let status = |((_, pooled), admitted): (&Routed, Admitted)| self.admitted(pooled.id(), admitted?);
             Ok(routed.iter().zip(admissions).map(status).collect())
         };
-        answered.await.unwrap_or_else(|error| vec![Err(error); count])
+        let results = answered.await.unwrap_or_else(|error| vec![Err(error); count]);
+        for (place, span) in spans {
+            if let Some(result) = results.get(place) {
+                span.finish(result);
+            }
+        }
+        results
     }
 
     /// Queues transactions for verification. A full queue is reported as a full mempool.
