@@ -6,7 +6,7 @@ export CARGO_TARGET_DIR ?= $(CURDIR)/target
 WITAN := $(CARGO_TARGET_DIR)/release/witan
 RUN_TIER := python3 scripts/testing/run.py
 
-.PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade api-check
+.PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
 
 ## Builds target/release/witan.
@@ -54,6 +54,10 @@ web-soak: build
 test-upgrade: build
 	$(CARGO) build --locked --workspace --example upgrade
 	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)") && "$(CARGO_TARGET_DIR)/debug/examples/upgrade" "$$old" "$(WITAN)"
+
+## Checks `cargo package` and `cargo install --git` on the last commit. Compiles everything twice, and RocksDB the slow way.
+test-install: install
+	sh scripts/test-install.sh "$(CARGO_TARGET_DIR)"
 
 ## Compares the public Rust API with the released commit. Installs cargo-semver-checks into the build folder once.
 api-check: install

@@ -209,6 +209,18 @@ fn the_map_names_only_places_that_exist() {
     none(&found);
 }
 
+#[test]
+fn the_deployment_guide_names_the_build_flags() {
+    let read = |path| fs::read_to_string(workspace().join(path)).unwrap();
+    let (config, guide) = (read(".cargo/config.toml"), read("docs/deploying.md"));
+    let flags = config.lines().filter_map(|line| line.strip_prefix("    ")?.strip_suffix(','));
+    let flags: Vec<&str> = flags.map(|quoted| &quoted[1..quoted.len() - 1]).collect();
+    assert!(guide.contains(&format!("export RUSTFLAGS='{}'", flags.join(" "))), "{flags:?}");
+    for variable in config.split_once("[env]\n").unwrap().1.lines() {
+        assert!(guide.contains(&format!("export {}", variable.replace(" = ", "="))), "{variable}");
+    }
+}
+
 /// Each line of `files` in which `is_wrong`, as `path:line: text`.
 fn lines_that(files: Vec<(String, String)>, is_wrong: impl Fn(&str) -> bool) -> Vec<String> {
     let mut found = Vec::new();

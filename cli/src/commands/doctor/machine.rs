@@ -93,7 +93,7 @@ fn code_paths() -> String {
     let signatures = match (has_ifma, cfg!(curve25519_dalek_backend = "avx512")) {
         (true, true) => "AVX-512 IFMA",
         _ if !is_x86_feature_detected!("avx2") => "portable code",
-        (true, false) => "AVX2 (a build from the checkout would use AVX-512 IFMA)",
+        (true, false) => "AVX2 (a build with the flags in docs/deploying.md would use AVX-512 IFMA)",
         (false, _) => "AVX2",
     };
     let hashes = if is_x86_feature_detected!("sha") { "SHA-NI" } else { "portable code" };
