@@ -8,6 +8,7 @@ RUN_TIER := python3 scripts/testing/run.py
 
 .PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
+.PHONY: sim-moves bench-moves
 
 ## Builds target/release/witan.
 build: install
@@ -93,6 +94,11 @@ EPOCH_SEEDS ?= 1..2000
 sim-epochs:
 	WITAN_EPOCH_SEEDS=$(EPOCH_SEEDS) $(CARGO) test --locked -p witan-testnet --test all sim_epochs::campaign -- --nocapture
 
+## The simulator with slot moves, and with added and retired shards: MOVE_SEEDS spread over engines, attackers and pruning.
+MOVE_SEEDS ?= 1..2000
+sim-moves:
+	WITAN_MOVE_SEEDS=$(MOVE_SEEDS) $(CARGO) test --locked -p witan-testnet --test all sim_moves::campaign -- --nocapture
+
 ## Four validators of every engine side by side at four puts a second, for QUIET_FOR and until each consensus log has flushed. Reports
 ## peak memory and the slowest commit, and fails if a node exceeds 150 MB. Finds faults that full load hides.
 QUIET_FOR ?= 90m
@@ -136,6 +142,12 @@ bench-snapshots: build
 bench-epochs: build
 	$(CARGO) build --locked --workspace --example epoch_pause
 	"$(CARGO_TARGET_DIR)/debug/examples/epoch_pause" "$(WITAN)"
+
+## The speed of a slot move and its effect on clients, for each number of MOVE_KEYS.
+MOVE_KEYS ?= 100000 1000000
+bench-moves: build
+	$(CARGO) build --locked --workspace --example move_speed
+	for keys in $(MOVE_KEYS); do "$(CARGO_TARGET_DIR)/debug/examples/move_speed" "$(WITAN)" $$keys || exit 1; done
 
 ## What the build needs beside rust, gcc, g++, make, python3 and git: libclang for RocksDB's bindings, and RocksDB itself.
 install:

@@ -6,7 +6,7 @@ mod tests;
 
 use crate::records::{Record, Records};
 use borsh::{BorshDeserialize, BorshSerialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use witan_types::envelope::{MAX_CONTENTS_BYTES, MAX_ENVELOPE_MESSAGES};
 use witan_types::merkle_list::{self, ListProof};
 use witan_types::{Contents, Envelope, GroupId, Hash, Height, Wire};
@@ -77,6 +77,8 @@ pub(crate) struct Channels {
     /// The blocks whose contents are not acknowledged yet, with the places of the first message of each and after its last.
     outbox: BTreeMap<GroupId, BTreeMap<Height, (u64, u64)>>,
     drafts: BTreeMap<GroupId, Draft>,
+    /// The retired shards, to which nothing is sent.
+    closed: BTreeSet<GroupId>,
 }
 
 impl Channels {
@@ -162,8 +164,34 @@ impl Channels {
         bytes.saturating_add(4) <= SMALL_BYTES || taken.saturating_add(bytes) <= BULK_BYTES
     }
 
+    /// The bytes that large messages to a group may still take in the block that executes.
+    pub(crate) fn bulk_room(&self, destination: GroupId) -> usize {
+        BULK_BYTES.saturating_sub(self.drafts.get(&destination).map_or(0, |draft| draft.bytes))
+    }
+
+    /// Drops all that a retiring shard has not acknowledged, and all that is sent to it later.
+    pub(crate) fn abandon(&mut self, group: GroupId, records: &mut Records) {
+        self.drafts.remove(&group);
+        self.acknowledge(group, self.outgoing.get(&group).map_or(0, |outgoing| outgoing.next), records);
+        for height in self.outbox.remove(&group).unwrap_or_default().into_keys() {
+            records.delete(Record::Sent(group, height));
+        }
+        self.restore_closed(group);
+    }
+
+    pub(crate) fn is_closed(&self, group: GroupId) -> bool {
+        self.closed.contains(&group)
+    }
+
+    pub(crate) fn restore_closed(&mut self, group: GroupId) {
+        self.closed.insert(group);
+    }
+
     /// Sends a message; says its place in the channel.
     pub(crate) fn send(&mut self, destination: GroupId, message: Vec<u8>, is_prepare: bool) -> u64 {
+        if self.closed.contains(&destination) {
+            return self.acknowledged(destination);
+        }
         let outgoing = self.outgoing.entry(destination).or_default();
         let place = outgoing.next;
         outgoing.next = place.saturating_add(1);
@@ -180,7 +208,7 @@ impl Channels {
     pub(crate) fn close(&mut self, height: Height, is_idle: bool, records: &mut Records) -> Hash {
         let mut drafts = std::mem::take(&mut self.drafts);
         let enough = if is_idle { 1 } else { ACKNOWLEDGE_EVERY };
-        for (source, incoming) in &self.incoming {
+        for (source, incoming) in self.incoming.iter().filter(|(source, _)| !self.closed.contains(source)) {
             if incoming.consumed.saturating_sub(incoming.acknowledged) >= enough {
                 drafts.entry(*source).or_default();
             }

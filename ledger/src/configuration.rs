@@ -104,12 +104,14 @@ pub(crate) fn at_genesis(genesis: &Genesis) -> Records {
         let record = EpochRecord::of_genesis(genesis, group);
         records.put(Record::Epoch(record.group, record.epoch), &record);
     }
-    let owners = runs(&SlotMap::first(genesis));
-    records.put(Record::SlotMap, &SlotMapRecord { version: FIRST_VERSION, owners });
+    records.put(
+        Record::SlotMap,
+        &SlotMapRecord { version: FIRST_VERSION, owners: runs(&SlotMap::first(genesis)) },
+    );
     records
 }
 
-fn runs(map: &SlotMap) -> Vec<SlotRun> {
+pub(crate) fn runs(map: &SlotMap) -> Vec<SlotRun> {
     let mut runs: Vec<SlotRun> = Vec::new();
     for owner in (0..SLOTS).map(|slot| map.owner_of_slot(slot)) {
         match runs.last_mut().filter(|run| run.owner == owner) {

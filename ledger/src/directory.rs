@@ -1,11 +1,13 @@
 //! The directory: the validators, the epochs of each group, and the owner of each slot.
 
-use crate::configuration::{EpochRecord, GroupRecord, Member, RecoveryRecord, Roster};
+use crate::configuration::{EpochRecord, FIRST_VERSION, GroupRecord, Member, RecoveryRecord, Roster, Terms};
+use crate::moves::MoveRecord;
 use crate::records::Record;
-use crate::slots::SlotMap;
+use crate::shards::{Rebalancer, ShardRecord, ShardStage};
+use crate::slots::{SlotMap, SlotSet};
 use crate::store::Store;
 use crate::value::{Entry, Value};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 use witan_types::{
@@ -23,6 +25,13 @@ pub struct Directory {
     validators: Vec<Validator>,
     groups: BTreeMap<GroupId, History>,
     slots: SlotMap,
+    first_slots: SlotMap,
+    /// Every move since genesis, by ID.
+    moves: BTreeMap<u32, Arc<MoveRecord>>,
+    active_moves: BTreeSet<u32>,
+    map_version: u64,
+    shards: BTreeMap<GroupId, Arc<ShardRecord>>,
+    rebalancer: Option<Rebalancer>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -85,17 +94,23 @@ impl Directory {
     pub fn first(genesis: &Genesis) -> Directory {
         let history = |record: EpochRecord| History {
             epochs: BTreeMap::from([(record.epoch, Arc::new(GroupEntry::of(record.clone())))]),
-            latest: GroupRecord::first(record),
+            latest: GroupRecord::first(Terms::first(record)),
             recoveries: BTreeMap::new(),
         };
         let records = genesis.groups.iter().filter_map(|group| EpochRecord::first(genesis, group.id));
-        let roster = Roster::first(genesis);
+        let (roster, slots) = (Roster::first(genesis), SlotMap::first(genesis));
         Directory {
             chain: genesis.chain(),
             validators: roster.validators.iter().map(Validator::from).collect(),
             roster,
             groups: records.map(|record| (record.group, history(record))).collect(),
-            slots: SlotMap::first(genesis),
+            first_slots: slots.clone(),
+            slots,
+            moves: BTreeMap::new(),
+            active_moves: BTreeSet::new(),
+            map_version: FIRST_VERSION,
+            shards: BTreeMap::new(),
+            rebalancer: None,
         }
     }
 
@@ -122,24 +137,41 @@ impl Directory {
             Record::Group(_) => self.set_record(GroupRecord::decode(bytes)?),
             Record::Roster => self.set_roster(Roster::decode(bytes)?),
             Record::Recovery(..) => self.set_recovery(RecoveryRecord::decode(bytes)?),
+            Record::Move(_) => self.set_move(MoveRecord::decode(bytes)?),
+            Record::Shard(_) => self.set_shard(ShardRecord::decode(bytes)?),
+            Record::Rebalancer => self.set_rebalancer(Rebalancer::decode(bytes)?),
             _ => {}
         }
         Ok(())
     }
 
+    /// The history of a group, which starts with `latest` if this is its first record.
+    fn history(&mut self, group: GroupId, latest: impl FnOnce() -> GroupRecord) -> &mut History {
+        let start = || History { epochs: BTreeMap::new(), latest: latest(), recoveries: BTreeMap::new() };
+        self.groups.entry(group).or_insert_with(start)
+    }
+
     pub(crate) fn set_epoch(&mut self, record: EpochRecord) {
-        if let Some(history) = self.groups.get_mut(&record.group) {
-            let is_running = !history.latest.is_open;
-            history.epochs.insert(record.epoch, Arc::new(GroupEntry::of(record)));
-            if is_running {
-                self.derive_validators();
-            }
+        let history = self.history(record.group, || GroupRecord::first(Terms::founding(record.clone())));
+        let is_running = !history.latest.is_open;
+        history.epochs.insert(record.epoch, Arc::new(GroupEntry::of(record)));
+        if is_running {
+            self.derive_validators();
         }
     }
 
     pub(crate) fn set_record(&mut self, record: GroupRecord) {
-        self.groups.entry(record.terms.record.group).and_modify(|history| history.latest = record);
+        self.history(record.terms.record.group, || record.clone()).latest.clone_from(&record);
         self.derive_validators();
+    }
+
+    pub(crate) fn set_shard(&mut self, record: ShardRecord) {
+        self.shards.insert(record.group, Arc::new(record));
+        self.derive_validators();
+    }
+
+    pub(crate) fn set_rebalancer(&mut self, rebalancer: Rebalancer) {
+        self.rebalancer = Some(rebalancer).filter(|it| it.max_slots > 0);
     }
 
     pub(crate) fn set_roster(&mut self, roster: Roster) {
@@ -154,9 +186,20 @@ impl Directory {
             .and_modify(|history| drop(history.recoveries.insert(epoch, Arc::new(record))));
     }
 
+    pub(crate) fn set_move(&mut self, record: MoveRecord) {
+        let plan = &record.plan;
+        if let Some(version) = record.map_version {
+            self.slots.assign(&plan.slots, plan.target, plan.id);
+            self.map_version = self.map_version.max(version);
+        }
+        self.active_moves.remove(&plan.id);
+        self.active_moves.extend(record.stage.is_active().then_some(plan.id));
+        self.moves.insert(plan.id, Arc::new(record));
+    }
+
     fn derive_validators(&mut self) {
         let mut validators: Vec<Validator> = self.roster.validators.iter().map(Validator::from).collect();
-        for member in self.groups.keys().flat_map(|group| self.running(*group)) {
+        for member in self.live_groups().flat_map(|group| self.running(group)) {
             if !validators.iter().any(|known| (known.key, known.node) == (member.key, member.node)) {
                 validators.push(member);
             }
@@ -194,17 +237,50 @@ impl Directory {
         self.roster.permissioned.then(|| validators.chain(self.roster.followers.iter().copied()).collect())
     }
 
-    /// All groups in ascending order, starting with the root group, each with its latest epoch.
+    fn live_groups(&self) -> impl Iterator<Item = GroupId> {
+        self.groups.keys().copied().filter(|id| !self.is_retired(*id))
+    }
+
+    /// The groups that are not retired, in ascending order from the root group, each with its latest epoch.
     pub fn groups(&self) -> impl Iterator<Item = (GroupId, &GroupEntry)> {
-        self.groups.keys().filter_map(|id| Some((*id, self.group(*id)?)))
+        self.live_groups().filter_map(|id| Some((id, self.group(id)?)))
     }
 
-    /// All groups except the root group, in ascending order.
+    /// The shards that are not retired, in ascending order.
     pub fn shards(&self) -> impl Iterator<Item = GroupId> {
-        self.groups.keys().copied().filter(|id| *id != GroupId::ROOT)
+        self.live_groups().filter(|id| *id != GroupId::ROOT)
     }
 
-    /// A group's latest epoch, if the group exists.
+    /// The retired shards, in ascending order. Their epochs stay, so that their seals can be verified.
+    pub fn retired(&self) -> impl Iterator<Item = GroupId> {
+        self.shards.keys().copied().filter(|id| self.is_retired(*id))
+    }
+
+    /// Whether a group is a retired shard.
+    pub fn is_retired(&self, id: GroupId) -> bool {
+        self.shard(id).is_some_and(|shard| shard.stage == ShardStage::Retired)
+    }
+
+    /// The records of the shards that were added or drained, in ascending order.
+    pub fn shard_records(&self) -> impl Iterator<Item = &ShardRecord> {
+        self.shards.values().map(Arc::as_ref)
+    }
+
+    pub(crate) fn shard(&self, id: GroupId) -> Option<&ShardRecord> {
+        self.shards.get(&id).map(Arc::as_ref)
+    }
+
+    /// The ID of the next shard to be added.
+    pub fn next_group(&self) -> GroupId {
+        GroupId(self.groups.keys().next_back().map_or(0, |last| last.0.saturating_add(1)))
+    }
+
+    /// The account that may move slots without approvals.
+    pub fn rebalancer(&self) -> Option<Rebalancer> {
+        self.rebalancer
+    }
+
+    /// A group's latest epoch, if the group exists or is retired.
     pub fn group(&self, id: GroupId) -> Option<&GroupEntry> {
         self.groups.get(&id)?.epochs.values().next_back().map(Arc::as_ref)
     }
@@ -273,5 +349,43 @@ impl Directory {
     /// The owner of each slot.
     pub fn slots(&self) -> &SlotMap {
         &self.slots
+    }
+
+    /// The owner of each slot at genesis.
+    pub fn first_slots(&self) -> &SlotMap {
+        &self.first_slots
+    }
+
+    /// Every move since genesis, by ascending ID.
+    pub fn moves(&self) -> impl DoubleEndedIterator<Item = &MoveRecord> {
+        self.moves.values().map(Arc::as_ref)
+    }
+
+    /// The unfinished moves, by ascending ID.
+    pub fn active_moves(&self) -> impl Iterator<Item = &MoveRecord> {
+        self.active_moves.iter().filter_map(|id| self.find_move(*id))
+    }
+
+    /// Whether any move has been planned since genesis.
+    pub fn has_moves(&self) -> bool {
+        !self.moves.is_empty()
+    }
+
+    /// The version of the slot map, which rises by one whenever slots change their owner.
+    pub fn map_version(&self) -> u64 {
+        self.map_version
+    }
+
+    /// The slots that a group owned in a version of the slot map.
+    pub fn slots_in(&self, version: u64, group: GroupId) -> SlotSet {
+        let past = self.moves().filter(|record| record.map_version.is_some_and(|since| since <= version));
+        past.fold(self.first_slots.slots_of(group), |owned, it| {
+            owned.with(&it.plan.slots, it.plan.target == group)
+        })
+    }
+
+    /// One move.
+    pub fn find_move(&self, id: u32) -> Option<&MoveRecord> {
+        self.moves.get(&id).map(Arc::as_ref)
     }
 }

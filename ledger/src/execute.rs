@@ -12,13 +12,16 @@ pub use simulate::{PartOutcome, Simulated, TriedPart, put_together, try_part};
 
 use crate::group_state::GroupState;
 use crate::locks::{BEFORE_CLAIMS, Holder, Outcome, Request};
+use crate::slots::SlotSet;
 use crate::two_phase::{Message, Place, PlantedFault, Prepare};
 use crate::value::{
     Entry, FailureReason, Participant, Parties, Read, Receipt, TransactionOutcome, Value, Version,
 };
 use keys::check_key;
-use overlay::Overlay;
+pub(crate) use overlay::Overlay;
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+use witan_types::action::MOVES_PROTOCOL;
 use witan_types::{
     Block, Check, Envelope, GroupId, Hash, Header, Height, IdentifiedTransaction, Key, Lookup, Op,
     SignedTransaction, Transaction, TxId, Wire,
@@ -42,6 +45,16 @@ pub trait StateView {
     fn entry(&self, key: &Key) -> Option<Entry>;
 }
 
+/// What slot moves read of the ledger before a block.
+pub(crate) trait LedgerView: StateView {
+    /// Calls `visit` for every key from `from` on with the size of its entry, in ascending order, until it breaks.
+    fn visit_keys(&self, from: &Key, visit: &mut dyn FnMut(&Key, usize) -> ControlFlow<()>);
+    /// A hash of the entries in these slots.
+    fn digest(&self, slots: &SlotSet) -> Hash;
+    /// The latest expiry of an executed transaction. Nodes agree on it only if it has not passed.
+    fn latest_expiry_ms(&self) -> u64;
+}
+
 /// What stopped a transaction that may execute in a later block.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Stopped {
@@ -57,6 +70,8 @@ pub enum Stopped {
     Room,
     /// Its first key is another group's.
     Elsewhere,
+    /// A move has paused one of its slots.
+    Moving,
 }
 
 /// What a block did.
@@ -99,12 +114,14 @@ pub(crate) enum Part {
     Whole,
     /// What it does with keys of this group.
     Mine,
+    /// What the route of its current attempt assigns to this group, which may have gained slots since.
+    Attempt(TxId),
 }
 
 /// Executes a block: what other groups say, then what is due, then its transactions, each in order. `seen` says which
 /// ids executed in earlier blocks. Signatures of its transactions are judged before a vote, and not again.
 pub(crate) fn execute_block(
-    view: &dyn StateView,
+    view: &dyn LedgerView,
     block: &Block,
     seen: &dyn Fn(&IdentifiedTransaction) -> bool,
     max_tx_lifetime_ms: u64,
@@ -121,11 +138,12 @@ pub(crate) fn execute_block(
         result: Execution::default(),
     };
     executor.state.begin_block(block.header.height, block.header.time_ms);
+    executor.delete_moved_slots(view);
     executor.decide_alone();
     if executor.state.planted.is(PlantedFault::DeadlineBeforeVotes) {
         executor.settle_due();
     }
-    executor.receive(&block.payload.envelopes);
+    executor.receive(view, &block.payload.envelopes);
     executor.leave_room();
     executor.settle_due();
     executor.leave_room();
@@ -142,13 +160,15 @@ pub(crate) fn execute_block(
         let is_pending = executor.state.coordinator.get(&id).is_some()
             && !executor.state.planted.is(PlantedFault::PendingIsUnseen);
         let expired = signed.transaction.expires_at_ms < block.header.time_ms;
-        if expired || is_pending || seen(signed) || done.insert(id, ()).is_some() {
+        let is_inherited = executor.state.is_inherited(id, signed.transaction.expires_at_ms);
+        if expired || is_pending || is_inherited || seen(signed) || done.insert(id, ()).is_some() {
             executor.result.skipped.push(id);
         } else {
             executor.execute(signed, id);
         }
         executor.next_index();
     }
+    executor.advance_moves(view);
     let is_idle = block.payload.envelopes.is_empty() && block.payload.transactions().next().is_none();
     executor.finish(&block.header, is_idle)
 }
@@ -172,7 +192,7 @@ pub(crate) struct Executor<'a> {
 impl Executor<'_> {
     /// Obeys what other groups say. Users' signatures in it are judged here, all at once: that a group asks is no proof
     /// that its user did.
-    fn receive(&mut self, envelopes: &[Envelope]) {
+    fn receive(&mut self, view: &dyn LedgerView, envelopes: &[Envelope]) {
         let mut received = Vec::new();
         let me = self.state.me;
         for envelope in envelopes.iter().filter(|envelope| envelope.contents.destination == me) {
@@ -191,6 +211,8 @@ impl Executor<'_> {
             }
             // What is no message is consumed like any other, and asks for nothing.
             let messages = news.iter().filter_map(|bytes| Message::decode(bytes).ok());
+            let has_moves = self.state.epoch.terms.protocol >= MOVES_PROTOCOL;
+            let messages = messages.filter(|message| has_moves || !message.needs_moves());
             received.extend(messages.map(|message| (&envelope.seal.outcome, message)));
         }
         let mut signed: Vec<bool> = self.signed(&received);
@@ -199,8 +221,18 @@ impl Executor<'_> {
             match message {
                 Message::Prepare { attempt, since_ms, transaction } => {
                     let is_signed = signed.pop().unwrap_or(false);
-                    self.on_prepare(source, Prepare { attempt, since_ms, transaction, is_signed });
+                    self.on_prepare(source, Prepare { attempt, since_ms, transaction, is_signed }, None);
                 }
+                Message::RoutedPrepare { attempt, since_ms, transaction, route } => {
+                    let is_signed = signed.pop().unwrap_or(false);
+                    self.on_prepare(
+                        source,
+                        Prepare { attempt, since_ms, transaction, is_signed },
+                        Some(route),
+                    );
+                }
+                Message::Move(message) => self.on_move(view, source, message),
+                Message::Shard(message) => self.state.on_shard_message(source, message),
                 Message::Vote { id, attempt, answer } => self.on_vote(source, id, attempt, answer),
                 Message::Decision { id, attempt, decision } => {
                     self.on_decision(source, id, attempt, decision)
@@ -223,7 +255,9 @@ impl Executor<'_> {
     /// For each prepare, in order, whether its transaction is its signer's.
     fn signed<T>(&self, received: &[(T, Message)]) -> Vec<bool> {
         let transactions = received.iter().filter_map(|(_, message)| match message {
-            Message::Prepare { transaction, .. } => Some(transaction.signed()),
+            Message::Prepare { transaction, .. } | Message::RoutedPrepare { transaction, .. } => {
+                Some(transaction.signed())
+            }
             _ => None,
         });
         let items: Vec<_> = transactions.collect();
@@ -236,6 +270,13 @@ impl Executor<'_> {
         let (transaction, deferred) = (&signed.transaction, self.result.deferred.len());
         let place = self.state.place(transaction);
         let is_user = place != Place::Elsewhere && self.state.me != GroupId::ROOT;
+        if is_user && self.state.moves.pauses(transaction, None) {
+            return self.defer(id, Stopped::Moving);
+        }
+        // Only a faulty former owner of its first key fails to pass on its ID.
+        if is_user && self.state.slots.has_moved() && self.state.participant.get(&id).is_some() {
+            return self.result.skipped.push(id);
+        }
         match self.state.access.check(transaction, self.now_ms, 0) {
             Err(_) if is_user && self.is_full() => self.defer(id, Stopped::Full),
             Err(reason) if is_user => {
@@ -334,6 +375,7 @@ impl Executor<'_> {
         let (expires_at_ms, index) = (transaction.expires_at_ms, self.index);
         self.result.receipts.push(Receipt { id, expires_at_ms, index, outcome, participants });
         self.result.parties.push(Parties::of(transaction));
+        self.note_ended(transaction, id);
     }
 
     /// Bytes that are left for receipts.
@@ -372,8 +414,13 @@ impl Executor<'_> {
         self.index = self.index.saturating_add(1);
     }
 
-    fn version(&self) -> Version {
-        Version::new(0, self.height, self.index)
+    /// A number that is unique to what executes now.
+    pub(crate) fn position(&self) -> u64 {
+        (self.height << 16) | u64::from(self.index)
+    }
+
+    fn version(&self, key: &Key) -> Version {
+        Version::new(self.state.slots.incarnation(key), self.height, self.index)
     }
 
     /// Checks on the state before, then ops in order; whatever it wrote is undone by the caller if it stops, or kept.
@@ -420,7 +467,7 @@ impl Executor<'_> {
     }
 
     fn is_mine(&self, part: Part, key: &Key) -> bool {
-        part == Part::Whole || self.state.owns(key)
+        self.state.is_in(part, key)
     }
 
     fn holds(&mut self, check: &Check) -> bool {
@@ -446,15 +493,14 @@ impl Executor<'_> {
         part: Part,
         reads: &mut Reads,
     ) -> Result<(), Stop> {
-        let version = self.version();
         match op {
             Op::Transfer { to, amount } => {
                 let (from, to) = (Key::balance_of(&transaction.signer), Key::balance_of(to));
                 if self.is_mine(part, &from) {
-                    self.overlay.debit(&from, *amount, version)?;
+                    self.overlay.debit(&from, *amount, self.version(&from))?;
                 }
                 if self.is_mine(part, &to) {
-                    self.overlay.credit(&to, *amount, version)?;
+                    self.overlay.credit(&to, *amount, self.version(&to))?;
                 }
             }
             Op::Put { key, .. }
@@ -463,10 +509,10 @@ impl Executor<'_> {
             | Op::Add { key, .. }
             | Op::Get { key }
                 if !self.is_mine(part, key) => {}
-            Op::Put { key, value } => self.overlay.put(key, Value::Bytes(value.clone()), version),
+            Op::Put { key, value } => self.overlay.put(key, Value::Bytes(value.clone()), self.version(key)),
             Op::Delete { key } => self.overlay.delete(key),
-            Op::Append { key, item } => self.overlay.append(key, item, version)?,
-            Op::Add { key, delta } => self.overlay.add(key, *delta, version)?,
+            Op::Append { key, item } => self.overlay.append(key, item, self.version(key))?,
+            Op::Add { key, delta } => self.overlay.add(key, *delta, self.version(key))?,
             Op::Get { key } => {
                 reads.charge(key.0.len() + self.overlay.size(key))?;
                 reads.list.push(Read { key: key.clone(), entry: self.overlay.copy(key) });

@@ -1,10 +1,12 @@
 //! What tests of this crate share: accounts, transactions and blocks. Nothing here judges signatures, so none is real.
 
-use crate::execute::StateView;
+use crate::execute::{LedgerView, StateView};
 use crate::ledger::Ledger;
 use crate::memory_store::MemoryStore;
+use crate::slots::SlotSet;
 use crate::value::{Entry, Value};
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 use witan_types::genesis::{GenesisBalance, GenesisGroup, GenesisValidator, Operators, Parameters};
 use witan_types::{
     Account, Batch, Block, BlockId, ChainId, Check, EngineKind, Epoch, Genesis, GroupId, Hash, Header,
@@ -38,6 +40,29 @@ impl MapView {
     pub(crate) fn total(&self) -> u128 {
         let balance = |entry: &Entry| if let Value::Balance(balance) = entry.value { balance } else { 0 };
         self.0.values().map(balance).sum()
+    }
+}
+
+/// State on which blocks execute that move no slots.
+pub(crate) struct WithoutMoves<'a>(pub(crate) &'a dyn StateView);
+
+impl StateView for WithoutMoves<'_> {
+    fn entry(&self, key: &Key) -> Option<Entry> {
+        self.0.entry(key)
+    }
+}
+
+impl LedgerView for WithoutMoves<'_> {
+    fn visit_keys(&self, _: &Key, _: &mut dyn FnMut(&Key, usize) -> ControlFlow<()>) {
+        unreachable!("moves are tested on ledgers")
+    }
+
+    fn digest(&self, _: &SlotSet) -> Hash {
+        unreachable!("moves are tested on ledgers")
+    }
+
+    fn latest_expiry_ms(&self) -> u64 {
+        unreachable!("moves are tested on ledgers")
     }
 }
 

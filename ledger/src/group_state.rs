@@ -7,18 +7,22 @@ use crate::channels::{Channels, Incoming, Outgoing, Sent};
 use crate::configuration::{Access, ActiveConfiguration, OwnEpoch, SlotMapRecord, ValidatorRecord};
 use crate::directory::Directory;
 use crate::error::LedgerError;
-use crate::execute::groups_of;
+use crate::execute::{Part, groups_of};
 use crate::locks::{ClaimRecord, Holder, LockTable, Mode, modes_of};
+use crate::moves::{Moves, Owners, Tenure};
 use crate::records::{Record, Records};
+use crate::shards::ShardList;
 use crate::slots::SlotMap;
 use crate::two_phase::{
-    CoordinatorRecord, CoordinatorStage, CoordinatorTable, EndedRecord, Modes, ParticipantRecord,
-    ParticipantStage, ParticipantTable, Place, Planted, PlantedFault, only_reads,
+    CoordinatorRecord, CoordinatorStage, CoordinatorTable, EndedRecord, Expiry, Modes, ParticipantRecord,
+    ParticipantStage, ParticipantTable, Place, Planted, PlantedFault, Routes, only_reads,
 };
 use crate::value::{Entry, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use witan_types::{ChainId, Epoch, Genesis, GroupId, Hash, Header, Height, Key, Scheme, Transaction, Wire};
+use witan_types::{
+    ChainId, Epoch, Genesis, GroupId, Hash, Header, Height, Key, Scheme, Transaction, TxId, Wire,
+};
 
 /// The state of one group, the keys of users left out.
 ///
@@ -28,7 +32,13 @@ use witan_types::{ChainId, Epoch, Genesis, GroupId, Hash, Header, Height, Key, S
 pub(crate) struct GroupState {
     pub(crate) chain: ChainId,
     pub(crate) me: GroupId,
+    /// The owner of each slot: exact for this shard's own slots, and as last announced for the others.
     pub(crate) slots: SlotMap,
+    /// The routes of the undecided attempts.
+    pub(crate) routes: Routes,
+    /// This shard's side of slot moves.
+    pub(crate) moves: Moves,
+    pub(crate) tenure: Arc<Tenure>,
     /// How users' signatures are judged.
     pub(crate) scheme: Scheme,
     /// How long after its expiry a transaction of another group is remembered, in milliseconds. It never changes, so that
@@ -60,10 +70,14 @@ impl GroupState {
     /// That of a group before its first block.
     pub(crate) fn first(genesis: &Genesis, me: GroupId, scheme: Scheme) -> GroupState {
         let prepare_timeout_ms = genesis.parameters.prepare_timeout_ms;
+        let slots = SlotMap::first(genesis);
         GroupState {
             chain: genesis.chain(),
             me,
-            slots: SlotMap::first(genesis),
+            tenure: Arc::new(Tenure::new(me, slots.slots_of(me))),
+            routes: Routes::new(slots.clone()),
+            slots,
+            moves: Moves::default(),
             scheme,
             remember_ms: prepare_timeout_ms,
             configuration: ActiveConfiguration::first(genesis, me),
@@ -118,23 +132,36 @@ impl GroupState {
             Record::Approval(operator) => self.configuration.restore_approval(operator, decode(bytes)?),
             Record::Configuration => self.configuration.restore_configuration(decode(bytes)?),
             Record::Parameters => self.configuration.restore_parameters(decode(bytes)?),
-            Record::Epoch(..) | Record::Group(_) | Record::Roster | Record::Recovery(..) => {
+            Record::Epoch(..)
+            | Record::Group(_)
+            | Record::Roster
+            | Record::Recovery(..)
+            | Record::Move(_)
+            | Record::Shard(_)
+            | Record::Rebalancer => {
                 Arc::make_mut(&mut self.directory)
                     .restore(record, bytes)
                     .map_err(|error| error.to_string())?;
             }
             Record::OwnEpoch => self.epoch = decode(bytes)?,
-            Record::Fence(group) => drop(self.fences.insert(group, decode::<boundary::Fence>(bytes)?.0)),
+            Record::Fence(group) => self.restore_fence(group, decode(bytes)?),
+            Record::Shards => self.configuration.set_others(decode::<ShardList>(bytes)?.0),
             Record::Signer(account) => drop(self.access.signers.insert(account, decode(bytes)?)),
             Record::Restricted => self.access.is_restricted = true,
             Record::SlotMap => drop(decode::<SlotMapRecord>(bytes)?),
+            Record::Handoff(_) => Arc::make_mut(&mut self.tenure).insert(decode(bytes)?),
+            Record::Owners => self.slots = decode::<Owners>(bytes)?.into_map(),
+            Record::Route(id) => self.routes.restore(id, decode(bytes)?),
+            Record::Markers | Record::Transfer(_) | Record::Backlog(..) | Record::Inherited(_) => {
+                self.moves.restore(record, bytes).map_err(|error| error.to_string())?;
+            }
             Record::Validator(_) => drop(decode::<ValidatorRecord>(bytes)?),
         }
         Ok(())
     }
 
     fn lock_again(&mut self, holder: Holder, transaction: &Transaction, at_ms: u64) -> Result<(), String> {
-        let modes = self.modes_here(transaction).ok_or("its deltas overflow")?;
+        let modes = self.modes_in(transaction, Part::Attempt(holder.id)).ok_or("its deltas overflow")?;
         self.locks.restore(holder, &modes, at_ms).map_err(|error| error.to_string())
     }
 
@@ -164,13 +191,37 @@ impl GroupState {
     /// The keys of this group that a transaction uses, with their modes; `None` if its deltas overflow whatever the
     /// values are.
     pub(crate) fn modes_here(&self, transaction: &Transaction) -> Option<Modes> {
+        self.modes_in(transaction, Part::Mine)
+    }
+
+    /// Whether a key belongs to a part.
+    pub(crate) fn is_in(&self, part: Part, key: &Key) -> bool {
+        match part {
+            Part::Whole => true,
+            Part::Mine => self.owns(key),
+            Part::Attempt(id) => self.routes.owner(&id, key) == Some(self.me),
+        }
+    }
+
+    /// Whether a transaction has ended at the former owner of one of this shard's slots.
+    pub(crate) fn is_inherited(&self, id: TxId, expires_at_ms: u64) -> bool {
+        self.moves.has_inherited(&self.expiry_of(id, expires_at_ms))
+            && !self.planted.is(PlantedFault::IdsNotMoved)
+    }
+
+    /// The time until which a transaction is remembered by groups that did not coordinate it.
+    pub(crate) fn expiry_of(&self, id: TxId, expires_at_ms: u64) -> Expiry {
+        Expiry { keep_until_ms: expires_at_ms.saturating_add(self.remember_ms), id }
+    }
+
+    fn modes_in(&self, transaction: &Transaction, part: Part) -> Option<Modes> {
         let mut modes = modes_of(transaction).ok()?;
         let ignores = self.planted.is(PlantedFault::ReadIgnoresLocks) && only_reads(transaction);
         let is_locked = |mode: &Mode| {
             let is_none = self.planted.is(PlantedFault::AddLockIsNone) && matches!(mode, Mode::Add(_));
             !is_none && !ignores
         };
-        modes.retain(|key, mode| self.owns(key) && is_locked(mode));
+        modes.retain(|key, mode| self.is_in(part, key) && is_locked(mode));
         Some(modes)
     }
 
@@ -178,10 +229,12 @@ impl GroupState {
     pub(crate) fn begin_block(&mut self, height: Height, now_ms: u64) {
         self.locks.expire(now_ms);
         self.participant.forget(height, now_ms, &mut self.records);
+        self.moves.forget(now_ms, &mut self.records);
     }
 
     /// Ends a block, whose records are complete then: the root of its outbox.
     pub(crate) fn end_block(&mut self, header: &Header, is_idle: bool) -> Hash {
+        self.dismiss_drained();
         self.start_due_epochs(header);
         let outbox_root = self.channels.close(header.height, is_idle, &mut self.records);
         for id in self.locks.changed_claims() {

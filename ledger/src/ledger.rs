@@ -3,6 +3,8 @@
 
 mod cross_group;
 mod epochs;
+mod latest;
+mod moves;
 mod proofs;
 mod recover;
 mod seen;
@@ -16,8 +18,9 @@ pub use validate::{MAX_BLOCK_MESSAGES, MAX_ENVELOPES_BYTES, MAX_NAMED_BATCHES, V
 
 use crate::configuration;
 use crate::error::LedgerError;
-use crate::execute::{self, Execution, StateView, Stopped, execute_block};
+use crate::execute::{self, Execution, Stopped, execute_block};
 use crate::group_state::GroupState;
+use crate::moves::Markers;
 use crate::slots::{first_slots, slot_of};
 use crate::store::{BlockCommit, Store};
 use crate::tree::Tree;
@@ -25,6 +28,7 @@ use crate::two_phase::Place;
 #[cfg(any(test, feature = "planted-faults"))]
 use crate::two_phase::{Planted, PlantedFault};
 use crate::value::{Entry, Receipt, Value, Version};
+use latest::Latest;
 use seen::SeenSet;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -63,18 +67,6 @@ pub struct Ledger<S> {
     state: GroupState,
     /// The epoch that operators imposed after the tip. It enters the state with its first block.
     imposed: Option<configuration::RecoveryRecord>,
-}
-
-/// The state as the newest block left it.
-struct Latest<'a, S> {
-    store: &'a S,
-    unflushed: &'a Unflushed,
-}
-
-impl<S: Store> StateView for Latest<'_, S> {
-    fn entry(&self, key: &Key) -> Option<Entry> {
-        self.unflushed.entry(key).map_or_else(|| self.store.entry(key), Option::clone)
-    }
 }
 
 /// A tree without entries, of the slots that a group owns from the start.
@@ -140,7 +132,10 @@ impl<S: Store> Ledger<S> {
         }
         let mut state = GroupState::first(genesis, group, Scheme::Ed25519);
         let records = recover::read_records(&store, &mut state)?;
-        let empty = empty_tree(&store, genesis, group);
+        let mut empty = empty_tree(&store, genesis, group);
+        if let Some(markers) = state.moves.markers() {
+            empty.mark(&markers.by_slot());
+        }
         let tree = recover::from_checkpoint(&store, empty.clone(), tip, &records)
             .filter(|tree| tree.root() == outcome.state_root)
             .unwrap_or_else(|| recover::from_entries(&store, empty));
@@ -150,13 +145,14 @@ impl<S: Store> Ledger<S> {
         }
         let genesis_parameters = genesis.parameters.clone();
         let seen = SeenSet::rebuild(&store, &header, genesis_parameters.max_tx_lifetime_ms)?;
-        let unflushed = Unflushed::default();
+        let (unflushed, trees) = (Unflushed::default(), StateTrees::new(tip, tree));
+        trees.set_tenure(state.moves.markers().map(|_| &state.tenure));
         Ok(Ledger {
             store,
             genesis_parameters,
             tip: header,
             outcome,
-            trees: StateTrees::new(tip, tree),
+            trees,
             unflushed,
             seen,
             state,
@@ -175,14 +171,16 @@ impl<S: Store> Ledger<S> {
         if header.epoch != self.tip.epoch {
             self.state.enter_epoch(&self.tip, self.imposed.take());
         }
-        let Ledger { store, unflushed, seen, state, genesis_parameters, .. } = self;
-        let view = Latest { store: &*store, unflushed };
+        let Ledger { store, unflushed, seen, state, genesis_parameters, trees, .. } = self;
+        let view = Latest { store: &*store, unflushed, trees, seen };
         let is_seen =
             |known: &IdentifiedTransaction| seen.contains(&known.id(), known.transaction.expires_at_ms);
         let execution = execute_block(&view, &block, &is_seen, genesis_parameters.max_tx_lifetime_ms, state);
         let Execution { receipts, parties, changes, deferred, started, freed, outbox_root, skipped: _ } =
             execution;
-        let root = self.trees.advance(hashes(&changes));
+        let markers = Markers::written_in(&changes).map(|markers| markers.by_slot());
+        let root = self.trees.advance_marked(hashes(&changes), markers.as_deref());
+        self.trees.set_tenure(self.state.moves.markers().map(|_| &self.state.tenure));
         self.seen.advance(header.time_ms);
         self.seen.extend(receipts.iter().map(|receipt| (receipt.id, receipt.expires_at_ms)));
         let next_epoch = self.state.epoch.next.as_ref().map(|next| next.record.hash());
@@ -247,6 +245,7 @@ impl<S: Store> Ledger<S> {
     pub fn is_seen(&self, known: &IdentifiedTransaction) -> bool {
         self.seen.contains(&known.id(), known.transaction.expires_at_ms)
             || self.state.coordinator.get(&known.id()).is_some()
+            || self.state.is_inherited(known.id(), known.transaction.expires_at_ms)
     }
 
     /// The same of a transaction of which nothing is known but its id.

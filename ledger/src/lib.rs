@@ -54,8 +54,10 @@ pub mod ledger;
 pub mod locks;
 pub mod memory_store;
 pub mod mempool;
+pub mod moves;
 pub mod portable;
 pub mod records;
+pub mod shards;
 pub mod slots;
 pub mod snapshot;
 pub mod store;
@@ -78,7 +80,7 @@ pub use portable::{
     EpochLink, MAX_LINKS, MAX_SLOT_BYTES, MAX_SLOT_ENTRIES, PortableEpoch, PortableOutcome, PortablePart,
     PortableReceipt, PortableSlotProof, PortableStateProof, SlotEntry,
 };
-pub use slots::{SLOTS, SlotMap, first_owner, first_slots, slot_of};
+pub use slots::{SLOTS, SlotMap, SlotSet, first_owner, first_slots, slot_of};
 pub use store::{BlockCommit, Store};
 pub use tree::{
     MAX_PAGE_BYTES, PageId, PageStore, Paging, SavedTree, SlotMarker, SlotProof, SlotState, StateProof, Tree,

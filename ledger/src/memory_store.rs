@@ -108,6 +108,10 @@ impl Store for MemoryStore {
         }
     }
 
+    fn visit_keys(&self, from: &Key, visit: &mut dyn FnMut(&Key, usize) -> ControlFlow<()>) {
+        self.entries.range(from..).find(|(key, entry)| visit(key, entry.size()).is_break());
+    }
+
     fn block(&self, height: Height) -> Option<Arc<Block>> {
         self.blocks.get(&height).map(|stored| Arc::clone(&stored.block))
     }

@@ -57,6 +57,8 @@ pub enum Parked {
     Room,
     /// Blocks had no room for it, or for an earlier one of its signer. It waits until this block time; Unix milliseconds.
     Backoff(u64),
+    /// A move has paused one of its slots.
+    Moving,
 }
 
 /// Why a transaction may not wait here.
@@ -343,6 +345,11 @@ impl Mempool {
         turns.len()
     }
 
+    /// The transactions that are parked on an obstacle.
+    pub fn parked_on(&self, obstacle: &Parked) -> impl Iterator<Item = &IdentifiedTransaction> + use<'_> {
+        self.parked_by_obstacle.get(obstacle).into_iter().flatten().filter_map(|(_, id)| self.get(id))
+    }
+
     /// Whether any waits until this is gone.
     pub fn is_parked_on(&self, obstacle: &Parked) -> bool {
         self.parked_by_obstacle.contains_key(obstacle)
@@ -353,7 +360,7 @@ impl Mempool {
         let from_groups_on = self.parked_by_obstacle.range(Parked::Group(GroupId::ROOT)..);
         let group = |(obstacle, _): (&Parked, &BTreeSet<Turn>)| match obstacle {
             Parked::Group(group) => Some(*group),
-            Parked::Lock(_) | Parked::Key(_) | Parked::Room | Parked::Backoff(_) => None,
+            Parked::Lock(_) | Parked::Key(_) | Parked::Room | Parked::Backoff(_) | Parked::Moving => None,
         };
         from_groups_on.map_while(group).collect()
     }

@@ -31,6 +31,19 @@ const ROSTER: u8 = b'R';
 const SIGNER: u8 = b'S';
 const RESTRICTED: u8 = b'T';
 const RECOVERY: u8 = b'Y';
+const HANDOFF: u8 = b'H';
+const MARKERS: u8 = b'K';
+const OWNERS: u8 = b'O';
+const TRANSFER: u8 = b'W';
+const MOVE: u8 = b'Z';
+const REBALANCER: u8 = b'B';
+const SHARD: u8 = b'D';
+const SHARDS: u8 = b'L';
+// Before the transactions, whose locks are restored by their routes.
+const ROUTE: u8 = b'b';
+// After the transfers, and like `ENDED`.
+const BACKLOG: u8 = b'u';
+const INHERITED: u8 = b'v';
 
 /// Names a record.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -75,6 +88,28 @@ pub enum Record {
     Restricted,
     /// In the root group, an epoch that operators imposed on a group.
     Recovery(GroupId, Epoch),
+    /// In a shard, the markers of its slots, once it has taken part in a move.
+    Markers,
+    /// In a shard, its slot map, once that differs from genesis.
+    Owners,
+    /// In a shard, its side of an unfinished move.
+    Transfer(u32),
+    /// In the root group, a move.
+    Move(u32),
+    /// The route of a transaction's current attempt, if it differs from that by the slot map of genesis.
+    Route(TxId),
+    /// A page of what a move's source has yet to send.
+    Backlog(u32, u64),
+    /// A page of IDs of transactions that ended at the former owner of a slot.
+    Inherited(u64),
+    /// In a shard, a move in which it gained or lost slots.
+    Handoff(u32),
+    /// In the root group, a shard that was added or drained.
+    Shard(GroupId),
+    /// The shards to which this group announces changes, once they are not those of genesis.
+    Shards,
+    /// In the root group, the account that may move slots alone.
+    Rebalancer,
 }
 
 impl Record {
@@ -105,6 +140,17 @@ impl Record {
             Record::Recovery(group, epoch) => {
                 [of_group(RECOVERY, group), epoch.0.to_be_bytes().to_vec()].concat()
             }
+            Record::Shard(group) => of_group(SHARD, group),
+            Record::Shards => vec![0, SHARDS],
+            Record::Rebalancer => vec![0, REBALANCER],
+            Record::Markers => vec![0, MARKERS],
+            Record::Owners => vec![0, OWNERS],
+            Record::Transfer(id) => [&[0, TRANSFER][..], &id.to_be_bytes()].concat(),
+            Record::Handoff(id) => [&[0, HANDOFF][..], &id.to_be_bytes()].concat(),
+            Record::Move(id) => [&[0, MOVE][..], &id.to_be_bytes()].concat(),
+            Record::Route(id) => of_transaction(ROUTE, id),
+            Record::Backlog(id, page) => [&[0, BACKLOG][..], &id.to_be_bytes(), &page.to_be_bytes()].concat(),
+            Record::Inherited(page) => [&[0, INHERITED][..], &page.to_be_bytes()].concat(),
         })
     }
 
@@ -117,7 +163,8 @@ impl Record {
     pub fn of(key: &Key) -> Option<Record> {
         let (kind, rest) = key.0.strip_prefix(&[0])?.split_first()?;
         let id = || rest.try_into().ok().map(|bytes| TxId(Hash(bytes)));
-        let group = || rest.first_chunk().map(|bytes| GroupId(u32::from_be_bytes(*bytes)));
+        let number = || rest.first_chunk().map(|bytes| u32::from_be_bytes(*bytes));
+        let group = || number().map(GroupId);
         let after_group = || rest.get(4..)?.try_into().ok().map(u64::from_be_bytes);
         let place = || rest.try_into().ok().map(|bytes| ValidatorIndex(u16::from_be_bytes(bytes)));
         match *kind {
@@ -141,6 +188,17 @@ impl Record {
             SIGNER => rest.try_into().ok().map(|bytes| Record::Signer(Account(PublicKey(bytes)))),
             RESTRICTED if rest.is_empty() => Some(Record::Restricted),
             RECOVERY => Some(Record::Recovery(group()?, Epoch(after_group()?))),
+            SHARD => group().map(Record::Shard),
+            SHARDS if rest.is_empty() => Some(Record::Shards),
+            REBALANCER if rest.is_empty() => Some(Record::Rebalancer),
+            MARKERS if rest.is_empty() => Some(Record::Markers),
+            OWNERS if rest.is_empty() => Some(Record::Owners),
+            TRANSFER => number().map(Record::Transfer),
+            HANDOFF => number().map(Record::Handoff),
+            MOVE => number().map(Record::Move),
+            ROUTE => id().map(Record::Route),
+            BACKLOG => Some(Record::Backlog(number()?, after_group()?)),
+            INHERITED => rest.try_into().ok().map(|bytes| Record::Inherited(u64::from_be_bytes(bytes))),
             _ => None,
         }
     }

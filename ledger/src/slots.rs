@@ -1,5 +1,9 @@
 //! Slots: the 4,096 parts that the keys of a network fall into, each owned by one group.
 
+mod set;
+
+pub use set::SlotSet;
+
 use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
@@ -44,6 +48,8 @@ pub struct SlotMap {
     owners: Arc<[GroupId]>,
     /// The owner of all slots, if there is one: then no key need be hashed.
     only: Option<GroupId>,
+    /// The ID of each slot's latest move. Empty until a slot has moved.
+    incarnations: Arc<[u32]>,
 }
 
 impl fmt::Debug for SlotMap {
@@ -56,9 +62,55 @@ impl fmt::Debug for SlotMap {
 impl SlotMap {
     /// The map at the start: the user groups of genesis share the slots evenly, in order.
     pub fn first(genesis: &Genesis) -> SlotMap {
-        let owners: Arc<[GroupId]> = (0..SLOTS).map(|slot| first_owner(genesis, slot)).collect();
-        let first = owners.first().copied().filter(|first| owners.iter().all(|owner| owner == first));
-        SlotMap { owners, only: first }
+        SlotMap::from_fn(|slot| first_owner(genesis, slot))
+    }
+
+    /// A map with these owners and no record of moves, for planning and routing.
+    pub fn from_fn(owner: impl Fn(u16) -> GroupId) -> SlotMap {
+        SlotMap::of((0..SLOTS).map(|slot| (owner(slot), 0)))
+    }
+
+    /// The map with this owner and incarnation for each slot.
+    pub(crate) fn of(slots: impl Iterator<Item = (GroupId, u32)>) -> SlotMap {
+        let (owners, mut incarnations): (Vec<GroupId>, Vec<u32>) = slots.unzip();
+        if incarnations.iter().all(|incarnation| *incarnation == 0) {
+            incarnations.clear();
+        }
+        let only = owners.first().copied().filter(|first| owners.iter().all(|owner| owner == first));
+        SlotMap { owners: owners.into(), only, incarnations: incarnations.into() }
+    }
+
+    /// The owner and incarnation of each slot.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (GroupId, u32)> {
+        (0..SLOTS).map(|slot| (self.owner_of_slot(slot), self.incarnation_of_slot(slot)))
+    }
+
+    /// Records a move. Slots that a later move has assigned stay, so moves may be recorded in any order.
+    pub(crate) fn assign(&mut self, slots: &SlotSet, owner: GroupId, incarnation: u32) {
+        let assign = |(slot, old): (u16, (GroupId, u32))| {
+            if slots.contains(slot) && old.1 < incarnation { (owner, incarnation) } else { old }
+        };
+        *self = SlotMap::of((0..SLOTS).zip(self.iter()).map(assign));
+    }
+
+    /// Whether any slot has moved since genesis.
+    pub fn has_moved(&self) -> bool {
+        !self.incarnations.is_empty()
+    }
+
+    /// The ID of the latest move of a key's slot, or 0 if it has never moved.
+    pub fn incarnation(&self, key: &Key) -> u32 {
+        if self.has_moved() { self.incarnation_of_slot(slot_of(key)) } else { 0 }
+    }
+
+    /// The ID of a slot's latest move, or 0 if it has never moved.
+    pub fn incarnation_of_slot(&self, slot: u16) -> u32 {
+        self.incarnations.get(usize::from(slot)).copied().unwrap_or(0)
+    }
+
+    /// The slots that a group owns.
+    pub fn slots_of(&self, group: GroupId) -> SlotSet {
+        (0..SLOTS).filter(|slot| self.owner_of_slot(*slot) == group).collect()
     }
 
     /// The group that owns the slot of a key.
@@ -73,10 +125,7 @@ impl SlotMap {
 
     /// The first and last slot of each contiguous range that a group owns, in ascending order.
     pub fn ranges_of(&self, group: GroupId) -> impl Iterator<Item = (u16, u16)> {
-        let owns = move |slot: &u16| *slot < SLOTS && self.owner_of_slot(*slot) == group;
-        let firsts = (0..SLOTS)
-            .filter(move |slot| owns(slot) && !slot.checked_sub(1).is_some_and(|before| owns(&before)));
-        firsts.zip((0..SLOTS).filter(move |slot| owns(slot) && !owns(&slot.saturating_add(1))))
+        self.slots_of(group).ranges().into_iter()
     }
 }
 
@@ -153,8 +202,8 @@ mod tests {
 
     #[test]
     fn a_group_may_own_several_ranges() {
-        let owners = (0..SLOTS).map(|slot| GroupId(if (1..4000).contains(&slot) { 2 } else { 1 })).collect();
-        let map = SlotMap { owners, only: None };
+        let map =
+            SlotMap::of((0..SLOTS).map(|slot| (GroupId(if (1..4000).contains(&slot) { 2 } else { 1 }), 0)));
         let ranges = |group| map.ranges_of(GroupId(group)).collect::<Vec<_>>();
         assert_eq!([0, 1, 2].map(ranges), [vec![], vec![(0, 0), (4000, 4095)], vec![(1, 3999)]]);
     }

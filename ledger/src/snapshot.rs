@@ -150,6 +150,7 @@ pub struct Rules {
     epochs: BTreeMap<Epoch, EpochRecord>,
     scheme: Scheme,
     tx_lifetime_ms: u64,
+    /// Those of genesis, which hold until the state has a record of others.
     markers: Vec<Option<SlotMarker>>,
 }
 
@@ -159,7 +160,7 @@ impl Rules {
         directory.group(group)?;
         let marker = SlotMarker { incarnation: 0, state: SlotState::Serving };
         let markers =
-            (0..SLOTS).map(|slot| (directory.slots().owner_of_slot(slot) == group).then_some(marker));
+            (0..SLOTS).map(|slot| (directory.first_slots().owner_of_slot(slot) == group).then_some(marker));
         Some(Rules {
             chain: directory.chain(),
             group,
@@ -181,9 +182,10 @@ impl Rules {
         self.group
     }
 
-    /// Returns the group's state tree without any entries.
+    /// Returns an empty tree in which to build the pages of a checkpoint. It accepts keys of any slot, since the
+    /// markers are known only from the complete state.
     pub fn empty_tree(&self) -> Tree {
-        Tree::new((0..SLOTS).zip(&self.markers).filter_map(|(slot, marker)| marker.map(|_| slot)), 0)
+        Tree::new(0..SLOTS, 0)
     }
 
     /// Verifies that a quorum of the group sealed this header.

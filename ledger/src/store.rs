@@ -52,6 +52,16 @@ pub trait Store: Debug {
             }
         });
     }
+    /// Calls `visit` for every key from `from` on with the [size](Entry::size) of its newest entry, ascending by key, until
+    /// it breaks. A disk that has its keys in order seeks instead.
+    fn visit_keys(&self, from: &Key, visit: &mut dyn FnMut(&Key, usize) -> ControlFlow<()>) {
+        let mut flow = ControlFlow::Continue(());
+        self.visit_entries(&mut |key, entry| {
+            if flow.is_continue() && key >= *from {
+                flow = visit(&key, entry.size());
+            }
+        });
+    }
     /// The block at a height, if it is kept.
     fn block(&self, height: Height) -> Option<Arc<Block>>;
     /// The header of the block at a height. A store may read it without the block.

@@ -29,7 +29,7 @@ pub(crate) use past::{Past, Undo};
 pub use proof::{OtherLeaf, StateProof};
 pub use whole::SlotProof;
 
-use crate::slots::{SLOTS, slot_of_hashed};
+use crate::slots::{SLOTS, SlotSet, slot_of_hashed};
 use borsh::{BorshDeserialize, BorshSerialize};
 use hashing::{AtOnce, EMPTY, FOREIGN, Hashing, TOP, root_hash, slot_text};
 use node::Node;
@@ -37,6 +37,7 @@ use page::head;
 use past::Replaced;
 use std::borrow::Borrow;
 use std::cmp::Ordering;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::hint::black_box;
 use together::Wanted;
@@ -47,14 +48,14 @@ use witan_types::{Hash, Key, are_hashed_faster_together, sha256, sha256_each, sh
 pub enum SlotState {
     /// Reads and writes.
     Serving,
-    /// On its way to another group: nothing changes any more.
+    /// Arriving or leaving: the group serves no reads or writes, and its entries may be incomplete.
     Frozen,
 }
 
 /// Says that a group owns a slot. Part of every proof, so that only an owner can prove absence.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct SlotMarker {
-    /// How many times the slot has moved.
+    /// The ID of the slot's latest move, or 0. It rises with each move.
     pub incarnation: u32,
     /// What the group may do in it.
     pub state: SlotState,
@@ -213,7 +214,51 @@ impl Tree {
         self.apply_by(are_hashed_faster_together(), changes)
     }
 
-    /// Likewise, with hashes made together or each at once.
+    /// Applies changes and replaces the markers of all slots. The changes may be in any slot that has a marker before or
+    /// after, and a slot that loses its marker must end up empty.
+    pub(crate) fn apply_marked<'a>(
+        &mut self,
+        changes: impl IntoIterator<Item = (&'a Key, Option<Hash>)>,
+        markers: &[Option<SlotMarker>],
+    ) -> Undo {
+        let either = markers.iter().zip(&self.slots).map(|(new, slot)| slot.marker.or(*new));
+        let gained = self.mark(&either.collect::<Vec<_>>());
+        let changed = self.apply(changes);
+        gained.then(changed).then(self.mark(markers))
+    }
+
+    /// Replaces the markers of all slots.
+    pub(crate) fn mark(&mut self, markers: &[Option<SlotMarker>]) -> Undo {
+        let (mut roots, mut replaced) = (Vec::new(), BTreeMap::new());
+        for ((number, slot), marker) in (0..SLOTS).zip(&mut self.slots).zip(markers) {
+            if slot.marker != *marker {
+                replaced.insert(number, std::mem::replace(&mut slot.marker, *marker));
+                roots.push((number, slot.root.hash(0)));
+            }
+        }
+        Undo { hashes: self.refresh(self.hashes_of(roots)), changes: Vec::new(), markers: replaced }
+    }
+
+    /// Whether every key is in a slot with a marker. The root does not cover any other.
+    pub(crate) fn owns_all_keys(&self) -> bool {
+        self.slots
+            .iter()
+            .take(usize::from(SLOTS))
+            .all(|slot| slot.marker.is_some() || slot.root.leaves() == 0)
+    }
+
+    /// A hash of the entries in these slots, whatever their markers.
+    pub(crate) fn digest(&self, slots: &SlotSet) -> Hash {
+        let roots = slots.iter().filter_map(|slot| self.slot(slot)).flat_map(|slot| slot.root.hash(0).0);
+        sha256(&[b"witan slots", &roots.collect::<Vec<u8>>()])
+    }
+
+    /// The number of keys in each slot.
+    pub fn key_counts(&self) -> Vec<u64> {
+        self.slots.iter().take(usize::from(SLOTS)).map(|slot| slot.root.leaves() as u64).collect()
+    }
+
+    /// Like [`Tree::apply`], with hashes made together or each at once.
     fn apply_by<'a>(
         &mut self,
         together: bool,
@@ -237,7 +282,7 @@ impl Tree {
             self.page_out();
         }
         let hashes = self.refresh(self.hashes_of(roots));
-        Undo { hashes, changes }
+        Undo { hashes, changes, markers: BTreeMap::new() }
     }
 
     /// Asks the page store to read the stored pages of these keys in the background.

@@ -10,19 +10,23 @@ mod message;
 mod part;
 mod participant;
 mod participant_table;
+mod route;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use coordinator::PREPARE_BYTES;
 pub(crate) use coordinator_table::CoordinatorTable;
 pub use coordinator_table::{CoordinatorRecord, CoordinatorStage};
-pub(crate) use ended::EndedRecord;
+pub use ended::Expiry;
+pub(crate) use ended::{EndedIds, EndedRecord, MAX_ENDED_AT_ONCE};
 pub(crate) use faults::Planted;
 pub use faults::PlantedFault;
 pub use message::{Answer, Decision, Message, Refusal};
 pub(crate) use participant::Prepare;
 pub(crate) use participant_table::ParticipantTable;
 pub use participant_table::{ParticipantRecord, ParticipantStage};
+pub use route::Route;
+pub(crate) use route::Routes;
 
 use crate::locks::Mode;
 use std::collections::BTreeMap;

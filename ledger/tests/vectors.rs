@@ -11,14 +11,18 @@ mod append_only;
 use borsh::BorshSerialize;
 use std::path::Path;
 use witan_ledger::configuration::{Certificate, Terms};
+use witan_ledger::moves::{Chunk, Move, MoveMessage, Owners, Report};
+use witan_ledger::shards::{ShardList, ShardMessage};
+use witan_ledger::two_phase::Expiry;
 use witan_ledger::two_phase::{Answer, Decision, Message, Refusal};
-use witan_ledger::{FailureReason, Value};
+use witan_ledger::{Entry, FailureReason, SlotMap, Value, Version};
 use witan_types::codec::encode;
 use witan_types::genesis::GenesisValidator;
 use witan_types::{
     Account, Action, BlockId, ChangeKind, EngineKind, Epoch, GroupId, Hash, LogId, NodeId, PublicKey,
     Recovery, Signature, Survivor, TxId, ValidatorIndex,
 };
+use witan_types::{Key, SlotAssignment};
 
 fn line(name: &str, value: &impl BorshSerialize) -> String {
     let digits: String = encode(value).iter().map(|byte| format!("{byte:02x}")).collect();
@@ -54,6 +58,60 @@ fn protocol_2() -> Vec<String> {
     ]
 }
 
+fn protocol_3() -> Vec<String> {
+    let (source, target, key) = (GroupId(1), GroupId(2), Key::from("key"));
+    let plan = Move { id: 5, source, target, slots: (1..=9).collect() };
+    let entry = Entry { value: Value::Counter(6), version: Version::new(4, 3, 2) };
+    let ended = vec![Expiry { keep_until_ms: 8, id: TxId(Hash([7; 32])) }];
+    let chunk = Chunk { entries: vec![(key.clone(), Some(entry)), (key, None)], ended };
+    let step = |name, message| line(name, &Message::Move(message));
+    let report = |name, report| step(name, MoveMessage::Report(5, report));
+    vec![
+        line(
+            "action-move-slots",
+            &Action::MoveSlots { ranges: vec![SlotAssignment { first: 1, last: 9, to: target }] },
+        ),
+        line("action-cancel-move", &Action::CancelMove { id: 5 }),
+        step("move-expect", MoveMessage::Expect(plan.clone())),
+        step("move-start", MoveMessage::Start(plan.clone())),
+        step("move-moved", MoveMessage::Moved(plan)),
+        step("move-cancel", MoveMessage::Cancel(5)),
+        step("move-thaw", MoveMessage::Thaw(5)),
+        report("move-ready", Report::Ready),
+        report("move-handed-over", Report::HandedOver),
+        report("move-cleaned", Report::Cleaned),
+        report("move-abandoned", Report::Abandoned),
+        report("move-discarded", Report::Discarded),
+        step("move-chunk", MoveMessage::Chunk(5, chunk)),
+        step("move-received", MoveMessage::Received(5)),
+        step("move-handover", MoveMessage::Handover { id: 5, digest: Hash([3; 32]), horizon_ms: 8 }),
+        step("move-accepted", MoveMessage::Accepted(5)),
+    ]
+}
+
+fn protocol_3_shards() -> Vec<String> {
+    let (group, account) = (GroupId(4), Account(PublicKey([1; 32])));
+    let ranges = || vec![SlotAssignment { first: 1, last: 9, to: GroupId(2) }];
+    let step = |name, message| line(name, &Message::Shard(message));
+    let owners = Owners::of(&SlotMap::from_fn(|slot| GroupId(1 + u32::from(slot >= 100))));
+    vec![
+        line(
+            "action-add-shard",
+            &Action::AddShard { group, engine: EngineKind::Pbft, places: vec![ValidatorIndex(3)] },
+        ),
+        line("action-drain-shard", &Action::DrainShard { group, ranges: ranges() }),
+        line("action-set-rebalancer", &Action::SetRebalancer { account, max_slots: 5, interval_seconds: 6 }),
+        line("action-rebalance", &Action::Rebalance { map_version: 7, ranges: ranges() }),
+        step("shard-shards", ShardMessage::Shards(ShardList(vec![GroupId(1), group]))),
+        step("shard-owners", ShardMessage::Owners(owners)),
+        step("shard-signers", ShardMessage::Signers { page: vec![(account, true, 5)], next: Some(account) }),
+        step("shard-more-signers", ShardMessage::MoreSigners(None)),
+        step("shard-leave", ShardMessage::Leave(ShardList(vec![GroupId(1)]))),
+        step("shard-farewell", ShardMessage::Farewell),
+        step("shard-closed", ShardMessage::Closed(group)),
+    ]
+}
+
 #[test]
 fn values_failures_votes_and_decisions_keep_their_encoding() {
     let (id, attempt) = (TxId(Hash([7; 32])), 2);
@@ -84,7 +142,7 @@ fn values_failures_votes_and_decisions_keep_their_encoding() {
         line("decision-give-up", &decide(Decision::GiveUp)),
         line("decision-step-back", &decide(Decision::StepBack)),
     ];
-    let lines = [lines.as_slice(), &protocol_2()].concat();
+    let lines = [lines.as_slice(), &protocol_2(), &protocol_3(), &protocol_3_shards()].concat();
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors.txt");
     append_only::check(&path, &lines.concat(), append_only::Layout::CasePerLine);
 }

@@ -150,7 +150,9 @@ impl Verifier {
         let mut eras = Eras::default();
         directory
             .groups()
-            .flat_map(|(group, _)| directory.epochs(group))
+            .map(|(group, _)| group)
+            .chain(directory.retired())
+            .flat_map(|group| directory.epochs(group))
             .try_for_each(|record| eras.learn(record))?;
         Ok(Verifier { chain: directory.chain(), eras })
     }

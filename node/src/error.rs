@@ -164,8 +164,11 @@ pub enum NodeError {
         /// The missing file.
         path: PathBuf,
     },
-    /// `node.follow` names a shard that is not in genesis.
-    #[error("node.follow lists group {unknown}, but the shards in genesis are {}", list(groups))]
+    /// `node.follow` names a shard that this node does not know.
+    #[error(
+        "node.follow lists group {unknown}, but the shards are {}. List a shard that was added later once this node has synced",
+        list(groups)
+    )]
     NoGroup {
         /// The configured group id.
         unknown: u32,

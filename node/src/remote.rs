@@ -14,6 +14,7 @@ pub(crate) use queries::{IncomingQuery, PendingQueries};
 use crate::os::clock::Clock;
 use crate::topology::Topology;
 use crate::wire;
+use futures::StreamExt as _;
 use message::{Answer, FORWARDED_BYTES, MAX_FORWARDED, MAX_KEYS, PartStep, Query, QueryKind, TxStatus};
 use outbox::Outbox;
 use responses::{Responses, is_refusal};
@@ -22,12 +23,16 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
+use tokio::sync::mpsc::Receiver;
 use witan_ledger::Directory;
-use witan_ledger::{Limits, PortableReceipt, PortableStateProof, Refusal, SentDecision};
+use witan_ledger::{
+    Limits, PortableReceipt, PortableStateProof, Refusal, SentDecision, SlotMarker, SlotState,
+};
 use witan_light::{LightError, Verifier};
 use witan_p2p::{Misbehaviour, Network};
 use witan_replica::Admission;
 use witan_rpc::{NotReady, RpcError};
+use witan_types::action::MOVES_PROTOCOL;
 use witan_types::{
     BlockId, Epoch, Genesis, GroupId, Height, IdentifiedTransaction, Key, NodeId, TxId, Wire as _,
 };
@@ -89,6 +94,19 @@ pub(crate) enum RemoteStatus {
     Ended(PortableReceipt),
 }
 
+/// The error for a read that has met a slot between two owners. The backend retries it for a while.
+pub(crate) fn slot_moving() -> RpcError {
+    RpcError::NotReady {
+        reason: NotReady::Syncing,
+        detail: "the key's slot is moving to another shard".into(),
+    }
+}
+
+/// Fails for the marker of a proof that verifiers would refuse, because its slot is moving.
+pub(crate) fn require_serving(marker: Option<SlotMarker>) -> Result<(), RpcError> {
+    marker.filter(|marker| marker.state == SlotState::Serving).map(drop).ok_or_else(slot_moving)
+}
+
 /// Locks despite poisoning: every critical section here leaves the data consistent.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
@@ -132,6 +150,12 @@ impl RemoteGroups {
     /// Returns the remote groups.
     pub(crate) fn groups(&self) -> impl Iterator<Item = GroupId> {
         let shards: Vec<GroupId> = self.topology.directory.get().shards().collect();
+        shards.into_iter().filter(|group| !self.topology.hosts(*group))
+    }
+
+    /// Returns the retired shards whose ledgers are elsewhere. Their former members may be gone for good.
+    pub(crate) fn retired(&self) -> impl Iterator<Item = GroupId> {
+        let shards: Vec<GroupId> = self.topology.directory.get().retired().collect();
         shards.into_iter().filter(|group| !self.topology.hosts(*group))
     }
 
@@ -185,6 +209,12 @@ impl RemoteGroups {
             .get()
             .group(group)
             .map_or(usize::MAX, |entry| entry.committee.max_faulty().saturating_add(1))
+    }
+
+    /// Whether this node is connected to a quorum of a group's members.
+    pub(crate) fn reaches_quorum(&self, group: GroupId) -> bool {
+        let directory = self.topology.directory.get();
+        directory.group(group).is_some_and(|entry| self.in_turn(group).len() >= entry.committee.quorum())
     }
 
     pub(crate) fn unreachable(&self, group: GroupId) -> RpcError {
@@ -306,6 +336,14 @@ impl RemoteGroups {
             });
             futures::future::join_all(offers).await;
         }
+    }
+
+    /// Submits the transactions whose slots have moved from hosted groups to remote ones, for the node's lifetime.
+    pub(crate) async fn run_forwarding(&self, misrouted: Receiver<(GroupId, Vec<IdentifiedTransaction>)>) {
+        let lists = futures::stream::unfold(misrouted, async |mut it| Some((it.recv().await?, it)));
+        lists
+            .for_each_concurrent(MAX_IN_FLIGHT, async |(group, list)| drop(self.submit(group, list).await))
+            .await;
     }
 
     /// Returns the destination group of a transaction in the outbox.
@@ -453,6 +491,10 @@ impl RemoteGroups {
                 Some(Answer::Future(height)) => return Err(Some(RpcError::FutureHeight { height })),
                 Some(_) | None => return Err(None),
             };
+            // This node's root group may not have heard of the move yet, so it is no forgery.
+            if self.topology.directory.get().roster().protocol >= MOVES_PROTOCOL {
+                proofs.iter().try_for_each(|it| require_serving(it.proof.marker)).map_err(Some)?;
+            }
             let Some((height, block_id)) = self.proven(group, left, at, &proofs) else {
                 self.report_forgery(node, group, proofs.iter().map(|proof| proof.header.header.epoch));
                 return Err(None);

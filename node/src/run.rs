@@ -38,7 +38,7 @@ use crate::runtime::outbound::Outbound;
 use crate::runtime::shared::Shared;
 use crate::runtime::writers::Writers;
 use crate::state_sync::{Inboxes, Installer};
-use crate::topology::{Stores, Topology};
+use crate::topology::{Stores, Topology, possible_groups};
 use background::Background;
 use std::path::Path;
 use std::sync::Arc;
@@ -46,7 +46,8 @@ use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
-use witan_ledger::Directory;
+use witan_ledger::records::Record;
+use witan_ledger::{Directory, Store as _};
 use witan_p2p::{Network, NetworkConfig, NetworkEvent};
 use witan_replica::host::Host;
 use witan_rpc::{FollowingConfig, RpcConfig, RpcServer};
@@ -55,6 +56,8 @@ use witan_types::{Genesis, GroupId, NodeId, SecretKey};
 
 /// The capacity of the event loop's command queue.
 const COMMANDS: usize = 8192;
+/// The number of transaction lists that may wait to be forwarded after a slot move. Each is within the host's limit.
+const MAX_FORWARDED_LISTS: usize = 256;
 /// The timeout for sending queued validator messages at shutdown.
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(500);
 /// The usual upper bound on one network write.
@@ -106,7 +109,12 @@ fn start_and_serve(
         storage.require_original()?;
     }
     let validator = (!validator_keys.is_empty()).then(|| keys.node_id());
-    let hosted = groups::hosted(&directory, validator, &config.node.follow)?;
+    let mut hosted = groups::hosted(&directory, validator, &config.node.follow)?;
+    hosted.extend(directory.retired().filter(|group| {
+        groups::has_whole_history(&directory, *group, |id| {
+            storage.ledger(*group).entry(&Record::Handoff(id).key()).is_some()
+        })
+    }));
     let (config, genesis, topology) = (&config, &genesis, Topology::new(directory, hosted));
     let node = Starting { home, config, genesis, topology, keys: &keys, validator_keys, signals }
         .start(lock, storage)?;
@@ -187,13 +195,15 @@ impl Starting<'_> {
             senders,
             signatures: Arc::clone(&signatures),
             network: network.clone(),
-            groups: self.groups().into_iter().collect(),
+            groups: possible_groups().collect(),
             commands: commands.clone(),
             queries: Arc::default(),
             asked,
             state_sync: inboxes.0.clone(),
         };
-        let event_loop = self.start_loop(event_loop, inbox, &installer, &peer_verifier.senders)?;
+        let (forward, misrouted) = tokio::sync::mpsc::channel(MAX_FORWARDED_LISTS);
+        let event_loop =
+            self.start_loop(event_loop.forwarding_to(forward), inbox, &installer, &peer_verifier.senders)?;
         let ledgers = installer.ledgers.clone();
         let background = Background::start(installer, tasks.1, &network, inboxes)?;
         let (load, client_verifier) =
@@ -205,6 +215,8 @@ impl Starting<'_> {
         let queues = ClientQueues { client_verifier, strict_reads };
         let backend = Arc::new(self.backend(&storage, &shared, &peer_verifier, queues, disk)?);
         self.spawn_maintenance(&rpc_runtime, &backend, &storage);
+        let remote = Arc::clone(&backend.remote);
+        rpc_runtime.spawn(async move { remote.run_forwarding(misrouted).await });
         rpc_runtime.spawn(serve_strict_reads(Arc::clone(&backend), strict));
         rpc_runtime.spawn(peer_queries::serve(Arc::clone(&backend), network.clone(), queries));
         self.start_admin(&rpc_runtime, &backend, &background.pruner, ledgers);
@@ -295,6 +307,7 @@ impl Starting<'_> {
             trusted: self.trusted_peers(),
             tasks,
             claimed: self.hosted().into_iter().collect(),
+            follow: self.config.node.follow.clone(),
         }
     }
 
@@ -329,16 +342,11 @@ impl Starting<'_> {
         done: &SyncSender<Command>,
     ) -> Result<Writers, NodeError> {
         let (home, min_free) = (self.home.root().to_owned(), self.config.storage.min_free_bytes);
-        Writers::start(storage, home, self.groups().into_iter(), min_free, disk, done)
-            .map_err(NodeError::Thread)
+        Writers::start(storage, home, possible_groups(), min_free, disk, done).map_err(NodeError::Thread)
     }
 
     fn hosted(&self) -> Vec<GroupId> {
         self.topology.hosted.get().iter().copied().collect()
-    }
-
-    fn groups(&self) -> Vec<GroupId> {
-        self.topology.directory.get().groups().map(|(group, _)| group).collect()
     }
 
     fn start_network(&self) -> Result<(Network, tokio::sync::mpsc::Receiver<NetworkEvent>), NodeError> {
@@ -420,7 +428,7 @@ impl Starting<'_> {
             mempool: limits,
             shared: Arc::clone(shared),
             stores: Stores {
-                all: self.groups().into_iter().map(|group| (group, storage.ledger(group))).collect(),
+                all: possible_groups().map(|group| (group, storage.ledger(group))).collect(),
                 topology,
             },
             network: peer_verifier.network.clone(),

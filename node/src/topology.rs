@@ -5,6 +5,12 @@ use std::sync::{Arc, PoisonError, RwLock};
 use witan_ledger::Directory;
 use witan_storage::LedgerStore;
 use witan_types::GroupId;
+use witan_types::genesis::MAX_GROUP_IDS;
+
+/// Every ID that a group may have. Peers can learn of a new shard before this node does.
+pub(crate) fn possible_groups() -> impl Iterator<Item = GroupId> {
+    (0..).map(GroupId).take(MAX_GROUP_IDS)
+}
 
 /// A value that one thread replaces and others read. Clones share it.
 #[derive(Debug, Default)]
@@ -41,7 +47,7 @@ impl<T: Clone> Live<T> {
 pub(crate) struct Topology {
     /// The directory of the root group's latest executed block.
     pub(crate) directory: Live<Directory>,
-    /// The hosted groups. A running node only adds to them.
+    /// The hosted groups, and the retired shards whose history this node serves.
     pub(crate) hosted: Live<BTreeSet<GroupId>>,
 }
 
@@ -58,7 +64,7 @@ impl Topology {
 /// The ledgers of the hosted groups.
 #[derive(Debug)]
 pub(crate) struct Stores {
-    /// The ledgers of all groups, hosted or not.
+    /// A handle for the ledger of each possible group.
     pub(crate) all: BTreeMap<GroupId, LedgerStore>,
     pub(crate) topology: Topology,
 }

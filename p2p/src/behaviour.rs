@@ -25,7 +25,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
-use witan_types::genesis::MAX_GROUPS;
+use witan_types::genesis::MAX_GROUP_IDS;
 use witan_types::{ChainId, GroupId, NEWEST_PROTOCOL, sha256};
 
 /// A connection without use is closed after this time.
@@ -237,7 +237,7 @@ fn gossip(config: &NetworkConfig, own_topics: &TopicSet) -> Result<Gossip, Netwo
     let topics = topics(config.chain, &config.groups);
     // Peers announce a subscription only once, so those to a group that this node may host later must be kept too.
     let all_groups: Vec<GroupId> =
-        (0..).map(GroupId).take(MAX_GROUPS).chain(config.groups.iter().copied()).collect();
+        (0..).map(GroupId).take(MAX_GROUP_IDS).chain(config.groups.iter().copied()).collect();
     let filter = WhitelistSubscriptionFilter(self::topics(config.chain, &all_groups).into_keys().collect());
     let own = OwnTopics(Arc::clone(own_topics));
     let anonymous = MessageAuthenticity::Anonymous;

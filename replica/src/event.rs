@@ -113,6 +113,8 @@ pub enum Event {
     Rejoin,
     /// A recovery of the root group. It is ignored unless [`Group::check_recovery`](crate::Group::check_recovery) passes.
     Recover(Box<Certificate>),
+    /// The shard is retired, and the host drops the replica after this step. It returns the transactions that it has accepted.
+    Retired,
 }
 
 /// The result of submitting one transaction.
@@ -286,4 +288,6 @@ pub struct Effects {
     pub rewind: Option<Height>,
     /// The next epoch has this protocol version, which this release lacks. The host stops.
     pub unsupported: Option<u32>,
+    /// Transactions accepted here whose first key has moved. The host submits them to its new owner.
+    pub misrouted: Vec<IdentifiedTransaction>,
 }

@@ -6,6 +6,7 @@
 //! actions on sockets and RocksDB, and the simulator on its models of them.
 
 mod ledger_sync;
+mod rerouting;
 mod retention;
 pub mod state_sync;
 mod witnesses;
@@ -23,12 +24,13 @@ use crate::message::Message;
 use crate::replica::Group;
 use crate::stretch::Stretch;
 use crate::verify::{MessageVerifier, VerifiedMessage};
+use rerouting::Rerouting;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Evidence, Seq, Tick};
 use witan_ledger::{Directory, Origin};
-use witan_types::{GroupId, Height, IdentifiedTransaction, NodeId};
+use witan_types::{GroupId, Height, IdentifiedTransaction, NodeId, TxId};
 
 /// One step's changes to a group's consensus log, which are written together.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -76,6 +78,8 @@ pub enum Action<R> {
     Rewind(Height),
     /// Stops the node, which lacks this protocol version.
     Unsupported(u32),
+    /// Submits transactions to the group, which is not hosted here. Their first keys have moved there.
+    Forward(Vec<IdentifiedTransaction>),
 }
 
 /// The replicas of one node. Each input queues actions, which the caller takes and performs in order.
@@ -88,6 +92,7 @@ pub struct Host<R> {
     requests: BTreeMap<u64, (GroupId, NodeId)>,
     last_id: u64,
     stretch: Stretch,
+    rerouting: Rerouting,
     actions: Vec<(GroupId, Action<R>)>,
 }
 
@@ -95,8 +100,8 @@ impl<R> Host<R> {
     /// Creates a host without groups. Request IDs start above `last_id`, for transports on which a response can
     /// outlive the process that asked.
     pub fn new(node: NodeId, directory: Arc<Directory>, last_id: u64) -> Host<R> {
-        let (groups, requests, stretch, actions) = Default::default();
-        Host { node, directory, groups, requests, last_id, stretch, actions }
+        let (groups, requests, stretch, rerouting, actions) = Default::default();
+        Host { node, directory, groups, requests, last_id, stretch, rerouting, actions }
     }
 
     /// Adds a replica with the effects of opening it.
@@ -115,6 +120,17 @@ impl<R> Host<R> {
     pub fn remove_group(&mut self, id: GroupId) {
         self.groups.remove(&id);
         self.requests.retain(|_, (group, _)| *group != id);
+    }
+
+    /// The shards that are retired but still have a replica. The caller passes each to [`Host::retire`].
+    pub fn retired(&self) -> Vec<GroupId> {
+        self.directory.retired().filter(|id| self.groups.contains_key(id)).collect()
+    }
+
+    /// Like [`Host::remove_group`], but first hands the replica's transactions to the new owners of their keys.
+    pub fn retire(&mut self, now: Now, id: GroupId) {
+        self.step(now, id, Event::Retired);
+        self.remove_group(id);
     }
 
     /// A group's replica, if it is hosted.
@@ -146,13 +162,66 @@ impl<R> Host<R> {
         }
     }
 
-    /// Submits verified transactions and returns one admission for each, or none if the group is not hosted.
+    /// Submits verified transactions and returns one admission for each, or none if the group is not hosted. Those that a
+    /// slot move has sent to the wrong group are kept for the right one.
     pub fn submit(
         &mut self,
         now: Now,
         id: GroupId,
         list: Vec<(Origin, IdentifiedTransaction)>,
     ) -> Vec<Admission> {
+        let copy = if self.directory.has_moves() { list.clone() } else { Vec::new() };
+        let mut admissions = self.offer(now, id, list);
+        let misrouted =
+            admissions.iter_mut().zip(copy).filter(|(admission, _)| **admission == Admission::Elsewhere);
+        let mut has_kept = false;
+        for (admission, (_, tx)) in misrouted {
+            *admission = if self.rerouting.keep(tx) { Admission::Pending } else { Admission::MempoolFull };
+            has_kept = true;
+        }
+        if has_kept {
+            self.reroute(now, |group| group != id);
+        }
+        admissions
+    }
+
+    /// Whether a transaction waits in a replica or for a slot move.
+    pub fn is_pending(&self, id: &TxId) -> bool {
+        self.rerouting.contains(id) || self.groups().any(|(_, group)| group.is_pending(id))
+    }
+
+    /// Offers the kept transactions to their owners, if `may_admit` says that an earlier answer may have changed.
+    fn reroute(&mut self, now: Now, may_admit: impl Fn(GroupId) -> bool) {
+        if self.rerouting.is_empty() {
+            return;
+        }
+        for (id, list) in
+            self.rerouting.by_owner(&self.directory).into_iter().filter(|(id, _)| may_admit(*id))
+        {
+            // Removed first, because offering them can execute a block and so lead here again.
+            list.iter().for_each(|tx| self.rerouting.remove(&tx.id()));
+            if !self.groups.contains_key(&id) {
+                self.actions.push((id, Action::Forward(list)));
+                continue;
+            }
+            let admissions = self.offer(now, id, list.iter().map(|tx| (Origin::Local, tx.clone())).collect());
+            let mut expired = Vec::new();
+            for (tx, admission) in list.into_iter().zip(admissions) {
+                match admission {
+                    Admission::Pending | Admission::Started | Admission::Final(_) => {}
+                    Admission::Expired => expired.push(tx.id()),
+                    // Its client was told that it is pending, so it stays until it expires.
+                    _ => {
+                        self.rerouting.keep(tx);
+                    }
+                }
+            }
+            self.actions
+                .extend((!expired.is_empty()).then_some((id, Action::Notify(Notice::Expired(expired)))));
+        }
+    }
+
+    fn offer(&mut self, now: Now, id: GroupId, list: Vec<(Origin, IdentifiedTransaction)>) -> Vec<Admission> {
         let event = Event::SubmitFrom(Ticket(self.next_id()), list);
         let Some(mut effects) = self.groups.get_mut(&id).map(|group| group.step(now, event)) else {
             return Vec::new();
@@ -216,6 +285,11 @@ impl<R> Host<R> {
     /// Converts effects to actions: disk writes first, then messages, timers and notifications.
     fn queue(&mut self, now: Now, id: GroupId, mut effects: Effects, response: Option<Action<R>>) {
         let (directory, enrolment) = (effects.directory.take(), effects.enrolment.take());
+        let has_news = directory.is_some() || !effects.misrouted.is_empty();
+        let has_executed = effects.writes.iter().any(|(_, write)| matches!(write, LedgerWrite::Block(_)));
+        for tx in effects.misrouted.drain(..) {
+            self.rerouting.keep(tx);
+        }
         self.actions.extend(effects.verifier.take().map(|verifier| (id, Action::Verify(verifier))));
         self.actions.extend(directory.clone().map(|directory| (id, Action::Adopt(directory))));
         self.queue_io(now, id, effects, response);
@@ -227,6 +301,9 @@ impl<R> Host<R> {
         }
         if let Some(enrolment) = enrolment {
             self.submit(now, GroupId::ROOT, vec![(Origin::Local, *enrolment)]);
+        }
+        if has_news || has_executed {
+            self.reroute(now, |group| has_news || group == id);
         }
     }
 

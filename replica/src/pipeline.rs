@@ -371,6 +371,11 @@ impl<S: Store> Pipeline<S> {
         self.continue_fetching(step);
     }
 
+    /// A replica that lags has not seen its slots move, so it may still hold transactions on them.
+    pub(crate) fn on_retired(&self, step: &mut Step) {
+        step.effects.misrouted.extend(self.pool.own_transactions().cloned());
+    }
+
     pub(crate) fn on_shutdown(&mut self, step: &mut Step) {
         self.pool.on_shutdown(&self.cx, step);
     }
@@ -476,6 +481,7 @@ impl<S: Store> Pipeline<S> {
         self.validator.on_executed(header.height);
         self.batches.on_executed(&self.cx, step, &mut self.pool);
         self.sealing.executed(header.clone(), outcome.clone());
+        step.effects.misrouted.extend(changes.misrouted);
         self.writes.write_block(step, executed.commit, changes.expired);
         outcome
     }

@@ -39,6 +39,8 @@ pub(crate) struct PoolChanges {
     pub(crate) expensive_bytes: usize,
     /// Whether parked transactions became eligible again.
     pub(crate) has_unparked: bool,
+    /// The transactions accepted here whose first key has moved to another group.
+    pub(crate) misrouted: Vec<IdentifiedTransaction>,
 }
 
 impl Pool {
@@ -230,13 +232,36 @@ impl Pool {
             .for_each(|id| self.remove(id));
         let expensive_bytes = expensive_before - self.mempool.expensive_bytes();
         self.keep_deferred(cx, &commit.block, &executed.deferred);
-        // Transactions of another group can never execute here.
-        let misrouted = executed.deferred.iter().filter(|(_, stopped)| *stopped == Stopped::Elsewhere);
-        misrouted.for_each(|(id, _)| self.remove(id));
+        let misrouted = self.take_misrouted(&cx.ledger, executed);
         let has_unparked = self.unlocked.park(&cx.ledger, &mut self.mempool, &mut self.sizes, executed);
         let expired = self.mempool.expire(commit.block.header.time_ms);
         expired.iter().for_each(|id| self.forwarder.forget(id));
-        PoolChanges { expired, expensive_bytes, has_unparked }
+        PoolChanges { expired, expensive_bytes, has_unparked, misrouted }
+    }
+
+    /// The transactions that this node is responsible for.
+    pub(crate) fn own_transactions(&self) -> impl Iterator<Item = &IdentifiedTransaction> {
+        self.mempool.iter().filter(|tx| self.forwarder.is_responsible(&tx.id()))
+    }
+
+    /// Removes the transactions whose first key another group owns, and returns those that this node is responsible for.
+    fn take_misrouted<S: Store>(
+        &mut self,
+        ledger: &Ledger<S>,
+        executed: &Executed,
+    ) -> Vec<IdentifiedTransaction> {
+        let deferred = executed.deferred.iter().filter(|(_, stopped)| *stopped == Stopped::Elsewhere);
+        let mut misrouted: Vec<_> = deferred.filter_map(|(id, _)| self.mempool.get(id).cloned()).collect();
+        if ledger.has_just_lost_slots() {
+            misrouted =
+                self.mempool.iter().filter(|tx| ledger.is_elsewhere(&tx.transaction)).cloned().collect();
+        }
+        misrouted.retain(|tx| {
+            let is_own = self.forwarder.is_responsible(&tx.id());
+            self.remove(&tx.id());
+            is_own
+        });
+        misrouted
     }
 
     fn remove(&mut self, id: &TxId) {

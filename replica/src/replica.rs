@@ -151,6 +151,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             Event::Upgradable(protocol) => self.pipeline.set_upgradable(protocol),
             Event::Rejoin => self.on_rejoin(step),
             Event::Recover(certificate) => self.on_certificate(*certificate),
+            Event::Retired => self.pipeline.on_retired(step),
             Event::Leaving => {
                 self.pipeline.on_shutdown(step);
                 self.drive(step, [Input::Leaving]);

@@ -15,6 +15,7 @@ import { Account } from "./pages/account.js";
 import { Key } from "./pages/key.js";
 import { Validators } from "./pages/validators.js";
 import { Membership } from "./pages/membership.js";
+import { Slots } from "./pages/slots.js";
 import { Consensus } from "./pages/consensus.js";
 import { Network } from "./pages/network.js";
 import { Faults } from "./pages/faults.js";
@@ -24,6 +25,7 @@ const TABS = [
   ["", "Overview", Overview],
   ["validators", "Validators", Validators],
   ["membership", "Membership", Membership],
+  ["slots", "Slots", Slots],
   ["consensus", "Consensus", Consensus],
   ["network", "Network", Network],
   ["faults", "Faults", Faults],

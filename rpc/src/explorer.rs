@@ -97,6 +97,7 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| {
         "pages/network.js",
         "pages/overview.js",
         "pages/search.js",
+        "pages/slots.js",
         "pages/swimlanes.js",
         "pages/transaction.js",
         "pages/validators.js",

@@ -374,6 +374,18 @@ methods! {
     } -> view::KeyShardView, "slot and group.",
         {"key": "greeting", "encoding": "utf8"};
 
+    /// Lists the unfinished slot moves, the latest 20 finished ones, and the shards that are starting, draining or retired.
+    "shard_listMoves" ListMoves {} -> view::MoveList, "mapVersion, items (id, source, target, slots, stage), shards, nextGroup and rebalancer.",
+        {}, costs 2;
+
+    /// Returns a hosted shard's keys, bytes and recent load by slot. The load comes from the blocks of the last 30 seconds, or of
+    /// a shorter time if these have more than 200,000 key accesses.
+    "shard_getLoad" GetLoad {
+        /// The shard.
+        group "group": GroupId,
+    } -> view::SlotLoad, "keys, bytes, load, windowMs and hotKeys.",
+        {"group": 1}, costs 50;
+
     /// Lists the keys that undecided cross-shard transactions have locked in a group. A page may be short or empty if
     /// many transactions have finished: continue until nextCursor is null.
     "shard_locks" ListLocks {

@@ -36,7 +36,7 @@ pub use config::{FollowingConfig, RpcConfig, RpcStartError};
 pub use followed::{Followed, Heights, NewsSlice};
 pub use listen::{RpcServer, start, start_behind_proxies, start_with_tls};
 pub use listing::{
-    EvidenceFrom, EvidenceSlice, HistoryFrom, HistorySlice, ListFrom, TransactionSlice, Trial,
+    EvidenceFrom, EvidenceSlice, HistoryFrom, HistoryOwner, HistorySlice, ListFrom, TransactionSlice, Trial,
 };
 pub use metrics::start_metrics;
 pub use tls::{TlsIdentity, TlsIdentityError};

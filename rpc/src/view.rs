@@ -10,6 +10,7 @@ mod explain;
 mod fault;
 mod listing;
 mod membership;
+mod moves;
 mod network;
 mod news;
 mod node;
@@ -35,6 +36,7 @@ pub use membership::{
     ChannelView, EpochLinks, GroupMembership, HostedGroup, MembershipView, RecoveryAccepted, SignerPage,
     SignerView, Standing, ValidatorEntry, ValidatorState,
 };
+pub use moves::{HotKey, MoveList, MoveState, MoveView, RebalancerView, ShardChange, ShardState, SlotLoad};
 pub use network::{
     ConsensusStatusView, Direction, MempoolStatus, MempoolView, NetInfo, PeerList, PeerView,
     ValidatorSetView, ValidatorView,

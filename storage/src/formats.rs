@@ -16,6 +16,7 @@ pub(crate) const LEDGER: Formats = Formats {
         Step { format: PRUNED_LEDGER, passes: &[] },
         Step { format: SNAPSHOT_LEDGER, passes: &[] },
         Step { format: EPOCH_LEDGER, passes: &[] },
+        Step { format: MOVE_LEDGER, passes: &[] },
     ],
 };
 /// The format of a ledger that has been pruned: it has a floor, and values inside the history index.
@@ -24,6 +25,8 @@ pub(crate) const PRUNED_LEDGER: u32 = 4;
 pub(crate) const SNAPSHOT_LEDGER: u32 = 5;
 /// The format of a ledger with blocks or records of protocol version 2.
 pub(crate) const EPOCH_LEDGER: u32 = 6;
+/// The format of a ledger with blocks or records of slot moves.
+pub(crate) const MOVE_LEDGER: u32 = 7;
 
 /// Key of the format number (big-endian `u32`) in the `default` column family.
 pub(crate) const FORMAT_KEY: &[u8] = b"format";

@@ -22,7 +22,7 @@ pub use snapshot::LedgerSnapshot;
 
 use crate::database::Trees;
 use crate::error::StorageError;
-use crate::formats::{EPOCH_LEDGER, SNAPSHOT_LEDGER};
+use crate::formats::{EPOCH_LEDGER, MOVE_LEDGER, SNAPSHOT_LEDGER};
 use crate::instance::Instance;
 use crate::keys;
 use crate::options::{FailureHandler, Family, Shape};
@@ -32,6 +32,9 @@ use std::borrow::Borrow;
 use std::fmt;
 use std::sync::Arc;
 use witan_ledger::BlockCommit;
+use witan_ledger::records::Record;
+use witan_types::Key;
+use witan_types::action::MOVES_PROTOCOL;
 use witan_types::codec::encode_onto;
 use witan_types::{Epoch, GroupId, Height, IdentifiedTransaction, Seal, Wire};
 
@@ -195,8 +198,9 @@ impl LedgerStore {
         batch.put_cf(self.instance.family(BLOCKS), &at_height, compress(&block_bytes));
         batch.put_cf(self.instance.family(OUTCOMES), &at_height, commit.outcome.encode());
         batch.put(self.meta_key(TIP), height.to_be_bytes());
-        let format =
-            uses_epochs(commit).then_some(EPOCH_LEDGER).or(has_references.then_some(SNAPSHOT_LEDGER));
+        let format = (uses_moves(commit).then_some(MOVE_LEDGER))
+            .or(uses_epochs(commit).then_some(EPOCH_LEDGER))
+            .or(has_references.then_some(SNAPSHOT_LEDGER));
         let raises_format = format.is_some() && self.instance.format()? < format;
         // The lock keeps a concurrent pruning step from lowering the format again.
         let floors = raises_format.then(|| self.trees.lock_floors());
@@ -270,4 +274,26 @@ fn uses_epochs(BlockCommit { block, outcome, .. }: &BlockCommit) -> bool {
         || outcome.next_epoch.is_some()
         || block.payload.envelopes.iter().any(|envelope| envelope.seal.outcome.epoch > Epoch(1))
         || (outcome.group == GroupId::ROOT && has_actions())
+}
+
+/// Whether a release of protocol version 2 would misread a block.
+fn uses_moves(BlockCommit { block, outcome, changes, .. }: &BlockCommit) -> bool {
+    let mut actions = block.payload.transactions().filter_map(|known| known.transaction.action());
+    changes.iter().map(|(key, _)| key).take_while(|key| key.is_reserved()).any(is_of_moves)
+        || (outcome.group == GroupId::ROOT && actions.any(|action| action.protocol() >= MOVES_PROTOCOL))
+}
+
+/// Whether a key names one of the records with which a group starts to take part in moves.
+fn is_of_moves(key: &Key) -> bool {
+    matches!(
+        Record::of(key),
+        Some(
+            Record::Move(_)
+                | Record::Transfer(_)
+                | Record::Owners
+                | Record::Markers
+                | Record::Shard(_)
+                | Record::Rebalancer
+        )
+    )
 }

@@ -12,7 +12,7 @@ use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 use witan_ledger::snapshot::Part;
 use witan_types::codec::bounded;
-use witan_types::genesis::MAX_GROUPS;
+use witan_types::genesis::MAX_GROUP_IDS;
 use witan_types::{ChainId, GroupId, Height, Wire};
 
 /// The start of every version's tag.
@@ -27,12 +27,12 @@ pub struct Manifest {
     /// The chain.
     pub chain: ChainId,
     /// The groups in ascending order, with the heights of their states.
-    #[borsh(deserialize_with = "bounded::<MAX_GROUPS, _, _>")]
+    #[borsh(deserialize_with = "bounded::<MAX_GROUP_IDS, _, _>")]
     pub groups: Vec<(GroupId, Height)>,
 }
 
 impl Wire for Manifest {
-    const MAX_BYTES: usize = 32 + 4 + 12 * MAX_GROUPS;
+    const MAX_BYTES: usize = 32 + 4 + 12 * MAX_GROUP_IDS;
 }
 
 /// The reason that a file cannot be read as a snapshot.

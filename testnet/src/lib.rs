@@ -46,3 +46,4 @@ pub mod sim {
         pub use witan_checks::Promise;
     }
 }
+pub use witan_checks::slot_map;

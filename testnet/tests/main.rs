@@ -9,6 +9,7 @@ mod sim_configuration;
 mod sim_crossing;
 mod sim_epochs;
 mod sim_fairness;
+mod sim_moves;
 mod sim_pipeline;
 mod sim_planted_faults;
 mod sim_promises;

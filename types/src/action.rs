@@ -1,4 +1,4 @@
-//! Actions: the changes that protocol version 2 adds, for validators, engines, recovery and permissions.
+//! Actions: the changes that protocol versions after the first add, for validators, engines, recovery, permissions and slots.
 
 use crate::account::Account;
 use crate::codec::{bounded, bounded_bytes};
@@ -15,9 +15,13 @@ use serde::{Deserialize, Serialize};
 /// The protocol version of every network's first epochs.
 pub const FIRST_PROTOCOL: u32 = 1;
 /// The newest protocol version that this release implements.
-pub const NEWEST_PROTOCOL: u32 = 2;
-/// The protocol version that introduced every action but [`Action::Upgrade`].
+pub const NEWEST_PROTOCOL: u32 = 3;
+/// The protocol version that introduced the actions on validators, engines and permissions.
 pub const ACTIONS_PROTOCOL: u32 = 2;
+/// The protocol version that introduced slot moves, and adding and retiring shards.
+pub const MOVES_PROTOCOL: u32 = 3;
+/// The maximum number of slot ranges in one action: one for each slot.
+pub const MAX_ACTION_RANGES: usize = 4096;
 /// The maximum number of accounts in one action.
 pub const MAX_ACTION_ACCOUNTS: usize = 256;
 
@@ -137,6 +141,83 @@ pub enum Action {
         /// The log with which the validator will vote.
         log: LogId,
     },
+    /// Moves slots to other shards. Each pair of source and target becomes one move.
+    MoveSlots {
+        /// The slots and their new owners, in ascending order without overlap.
+        #[borsh(deserialize_with = "bounded::<MAX_ACTION_RANGES, _, _>")]
+        ranges: Vec<SlotAssignment>,
+    },
+    /// Cancels a move, unless its target has already accepted the slots.
+    CancelMove {
+        /// The move.
+        id: u32,
+    },
+    /// Adds a shard without slots.
+    AddShard {
+        /// The lowest ID that no group has ever had.
+        group: GroupId,
+        /// Its engine.
+        engine: EngineKind,
+        /// Its members, in ascending order.
+        #[borsh(deserialize_with = "bounded::<MAX_VALIDATORS, _, _>")]
+        places: Vec<ValidatorIndex>,
+    },
+    /// Starts moves like `moveSlots`, and retires a shard once it has no slots. A later move to that shard keeps it.
+    DrainShard {
+        /// The shard.
+        group: GroupId,
+        /// The new owners of its slots.
+        #[borsh(deserialize_with = "bounded::<MAX_ACTION_RANGES, _, _>")]
+        ranges: Vec<SlotAssignment>,
+    },
+    /// Lets one account start moves without further approvals.
+    SetRebalancer {
+        /// The account.
+        #[serde(with = "text")]
+        #[cfg_attr(feature = "schema", schemars(with = "Account"))]
+        account: Account,
+        /// The maximum number of slots in one plan, or 0 to revoke the permission.
+        max_slots: u16,
+        /// The minimum block time between two plans.
+        interval_seconds: u32,
+    },
+    /// The rebalancer's own request to move slots. It needs no operator, and creates no configuration version.
+    Rebalance {
+        /// The version of the slot map for which it was planned. The request is void under any other.
+        map_version: u64,
+        /// The slots and their new owners, in ascending order without overlap.
+        #[borsh(deserialize_with = "bounded::<MAX_ACTION_RANGES, _, _>")]
+        ranges: Vec<SlotAssignment>,
+    },
+}
+
+impl Action {
+    /// The oldest protocol version that permits this action.
+    pub fn protocol(&self) -> u32 {
+        match self {
+            Action::Upgrade { .. } => FIRST_PROTOCOL,
+            Action::MoveSlots { .. }
+            | Action::CancelMove { .. }
+            | Action::AddShard { .. }
+            | Action::DrainShard { .. }
+            | Action::SetRebalancer { .. }
+            | Action::Rebalance { .. } => MOVES_PROTOCOL,
+            _ => ACTIONS_PROTOCOL,
+        }
+    }
+}
+
+/// A range of slots and the shard that is to own it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct SlotAssignment {
+    /// The first slot.
+    pub first: u16,
+    /// The last slot, inclusive.
+    pub last: u16,
+    /// The new owner.
+    pub to: GroupId,
 }
 
 /// A new epoch that operators impose on a group, in place of the one that its own quorum would have ended.
@@ -175,8 +256,9 @@ pub struct Survivor {
     pub log: LogId,
 }
 
-/// The encoded size of the largest action, a recovery.
-pub(crate) const MAX_ACTION_BYTES: usize = 64 + MAX_VALIDATORS * (2 + 4 + MAX_NAME_BYTES + 3 * 32);
+/// The encoded size of the largest action, which moves slots. The next largest is a recovery.
+pub(crate) const MAX_ACTION_BYTES: usize = 64 + 8 * MAX_ACTION_RANGES;
+const _: () = assert!(64 + MAX_VALIDATORS * (2 + 4 + MAX_NAME_BYTES + 3 * 32) <= MAX_ACTION_BYTES);
 
 fn bounded_validator<R: Read>(reader: &mut R) -> Result<GenesisValidator, Error> {
     let name = String::from_utf8(bounded_bytes::<MAX_NAME_BYTES, _>(reader)?)

@@ -23,6 +23,8 @@ use std::str::FromStr;
 
 /// The most groups that genesis may list, the root group included.
 pub const MAX_GROUPS: usize = 65;
+/// The maximum number of groups in a network's life, including retired ones, whose IDs are never reused.
+pub const MAX_GROUP_IDS: usize = 256;
 /// The most followers that genesis may list.
 pub const MAX_FOLLOWERS: usize = 1024;
 

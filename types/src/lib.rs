@@ -66,7 +66,7 @@ pub mod seal;
 pub mod transaction;
 
 pub use account::Account;
-pub use action::{Action, FIRST_PROTOCOL, LogId, NEWEST_PROTOCOL, Recovery, Survivor};
+pub use action::{Action, FIRST_PROTOCOL, LogId, NEWEST_PROTOCOL, Recovery, SlotAssignment, Survivor};
 pub use batch::{Batch, BatchName, HeldBatch, Holders};
 pub use block::{Block, Header, Payload};
 pub use change::{Change, ChangeKind};

@@ -42,7 +42,7 @@ pub(super) fn epochs_of(proof: Option<&ProofView>) -> Vec<(GroupId, Epoch)> {
         .collect()
 }
 
-/// Fields to add to a document. There are none while it rests on first epochs only.
+/// Fields to add to a document. There are none while it rests on the epochs of genesis only.
 #[derive(Default)]
 pub(super) struct EpochProofs(Map<String, Value>);
 
@@ -56,7 +56,11 @@ impl EpochProofs {
         needed: Vec<(GroupId, Epoch)>,
     ) -> Result<EpochProofs, CliError> {
         if needed.iter().all(|(_, epoch)| *epoch == Epoch(1)) {
-            return Ok(EpochProofs::default());
+            // Every genesis has the groups 0 and 1.
+            let last = needed.iter().map(|(group, _)| *group).max().unwrap_or(GroupId::ROOT);
+            if last.0 <= 1 || client.genesis().await.map_err(failed)?.genesis.engine(last).is_some() {
+                return Ok(EpochProofs::default());
+            }
         }
         let mut proofs = Vec::new();
         // First epochs are included for verifiers that start from a checkpoint.

@@ -1,6 +1,6 @@
 //! The steps that every governance command shares: print the plan, approve it, and wait until it is in force.
 
-mod approvals;
+pub(super) mod approvals;
 mod nodes;
 mod plan;
 mod progress;
@@ -84,8 +84,10 @@ impl Report {
         context.output.result(self, || self.describe(context));
     }
 
-    fn describe(&self, context: &Context) -> String {
-        let (version, list) = (self.plan.version, context.command("validator list"));
+    pub(super) fn describe(&self, context: &Context) -> String {
+        let is_move = self.plan.action.protocol() == witan_types::action::MOVES_PROTOCOL;
+        let (version, list) =
+            (self.plan.version, context.command(if is_move { "shard moves" } else { "validator list" }));
         match self.status {
             Status::Unchanged => "Nothing to do: the network is already configured this way.".into(),
             Status::Planned => "Dry run: nothing was signed.".into(),
@@ -147,9 +149,13 @@ pub(super) async fn propose(
 ) -> Result<(Report, Option<Goal>), CliError> {
     let mut node = nodes.best(context).await?;
     let mut plan = Plan::new(&node.view, action.clone(), options.force)?;
-    if node.view.protocol < ACTIONS_PROTOCOL && !matches!(action, Action::Upgrade { .. }) && plan.changes {
+    if node.view.protocol < action.protocol() && plan.changes {
         if !nodes.is_local() || options.from.is_some() {
-            return Err(needs_upgrade(&node.view, &context.command("chain upgrade --from KEY")));
+            return Err(needs_version(
+                action.protocol(),
+                &node.view,
+                &context.command("chain upgrade --from KEY"),
+            ));
         }
         if options.dry_run {
             plan.notes.push(format!("The network is first upgraded to protocol version {NEWEST_PROTOCOL}."));
@@ -172,8 +178,12 @@ pub(super) async fn propose(
 
 /// The error for a network whose protocol version is too old for a command.
 pub(super) fn needs_upgrade(view: &MembershipView, command: &str) -> CliError {
+    needs_version(ACTIONS_PROTOCOL, view, command)
+}
+
+fn needs_version(needed: u32, view: &MembershipView, command: &str) -> CliError {
     CliError::failed(format!(
-        "this needs protocol version {ACTIONS_PROTOCOL}, and the network runs version {}: first approve `{command}` with \
+        "this needs protocol version {needed}, and the network runs version {}: first approve `{command}` with \
          {} of the keys that govern it",
         view.protocol, view.authority.threshold
     ))

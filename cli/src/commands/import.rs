@@ -35,7 +35,6 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
-use witan_ledger::{first_owner, slot_of};
 use witan_types::{Account, Key};
 
 const EXAMPLE: &str = "\
@@ -147,8 +146,9 @@ async fn load(
     let mut records = input.records(Some(signer)).map_err(|error| args.file_error(&error))?;
     let lifetime_ms = LIFETIME_MS.min(genesis.genesis.parameters.max_tx_lifetime_ms / 2);
     let signing = Signing { chain: genesis.chain, key, lifetime_ms, salt: rand::random };
-    let network = genesis.genesis.clone();
-    let home = move |key: &[u8]| first_owner(&network, slot_of(&Key(key.to_vec())));
+    // Slots that move meanwhile only make some transactions cross shards.
+    let slots = witan_testnet::slot_map(&pool.shards().await.map_err(failed)?);
+    let home = move |key: &[u8]| slots.owner(&Key(key.to_vec()));
     let groups = Groups::new(move || records.next_line(), Box::new(home));
     screen.start_loading(input.survey.rows - input.survey.skipped_rows());
     let started = Instant::now();

@@ -1,13 +1,19 @@
 //! `witan shard`: which group holds what.
 
+mod auto;
+mod lifecycle;
+mod moves;
+mod rebalance;
+
 use crate::commands::contact::Contact;
+use crate::commands::governance::{Nodes, Options};
 use crate::commands::remote::{failed, with_encoding, write_readable};
 use crate::commands::tx::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
-use witan_rpc::{LockPage, ShardView};
-use witan_types::GroupId;
+use witan_rpc::{LockPage, ShardView, SlotRange};
+use witan_types::{EngineKind, GroupId, SlotAssignment};
 
 const EXAMPLE: &str = "\
 Example:
@@ -15,13 +21,14 @@ Example:
   witan shard for-key greeting
   witan shard for-key '{order-7}/state'    Keys with the same {tag} share a slot
   witan shard locks --group 1
+  witan shard add && witan shard rebalance --apply
 
 Each key hashes to one of 4096 slots. A shard is a consensus group that owns slots.";
 
 /// Locks on a page.
 const PAGE: usize = 1_000;
 
-/// Show shards, key placement and locks.
+/// Show shards, key placement and locks; add and drain shards, and move slots.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
@@ -56,6 +63,59 @@ enum What {
         #[arg(long)]
         hex: bool,
     },
+    /// Add a shard without slots
+    #[command(
+        after_help = "Example:\n  witan shard add --engine pbft --members n0,n1,n2,n3\n  witan shard rebalance --apply"
+    )]
+    Add {
+        /// Its engine: hotstuff, pbft or raft (permissioned networks only) [default: that of the newest shard]
+        #[arg(long)]
+        engine: Option<EngineKind>,
+        /// Its validators, by name [default: all]
+        #[arg(long, value_delimiter = ',', value_name = "NAMES")]
+        members: Vec<String>,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Move a range of slots to another shard
+    #[command(after_help = "Example:\n  witan shard move --slots 0..511 --to 2")]
+    Move {
+        /// First and last slot, inclusive, or a single slot
+        #[arg(long, value_name = "FIRST..LAST", value_parser = moves::slot_range)]
+        slots: (u16, u16),
+        /// Group number of the new owner
+        #[arg(long, value_name = "GROUP")]
+        to: u32,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Move all slots of a shard to the others, and retire it
+    #[command(after_help = "Example:\n  witan shard drain 3")]
+    Drain {
+        /// Group number of the shard
+        group: u32,
+        #[command(flatten)]
+        options: Options,
+    },
+    /// Plan the moves that balance the shards, and optionally run them
+    #[command(
+        after_help = "Example:\n  witan shard rebalance --by load\n  witan shard rebalance --by keys --apply"
+    )]
+    Rebalance(rebalance::Args),
+    /// Rebalance automatically, within limits that operators approve
+    #[command(subcommand, after_help = auto::EXAMPLE)]
+    Auto(auto::What),
+    /// Show the progress of slot moves
+    #[command(after_help = "Example:\n  witan shard moves")]
+    Moves,
+    /// Cancel a move whose target has not accepted the slots yet
+    #[command(after_help = "Example:\n  witan shard cancel 4")]
+    Cancel {
+        /// Number of the move, from `witan shard moves`
+        id: u32,
+        #[command(flatten)]
+        options: Options,
+    },
 }
 
 /// Asks and prints.
@@ -78,6 +138,16 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             let page = locks(&contact, GroupId(group), limit).await?;
             show_locks(page, hex, context)?;
         }
+        What::Move { slots: (first, last), to, options } => {
+            let range = SlotAssignment { first, last, to: GroupId(to) };
+            moves::run(&Nodes::find(context)?, &[range], &options, context).await?.print(context);
+        }
+        What::Add { engine, members, options } => lifecycle::add(engine, &members, &options, context).await?,
+        What::Drain { group, options } => lifecycle::drain(GroupId(group), &options, context).await?,
+        What::Auto(what) => auto::run(what, context).await?,
+        What::Rebalance(args) => rebalance::run(&args, context).await?,
+        What::Moves => moves::list(context).await?,
+        What::Cancel { id, options } => moves::cancel(id, &options, context).await?,
     }
     Ok(())
 }
@@ -121,10 +191,22 @@ fn show_locks(mut page: LockPage, hex: bool, context: &Context) -> Result<(), Cl
 fn table(shards: &[ShardView]) -> Table {
     let mut table = Table::new(["GROUP", "ENGINE", "SLOTS", "COUNT"]);
     for shard in shards {
-        let ranges = shard.slots.iter().map(|range| format!("{}-{}", range.first, range.last));
-        let ranges: Vec<String> = ranges.collect();
-        let count: u32 = shard.slots.iter().map(|range| u32::from(range.last - range.first) + 1).sum();
-        table.row([shard.group.to_string(), shard.engine.label(), ranges.join(" "), count.to_string()]);
+        let (ranges, count) = describe_slots(&shard.slots);
+        table.row([shard.group.to_string(), shard.engine.label(), ranges, count.to_string()]);
     }
     table
+}
+
+/// The first few ranges as text, and the number of slots in all of them.
+fn describe_slots(ranges: &[SlotRange]) -> (String, usize) {
+    const SHOWN: usize = 4;
+    let mut words: Vec<String> =
+        ranges.iter().take(SHOWN).map(|it| format!("{}-{}", it.first, it.last)).collect();
+    words.extend(
+        ranges.len().checked_sub(SHOWN).filter(|more| *more > 0).map(|more| format!("and {more} more")),
+    );
+    (
+        if words.is_empty() { "none".into() } else { words.join(" ") },
+        ranges.iter().map(|it| (it.first..=it.last).len()).sum(),
+    )
 }

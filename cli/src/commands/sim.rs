@@ -69,7 +69,7 @@ struct RunArgs {
     #[arg(
         value_name = "FILE",
         conflicts_with_all = [
-            "nodes", "engine", "shards", "group_engines", "root", "prune", "epochs", "group_nodes",
+            "nodes", "engine", "shards", "group_engines", "root", "prune", "epochs", "moves", "reshard", "group_nodes",
             "seeds", "time", "byzantine", "signatures"
         ]
     )]
@@ -95,6 +95,12 @@ struct RunArgs {
     /// Change validators, keys and engines during the faults, and make validators lose their disks and rejoin
     #[arg(long)]
     epochs: bool,
+    /// Like --epochs, but mostly move slots between the shards, of which there are at least two
+    #[arg(long)]
+    moves: bool,
+    /// Like --moves, and also add shards and drain some until they retire
+    #[arg(long, conflicts_with = "prune")]
+    reshard: bool,
     /// Members of individual groups, such as 1=n0+n1+n2+n3 [default: all validators]
     #[arg(long, value_name = "GROUP=NODE+..,..", value_delimiter = ',', value_parser = group_nodes)]
     group_nodes: Vec<(GroupId, Vec<u16>)>,
@@ -177,6 +183,8 @@ impl RunArgs {
         let plan = if self.prune { Plan::Pruning(None) } else { Plan::Drawn };
         let scenario = Scenario { engines, members, root: self.root, plan, ..scenario };
         let scenario = if self.epochs { scenario.with_epochs() } else { scenario };
+        let scenario = if self.moves { scenario.with_moves() } else { scenario };
+        let scenario = if self.reshard { scenario.with_resharding() } else { scenario };
         scenario.signed(self.signatures).under(attacks)
     }
 

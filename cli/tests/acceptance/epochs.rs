@@ -298,12 +298,7 @@ fn restricted_signers_and_quotas_hold_on_every_shard() {
 #[test]
 fn stored_homes_of_protocol_2_open_and_replay_from_genesis() {
     from_nothing(EngineKind::HotStuff, async |_| {
-        let folder = tempfile::tempdir().unwrap();
-        let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/acceptance/fixtures/protocol-2.tar.gz");
-        let tar =
-            std::process::Command::new("tar").args(["-xzf", archive, "-C", text(folder.path())]).status();
-        assert!(tar.unwrap().success());
-        let mut testnet = Testnet::open(folder);
+        let mut testnet = Testnet::unpack("protocol-2");
         let proof = testnet.network.folder().join("proof.json");
         assert_eq!(json(&testnet, &format!("verify {}", text(&proof))).await["verified"], true);
         json(&testnet, "testnet up --detach --port-base 0").await;

@@ -50,6 +50,7 @@ mod lifecycle;
 mod listing;
 mod load;
 mod mistakes;
+mod moves;
 mod network;
 mod operator_input;
 mod outcome;

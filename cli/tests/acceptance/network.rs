@@ -166,6 +166,16 @@ impl Testnet {
         Testnet { network, folder: Some(folder) }
     }
 
+    /// Opens a copy of a stored network in `fixtures`.
+    pub(crate) fn unpack(name: &str) -> Testnet {
+        let folder = tempfile::tempdir().unwrap();
+        let archive = format!("{}/tests/acceptance/fixtures/{name}.tar.gz", env!("CARGO_MANIFEST_DIR"));
+        let tar =
+            std::process::Command::new("tar").args(["-xzf", &archive, "-C"]).arg(folder.path()).status();
+        assert!(tar.unwrap().success());
+        Testnet::open(folder)
+    }
+
     /// A file of the story's own.
     pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.network.folder().parent().unwrap().join(name)

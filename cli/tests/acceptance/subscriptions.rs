@@ -41,7 +41,7 @@ const LAGGED: &[u8] = br#""type":"lagged""#;
 const PATIENCE: Duration = Duration::from_secs(60);
 
 impl Testnet {
-    async fn subscriber(&self, node: &str) -> Subscriber {
+    pub(crate) async fn subscriber(&self, node: &str) -> Subscriber {
         Subscriber::connect(self.client(node).url()).await.unwrap()
     }
 }

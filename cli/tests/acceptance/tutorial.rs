@@ -97,6 +97,11 @@ fn every_step_of_the_page_on_changes_prints_what_the_page_shows() {
     follow(include_str!("../../../docs/changing.md"));
 }
 
+#[test]
+fn every_step_of_the_page_on_resharding_prints_what_the_page_shows() {
+    follow(include_str!("../../../docs/resharding.md"));
+}
+
 fn follow(page: &str) {
     let _slot = crate::slots::Slot::take();
     let folder = Folder(tempfile::tempdir().unwrap());

@@ -161,8 +161,8 @@ export class Epochs {
     if (ofGroup === undefined) {
       throw new MissingEpochError(
         "UNKNOWN_GROUP",
-        `the validators of group ${group} are unknown: either genesis has no such group, or verification started from a ` +
-          "checkpoint and the group's epoch record must be verified first",
+        `the validators of group ${group} are unknown: if it was added after genesis, or verification started from a ` +
+          "checkpoint, verify its epoch's record first, or use an OnlineVerifier",
         group,
         epoch,
       );

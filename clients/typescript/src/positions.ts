@@ -2,8 +2,11 @@
 // nothing when the connection was lost goes on where it stood too. The counterpart of rpc/src/client/subscriber.rs.
 
 import { shown } from "./bytes.js";
-import { TransportError, isObject } from "./errors.js";
-import { MAX_GROUPS } from "./wire.js";
+import { TransportError, WitanError, isObject } from "./errors.js";
+import { ERROR_CODES } from "./rpc-types.js";
+import { MAX_GROUPS, MAX_GROUP_IDS } from "./wire.js";
+
+const METHOD_NOT_FOUND = -32601;
 
 /** A place in a chain: what comes next there. `index` news of that block were told already. */
 export interface Position {
@@ -19,8 +22,9 @@ export type From = number | Position[];
 export type Call = (method: string, params: object) => Promise<unknown>;
 
 /**
- * The parameters with a position of every group they are about: those given, and the next block of any other. Parameters of a
- * subscription that reads no chains, or that the node will refuse, stay as they are.
+ * The parameters with a position of every group they are about: those given, and the next block of any other. A subscription
+ * that resumes begins at block 1 of an added shard that it has no position in, because that shard appeared while it was away.
+ * Parameters of a subscription that reads no chains, or that the node will refuse, stay as they are.
  */
 export async function withPositions(name: string, params: unknown, call: Call): Promise<unknown> {
   const readsChains = name !== "consensus_subscribe" && isObject(params) && params["txId"] === undefined;
@@ -32,10 +36,14 @@ export async function withPositions(name: string, params: unknown, call: Call): 
     return group === undefined ? params : { ...params, from: [{ group, height: from }] };
   }
   const positions = [...(from ?? [])];
-  for (const one of group === undefined ? await groupsOf(call) : [group]) {
-    if (!positions.some((position) => position.group === one)) {
-      positions.push({ group: one, height: await nextHeight(one, call) });
-    }
+  const covered = group === undefined ? await groupsOf(call) : [group];
+  const missing = covered.filter((one) => !positions.some((position) => position.group === one));
+  const unseen = group === undefined && from !== undefined ? await addedAmong(missing, call) : [];
+  for (const one of missing) {
+    positions.push({ group: one, height: unseen.includes(one) ? 1 : await nextHeight(one, call) });
+  }
+  if (group === undefined && from === undefined) {
+    positions.push(...(await retiredEnds(covered, call)));
   }
   return { ...params, from: positions };
 }
@@ -53,6 +61,44 @@ async function groupsOf(call: Call): Promise<number[]> {
   }
   return groups;
 }
+
+/** Those of the groups that were added after genesis. */
+async function addedAmong(groups: number[], call: Call): Promise<number[]> {
+  // Every genesis has the groups 0 and 1.
+  if (groups.every((group) => group <= 1)) {
+    return [];
+  }
+  const genesis = await call("chain_getGenesis", {});
+  const first = isObject(genesis) ? genesis["groups"] : undefined;
+  if (!Array.isArray(first)) {
+    throw new TransportError(`chain_getGenesis returned no list of groups: ${shown(genesis)}`);
+  }
+  return groups.filter((group) => group >= first.length);
+}
+
+/** The ends of the added shards that have retired on this node. Without a position, the node would replay them from block 1. */
+async function retiredEnds(running: number[], call: Call): Promise<Position[]> {
+  const moves = await call("shard_listMoves", {}).catch(ignoring(METHOD_NOT_FOUND));
+  const shards = isObject(moves) && Array.isArray(moves["shards"]) ? moves["shards"].slice(0, MAX_GROUP_IDS) : [];
+  // A leaving shard may retire between two calls, so the stage does not decide.
+  const stopped = shards
+    .map((one: unknown) => (isObject(one) ? one["group"] : undefined))
+    .filter(isPlace)
+    .filter((group) => !running.includes(group));
+  const ends: Position[] = [];
+  for (const group of await addedAmong(stopped, call)) {
+    const height = await nextHeight(group, call).catch(ignoring(ERROR_CODES.NotHosted));
+    if (height !== undefined) {
+      ends.push({ group, height });
+    }
+  }
+  return ends;
+}
+
+const ignoring = (code: number) => (error: unknown) => {
+  if (error instanceof WitanError && error.code === code) return undefined;
+  throw error;
+};
 
 /** The height of the block that a group makes next. */
 async function nextHeight(group: number, call: Call): Promise<number> {

@@ -114,6 +114,42 @@ export type Action = {
   /** The log with which the validator will vote. */
   log: LogId;
   type: "enrol";
+} | {
+  /** The slots and their new owners, in ascending order without overlap. */
+  ranges: SlotAssignment[];
+  type: "moveSlots";
+} | {
+  /** The move. */
+  id: number;
+  type: "cancelMove";
+} | {
+  /** Its engine. */
+  engine: EngineKind;
+  /** The lowest ID that no group has ever had. */
+  group: GroupId;
+  /** Its members, in ascending order. */
+  places: ValidatorIndex[];
+  type: "addShard";
+} | {
+  /** The shard. */
+  group: GroupId;
+  /** The new owners of its slots. */
+  ranges: SlotAssignment[];
+  type: "drainShard";
+} | {
+  /** The account. */
+  account: Account;
+  /** The minimum block time between two plans. */
+  intervalSeconds: number;
+  /** The maximum number of slots in one plan, or 0 to revoke the permission. */
+  maxSlots: number;
+  type: "setRebalancer";
+} | {
+  /** The version of the slot map for which it was planned. The request is void under any other. */
+  mapVersion: number;
+  /** The slots and their new owners, in ascending order without overlap. */
+  ranges: SlotAssignment[];
+  type: "rebalance";
 };
 
 /** A change that has approvals but has not taken effect. */
@@ -854,6 +890,16 @@ export type HostedGroup = {
   voters: string[];
 };
 
+/** A much used key. */
+export type HotKey = {
+  /** The key, as hex. */
+  key: Bytes;
+  /** Its accesses per minute. */
+  load: number;
+  /** Its slot. */
+  slot: number;
+};
+
 /** A key's slot and shard: the result of `shard_forKey`. */
 export type KeyShardView = {
   /** The group that owns the slot. */
@@ -1046,6 +1092,45 @@ export type MempoolView = {
   maxTransactions: number;
   /** The number of waiting transactions. */
   transactions: number;
+};
+
+/** The result of `shard_listMoves`. */
+export type MoveList = {
+  /** All unfinished moves and the latest finished ones, by ascending id. */
+  items: MoveView[];
+  /** The version of the slot map, which rises by one with each move that changes it. */
+  mapVersion: number;
+  /** The number of the next shard to be added. */
+  nextGroup: GroupId;
+  /** The account that may move slots without approvals, if there is one. */
+  rebalancer?: RebalancerView | null;
+  /** The shards that are not simply active, including the retired ones, in ascending order. */
+  shards: ShardChange[];
+};
+
+/**
+ * The stage of a move. A node that does not host the source reports `copying` for `waiting`, `draining` and `frozen`.
+ */
+export type MoveState = "planned" | "copying" | "waiting" | "draining" | "frozen" | "cleaning" | "done" | "cancelling" | "cancelled";
+
+/** A move of slots from one shard to another. */
+export type MoveView = {
+  /** In the stage `waiting`: the block time from which the source drains the slots. */
+  drainAtMs?: number | null;
+  /** The move's number, from 1. */
+  id: number;
+  /** Why the move does not advance and what helps, if this node can tell. */
+  obstacle?: string | null;
+  /** The number of entries sent, including changes. Present while this node's replica of the source sends. */
+  sentEntries?: number | null;
+  /** The slots, as ranges in order. */
+  slots: SlotRange[];
+  /** The shard that gives up the slots. */
+  source: GroupId;
+  /** How far it has come. */
+  stage: MoveState;
+  /** The shard that receives them. */
+  target: GroupId;
 };
 
 /** This node's network information: the result of `net_info`. */
@@ -1248,6 +1333,18 @@ export type ReadView = {
   version: Decimal;
 };
 
+/** The permission to move slots without approvals. */
+export type RebalancerView = {
+  /** The account. */
+  account: Account;
+  /** The minimum time between two plans. */
+  intervalSeconds: number;
+  /** The maximum number of slots in one plan. */
+  maxSlots: number;
+  /** The block time from which the next plan may start. */
+  nextAtMs: number;
+};
+
 /** A new epoch that operators impose on a group, in place of the one that its own quorum would have ended. */
 export type Recovery = {
   /** The ID of that block. */
@@ -1324,11 +1421,24 @@ export type SealView = {
   stateRoot: Hash;
 };
 
+/** A shard that is being added or drained, or is retired. */
+export type ShardChange = {
+  /** The shard. */
+  group: GroupId;
+  /** Why it does not advance and what helps, if this node can tell. */
+  obstacle?: string | null;
+  /** Its stage. */
+  stage: ShardState;
+};
+
 /** The shards: the result of `shard_list`. */
 export type ShardList = {
   /** One item per shard, in ascending order. */
   items: ShardView[];
 };
+
+/** The stage of a shard that is not simply active. */
+export type ShardState = "starting" | "draining" | "leaving" | "retired";
 
 /** A shard: a group that owns keys. */
 export type ShardView = {
@@ -1418,6 +1528,32 @@ export type SimulationView = {
   txId: TxId;
   /** The predicted writes, by group and then in key order. */
   writes: WriteView[];
+};
+
+/** A range of slots and the shard that is to own it. */
+export type SlotAssignment = {
+  /** The first slot. */
+  first: number;
+  /** The last slot, inclusive. */
+  last: number;
+  /** The new owner. */
+  to: GroupId;
+};
+
+/** The result of `shard_getLoad`. Each list has one number for each slot. */
+export type SlotLoad = {
+  /**
+   * The size of these keys and their entries. For a shard with over 50,000 keys it is estimated from the first 50,000.
+   */
+  bytes: number[];
+  /** The most used keys, busiest first. */
+  hotKeys: HotKey[];
+  /** The number of keys in the slots that the shard holds; 0 for the others. */
+  keys: number[];
+  /** Key accesses per minute by the transactions that the shard admitted, including their keys in other shards. */
+  load: number[];
+  /** The time over which the load was measured. */
+  windowMs: number;
 };
 
 /** A contiguous range of slots. */
@@ -2108,6 +2244,25 @@ export interface Methods {
       encoding?: Encoding;
     };
     result: KeyShardView;
+  };
+  /**
+   * Lists the unfinished slot moves, the latest 20 finished ones, and the shards that are starting, draining or
+   * retired.
+   */
+  shard_listMoves: {
+    params: {};
+    result: MoveList;
+  };
+  /**
+   * Returns a hosted shard's keys, bytes and recent load by slot. The load comes from the blocks of the last 30
+   * seconds, or of a shorter time if these have more than 200,000 key accesses.
+   */
+  shard_getLoad: {
+    params: {
+      /** The shard. */
+      group: GroupId;
+    };
+    result: SlotLoad;
   };
   /**
    * Lists the keys that undecided cross-shard transactions have locked in a group. A page may be short or empty if many

@@ -29,6 +29,7 @@ export const MAX_CHECKS = 128;
 export const MAX_TRANSACTION_BYTES = 128 * 1024;
 export const MAX_VALIDATORS = 128;
 export const MAX_GROUPS = 65;
+export const MAX_GROUP_IDS = 256;
 export const MAX_OPERATORS = 64;
 const MAX_LIST_ITEMS = 16_384;
 const MAX_RECORD_BYTES = 768 * 1024;
@@ -48,6 +49,7 @@ const MAX_MESSAGE_BYTES = 320 * 1024;
 const MAX_CONTENTS_BYTES = 640 * 1024;
 const MAX_FOLLOWERS = 1024;
 const MAX_ACTION_ACCOUNTS = 256;
+const MAX_ACTION_RANGES = 4096;
 
 /** The most bytes that an encoding of each kind may have. */
 export const LIMITS = (() => {
@@ -113,6 +115,7 @@ const recovery = struct({
   blockId: hash,
   members: list(struct({ place: u16, validator, log: hash }), MAX_VALIDATORS),
 });
+const ranges = list(struct({ first: u16, last: u16, to: u32 }), MAX_ACTION_RANGES);
 export const action = choice("type", {
   upgrade: { protocol: u32 },
   addValidator: { validator, shards: list(u32, MAX_GROUPS) },
@@ -126,6 +129,12 @@ export const action = choice("type", {
   setQuota: { account, perMinute: u32 },
   allowFollower: { node: hash, allowed: bool },
   enrol: { group: u32, epoch: u64, log: hash },
+  moveSlots: { ranges },
+  cancelMove: { id: u32 },
+  addShard: { group: u32, engine, places: list(u16, MAX_VALIDATORS) },
+  drainShard: { group: u32, ranges },
+  setRebalancer: { account, maxSlots: u16, intervalSeconds: u32 },
+  rebalance: { mapVersion: u64, ranges },
 });
 export const change = struct({
   version: u64,

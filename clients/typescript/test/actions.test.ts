@@ -1,9 +1,10 @@
-// The encodings that protocol version 2 adds. A real node checks them in reconfiguration.test.ts.
+// The encodings that protocol versions 2 and 3 add. A real node checks them in reconfiguration.test.ts.
 
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { decode, encode } from "../dist/codec.js";
-import { type Action, MalformedError, fromHex, toHex } from "../dist/index.js";
+import { type Action, MalformedError, addressOf, fromHex, toHex } from "../dist/index.js";
 import * as wire from "../dist/wire.js";
 import { ACTIONS } from "./actions.js";
 
@@ -15,6 +16,22 @@ test("every action has the layout of types/src/action.rs", () => {
     assert.deepEqual(decode(wire.change, fromHex(hex), 1024), change);
   }
   assert.throws(() => decode(wire.action, Uint8Array.of(ACTIONS.length), 1), MalformedError);
+});
+
+test("the actions on slots and shards match ledger/vectors.txt", () => {
+  const vectors = readFileSync(new URL("../../../ledger/vectors.txt", import.meta.url), "utf8").split("\n");
+  const ranges = [{ first: 1, last: 9, to: 2 }];
+  const actions: Record<string, Action> = {
+    "action-move-slots": { type: "moveSlots", ranges },
+    "action-cancel-move": { type: "cancelMove", id: 5 },
+    "action-add-shard": { type: "addShard", group: 4, engine: "pbft", places: [3] },
+    "action-drain-shard": { type: "drainShard", group: 4, ranges },
+    "action-set-rebalancer": { type: "setRebalancer", account: addressOf(new Uint8Array(32).fill(1)), maxSlots: 5, intervalSeconds: 6 },
+    "action-rebalance": { type: "rebalance", mapVersion: 7n, ranges },
+  };
+  for (const [name, action] of Object.entries(actions)) {
+    assert.equal(`${name} ${toHex(encode(wire.action, action)).slice(2)}`, vectors.find((line) => line.startsWith(`${name} `)));
+  }
 });
 
 test("an action with a long name, or with a flag that is not a boolean, is not encoded", () => {

@@ -27,4 +27,10 @@ export const ACTIONS: [Action, string][] = [
   [{ type: "setQuota", account, perMinute: 16 }, `09 ${AA} 10000000`],
   [{ type: "allowFollower", node: filled(0xbb), allowed: true }, `0a ${BB} 01`],
   [{ type: "enrol", group: 1, epoch: 7n, log }, `0b 01000000 0700000000000000 ${CC}`],
+  [{ type: "moveSlots", ranges: [{ first: 1, last: 4095, to: 2 }] }, "0c 01000000 0100 ff0f 02000000"],
+  [{ type: "cancelMove", id: 5 }, "0d 05000000"],
+  [{ type: "addShard", group: 4, engine: "pbft", places: [0, 3] }, "0e 04000000 01 02000000 0000 0300"],
+  [{ type: "drainShard", group: 4, ranges: [{ first: 1, last: 9, to: 2 }] }, "0f 04000000 01000000 0100 0900 02000000"],
+  [{ type: "setRebalancer", account, maxSlots: 5, intervalSeconds: 6 }, `10 ${AA} 0500 06000000`],
+  [{ type: "rebalance", mapVersion: 7n, ranges: [{ first: 1, last: 9, to: 2 }] }, "11 0700000000000000 01000000 0100 0900 02000000"],
 ];

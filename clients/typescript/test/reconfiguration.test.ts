@@ -1,4 +1,4 @@
-// The package against a real network of its own, whose validators and engine change.
+// The package against a real network of its own, whose validators, engine and shards change.
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -6,10 +6,12 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { WebSocket } from "ws";
 import {
   type OpInput,
+  type Position,
   OnlineVerifier,
   SecretKey,
   Verifier,
@@ -25,8 +27,11 @@ import {
 import { ACTIONS } from "./actions.js";
 import { type Testnet, WITHOUT_TESTNET, testnet } from "./support.js";
 
+/** A slot move waits for older transactions to expire, so their lifetime is short. */
+const LIFETIME_MS = 8_000;
+
 /** Starts a network with the binary of the shared one, which other tests need unchanged. */
-async function startNetwork(t: TestContext) {
+async function startNetwork(t: TestContext, options = "") {
   const { pid } = JSON.parse(readFileSync(testnet().path, "utf8")).nodes[0];
   const folder = mkdtempSync(join(tmpdir(), "witan-epochs-"));
   const witan = (command: string) => promisify(execFile)(`/proc/${pid}/exe`, command.split(" "), { cwd: folder });
@@ -34,7 +39,7 @@ async function startNetwork(t: TestContext) {
     await witan("testnet down");
     rmSync(folder, { recursive: true });
   });
-  await witan("testnet up -d -s 2 --port-base 0");
+  await witan(`testnet up -d -s 2 --port-base 0 ${options}`.trim());
   const read = (name: string) => JSON.parse(readFileSync(join(folder, `.witan/local/${name}.json`), "utf8"));
   const network: Testnet = read("testnet");
   const url = network.nodes[1]?.rpc ?? assert.fail("no second node");
@@ -42,7 +47,7 @@ async function startNetwork(t: TestContext) {
   const key = new SecretKey(network.accounts[0]?.secret ?? assert.fail("no account"));
   const genesis: unknown = read("genesis");
   const { chain } = new Verifier(genesis);
-  const build = (...ops: OpInput[]) => transaction({ chain, signer: key.address, ops });
+  const build = (...ops: OpInput[]) => transaction({ chain, signer: key.address, ops, expiresAtMs: Date.now() + LIFETIME_MS });
   const apply = async (...ops: OpInput[]) => {
     const signed = sign(build(...ops), key);
     // An outcome proof needs both, and neither implies the other at one node.
@@ -141,5 +146,53 @@ test("proofs verify from genesis after validators and an engine have changed", {
       const unsigned = asJson({ ...built, salt: String(built.salt), ops: [{ op: "approve", change: { version: 9, action } }] });
       assert.equal((await client.call("tx_prepare", { unsigned })).txId, transactionId(built), action.type);
     }
+  });
+});
+
+test("proofs and subscriptions cover a shard that is added and then retired", { skip: WITHOUT_TESTNET }, async (t) => {
+  const { witan, client, genesis, apply, fresh } = await startNetwork(t, "--max-tx-lifetime 10s");
+  const follow = async (from?: Position[]) => {
+    const blocks = await client.subscribe("chain_subscribeBlocks", from === undefined ? {} : { from });
+    t.after(() => blocks.close());
+    return blocks;
+  };
+  const [open, interrupted] = [await follow(), await follow()];
+  interrupted.close();
+  for (const command of ["chain upgrade", "shard add", "shard move --slots 0..511 --to 3"]) {
+    await witan(command);
+  }
+  const [key, other] = [await keyIn(client, 3), await keyIn(client, 2)];
+  const { txId } = await apply({ op: "put", key, value: "new" }, { op: "put", key: other, value: "new" });
+  const outcome = (await client.call("tx_get", { txId, prove: true })).proof ?? assert.fail("no proof");
+  const state = (await client.call("state_get", { key, encoding: "utf8", at: "sealed", prove: true })).proof ?? assert.fail("no proof");
+
+  await t.test("its first epoch is proved from genesis, online and offline", async () => {
+    assert.throws(() => new Verifier(genesis).verifyState(state, key), { reason: "UNKNOWN_GROUP" });
+    const { group, epoch } = await fresh().verifyState(state, key);
+    assert.deepEqual([group, epoch], [3, 1]);
+    assert.equal((await fresh().verifyOutcome(outcome, txId)).group, 3);
+    const entry = JSON.parse((await witan(`state get ${key} --prove --json`)).stdout);
+    const verifier = new Verifier(genesis);
+    verifier.learnEpochsOf(entry);
+    assert.equal(verifier.verifyState(entry.proof, key).group, 3);
+  });
+
+  await t.test("an open subscription and a resumed one begin at its first block", async () => {
+    for (const blocks of [open, await follow(interrupted.positions())]) {
+      for await (const { group, height } of blocks) {
+        if (group !== 3) continue;
+        assert.equal(height, 1);
+        break;
+      }
+      assert.deepEqual(blocks.positions().find(({ group }) => group === 3)?.height, 2);
+    }
+  });
+
+  await t.test("once it is retired its proofs still verify, and a new subscription does not replay it", async () => {
+    await witan("shard drain 3");
+    while ((await client.call("node_status")).groups.some(({ group }) => group === 3)) await sleep(100);
+    assert.equal((await fresh().verifyOutcome(outcome, txId)).group, 3);
+    const { height } = await client.call("chain_getBlock", { group: 3, at: "latest" });
+    assert.deepEqual((await follow()).positions().at(-1), { group: 3, height: height + 1 });
   });
 });

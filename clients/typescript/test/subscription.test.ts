@@ -36,8 +36,15 @@ function tellsOfItself(socket: WebSocket, { id, method, params }: any): boolean 
   } else if (method === "chain_getBlock") {
     assert.deepEqual([params.at, params.txs], ["latest", "none"]);
     answer(socket, id, { group: params.group, height: NEWEST[params.group] });
+  } else if (method === "chain_getGenesis") {
+    answer(socket, id, { groups: Object.keys(NEWEST).map((group) => ({ group: Number(group) })) });
+  } else if (method === "shard_listMoves") {
+    // As a release without slot moves answers.
+    socket.send(JSON.stringify({ jsonrpc: "2.0", id, error: { code: -32601, message: "Method not found" } }));
+  } else {
+    return false;
   }
-  return method === "node_status" || method === "chain_getBlock";
+  return true;
 }
 
 /** A node that answers a subscription with an id, and then tells all of `news`. */

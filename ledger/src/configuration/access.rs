@@ -86,6 +86,20 @@ impl Access {
         }
     }
 
+    /// At most `limit` signers from `first` on, and the one after them.
+    pub(crate) fn page(&self, first: Account, limit: usize) -> (Vec<(Account, bool, u32)>, Option<Account>) {
+        let mut rest = self.signers.range(first..);
+        let page =
+            rest.by_ref().take(limit).map(|(account, it)| (*account, it.allowed, it.per_minute)).collect();
+        (page, rest.next().map(|(account, _)| *account))
+    }
+
+    pub(crate) fn insert_page(&mut self, page: &[(Account, bool, u32)], records: &mut Records) {
+        for &(account, allowed, per_minute) in page {
+            self.update(account, records, |it| (it.allowed, it.per_minute) = (allowed, per_minute));
+        }
+    }
+
     fn update(&mut self, account: Account, records: &mut Records, change: impl FnOnce(&mut SignerRecord)) {
         let record = self.signers.entry(account).or_default();
         change(record);

@@ -53,6 +53,15 @@ impl ActiveConfiguration {
         &self.others
     }
 
+    pub(crate) fn set_others(&mut self, shards: Vec<GroupId>) {
+        self.others = shards;
+    }
+
+    /// The parameters for the next block.
+    pub(crate) fn newest(&self) -> &ParametersRecord {
+        &self.newest
+    }
+
     pub(crate) fn restore_configuration(&mut self, held: Configuration) {
         let Configuration { version, operators, parameters } = held;
         self.operators = operators;

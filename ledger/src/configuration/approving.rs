@@ -1,8 +1,9 @@
-//! The root group's transactions: operators approve changes, and validators enrol.
+//! The root group's transactions: operators approve changes, validators enrol, and the rebalancer moves slots.
 
 use super::{Access, Authority, Certificate, RecoveryRecord, RootProof, Roster};
 use crate::execute::{Executor, Stopped};
 use crate::group_state::GroupState;
+use crate::shards::{Rebalancer, ShardStage};
 use crate::two_phase::Message;
 use crate::value::{FailureReason, TransactionOutcome};
 use std::sync::Arc;
@@ -30,6 +31,13 @@ impl Executor<'_> {
                     directory.enrol((signer.0, *log), (*group, *epoch), self.now_ms, &mut state.records)
                 })
             }
+            Some(Change { kind: ChangeKind::Action(Action::Rebalance { map_version, ranges }), .. }) => state
+                .directory
+                .check_rebalance(&signer, (*map_version, ranges), self.now_ms)
+                .map(|rebalancer| {
+                    state.put_rebalancer(rebalancer);
+                    state.start_moves(ranges);
+                }),
             Some(change) => {
                 let verdict = state.judge_root_transaction(transaction, self.now_ms);
                 if let Some(group) = state.full_channel(change).filter(|_| verdict.is_ok()) {
@@ -62,11 +70,19 @@ impl GroupState {
         let has_actions = self.epoch.terms.protocol >= ACTIONS_PROTOCOL;
         match transaction.action() {
             Some(Action::Upgrade { .. }) => {}
-            Some(_) if !has_actions => return Err(FailureReason::BadChange),
+            Some(action) if self.epoch.terms.protocol < action.protocol() => {
+                return Err(FailureReason::BadChange);
+            }
             Some(Action::Enrol { group, epoch, .. }) => {
                 return self
                     .directory
                     .check_enrolment(&transaction.signer.0, *group, *epoch, now_ms)
+                    .map(drop);
+            }
+            Some(Action::Rebalance { map_version, ranges }) => {
+                return self
+                    .directory
+                    .check_rebalance(&transaction.signer, (*map_version, ranges), now_ms)
                     .map(drop);
             }
             // Version 1 gives validators no authority, except to leave it.
@@ -98,6 +114,7 @@ impl GroupState {
         if !self.access.has_room(action) {
             return Err(format!("at most {} accounts may be listed", super::MAX_SIGNERS));
         }
+        self.directory.check_moves(action)?;
         self.directory.roster().after(action)
     }
 
@@ -138,15 +155,30 @@ impl GroupState {
             return self.tell_shards(&Message::Access(action.clone()));
         }
         let Ok(roster) = self.roster_after(action) else { return };
+        match action {
+            Action::MoveSlots { ranges } => return self.start_moves(ranges),
+            Action::CancelMove { id } => return self.cancel_move(*id),
+            Action::DrainShard { group, ranges } => {
+                self.start_moves(ranges);
+                return self.set_shard_stage(*group, ShardStage::Draining);
+            }
+            &Action::SetRebalancer { account, max_slots, interval_seconds } => {
+                return self.put_rebalancer(Rebalancer { account, max_slots, interval_seconds, next_ms: 0 });
+            }
+            _ => {}
+        }
         let (protocol, directory) = (roster.protocol, Arc::make_mut(&mut self.directory));
         directory.put_roster(roster, &mut self.records);
         if let Action::Recover { recovery } = action {
             let certificate = Certificate { recovery: recovery.clone(), approvals };
             directory.recover(RecoveryRecord { certificate, protocol, proof }, &mut self.records);
         }
+        if let Action::AddShard { group, .. } = action {
+            self.add_shard(*group, self.configuration.newest().clone());
+        }
     }
 
-    fn tell_shards(&mut self, message: &Message) {
+    pub(crate) fn tell_shards(&mut self, message: &Message) {
         let message = message.encode();
         for group in self.configuration.others() {
             self.channels.send(*group, message.clone(), false);

@@ -81,7 +81,7 @@ impl Roster {
         self.validators.iter().filter(|member| places.binary_search(&member.place).is_ok())
     }
 
-    /// Returns the roster after an action. Actions on signers and enrolments leave it as it is.
+    /// Returns the roster after an action. Actions on signers, enrolments and slots leave it as it is.
     ///
     /// # Errors
     /// The rule that the action breaks, as a sentence for users.
@@ -110,10 +110,16 @@ impl Roster {
             Action::SetEngine { group, engine } => next.set_engine(*group, *engine)?,
             Action::Recover { recovery } => next.recover(recovery)?,
             Action::AllowFollower { node, allowed } => next.allow_follower(*node, *allowed)?,
+            Action::AddShard { group, engine, places } => next.add_shard(*group, *engine, places)?,
             Action::RestrictSigners { .. }
             | Action::AllowSigners { .. }
             | Action::SetQuota { .. }
-            | Action::Enrol { .. } => {}
+            | Action::Enrol { .. }
+            | Action::MoveSlots { .. }
+            | Action::CancelMove { .. }
+            | Action::DrainShard { .. }
+            | Action::SetRebalancer { .. }
+            | Action::Rebalance { .. } => {}
         }
         match next.groups.iter().find(|plan| plan.places.is_empty()) {
             Some(plan) => Err(format!("group {} would have no members", plan.group)),
@@ -145,6 +151,22 @@ impl Roster {
             }
         }
         Ok(())
+    }
+
+    fn add_shard(
+        &mut self,
+        group: GroupId,
+        engine: EngineKind,
+        places: &[ValidatorIndex],
+    ) -> Result<(), String> {
+        if self.groups.last().is_some_and(|last| last.group >= group) {
+            return Err(format!("the number {group} is taken"));
+        } else if self.groups.len() >= MAX_GROUPS {
+            return Err(format!("a network has at most {} shards", MAX_GROUPS - 1));
+        }
+        self.groups.push(GroupPlan { group, engine, places: Vec::new() });
+        self.set_engine(group, engine)?;
+        self.set_members(group, places.to_vec())
     }
 
     /// Puts a validator at a place, which may be new.

@@ -2,7 +2,7 @@
 
 use super::{EpochRecord, Member, ValidatorRecord};
 use borsh::{BorshDeserialize, BorshSerialize};
-use witan_types::action::ACTIONS_PROTOCOL;
+use witan_types::action::{ACTIONS_PROTOCOL, MOVES_PROTOCOL};
 use witan_types::codec::bounded;
 use witan_types::committee::MAX_VALIDATORS;
 use witan_types::{Epoch, FIRST_PROTOCOL, LogId, PublicKey, Recovery, Survivor};
@@ -23,6 +23,11 @@ impl Terms {
     /// The terms of a group's first epoch.
     pub fn first(record: EpochRecord) -> Terms {
         Terms { logs: vec![LogId::GENESIS; record.members.len()], protocol: FIRST_PROTOCOL, record }
+    }
+
+    /// The terms of the first epoch of a shard that was added after genesis. An epoch change brings it to a later version.
+    pub fn founding(record: EpochRecord) -> Terms {
+        Terms { protocol: MOVES_PROTOCOL, ..Terms::first(EpochRecord { closed: None, ..record }) }
     }
 
     /// The terms that a recovery imposes on a network at version `protocol`.

@@ -35,13 +35,8 @@ impl Wire for GroupRecord {
 }
 
 impl GroupRecord {
-    pub(crate) fn first(record: EpochRecord) -> GroupRecord {
-        GroupRecord {
-            terms: Terms::first(record),
-            is_open: true,
-            enrolments: Vec::new(),
-            rejoins: Vec::new(),
-        }
+    pub(crate) fn first(terms: Terms) -> GroupRecord {
+        GroupRecord { terms, is_open: true, enrolments: Vec::new(), rejoins: Vec::new() }
     }
 
     /// The log that a validator has enrolled for the next epoch.
@@ -123,7 +118,8 @@ impl Directory {
         epoch: Epoch,
         now_ms: u64,
     ) -> Result<&GroupRecord, FailureReason> {
-        let record = self.record(group).ok_or(FailureReason::BadChange)?;
+        let record =
+            self.record(group).filter(|_| !self.is_retired(group)).ok_or(FailureReason::BadChange)?;
         let is_member = record.terms.log_of(key).is_some();
         if !is_member && !self.roster().members(group).any(|member| member.validator.key == *key) {
             Err(FailureReason::NotPermitted)
@@ -141,6 +137,12 @@ impl Directory {
         let records = self.groups().filter_map(|(group, _)| self.record(group));
         let settled = records.filter(|record| record.is_open || ignores_changes_in_flight);
         settled.filter_map(|record| record.next_terms(self.roster())).collect()
+    }
+
+    /// Adds a group with its first epoch.
+    pub(crate) fn found_group(&mut self, first: EpochRecord, records: &mut Records) {
+        self.put_epoch(first.clone(), records);
+        self.put_group(GroupRecord::first(Terms::founding(first)), records);
     }
 
     /// Makes `terms` a group's latest epoch.

@@ -94,6 +94,22 @@ impl<'a> Overlay<'a> {
         self.undo.push(Undo::Replaced(key.clone(), old));
     }
 
+    /// Sets a key for good, with the version that it has.
+    pub(crate) fn install(&mut self, key: &Key, entry: Option<Entry>) {
+        self.replace(key, entry);
+        self.keep();
+    }
+
+    /// What a key holds now, without keeping it loaded.
+    pub(crate) fn peek(&self, key: &Key) -> Option<Entry> {
+        self.cells.get(key).map_or_else(|| self.view.entry(key), |cell| cell.entry.clone())
+    }
+
+    /// The keys that the block has changed so far, in ascending order.
+    pub(crate) fn changed(&self) -> impl Iterator<Item = &Key> {
+        self.cells.iter().filter(|(_, cell)| cell.dirty).map(|(key, _)| key)
+    }
+
     pub(super) fn put(&mut self, key: &Key, value: Value, version: Version) {
         self.replace(key, Some(Entry { value, version }));
     }

@@ -1,6 +1,7 @@
 mod model;
 
 use super::*;
+use crate::fixtures::WithoutMoves;
 use crate::fixtures::{GENESIS_MS, MapView, account, block_at, genesis, get, put, transaction};
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -22,7 +23,7 @@ fn execute_seen(
 ) -> Execution {
     let mut alone = GroupState::first(&genesis(), GroupId(1), Scheme::StandIn);
     let block = block_at(HEIGHT, GENESIS_MS + 1, transactions);
-    execute_block(state, &block, seen, Parameters::default().max_tx_lifetime_ms, &mut alone)
+    execute_block(&WithoutMoves(state), &block, seen, Parameters::default().max_tx_lifetime_ms, &mut alone)
 }
 
 /// State in which accounts 1 and 2 own 1,000 each, and one key of each type stands.

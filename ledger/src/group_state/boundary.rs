@@ -17,6 +17,9 @@ impl Wire for Fence {
     const MAX_BYTES: usize = 8;
 }
 
+/// The fence of a retired shard, above all its epochs.
+const RETIRED: Epoch = Epoch(u64::MAX);
+
 impl GroupState {
     /// Starts the epoch that follows the block `base`: the imposed one if there is one, else the one that `base` named.
     /// The first block tells every other group, which from then on ignores the keys of earlier epochs.
@@ -54,6 +57,25 @@ impl GroupState {
         if epoch > Epoch(1) && self.fences.insert(envelope.source(), epoch) != Some(epoch) {
             self.records.put(Record::Fence(envelope.source()), &Fence(epoch));
         }
+    }
+
+    pub(super) fn restore_fence(&mut self, group: GroupId, Fence(epoch): Fence) {
+        self.fences.insert(group, epoch);
+        if epoch == RETIRED {
+            self.channels.restore_closed(group);
+        }
+    }
+
+    /// Sets a group's fence, unless the state has one.
+    pub(crate) fn default_fence(&mut self, group: GroupId, epoch: Epoch) {
+        self.fences.entry(group).or_insert(epoch);
+    }
+
+    /// Stops hearing and addressing a shard that retires.
+    pub(crate) fn close_channels(&mut self, group: GroupId) {
+        self.fences.insert(group, RETIRED);
+        self.records.put(Record::Fence(group), &Fence(RETIRED));
+        self.channels.abandon(group, &mut self.records);
     }
 
     /// Whether an envelope is signed by the keys of an epoch that this group has seen replaced.

@@ -39,9 +39,15 @@ impl<S: Store> Ledger<S> {
         Some(Envelope { seal: seal.clone(), contents, proof })
     }
 
-    /// The block time from which something is due for a transaction that this group coordinates; Unix milliseconds.
+    /// The block time from which something is due for a transaction that this group coordinates, or for a slot move;
+    /// Unix milliseconds.
     pub fn next_due_ms(&self) -> Option<u64> {
-        self.state.coordinator.next_due_ms()
+        self.state.coordinator.next_due_ms().into_iter().chain(self.state.moves.next_due_ms()).min()
+    }
+
+    /// Whether any cross-shard transaction is pending here.
+    pub fn coordinates_any(&self) -> bool {
+        self.state.coordinator.len() > 0
     }
 
     /// Whether any transaction holds a key.

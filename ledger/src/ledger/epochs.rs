@@ -26,6 +26,14 @@ impl<S: Store> Ledger<S> {
         &self.state.directory
     }
 
+    /// Completes the ledger of a shard that was added after genesis, with what the root group says of its start. Call it
+    /// after every [`Ledger::open`] of such a shard.
+    #[must_use]
+    pub fn founded(mut self, directory: &Directory) -> Ledger<S> {
+        self.state.found(directory);
+        self
+    }
+
     /// Whether execution ignores an envelope, because a later epoch of its source has been heard.
     pub fn is_retired(&self, envelope: &Envelope) -> bool {
         self.state.is_retired(envelope)
@@ -75,15 +83,16 @@ impl<S: Store> Ledger<S> {
         }
         let is_validator =
             || self.state.directory.validators().iter().any(|it| it.key == transaction.signer.0);
-        let is_known = self.state.authority().accounts.contains(&transaction.signer) || is_validator();
+        let is_rebalancer =
+            self.state.directory.rebalancer().is_some_and(|it| it.account == transaction.signer);
+        let is_known =
+            self.state.authority().accounts.contains(&transaction.signer) || is_rebalancer || is_validator();
         if is_known || !access.is_restricted { Ok(()) } else { Err(FailureReason::NotPermitted) }
     }
 
     /// The protocol version that a transaction needs, if the epoch runs an older one. An upgrade needs none, but
     /// releases from before it cannot decode it.
     pub fn lacks_protocol(&self, transaction: &Transaction) -> Option<u32> {
-        let needs_actions =
-            transaction.action().is_some_and(|action| !matches!(action, Action::Upgrade { .. }));
-        (needs_actions && self.state.epoch.terms.protocol < ACTIONS_PROTOCOL).then_some(ACTIONS_PROTOCOL)
+        transaction.action().map(Action::protocol).filter(|needed| self.state.epoch.terms.protocol < *needed)
     }
 }

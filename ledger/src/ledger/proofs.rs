@@ -1,7 +1,8 @@
 //! The state tree with what it needs to prove what the newest heights held.
 
-use crate::slots::SLOTS;
-use crate::tree::{Past, Place, SlotProof, StateProof, Tree, Undo};
+use crate::moves::Tenure;
+use crate::slots::{SLOTS, SlotSet};
+use crate::tree::{Past, Place, SlotMarker, SlotProof, StateProof, Tree, Undo};
 use std::collections::VecDeque;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use witan_types::{Hash, Height, Key};
@@ -31,13 +32,15 @@ pub struct StateTrees {
 pub struct ProofWindow {
     // Who proves holds it for microseconds, to take what one slot needs; whoever executes, for the time of an update.
     kept: Arc<RwLock<Kept>>,
+    // Apart from the tree, so that plain reads do not wait for an update.
+    tenure: Arc<RwLock<Option<Arc<Tenure>>>>,
 }
 
 impl StateTrees {
     /// Starts with the tree of one height.
     pub fn new(newest: Height, tree: Tree) -> StateTrees {
         let kept = Kept { newest, tree, undone: VecDeque::with_capacity(PROOF_WINDOW) };
-        StateTrees { window: ProofWindow { kept: Arc::new(RwLock::new(kept)) } }
+        StateTrees { window: ProofWindow { kept: Arc::new(RwLock::new(kept)), tenure: Arc::default() } }
     }
 
     /// Makes the tree that of the next height, and returns its root: for each changed key the hash of its new entry, or
@@ -46,8 +49,20 @@ impl StateTrees {
     /// # Panics
     /// If a key's slot is not owned: execution defers such a transaction.
     pub fn advance<'a>(&mut self, changes: impl IntoIterator<Item = (&'a Key, Option<Hash>)>) -> Hash {
+        self.advance_marked(changes, None)
+    }
+
+    /// Like [`StateTrees::advance`], with the markers of all slots if the block changes any.
+    pub(super) fn advance_marked<'a>(
+        &mut self,
+        changes: impl IntoIterator<Item = (&'a Key, Option<Hash>)>,
+        markers: Option<&[Option<SlotMarker>]>,
+    ) -> Hash {
         let mut kept = self.window.kept.write().unwrap_or_else(PoisonError::into_inner);
-        let undo = kept.tree.apply(changes);
+        let undo = match markers {
+            Some(markers) => kept.tree.apply_marked(changes, markers),
+            None => kept.tree.apply(changes),
+        };
         kept.newest = kept.newest.saturating_add(1);
         kept.undone.push_back(undo);
         let outdated = if kept.undone.len() < PROOF_WINDOW { None } else { kept.undone.pop_front() };
@@ -55,6 +70,14 @@ impl StateTrees {
         drop(kept);
         drop(outdated);
         root
+    }
+
+    pub(super) fn set_tenure(&self, tenure: Option<&Arc<Tenure>>) {
+        *self.window.tenure.write().unwrap_or_else(PoisonError::into_inner) = tenure.cloned();
+    }
+
+    pub(super) fn digest(&self, slots: &SlotSet) -> Hash {
+        self.window.read().tree.digest(slots)
     }
 
     pub(super) fn prefetch(&self, keys: impl Iterator<Item = impl std::borrow::Borrow<Key>>) {
@@ -92,6 +115,17 @@ impl ProofWindow {
     pub fn newest_tree(&self) -> (Height, Tree) {
         let kept = self.read();
         (kept.newest, kept.tree.clone())
+    }
+
+    /// The heights at which the group held each slot, or `None` if it has never stored any but those of genesis. It is updated before
+    /// a block is written, so it covers every height that the store had before this call.
+    pub fn tenure(&self) -> Option<Arc<Tenure>> {
+        self.tenure.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// The number of keys in each slot at the newest height.
+    pub fn key_counts(&self) -> Vec<u64> {
+        self.read().tree.key_counts()
     }
 
     /// The lowest height for which proofs can be made.

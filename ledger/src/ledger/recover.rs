@@ -2,8 +2,9 @@
 
 use crate::error::LedgerError;
 use crate::group_state::GroupState;
+use crate::slots::SLOTS;
 use crate::store::Store;
-use crate::tree::Tree;
+use crate::tree::{SlotMarker, SlotState, Tree};
 use crate::value::Entry;
 use std::ops::ControlFlow;
 use witan_types::{Hash, Height, Key};
@@ -53,14 +54,19 @@ pub(super) fn from_checkpoint(
     tip: Height,
     records: &[(Key, Hash)],
 ) -> Option<Tree> {
-    let (saved, tree) = empty.reopen().filter(|(saved, _)| *saved <= tip)?;
+    let markers: Vec<Option<SlotMarker>> = (0..SLOTS).map(|slot| empty.marker(slot)).collect();
+    let (saved, mut tree) = empty.reopen().filter(|(saved, _)| *saved <= tip)?;
+    // The group may have owned any slot since the checkpoint.
+    tree.mark(&[Some(SlotMarker { incarnation: 0, state: SlotState::Frozen }); SLOTS as usize]);
     let mut builder = Builder { tree, pending: Vec::new() };
     for height in saved.saturating_add(1)..=tip {
         store
             .visit_block_changes(height, &mut |key, entry| builder.push(key, entry.as_ref()))
             .then_some(())?;
     }
-    Some(builder.finish().update(records.iter().map(|(key, hash)| (key, Some(*hash)))))
+    let mut tree = builder.finish().update(records.iter().map(|(key, hash)| (key, Some(*hash))));
+    tree.mark(&markers);
+    Some(tree).filter(Tree::owns_all_keys)
 }
 
 /// Builds the tree from every stored entry.

@@ -17,6 +17,8 @@ type Half = [u8; 16];
 #[derive(Clone, Debug, Default)]
 pub(super) struct SeenSet {
     spans: BTreeMap<(u64, u8), Lookup<Half, ()>>,
+    /// The latest expiry among them. If it has passed, it may differ after a restart.
+    pub(super) latest_expiry_ms: u64,
 }
 
 impl SeenSet {
@@ -56,6 +58,7 @@ impl SeenSet {
     /// Adds transactions with their expiry times.
     pub(super) fn extend(&mut self, executed: impl IntoIterator<Item = (TxId, u64)>) {
         for (id, expires_at_ms) in executed {
+            self.latest_expiry_ms = self.latest_expiry_ms.max(expires_at_ms);
             self.spans.entry((span(expires_at_ms), table(&id))).or_default().insert(half(&id), ());
         }
     }

@@ -41,6 +41,14 @@ impl Unflushed {
         })
     }
 
+    /// What these blocks made of the keys from `from` on.
+    pub(super) fn changes_from(&self, from: &Key) -> BTreeMap<&Key, Option<&Entry>> {
+        let changes = self.blocks.values().flat_map(|kept| &kept.commit.changes);
+        let mut latest = BTreeMap::new();
+        latest.extend(changes.filter(|(key, _)| key >= from).map(|(key, entry)| (key, entry.as_ref())));
+        latest
+    }
+
     pub(super) fn find_transaction(&self, id: &TxId) -> Option<(Height, Receipt)> {
         self.blocks.iter().rev().find_map(|(height, kept)| Some((*height, kept.receipt(id)?.clone())))
     }

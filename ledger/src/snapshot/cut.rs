@@ -2,6 +2,7 @@
 
 use super::sort::{Scratch, Sorter};
 use super::{Rules, SnapshotError};
+use crate::moves::Markers;
 use crate::store::Store;
 use crate::tree::SlotMarker;
 use crate::tree::chunk::{Position, Subtree};
@@ -28,6 +29,7 @@ pub enum Progress {
 pub struct Outline {
     hashes: BTreeMap<Subtree, Hash>,
     keys: u64,
+    pub(super) markers: Vec<Option<SlotMarker>>,
 }
 
 impl Outline {
@@ -64,8 +66,12 @@ pub fn cut_state(
     emit: &mut dyn FnMut(Subtree, Vec<(Key, Entry)>) -> Result<(), SnapshotError>,
 ) -> Result<Outline, SnapshotError> {
     let (mut sorter, mut keys, mut result) = (Sorter::new(spill), 0_u64, Ok(()));
+    let mut markers = rules.markers.clone();
     let is_held = store.visit_state_at(height, &mut |key, entry| {
         keys += 1;
+        if let Some(stored) = Markers::of_entry(&key, &entry) {
+            markers = stored.by_slot();
+        }
         result = sorter.push(&key, &entry);
         if result.is_ok() && keys.is_multiple_of(REPORT_EVERY) {
             result = progress(Progress::Read(keys));
@@ -76,8 +82,8 @@ pub fn cut_state(
     if !is_held {
         return Err(SnapshotError::Missing("state", height));
     }
-    let (mut hashed, outline) = (0, Outline { hashes: BTreeMap::new(), keys });
-    let mut cutter = Cutter { sorter, markers: &rules.markers, max_bytes, ahead: VecDeque::new(), outline };
+    let (mut hashed, outline) = (0, Outline { hashes: BTreeMap::new(), keys, markers: markers.clone() });
+    let mut cutter = Cutter { sorter, markers: &markers, max_bytes, ahead: VecDeque::new(), outline };
     cutter.cut(Subtree::ROOT, &mut |subtree, entries| {
         hashed += entries.len() as u64;
         emit(subtree, entries)?;

@@ -17,7 +17,6 @@ use witan_types::{Height, SealedBlock, SealedHeader};
 /// The parts of one group's snapshot.
 #[derive(Debug)]
 pub struct Export<S> {
-    rules: Rules,
     head: Head,
     outline: Outline,
     scratch: S,
@@ -85,7 +84,7 @@ impl<S: Scratch> Export<S> {
             keys: outline.keys(),
             links,
         };
-        Ok(Export { rules: rules.clone(), head, outline, scratch, chunks, pages: pages.written })
+        Ok(Export { head, outline, scratch, chunks, pages: pages.written })
     }
 
     /// The head.
@@ -109,7 +108,7 @@ impl<S: Scratch> Export<S> {
             PartId::Head => Some(Ok(Part::Head(Box::new(self.head.clone())))),
             PartId::State(position) => {
                 self.chunks.range(..=position).next_back().map(|(_, (subtree, range))| {
-                    let markers = self.rules.markers.get(subtree.slots()).unwrap_or_default().to_vec();
+                    let markers = self.outline.markers.get(subtree.slots()).unwrap_or_default().to_vec();
                     let (siblings, entries) = (self.outline.siblings(*subtree), self.read(range)?);
                     Ok(Part::State(StateChunk { subtree: *subtree, markers, siblings, entries }))
                 })

@@ -12,6 +12,8 @@ pub(crate) struct Undo {
     /// What stood at each changed place, ascending.
     pub(super) changes: Vec<Change>,
     pub(super) hashes: Replaced,
+    /// The replaced markers, by slot.
+    pub(super) markers: BTreeMap<u16, Option<SlotMarker>>,
 }
 
 /// Which hashes of the top changed, descending by index, and what each was.
@@ -31,6 +33,16 @@ impl Replaced {
 }
 
 impl Undo {
+    /// Combines this update with the next one. At most one of them may change entries.
+    pub(super) fn then(mut self, mut next: Undo) -> Undo {
+        let pairs = |replaced: Replaced| replaced.indices.into_iter().zip(replaced.hashes);
+        let oldest: BTreeMap<u16, Hash> = pairs(next.hashes).chain(pairs(self.hashes)).collect();
+        let (indices, hashes) = oldest.into_iter().rev().unzip();
+        self.changes.append(&mut next.changes);
+        next.markers.append(&mut self.markers);
+        Undo { changes: self.changes, hashes: Replaced { indices, hashes }, markers: next.markers }
+    }
+
     fn hash(&self, index: u16) -> Option<Hash> {
         let found = self.hashes.indices.binary_search_by(|other| index.cmp(other)).ok();
         found.and_then(|at| self.hashes.hashes.get(at)).copied()
@@ -86,6 +98,7 @@ impl<'a> Past<'a> {
         }
         let (marker, root) =
             self.tree.slot(slot).map_or_else(Default::default, |slot| (slot.marker, slot.root.clone()));
+        let marker = self.undone.iter().find_map(|undo| undo.markers.get(&slot)).map_or(marker, |old| *old);
         PastSlot { marker, siblings, root, back }
     }
 

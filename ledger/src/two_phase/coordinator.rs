@@ -3,11 +3,12 @@
 use super::coordinator_table::{CoordinatorRecord, CoordinatorStage, Vote};
 use super::message::{Answer, Decision, Message, Refusal};
 use super::part::NotLocked;
-use super::{PlantedFault, only_reads};
+use super::{Place, PlantedFault, only_reads};
 use crate::execute::{Executor, MAX_READ_BYTES, Stopped, bytes_of};
 use crate::locks::Holder;
 use crate::value::{AbortReason, FailureReason, Participant, Read, TransactionOutcome};
 use std::collections::BTreeMap;
+use witan_types::codec::encoded_length;
 use witan_types::genesis::Parameters;
 use witan_types::{GroupId, Op, SignedTransaction, Transaction, TxId, Wire};
 
@@ -67,7 +68,8 @@ impl Executor<'_> {
 
     /// A participant to which no prepare may go in this block.
     fn without_room(&self, participants: &[GroupId], signed: &SignedTransaction) -> Option<GroupId> {
-        let bytes = signed.size().saturating_add(PREPARE_BYTES);
+        let route = self.state.routes.plan(&signed.transaction, &self.state.slots);
+        let bytes = signed.size() + PREPARE_BYTES + route.as_ref().map_or(0, encoded_length);
         let has_room = |group: &&GroupId| self.state.channels.has_room_for_prepare(**group, bytes);
         participants.iter().find(|group| !has_room(group)).copied()
     }
@@ -81,7 +83,12 @@ impl Executor<'_> {
         };
         let CoordinatorRecord { attempt, since_ms, .. } = record;
         let transaction = record.transaction.clone();
-        let prepare = Message::Prepare { attempt, since_ms, transaction }.encode();
+        let route = self.state.routes.plan(&transaction.transaction, &self.state.slots);
+        let prepare = match route.clone() {
+            Some(route) => Message::RoutedPrepare { attempt, since_ms, transaction, route }.encode(),
+            None => Message::Prepare { attempt, since_ms, transaction }.encode(),
+        };
+        self.state.routes.set(id, route, &mut self.state.records);
         for group in &record.participants {
             self.state.channels.send(*group, prepare.clone(), true);
         }
@@ -193,24 +200,24 @@ impl Executor<'_> {
     /// All groups voted yes.
     fn commit(&mut self, id: &TxId, transaction: &Transaction, votes: &[Vote]) {
         let elsewhere: usize = votes.iter().map(|vote| bytes_of(&vote.reads)).sum();
-        let own = self.apply_part(transaction);
+        let own = self.apply_part(transaction, *id);
         if bytes_of(&own).saturating_add(elsewhere) > MAX_READ_BYTES {
             self.overlay.undo();
             let reason = AbortReason::Failed(FailureReason::ReadTooLarge);
             return self.give_up(id, TransactionOutcome::Aborted { reason });
         }
         self.overlay.keep();
-        let reads = self.merge(transaction, own, votes);
+        let reads = self.merge(id, transaction, own, votes);
         self.end_transaction(id, TransactionOutcome::Applied { reads }, Decision::Commit);
     }
 
     /// What the gets return, in the order of the transaction, whichever group owns their keys.
-    fn merge(&self, transaction: &Transaction, own: Vec<Read>, votes: &[Vote]) -> Vec<Read> {
+    fn merge(&self, id: &TxId, transaction: &Transaction, own: Vec<Read>, votes: &[Vote]) -> Vec<Read> {
         let mut of_group: BTreeMap<GroupId, std::vec::IntoIter<Read>> =
             votes.iter().map(|vote| (vote.group, vote.reads.clone().into_iter())).collect();
         of_group.insert(self.state.me, own.into_iter());
         let read = |op: &Op| match op {
-            Op::Get { key } => of_group.get_mut(&self.state.slots.owner(key))?.next(),
+            Op::Get { key } => of_group.get_mut(&self.state.routes.owner(id, key)?)?.next(),
             _ => None,
         };
         transaction.ops.iter().filter_map(read).collect()
@@ -228,7 +235,9 @@ impl Executor<'_> {
     /// Not every vote came in time.
     fn miss_deadline(&mut self, id: TxId, record: CoordinatorRecord) {
         let reason = AbortReason::Deadline;
-        if self.may_ask_again(&record) {
+        // A shard that has retired never votes, and its slots have a new owner.
+        let has_left = record.participants.iter().any(|group| self.state.channels.is_closed(*group));
+        if has_left || self.may_ask_again(&record) {
             self.retry_later(id, record, reason, None);
         } else {
             self.give_up(&id, TransactionOutcome::Aborted { reason });
@@ -276,8 +285,14 @@ impl Executor<'_> {
         if signed.transaction.expires_at_ms < self.now_ms {
             return self.give_up(&id, TransactionOutcome::Aborted { reason: because });
         }
-        let has_room = self.state.coordinator.has_room_to_prepare(&id, signed);
-        if self.is_full() || !has_room || self.without_room(&record.participants, signed).is_some() {
+        // Slots may have moved since the last attempt. That of the first key stays while the transaction is pending.
+        let participants = match self.state.place(&signed.transaction) {
+            Place::Across(participants) => participants,
+            Place::Here | Place::Elsewhere => Vec::new(),
+        };
+        let has_room = self.state.coordinator.has_room_to_prepare(&id, signed)
+            && !self.state.moves.pauses(&signed.transaction, Some(record.since_ms));
+        if self.is_full() || !has_room || self.without_room(&participants, signed).is_some() {
             // Due at once it would ask for block after block, and keep others waiting behind it.
             let until_ms = self.next_attempt_ms(&id, record.attempt);
             let put_off =
@@ -286,7 +301,7 @@ impl Executor<'_> {
         }
         let holder = Holder { id, attempt: record.attempt };
         match self.lock_part(&signed.transaction, holder, record.since_ms) {
-            Ok(_) => self.send_prepares(id, record),
+            Ok(_) => self.send_prepares(id, CoordinatorRecord { participants, ..record }),
             Err(NotLocked::Conflict(_) | NotLocked::Full) => {
                 self.retry_later(id, record, AbortReason::Conflict, None)
             }
@@ -305,6 +320,7 @@ impl Executor<'_> {
         let CoordinatorRecord { attempt, participants, transaction, .. } = record;
         self.state.locks.release(&Holder { id: *id, attempt });
         self.state.locks.drop_claim(id);
+        self.state.routes.set(*id, None, &mut self.state.records);
         let participants = participants
             .into_iter()
             .map(|group| Participant { group, place: self.send_decision(group, *id, attempt, decision) })

@@ -136,6 +136,10 @@ impl CoordinatorTable {
         self.transactions.get(id)
     }
 
+    pub(crate) fn records(&self) -> impl Iterator<Item = &CoordinatorRecord> {
+        self.transactions.values()
+    }
+
     /// How many transactions are pending.
     pub(crate) fn len(&self) -> usize {
         self.transactions.len()

@@ -13,10 +13,11 @@ pub(crate) const MAX_ENDED_AT_ONCE: usize = 4_096;
 
 /// When a transaction is forgotten.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
-pub(crate) struct Expiry {
+pub struct Expiry {
     /// In blocks above this time; Unix milliseconds.
-    pub(crate) keep_until_ms: u64,
-    pub(crate) id: TxId,
+    pub keep_until_ms: u64,
+    /// The transaction.
+    pub id: TxId,
 }
 
 /// Those that a block reduced to their ids.
@@ -46,6 +47,15 @@ struct RecordExpiry {
 impl EndedIds {
     pub(crate) fn contains(&self, expiry: &Expiry) -> bool {
         self.ids.contains(expiry)
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.ids.len()
+    }
+
+    /// The time until which the last one is kept, or 0.
+    pub(crate) fn latest_ms(&self) -> u64 {
+        self.ids.last().map_or(0, |expiry| expiry.keep_until_ms)
     }
 
     /// How many more may be kept.

@@ -31,6 +31,18 @@ pub enum PlantedFault {
     NoEpochFence,
     /// The root group starts a group's next epoch change before the previous one has completed.
     TwoChangesInFlight,
+    /// A move's source freezes slots on which transactions are undecided.
+    FreezeWithoutDrain,
+    /// A move's target ignores the IDs of the transactions that ended at the source.
+    IdsNotMoved,
+    /// A participant prepares the keys that it owns, whatever the coordinator's route says.
+    PrepareUnderStaleMap,
+    /// A move's target serves the slots after the first chunk, without waiting for a matching digest.
+    ActivationBeforeRoot,
+    /// A move's source obeys a cancellation after the freeze.
+    CancelAfterFreeze,
+    /// A move's source marks the slots that it deletes as serving.
+    OldOwnerProvesAbsence,
 }
 
 /// The mistake planted, if any. Without the feature `planted-faults` there is no room for one.

@@ -1,6 +1,9 @@
 //! What groups say to each other: those of a transaction, and the root group to all others.
 
+use super::Route;
 use crate::configuration::{ParametersRecord, Terms};
+use crate::moves::MoveMessage;
+use crate::shards::ShardMessage;
 use crate::value::{FailureReason, Read};
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::codec::bounded;
@@ -49,6 +52,28 @@ pub enum Message {
     },
     /// From the root group: a change to the allowed signers or their quotas.
     Access(Action),
+    /// Like [`Message::Prepare`], for an attempt that does not follow the slot map of genesis.
+    RoutedPrepare {
+        /// Which attempt, from 1.
+        attempt: u64,
+        /// Block time of the transaction's first execution at the coordinator; Unix milliseconds.
+        since_ms: u64,
+        /// The transaction, with its signer's signature.
+        transaction: SignedTransaction,
+        /// The group that handles each of its slots.
+        route: Route,
+    },
+    /// A step of a slot move.
+    Move(MoveMessage),
+    /// A step of adding or retiring a shard.
+    Shard(ShardMessage),
+}
+
+impl Message {
+    /// Whether protocol versions without slot moves ignore it.
+    pub(crate) fn needs_moves(&self) -> bool {
+        matches!(self, Message::RoutedPrepare { .. } | Message::Move(_) | Message::Shard(_))
+    }
 }
 
 impl Wire for Message {

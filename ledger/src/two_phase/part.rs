@@ -6,7 +6,7 @@ use crate::execute::{Executor, MAX_READ_BYTES, Part, Stop};
 use crate::locks::{Holder, Mode, Outcome, Request};
 use crate::value::{Entry, FailureReason, Read, Value};
 use std::collections::BTreeMap;
-use witan_types::{Key, Transaction};
+use witan_types::{Key, Transaction, TxId};
 
 /// Why the keys of a transaction in this group could not be locked.
 pub(super) enum NotLocked {
@@ -71,8 +71,8 @@ impl Executor<'_> {
     ///
     /// # Panics
     /// If it fails: the locks did not do what they are for.
-    pub(super) fn apply_part(&mut self, transaction: &Transaction) -> Vec<Read> {
-        match self.run_ops(transaction, Part::Mine, MAX_READ_BYTES) {
+    pub(super) fn apply_part(&mut self, transaction: &Transaction, id: TxId) -> Vec<Read> {
+        match self.run_ops(transaction, Part::Attempt(id), MAX_READ_BYTES) {
             Ok(reads) => reads,
             Err(Stop::Failed(reason)) => {
                 panic!("a prepared transaction failed during its commit: {reason:?}")

@@ -1,13 +1,16 @@
 //! The participant: judges its part of a transaction for itself, votes, and obeys the decision. It never decides alone.
 
 use super::PlantedFault;
+use super::Route;
 use super::ended::Expiry;
 use super::message::{Answer, Decision, Message, Refusal};
 use super::part::NotLocked;
 use super::participant_table::{ParticipantRecord, ParticipantStage};
+use crate::execute::keys;
 use crate::execute::{Executor, groups_of};
 use crate::locks::Holder;
 use crate::value::FailureReason;
+use witan_types::Key;
 use witan_types::{GroupId, SignedTransaction, TxId, Wire};
 
 /// What a prepare asks for.
@@ -23,20 +26,26 @@ impl Executor<'_> {
     /// The coordinator asks for a vote. One on an attempt that was asked for before, while an earlier one is undecided, or
     /// once the transaction has ended, is none: nobody who keeps the rules sends that, and one signature is good for one
     /// effect.
-    pub(crate) fn on_prepare(&mut self, source: GroupId, prepare: Prepare) {
+    pub(crate) fn on_prepare(&mut self, source: GroupId, prepare: Prepare, route: Option<Route>) {
         let id = prepare.transaction.id();
         let known = self.state.participant.get(&id);
         let is_new = known.is_none_or(|known| known.attempt < prepare.attempt && known.may_be_asked_again());
         let expires_at_ms = prepare.transaction.transaction.expires_at_ms;
         let keep_until_ms = expires_at_ms.saturating_add(self.state.remember_ms);
-        if !is_new || self.state.participant.ended_ids.contains(&Expiry { keep_until_ms, id }) {
+        let expiry = Expiry { keep_until_ms, id };
+        if !is_new
+            || self.state.participant.ended_ids.contains(&expiry)
+            || self.state.moves.has_inherited(&expiry)
+        {
             return;
         }
         let attempt = prepare.attempt;
-        let refusal = if !self.is_asked_rightly(source, &prepare) {
+        let refusal = if !self.is_asked_rightly(source, &prepare, route.as_ref()) {
             // Not remembered: whoever forges a prepare would keep the coordinator's own from being heard.
             Some(Refusal::Failed(FailureReason::ForbiddenKey))
-        } else if !self.is_asked_in_time(expires_at_ms) {
+        } else if !self.is_asked_in_time(expires_at_ms)
+            || !self.serves_route(source, &prepare, route.as_ref())
+        {
             Some(Refusal::Full)
         } else {
             None
@@ -48,6 +57,10 @@ impl Executor<'_> {
         }
         let (answer, stage) = match self.prepare(source, id, &prepare) {
             Ok(answer) => {
+                let is_stale = self.state.planted.is(PlantedFault::PrepareUnderStaleMap);
+                let own = || self.state.routes.plan(&prepare.transaction.transaction, &self.state.slots);
+                let route = if is_stale { own() } else { route };
+                self.state.routes.set(id, route, &mut self.state.records);
                 let transaction = prepare.transaction.clone();
                 let (taken_at_ms, since_ms) = (self.now_ms, prepare.since_ms);
                 (answer, Some(ParticipantStage::Prepared { taken_at_ms, since_ms, transaction }))
@@ -112,11 +125,26 @@ impl Executor<'_> {
         Ok(answer)
     }
 
-    /// Whether the transaction is its signer's, this network's and well-formed, the sender is the group of its first key,
-    /// and some key is this group's.
-    fn is_asked_rightly(&self, source: GroupId, prepare: &Prepare) -> bool {
+    /// Whether the route agrees with this group's slot map on the coordinator and on this group's keys, and no move has
+    /// paused them. If not, one of the maps is stale, and a later attempt may succeed.
+    fn serves_route(&self, source: GroupId, prepare: &Prepare, route: Option<&Route>) -> bool {
+        let (state, transaction) = (&*self.state, &prepare.transaction.transaction);
+        let is_current = || {
+            let agrees = |key: &Key| state.owns(key) == (state.routes.owner_by(route, key) == Some(state.me));
+            groups_of(transaction, |key| state.slots.owner(key)).next() == Some(source)
+                && keys(transaction).all(|key| agrees(&key))
+        };
+        let is_genesis = route.is_none() && !state.slots.has_moved();
+        (is_genesis || is_current() || state.planted.is(PlantedFault::PrepareUnderStaleMap))
+            && !state.moves.pauses(transaction, Some(prepare.since_ms))
+    }
+
+    /// Whether the transaction is its signer's, this network's and well-formed, and its route gives the first key to the
+    /// sender and some key to this group.
+    fn is_asked_rightly(&self, source: GroupId, prepare: &Prepare, route: Option<&Route>) -> bool {
         let transaction = &prepare.transaction.transaction;
-        let mut owners = groups_of(transaction, |key| self.state.slots.owner(key));
+        let mut owners =
+            groups_of(transaction, |key| self.state.routes.owner_by(route, key).unwrap_or(GroupId::ROOT));
         prepare.is_signed
             && transaction.chain == self.state.chain
             && transaction.check_form().is_ok()
@@ -137,9 +165,11 @@ impl Executor<'_> {
         match &known.stage {
             ParticipantStage::Prepared { transaction, since_ms, .. } if !is_unasked => {
                 if decision == Decision::Commit {
-                    self.apply_part(&transaction.transaction);
+                    self.apply_part(&transaction.transaction, id);
                     self.overlay.keep();
+                    self.note_ended(&transaction.transaction, id);
                 }
+                self.state.routes.set(id, None, &mut self.state.records);
                 let holder = Holder { id, attempt };
                 match decision {
                     Decision::StepBack => self.step_back(&transaction.transaction, holder, *since_ms),

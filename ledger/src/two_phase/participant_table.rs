@@ -118,6 +118,11 @@ impl ParticipantTable {
         self.transactions.get(id).map(|remembered| &remembered.record)
     }
 
+    /// The time until which the last transaction is remembered, or 0.
+    pub(crate) fn latest_ms(&self) -> u64 {
+        self.by_expiry.last().map_or(0, |expiry| expiry.keep_until_ms).max(self.ended_ids.latest_ms())
+    }
+
     /// The transactions that this group has voted for before this block time and that are not decided.
     pub(crate) fn prepared_before(&self, before_ms: u64) -> impl Iterator<Item = TxId> {
         self.transactions.iter().filter_map(move |(id, remembered)| match remembered.record.stage {

@@ -14,12 +14,15 @@ mod following;
 mod listing;
 mod locks;
 mod membership;
+mod moves;
 mod network;
+mod ownership;
 mod proofs;
 mod remote_groups;
 mod scan;
 mod shards;
 mod simulate;
+mod slot_load;
 mod state;
 mod status;
 mod strict;
@@ -39,6 +42,7 @@ use crate::runtime::Command;
 use crate::runtime::shared::{Shared, View};
 use crate::topology::Stores;
 use jsonrpsee::core::async_trait;
+use ownership::across_moves;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::mpsc::SyncSender;
@@ -50,14 +54,14 @@ use witan_ledger::{Origin, Store as _};
 use witan_p2p::Network;
 use witan_rpc::parameter::{At, Order, TransactionDetail, Wait};
 use witan_rpc::server::{
-    Backend, BlockSlice, EvidenceFrom, EvidenceSlice, FaultWanted, HistoryFrom, HistorySlice, ListFrom,
-    LockNext, LockSlice, ScanNext, ScanRange, ScanSlice, TransactionSlice, Trial,
+    Backend, BlockSlice, EvidenceFrom, EvidenceSlice, FaultWanted, HistoryFrom, HistoryOwner, HistorySlice,
+    ListFrom, LockNext, LockSlice, ScanNext, ScanRange, ScanSlice, TransactionSlice, Trial,
 };
 use witan_rpc::view::{
     AccountView, BlockView, ConfigurationView, ConsensusStatusView, EpochLinks, EpochView, Explanation,
     FaultView, GenesisView, Health, KeyShardView, LightBlockView, ManyValues, MembershipView, MempoolView,
-    NetInfo, NodeStatus, PeerView, ReadPoint, RecoveryAccepted, SealView, ShardView, SignerPage,
-    SimulationView, SlotView, StateValue, TxStatusView, ValidatorSetView, VersionView,
+    MoveList, NetInfo, NodeStatus, PeerView, ReadPoint, RecoveryAccepted, SealView, ShardView, SignerPage,
+    SimulationView, SlotLoad, SlotView, StateValue, TxStatusView, ValidatorSetView, VersionView,
 };
 use witan_rpc::{NotReady, RpcError};
 use witan_storage::{ConsensusLog, LedgerStore};
@@ -318,7 +322,7 @@ impl Backend for NodeBackend {
     }
 
     async fn simulate(&self, trial: Trial) -> Result<SimulationView, RpcError> {
-        self.unless_installing(self.simulate_trial(trial).await)
+        self.unless_installing(across_moves(|| self.simulate_trial(trial.clone())).await)
     }
 
     async fn history(
@@ -327,7 +331,16 @@ impl Backend for NodeBackend {
         from: Option<HistoryFrom>,
         limit: usize,
     ) -> Result<HistorySlice, RpcError> {
-        self.expensive.run(|| self.read_history(&key, from, limit)).await
+        self.history_by_owner(key, from.map(|from| (from, None)), limit).await.map(|(slice, _)| slice)
+    }
+
+    async fn history_by_owner(
+        &self,
+        key: Key,
+        from: Option<(HistoryFrom, Option<HistoryOwner>)>,
+        limit: usize,
+    ) -> Result<(HistorySlice, Option<HistoryOwner>), RpcError> {
+        across_moves(|| self.expensive.run(|| self.read_history(&key, from, limit))).await
     }
 
     async fn evidence(&self, from: Option<EvidenceFrom>, limit: usize) -> Result<EvidenceSlice, RpcError> {
@@ -339,20 +352,15 @@ impl Backend for NodeBackend {
     }
 
     async fn state(&self, key: Key, at: At, prove: bool) -> Result<StateValue, RpcError> {
-        let group = self.group_of(&key);
-        match prove {
-            _ if self.remote.has(group) => self.read_state_remote(group, &key, at, prove).await,
-            true => self.read_proved(&key, at).await,
-            false => self.read_state(&key, at),
-        }
+        across_moves(|| self.read_value(&key, at, prove)).await
     }
 
     async fn slot(&self, slot: u16, at: At, prove: bool) -> Result<SlotView, RpcError> {
-        self.read_slot(slot, at, prove).await
+        across_moves(|| self.read_slot(slot, at, prove)).await
     }
 
     async fn states(&self, keys: Vec<Key>, at: At) -> Result<ManyValues, RpcError> {
-        self.read_states(&keys, at).await
+        across_moves(|| self.read_states(&keys, at)).await
     }
 
     async fn strict_states(&self, keys: Vec<Key>) -> Result<ManyValues, RpcError> {
@@ -366,7 +374,25 @@ impl Backend for NodeBackend {
         limit: usize,
         at: At,
     ) -> Result<ScanSlice, RpcError> {
-        self.expensive.run(|| self.read_scan(from, &range, limit, at)).await
+        self.scan_by_map((from, None), range, limit, at).await.map(|(slice, _)| slice)
+    }
+
+    async fn scan_by_map(
+        &self,
+        (from, map): (Option<ScanNext>, Option<u64>),
+        range: ScanRange,
+        limit: usize,
+        at: At,
+    ) -> Result<(ScanSlice, Option<u64>), RpcError> {
+        across_moves(|| self.expensive.run(|| self.read_scan((from.clone(), map), &range, limit, at))).await
+    }
+
+    async fn moves(&self) -> Result<MoveList, RpcError> {
+        self.unless_installing(self.expensive.run(|| Ok(self.read_moves())).await)
+    }
+
+    async fn slot_load(&self, group: GroupId) -> Result<SlotLoad, RpcError> {
+        self.unless_installing(self.expensive.run(|| self.read_slot_load(group)).await)
     }
 
     fn shards(&self) -> Vec<ShardView> {
@@ -387,7 +413,7 @@ impl Backend for NodeBackend {
     }
 
     async fn account(&self, account: Account, at: At) -> Result<AccountView, RpcError> {
-        self.read_account(account, at).await
+        across_moves(|| self.read_account(account, at)).await
     }
 
     async fn mempools(&self, group: Option<GroupId>) -> Result<Vec<MempoolView>, RpcError> {

@@ -26,6 +26,7 @@ pub(crate) async fn sample(backend: Arc<NodeBackend>, storage: Storage, min_free
     loop {
         sampler.health(&backend);
         sampler.peers(&backend);
+        moves(&backend);
         disk(&storage, min_free_bytes);
         process.collect();
         tokio::time::sleep(SAMPLE_INTERVAL).await;
@@ -63,6 +64,20 @@ impl Sampler {
         for name in former {
             gauge!("witan_peer_suspicion", "validator" => name).set(f64::NAN);
         }
+    }
+}
+
+fn moves(backend: &NodeBackend) {
+    let (list, directory) = (backend.read_moves(), backend.stores.topology.directory.get());
+    let obstacles = list.items.iter().map(|it| &it.obstacle).chain(list.shards.iter().map(|it| &it.obstacle));
+    gauge!("witan_slot_map_version").set(list.map_version as f64);
+    gauge!("witan_moves_active").set(directory.active_moves().count() as f64);
+    gauge!("witan_moves_stuck").set(obstacles.flatten().count() as f64);
+    gauge!("witan_move_sent_entries")
+        .set(list.items.iter().filter_map(|it| it.sent_entries).sum::<u64>() as f64);
+    for group in directory.shards() {
+        gauge!("witan_slots", "group" => group.to_string())
+            .set(directory.slots().slots_of(group).iter().count() as f64);
     }
 }
 

@@ -165,3 +165,18 @@ pub(crate) fn state_sync(group: GroupId, progress: Option<&SyncProgress>) {
         gauge!(name, "group" => group.to_string()).set(value as f64);
     }
 }
+
+/// Ends the series of a retired shard. The exporter cannot remove them, and their last values could keep an alert firing.
+pub(crate) fn retired(group: GroupId) {
+    let names = [
+        "witan_height",
+        "witan_sealed_height",
+        "witan_mempool_transactions",
+        "witan_mempool_bytes",
+        "witan_connected_validators",
+        "witan_validators",
+        "witan_quorum",
+        "witan_slots",
+    ];
+    names.into_iter().for_each(|name| gauge!(name, "group" => group.to_string()).set(f64::NAN));
+}

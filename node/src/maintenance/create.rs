@@ -110,7 +110,10 @@ impl Ledgers {
         }
         let failures = Failures::default();
         let db = failures.watch(&self.db);
-        let stores: Vec<LedgerStore> = groups.iter().map(|group| db.ledger(*group)).collect();
+        // A retired shard has no state, and a node may have only part of its chain.
+        let directory = self.directory.get();
+        let stores: Vec<LedgerStore> =
+            groups.iter().filter(|it| !directory.is_retired(**it)).map(|it| db.ledger(*it)).collect();
         let views = settled_views(&stores);
         let tips = sealed_tips(&views);
         if tips.is_empty() || tips.values().any(|height| *height == 0) {

@@ -1,5 +1,7 @@
 //! The node's reaction to a changed directory: new peers, new verifiers, and new groups to host.
 
+use super::groups;
+use crate::config::Follow;
 use crate::topology::{Live, Topology};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -39,6 +41,7 @@ pub(crate) struct Adopter {
     pub(crate) tasks: Sender<GroupTask>,
     /// The groups that are hosted or being opened.
     pub(crate) claimed: BTreeSet<GroupId>,
+    pub(crate) follow: Follow,
 }
 
 /// The validators, and on a permissioned network the other nodes that may connect.
@@ -68,9 +71,14 @@ impl Adopter {
         }
         self.senders.validators.set(validators.into_iter().collect::<BTreeSet<_>>());
         self.senders.own_groups.set(own_groups(&directory, self.node));
+        let first_new = self.topology.directory.get().next_group();
         self.topology.directory.set(Arc::clone(&directory));
         self.subscribe();
-        for group in directory.shards().filter(|group| directory.hosts(*group).contains(&self.node)) {
+        let is_wanted = |group: &GroupId| {
+            directory.hosts(*group).contains(&self.node)
+                || (*group >= first_new && groups::follows(&directory, Some(self.node), &self.follow, *group))
+        };
+        for group in directory.shards().filter(is_wanted) {
             if self.claimed.insert(group) {
                 tracing::info!(group = group.0, "this node joins the group, and starts to host it");
                 self.run(GroupTask::Host(group));
@@ -80,6 +88,13 @@ impl Adopter {
 
     pub(super) fn set_verifier(&self, group: GroupId, verifier: MessageVerifier) {
         self.senders.verifiers.update(|verifiers| drop(verifiers.insert(group, verifier)));
+    }
+
+    pub(super) fn on_retired(&mut self, group: GroupId, serves_history: bool) {
+        // A recovery of the root group may undo the retirement.
+        self.claimed.remove(&group);
+        self.topology.hosted.update(|hosted| hosted.retain(|it| serves_history || *it != group));
+        self.senders.verifiers.update(|verifiers| drop(verifiers.remove(&group)));
     }
 
     /// Makes a group visible to clients and peers, once its replica has published a status.

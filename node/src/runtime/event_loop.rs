@@ -5,7 +5,7 @@
 
 use super::Command;
 use super::adopt::{Adopter, GroupTask};
-use super::groups::OpenGroup;
+use super::groups::{self, OpenGroup};
 use super::outbound::Outbound;
 use super::shared::Shared;
 use super::submission;
@@ -62,8 +62,12 @@ pub(crate) struct EventLoop {
     deadline: Option<Instant>,
     /// Absent in tests of the loop alone.
     adopter: Option<Adopter>,
+    /// The queue of transactions for remote groups to which their slots have moved.
+    misrouted: Option<tokio::sync::mpsc::Sender<(GroupId, Vec<IdentifiedTransaction>)>>,
     /// The protocol version that this release lacks, once a group has reached it.
     unsupported: Option<u32>,
+    /// The protocol version that the root group was last told it may admit.
+    upgradable: u32,
 }
 
 impl EventLoop {
@@ -90,13 +94,22 @@ impl EventLoop {
             closed: BTreeSet::new(),
             deadline: None,
             adopter: None,
+            misrouted: None,
             unsupported: None,
+            upgradable: witan_types::FIRST_PROTOCOL,
         }
     }
 
     /// Makes the loop follow changes of the directory.
     pub(crate) fn adopting(self, adopter: Adopter) -> EventLoop {
         EventLoop { adopter: Some(adopter), ..self }
+    }
+
+    pub(crate) fn forwarding_to(
+        self,
+        queue: tokio::sync::mpsc::Sender<(GroupId, Vec<IdentifiedTransaction>)>,
+    ) -> EventLoop {
+        EventLoop { misrouted: Some(queue), ..self }
     }
 
     pub(crate) fn observed_by(self, observer: Option<BlockObserver>) -> EventLoop {
@@ -138,9 +151,26 @@ impl EventLoop {
         self.adopter.iter().for_each(|adopter| adopter.on_opened(id));
     }
 
+    /// Drops the replicas of retired shards. Their last published status stays, for reads of their history.
+    fn close_retired(&mut self) {
+        for id in self.host.retired() {
+            let tenure = self.host.group(id).and_then(|group| group.proofs().tenure());
+            let has_handoff = |moved| tenure.as_ref().is_some_and(|tenure| tenure.handoff(moved).is_some());
+            let serves_history = groups::has_whole_history(self.host.directory(), id, has_handoff);
+            tracing::info!(group = id.0, serves_history, "the shard is retired");
+            self.host.retire(self.now(), id);
+            self.perform_actions();
+            self.timers.clear(id);
+            self.adopter.iter_mut().for_each(|adopter| adopter.on_retired(id, serves_history));
+            self.shared.retire(id, serves_history);
+            metrics::retired(id);
+        }
+    }
+
     /// Tells the root group which upgrades it may admit.
     fn report_upgradable(&mut self) {
         if let Some(protocol) = self.adopter.as_ref().map(Adopter::upgradable) {
+            self.upgradable = protocol;
             self.step(GroupId::ROOT, Event::Upgradable(protocol));
         }
     }
@@ -212,6 +242,12 @@ impl EventLoop {
     }
 
     fn handle(&mut self, command: Command) -> ControlFlow<Result<(), StorageError>> {
+        // Right after the start, a forwarded upgrade would be dropped until the next periodic report.
+        let is_for_root =
+            matches!(&command, Command::Message(_, message, _) if message.group() == GroupId::ROOT);
+        if is_for_root && self.upgradable < witan_types::NEWEST_PROTOCOL {
+            self.report_upgradable();
+        }
         self.observer.iter_mut().for_each(BlockObserver::begin_step);
         let (now, host) = (self.now(), &mut self.host);
         match command {
@@ -249,7 +285,7 @@ impl EventLoop {
             }
             Command::IsPending(id, answer) => {
                 // The requester may have timed out.
-                answer.send(host.groups().any(|(_, group)| group.is_pending(&id))).ok();
+                answer.send(host.is_pending(&id)).ok();
             }
             Command::Durable(Durable { records, batches }) => {
                 records.into_iter().for_each(|(group, seq)| self.step(group, Event::Durable(seq)));
@@ -344,6 +380,10 @@ impl EventLoop {
                 Action::Rewind(height) => {
                     self.adopter.iter().for_each(|adopter| adopter.run(GroupTask::Rewind(group, height)));
                 }
+                // If the queue is full, their clients time out and resubmit.
+                Action::Forward(list) => {
+                    drop(self.misrouted.as_ref().map(|queue| queue.try_send((group, list))))
+                }
                 Action::Unsupported(protocol) => self.unsupported = Some(protocol),
             }
         }
@@ -376,12 +416,13 @@ impl EventLoop {
         let measure = elapsed.saturating_sub(self.measured) >= MEASURE_INTERVAL;
         for (id, group) in self.host.groups() {
             let status = group.status(now);
-            if measure {
+            if measure && !self.host.directory().is_retired(id) {
                 self.meter.status(&status);
             }
             log_changes(self.shared.view(id).as_ref().map(|view| &view.status), &status);
             self.shared.publish(id, status, group.proofs());
         }
+        self.close_retired();
         if measure {
             self.meter.network(&self.outbound.network().counters());
             self.measured = elapsed;

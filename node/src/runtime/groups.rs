@@ -39,16 +39,16 @@ impl Opening<'_> {
     pub(crate) fn open(&self, id: GroupId) -> Result<OpenGroup, NodeError> {
         let log = self.storage.consensus_log();
         let (records, stable) = (log.load(id, LOG_EPOCH)?, log.stable(id, LOG_EPOCH)?);
-        let store = self.storage.ledger(id);
-        if self.directory.hosts(id).contains(&self.node) && !self.keys.is_empty() {
+        let (store, keys) =
+            (self.storage.ledger(id), if self.directory.is_retired(id) { &[] } else { self.keys });
+        if self.directory.hosts(id).contains(&self.node) && !keys.is_empty() {
             signing_records::require_durable_syncs(std::env::consts::OS, self.genesis)?;
         }
         let head = self.head(id)?;
         let newest = records.last().map(|(seq, _)| *seq).max(head.as_ref().map(|head| head.start));
-        let lost =
-            if self.keys.is_empty() { None } else { signing_records::lost(self.home, &store, newest)? };
+        let lost = if keys.is_empty() { None } else { signing_records::lost(self.home, &store, newest)? };
         let sealed = store.sealed_tip();
-        if !self.keys.is_empty() && lost.is_none() && sealed < stable {
+        if !keys.is_empty() && lost.is_none() && sealed < stable {
             tracing::warn!(
                 group = id.0,
                 sealed,
@@ -70,7 +70,7 @@ impl Opening<'_> {
             scheme: Scheme::Ed25519,
         };
         let credentials = Credentials {
-            keys: self.keys.to_vec(),
+            keys: keys.to_vec(),
             head,
             lost,
             screens: signing_records::needs_screening(self.home, self.genesis),
@@ -98,27 +98,50 @@ fn first_bytes(node: &NodeId) -> [u8; 8] {
 /// follows.
 ///
 /// # Errors
-/// If the configuration names a shard that is not in genesis.
+/// If the configuration names a shard that the directory lacks.
 pub(crate) fn hosted(
     directory: &Directory,
     validator: Option<NodeId>,
     follow: &Follow,
 ) -> Result<Vec<GroupId>, NodeError> {
     if let Follow::Listed(listed) = follow
-        && let Some(unknown) = listed.iter().find(|id| !directory.shards().any(|group| group.0 == **id))
+        && let Some(unknown) = listed.iter().find(|id| directory.stage(GroupId(**id)).is_none())
     {
         let groups = directory.shards().map(|group| group.0).collect();
         return Err(NodeError::NoGroup { unknown: *unknown, groups });
     }
     let is_own = |group: &GroupId| validator.is_some_and(|node| directory.hosts(*group).contains(&node));
-    let votes = directory.shards().any(|group| is_own(&group));
-    let follows = |group: &GroupId| match follow {
-        Follow::Auto => !votes,
+    let users =
+        directory.shards().filter(|group| is_own(group) || follows(directory, validator, follow, *group));
+    Ok(std::iter::once(GroupId::ROOT).chain(users).collect())
+}
+
+/// Whether the configuration asks a node to host a shard.
+pub(crate) fn follows(
+    directory: &Directory,
+    validator: Option<NodeId>,
+    follow: &Follow,
+    group: GroupId,
+) -> bool {
+    match follow {
+        Follow::Auto => {
+            !validator.is_some_and(|node| directory.shards().any(|it| directory.hosts(it).contains(&node)))
+        }
         Follow::All => true,
         Follow::Listed(listed) => listed.contains(&group.0),
-    };
-    let users = directory.shards().filter(|group| is_own(group) || follows(group));
-    Ok(std::iter::once(GroupId::ROOT).chain(users).collect())
+    }
+}
+
+/// Whether a retired shard's ledger has history to serve, and all of it. A node that was behind when the shard retired can
+/// never fetch the rest, and must ask other nodes.
+pub(crate) fn has_whole_history(
+    directory: &Directory,
+    group: GroupId,
+    has_handoff: impl Fn(u32) -> bool,
+) -> bool {
+    let mut losses =
+        directory.moves().filter(|it| it.plan.source == group && it.stage.has_moved()).peekable();
+    losses.peek().is_some() && losses.all(|it| has_handoff(it.plan.id))
 }
 
 /// Returns the configured mempool limits.

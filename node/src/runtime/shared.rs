@@ -46,6 +46,8 @@ pub(crate) struct Shared {
     stopping: AtomicBool,
     voting_paused: AtomicBool,
     views: RwLock<BTreeMap<GroupId, Arc<View>>>,
+    /// The last view of each retired shard.
+    retired: RwLock<BTreeMap<GroupId, Arc<View>>>,
     sync_progress: Mutex<BTreeMap<GroupId, SyncProgress>>,
     waiting: Mutex<HashMap<TxId, Vec<oneshot::Sender<End>>>>,
     expired: Mutex<Expired>,
@@ -86,6 +88,7 @@ impl Shared {
             stopping: AtomicBool::new(false),
             voting_paused: AtomicBool::new(false),
             views: RwLock::default(),
+            retired: RwLock::default(),
             sync_progress: Mutex::default(),
             waiting: Mutex::default(),
             expired: Mutex::default(),
@@ -165,10 +168,21 @@ impl Shared {
         self.views.write().unwrap_or_else(PoisonError::into_inner).insert(group, view);
     }
 
-    pub(crate) fn view(&self, group: GroupId) -> Option<Arc<View>> {
-        self.views.read().unwrap_or_else(PoisonError::into_inner).get(&group).cloned()
+    /// Drops a shard's view, or keeps it for [`Shared::view`] alone.
+    pub(crate) fn retire(&self, group: GroupId, keeps_view: bool) {
+        let mut views = self.views.write().unwrap_or_else(PoisonError::into_inner);
+        self.retired
+            .write()
+            .unwrap_or_else(PoisonError::into_inner)
+            .extend(views.remove_entry(&group).filter(|_| keeps_view));
     }
 
+    pub(crate) fn view(&self, group: GroupId) -> Option<Arc<View>> {
+        let running = self.views.read().unwrap_or_else(PoisonError::into_inner).get(&group).cloned();
+        running.or_else(|| self.retired.read().unwrap_or_else(PoisonError::into_inner).get(&group).cloned())
+    }
+
+    /// The views of the running replicas.
     pub(crate) fn views(&self) -> Vec<Arc<View>> {
         self.views.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
     }

@@ -123,7 +123,8 @@ impl Server {
             let store = self.ledgers.db.ledger(*group);
             Holding { group: *group, floor: store.floor(), sealed: store.sealed_tip() }
         };
-        self.hosted.get().iter().map(holding).collect()
+        let directory = self.ledgers.directory.get();
+        self.hosted.get().iter().filter(|group| !directory.is_retired(**group)).map(holding).collect()
     }
 
     fn export(&self, group: GroupId, height: Height) {

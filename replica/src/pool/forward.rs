@@ -40,6 +40,10 @@ impl Forwarder {
         }
     }
 
+    pub(super) fn is_responsible(&self, id: &TxId) -> bool {
+        self.sent.contains_key(id)
+    }
+
     pub(super) fn forget(&mut self, id: &TxId) {
         self.sent.remove(id);
     }

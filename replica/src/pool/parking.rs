@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use witan_ledger::cost::EntrySizes;
 use witan_ledger::mempool::Parked;
 use witan_ledger::{Executed, Ledger, Mempool, Stopped, Store};
-use witan_types::Key;
+use witan_types::{Key, TxId};
 
 /// Transactions parked for lack of cross-shard capacity are retried after a block: one for each cross-shard
 /// transaction that ended in it, plus this many.
@@ -20,6 +20,8 @@ pub(super) struct UnlockedKeys {
     retries: BTreeMap<Key, usize>,
     /// Keys for which only non-locking transactions were retried. The locking ones go next.
     skipped: BTreeSet<Key>,
+    /// The moves that paused their slots after the previous block.
+    pausing: Vec<u32>,
 }
 
 impl UnlockedKeys {
@@ -47,13 +49,14 @@ impl UnlockedKeys {
                     let cost = mempool.get(id).and_then(|tx| sizes.measure(ledger, tx));
                     over_budget.extend(cost.map(|cost| (*id, cost)));
                 }
+                Stopped::Moving => mempool.park(id, Parked::Moving, height),
                 Stopped::Elsewhere => {}
             }
         }
         // Unpark only some: most would be deferred again and crowd other transactions out of blocks.
         let ended =
             executed.commit.receipts.iter().filter(|receipt| !receipt.participants.is_empty()).count();
-        let has_capacity = !executed.freed.is_empty() || ledger.next_due_ms().is_none();
+        let has_capacity = !executed.freed.is_empty() || !ledger.coordinates_any();
         let mut unparked = mempool.end_backoffs(time_ms);
         mempool.back_off(&over_budget, time_ms);
         let retries = if has_capacity { ended.saturating_add(EXTRA_RETRIES) } else { 0 };
@@ -61,7 +64,25 @@ impl UnlockedKeys {
         for group in mempool.parked_for() {
             unparked += mempool.unpark_fairly(&Parked::Group(group), ledger.room_for_prepares(group));
         }
+        unparked += self.unpark_resumed(ledger, mempool, executed);
         unparked + self.unpark_keys(ledger, mempool, &executed.freed) > 0
+    }
+
+    /// Unparks the transactions whose slots are no longer paused.
+    fn unpark_resumed<S: Store>(
+        &mut self,
+        ledger: &Ledger<S>,
+        mempool: &mut Mempool,
+        executed: &Executed,
+    ) -> usize {
+        let before = std::mem::replace(&mut self.pausing, ledger.pausing_moves());
+        if before == self.pausing && executed.deferred.iter().all(|(_, stopped)| *stopped != Stopped::Moving)
+        {
+            return 0;
+        }
+        let resumed = mempool.parked_on(&Parked::Moving).filter(|tx| !ledger.is_paused(&tx.transaction));
+        let ids: Vec<TxId> = resumed.map(|tx| tx.id()).collect();
+        mempool.unpark_these(ids.into_iter(), &Parked::Moving, usize::MAX)
     }
 
     /// Unparks transactions that would lock a freed key: a few at first, doubling after each block without a

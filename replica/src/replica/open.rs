@@ -110,7 +110,7 @@ fn open_any<S: Store + Send + 'static>(
     now: Now,
     signing: Signing,
 ) -> Result<Opened, LedgerError> {
-    match open.genesis.engine(open.group).ok_or(LedgerError::UnknownGroup(open.group))? {
+    match signing.first_terms(open.genesis, open.group)?.record.engine {
         EngineKind::HotStuff => open_with::<HotStuff, S>(open, now, signing),
         EngineKind::Pbft => open_with::<Pbft, S>(open, now, signing),
         EngineKind::Raft => open_with::<Raft, S>(open, now, signing),
@@ -185,7 +185,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         start: impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>),
     ) -> Result<(Self, MessageVerifier, Effects), LedgerError> {
         let Open { genesis, group, mut identity, store, records, stable, batches, seed, scheme, .. } = open;
-        let first = Terms::first(EpochRecord::first(genesis, group).ok_or(LedgerError::UnknownGroup(group))?);
+        let first = signing.first_terms(genesis, group)?;
         let (ledger, genesis_commit) = Ledger::open(store, genesis, group)?;
         let (sealed, tip) = (ledger.store().sealed_tip(), ledger.tip().height);
         if sealed > tip {
@@ -194,6 +194,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let keeps_head = matches!(signing, Signing::AllEpochs(..));
         let (credentials, mutant) = signing.credentials(genesis, &identity);
         let (screens, directory) = (credentials.screens, Arc::clone(&credentials.directory));
+        let ledger = ledger.founded(&directory);
         let mut log =
             SigningLog::open(identity.node, credentials, Records { list: records, stable }, &first, mutant);
         let (mut step, (terms, base)) = (Step::new(now), ledger.epoch());
@@ -247,6 +248,20 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
 }
 
 impl Signing {
+    /// The terms of a group's first epoch: from genesis, or from the directory for a shard that was added later.
+    fn first_terms(&self, genesis: &Genesis, group: GroupId) -> Result<Terms, LedgerError> {
+        let added = || match self {
+            Signing::AllEpochs(credentials, _) => {
+                credentials.directory.founding(group).map(|(terms, _)| terms)
+            }
+            Signing::FirstEpoch { .. } => None,
+        };
+        EpochRecord::first(genesis, group)
+            .map(Terms::first)
+            .or_else(added)
+            .ok_or(LedgerError::UnknownGroup(group))
+    }
+
     fn credentials(self, genesis: &Genesis, identity: &Identity) -> (Credentials, Mutant) {
         match self {
             Signing::AllEpochs(credentials, mutant) => (*credentials, mutant),

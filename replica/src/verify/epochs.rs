@@ -89,7 +89,7 @@ impl MessageVerifier {
         self.directory.iter().flat_map(|it| it.validators()).any(|validator| validator.node == *node)
     }
 
-    /// The first source epoch of these envelopes that is later than the latest known one.
+    /// The first source epoch of these envelopes that is later than the latest known one, or of a shard that may be new.
     pub(super) fn unknown_source<'a>(
         &self,
         envelopes: impl Iterator<Item = &'a Envelope>,
@@ -97,7 +97,8 @@ impl MessageVerifier {
         let directory = self.directory.as_ref()?;
         let mut sources = envelopes.map(|envelope| (envelope.source(), envelope.seal.outcome.epoch));
         sources.find(|(group, epoch)| {
-            *group != self.instance.group && directory.group(*group).is_some_and(|it| *epoch > it.epoch)
+            let is_later = directory.group(*group).map_or(self.may_change(directory), |it| *epoch > it.epoch);
+            *group != self.instance.group && is_later
         })
     }
 
@@ -122,6 +123,11 @@ impl MessageVerifier {
         };
         let is_member =
             source != self.instance.group && directory.members(source).iter().any(|it| it.node == *node);
-        is_member || directory.roster().protocol > FIRST_PROTOCOL || self.instance.epoch > Epoch(1)
+        is_member || self.may_change(directory)
+    }
+
+    /// Whether the network has left the protocol version whose groups and members are fixed.
+    fn may_change(&self, directory: &Directory) -> bool {
+        directory.roster().protocol > FIRST_PROTOCOL || self.instance.epoch > Epoch(1)
     }
 }

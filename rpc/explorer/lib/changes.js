@@ -1,6 +1,6 @@
 // Configuration changes in words. The results are plain strings, because validator names come from users.
 
-import { listed, number, plural, short } from "./format.js";
+import { listed, number, plural, short, slotCount } from "./format.js";
 
 /** @typedef {import("../../../clients/typescript/src/rpc-types.js").Action} Action */
 /** @typedef {import("../../../clients/typescript/src/rpc-types.js").ChangeView} ChangeView */
@@ -8,6 +8,8 @@ import { listed, number, plural, short } from "./format.js";
 
 /** @type {(group: number) => string} */
 export const groupName = (group) => (group === 0 ? "the root group" : `group ${group}`);
+
+const moved = (ranges) => `${plural(slotCount(ranges), "slot")} to ${listed([...new Set(ranges.map(({ to }) => groupName(to)))])}`;
 
 /**
  * @param {Action} action
@@ -47,6 +49,20 @@ export function describeAction(action, validators) {
       return `${action.allowed ? "Admit" : "Remove"} follower ${short(action.node)}`;
     case "enrol":
       return `Request a vote in ${groupName(action.group)} after epoch ${action.epoch}`;
+    case "moveSlots":
+      return `Move ${moved(action.ranges)}`;
+    case "cancelMove":
+      return `Cancel move ${action.id}`;
+    case "addShard":
+      return `Add ${groupName(action.group)}, which runs ${action.engine} with ${listed(action.places.map(nameAt))}`;
+    case "drainShard":
+      return `Retire ${groupName(action.group)}${action.ranges.length === 0 ? "" : ` after moving ${moved(action.ranges)}`}`;
+    case "setRebalancer":
+      return action.maxSlots === 0
+        ? "Revoke the permission to rebalance"
+        : `Let ${action.account} move up to ${plural(action.maxSlots, "slot")} every ${number(action.intervalSeconds)} s`;
+    case "rebalance":
+      return `Move ${moved(action.ranges)}, if the slot map is at version ${action.mapVersion}`;
     default:
       return JSON.stringify(action);
   }

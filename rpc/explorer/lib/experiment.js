@@ -134,6 +134,8 @@ async function compare(after) {
   const settled = samples.find(({ atMs }) => atMs >= startMs + GRACE_MS) ?? atEnd;
   const findings = [];
   for (const { group, height, blockId } of before.groups) {
+    // A shard that retired meanwhile was not expected to continue.
+    if (!after.groups.some((one) => one.group === group)) continue;
     const of = (sample) => sample.groups.find((one) => one.group === group)?.height ?? height;
     const blocks = await above(group, height + 1, of(after));
     const [from, to] = [startMs + GRACE_MS - offsetMs, atEnd.atMs - offsetMs];

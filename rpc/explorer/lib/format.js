@@ -66,3 +66,11 @@ export const plural = (count, one, many = `${one}s`) => `${number(count)} ${coun
 
 /** Names in a row: a, b and c. */
 export const listed = (names) => (names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`);
+
+export const slotCount = (ranges) => ranges.reduce((sum, { first, last }) => sum + last - first + 1, 0);
+
+/** The first few ranges: a rebalanced shard may have hundreds. */
+export function slotRanges(ranges, most = 4) {
+  const shown = ranges.slice(0, most).map(({ first, last }) => (first === last ? first : `${first}–${last}`)).join(", ");
+  return ranges.length > most ? `${shown} and ${plural(ranges.length - most, "more range")}` : shown || "none";
+}

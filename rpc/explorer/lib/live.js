@@ -77,21 +77,20 @@ async function fetchNewest(groups) {
   });
 }
 
-const nextPlaces = (groups) =>
-  groups.map((group) => ({ group, height: (live.get().groups.get(group)?.[0]?.height ?? -1) + 1 }));
-
 /** The groups that the node hosts, which change with its membership. */
 const hostedGroups = () => status.get().data.groups.map(({ group }) => group);
 
 /** Follows until nobody sees the page, or the subscription ends. */
 async function follow(groups) {
-  await fetchNewest(groups);
-  const news = await subscribe("chain_subscribeBlocks", { from: nextPlaces(groups) });
+  // Given positions, the node would replay the retired shards that they omit. So this subscribes first, and then fills the gap.
+  const news = await subscribe("chain_subscribeBlocks", {});
   const leave = () => document.hidden && news.close();
   document.addEventListener("visibilitychange", leave);
   const stopListening = status.listen(() => hostedGroups().join() !== groups.join() && news.close());
-  draw({ how: "live" });
   try {
+    await fetchNewest(groups);
+    draw({ how: "live" });
+    leave();
     for await (const block of news) take(block.group, [block], true);
   } catch (error) {
     // Too slow, or cut off: the newest are fetched, and followed from there.
@@ -110,6 +109,7 @@ async function followForever() {
     await seen();
     const began = Date.now();
     const groups = hostedGroups();
+    for (const kept of [live.get().groups, live.get().seconds]) kept.forEach((_, group) => groups.includes(group) || kept.delete(group));
     try {
       if (canSubscribe()) {
         await follow(groups);

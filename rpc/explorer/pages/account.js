@@ -3,8 +3,7 @@
 import { html, useState } from "../vendor/preact.js";
 import { call, calls } from "../lib/api.js";
 import { date, decimal, listed } from "../lib/format.js";
-import { network } from "../lib/live.js";
-import { usePoll, useStore } from "../lib/store.js";
+import { usePoll } from "../lib/store.js";
 import { Asked, BlockRef, Card, Copy, Facts, Failure, Group, Heading, Table, Tx } from "../lib/ui.js";
 import { Outcome } from "./transaction.js";
 
@@ -23,7 +22,8 @@ export function transactionRows(items) {
 
 /** What the list is without: the groups that this node does not host. */
 function Missing({ covered }) {
-  const groups = (useStore(network)?.groups ?? []).filter(({ group }) => !covered.some((at) => at.group === group));
+  const shards = usePoll((signal) => call("shard_list", {}, { signal }), LOOK_MS, [0]);
+  const groups = (shards.data?.items ?? []).filter(({ group }) => !covered.some((at) => at.group === group));
   const latest = usePoll((signal) => Promise.all(groups.map(({ group }) => call("chain_getEpoch", { group }, { signal }))), LOOK_MS, [groups.map(({ group }) => group).join()]);
   return groups.map(({ group }) => {
     const names = latest.data?.find((epoch) => epoch.group === group)?.members.map(({ name }) => name) ?? ["another node"];

@@ -25,7 +25,7 @@ function load(group, at, signal) {
 function Seal({ block, seal }) {
   const members = epochOf(block.group, block.epoch)?.members.length;
   if (seal === undefined) {
-    return html`<p class="empty">${block.height === 0 ? "The first block comes from genesis, and needs no seal." : "This node has no seal for the block yet: validators sign once they have executed the block."}</p>`;
+    return html`<p class="empty">${block.height === 0 ? "Block 0 starts the chain, and needs no seal." : "This node has no seal for the block yet: validators sign once they have executed the block."}</p>`;
   }
   return html`<p data-testid="signers">${plural(seal.signers.length, "validator")}${members ? ` of ${members}` : ""} signed this block's execution result:
       ${seal.signers.map((index) => html` <${Badge} kind="good" key=${index}>${memberName(block, index)}</${Badge}>`)}</p>
@@ -41,7 +41,12 @@ export function Block({ about: [group, height] }) {
   useStore(network);
   const [id, at] = [Number(group), height === undefined ? "latest" : Number(height)];
   const state = usePoll((signal) => load(id, at, signal)(), (found) => (found?.seal || found?.block.height === 0 ? 0 : LOOK_MS), [id, at]);
-  const newest = useStore(status).data?.groups.find((one) => one.group === id)?.height;
+  const { data: node } = useStore(status);
+  const running = node?.groups.find((one) => one.group === id);
+  // A retired shard is not in the node's status, but its blocks stay readable.
+  const isRetired = node !== undefined && running === undefined;
+  const last = usePoll((signal) => (isRetired ? call("chain_getBlock", { group: id, at: "latest", txs: "none" }, { signal }) : undefined), 0, [isRetired]);
+  const newest = (running ?? last.data)?.height;
   return html`<${Asked} state=${state}>${({ block, seal }) => {
     const txs = block.txs ?? [];
     const epoch = epochOf(id, block.epoch);

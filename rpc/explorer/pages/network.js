@@ -2,7 +2,7 @@
 
 import { html } from "../vendor/preact.js";
 import { calls } from "../lib/api.js";
-import { date, number, span } from "../lib/format.js";
+import { date, slotRanges, span } from "../lib/format.js";
 import { network, status } from "../lib/live.js";
 import { usePoll, useStore } from "../lib/store.js";
 import { Asked, Badge, Card, Engine, Facts, Failure, Group, Heading, Name, Table } from "../lib/ui.js";
@@ -36,7 +36,7 @@ function Star({ name, peers }) {
 function Shards({ shards }) {
   return html`<${Table} head=${["Group", "Engine", "Slots", "Parameters"]} testid="shards"
     rows=${shards.items.map((shard) => [html`<${Group} id=${shard.group} />`, html`<${Engine} ...${shard} />`,
-      html`<span class="num">${shard.slots.map(({ first, last }) => `${number(first)}–${number(last)}`).join(", ") || "none"}</span>`,
+      html`<span class="num">${slotRanges(shard.slots)}</span>`,
       shard.parametersVersion ? `version ${shard.parametersVersion}` : "–"])} />`;
 }
 

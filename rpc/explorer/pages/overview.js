@@ -57,7 +57,7 @@ function Blocks({ id, blocks, sealedHeight, now }) {
 }
 
 function Plots({ seconds, ids, now }) {
-  const plotted = useMemo(() => series(seconds, ids, now - clockOffset()), [now]);
+  const plotted = useMemo(() => series(seconds, ids, now - clockOffset()), [now, ids.join()]);
   const lines = ids.map((id) => ({ token: `--g${id % 8}`, label: id === 0 ? "root" : `group ${id}` }));
   const total = plotted.transactions.slice(1).reduce((sum, line) => sum + lately(line), 0);
   return html`<div class="columns three">

@@ -100,6 +100,7 @@ function Ladder({ tx }) {
 /** Places are resolved in the epoch of the transaction's block, because the validator may have left since. */
 function actionRow({ version, action }, { group, epoch }) {
   const words = html`<span class="prose">${describeAction(action, epochOf(group, epoch)?.members ?? [])}</span>`;
+  if (action.type === "rebalance") return ["rebalance", "slots", words];
   return action.type === "enrol" ? ["enrol", html`<${Group} id=${action.group} />`, words] : ["approve", `version ${version}`, words];
 }
 

@@ -104,7 +104,7 @@ export function usePickedGroup() {
   const { data } = useStore(status);
   const [picked, setPicked] = useState(undefined);
   const ids = data?.groups.map(({ group }) => group) ?? [];
-  const group = picked ?? ids.find((id) => id > 0) ?? ids[0];
+  const group = ids.find((id) => id === picked) ?? ids.find((id) => id > 0) ?? ids[0];
   const choice = html`<${Choice} label="Group" value=${group} options=${ids.map((id) => [id, id === 0 ? "root" : `group ${id}`])}
     onChange=${(value) => setPicked(Number(value))} testid="pick-group" />`;
   return { group, choice };

@@ -1,10 +1,10 @@
-//! The client's methods for validators, epochs and signers.
+//! The client's methods for validators, epochs, signers and slot moves.
 
 use super::{Answer, Client};
 use crate::encoding::write_hex;
-use crate::methods::{GetEpochLinks, GetMembership, ListSigners, MAX_PAGE, Recover};
-use crate::view::{EpochLinks, MembershipView, RecoveryAccepted, SignerPage};
-use witan_types::Epoch;
+use crate::methods::{GetEpochLinks, GetLoad, GetMembership, ListMoves, ListSigners, MAX_PAGE, Recover};
+use crate::view::{EpochLinks, MembershipView, MoveList, RecoveryAccepted, SignerPage, SlotLoad};
+use witan_types::{Epoch, GroupId};
 
 #[expect(clippy::missing_errors_doc, reason = "every call fails like `Client::call`")]
 impl Client {
@@ -21,6 +21,16 @@ impl Client {
     /// `chain_listSigners`, with the largest page.
     pub async fn signers(&self, cursor: Option<String>) -> Answer<SignerPage> {
         self.call(&ListSigners { limit: Some(MAX_PAGE), cursor }).await
+    }
+
+    /// `shard_listMoves`.
+    pub async fn moves(&self) -> Answer<MoveList> {
+        self.call(&ListMoves {}).await
+    }
+
+    /// `shard_getLoad`.
+    pub async fn slot_load(&self, group: GroupId) -> Answer<SlotLoad> {
+        self.call(&GetLoad { group }).await
     }
 
     /// `chain_recover`, with an encoded certificate.

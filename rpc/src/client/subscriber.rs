@@ -160,6 +160,7 @@ impl Subscriber {
         group: Option<GroupId>,
         since: Option<Since>,
     ) -> Answer<BTreeMap<GroupId, Position>> {
+        let (covers_all, resumes) = (group.is_none(), since.is_some());
         let given = match (since, group) {
             (None, _) => Vec::new(),
             (Some(Since::Positions(positions)), _) => positions,
@@ -178,15 +179,61 @@ impl Subscriber {
         };
         let mut positions: BTreeMap<GroupId, Position> =
             given.into_iter().map(|position| (position.group, position)).collect();
+        let first_added = if covers_all && resumes { self.first_added(&groups).await? } else { None };
         for group in groups {
             if let Slot::Vacant(slot) = positions.entry(group) {
-                let (at, txs) = (Some(At::Latest), Some(TransactionDetail::None));
-                let newest = self.call(&GetBlock { group, at, txs, encoding: None }).await?;
-                let height = newest.height.saturating_add(1);
-                slot.insert(Position { group, height, index: 0 });
+                // A shard without a position was added while the client was away.
+                let is_unseen = first_added.is_some_and(|first| group >= first);
+                slot.insert(if is_unseen {
+                    Position { group, height: 1, index: 0 }
+                } else {
+                    self.next_block(group).await?
+                });
             }
         }
+        if covers_all && !resumes {
+            self.skip_retired(&mut positions).await?;
+        }
         Ok(positions)
+    }
+
+    async fn next_block(&self, group: GroupId) -> Answer<Position> {
+        let (at, txs) = (Some(At::Latest), Some(TransactionDetail::None));
+        let newest = self.call(&GetBlock { group, at, txs, encoding: None }).await?;
+        Ok(Position { group, height: newest.height.saturating_add(1), index: 0 })
+    }
+
+    /// The lowest ID that genesis lacks, if any of `groups` may be that high. Every genesis has the groups 0 and 1.
+    async fn first_added(&self, groups: &[GroupId]) -> Answer<Option<GroupId>> {
+        if groups.iter().all(|group| group.0 <= 1) {
+            return Ok(None);
+        }
+        Ok(self.call(&crate::methods::GetGenesis {}).await?.groups.len().try_into().ok().map(GroupId))
+    }
+
+    /// Adds the ends of the retired shards on this node, which it would otherwise replay.
+    async fn skip_retired(&self, positions: &mut BTreeMap<GroupId, Position>) -> Answer<()> {
+        let shards = match self.call(&crate::methods::ListMoves {}).await {
+            Err(ClientError::Rpc(RpcError::Unsupported { .. })) => Vec::new(),
+            // A node of an older release.
+            Err(ClientError::Other(error))
+                if error.code == jsonrpsee::types::error::METHOD_NOT_FOUND_CODE =>
+            {
+                Vec::new()
+            }
+            moves => moves?.shards,
+        };
+        // A leaving shard may retire between two calls, so its stage does not decide.
+        let stopped: Vec<GroupId> =
+            shards.iter().map(|it| it.group).filter(|it| !positions.contains_key(it)).collect();
+        let Some(first_added) = self.first_added(&stopped).await? else { return Ok(()) };
+        for group in stopped.into_iter().filter(|group| *group >= first_added) {
+            match self.next_block(group).await {
+                Err(ClientError::Rpc(RpcError::NotHosted { .. })) => {}
+                end => drop(positions.insert(group, end?)),
+            }
+        }
+        Ok(())
     }
 
     /// Follows the blocks of one group or of all groups of the node. `since` is the first block not seen yet.

@@ -171,6 +171,38 @@ pub trait Backend: Followed {
         Err(RpcError::Unsupported { what: "signer lists".into() })
     }
 
+    /// The unfinished slot moves and the latest finished ones.
+    async fn moves(&self) -> Result<crate::view::MoveList, RpcError> {
+        Err(RpcError::Unsupported { what: "slot moves".into() })
+    }
+
+    /// A shard's keys and recent load by slot.
+    async fn slot_load(&self, _group: GroupId) -> Result<crate::view::SlotLoad, RpcError> {
+        Err(RpcError::Unsupported { what: "slot moves".into() })
+    }
+
+    /// Like [`Backend::scan`], with the version of the slot map by which all pages divide the keys among the shards. It is
+    /// `None` for the first page, and for the map of genesis.
+    async fn scan_by_map(
+        &self,
+        (from, _map): (Option<ScanNext>, Option<u64>),
+        range: ScanRange,
+        limit: usize,
+        at: At,
+    ) -> Result<(ScanSlice, Option<u64>), RpcError> {
+        Ok((self.scan(from, range, limit, at).await?, None))
+    }
+
+    /// Like [`Backend::history`], with the shard in which it continues. That is `None` for the key's owner at genesis.
+    async fn history_by_owner(
+        &self,
+        key: Key,
+        from: Option<(HistoryFrom, Option<super::HistoryOwner>)>,
+        limit: usize,
+    ) -> Result<(HistorySlice, Option<super::HistoryOwner>), RpcError> {
+        Ok((self.history(key, from.map(|(from, _)| from), limit).await?, None))
+    }
+
     /// Verifies and applies an encoded recovery of the root group.
     async fn recover(&self, _certificate: Vec<u8>) -> Result<RecoveryAccepted, RpcError> {
         Err(RpcError::Unsupported { what: "recovery".into() })

@@ -72,3 +72,19 @@ pub(super) fn read<T: BorshDeserialize>(text: &str) -> Result<T, RpcError> {
     let bytes = read_hex(text).map_err(|_| RpcError::CursorInvalid)?;
     T::try_from_slice(&bytes).map_err(|_| RpcError::CursorInvalid)
 }
+
+/// A cursor as text, followed by a field that only slot moves make necessary.
+pub(super) fn write_extended<T: BorshSerialize, U: BorshSerialize>(
+    cursor: &T,
+    extension: Option<U>,
+) -> String {
+    extension.map_or_else(|| write(cursor), |extension| write(&(cursor, extension)))
+}
+
+/// The inverse of [`write_extended`].
+pub(super) fn read_extended<T: BorshDeserialize, U: BorshDeserialize>(
+    text: &str,
+) -> Result<(T, Option<U>), RpcError> {
+    let extended = |_| read(text).map(|(cursor, extension)| (cursor, Some(extension)));
+    read(text).map(|cursor| (cursor, None)).or_else(extended)
+}

@@ -70,4 +70,14 @@ pub trait Followed: Send + Sync + 'static {
         height: Height,
         skip: u32,
     ) -> Result<NewsSlice<ScanItem>, RpcError>;
+
+    /// Whether a group was added after genesis.
+    fn is_added(&self, _group: GroupId) -> bool {
+        false
+    }
+
+    /// The heights of other groups whose changes precede those of the block at `height`, because slots came from there.
+    fn precursors(&self, _group: GroupId, _height: Height) -> Vec<(GroupId, Height)> {
+        Vec::new()
+    }
 }

@@ -35,6 +35,15 @@ pub struct HistoryFrom {
     pub next: Height,
 }
 
+/// The shard whose chain a [`HistoryFrom`] refers to, if the key's slot has moved.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
+pub struct HistoryOwner {
+    /// The shard.
+    pub group: GroupId,
+    /// The move by which it lost the slot, if the history has to start below that.
+    pub lost_by: Option<u32>,
+}
+
 /// A part of a key's history.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct HistorySlice {

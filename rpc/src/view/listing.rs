@@ -106,7 +106,7 @@ pub struct HistoryPage {
     pub items: Vec<HistoryItem>,
     /// The cursor for the next page; null on the last page.
     pub next_cursor: Option<String>,
-    /// Where the read stands; the same on every page.
+    /// Where the read stands. It is the same on every page, until the history continues at a former owner of the key.
     #[serde(flatten)]
     pub at: ReadPoint,
 }

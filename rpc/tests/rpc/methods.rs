@@ -14,7 +14,7 @@ type Request = (&'static str, Vec<(&'static str, Value)>);
 
 /// One of every method, in the order of the table.
 fn requests() -> Vec<Request> {
-    [requests_of_chains(), requests_of_state()].concat()
+    [requests_of_chains(), requests_of_state(), requests_of_the_node()].concat()
 }
 
 fn requests_of_chains() -> Vec<Request> {
@@ -125,10 +125,18 @@ fn requests_of_state() -> Vec<Request> {
         ),
         ("shard_list", vec![]),
         ("shard_forKey", vec![("key", json!("name")), ("encoding", json!("utf8"))]),
+        ("shard_listMoves", vec![]),
+        ("shard_getLoad", vec![("group", json!(1))]),
         (
             "shard_locks",
-            vec![group.clone(), ("limit", json!(1)), ("cursor", Value::Null), ("encoding", json!("utf8"))],
+            vec![group, ("limit", json!(1)), ("cursor", Value::Null), ("encoding", json!("utf8"))],
         ),
+    ]
+}
+
+fn requests_of_the_node() -> Vec<Request> {
+    let group = ("group", json!(1));
+    vec![
         ("mempool_status", vec![group.clone()]),
         ("net_info", vec![]),
         ("net_peers", vec![]),

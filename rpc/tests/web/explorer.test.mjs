@@ -10,7 +10,7 @@ import { applied, client, far, first, keyOfEachGroup, keys, launch, signed, unti
 const UI = `${first.rpc}/ui`;
 /** Where pictures go if they are asked for; else they go with the network. */
 const KEPT = process.env.WITAN_SCREENSHOTS === "1" ? fileURLToPath(new URL("../../../docs/images/", import.meta.url)) : undefined;
-const TABS = ["overview", "validators", "membership", "consensus", "network", "faults"];
+const TABS = ["overview", "validators", "membership", "slots", "consensus", "network", "faults"];
 /** How long the page may take to show what has happened. */
 const PATIENCE = 30_000;
 
@@ -47,7 +47,7 @@ async function search(text) {
 }
 
 /** Those that README.md shows, by what they are called while the test runs. */
-const OF_README = { "overview-at-work": "overview", followed: "transaction", "fault-verdict": "fault", "validators-1440-dark": "validators" };
+const OF_README = { "overview-at-work": "overview", followed: "transaction", "fault-verdict": "fault", "validators-1440-dark": "validators", "slots-moving": "slots" };
 
 async function picture(name) {
   if (KEPT === undefined) return page.screenshot({ path: `${process.env.WITAN_PICTURES}/${name}.png` });
@@ -93,7 +93,7 @@ for (const [width, colorScheme] of [[1440, "light"], [1440, "dark"], [375, "ligh
       await at(`tab-${tab}`).click();
       await shown(`page-${tab}`);
       assert.equal(await at(`tab-${tab}`).getAttribute("aria-current"), "page");
-      await { overview: () => shown("blocks-1"), validators: () => shown("votes-grid"), membership: () => shown("epochs-2"), consensus: () => shown("explain"), network: () => shown("peers"), faults: () => shown("expect-isolate") }[tab]();
+      await { overview: () => shown("blocks-1"), validators: () => shown("votes-grid"), membership: () => shown("epochs-2"), slots: () => shown("slot-load"), consensus: () => shown("explain"), network: () => shown("peers"), faults: () => shown("expect-isolate") }[tab]();
       await fits(tab);
       await picture(`${tab}-${width}-${colorScheme}`);
     }
@@ -211,7 +211,7 @@ test("the pages follow changes of validators and engines", async (t) => {
   await visit("membership");
   await at("protocol").getByText("1").waitFor();
   await witan("chain", "upgrade");
-  await at("protocol").getByText("2").waitFor();
+  await at("protocol").getByText("3").waitFor();
   await witan("testnet", "add", "--validator");
   await witan("validator", "remove", "n0");
   await witan("chain", "set-engine", "--group", "1", "pbft");
@@ -267,12 +267,68 @@ test("the pages follow changes of validators and engines", async (t) => {
   await fits("membership");
 });
 
+test("the pages follow a shard that is added, receives slots and retires", async (t) => {
+  const { rpc, node, witan, apply } = await upChanging(t, { name: "shards", lifetimeMs: 10_000 });
+  await witan("chain", "upgrade");
+  const key = (await keyOfEachGroup("fig", { rpc })).get(1);
+  await apply({ op: "put", key, value: "dried" });
+  await context.close();
+  await open({}, { rpc });
+  const visit = (place) => page.goto(`${rpc}/ui#/${place}`);
+  const samples = [];
+  page.on("request", (request) => /"shard_getLoad".*"group":2/.test(request.postData() ?? "") && samples.push(Date.now()));
+  await visit("");
+  await shown("blocks-2");
+  await witan("shard", "add");
+  await shown("blocks-3");
+
+  await visit("slots");
+  await rowWith("hot-keys", key, "group 1");
+  await at("measure").selectOption("keys");
+  await shown("top-slots");
+  // The move waits until this transaction has expired, which leaves time to see it.
+  await apply({ op: "put", key, value: "dried" });
+  const move = witan("shard", "move", "--slots", "0..2047", "--to", "3");
+  await rowWith("moves", /group 1group 32,048.*waiting/);
+  await picture("slots-moving");
+  await move;
+  await rowWith("moves", "done");
+  await rowWith("owners", /^group 3active2,0480–2047$/);
+  await visit(`key/0x${Buffer.from(key).toString("hex")}`);
+  await page.locator('[data-testid="proof"][data-verdict="verified"]').getByText(/^3:\d+$/).waitFor();
+
+  await visit("validators");
+  await at("pick-group").selectOption("3");
+  await witan("shard", "drain", "3");
+  await at("pick-group").locator('option[value="3"]').waitFor({ state: "detached" });
+  assert.equal(await at("pick-group").inputValue(), "1");
+  await visit("slots");
+  await rowWith("owners", "group 3", "retired");
+  await visit("block/3/1");
+  await page.getByRole("link", { name: "2 →" }).waitFor();
+  await visit("");
+  const { group, height } = await apply({ op: "put", key, value: "fresh" });
+  await at(`blocks-${group}`).locator(`a[href="#/block/${group}/${height}"]`).first().waitFor();
+  assert.deepEqual([await at("group-3").count(), (await node.call("shard_list")).items.length], [0, 2]);
+  assert.ok(samples.length > 0 && samples.slice(1).every((ms, index) => ms - samples[index] >= 9900), `load sampled at ${samples}`);
+});
+
+test("what holds up a move or a shard is shown in words", async () => {
+  const items = [{ id: 1, source: 1, target: 2, slots: [{ first: 0, last: 9 }], stage: "copying", sentEntries: 1234, obstacle: "<img src=x> is silent" }];
+  const shards = [{ group: 1, stage: "draining", obstacle: "It has slots that are not moving." }];
+  await intercept(({ method }) => method === "shard_listMoves" && { result: { mapVersion: 1, nextGroup: 3, items, shards } });
+  await go("slots");
+  await rowWith("moves", "copying", "1,234", "<img src=x> is silent");
+  await rowWith("owners", "group 1", "draining", "2,048", "not moving");
+});
+
 test("a leaving validator, an epoch without a block and pending changes are shown in words", async () => {
   const [membership, configuration] = await Promise.all([client.call("chain_getMembership"), client.call("chain_getConfiguration")]);
   membership.validators[3].state = "leaving";
   Object.assign(membership.groups[1], { starting: true, settled: false });
   const { validator } = membership.validators[3];
   const [account, zero] = [keys[0].address, `0x${"00".repeat(32)}`];
+  const ranges = [{ first: 0, last: 9, to: 2 }, { first: 20, last: 20, to: 3 }];
   const changes = [
     [{ parameters: { ...configuration.parameters, maxDriftMs: 1234 } }, /^Set maxDriftMs to 1,234$/],
     [{ operators: { accounts: [account], threshold: 1 } }, /^Set the operators to witan1\w+, with a threshold of 1$/],
@@ -287,6 +343,13 @@ test("a leaving validator, an epoch without a block and pending changes are show
       [{ type: "allowSigners", accounts: [account], allowed: false }, /^Remove witan1\w+ from the allowed signers$/],
       [{ type: "setQuota", account, perMinute: 5 }, /^Limit witan1\w+ to 5 transactions per shard and minute$/],
       [{ type: "allowFollower", node: zero, allowed: true }, /^Admit follower 0x0/],
+      [{ type: "moveSlots", ranges }, /^Move 11 slots to group 2 and group 3$/],
+      [{ type: "cancelMove", id: 4 }, /^Cancel move 4$/],
+      [{ type: "addShard", group: 3, engine: "pbft", places: [0, 2] }, /^Add group 3, which runs pbft with n0 and n2$/],
+      [{ type: "drainShard", group: 1, ranges }, /^Retire group 1 after moving 11 slots to group 2 and group 3$/],
+      [{ type: "setRebalancer", account, maxSlots: 64, intervalSeconds: 600 }, /^Let witan1\w+ move up to 64 slots every 600 s$/],
+      [{ type: "setRebalancer", account, maxSlots: 0, intervalSeconds: 0 }, /^Revoke the permission to rebalance$/],
+      [{ type: "rebalance", mapVersion: 7, ranges }, /^Move 11 slots to .*, if the slot map is at version 7$/],
     ].map(([action, words]) => [{ action }, words]),
   ];
   const pending = changes.map(([change], index) => ({ change, hash: `0x${index}`, operators: [account] }));

@@ -50,18 +50,19 @@ export function upApart(test) {
   return JSON.parse(readFileSync(`${place}/apart/testnet.json`, "utf8")).nodes;
 }
 
-/** Starts a network whose membership a test may change, until the test ends. Returns its second node, and its CLI. */
-export async function upChanging(test) {
+/** Starts a network whose membership or shards a test may change, until the test ends. Returns its second node, and its CLI. */
+export async function upChanging(test, { name = "changing", lifetimeMs } = {}) {
   const place = dirname(dirname(process.env.WITAN_TESTNET));
-  const witan = (...words) => promisify(execFile)(`/proc/${first.pid}/exe`, [...words, "--dir", place, "--name", "changing"]);
+  const witan = (...words) => promisify(execFile)(`/proc/${first.pid}/exe`, [...words, "--dir", place, "--name", name]);
   test.after(() => witan("testnet", "down"));
-  await witan("testnet", "up", "-s", "2", "--port-base", "0", "--detach");
-  const { nodes, chain, accounts } = JSON.parse(readFileSync(`${place}/changing/testnet.json`, "utf8"));
+  await witan("testnet", "up", "-s", "2", "--port-base", "0", "--detach", ...(lifetimeMs ? ["--max-tx-lifetime", `${lifetimeMs}ms`] : []));
+  const { nodes, chain, accounts } = JSON.parse(readFileSync(`${place}/${name}/testnet.json`, "utf8"));
   const node = new WitanClient(nodes[1].rpc);
   /** Applies one op, signed by a development account. */
   const apply = (op, account = 0) => {
     const key = new SecretKey(accounts[account].secret);
-    return submit([node.url], sign(transaction({ chain, signer: key.address, ops: [op] }), key), { wait: "applied" });
+    const expiry = lifetimeMs && { expiresAtMs: Date.now() + lifetimeMs - 1000 };
+    return submit([node.url], sign(transaction({ chain, signer: key.address, ops: [op], ...expiry }), key), { wait: "applied" });
   };
   return { rpc: node.url, node, witan, apply };
 }

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::error::StorageError;
 use crate::files::remove_if_present;
-use crate::formats::{EPOCH_LEDGER, SNAPSHOT_LEDGER};
+use crate::formats::{EPOCH_LEDGER, MOVE_LEDGER, SNAPSHOT_LEDGER};
 use crate::keys;
 use crate::options::{self, Shape};
 use rocksdb::{IngestExternalFileOptions, SstFileWriter, WriteBatch};
@@ -130,10 +130,17 @@ impl Installer<'_> {
     }
 
     fn add_entries(&mut self, entries: Vec<(Key, Entry)>) -> Result<(), StorageError> {
+        if entries.iter().any(|(key, _)| super::is_of_moves(key)) {
+            let (_floors, mut batch) = (self.store.trees.lock_floors(), WriteBatch::new());
+            self.store.instance.require_format(&mut batch, MOVE_LEDGER)?;
+            self.store.instance.write(batch, false)?;
+        }
         self.tree.add(&entries)?;
         for (key, entry) in entries {
             self.run_bytes += key.0.len() + entry.size() + ENTRY_OVERHEAD;
-            self.run.push((key, entry.version.height(), entry.encode()));
+            // A moved entry's version has the height of another group's block.
+            let height = entry.version.height().min(self.head.block.block.header.height);
+            self.run.push((key, height, entry.encode()));
         }
         if self.run_bytes >= RUN_BYTES { self.write_run() } else { Ok(()) }
     }

@@ -44,6 +44,23 @@ impl LedgerStore {
         self.instance.finish(&iterator)
     }
 
+    fn try_visit_keys(
+        &self,
+        from: &Key,
+        visit: &mut dyn FnMut(&Key, usize) -> ControlFlow<()>,
+    ) -> Result<(), StorageError> {
+        let mut iterator = self.instance.iterate(STATE, keys::group_end(self.group));
+        iterator.seek(keys::state(self.group, from));
+        while let Some((key, entry)) = iterator.item() {
+            let key = keys::decode_state(key).ok_or_else(|| self.instance.malformed("state key"))?;
+            if visit(&key, entry.len()).is_break() {
+                return Ok(());
+            }
+            iterator.next();
+        }
+        self.instance.finish(&iterator)
+    }
+
     fn try_visit_reserved(
         &self,
         from: &Key,
@@ -77,6 +94,10 @@ impl Store for LedgerStore {
 
     fn visit_reserved(&self, from: &Key, visit: &mut dyn FnMut(Key, Entry) -> ControlFlow<()>) {
         self.or_report(self.try_visit_reserved(from, visit));
+    }
+
+    fn visit_keys(&self, from: &Key, visit: &mut dyn FnMut(&Key, usize) -> ControlFlow<()>) {
+        self.or_report(self.try_visit_keys(from, visit));
     }
 
     fn block(&self, height: Height) -> Option<Arc<Block>> {

@@ -39,11 +39,13 @@ pub enum Promise {
     /// Blocks, signatures and cross-group messages count only in their own epoch, and each group has at most one epoch
     /// change in flight.
     Epochs,
+    /// At most one shard serves a slot, a move carries all its entries, and no transaction ends in two shards.
+    Ownership,
 }
 
 impl Promise {
     /// All invariants.
-    pub const ALL: [Promise; 15] = [
+    pub const ALL: [Promise; 16] = [
         Promise::Agreement,
         Promise::ValidSeals,
         Promise::Durability,
@@ -59,6 +61,7 @@ impl Promise {
         Promise::NoPanic,
         Promise::Fairness,
         Promise::Epochs,
+        Promise::Ownership,
     ];
 }
 
@@ -81,6 +84,7 @@ impl fmt::Display for Promise {
             Promise::NoPanic => "no panic",
             Promise::Fairness => "fairness",
             Promise::Epochs => "epoch boundaries",
+            Promise::Ownership => "slot ownership",
         })
     }
 }

@@ -47,3 +47,12 @@ pub fn sign(
     Transaction { chain, signer: Account(key.public()), salt, expires_at_ms, checks: Vec::new(), ops }
         .sign(key)
 }
+
+/// Builds the slot map from the result of `shard_list`.
+pub fn slot_map(shards: &[witan_rpc::ShardView]) -> witan_ledger::SlotMap {
+    let ranges =
+        shards.iter().flat_map(|shard| shard.slots.iter().map(|it| (it.first..=it.last, shard.group)));
+    let owners: std::collections::BTreeMap<u16, witan_types::GroupId> =
+        ranges.flat_map(|(slots, group)| slots.map(move |slot| (slot, group))).collect();
+    witan_ledger::SlotMap::from_fn(|slot| owners.get(&slot).copied().unwrap_or(witan_types::GroupId::ROOT))
+}

@@ -61,7 +61,7 @@ pub use faults::pruning::RetentionFault;
 pub use faults::timetable::{Course, Timetable};
 pub use host::hardware::{Costs, Hardware, REGIONS};
 pub use report::total::Total;
-pub use report::{Across, Beside, EpochCounts, Report, Violation};
+pub use report::{Across, Beside, EpochCounts, MoveCounts, Report, Violation};
 pub use runner::{run, run_all};
 pub use scenario::plan::Plan;
 pub use scenario::{Attacks, CannotRun, Disks, Epochs, Relays, Scenario, Signatures};

@@ -8,9 +8,9 @@ use crate::error::CliError;
 use std::time::Duration;
 use witan_node::home::Home;
 use witan_node::keys::{self, Access, PasswordSource};
-use witan_rpc::{MembershipView, TransactionState, Wait};
+use witan_rpc::{Client, MembershipView, TransactionState, Wait};
 use witan_testnet::local::Network;
-use witan_types::{Account, Hash, Height, Op, SecretKey, Transaction, Wire as _};
+use witan_types::{Account, Action, Change, Hash, Height, Op, SecretKey, Transaction, Wire as _};
 
 /// The longest lifetime of an approval's transaction.
 const EXPIRY_MS: u64 = 60_000;
@@ -74,6 +74,38 @@ fn local_keys(network: &Network) -> impl Iterator<Item = SecretKey> {
     accounts.map(|seed| SecretKey::from_seed(seed.0)).chain(paths.filter_map(load))
 }
 
+/// Signs and submits one approval, and waits for its seal.
+///
+/// # Errors
+/// If it does not commit.
+pub(in crate::commands) async fn send(
+    client: &Client,
+    change: &Change,
+    key: &SecretKey,
+    context: &Context,
+) -> Result<(), CliError> {
+    let genesis = client.genesis().await.map_err(failed)?;
+    let expiry_ms = EXPIRY_MS.min(genesis.genesis.parameters.max_tx_lifetime_ms / 2);
+    let transaction = Transaction {
+        chain: genesis.chain,
+        signer: Account(key.public()),
+        salt: rand::random(),
+        expires_at_ms: witan_testnet::unix_ms().saturating_add(expiry_ms),
+        checks: Vec::new(),
+        ops: vec![Op::Approve { change: change.clone() }],
+    };
+    transaction.check_form().map_err(CliError::failed)?;
+    let timeout = Duration::from_millis(expiry_ms) + GRACE;
+    let status = submitting::submit(client, &transaction.sign(key), Wait::Sealed, timeout, context).await?;
+    match status.status {
+        TransactionState::Committed => Ok(()),
+        _ => Err(CliError::failed(format!(
+            "the approval failed: {}",
+            crate::commands::tx::describe(&status, false)
+        ))),
+    }
+}
+
 /// Submits approvals one at a time, until the change is enacted.
 pub(super) async fn submit(
     node: &Node,
@@ -82,28 +114,9 @@ pub(super) async fn submit(
     context: &Context,
 ) -> Result<Approval, CliError> {
     let (client, change) = (&node.client, plan.change());
-    let genesis = client.genesis().await.map_err(failed)?;
-    let expiry_ms = EXPIRY_MS.min(genesis.genesis.parameters.max_tx_lifetime_ms / 2);
     let mut approvals = 0;
     for key in keys {
-        let transaction = Transaction {
-            chain: genesis.chain,
-            signer: Account(key.public()),
-            salt: rand::random(),
-            expires_at_ms: witan_testnet::unix_ms().saturating_add(expiry_ms),
-            checks: Vec::new(),
-            ops: vec![Op::Approve { change: change.clone() }],
-        };
-        transaction.check_form().map_err(CliError::failed)?;
-        let timeout = Duration::from_millis(expiry_ms) + GRACE;
-        let status =
-            submitting::submit(client, &transaction.sign(key), Wait::Sealed, timeout, context).await?;
-        if status.status != TransactionState::Committed {
-            return Err(CliError::failed(format!(
-                "the approval failed: {}",
-                crate::commands::tx::describe(&status, false)
-            )));
-        }
+        send(client, &change, key, context).await?;
         let configuration = client.configuration().await.map_err(failed)?;
         match configuration.action_approvals.iter().find(|approval| approval.hash == change.hash()) {
             Some(pending) => approvals = pending.operators.len(),
@@ -116,7 +129,9 @@ pub(super) async fn submit(
 /// Confirms that a change that is no longer pending was enacted, and not displaced by another.
 async fn enacted(node: &Node, plan: &Plan) -> Result<Approval, CliError> {
     let view = node.client.membership().await.map_err(failed)?;
-    if view.version >= plan.version && view.roster.0 == plan.roster.encode() {
+    // A shard without slots leaves the roster within a few blocks.
+    let is_drain = matches!(plan.action, Action::DrainShard { .. });
+    if view.version >= plan.version && (is_drain || view.roster.0 == plan.roster.encode()) {
         return Ok(Approval::Enacted(view.at.height));
     }
     Err(CliError::failed(

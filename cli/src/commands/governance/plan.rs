@@ -3,6 +3,7 @@
 use crate::context::Context;
 use crate::error::CliError;
 use serde::Serialize;
+use std::collections::BTreeMap;
 use witan_ledger::Member;
 use witan_ledger::configuration::{GroupPlan, Roster};
 use witan_ledger::directory::Validator;
@@ -10,7 +11,7 @@ use witan_rpc::{MembershipView, ValidatorEntry, ValidatorState};
 use witan_types::genesis::GenesisValidator;
 use witan_types::{
     Action, Change, ChangeKind, Committee, EngineKind, FIRST_PROTOCOL, FaultModel, GroupId, Hash,
-    ValidatorIndex, Wire as _,
+    SlotAssignment, ValidatorIndex, Wire as _,
 };
 
 /// A change, with what it does to each group.
@@ -86,7 +87,13 @@ impl Plan {
         };
         let changes = match action {
             Action::RestrictSigners { restricted } => restricted != view.restricted_signers,
-            Action::AllowSigners { .. } | Action::SetQuota { .. } | Action::Recover { .. } => true,
+            Action::AllowSigners { .. }
+            | Action::SetQuota { .. }
+            | Action::Recover { .. }
+            | Action::CancelMove { .. }
+            | Action::DrainShard { .. }
+            | Action::SetRebalancer { .. } => true,
+            Action::MoveSlots { ref ranges } => !ranges.is_empty(),
             Action::AllowFollower { node, allowed } => before.followers.contains(&node) != allowed,
             _ => roster != before,
         };
@@ -113,6 +120,7 @@ impl Plan {
             Action::Upgrade { protocol } if changes => plan.check_support(view, protocol)?,
             // The operators state who survives.
             Action::Recover { .. } => {}
+            Action::AddShard { group, engine, .. } => plan.check_new_shard(view, group, engine)?,
             _ => plan.check_groups(view, force)?,
         }
         Ok(plan)
@@ -140,6 +148,27 @@ impl Plan {
         self.notes.push(format!(
             "Nodes and verifiers need a release that supports version {protocol} from then on. There is no way back."
         ));
+        Ok(())
+    }
+
+    fn check_new_shard(
+        &mut self,
+        view: &MembershipView,
+        group: GroupId,
+        engine: EngineKind,
+    ) -> Result<(), CliError> {
+        let shape = Shape::of(&self.roster, group, engine);
+        let votes = |member: &&Member| {
+            view.validators.iter().any(|it| it.validator.key == member.validator.key && it.votes)
+        };
+        let live = self.roster.members(group).filter(votes).count();
+        if live < shape.quorum {
+            return Err(CliError::failed(format!(
+                "refused: shard {group} would need {} voting members and have {live}. Start the others first",
+                shape.quorum
+            )));
+        }
+        self.notes.push(format!("It runs {}.", shape.describe()));
         Ok(())
     }
 
@@ -250,5 +279,24 @@ pub(in crate::commands) fn describe_action(action: &Action, validators: &[Valida
             format!("{} follower {node}", if *allowed { "allow" } else { "revoke" })
         }
         Action::Enrol { group, .. } => format!("request a vote in group {group}"),
+        Action::MoveSlots { ranges } | Action::Rebalance { ranges, .. } => {
+            format!("move slots: {}", describe_ranges(ranges))
+        }
+        Action::CancelMove { id } => format!("cancel move {id}"),
+        Action::AddShard { group, .. } => format!("add shard {group}"),
+        Action::DrainShard { group, ranges } => {
+            format!("retire shard {group}, and move its slots: {}", describe_ranges(ranges))
+        }
+        Action::SetRebalancer { max_slots: 0, .. } => "revoke the rebalancer".into(),
+        Action::SetRebalancer { account, max_slots, interval_seconds } => {
+            format!("let {account} move up to {max_slots} slots every {interval_seconds} s")
+        }
     }
+}
+
+fn describe_ranges(ranges: &[SlotAssignment]) -> String {
+    let mut counts: BTreeMap<GroupId, usize> = BTreeMap::new();
+    ranges.iter().for_each(|it| *counts.entry(it.to).or_default() += (it.first..=it.last).len());
+    let parts: Vec<String> = counts.iter().map(|(to, count)| format!("{count} to shard {to}")).collect();
+    if parts.is_empty() { "none".into() } else { parts.join(", ") }
 }

@@ -47,6 +47,10 @@ impl Pool {
         self.client().genesis().await
     }
 
+    pub(super) async fn shards(&self) -> Result<Vec<witan_rpc::ShardView>, ClientError> {
+        self.client().shards().await
+    }
+
     /// The first block of the root group, whose chain every node has.
     pub(super) async fn first_block(&self) -> Result<BlockId, ClientError> {
         let deadline = Instant::now() + FIRST_BLOCK_WITHIN;

@@ -8,8 +8,6 @@ use witan_types::{GroupId, Height};
 
 /// How often it is looked at.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The group whose pace is shown.
-const GROUP: GroupId = GroupId(1);
 
 /// Rewrites one line with height, pace and leader, for ever. Without a terminal there is no line to rewrite.
 pub(super) async fn line(network: &Network, context: &Context) {
@@ -34,21 +32,24 @@ impl Pace {
         let reports = network.status().await;
         let running = reports.iter().filter(|report| report.pid.is_some()).count();
         let nodes = format!("{running}/{} nodes", reports.len());
-        let highest = reports.iter().filter_map(|report| Some((report.height(GROUP)?, report)));
+        // The pace is that of the first shard.
+        let running = reports.iter().flat_map(|report| &report.status).flat_map(|status| &status.groups);
+        let shard = running.map(|it| it.group).filter(|it| *it != GroupId::ROOT).min().unwrap_or(GroupId(1));
+        let highest = reports.iter().filter_map(|report| Some((report.height(shard)?, report)));
         let Some((height, report)) = highest.max_by_key(|(height, _)| *height) else {
             return format!("{nodes}, none responding    Ctrl-C stops them");
         };
         let elapsed = self.at.elapsed();
         let transactions = match self.height.map(|before| height.saturating_sub(before)) {
             None | Some(0) => 0.0,
-            Some(blocks) => transactions(report, GROUP, height, blocks).await,
+            Some(blocks) => transactions(report, shard, height, blocks).await,
         };
         (self.height, self.at) = (Some(height), Instant::now());
         let per_second = transactions / elapsed.as_secs_f64().max(0.001);
-        let group = report.status.iter().flat_map(|status| &status.groups).find(|group| group.group == GROUP);
+        let group = report.status.iter().flat_map(|status| &status.groups).find(|group| group.group == shard);
         let leader = group
             .and_then(|group| group.leader)
-            .and_then(|leader| network.description().member(GROUP, leader));
+            .and_then(|leader| network.description().member(shard, leader));
         let leader = leader.unwrap_or("-");
         let sealed = group.map_or(0, |group| group.sealed_height);
         format!(

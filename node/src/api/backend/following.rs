@@ -6,6 +6,7 @@ use super::{NodeBackend, not_started};
 use std::ops::ControlFlow;
 use tokio::sync::watch;
 use witan_ledger::Store as _;
+use witan_ledger::moves::{Move, Role, Transfer};
 use witan_rpc::RpcError;
 use witan_rpc::parameter::At;
 use witan_rpc::server::{Followed, Heights, NewsSlice};
@@ -29,7 +30,16 @@ impl Followed for NodeBackend {
     }
 
     fn hosts_all(&self) -> Result<(), RpcError> {
-        self.remote.groups().next().map_or(Ok(()), |group| Err(self.remote.not_hosted(group)))
+        let directory = self.directory();
+        let has_keys = |group: &GroupId| {
+            directory.slots().ranges_of(*group).next().is_some()
+                || directory.active_moves().any(|it| it.plan.target == *group)
+        };
+        self.remote.groups().find(has_keys).map_or(Ok(()), |group| Err(self.remote.not_hosted(group)))
+    }
+
+    fn is_added(&self, group: GroupId) -> bool {
+        self.genesis.engine(group).is_none()
     }
 
     fn committed(&self) -> watch::Receiver<Heights> {
@@ -82,8 +92,10 @@ impl Followed for NodeBackend {
         let at = self.point(group, At::Height(height))?;
         let store = self.store(group)?;
         let (mut skipped, mut items, mut bytes, mut more) = (0, Vec::new(), 0_usize, false);
+        // Staged copies and the deletions after a move are no changes for clients.
+        let served = self.tenure(group).map(|tenure| tenure.held_at(height.saturating_sub(1)));
         store.visit_changes(height, |key, entry| {
-            if !key.0.starts_with(prefix) {
+            if !key.0.starts_with(prefix) || served.as_ref().is_some_and(|served| !served.holds(&key)) {
                 return ControlFlow::Continue(());
             }
             if skipped < skip {
@@ -101,6 +113,21 @@ impl Followed for NodeBackend {
         });
         self.require_changes(group, height)?;
         Ok(NewsSlice { items, more, at })
+    }
+
+    fn precursors(&self, group: GroupId, height: Height) -> Vec<(GroupId, Height)> {
+        let Some(tenure) = self.tenure(group) else { return Vec::new() };
+        let last_change = |plan: &Move| {
+            let frozen_at =
+                self.stores.get(&plan.source).and_then(|store| match Transfer::read(store, plan.id)?.role {
+                    Role::Sending(sender) => sender.frozen_at(),
+                    _ => None,
+                });
+            // Until this node's replica of the source has frozen the slots, any of its blocks may change them.
+            frozen_at.or_else(|| self.tenure(plan.source)?.handoff(plan.id)?.frozen_at).unwrap_or(Height::MAX)
+        };
+        let gains = tenure.handoffs().filter(|it| it.plan.target == group && it.height < height);
+        gains.map(|it| (it.plan.source, last_change(&it.plan))).collect()
     }
 }
 

@@ -2,16 +2,20 @@
 
 use super::state::{size_of_value, value_view, version_of};
 use super::{NodeBackend, not_started};
+use crate::remote::slot_moving;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use witan_ledger::Directory;
+use witan_ledger::moves::Handoff;
+use witan_ledger::slot_of;
 use witan_ledger::{AbortReason, Entry, FailureReason, Store as _};
 use witan_rpc::RpcError;
 use witan_rpc::parameter::At;
+use witan_rpc::server::HistoryOwner;
 use witan_rpc::server::{EvidenceFrom, EvidenceSlice, HistoryFrom, HistorySlice, ListFrom, TransactionSlice};
 use witan_rpc::view::{
-    AccountRole, EvidenceView, HistoryItem, ListedTransaction, SignedMessageView, TransactionState,
+    AccountRole, EvidenceView, HistoryItem, ListedTransaction, ReadPoint, SignedMessageView, TransactionState,
 };
 use witan_storage::{
     ConsensusLog, Ended, EvidencePlace, LedgerStore, ListPlace, ListRole, SignedMessage, StoredEvidence,
@@ -78,18 +82,65 @@ impl NodeBackend {
         }
     }
 
+    /// Returns a page of a key's history from one of its owners, and the owner with which it continues.
     pub(super) fn read_history(
         &self,
         key: &Key,
-        from: Option<HistoryFrom>,
+        mut from: Option<(HistoryFrom, Option<HistoryOwner>)>,
+        limit: usize,
+    ) -> Result<(HistorySlice, Option<HistoryOwner>), RpcError> {
+        let slot = slot_of(key);
+        let first = HistoryOwner { group: self.directory().first_slots().owner_of_slot(slot), lost_by: None };
+        loop {
+            let (group, at, next) = match from.map(|(from, owner)| (from, owner.unwrap_or(first))) {
+                None => (self.server_of(slot), At::Latest, None),
+                Some((from, HistoryOwner { group, lost_by: None })) => {
+                    (group, At::Height(from.newest), Some(from.next))
+                }
+                Some((_, HistoryOwner { group, lost_by: Some(id) })) => {
+                    self.store(group)?;
+                    let lost_at = self.tenure(group).and_then(|it| Some(it.handoff(id)?.height));
+                    (group, At::Height(lost_at.ok_or_else(slot_moving)?.saturating_sub(1)), None)
+                }
+            };
+            let point = self.point(group, at)?;
+            self.require_held(point, slot, at)?;
+            let arrival = self.tenure(group).and_then(|it| it.latest(slot, point.height).cloned());
+            let heights = (next.unwrap_or(point.height), arrival.as_ref().map(|it| it.height));
+            let mut slice = self.read_versions(key, point, heights, limit)?;
+            // Versions since a pruned arrival may be gone, and the former owner's would hide that gap.
+            let floor = self.store(group)?.floor();
+            let Some(Handoff { plan, .. }) = arrival.filter(|it| slice.next.is_none() && it.height >= floor)
+            else {
+                return Ok((
+                    slice,
+                    Some(HistoryOwner { group, lost_by: None }).filter(|owner| *owner != first),
+                ));
+            };
+            let former = Some(HistoryOwner { group: plan.source, lost_by: Some(plan.id) });
+            slice.next = Some(HistoryFrom { newest: 0, next: 0 });
+            if !slice.items.is_empty() || !self.stores.contains_key(&plan.source) {
+                return Ok((slice, former));
+            }
+            from = slice.next.map(|next| (next, former));
+        }
+    }
+
+    /// Reads a key's versions from the height `first` down. Those up to `arrived` are copies from its former owner.
+    fn read_versions(
+        &self,
+        key: &Key,
+        point: ReadPoint,
+        (first, arrived): (Height, Option<Height>),
         limit: usize,
     ) -> Result<HistorySlice, RpcError> {
-        let group = self.group_of(key);
-        let store = self.store(group)?;
-        let point = self.point(group, from.map_or(At::Latest, |from| At::Height(from.newest)))?;
-        let first = from.map_or(point.height, |from| from.next);
+        let (group, store) = (point.group, self.store(point.group)?);
         let (mut items, mut next, mut bytes, mut missing) = (Vec::new(), None, 0, None);
         store.visit_versions(key, first, |height, entry| {
+            // Below the floor, the height of a version no longer tells on which side of the arrival it was.
+            if arrived.is_some_and(|arrived| height <= arrived && arrived >= store.floor()) {
+                return ControlFlow::Break(());
+            }
             if items.len() == limit || bytes > HISTORY_BYTES {
                 next = Some(HistoryFrom { newest: point.height, next: height });
                 return ControlFlow::Break(());

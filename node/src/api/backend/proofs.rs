@@ -273,9 +273,10 @@ impl NodeBackend {
 
     /// Returns all entries of a slot, optionally with a proof.
     pub(super) async fn read_slot(&self, slot: u16, at: At, prove: bool) -> Result<SlotView, RpcError> {
-        let group = self.directory().slots().owner_of_slot(slot);
+        let group = self.server_of(slot);
         let store = self.store(group)?.clone();
-        let at = if prove { self.sealed_point(group, at)? } else { self.point(group, at)? };
+        let point = if prove { self.sealed_point(group, at)? } else { self.point(group, at)? };
+        let at = self.require_held(point, slot, at).map(|()| point)?;
         // Prove before scanning, because the height may leave the proof window during the scan.
         let proofs = self.view(group)?.proofs.clone();
         let count = proofs.keys_in(at.height, slot, MAX_SLOT_ENTRIES);
@@ -287,6 +288,7 @@ impl NodeBackend {
             true => {
                 let pruned = RpcError::Pruned { oldest_height: proofs.oldest().unwrap_or(0).max(1) };
                 let proof = proofs.prove_slot(at.height, slot).ok_or(pruned)?;
+                crate::remote::require_serving(Some(proof.marker))?;
                 Some((proof, self.sealed_header(group, at.height)?))
             }
         };

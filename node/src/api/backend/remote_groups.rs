@@ -12,7 +12,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 use witan_ledger::records::reading::Step;
 use witan_ledger::{
-    Entry, Participant, PortableReceipt, PortableStateProof, Receipt, SentDecision, TransactionOutcome,
+    Entry, Participant, PortableReceipt, PortableStateProof, Receipt, SentDecision, Store as _,
+    TransactionOutcome,
 };
 use witan_replica::Admission;
 use witan_rpc::RpcError;
@@ -91,6 +92,56 @@ impl NodeBackend {
                 Ok(Found { status, ..found })
             }
         }
+    }
+
+    /// Runs `direct`, which waits for a transaction in the group that it was sent to. A slot move can make it end in any
+    /// other group, or it may have ended there before, so this also polls them all.
+    pub(super) async fn following_moves(
+        &self,
+        id: TxId,
+        wait: Wait,
+        direct: impl Future<Output = Result<Found, RpcError>>,
+    ) -> Result<Found, RpcError> {
+        let poll = async {
+            loop {
+                tokio::time::sleep(MAX_PAUSE).await;
+                let is_over = |it: &Found| {
+                    it.status.group.is_some()
+                        && wait.is_over(it.status.status, it.status.sealed, it.status.applied)
+                };
+                if let Some(found) = self.find_anywhere(id).await.filter(is_over) {
+                    return Ok(found);
+                }
+            }
+        };
+        tokio::select! {
+            found = direct => found,
+            found = Box::pin(poll) => found,
+        }
+    }
+
+    /// Looks up a transaction in all groups, if slots have ever moved.
+    pub(super) async fn find_anywhere(&self, id: TxId) -> Option<Found> {
+        if !self.directory().has_moves() {
+            return None;
+        }
+        if let Some(status) = self.traced_everywhere(&id).await {
+            return Some(self.found_here(status));
+        }
+        let found = join_all(
+            self.remote.groups().chain(self.remote.retired()).map(|group| self.find_remote(group, id)),
+        )
+        .await;
+        found.into_iter().flatten().flatten().find(|found| found.block_id.is_some())
+    }
+
+    /// Adds the deciding block to the status of a transaction in a hosted group.
+    pub(super) fn found_here(&self, status: TxStatusView) -> Found {
+        let outcome = status
+            .group
+            .zip(status.height)
+            .and_then(|(group, height)| self.stores.get(&group)?.outcome(height));
+        Found { status, block_id: outcome.map(|outcome| outcome.block_id) }
     }
 
     /// Polls until a member of the coordinator proves the transaction's outcome, or the transaction expires.
@@ -177,13 +228,20 @@ impl NodeBackend {
     /// # Errors
     /// If no group knows it and at least one is unreachable.
     pub(super) async fn query_remote(&self, id: TxId) -> Result<TxStatusView, RpcError> {
-        let groups: Vec<GroupId> = match self.remote.keeps(&id) {
+        // After a move it may end in another group than the one that it was sent to.
+        let groups: Vec<GroupId> = match self.remote.keeps(&id).filter(|_| !self.directory().has_moves()) {
             Some(group) => vec![group],
-            None => self.remote.groups().collect(),
+            None => self.remote.groups().chain(self.remote.retired()).collect(),
         };
-        let found = join_all(groups.into_iter().map(|group| self.find_remote(group, id))).await;
+        // The former hosts of a retired shard may be gone for good.
+        let find = async |group| match self.find_remote(group, id).await {
+            Err(_) if self.directory().is_retired(group) => Ok(None),
+            found => found,
+        };
+        let found = join_all(groups.into_iter().map(find)).await;
         let (found, unheard): (Vec<_>, Vec<_>) = found.into_iter().partition(Result::is_ok);
-        let status = found.into_iter().flatten().flatten().map(|found| found.status).next();
+        let status = found.into_iter().flatten().flatten().map(|found| found.status);
+        let status = status.min_by_key(|it| (!it.status.is_executed(), it.group.is_none()));
         match (status, unheard.into_iter().find_map(Result::err)) {
             (Some(status), _) => Ok(status),
             (None, Some(error)) => Err(error),
@@ -192,7 +250,7 @@ impl NodeBackend {
     }
 
     /// Looks up a transaction in one remote group; `None` if the queried members do not know it.
-    async fn find_remote(&self, group: GroupId, id: TxId) -> Result<Option<Found>, RpcError> {
+    pub(super) async fn find_remote(&self, group: GroupId, id: TxId) -> Result<Option<Found>, RpcError> {
         Ok(match self.remote.standing(group, id).await {
             RemoteStatus::Unheard => return Err(self.remote.unreachable(group)),
             RemoteStatus::Unknown => None,
@@ -252,12 +310,11 @@ impl NodeBackend {
     /// Reads those `keys` that belong to remote groups, in their given order and at one block per group.
     pub(super) async fn read_all_remote(
         &self,
-        keys: &[Key],
+        keys: Vec<(&Key, GroupId)>,
         at: At,
     ) -> Result<BTreeMap<GroupId, RemoteRead>, RpcError> {
         let mut by_group: BTreeMap<GroupId, Vec<Key>> = BTreeMap::new();
-        for key in keys {
-            let group = self.group_of(key);
+        for (key, group) in keys {
             if self.remote.has(group) {
                 by_group.entry(group).or_default().push(key.clone());
             }

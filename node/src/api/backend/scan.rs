@@ -2,8 +2,12 @@
 
 use super::NodeBackend;
 use super::state::{scan_item, size_of_value};
+use crate::remote::slot_moving;
 use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
+use witan_ledger::SlotSet;
+use witan_ledger::configuration::FIRST_VERSION;
+use witan_ledger::moves::{Handoff, MoveRecord};
 use witan_rpc::RpcError;
 use witan_rpc::parameter::At;
 use witan_rpc::server::{ScanNext, ScanRange, ScanSlice};
@@ -25,44 +29,105 @@ impl NodeBackend {
     ///
     /// A remote shard is never skipped, because the result would be silently incomplete. The client must pass the
     /// cursor that leads there to a node that hosts it.
+    ///
+    /// All pages divide the keys by the slot map of the first, so a move neither hides nor repeats one.
     pub(super) fn read_scan(
         &self,
-        from: Option<ScanNext>,
+        (from, map): (Option<ScanNext>, Option<u64>),
         range: &ScanRange,
         limit: usize,
         at: At,
-    ) -> Result<ScanSlice, RpcError> {
+    ) -> Result<(ScanSlice, Option<u64>), RpcError> {
+        let is_new = from.is_none();
+        let version = if is_new { self.directory().map_version() } else { map.unwrap_or(FIRST_VERSION) };
+        let map = Some(version).filter(|version| *version != FIRST_VERSION);
         let (group, key) = from.map_or((FIRST_WITH_KEYS, None), |from| (from.group, from.key));
         let hosted = self.stores.keys().copied();
-        let all: BTreeSet<GroupId> = hosted.chain(self.remote.groups()).collect();
+        let mut all: BTreeSet<GroupId> =
+            hosted.chain(self.remote.groups()).chain(self.remote.retired()).collect();
         if group < FIRST_WITH_KEYS || !all.contains(&group) {
             return Err(RpcError::CursorInvalid);
         }
+        let directory = self.directory();
+        // A new scan would read such a shard from before its loss, and miss all later writes.
+        let is_unannounced = |it: &MoveRecord| {
+            it.map_version.is_none()
+                && self.tenure(it.plan.source).is_some_and(|own| own.handoff(it.plan.id).is_some())
+        };
+        if is_new && at == At::Latest && directory.active_moves().any(is_unannounced) {
+            return Err(slot_moving());
+        }
+        all.retain(|group| directory.slots_in(version, *group).iter().next().is_some());
         let mut groups = all.range(group..).copied().peekable();
         let start = key.as_ref().unwrap_or(&range.start).clone();
         let range = ScanRange { start, end: range.end.clone() };
         let mut steps = SCAN_STEPS;
         loop {
             let group = groups.next().ok_or(RpcError::CursorInvalid)?;
-            let mut slice = scan(self.store(group)?, &range, limit, self.point(group, at)?, &mut steps);
+            let (point, slots) = self.part_of_scan(group, version, at)?;
+            let mut slice = scan(self.store(group)?, (&range, slots.as_ref()), limit, point, &mut steps);
             self.require_retained(group, slice.at.height)?;
             let Some(other) = groups.peek().filter(|_| slice.next.is_none()) else {
-                return Ok(slice);
+                return Ok((slice, map));
             };
             if key.is_some() || !slice.items.is_empty() || steps == 0 || self.remote.has(*other) {
                 slice.next = Some(ScanNext { group: *other, key: None });
-                return Ok(slice);
+                return Ok((slice, map));
             }
+        }
+    }
+
+    /// The block at which to read a shard, and the slots to read unless they are all that it stores. A shard that has lost
+    /// slots since the map's `version` is read just before that.
+    fn part_of_scan(
+        &self,
+        group: GroupId,
+        version: u64,
+        at: At,
+    ) -> Result<(ReadPoint, Option<SlotSet>), RpcError> {
+        let (point, directory) = (self.point(group, at)?, self.directory());
+        let tenure = self.tenure(group);
+        if version == FIRST_VERSION && tenure.is_none() {
+            return Ok((point, None));
+        }
+        if version > directory.map_version() {
+            return Err(slot_moving());
+        }
+        let owned = directory.slots_in(version, group);
+        let is_later_loss = |it: &&Handoff| {
+            let since = directory.find_move(it.plan.id).and_then(|record| record.map_version);
+            it.plan.source == group && it.height <= point.height && since.is_none_or(|since| since > version)
+        };
+        let lost_at =
+            tenure.iter().flat_map(|it| it.handoffs()).filter(is_later_loss).map(|it| it.height).min();
+        let point =
+            lost_at.map_or(Ok(point), |height| self.point(group, At::Height(height.saturating_sub(1))))?;
+        let held =
+            tenure.map_or_else(|| directory.first_slots().slots_of(group), |it| it.held_at(point.height));
+        match lost_at {
+            _ if held.includes(&owned) => Ok((point, Some(owned))),
+            // It lost some slots before it gained others, so no block has all of that version.
+            Some(_) if version < directory.map_version() => Err(RpcError::CursorInvalid),
+            _ => Err(self.not_held(point, &owned, at)),
         }
     }
 }
 
 /// Scans one shard until the page is full or `steps` is exhausted.
-fn scan(store: &LedgerStore, range: &ScanRange, limit: usize, at: ReadPoint, steps: &mut usize) -> ScanSlice {
+fn scan(
+    store: &LedgerStore,
+    (range, slots): (&ScanRange, Option<&SlotSet>),
+    limit: usize,
+    at: ReadPoint,
+    steps: &mut usize,
+) -> ScanSlice {
     let end = range.end.clone().map_or(Bound::Unbounded, |end| Bound::Excluded(Key(end)));
     let bounds = (Bound::Included(Key(range.start.clone())), end);
     let (mut items, mut more, mut bytes) = (Vec::new(), None, 0);
     let unseen = store.visit_at(bounds, at.height, steps, |key, entry| {
+        if slots.is_some_and(|slots| !slots.holds(&key)) {
+            return ControlFlow::Continue(());
+        }
         if items.len() == limit || bytes > SCAN_BYTES {
             more = Some(key);
             return ControlFlow::Break(());

@@ -5,11 +5,14 @@ use super::status::read_view;
 use super::transactions::{refused, too_late};
 use super::{NodeBackend, not_started, stopping};
 use crate::os::clock::Clock;
+use crate::remote::slot_moving;
 use crate::runtime::submission::Refused;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
+use witan_ledger::execute::keys;
 use witan_ledger::execute::{PartOutcome, Simulated, TriedPart, groups_of, put_together, try_part};
+use witan_ledger::slot_of;
 use witan_ledger::{Entry, Stopped, Store as _, TransactionOutcome};
 use witan_replica::learn_together;
 use witan_rpc::encoding::Blob;
@@ -46,7 +49,16 @@ impl NodeBackend {
             stores.iter().map(|(group, store)| try_in(*group, store, &genesis, &tried, &clock)).collect()
         });
         let parts: Result<Vec<PartAt>, RpcError> = parts.await.map_err(|_| stopping())?;
-        self.simulation(&signed, parts?)
+        let parts = parts?;
+        let is_held = |key: &Key| {
+            parts
+                .iter()
+                .any(|(group, point, _)| *group == self.group_of(key) && self.holds(*point, slot_of(key)))
+        };
+        if !keys(&signed.transaction).all(|key| is_held(&key)) {
+            return Err(slot_moving());
+        }
+        self.simulation(&signed, parts)
     }
 
     /// Applies the stateless checks of a submission: the chain id and, if present, the signature.
@@ -81,7 +93,11 @@ impl NodeBackend {
             }
             outcomes.insert(group, part.outcome);
         }
-        let simulated = put_together(&signed.transaction, |key| self.group_of(key), outcomes);
+        // Its receipt stays with the shard that owned its first key then.
+        let simulated = match self.directory().has_moves() && self.traced(&signed.id()).is_some() {
+            true => Simulated::Repeated,
+            false => put_together(&signed.transaction, |key| self.group_of(key), outcomes),
+        };
         let (status, result) = outcome_view(simulated)?;
         if status != SimulatedState::Committed {
             writes.clear();
@@ -123,6 +139,7 @@ fn outcome_view(simulated: Simulated) -> Result<(SimulatedState, TransactionResu
         Simulated::Waits(_, Stopped::Key(_) | Stopped::Lock(_)) => {
             Ok((SimulatedState::Deferred, because("LOCKED")))
         }
+        Simulated::Waits(_, Stopped::Moving) => Err(slot_moving()),
         Simulated::Waits(..) => Ok((SimulatedState::Deferred, because("NO_ROOM"))),
         Simulated::Repeated => Ok((SimulatedState::Repeated, TransactionResult::default())),
         Simulated::Expired => Err(too_late()),

@@ -1,11 +1,12 @@
 //! Queries for values, state proofs and accounts.
 
 use super::NodeBackend;
+use crate::remote::require_serving;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Slot;
 use std::time::Duration;
 use tokio::time::Instant;
-use witan_ledger::{Entry, PortableStateProof, Store as _, Value};
+use witan_ledger::{Entry, PortableStateProof, Store as _, Value, slot_of};
 use witan_rpc::RpcError;
 use witan_rpc::encoding::Blob;
 use witan_rpc::parameter::At;
@@ -16,27 +17,32 @@ use witan_types::{Account, GroupId, Key, SealedHeader, Wire};
 const SEAL_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl NodeBackend {
-    fn read_entry(&self, key: &Key, at: At) -> Result<(ReadPoint, Option<Entry>), RpcError> {
-        let group = self.group_of(key);
+    fn read_entry(&self, group: GroupId, key: &Key, at: At) -> Result<(ReadPoint, Option<Entry>), RpcError> {
         let point = self.point(group, at)?;
+        self.require_held(point, slot_of(key), at)?;
         let entry = self.store(group)?.entry_at(key, point.height);
         self.require_retained(group, point.height).map(|()| (point, entry))
     }
 
-    pub(super) fn read_state(&self, key: &Key, at: At) -> Result<StateValue, RpcError> {
-        if at == At::Latest
-            && let Some((at, entry)) = self.read_newest(key)
+    pub(super) async fn read_value(&self, key: &Key, at: At, prove: bool) -> Result<StateValue, RpcError> {
+        let slot = slot_of(key);
+        let group = self.server_of(slot);
+        if self.remote.has(group) {
+            return self.read_state_remote(group, key, at, prove).await;
+        } else if prove {
+            return self.read_proved(group, key, at).await;
+        } else if at == At::Latest
+            && let Some((at, entry)) = self.read_newest(group, key).filter(|(at, _)| self.holds(*at, slot))
         {
             return Ok(state_value(key, Some(&entry), at));
         }
-        let (at, entry) = self.read_entry(key, at)?;
+        let (at, entry) = self.read_entry(group, key, at)?;
         Ok(state_value(key, entry.as_ref(), at))
     }
 
     /// The fast path for most reads: a single lookup of the key's latest entry. The entry is valid at the latest
     /// announced block if it was written at or below that height; otherwise this returns `None`.
-    fn read_newest(&self, key: &Key) -> Option<(ReadPoint, Entry)> {
-        let group = self.group_of(key);
+    fn read_newest(&self, group: GroupId, key: &Key) -> Option<(ReadPoint, Entry)> {
         let point = self.shared.flushed(group)?;
         let entry = self.store(group).ok()?.entry(key)?;
         (entry.version.height() <= point.height).then_some((point, entry))
@@ -44,15 +50,15 @@ impl NodeBackend {
 
     /// Reads a value with its proof, which requires a sealed block. `latest` waits briefly for the tip's seal, so that
     /// clients read their own writes, and falls back to the latest sealed block on a timeout.
-    pub(super) async fn read_proved(&self, key: &Key, at: At) -> Result<StateValue, RpcError> {
+    async fn read_proved(&self, group: GroupId, key: &Key, at: At) -> Result<StateValue, RpcError> {
         let at = if at == At::Latest {
-            let newest = self.point(self.group_of(key), at)?;
+            let newest = self.point(group, at)?;
             self.is_sealed_by(newest.group, newest.height, Instant::now() + SEAL_TIMEOUT).await?;
             At::Sealed
         } else {
             at
         };
-        let (point, entry) = self.read_entry(key, at)?;
+        let (point, entry) = self.read_entry(group, key, at)?;
         let store = self.store(point.group)?;
         let sealed = store.sealed_tip();
         if point.height > sealed || sealed == 0 {
@@ -62,6 +68,7 @@ impl NodeBackend {
         let oldest_height = proofs.oldest().unwrap_or(0).max(1);
         let pruned = RpcError::Pruned { oldest_height };
         let proof = proofs.prove(point.height, key).ok_or_else(|| pruned.clone())?;
+        require_serving(proof.marker)?;
         let (header, seal) = store.header(point.height).zip(store.seal(point.height)).ok_or(pruned)?;
         let mut value = state_value(key, entry.as_ref(), point);
         let header = SealedHeader { header, seal };
@@ -71,15 +78,15 @@ impl NodeBackend {
     }
 
     pub(super) async fn read_states(&self, keys: &[Key], at: At) -> Result<ManyValues, RpcError> {
-        let found = self.read_all_remote(keys, at).await?;
+        let groups: Vec<GroupId> = keys.iter().map(|key| self.server_of(slot_of(key))).collect();
+        let found = self.read_all_remote(keys.iter().zip(groups.iter().copied()).collect(), at).await?;
         // Read all keys of a group at one height, so that the values are consistent.
         let mut points: BTreeMap<GroupId, ReadPoint> =
             found.iter().map(|(group, read)| (*group, read.point(*group))).collect();
         let mut entries: BTreeMap<GroupId, _> =
             found.into_iter().map(|(group, read)| (group, read.proofs.into_iter())).collect();
         let mut items = Vec::with_capacity(keys.len());
-        for key in keys {
-            let group = self.group_of(key);
+        for (key, group) in keys.iter().zip(groups) {
             if let Some(proofs) = entries.get_mut(&group) {
                 let entry = proofs.next().and_then(|proof| proof.entry);
                 items.push(scan_item(key, entry.as_ref()));
@@ -89,6 +96,7 @@ impl NodeBackend {
                 Slot::Occupied(known) => known.into_mut(),
                 Slot::Vacant(new) => new.insert(self.point(group, at)?),
             };
+            self.require_held(*point, slot_of(key), at)?;
             let entry = self.store(group)?.entry_at(key, point.height);
             items.push(scan_item(key, entry.as_ref()));
         }
@@ -99,11 +107,11 @@ impl NodeBackend {
 
     pub(super) async fn read_account(&self, account: Account, at: At) -> Result<AccountView, RpcError> {
         let key = Key::balance_of(&account);
-        let group = self.group_of(&key);
+        let group = self.server_of(slot_of(&key));
         let (at, entry) = if self.remote.has(group) {
             self.read_entry_remote(group, &key, at).await?
         } else {
-            self.read_entry(&key, at)?
+            self.read_entry(group, &key, at)?
         };
         let balance = match entry.as_ref().map(|entry| &entry.value) {
             Some(Value::Balance(balance)) => *balance,

@@ -59,7 +59,8 @@ impl NodeBackend {
         let applied = receipt
             .participants
             .iter()
-            .all(|participant| self.has_applied_decision(*group, participant, parts));
+            // A shard retires only without locks, so it has applied every commit.
+            .all(|it| self.has_applied_decision(*group, it, parts) || self.directory().is_retired(it.group));
         let phases = self.phases_of(*group, *height, receipt, parts);
         let (status, result) = ended(receipt.outcome.clone());
         let (result, group, height, sealed) = (Some(result), Some(*group), Some(*height), *sealed);

@@ -9,6 +9,7 @@ pub(crate) use batcher::StrictRead;
 
 use super::remote_groups::Found;
 use super::{NodeBackend, RETRY_AFTER_MS, stopping};
+use crate::remote::slot_moving;
 use batcher::{Batcher, Groups, ReadBatch};
 use futures::future::join_all;
 use std::collections::BTreeMap;
@@ -18,12 +19,12 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use witan_ledger::execute::MAX_READ_BYTES;
-use witan_ledger::{AbortReason, FailureReason, Store as _};
+use witan_ledger::{AbortReason, FailureReason};
 use witan_replica::Origin;
 use witan_rpc::parameter::Wait;
 use witan_rpc::view::{ManyValues, ReadPoint, ReadView, ScanItem, TransactionState, TxStatusView};
 use witan_rpc::{NoSnapshot, NotReady, RpcError};
-use witan_types::{Account, GroupId, IdentifiedTransaction, Key, Op, SignedTransaction, Transaction};
+use witan_types::{Account, GroupId, IdentifiedTransaction, Key, Op, Transaction};
 
 /// The lifetime of a strict read's transaction, which bounds its wait for locked keys.
 const LIFETIME: Duration = Duration::from_secs(5);
@@ -117,15 +118,19 @@ impl NodeBackend {
         let timeout = LIFETIME.saturating_add(GRACE);
         let pooled = IdentifiedTransaction::from(transaction);
         let group = self.coordinator_of(&pooled)?;
-        let found = if self.remote.has(group) {
-            self.submit_remote(group, pooled, Wait::Committed, Instant::now() + timeout).await
-        } else {
-            let transaction = SignedTransaction::clone(&pooled);
-            self.submit_and_wait(Origin::Local, transaction, Wait::Committed, timeout).await.map(|status| {
-                let outcome = status.height.and_then(|height| self.stores.get(&group)?.outcome(height));
-                Found { status, block_id: outcome.map(|outcome| outcome.block_id) }
-            })
+        let (id, deadline) = (pooled.id(), Instant::now() + timeout);
+        let direct = async {
+            if self.remote.has(group) {
+                return self.submit_remote(group, pooled, Wait::Committed, deadline).await;
+            }
+            let status = self.submit_to_owner(Origin::Local, pooled, Wait::Committed, deadline).await?;
+            // The key may have moved to a remote group since `group` was chosen.
+            match status.group.filter(|group| self.remote.has(*group)) {
+                Some(_) => self.find_anywhere(id).await.ok_or_else(slot_moving),
+                None => Ok(self.found_here(status)),
+            }
         };
+        let found = self.following_moves(id, Wait::Committed, direct).await;
         match found {
             Ok(found) => reads_of(found),
             Err(RpcError::WaitTimeout { .. }) if self.shared.is_stopping() => Err(stopping()),

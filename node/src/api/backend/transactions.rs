@@ -1,5 +1,6 @@
 //! Transaction submission, waiting and lookup.
 
+use super::remote_groups::Found;
 use super::{NodeBackend, RETRY_AFTER_MS, stopping};
 use crate::health::traces;
 use crate::runtime::Command;
@@ -64,6 +65,26 @@ impl NodeBackend {
         wait: Wait,
         deadline: Instant,
     ) -> Result<TxStatusView, RpcError> {
+        let (id, submitted) = (tx.id(), tx.clone());
+        // If all groups are hosted, the waiter hears of the transaction wherever it ends.
+        let result = if wait == Wait::Accepted || self.remote.groups().next().is_none() {
+            self.submit_to_owner(origin, tx, wait, deadline).await
+        } else {
+            let direct = async {
+                Ok(Found { status: self.submit_to_owner(origin, tx, wait, deadline).await?, block_id: None })
+            };
+            Box::pin(self.following_moves(id, wait, direct)).await.map(|found| found.status)
+        };
+        self.unless_ended_before_move(&submitted, result).await
+    }
+
+    pub(super) async fn submit_to_owner(
+        &self,
+        origin: Origin,
+        tx: IdentifiedTransaction,
+        wait: Wait,
+        deadline: Instant,
+    ) -> Result<TxStatusView, RpcError> {
         let (group, pooled) = self.route(tx)?;
         if self.remote.has(group) {
             admission_in(self.dispatch(origin, [(group, pooled.clone())])?.answers().await.pop())?;
@@ -96,8 +117,12 @@ impl NodeBackend {
             let routed = txs.into_iter().map(|pooled| self.route(pooled));
             let routed: Vec<Routed> = routed.collect::<Result<_, _>>()?;
             let admissions = self.admit(origin, &routed).await?;
-            let status = |((_, pooled), admitted): (&Routed, Admitted)| self.admitted(pooled.id(), admitted?);
-            Ok(routed.iter().zip(admissions).map(status).collect())
+            let mut results = Vec::with_capacity(count);
+            for ((_, pooled), admitted) in routed.iter().zip(admissions) {
+                let result = admitted.and_then(|admission| self.admitted(pooled.id(), admission));
+                results.push(self.unless_ended_before_move(pooled, result).await);
+            }
+            Ok(results)
         };
         let results = answered.await.unwrap_or_else(|error| vec![Err(error); count]);
         for (place, span) in spans {
@@ -166,6 +191,11 @@ impl NodeBackend {
     pub(super) fn coordinator_of(&self, pooled: &IdentifiedTransaction) -> Result<GroupId, RpcError> {
         let group = groups_of(&pooled.transaction, |key| self.group_of(key)).next();
         let group = group.ok_or_else(|| RpcError::internal("the transaction touches no group"))?;
+        if pooled.transaction.expires_at_ms <= self.shared.clock.wall_ms() {
+            self.former_owners(pooled)
+                .into_iter()
+                .try_for_each(|former| self.require_known_outcome(former, pooled))?;
+        }
         self.require_known_outcome(group, pooled).map(|()| group)
     }
 
@@ -335,7 +365,11 @@ impl NodeBackend {
         }
         let state = match (pending, self.shared.has_expired(&id)) {
             (true, _) => TransactionState::Accepted,
-            (false, true) => TransactionState::Expired,
+            // It may have expired here because it had ended at a former owner.
+            (false, true) => match self.find_anywhere(id).await {
+                Some(found) => return Ok(found.status),
+                None => TransactionState::Expired,
+            },
             (false, false) => return self.query_remote(id).await,
         };
         Ok(TxStatusView::outside_blocks(id, state))

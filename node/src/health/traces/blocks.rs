@@ -196,7 +196,10 @@ fn phases(commit: &BlockCommit, samples: impl Fn(&TxId) -> bool) -> BTreeMap<TxI
 
 fn phase_of(message: Message) -> Option<(TxId, Phase)> {
     let (id, name, attempt, detail) = match message {
-        Message::Prepare { attempt, transaction, .. } => (transaction.id(), "2pc.prepare", attempt, None),
+        Message::Prepare { attempt, transaction, .. }
+        | Message::RoutedPrepare { attempt, transaction, .. } => {
+            (transaction.id(), "2pc.prepare", attempt, None)
+        }
         Message::Vote { id, attempt, answer } => {
             let is_yes = matches!(answer, Answer::Yes { .. });
             (id, "2pc.vote", attempt, Some(KeyValue::new("witan.2pc.yes", is_yes)))

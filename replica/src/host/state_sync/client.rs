@@ -158,8 +158,11 @@ impl StateSync {
         self.groups.contains_key(&group)
     }
 
-    /// Adds a hosted group with its sealed height.
+    /// Adds a hosted group with its sealed height, unless it is retired.
     pub fn add_group(&mut self, rules: Rules, sealed: Height) {
+        if self.directory.is_retired(rules.group()) {
+            return;
+        }
         // On a short chain, block sync would otherwise finish first.
         let holds_block_sync = self.policy.0 == SyncMode::Snapshot && sealed == 0;
         self.actions.extend(holds_block_sync.then(|| SyncAction::HoldBlockSync(rules.group(), true)));
@@ -173,7 +176,10 @@ impl StateSync {
     pub fn set_directory(&mut self, directory: &Arc<Directory>) {
         if !Arc::ptr_eq(&self.directory, directory) {
             self.directory = Arc::clone(directory);
+            self.groups.retain(|group, _| !directory.is_retired(*group));
             self.groups.values_mut().for_each(|state| state.rules = state.rules.with_epochs(directory));
+            let ended = self.attempt.take_if(|it| directory.is_retired(it.group) && !it.is_installing);
+            self.actions.extend(ended.map(|it| SyncAction::Discard(it.group, "the shard is retired")));
         }
     }
 

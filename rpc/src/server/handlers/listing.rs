@@ -11,7 +11,7 @@ use crate::transaction_json::unsigned_from_json;
 use crate::view;
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::codec::bounded;
-use witan_types::genesis::MAX_GROUPS;
+use witan_types::genesis::MAX_GROUP_IDS;
 use witan_types::{Account, GroupId, Hash, sha256};
 
 /// Bytes of a signature, which a signed transaction has beside what is signed.
@@ -22,7 +22,7 @@ const SIGNATURE_BYTES: usize = 64;
 struct TransactionCursor {
     account: Option<Account>,
     group: Option<GroupId>,
-    #[borsh(deserialize_with = "bounded::<MAX_GROUPS, _, _>")]
+    #[borsh(deserialize_with = "bounded::<MAX_GROUP_IDS, _, _>")]
     from: Vec<ListFrom>,
 }
 
@@ -74,15 +74,16 @@ impl Handle for ListHistory {
         let from = match &self.cursor {
             None => None,
             Some(text) => {
-                let cursor: HistoryCursor = cursor::read(text)?;
+                let (cursor, owner): (HistoryCursor, _) = cursor::read_extended(text)?;
                 if cursor.key != hash || cursor.from.next > cursor.from.newest {
                     return Err(RpcError::CursorInvalid);
                 }
-                Some(cursor.from)
+                Some((cursor.from, owner))
             }
         };
-        let slice = service.backend.history(key, from, limit).await?;
-        let next_cursor = slice.next.map(|from| cursor::write(&HistoryCursor { key: hash, from }));
+        let (slice, owner) = service.backend.history_by_owner(key, from, limit).await?;
+        let next_cursor =
+            slice.next.map(|from| cursor::write_extended(&HistoryCursor { key: hash, from }, owner));
         Ok(write_as(view::HistoryPage { items: slice.items, next_cursor, at: slice.at }, self.encoding))
     }
 }

@@ -4,7 +4,8 @@ use super::{Handle, Service, page, write_as};
 use crate::encoding::Encoding;
 use crate::error::RpcError;
 use crate::methods::{
-    GetAccount, GetManyStates, GetShard, GetSlot, GetState, ListLocks, ListShards, MAX_KEYS, ScanState,
+    GetAccount, GetLoad, GetManyStates, GetShard, GetSlot, GetState, ListLocks, ListMoves, ListShards,
+    MAX_KEYS, ScanState,
 };
 use crate::parameter::At;
 use crate::server::cursor::{self, LockCursor, ScanCursor};
@@ -163,9 +164,10 @@ impl Handle for ScanState {
     async fn handle(self, service: &Service) -> Result<view::ScanPage, RpcError> {
         let (limit, range) = (page(self.limit)?, self.range()?);
         let (mut began, mut from) = (self.at.unwrap_or_default(), None);
-        let mut at = began;
+        let (mut at, mut map) = (began, None);
         if let Some(text) = &self.cursor {
-            let cursor: ScanCursor = cursor::read(text)?;
+            let cursor: ScanCursor;
+            (cursor, map) = cursor::read_extended(text)?;
             if !cursor.fits(&range, self.at) {
                 return Err(RpcError::CursorInvalid);
             }
@@ -173,10 +175,13 @@ impl Handle for ScanState {
             at = cursor.inside.as_ref().map_or(began, |(height, _)| At::Height(*height));
             from = Some(ScanNext { group: cursor.group, key: cursor.inside.map(|(_, key)| key) });
         }
-        let slice = service.backend.scan(from, range, limit, at).await?;
+        let (slice, map) = service.backend.scan_by_map((from, map), range, limit, at).await?;
         let height = slice.at.height;
         let next_cursor = slice.next.map(|ScanNext { group, key }| {
-            cursor::write(&ScanCursor { group, at: began, inside: key.map(|key| (height, key)) })
+            cursor::write_extended(
+                &ScanCursor { group, at: began, inside: key.map(|key| (height, key)) },
+                map,
+            )
         });
         Ok(write_as(view::ScanPage { items: slice.items, next_cursor, at: slice.at }, self.encoding))
     }
@@ -185,6 +190,18 @@ impl Handle for ScanState {
 impl Handle for ListShards {
     async fn handle(self, service: &Service) -> Result<view::ShardList, RpcError> {
         Ok(view::ShardList { items: service.backend.shards() })
+    }
+}
+
+impl Handle for ListMoves {
+    async fn handle(self, service: &Service) -> Result<view::MoveList, RpcError> {
+        service.backend.moves().await
+    }
+}
+
+impl Handle for GetLoad {
+    async fn handle(self, service: &Service) -> Result<view::SlotLoad, RpcError> {
+        service.backend.slot_load(self.group).await
     }
 }
 

@@ -49,6 +49,8 @@ pub(super) struct Chains {
     places: BTreeMap<GroupId, Position>,
     heads: Heights,
     committed: watch::Receiver<Heights>,
+    /// Whether it covers all groups, and so also shards that are added later.
+    is_open_ended: bool,
 }
 
 impl Open for SubscribeBlocks {
@@ -81,9 +83,15 @@ impl Chains {
         if group.is_none() && !matches!(reading, Reading::Blocks(_)) {
             service.backend.hosts_all()?;
         }
+        let since = since.map(|since| {
+            with_added_shards(
+                since,
+                heads.keys().filter(|it| group.is_none() && service.backend.is_added(**it)),
+            )
+        });
         let places = places(&heads, group, since)?;
-        let service = Arc::clone(service);
-        let chains = Chains { service, reading, encoding, places, heads, committed };
+        let (service, is_open_ended) = (Arc::clone(service), group.is_none());
+        let chains = Chains { service, reading, encoding, places, heads, committed, is_open_ended };
         for place in chains.places.values() {
             if place.height <= chains.tip(place.group) {
                 chains.read(*place).await?;
@@ -104,13 +112,13 @@ impl Chains {
 
     /// Tells what there is, block by block and in each group in turn, then waits for more.
     pub(super) async fn run(&mut self, outlet: &mut Outlet) -> Result<(), End> {
-        let groups: Vec<GroupId> = self.places.keys().copied().collect();
         // Blocks without news are read without a word to anybody, so whether somebody reads is asked for each of them.
         while !outlet.is_gone() {
             self.committed.mark_unchanged();
+            self.follow_new_shards().map_err(End::Failed)?;
             let mut is_told = true;
-            for group in &groups {
-                is_told &= self.tell_next(*group, outlet).await?;
+            for group in self.places.keys().copied().collect::<Vec<_>>() {
+                is_told &= self.tell_next(group, outlet).await?;
             }
             if !is_told {
                 continue;
@@ -123,10 +131,24 @@ impl Chains {
         Err(End::Gone)
     }
 
+    /// Starts on each new shard at its first block. Fails if keys move to a shard that this node does not host.
+    fn follow_new_shards(&mut self) -> Result<(), RpcError> {
+        if !self.is_open_ended {
+            return Ok(());
+        }
+        let backend = &self.service.backend;
+        for group in self.committed.borrow().keys().copied().filter(|group| backend.is_added(*group)) {
+            if !self.places.contains_key(&group) && backend.heads(Some(group)).is_ok() {
+                self.places.insert(group, first_block(group));
+            }
+        }
+        if matches!(self.reading, Reading::Blocks(_)) { Ok(()) } else { backend.hosts_all() }
+    }
+
     /// Tells the next news of a group; whether there were none.
     async fn tell_next(&mut self, group: GroupId, outlet: &mut Outlet) -> Result<bool, End> {
         let Some(place) = self.places.get(&group).copied() else { return Ok(true) };
-        if place.height > self.tip(group) {
+        if place.height > self.tip(group) || self.awaits_former_owner(place).map_err(End::Failed)? {
             return Ok(true);
         }
         outlet.begin_turn().await?;
@@ -139,6 +161,21 @@ impl Chains {
         outlet.end_turn();
         self.places.insert(group, page.next);
         Ok(false)
+    }
+
+    /// Whether a block's changes must wait, so that those of a moved key stay in order. Fails if the former owner has
+    /// retired before this node had all its blocks.
+    fn awaits_former_owner(&self, Position { group, height, .. }: Position) -> Result<bool, RpcError> {
+        if !matches!(self.reading, Reading::State(_)) {
+            return Ok(false);
+        }
+        let is_untold = |(other, height): &(GroupId, Height)| {
+            self.places.get(other).is_some_and(|it| it.height < *height)
+        };
+        match self.service.backend.precursors(group, height).into_iter().find(is_untold) {
+            Some((other, _)) => self.service.backend.heads(Some(other)).map(|_| true),
+            None => Ok(false),
+        }
     }
 
     /// Reads what comes next at a place. All subscriptions take turns here, so that they never take more than one core.
@@ -173,6 +210,16 @@ impl Chains {
             }
         }
     }
+}
+
+fn first_block(group: GroupId) -> Position {
+    Position { group, height: 1, index: 0 }
+}
+
+/// A client that resumes has no position in the shards that were added while it was away, and must miss nothing of them.
+fn with_added_shards<'a>(since: Since, added: impl Iterator<Item = &'a GroupId>) -> Since {
+    let Since::Positions(given) = since else { return since };
+    Since::Positions(added.copied().map(first_block).chain(given).collect())
 }
 
 /// The next block.

@@ -280,6 +280,21 @@ impl Backend for FakeNode {
         Ok(SignerPage { restricted: true, items: vec![item; limit.min(2)], next_cursor: None })
     }
 
+    async fn moves(&self) -> Result<witan_rpc::MoveList, RpcError> {
+        Ok(witan_rpc::MoveList {
+            map_version: 1,
+            items: Vec::new(),
+            shards: Vec::new(),
+            next_group: GroupId(2),
+            rebalancer: None,
+        })
+    }
+
+    async fn slot_load(&self, _: GroupId) -> Result<witan_rpc::SlotLoad, RpcError> {
+        let hot_keys = vec![witan_rpc::HotKey { key: b"name".as_slice().into(), slot: 0, load: 2 }];
+        Ok(witan_rpc::SlotLoad { keys: vec![1], bytes: vec![9], load: vec![2], window_ms: 30_000, hot_keys })
+    }
+
     async fn recover(&self, certificate: Vec<u8>) -> Result<RecoveryAccepted, RpcError> {
         Ok(RecoveryAccepted { epoch: Epoch(certificate.len() as u64) })
     }

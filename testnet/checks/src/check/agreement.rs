@@ -201,7 +201,9 @@ async fn fork_evidence<S: Source>(
             block_id: block.block_id.to_string(),
             state_root: block.state_root.map(|root| root.to_string()),
             proposer: match block.epoch {
-                witan_types::Epoch(1) => network.member(group, block.proposer),
+                witan_types::Epoch(1) if network.genesis.engine(group).is_some() => {
+                    network.member(group, block.proposer)
+                }
                 epoch => format!("member {} of epoch {epoch}", block.proposer),
             },
             time_ms: block.time_ms,

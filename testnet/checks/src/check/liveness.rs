@@ -10,7 +10,6 @@ use futures::future::join_all;
 use rand::RngExt;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
-use witan_ledger::{first_owner, slot_of};
 use witan_rpc::{RpcError, TransactionState, Wait};
 use witan_types::{GroupId, Key, Op, SecretKey, Wire as _};
 
@@ -18,9 +17,9 @@ use witan_types::{GroupId, Key, Op, SecretKey, Wire as _};
 const GRACE: Duration = Duration::from_secs(2);
 /// The delay before retrying a node that is not ready or has a full mempool.
 const PAUSE: Duration = Duration::from_millis(200);
-/// The number of candidate keys tried to find one that a group owns. Even in the largest network,
-/// each group owns dozens of them.
-const MAX_NAMES: u64 = 4_096;
+/// The number of candidate keys tried to find one that a group owns. Even a shard with one slot
+/// owns dozens of them.
+const MAX_NAMES: u64 = 200_000;
 
 pub(super) async fn check<S: Source>(network: &Network<'_, S>, write: bool) -> Finding {
     if !write {
@@ -29,7 +28,7 @@ pub(super) async fn check<S: Source>(network: &Network<'_, S>, write: bool) -> F
     let mut finding = Finding::of(Promise::Liveness);
     let tag: u64 = rand::rng().random();
     let mut tried = Vec::new();
-    for group in network.user_groups() {
+    for group in network.user_groups().filter(|group| network.slots.ranges_of(*group).next().is_some()) {
         for live in &network.live_nodes {
             tried.push(async move { (group, live, submit(network, group, live, tag).await) });
         }
@@ -63,7 +62,7 @@ async fn submit<S: Source>(
 ) -> Result<(), String> {
     let names =
         (0..MAX_NAMES).map(|number| Key(format!("check/{tag:016x}/{}/{number}", live.name()).into_bytes()));
-    let key = names.into_iter().find(|key| first_owner(network.genesis, slot_of(key)) == group);
+    let key = names.into_iter().find(|key| network.slots.owner(key) == group);
     let key = key.ok_or("cannot find a key that the group owns")?;
     // A put needs no balance, so a throwaway key can sign it.
     let secret = SecretKey::from_seed(rand::rng().random());

@@ -41,6 +41,7 @@ use acknowledged::Journal;
 use futures::future::join_all;
 use std::path::PathBuf;
 use std::time::Duration;
+use witan_ledger::SlotMap;
 use witan_light::{LightError, Verifier};
 use witan_rpc::{GroupStatus, NodeStatus};
 use witan_types::{ChainId, Genesis, GroupId, Height, ValidatorIndex};
@@ -181,6 +182,8 @@ struct Network<'a, S> {
     chain: ChainId,
     waits: Waits,
     live_nodes: Vec<LiveNode<'a, S>>,
+    shards: Vec<GroupId>,
+    slots: SlotMap,
 }
 
 impl<'a, S: Source> Network<'a, S> {
@@ -216,7 +219,13 @@ impl<'a, S: Source> Network<'a, S> {
                 .map(|node| format!("{}: {}", node.name, node.not_asked.as_deref().unwrap_or("")));
             return Err(CheckError::NobodyAnswers { why: whys.collect::<Vec<_>>().join("; ") });
         }
-        Ok((Network { genesis: &subject.genesis, chain, waits, live_nodes }, asked))
+        let newest = live_nodes.iter().max_by_key(|live| live.group(GroupId::ROOT).map(|root| root.height));
+        let listed = join_all(newest.map(|live| live.source.shards())).await.into_iter().flatten().next();
+        let (shards, slots) = match listed.filter(|listed| !listed.is_empty()) {
+            Some(listed) => (listed.iter().map(|shard| shard.group).collect(), crate::slot_map(&listed)),
+            None => (subject.genesis.user_groups().collect(), SlotMap::first(&subject.genesis)),
+        };
+        Ok((Network { genesis: &subject.genesis, chain, waits, live_nodes, shards, slots }, asked))
     }
 
     /// Refreshes each node's status and returns the names of unresponsive nodes, which keep their
@@ -235,12 +244,12 @@ impl<'a, S: Source> Network<'a, S> {
 
     /// Returns all groups, starting with the root group.
     fn groups(&self) -> impl Iterator<Item = GroupId> {
-        self.genesis.groups.iter().map(|group| group.id)
+        std::iter::once(GroupId::ROOT).chain(self.user_groups())
     }
 
     /// Returns the shards: all groups except the root.
     fn user_groups(&self) -> impl Iterator<Item = GroupId> {
-        self.groups().filter(|group| *group != GroupId::ROOT)
+        self.shards.iter().copied()
     }
 
     /// Returns the nodes that host `group`.

@@ -118,8 +118,8 @@ async fn verify<S: Source>(
     if (outcome.group, outcome.height) != (expected.group, expected.height) {
         return Err(format!("it is for height {} of group {}", outcome.height, outcome.group));
     }
-    if let Err(LightError::UnknownEpoch(group, epoch)) = verifier.verify_seal(&seal) {
-        learn(hosts, verifier, group, epoch).await?;
+    if let Err(LightError::UnknownEpoch(..) | LightError::UnknownGroup(_)) = verifier.verify_seal(&seal) {
+        learn(hosts, verifier, outcome.group, outcome.epoch).await?;
     }
     verifier.verify_seal(&seal).map_err(|error| error.to_string())?;
     match expected.known.filter(|known| *known != outcome.block_id) {

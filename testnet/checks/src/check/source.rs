@@ -59,6 +59,10 @@ pub trait Source: Reach {
     fn locks(&self, group: GroupId) -> impl Future<Output = Answer<Vec<LockView>>>;
     /// Calls `state_scan` over account-owned keys and returns the balances.
     fn balances(&self) -> impl Future<Output = Answer<Balances>>;
+    /// Calls `shard_list`. An empty list stands for the shards of genesis.
+    fn shards(&self) -> impl Future<Output = Answer<Vec<witan_rpc::ShardView>>> {
+        async { Ok(Vec::new()) }
+    }
 }
 
 /// A node reached over JSON-RPC.
@@ -118,6 +122,10 @@ impl Reach for Node {
 impl Source for Node {
     fn name(&self) -> &str {
         &self.name
+    }
+
+    async fn shards(&self) -> Answer<Vec<witan_rpc::ShardView>> {
+        with_retries(|| self.client.shards()).await
     }
 
     async fn status(&self) -> Answer<NodeStatus> {

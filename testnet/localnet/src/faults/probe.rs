@@ -2,11 +2,12 @@
 //! would look halted.
 
 use crate::local::Network;
-use std::collections::BTreeMap;
+use futures::stream::{FuturesUnordered, StreamExt as _};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::task::JoinSet;
 use witan_checks::{sign, unix_ms};
-use witan_ledger::{first_owner, slot_of};
+use witan_ledger::{SLOTS, SlotMap};
 use witan_rpc::{Client, Wait};
 use witan_types::{ChainId, Genesis, GroupId, Hash, Key, Op, SecretKey, SignedTransaction};
 
@@ -29,26 +30,48 @@ pub struct Probe {
     in_flight: JoinSet<()>,
 }
 
+/// The shards according to the first running node that responds.
+pub(super) async fn shards_of(network: &Network) -> Option<Vec<witan_rpc::ShardView>> {
+    let running = network.description().nodes.iter().filter(|node| network.is_running(&node.name));
+    let clients: Vec<Client> =
+        running.filter_map(|node| Client::with_timeout(&node.rpc, RESPONSE_TIMEOUT).ok()).collect();
+    let answers: FuturesUnordered<_> = clients.iter().map(Client::shards).collect();
+    answers.filter_map(|answer| std::future::ready(answer.ok())).next().await
+}
+
+/// Finds a key of each shard that has slots.
+fn keys_of(map: &SlotMap) -> BTreeMap<GroupId, Key> {
+    let (mut keys, shards) =
+        (BTreeMap::new(), (0..SLOTS).map(|slot| map.owner_of_slot(slot)).collect::<BTreeSet<_>>());
+    for key in (0..MAX_TRIES).map(|number| Key(format!("probe/{number}").into_bytes())) {
+        keys.entry(map.owner(&key)).or_insert(key);
+        if keys.len() == shards.len() {
+            break;
+        }
+    }
+    keys
+}
+
 impl Probe {
     /// Creates a probe that signs with the first development account. Returns `None` if there is no
     /// such account.
     pub fn of(network: &Network, genesis: &Genesis) -> Option<Probe> {
         let secret = network.description().accounts.first()?.secret.parse::<Hash>().ok()?;
-        let mut keys = BTreeMap::new();
-        let groups = genesis.user_groups().count();
-        for number in 0..MAX_TRIES {
-            if keys.len() == groups {
-                break;
-            }
-            let key = Key(format!("probe/{number}").into_bytes());
-            keys.entry(first_owner(genesis, slot_of(&key))).or_insert(key);
-        }
         Some(Probe {
             signer: SecretKey::from_seed(secret.0),
             chain: genesis.chain(),
             lifetime_ms: LIFETIME_MS.min(genesis.parameters.max_tx_lifetime_ms / 2),
-            keys,
+            keys: keys_of(&SlotMap::first(genesis)),
             in_flight: JoinSet::new(),
+        })
+    }
+
+    /// Like [`Probe::of`], by the slot map of the first node that responds.
+    pub async fn current(network: &Network, genesis: &Genesis) -> Option<Probe> {
+        let probe = Probe::of(network, genesis)?;
+        Some(match shards_of(network).await {
+            Some(shards) => Probe { keys: keys_of(&witan_checks::slot_map(&shards)), ..probe },
+            None => probe,
         })
     }
 

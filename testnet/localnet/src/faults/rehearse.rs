@@ -112,7 +112,7 @@ pub async fn rehearse(
     notify: &mut (dyn FnMut(&str) + Send),
 ) -> Result<Verdict, StageError> {
     let theory = expects(stage, fault).await?;
-    let mut probe = Probe::of(stage.network(), &stage.network().genesis()?);
+    let mut probe = Probe::current(stage.network(), &stage.network().genesis()?).await;
     let mut watch = Watch::begin(stage.network()).await;
     let id = stage.begin(fault, Some(lasts)).await?;
     let begun = Instant::now();
@@ -140,7 +140,7 @@ pub async fn expects(stage: &Stage, fault: &Fault) -> Result<Theory, StageError>
 /// # Errors
 /// Fails if a fault cannot be healed.
 pub async fn heal(stage: &mut Stage, notify: &mut (dyn FnMut(&str) + Send)) -> Result<Verdict, StageError> {
-    let probe = Probe::of(stage.network(), &stage.network().genesis()?);
+    let probe = Probe::current(stage.network(), &stage.network().genesis()?).await;
     let faults = active(stage);
     let theory = Theory::of(&stage.setting(), &faults);
     let mut watch = Watch::begin(stage.network()).await;
@@ -217,7 +217,7 @@ async fn recover(
     notify: &mut (dyn FnMut(&str) + Send),
 ) -> Recovery {
     let left = active(stage);
-    let goals = goals(&Theory::of(&stage.setting(), &left), &watch.highest());
+    let mut goals = goals(&Theory::of(&stage.setting(), &left), &watch.highest());
     if goals.is_empty() {
         return Recovery::NotJudged;
     }
@@ -231,6 +231,14 @@ async fn recover(
         // A fork is permanent, so waiting is pointless.
         if !watch.conflicts().is_empty() {
             return Recovery::NotJudged;
+        }
+        // A shard that has retired meanwhile makes no more blocks.
+        if goals.iter().any(|goal| !heights.contains_key(&goal.group))
+            && let Some(shards) = super::probe::shards_of(stage.network()).await
+        {
+            goals.retain(|goal| {
+                heights.contains_key(&goal.group) || shards.iter().any(|it| it.group == goal.group)
+            });
         }
         late = goals.iter().filter(|goal| !goal.is_reached(&heights)).map(|goal| goal.node.clone()).collect();
         if late.is_empty() {

@@ -76,7 +76,7 @@ impl Processes {
     pub async fn take(network: Network, scenario: &Scenario) -> Result<Processes, StageError> {
         let genesis = network.genesis()?;
         let watch = Arc::new(Mutex::new(Watch::begin(&network).await));
-        let probe = Probe::of(&network, &genesis);
+        let probe = Probe::current(&network, &genesis).await;
         let busy = tokio::spawn(monitor(network.clone(), probe, Arc::clone(&watch)));
         Ok(Processes {
             stage: Stage::open(network)?,

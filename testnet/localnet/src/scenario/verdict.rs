@@ -97,6 +97,7 @@ impl Kind {
             | Promise::Innocence
             | Promise::Bounds
             | Promise::Epochs
+            | Promise::Ownership
             | Promise::NoPanic => Kind::Safety,
         }
     }

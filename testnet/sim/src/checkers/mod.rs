@@ -13,6 +13,7 @@ pub(crate) mod group;
 mod liveness;
 mod locking;
 mod order;
+mod ownership;
 pub(crate) mod recorder;
 mod seals;
 #[cfg(test)]
@@ -29,6 +30,7 @@ pub(crate) use fairness::Fairness;
 pub(crate) use liveness::{Liveness, NodeProgress};
 pub(crate) use locking::Locking;
 pub(crate) use order::Order;
+pub(crate) use ownership::Ownership;
 pub(crate) use seals::Seals;
 pub(crate) use write_ahead::WriteAhead;
 

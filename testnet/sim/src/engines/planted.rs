@@ -84,7 +84,8 @@ pub(crate) fn open_member_with_faults(
     now: Now,
     faults: Faults,
 ) -> Result<Opened, LedgerError> {
-    match open.genesis.engine(open.group).ok_or(LedgerError::UnknownGroup(open.group))? {
+    let first = credentials.directory.epoch(open.group, witan_types::Epoch(1));
+    match first.ok_or(LedgerError::UnknownGroup(open.group))?.engine {
         EngineKind::HotStuff => open_member_under::<HotStuff>(open, credentials, now, faults),
         EngineKind::Pbft => open_member_under::<Pbft>(open, credentials, now, faults),
         EngineKind::Raft => open_member_under::<Raft>(open, credentials, now, faults),

@@ -36,7 +36,7 @@ impl World {
         let pause = self.random.within(PAUSE_US);
         self.schedule(pause, SimEvent::EpochTick);
         for at in self.honest().collect::<Vec<_>>() {
-            for group in self.groups_of(at) {
+            for group in self.live_groups() {
                 if self.status(at, group).is_some_and(|status| status.standing == Standing::Lost) {
                     self.check_really_lost(at, group);
                     self.schedule_replica(500, at, group, ReplicaEvent::Rejoin);
@@ -55,12 +55,17 @@ impl World {
     /// Whether every running epoch can do without one more member.
     fn tolerates_loss(&self) -> bool {
         let is_intact = |(group, chain): (&GroupId, &crate::checkers::group::GroupCheckers)| {
-            let Some(record) = self.directory.record(*group) else { return false };
+            let Some(record) = self.directory.record(*group).filter(|_| !self.directory.is_retired(*group))
+            else {
+                return true;
+            };
             let before = chain.epochs.terms(Epoch(record.terms.epoch().0 - 1)).filter(|_| !record.is_open);
             before.into_iter().chain([&record.terms]).all(|terms| self.member_without_log(terms).is_none())
         };
         // A node whose ledger was wiped may depend on the victim's copy.
-        let mut disks = self.nodes.iter().flat_map(|node| node.groups.values()).map(|hosted| &hosted.disk);
+        let hosted = self.nodes.iter().flat_map(|node| &node.groups);
+        let mut disks =
+            hosted.filter(|(group, _)| !self.directory.is_retired(**group)).map(|(_, hosted)| &hosted.disk);
         self.epoch_faults.counts.lost_disks < MAX_LOSSES
             && self.scenario.attackers().len() < self.scenario.tolerance()
             && disks.all(|disk| disk.durable_sealed_tip() >= disk.stable)
@@ -81,7 +86,7 @@ impl World {
                 directory.record(group).is_some_and(|record| record.terms.log_of(&it.validator.key).is_none())
             })
         };
-        (self.is_honest(at) && !self.scenario.running().any(joins)).then_some(at)
+        (self.is_honest(at) && !self.live_groups().into_iter().any(joins)).then_some(at)
     }
 
     /// Erases a node's ledgers and consensus logs. It keeps its keys, and its signing markers are current, or those of
@@ -113,7 +118,7 @@ impl World {
 
     /// Sends all nodes the next envelope of a channel, sealed by an epoch that the receiving group has seen replaced.
     fn forge_retired_envelope(&mut self) -> Option<()> {
-        let groups: Vec<GroupId> = self.scenario.running().collect();
+        let groups = self.live_groups();
         let (source, destination) = (self.random.pick(&groups)?, self.random.pick(&groups)?);
         let channel = self.checkers(destination).epochs.channel(source);
         let retired =

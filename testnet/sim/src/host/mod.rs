@@ -30,6 +30,8 @@ use witan_types::{Envelope, Epoch, GroupId, TxId, ValidatorIndex};
 const SLOW_SYNC: std::ops::RangeInclusive<u64> = 20_000..=400_000;
 /// Delay multiplier for a late envelope.
 const LATE_ENVELOPE: u64 = 100;
+/// The time that a node takes to open or close a replica, in microseconds.
+const RESHARD_US: u64 = 5_000;
 
 impl World {
     /// Starts a node's process from the state on its disks.
@@ -48,11 +50,39 @@ impl World {
         let (verifiers, timers, connections) = Default::default();
         self.node(at).process =
             Some(Process { started_us: self.now_us, host, verifiers, timers, connections, sync: None });
-        for group in self.groups_of(at) {
+        let known = self.directory_of(at);
+        for group in self.groups_of(at).into_iter().filter(|it| known.groups().any(|(group, _)| group == *it))
+        {
             self.open(at, group);
+        }
+        if self.scenario.reshards() {
+            self.reshard(at);
         }
         if self.scenario.prunes() {
             self.start_state_sync(at);
+        }
+    }
+
+    /// Makes a node's replicas match its directory.
+    pub(crate) fn reshard(&mut self, at: usize) {
+        self.with_host(at, |host, now| host.retired().into_iter().for_each(|group| host.retire(now, group)));
+        let Some(Process { host, verifiers, timers, connections, .. }) = &mut self.node(at).process else {
+            return;
+        };
+        verifiers.retain(|group, _| host.group(*group).is_some());
+        timers.retain(|(group, _), _| host.group(*group).is_some());
+        let missing: Vec<GroupId> =
+            host.directory().shards().filter(|it| host.group(*it).is_none()).collect();
+        let peers: Vec<usize> = connections.keys().copied().collect();
+        for group in missing {
+            if self.directory.group(group).is_none() {
+                // An attacker is ahead of all honest nodes, from which the checkers learn.
+                return self.schedule_replica(RESHARD_US, at, GroupId::ROOT, ReplicaEvent::Reshard);
+            }
+            self.open(at, group);
+            for peer in peers.iter().filter_map(|peer| self.ids.get(*peer).copied()).collect::<Vec<_>>() {
+                self.step(at, group, Event::PeerUp(peer));
+            }
         }
     }
 
@@ -183,10 +213,15 @@ impl World {
                 }
             }
             // Every node of a run with epochs hosts all groups.
+            Action::Adopt(_) if self.scenario.reshards() => {
+                self.schedule_replica(RESHARD_US, at, group, ReplicaEvent::Reshard)
+            }
             Action::Adopt(directory) => self.adopt_in_state_sync(at, &directory),
             Action::Rewind(height) => {
                 panic!("node {at} rewinds group {group} to {height} without a recovery")
             }
+            // The node has yet to open a new shard.
+            Action::Forward(list) => list.into_iter().for_each(|tx| self.submit_to_owner(tx)),
             Action::Unsupported(protocol) => self.on_unsupported(at, group, protocol),
         }
     }
@@ -366,11 +401,12 @@ impl World {
         self.record_group_result(group, durable.and(ascends));
         if let Notice::Committed(commit) = notice {
             self.trace.number(commit.outcome.height);
-            let chain = self.checkers(group);
-            let once = chain.durability.acknowledge(commit);
-            if let Some(liveness) = &mut chain.liveness {
+            // After a move, a transaction ends in another group than the one that it was made for.
+            for liveness in self.checkers.values_mut().filter_map(|chain| chain.liveness.as_mut()) {
                 commit.receipts.iter().for_each(|receipt| liveness.committed(at, &receipt.id));
             }
+            let chain = self.checkers(group);
+            let once = chain.durability.acknowledge(commit);
             let executed: Vec<TxId> = commit.receipts.iter().map(|receipt| receipt.id).collect();
             let carried = commit.block.payload.transactions().count();
             let fair = chain.fairness.committed(commit.outcome.height, carried, &executed);

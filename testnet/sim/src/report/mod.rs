@@ -69,6 +69,8 @@ pub struct Report {
     pub changes: u64,
     /// The epoch changes; all 0 unless the run has [`Epochs`](crate::Epochs).
     pub epochs: EpochCounts,
+    /// The slot moves; all 0 unless the run has [`Epochs::Moving`](crate::Epochs::Moving).
+    pub moves: MoveCounts,
     /// The protocol version that each node's root replica reported as unsupported, by node index.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub unsupported: BTreeMap<usize, u32>,
@@ -137,6 +139,25 @@ pub struct EpochCounts {
     pub forged_envelopes: u64,
 }
 
+/// Counts of the slot moves.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct MoveCounts {
+    /// Completed moves.
+    pub done: u64,
+    /// Cancelled moves.
+    pub cancelled: u64,
+    /// Transactions that clients submitted again.
+    pub resubmitted: u64,
+    /// Blocks that advanced a move.
+    pub steps: u64,
+    /// Shards that operators added.
+    pub added_shards: u64,
+    /// Shards that retired.
+    pub retired_shards: u64,
+}
+
 /// Counts of cross-shard transactions by outcome.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -176,6 +197,12 @@ impl fmt::Display for Report {
                 f,
                 "cross-shard {applied} applied, {conflicts} conflicted, {late} timed out, {failed} failed, "
             )?;
+        }
+        if self.moves.added_shards > 0 {
+            write!(f, "{} added, {} retired, ", self.moves.added_shards, self.moves.retired_shards)?;
+        }
+        if self.moves.steps > 0 {
+            write!(f, "{} slot moves, {} cancelled, ", self.moves.done, self.moves.cancelled)?;
         }
         if self.epochs.changes > 0 {
             write!(f, "{} epoch changes, {} lost disks, ", self.epochs.changes, self.epochs.lost_disks)?;

@@ -82,6 +82,10 @@ pub enum Epochs {
     Changing,
     /// Operators upgrade to a protocol version that no node implements. The run ends once all nodes have reported it.
     Unsupported,
+    /// Like [`Epochs::Changing`], but operators mostly move slots between shards, and cancel some of these moves.
+    Moving,
+    /// Like [`Epochs::Moving`], and operators also add shards and drain some until they retire. Nodes do not prune.
+    Resharding,
 }
 
 /// The choice of signature scheme for a run.
@@ -225,7 +229,11 @@ impl fmt::Display for Scenario {
             let others = others.iter().map(|(group, engine)| format!("{group}={engine}"));
             write!(f, " --group-engines {}", others.collect::<Vec<_>>().join(","))?;
         }
-        if self.has_epochs() {
+        if self.reshards() {
+            f.write_str(" --reshard")?;
+        } else if self.has_moves() {
+            f.write_str(" --moves")?;
+        } else if self.has_epochs() {
             f.write_str(" --epochs")?;
         } else if self.root {
             f.write_str(" --root")?;
@@ -309,6 +317,22 @@ impl Scenario {
         Scenario { plan, root: true, followers: 2, ..self }
     }
 
+    /// Enables slot moves beside epoch changes, with at least two shards.
+    #[must_use]
+    pub fn with_moves(self) -> Scenario {
+        let plan = Plan::Epochs(Epochs::Moving, Box::new(self.inner_plan().clone()));
+        Scenario { plan, shards: self.shards.max(2), ..self.with_epochs() }
+    }
+
+    /// Enables slot moves, and adding and retiring shards.
+    #[must_use]
+    pub fn with_resharding(self) -> Scenario {
+        Scenario {
+            plan: Plan::Epochs(Epochs::Resharding, Box::new(self.inner_plan().clone())),
+            ..self.with_moves()
+        }
+    }
+
     /// Creates one shard per member list. Each list contains ascending validator indexes.
     #[must_use]
     pub fn among(self, members: &[&[u16]]) -> Scenario {
@@ -387,6 +411,12 @@ impl Scenario {
         self.root.then_some(GroupId::ROOT).into_iter().chain(self.groups())
     }
 
+    /// Returns the running groups, followed by the shards that operators may add.
+    pub(crate) fn possible(&self) -> impl Iterator<Item = GroupId> + use<> {
+        let added = if self.reshards() { crate::workload::shards::MAX_ADDED } else { 0 };
+        self.running().chain((self.shards + 1..=self.shards + added).map(GroupId))
+    }
+
     /// Whether nodes prune and run state sync.
     pub(crate) fn prunes(&self) -> bool {
         matches!(*self.inner_plan(), Plan::Pruning(_))
@@ -395,6 +425,14 @@ impl Scenario {
     /// Whether groups leave their first epoch.
     pub(crate) fn has_epochs(&self) -> bool {
         self.epochs().is_some()
+    }
+
+    pub(crate) fn has_moves(&self) -> bool {
+        matches!(self.epochs(), Some(Epochs::Moving | Epochs::Resharding))
+    }
+
+    pub(crate) fn reshards(&self) -> bool {
+        self.epochs() == Some(Epochs::Resharding)
     }
 
     pub(crate) fn epochs(&self) -> Option<Epochs> {

@@ -29,6 +29,8 @@ const HEALS_AFTER_CRASH: u64 = 5_000_000;
 const HEALS_AFTER_PIPELINE: u64 = 6_500_000;
 /// Heal time for `Stall`, in microseconds.
 const HEALS_AFTER_STALL: u64 = 11_000_000;
+/// The heal of a run with one slot move, in microseconds.
+const HEALS_AFTER_MOVE: u64 = 12_000_000;
 
 /// The faults and workload of a run.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -60,6 +62,11 @@ pub enum Plan {
     /// Another plan with epoch changes, which need the root group. All nodes host all groups, and followers are spare
     /// validators.
     Epochs(Epochs, Box<Plan>),
+    /// One slot move under client load, in a run with [`Epochs::Moving`]. All nodes lose power around one of its steps.
+    CrashInMove {
+        /// The number of the block among those that advance the move, from 1. With 0, no node crashes.
+        step: u64,
+    },
 }
 
 /// Counts of the transactions that other groups commit while one is stalled.
@@ -117,6 +124,10 @@ impl World {
                 self.schedule(SUBMITTED_AT, SimEvent::PlanStep);
                 self.schedule(HEALS_AFTER_PIPELINE, SimEvent::Heal);
             }
+            Plan::CrashInMove { .. } => {
+                self.schedule(1_000_000, SimEvent::ClientTick);
+                self.schedule(HEALS_AFTER_MOVE, SimEvent::Heal);
+            }
             Plan::Stall(_) => {
                 self.schedule(1_000_000, SimEvent::ClientTick);
                 self.schedule(STALLS_AT, SimEvent::PlanStep);
@@ -138,6 +149,10 @@ impl World {
     pub(crate) fn plan_step(&mut self) {
         match *self.scenario.inner_plan() {
             Plan::Drawn | Plan::Timetable(_) | Plan::Pruning(_) | Plan::Epochs(..) => {}
+            Plan::CrashInMove { .. } => {
+                (0..self.scenario.all_nodes()).for_each(|at| self.inject(SimFault::crash(at), DOWN));
+                self.apply_faults();
+            }
             Plan::Prospect(_) => self.begin_to_measure(),
             Plan::Flood(flood) => self.flood_step(flood),
             Plan::CrashAt { .. } => self.submit_everywhere(),
@@ -147,6 +162,12 @@ impl World {
                 self.inject(SimFault::Stall(group), STALLS_FOR);
             }
         }
+    }
+
+    /// Crashes all nodes soon, while the block that has just executed is written, sealed or relayed.
+    pub(crate) fn schedule_power_failure(&mut self) {
+        let after_us = self.random.below(30_000);
+        self.schedule(after_us, SimEvent::PlanStep);
     }
 
     /// Submits one transaction that spans all shards to every node of its coordinating group.

@@ -81,6 +81,7 @@ pub(crate) struct Clients {
     shards: BTreeMap<GroupId, ShardKeys>,
     /// Percentage of cross-shard transactions.
     across: u64,
+    lifetime_ms: u64,
     salt: u64,
 }
 
@@ -88,13 +89,14 @@ impl Clients {
     pub(crate) fn new(scenario: &Scenario, genesis: &Genesis) -> Clients {
         let shards = scenario.groups().map(|group| (group, ShardKeys::new(scenario, genesis, group)));
         let across = scenario.cross_shard_percent().unwrap_or(CROSS_SHARD_PERCENT);
-        Clients { chain: genesis.chain(), shards: shards.collect(), across, salt: 0 }
+        let lifetime_ms = if scenario.has_moves() { super::moves::LIFETIME_MS } else { LIFETIME_MS };
+        Clients { chain: genesis.chain(), shards: shards.collect(), across, lifetime_ms, salt: 0 }
     }
 
     /// Generates a random transaction at wall-clock time `wall_ms`. Some expire quickly, and some will fail.
     pub(crate) fn next(&mut self, random: &mut Random, wall_ms: u64) -> Option<SignedTransaction> {
         let group = self.draw(random)?;
-        let lives = if random.chance(10) { random.within(1..=500) } else { LIFETIME_MS };
+        let lives = if random.chance(10) { random.within(1..=500) } else { self.lifetime_ms };
         let across = self.shards.len() > 1 && random.chance(self.across);
         let body =
             if across { self.cross_shard_body(random, group) } else { self.shards.get(&group)?.body(random) };

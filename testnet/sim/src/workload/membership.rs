@@ -25,6 +25,12 @@ impl World {
         if self.directory.roster().protocol == FIRST_PROTOCOL {
             return Some(Action::Upgrade { protocol: self.upgradable() });
         }
+        if let Some(action) = self.scenario.reshards().then(|| self.draw_resharding()).flatten() {
+            return Some(action);
+        }
+        if self.is_crash_sweep() || (self.scenario.has_moves() && self.random.chance(85)) {
+            return (0..ATTEMPTS).find_map(|_| self.draw_move());
+        }
         if let Plan::CrashInPipeline(_) = *self.scenario.inner_plan() {
             let place = self.directory.roster().validators.last()?.place;
             let validator = self.scenario.validator(self.scenario.nodes, 0);
@@ -36,11 +42,11 @@ impl World {
     fn draw_any_action(&mut self) -> Option<Action> {
         let roster = self.directory.roster().clone();
         let member = self.random.pick(&roster.validators)?;
-        let shard = self.random.pick(&self.scenario.groups().collect::<Vec<_>>())?;
+        let shard = self.random.pick(&self.directory.shards().collect::<Vec<_>>())?;
         let place = member.place;
         Some(match self.random.below(7) {
             0 => {
-                let shards = self.scenario.groups().filter(|_| self.random.chance(60)).collect();
+                let shards = self.directory.shards().filter(|_| self.random.chance(60)).collect();
                 Action::AddValidator { validator: self.draw_spare()?, shards }
             }
             1 => Action::RemoveValidator { place, evidence: Hash([0; 32]) },
@@ -78,7 +84,7 @@ impl World {
     }
 
     /// Whether an action changes the roster and keeps every group within its fault bound.
-    fn is_acceptable(&self, action: &Action) -> bool {
+    pub(super) fn is_acceptable(&self, action: &Action) -> bool {
         let (roster, is_attacked) = (self.directory.roster(), self.honest().count() < self.nodes.len());
         roster.after(action).is_ok_and(|next| {
             next != *roster

@@ -3,5 +3,7 @@
 pub(crate) mod clients;
 pub(crate) mod flood;
 mod membership;
+pub(crate) mod moves;
 pub(crate) mod operators;
 pub(crate) mod prediction;
+pub(crate) mod shards;

@@ -28,7 +28,7 @@ pub(crate) struct SimOperators {
     /// The version that the run must reach: one above the version at the heal.
     target: Option<u64>,
     /// In a run with epochs: the change that all operators approve until it commits.
-    planned: Option<Change>,
+    pub(super) planned: Option<Change>,
 }
 
 impl SimOperators {
@@ -104,11 +104,18 @@ impl World {
         if is_random && self.now_us < FIRST && self.scenario.seed % 4 < 2 {
             return;
         }
-        if self.operators.planned.as_ref().is_some_and(|change| change.version <= version) {
-            if !is_random || self.is_settling {
+        let planned = self.operators.planned.as_ref();
+        if planned.is_some_and(|change| change.version <= version) {
+            let awaits_move = self.is_crash_sweep() && !self.directory.has_moves();
+            if !(is_random || awaits_move) || self.is_settling {
                 return;
             }
             self.plan_change();
+        } else if let Some(Change { kind: ChangeKind::Action(action), .. }) = planned
+            && (self.directory.check_moves(action).is_err() || self.names_retired_shard(action))
+        {
+            // A move has advanced, so the root group would refuse the plan.
+            self.operators.planned = Some(self.operators.change(version + 1, 0));
         }
         self.approve_planned();
     }
@@ -158,7 +165,9 @@ impl World {
         };
         for at in self.honest() {
             let Some(node) = self.nodes.get(at) else { continue };
-            for (group, hosted) in &node.groups {
+            for (group, hosted) in
+                self.live_groups().iter().filter_map(|group| node.groups.get_key_value(group))
+            {
                 let store: &dyn Store = &hosted.disk.store;
                 let held = match *group {
                     GroupId::ROOT => {

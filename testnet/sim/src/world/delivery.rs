@@ -67,6 +67,7 @@ impl World {
                 self.trace.event_in(self.now_us, at, group, TraceEvent::Fault("asks to rejoin".into()));
                 self.step(at, group, Event::Rejoin);
             }
+            ReplicaEvent::Reshard => self.reshard(at),
             ReplicaEvent::Load(list) => self.admit(at, group, list),
             ReplicaEvent::Submit(_) if self.crash_point(at, Step::Asked) => {}
             ReplicaEvent::Submit(transaction) => self.submit(at, group, transaction),
@@ -159,7 +160,7 @@ impl World {
         let id = transaction.id();
         self.trace.event_in(self.now_us, at, group, TraceEvent::Client(id));
         self.admit(at, group, vec![transaction.clone()]);
-        let waits = self.node(at).replica(group).is_some_and(|replica| replica.is_pending(&id));
+        let waits = self.node(at).process.as_ref().is_some_and(|process| process.host.is_pending(&id));
         let liveness = self.checkers(group).liveness.as_ref();
         // Retry if the transaction was not admitted, for example because the mempool is full.
         if !waits && liveness.is_some_and(|liveness| liveness.misses(at, &id)) {

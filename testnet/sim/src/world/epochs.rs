@@ -29,6 +29,11 @@ impl World {
         if !self.checkers(group).epochs.is_new(commit.outcome.height) {
             return;
         }
+        if self.scenario.has_moves() {
+            let verdict = self.ownership.executed(commit);
+            self.record_group_result(group, verdict);
+            self.count_move_step(commit);
+        }
         let has_changed = group == GroupId::ROOT && self.learn_directory(commit);
         let directory = Arc::clone(&self.directory);
         let verdict = self.checkers(group).epochs.executed(commit, &directory);
@@ -42,8 +47,16 @@ impl World {
     fn learn_directory(&mut self, commit: &BlockCommit) -> bool {
         let mut has_changed = false;
         for (key, entry) in &commit.changes {
-            if let (Some(Record::Epoch(..) | Record::Group(_) | Record::Roster), Some(entry)) =
-                (Record::of(key), entry)
+            if let (
+                Some(
+                    Record::Epoch(..)
+                    | Record::Group(_)
+                    | Record::Roster
+                    | Record::Move(_)
+                    | Record::Shard(_),
+                ),
+                Some(entry),
+            ) = (Record::of(key), entry)
             {
                 Arc::make_mut(&mut self.directory).learn(key, entry);
                 has_changed = true;
@@ -55,7 +68,7 @@ impl World {
     /// Passes the world's directory to the checkers and the trace.
     pub(crate) fn adopt_directory(&mut self) {
         let directory = Arc::clone(&self.directory);
-        for group in self.scenario.running() {
+        for group in self.live_groups() {
             let Some(terms) = directory.record(group).map(|record| &record.terms) else { continue };
             self.trace.set_engine(group, terms.epoch(), adapter(terms.record.engine));
             let chain = self.checkers(group);
@@ -126,7 +139,7 @@ impl World {
     /// Checks that every group runs as the roster says, and that all its honest members can vote.
     pub(crate) fn check_epochs_settled(&self) -> CheckResult {
         let roster = self.directory.roster();
-        for record in self.scenario.running().filter_map(|group| self.directory.record(group)) {
+        for record in self.live_groups().into_iter().filter_map(|group| self.directory.record(group)) {
             let (terms, group, epoch) = (&record.terms, record.terms.record.group, record.terms.epoch());
             let is_as_planned = roster.members(group).eq(&terms.record.members)
                 && roster.plan(group).is_some_and(|plan| plan.engine == terms.record.engine)
@@ -139,7 +152,7 @@ impl World {
                 format!("node {lost:?} has not regained its vote in epoch {epoch} of group {group}")
             })?;
         }
-        Ok(())
+        self.check_moves_settled()
     }
 
     /// Describes every replica's epoch and standing, for the report of a stalled run.
@@ -159,7 +172,7 @@ impl World {
             ))
         };
         let nodes = |group| (0..self.nodes.len()).filter_map(move |at| describe(group, at));
-        self.scenario.running().flat_map(nodes).collect()
+        self.live_groups().into_iter().flat_map(nodes).collect()
     }
 
     /// Counts the epoch changes of all groups.
@@ -190,7 +203,8 @@ impl World {
 
     /// Whether every group has left its first epoch on every honest disk.
     pub(crate) fn has_left_first_epoch(&self) -> bool {
-        self.honest().filter_map(|at| self.nodes.get(at)).flat_map(|node| &node.groups).all(|(group, it)| {
+        let hosted = self.honest().filter_map(|at| self.nodes.get(at)).flat_map(|node| &node.groups);
+        hosted.filter(|(group, _)| self.directory.group(**group).is_some()).all(|(group, it)| {
             let base = self.checkers.get(group).and_then(|chain| chain.epochs.base(Epoch(2)));
             base.is_some_and(|base| it.disk.durable_sealed_tip() > base)
         })

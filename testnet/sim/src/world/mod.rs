@@ -5,6 +5,7 @@ mod epochs;
 mod phases;
 mod sampling;
 
+use crate::checkers::Ownership;
 use crate::checkers::group::GroupCheckers;
 use crate::checkers::recorder::Recorder;
 use crate::checkers::{Accountability, CheckResult, Conservation, Failure, Locking, Order, WriteAhead};
@@ -27,6 +28,7 @@ use crate::scenario::delays::Delays;
 use crate::scenario::plan::{Plan, StallWatch};
 use crate::scenario::{GENESIS_MS, Scenario};
 use crate::workload::clients::Clients;
+use crate::workload::moves::MoveWorkload;
 use crate::workload::operators::SimOperators;
 use crate::workload::prediction::{LoadMeter, Prediction};
 use std::collections::{BTreeMap, BTreeSet};
@@ -99,6 +101,8 @@ pub(crate) enum ReplicaEvent {
     Submit(IdentifiedTransaction),
     /// The node's operator asks for its vote back.
     Rejoin,
+    /// The node opens the replicas of new shards, and closes those of retired ones.
+    Reshard,
     /// A bulk submission from a prediction or flood workload.
     Load(Vec<IdentifiedTransaction>),
 }
@@ -161,6 +165,8 @@ pub(crate) struct World {
     pub(crate) conservation: Conservation,
     pub(crate) recorder: Recorder,
     pub(crate) locking: Locking,
+    pub(crate) ownership: Ownership,
+    pub(crate) moves: MoveWorkload,
     pub(crate) stall: StallWatch,
     pub(crate) crash_points: CrashPoints,
     /// Number of cross-group messages that reached a node before the heal.
@@ -219,15 +225,17 @@ impl World {
             unsupported: BTreeMap::new(),
             clients: Clients::new(&scenario, &genesis),
             operators: SimOperators::new(&scenario, &genesis),
-            checkers: scenario.running().map(chain).collect(),
+            checkers: scenario.possible().map(chain).collect(),
             conservation: Conservation::new(&genesis),
             recorder: Recorder::default(),
             locking: Locking::default(),
+            ownership: Ownership::new(&genesis),
+            moves: MoveWorkload::default(),
             stall: StallWatch::default(),
             crash_points: CrashPoints::default(),
             crossings: 0,
             offered: BTreeSet::new(),
-            trace: Trace::new(scenario.running().map(|group| (group, scenario.adapter(group))).collect()),
+            trace: Trace::new(scenario.possible().map(|group| (group, scenario.adapter(group))).collect()),
             delays: scenario.delays(),
             machines: scenario.machines(),
             faults: Faults::new(scenario.all_nodes()),
@@ -320,9 +328,19 @@ impl World {
         self.nodes.get(at).is_some_and(|node| node.groups.contains_key(&group))
     }
 
-    /// Returns the groups that a node hosts.
+    /// Returns the groups that a node hosts, including retired shards.
     pub(crate) fn groups_of(&self, at: usize) -> Vec<GroupId> {
-        self.nodes.get(at).map(|node| node.groups.keys().copied().collect()).unwrap_or_default()
+        let groups = self.nodes.get(at).into_iter().flat_map(|node| node.groups.keys().copied());
+        groups.filter(|group| self.directory.group(*group).is_some()).collect()
+    }
+
+    /// Returns the simulated groups that exist and are not retired.
+    pub(crate) fn live_groups(&self) -> Vec<GroupId> {
+        self.directory
+            .groups()
+            .map(|(group, _)| group)
+            .filter(|group| self.checkers.contains_key(group))
+            .collect()
     }
 
     /// Returns the nodes that host a group.
@@ -451,7 +469,7 @@ fn node(scenario: &Scenario, home: usize, random: &mut Random) -> Node {
         staged: Vec::new(),
         ledger_writer: LedgerWriter::default(),
         groups: scenario
-            .running()
+            .possible()
             .filter(|group| scenario.is_hosted(*group, home))
             .map(|group| (group, hosted(group)))
             .collect(),

@@ -8,7 +8,6 @@ use crate::report::trace::TraceEvent;
 use crate::scenario::plan::Plan;
 use crate::scenario::{Disks, GROUP};
 use witan_ledger::execute::groups_of;
-use witan_ledger::{first_owner, slot_of};
 use witan_types::{GroupId, Height, IdentifiedTransaction, Key, SignedTransaction};
 
 /// A run counts only if every shard decided this many blocks during the fault phase.
@@ -17,6 +16,8 @@ const MIN_BLOCKS: u64 = 50;
 const MIN_FAULT_KINDS: usize = 3;
 /// A run with epochs counts only if its groups completed this many changes, on average, during the fault phase.
 const MIN_EPOCH_CHANGES: u64 = 3;
+/// A run with moves counts only if it completed this many during the fault phase.
+const MIN_MOVES: u64 = 2;
 /// Runs with epochs have more nodes and groups, so they divide the minimum number of blocks and the minimum length of
 /// the fault phase by this.
 const EPOCH_RUNS_SHORTER: u64 = 2;
@@ -30,7 +31,7 @@ const MAX_MUTANT_FAULT_PHASE_US: u64 = 20_000_000;
 impl World {
     /// Returns the group that admits a transaction: the owner of its first key, or the root group.
     pub(crate) fn group_of(&self, transaction: &SignedTransaction) -> GroupId {
-        let owner = |key: &Key| first_owner(&self.genesis, slot_of(key));
+        let owner = |key: &Key| self.directory.slots().owner(key);
         groups_of(&transaction.transaction, owner).next().unwrap_or(GROUP)
     }
 
@@ -47,7 +48,16 @@ impl World {
         let wall_ms = self.wall_ms();
         let Some(transaction) = self.clients.next(&mut self.random, wall_ms) else { return };
         self.record(&transaction);
-        let (group, transaction) = (self.group_of(&transaction), IdentifiedTransaction::from(transaction));
+        let transaction = IdentifiedTransaction::from(transaction);
+        self.submit_to_owner(transaction.clone());
+        if self.scenario.has_moves() {
+            self.resubmit_after(transaction);
+        }
+    }
+
+    /// Submits a transaction to one or two hosts of its group.
+    pub(crate) fn submit_to_owner(&mut self, transaction: IdentifiedTransaction) {
+        let group = self.group_of(&transaction);
         let hosts = self.hosts_of(group);
         for _ in 0..=u64::from(self.random.chance(20)) {
             let Some(at) = hosts.get(self.random.index(hosts.len())).copied() else { return };
@@ -65,15 +75,18 @@ impl World {
     /// Returns the height of the shard that has made the least progress.
     fn lowest_height(&self) -> Height {
         // The root group is mostly idle and produces few blocks.
-        let others = self.checkers.iter().filter(|(group, _)| **group != GroupId::ROOT);
-        others.map(|(_, chain)| chain.agreement.newest()).min().unwrap_or(0)
+        let others = self.directory.shards().filter_map(|group| self.checkers.get(&group));
+        others.map(|chain| chain.agreement.newest()).min().unwrap_or(0)
     }
 
     pub(crate) fn inject_random_fault(&mut self) {
         let kinds = self.faults.counts.len();
         let divisor = if self.scenario.has_epochs() { EPOCH_RUNS_SHORTER } else { 1 };
         self.counts = self.lowest_height() >= MIN_BLOCKS / divisor && kinds >= MIN_FAULT_KINDS;
-        if self.scenario.has_epochs() {
+        if self.scenario.has_moves() {
+            self.counts &=
+                self.move_counts().done >= MIN_MOVES && (!self.scenario.reshards() || self.has_resharded());
+        } else if self.scenario.has_epochs() {
             self.counts &= self.epoch_counts().changes >= MIN_EPOCH_CHANGES * self.checkers.len() as u64;
         }
         let planted = !self.scenario.disks.are_durable();
@@ -106,7 +119,7 @@ impl World {
         }
         let (now_us, wall_ms) = (self.now_us, self.wall_ms());
         let max_timeout_ms = self.genesis.parameters.max_timeout_ms;
-        for group in self.scenario.running() {
+        for group in self.live_groups() {
             let honest: Vec<usize> = self.honest().filter(|at| self.hosts(*at, group)).collect();
             let newest = self.checkers(group).agreement.newest();
             let mut liveness = Liveness::healed(now_us, newest, max_timeout_ms, honest.iter().copied());

@@ -69,7 +69,8 @@ impl World {
     /// that nothing is in flight in any of them.
     fn check_finished(&mut self) {
         let (mut recovered, mut late, mut recovered_groups) = (true, Vec::new(), Vec::new());
-        for (group, chain) in &self.checkers {
+        let live = self.live_groups();
+        for (group, chain) in self.checkers.iter().filter(|(group, _)| live.contains(group)) {
             let (Some(liveness), Some(standings)) = (&chain.liveness, self.progress_of(*group)) else {
                 return;
             };
@@ -128,6 +129,9 @@ impl World {
     pub(crate) fn final_checks(&mut self) {
         let result = self.recorder.check_history();
         self.record_result(result);
+        if self.scenario.has_moves() {
+            self.record_result(self.ownership.at_rest(self.directory.slots()));
+        }
         // Random faults can stall a group for longer than any timeout, so lock durations are bounded only here.
         if matches!(*self.scenario.inner_plan(), Plan::CrashAt { .. }) {
             let locked = self.locking.within(self.genesis.parameters.prepare_timeout_ms);
@@ -136,6 +140,10 @@ impl World {
         let honest: Vec<usize> = self.honest().collect();
         for at in honest {
             for group in self.groups_of(at) {
+                // A node may close its replica before it has caught up.
+                if self.directory.is_retired(group) {
+                    continue;
+                }
                 let store = self.hosted(at, group).disk.store.clone();
                 let durable = self.checkers(group).durability.at_end(at, &store);
                 self.record_group_result(group, durable);
@@ -149,7 +157,7 @@ impl World {
     pub(crate) fn check_conservation(&mut self, at: usize) {
         let of = |at: usize, group: GroupId| self.nodes.get(at)?.groups.get(&group);
         let anywhere = |group| self.honest().find_map(|other| of(other, group));
-        let hosted = self.scenario.groups().filter_map(|group| of(at, group).or_else(|| anywhere(group)));
+        let hosted = self.directory.shards().filter_map(|group| of(at, group).or_else(|| anywhere(group)));
         let stores: Vec<&dyn Store> = hosted.map(|hosted| &hosted.disk.store as &dyn Store).collect();
         let verdict = self.conservation.on_disks(at, &stores);
         self.record_result(verdict);
@@ -174,6 +182,7 @@ impl World {
             crossings: self.crossings,
             changes: self.changes(),
             epochs: self.epoch_counts(),
+            moves: self.move_counts(),
             unsupported: self.unsupported.clone(),
             across: self.recorder.across(),
             beside_stall: self.stall.beside,

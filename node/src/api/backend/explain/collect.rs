@@ -43,6 +43,7 @@ impl NodeBackend {
             Err(error) => tracing::error!(%error, "can't read the equivocation evidence"),
         }
         situation.locks = self.lock_cache.0.get(Instant::now(), || self.locks_held());
+        situation.stuck_moves = self.stuck_moves();
         explain(&situation)
     }
 
@@ -69,6 +70,7 @@ impl NodeBackend {
             max_tx_lifetime_ms: self.genesis.parameters.max_tx_lifetime_ms,
             disk: self.disk.figures(now),
             locks: Vec::new(),
+            stuck_moves: Vec::new(),
             accused: Vec::new(),
             chain: short_chain(&self.chain),
             strangers: others.into_iter().map(|other| self.stranger(other)).collect(),
@@ -158,6 +160,19 @@ impl NodeBackend {
                 max_bytes: self.mempool.max_bytes,
             },
         }
+    }
+
+    fn stuck_moves(&self) -> Vec<(GroupId, String, String)> {
+        let list = self.read_moves();
+        let moves = list.items.into_iter().filter_map(|it| {
+            let what = format!("Move {} from shard {} to shard {}", it.id, it.source, it.target);
+            Some((it.source, what, it.obstacle?))
+        });
+        let shards = list.shards.into_iter().filter_map(|it| {
+            let verb = if it.stage == witan_rpc::view::ShardState::Starting { "Adding" } else { "Draining" };
+            Some((it.group, format!("{verb} shard {}", it.group), it.obstacle?))
+        });
+        moves.chain(shards).collect()
     }
 
     /// The groups that wait for joiners, with their names.

@@ -40,6 +40,7 @@ pub(super) fn diagnose(situation: &Situation) -> Vec<Found> {
     network::mute(situation, &mut found);
     network::absent(situation, &mut found);
     joiners(situation, &mut found);
+    stuck_moves(situation, &mut found);
     node::faults(situation, &mut found);
     network::foreign_peers(situation, &mut found);
     found
@@ -64,4 +65,11 @@ fn joiners(situation: &Situation, found: &mut Vec<Found>) {
     let fix =
         "Start the joining validator with its new key, or cancel with `witan validator remove NAME`.".into();
     found.push(info("AWAITING_JOINER", Some(*group), &names, text, fix));
+}
+
+fn stuck_moves(situation: &Situation, found: &mut Vec<Found>) {
+    for (group, what, obstacle) in situation.stuck_moves.iter().take(MAX_NAMED) {
+        let (cause, fix) = obstacle.split_once(". ").unwrap_or((obstacle, ""));
+        found.push(info("MOVE_STUCK", Some(*group), &[], format!("{what} is stuck. {cause}."), fix.into()));
+    }
 }

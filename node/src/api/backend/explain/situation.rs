@@ -27,6 +27,8 @@ pub(super) struct Situation {
     pub(super) has_actions: bool,
     /// The groups whose change of members waits for these joiners.
     pub(super) changes: Vec<(GroupId, Vec<String>)>,
+    /// The moves and shards that do not advance: the shard, what is stuck, and the cause with its remedy.
+    pub(super) stuck_moves: Vec<(GroupId, String, String)>,
     /// The hosted groups.
     pub(super) groups: Vec<GroupSituation>,
     /// The remote groups, of which only member connectivity is known.

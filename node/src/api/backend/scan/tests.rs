@@ -25,7 +25,7 @@ fn pages(store: &LedgerStore, height: u64, limit: usize, steps: usize) -> Vec<Ve
     let mut pages = Vec::new();
     loop {
         let mut left = steps;
-        let page = scan(store, &range, limit, at, &mut left);
+        let page = scan(store, (&range, None), limit, at, &mut left);
         pages.push(page.items.into_iter().map(|item| item.key.to_vec()).collect());
         let Some(next) = page.next else { return pages };
         assert_eq!(next.group, GROUP);

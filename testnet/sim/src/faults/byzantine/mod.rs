@@ -120,7 +120,7 @@ impl Scenario {
                 Attacker::new(attack, instance, self.engine_of(group), index, self.validator_key(at)),
             ))
         };
-        self.running().filter_map(lie).collect()
+        self.possible().filter_map(lie).collect()
     }
 }
 

@@ -1,0 +1,54 @@
+//! The state after the newest block: the store, overlaid with the blocks that are not flushed yet.
+
+use super::StateTrees;
+use super::seen::SeenSet;
+use super::unflushed::Unflushed;
+use crate::execute::{LedgerView, StateView};
+use crate::slots::SlotSet;
+use crate::store::Store;
+use crate::value::Entry;
+use std::ops::ControlFlow;
+use witan_types::{Hash, Key};
+
+pub(super) struct Latest<'a, S> {
+    pub(super) store: &'a S,
+    pub(super) unflushed: &'a Unflushed,
+    pub(super) trees: &'a StateTrees,
+    pub(super) seen: &'a SeenSet,
+}
+
+impl<S: Store> StateView for Latest<'_, S> {
+    fn entry(&self, key: &Key) -> Option<Entry> {
+        self.unflushed.entry(key).map_or_else(|| self.store.entry(key), Option::clone)
+    }
+}
+
+impl<S: Store> LedgerView for Latest<'_, S> {
+    fn visit_keys(&self, from: &Key, visit: &mut dyn FnMut(&Key, usize) -> ControlFlow<()>) {
+        let mut newer = self.unflushed.changes_from(from).into_iter().peekable();
+        let mut flow = ControlFlow::Continue(());
+        let mut merge = |stored: &Key, size: usize| {
+            let mut is_replaced = false;
+            while let Some((key, entry)) = newer.next_if(|(key, _)| *key <= stored) {
+                is_replaced = key == stored;
+                entry.map_or(ControlFlow::Continue(()), |entry| visit(key, entry.size()))?;
+            }
+            if is_replaced { ControlFlow::Continue(()) } else { visit(stored, size) }
+        };
+        self.store.visit_keys(from, &mut |key, size| {
+            flow = merge(key, size);
+            flow
+        });
+        if flow.is_continue() {
+            newer.find(|(key, entry)| entry.is_some_and(|entry| visit(key, entry.size()).is_break()));
+        }
+    }
+
+    fn digest(&self, slots: &SlotSet) -> Hash {
+        self.trees.digest(slots)
+    }
+
+    fn latest_expiry_ms(&self) -> u64 {
+        self.seen.latest_expiry_ms
+    }
+}

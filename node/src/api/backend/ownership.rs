@@ -1,0 +1,139 @@
+//! Which shard serves a read while slots move.
+//!
+//! A node's replicas learn of a move at different times, and a shard's store also holds slots that are arriving or
+//! leaving. Every read therefore checks that its shard held the slot at its height, and is retried if not.
+
+use super::NodeBackend;
+use super::transactions::too_late;
+use crate::remote::slot_moving;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+use witan_ledger::execute::keys;
+use witan_ledger::moves::{Handoff, MoveRecord, MoveStage, Tenure};
+use witan_ledger::records::Record;
+use witan_ledger::{SlotSet, Store as _, slot_of};
+use witan_rpc::RpcError;
+use witan_rpc::parameter::At;
+use witan_rpc::view::{ReadPoint, TransactionState, TxStatusView};
+use witan_types::{GroupId, IdentifiedTransaction};
+
+/// How long a read waits for a slot to reach its new owner.
+const MOVE_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Repeats a read for as long as it meets a moving slot, up to [`MOVE_TIMEOUT`].
+pub(super) async fn across_moves<T, F>(read: impl Fn() -> F) -> Result<T, RpcError>
+where
+    F: Future<Output = Result<T, RpcError>>,
+{
+    let deadline = Instant::now() + MOVE_TIMEOUT;
+    loop {
+        match read().await {
+            Err(error) if error == slot_moving() && Instant::now() < deadline => {}
+            result => return result,
+        }
+        tokio::time::sleep(RETRY_INTERVAL).await;
+    }
+}
+
+impl NodeBackend {
+    /// The former owners of a transaction's first key that may have executed it.
+    pub(super) fn former_owners(&self, tx: &IdentifiedTransaction) -> BTreeSet<GroupId> {
+        let (directory, parameters) = (self.directory(), &self.genesis.parameters);
+        let Some(slot) = keys(&tx.transaction).next().map(|key| slot_of(&key)) else {
+            return BTreeSet::new();
+        };
+        let expires_at_ms = tx.transaction.expires_at_ms;
+        let earliest_ms = expires_at_ms
+            .saturating_sub(parameters.max_tx_lifetime_ms)
+            .saturating_sub(2 * parameters.max_drift_ms);
+        let ended_at_ms = |id| {
+            let root = self.stores.get(&GroupId::ROOT)?;
+            let height = root.entry(&Record::Move(id).key())?.version.height();
+            Some(root.header(height.max(root.floor()))?.time_ms)
+        };
+        let is_candidate = |it: &&MoveRecord| match it.stage {
+            MoveStage::Cancelled => false,
+            MoveStage::Done => ended_at_ms(it.plan.id).is_none_or(|ended_ms| earliest_ms <= ended_ms),
+            _ => true,
+        };
+        directory
+            .moves()
+            .filter(|it| it.plan.slots.contains(slot))
+            .filter(is_candidate)
+            .map(|it| it.plan.source)
+            .collect()
+    }
+
+    /// Replaces the answer "expired" with the outcome at a former owner of the transaction's first slot. A client that
+    /// hears "expired" signs the transaction again.
+    pub(super) async fn unless_ended_before_move(
+        &self,
+        tx: &IdentifiedTransaction,
+        result: Result<TxStatusView, RpcError>,
+    ) -> Result<TxStatusView, RpcError> {
+        let is_expired = result
+            .as_ref()
+            .map_or_else(|error| *error == too_late(), |it| it.status == TransactionState::Expired);
+        if is_expired && self.directory().has_moves() {
+            Box::pin(self.earlier_outcome(tx)).await?.map_or(result, Ok)
+        } else {
+            result
+        }
+    }
+
+    async fn earlier_outcome(&self, tx: &IdentifiedTransaction) -> Result<Option<TxStatusView>, RpcError> {
+        if let Some(status) = self.traced_everywhere(&tx.id()).await {
+            return Ok(Some(status));
+        }
+        for group in self.former_owners(tx).into_iter().filter(|group| self.remote.has(*group)) {
+            if let Some(found) = self.find_remote(group, tx.id()).await?.filter(|it| it.block_id.is_some()) {
+                return Ok(Some(found.status));
+            }
+        }
+        Ok(None)
+    }
+
+    /// `None` if the group has never stored any slots but those of genesis. Call it after choosing the height to read.
+    pub(super) fn tenure(&self, group: GroupId) -> Option<Arc<Tenure>> {
+        self.shared.view(group)?.proofs.tenure()
+    }
+
+    /// The shard from which to read a slot. A hosted target takes over before the root group hears of it, so that clients
+    /// read their own writes.
+    pub(super) fn server_of(&self, slot: u16) -> GroupId {
+        let directory = self.directory();
+        let moving =
+            directory.active_moves().map(|record| &record.plan).find(|plan| plan.slots.contains(slot));
+        let arrived =
+            moving.filter(|plan| self.tenure(plan.target).is_some_and(|it| it.handoff(plan.id).is_some()));
+        arrived.map_or_else(|| directory.slots().owner_of_slot(slot), |plan| plan.target)
+    }
+
+    pub(super) fn holds(&self, point: ReadPoint, slot: u16) -> bool {
+        let at_genesis = || self.directory().first_slots().owner_of_slot(slot) == point.group;
+        self.tenure(point.group).map_or_else(at_genesis, |tenure| tenure.holds(slot, point.height))
+    }
+
+    /// Fails unless the state at `point`, to which `at` resolved, has the slot.
+    pub(super) fn require_held(&self, point: ReadPoint, slot: u16, at: At) -> Result<(), RpcError> {
+        if self.holds(point, slot) {
+            Ok(())
+        } else {
+            Err(self.not_held(point, &SlotSet::from_iter([slot]), at))
+        }
+    }
+
+    /// The error for slots that the state at `point` lacks. A height from before they arrived counts as pruned.
+    pub(super) fn not_held(&self, point: ReadPoint, slots: &SlotSet, at: At) -> RpcError {
+        let is_later_gain = |it: &&Handoff| {
+            it.height > point.height && it.plan.target == point.group && it.plan.slots.overlaps(slots)
+        };
+        let tenure = self.tenure(point.group).filter(|_| matches!(at, At::Height(_)));
+        let arrived =
+            tenure.and_then(|tenure| tenure.handoffs().filter(is_later_gain).map(|it| it.height).max());
+        arrived.map_or_else(slot_moving, |oldest_height| RpcError::Pruned { oldest_height })
+    }
+}

@@ -1,0 +1,97 @@
+//! The slot moves that the operators of a run approve, and the resubmissions that probe replay protection across them.
+
+use crate::checkers::{CheckResult, Promise, ensure};
+use crate::report::MoveCounts;
+use crate::scenario::plan::Plan;
+use crate::world::World;
+use std::collections::VecDeque;
+use witan_ledger::moves::MoveStage;
+use witan_ledger::records::Record;
+use witan_ledger::shards::ShardStage;
+use witan_ledger::{BlockCommit, SLOTS};
+use witan_types::{Action, GroupId, IdentifiedTransaction, SlotAssignment};
+
+/// The lifetime of client transactions, which is also the lead time of a move.
+pub(crate) const LIFETIME_MS: u64 = 2_500;
+/// The number of recent transactions from which clients resubmit.
+const REMEMBERED: usize = 32;
+
+/// The state of this workload.
+#[derive(Debug, Default)]
+pub(crate) struct MoveWorkload {
+    recent: VecDeque<IdentifiedTransaction>,
+    resubmitted: u64,
+    /// The number of blocks that have advanced a move.
+    steps: u64,
+}
+
+impl World {
+    /// Draws a move or a cancellation. The root group may still refuse it, since it may have moved on.
+    pub(crate) fn draw_move(&mut self) -> Option<Action> {
+        let directory = std::sync::Arc::clone(&self.directory);
+        let action = if self.is_crash_sweep() {
+            let half = SlotAssignment { first: 0, last: SLOTS / 4, to: GroupId(2) };
+            Action::MoveSlots { ranges: vec![half] }
+        } else if self.random.chance(4) {
+            let active: Vec<u32> = directory.active_moves().map(|record| record.plan.id).collect();
+            Action::CancelMove { id: self.random.pick(&active)? }
+        } else if self.awaits_retirement() && self.random.chance(97) {
+            return None;
+        } else {
+            let first = u16::try_from(self.random.below(SLOTS.into())).ok()?;
+            let last = u16::try_from(u64::from(first) + self.random.below(1_500)).ok()?.min(SLOTS - 1);
+            let may_undo_drain = self.scenario.reshards() && self.random.chance(5);
+            let is_wanted =
+                |it: &GroupId| may_undo_drain || directory.stage(*it) == Some(&ShardStage::Active);
+            let to = self.random.pick(&directory.shards().filter(is_wanted).collect::<Vec<_>>())?;
+            Action::MoveSlots { ranges: vec![SlotAssignment { first, last, to }] }
+        };
+        directory.check_moves(&action).is_ok().then_some(action)
+    }
+
+    pub(crate) fn is_crash_sweep(&self) -> bool {
+        matches!(self.scenario.inner_plan(), Plan::CrashInMove { .. })
+    }
+
+    /// Remembers a new transaction, and often submits an earlier one again.
+    pub(crate) fn resubmit_after(&mut self, transaction: IdentifiedTransaction) {
+        if self.moves.recent.len() == REMEMBERED {
+            self.moves.recent.pop_front();
+        }
+        self.moves.recent.push_back(transaction);
+        let earlier = self.moves.recent.get(self.random.index(self.moves.recent.len())).cloned();
+        if let Some(earlier) = earlier.filter(|_| self.random.chance(60)) {
+            self.moves.resubmitted += 1;
+            self.submit_to_owner(earlier);
+        }
+    }
+
+    /// Counts a block that advances a move, and crashes the nodes if the plan says so.
+    pub(crate) fn count_move_step(&mut self, commit: &BlockCommit) {
+        let is_step = |key| matches!(Record::of(key), Some(Record::Transfer(_) | Record::Move(_)));
+        if commit.changes.iter().any(|(key, _)| is_step(key)) {
+            self.moves.steps += 1;
+            if matches!(*self.scenario.inner_plan(), Plan::CrashInMove { step } if step == self.moves.steps) {
+                self.schedule_power_failure();
+            }
+        }
+    }
+
+    pub(crate) fn move_counts(&self) -> MoveCounts {
+        let count = |stage| self.directory.moves().filter(|record| record.stage == stage).count() as u64;
+        let MoveWorkload { resubmitted, steps, .. } = self.moves;
+        MoveCounts {
+            done: count(MoveStage::Done),
+            cancelled: count(MoveStage::Cancelled),
+            resubmitted,
+            steps,
+            added_shards: self.added_shards().into(),
+            retired_shards: self.directory.retired().count() as u64,
+        }
+    }
+
+    pub(crate) fn check_moves_settled(&self) -> CheckResult {
+        let active: Vec<_> = self.directory.active_moves().collect();
+        ensure(Promise::Liveness, active.is_empty(), || format!("these moves have not finished: {active:?}"))
+    }
+}

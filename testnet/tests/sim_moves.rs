@@ -1,0 +1,129 @@
+//! Simulated slot moves, beside epoch changes and under the usual random faults.
+
+use crate::common::{hold_every_promise, sample};
+use std::num::NonZero;
+use witan_ledger::two_phase::PlantedFault;
+use witan_testnet::sim::{Attacks, Plan, Promise, Report, Scenario, Total, run, run_all};
+use witan_types::EngineKind;
+
+fn moving(seed: u64) -> Scenario {
+    Scenario::of(seed, 4).with_moves()
+}
+
+/// The campaign's scenario for a seed. The divisors share no factor with the twelve attacks or with each other.
+fn varied(seed: u64) -> Scenario {
+    let nth = |engines: &[EngineKind], number: u64| {
+        *engines.iter().cycle().nth(usize::try_from(number).unwrap()).unwrap()
+    };
+    let scenario = moving(seed).sharded(if seed.is_multiple_of(7) { 3 } else { 2 });
+    let scenario = match seed {
+        _ if seed.is_multiple_of(37) => scenario.planned(Plan::Pruning(None)),
+        _ if seed.is_multiple_of(11) => scenario.with_resharding(),
+        _ => scenario,
+    };
+    match seed % 5 {
+        1 | 2 => {
+            scenario.with(nth(&[EngineKind::HotStuff, EngineKind::Pbft], seed / 60)).under(Attacks::Drawn)
+        }
+        3 => scenario.mixed(&EngineKind::ALL),
+        _ => scenario.with(nth(&EngineKind::ALL, seed / 5)),
+    }
+}
+
+#[test]
+fn moves_are_safe_and_live_under_faults_and_attackers() {
+    let reports = hold_every_promise(sample((1..=14).map(varied)));
+    assert!(reports.iter().all(|report| report.moves.done >= 2 && report.moves.resubmitted > 0));
+}
+
+#[test]
+fn shards_are_added_and_retired_under_faults_and_attackers() {
+    let reports = hold_every_promise(sample((1..=5).map(|seed| varied(seed).with_resharding())));
+    assert!(reports.iter().all(|report| report.moves.added_shards > 0 && report.moves.retired_shards > 0));
+}
+
+#[test]
+fn pruned_nodes_catch_up_from_snapshots_taken_during_moves() {
+    let reports = hold_every_promise(sample((1..=2).map(|seed| moving(seed).planned(Plan::Pruning(None)))));
+    assert!(reports.iter().all(|report| report.state_syncs > 0 && report.moves.done >= 2));
+}
+
+#[test]
+fn a_power_failure_at_each_step_of_a_move_violates_no_invariant() {
+    let scenario = |step| moving(3).with(EngineKind::Raft).planned(Plan::CrashInMove { step });
+    let calm = hold_every_promise(vec![scenario(0)]).remove(0);
+    assert!(calm.moves.done == 1 && calm.moves.steps >= 10, "{calm}");
+    let reports = hold_every_promise(sample((1..=calm.moves.steps).map(scenario)));
+    println!("crashed at {} of {} steps", reports.len(), calm.moves.steps);
+    assert!(reports.iter().all(|report| report.crashes >= 6 && report.moves.done == 1));
+}
+
+#[test]
+fn a_run_with_moves_replays_exactly() {
+    let first = run(&moving(2)).unwrap();
+    assert_eq!(run(&moving(2)).unwrap().trace, first.trace);
+    assert_eq!(first.replay, "witan sim run -n 4 --engine hotstuff --shards 2 --moves --seed 2");
+}
+
+fn assert_caught(fault: PlantedFault, promises: &[Promise]) {
+    assert_caught_in(|seed| moving(seed).with(EngineKind::Raft).sharded(3), fault, promises);
+}
+
+fn assert_caught_in(scenario: impl Fn(u64) -> Scenario, fault: PlantedFault, promises: &[Promise]) {
+    let mutant = |seed| Scenario { ledger_fault: Some(fault), ..scenario(seed) };
+    let report = (1..=100).map(|seed| run(&mutant(seed)).unwrap()).find(|report| report.violation.is_some());
+    let report = report.unwrap_or_else(|| panic!("no seed found {fault:?}"));
+    let violation = report.violation.as_ref().unwrap();
+    println!("{fault:?}, seed {}: {}", report.seed, violation.what);
+    assert!(promises.contains(&violation.promise), "{report}");
+}
+
+/// A lost or doubled write shows in any of these.
+const LOST_WRITE: [Promise; 4] =
+    [Promise::Conservation, Promise::Serializability, Promise::Ownership, Promise::NoPanic];
+
+#[test]
+fn a_mutant_that_freezes_without_draining_is_caught() {
+    assert_caught(PlantedFault::FreezeWithoutDrain, &LOST_WRITE);
+}
+
+#[test]
+fn a_mutant_that_prepares_under_a_stale_map_is_caught() {
+    assert_caught(PlantedFault::PrepareUnderStaleMap, &LOST_WRITE);
+}
+
+#[test]
+fn a_mutant_that_does_not_move_ids_is_caught() {
+    // Without faults a move is quick, so transactions from before it are still valid afterwards.
+    let calm = |seed| moving(seed).with(EngineKind::Raft).planned(Plan::CrashInMove { step: 0 });
+    assert_caught_in(calm, PlantedFault::IdsNotMoved, &[Promise::Ownership]);
+}
+
+#[test]
+fn mutants_that_let_two_shards_serve_a_slot_are_caught() {
+    use PlantedFault::{ActivationBeforeRoot, CancelAfterFreeze, OldOwnerProvesAbsence};
+    for fault in [ActivationBeforeRoot, CancelAfterFreeze, OldOwnerProvesAbsence] {
+        assert_caught(fault, &[Promise::Ownership]);
+    }
+}
+
+/// `make sim-moves` runs it with thousands of seeds.
+#[test]
+fn campaign() {
+    let seeds = std::env::var("WITAN_MOVE_SEEDS").unwrap_or_else(|_| "15..20".into());
+    let (first, last) = seeds.split_once("..").expect("WITAN_MOVE_SEEDS must be FIRST..LAST");
+    let seeds = first.parse().unwrap()..=last.parse().unwrap();
+    let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
+    let (mut total, mut moves, started) = (Total::default(), (0, 0), std::time::Instant::now());
+    run_all(seeds.map(varied), threads, &mut |report: Report| {
+        if report.violation.is_some() || !report.counts {
+            println!("{report}\n");
+        }
+        total.add(&report);
+        moves = (moves.0 + report.moves.done, moves.1 + report.moves.cancelled);
+    })
+    .unwrap();
+    total.took(started.elapsed());
+    println!("{total}\n{} moves done, {} cancelled", moves.0, moves.1);
+    assert!(total.is_good());
+}
