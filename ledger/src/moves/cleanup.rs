@@ -11,6 +11,9 @@ use witan_types::Key;
 const SCAN_BYTES: usize = 4 * 1024 * 1024;
 /// What a scanned key counts beside the size of its entry.
 const SCAN_BYTES_PER_KEY: usize = 256;
+/// The keys that a block copies, and again those that it deletes. Each costs about as much as a put, and transactions on
+/// other slots wait for several such blocks.
+const KEYS_PER_BLOCK: usize = 512;
 
 /// The cursor of a new scan: the first key that is not reserved.
 pub(super) fn first_key() -> Key {
@@ -27,7 +30,7 @@ pub(super) fn scan(
 ) -> (Vec<Key>, Option<Key>) {
     let (mut budget, mut found, mut next) = (SCAN_BYTES / scans.max(1), Vec::new(), None);
     view.visit_keys(cursor, &mut |key, size| {
-        if budget == 0 || wanted_bytes == 0 {
+        if budget == 0 || wanted_bytes == 0 || found.len() * scans >= KEYS_PER_BLOCK {
             next = Some(key.clone());
             return ControlFlow::Break(());
         }

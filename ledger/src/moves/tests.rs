@@ -49,6 +49,22 @@ fn a_move_carries_entries_and_concurrent_changes_and_empties_the_source() {
 }
 
 #[test]
+fn a_block_copies_or_deletes_a_bounded_number_of_keys() {
+    let mut network = Network::start();
+    for batch in 0..12 {
+        let ops = (0..100).map(|number| put(&network.key(1, &format!("k{batch}-{number}-")), "v")).collect();
+        network.run(1, ops);
+    }
+    network.move_all(1, 2);
+    network.until(|it| it.user_keys(2) > 0);
+    assert_eq!(network.user_keys(2), 512);
+    network.until(|it| it.user_keys(1) < 1_200);
+    assert_eq!(network.user_keys(1), 1_200 - 512);
+    network.until_settled();
+    assert_eq!((network.user_keys(1), network.user_keys(2)), (0, 1_200));
+}
+
+#[test]
 fn only_the_serving_shard_proves_a_key_at_each_height() {
     let mut network = Network::start();
     let key = Key::from(network.key(1, "k").as_str());
