@@ -16,6 +16,8 @@ from support import DEADLINE, DEPLOY, ENVIRONMENT, run, until
 FOLDER = Path(sys.argv[1])
 PACKAGE = FOLDER / "package"
 GUIDE = (DEPLOY.parent / "docs/deploying.md").read_text()
+# The part before this heading builds and installs the binary.
+STEPS = GUIDE[GUIDE.index("## Create the keys") :]
 BLOCKS = dict(re.findall(r"```sh\n# On [a-z ]+: ([A-Za-z ]+)\n(.*?)```", GUIDE, re.DOTALL))
 ADDRESSES = {name: f"192.0.2.{10 + index}" for index, name in enumerate(["v0", "v1", "v2", "v3", "admin", "moved"])}
 UNIT = (PACKAGE / "usr/lib/systemd/system/witan.service").read_text()
@@ -119,7 +121,7 @@ def main():
         "the seed reaches v3",
         lambda: ADDRESSES["moved"] in admin.shell(exports + "witan peers --rpc https://v0.example:27001"),
     )
-    assert followed == BLOCKS.keys() and len(BLOCKS) == GUIDE.count("```sh")
+    assert followed == BLOCKS.keys() and len(BLOCKS) == STEPS.count("```sh")
 
 
 if __name__ == "__main__":

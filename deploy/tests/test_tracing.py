@@ -42,7 +42,7 @@ class TracingTest(unittest.TestCase):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.addCleanup(run, WITAN, "testnet", "down", cwd=self.folder)
         env = {"WITAN_TRACING__ENDPOINT": f"http://127.0.0.1:{port}", "WITAN_TRACING__SAMPLE_ONE_IN": str(one_in)}
-        run(WITAN, *"testnet up --detach --port-base 0 --shards 2".split(), cwd=self.folder, env=env)
+        run(WITAN, "testnet", "up", "--detach", "--port-base", "0", "--shards", "2", cwd=self.folder, env=env)
         self.network = json.loads((self.folder / ".witan/local/testnet.json").read_text())
 
     def start_with_receiver(self, one_in):
