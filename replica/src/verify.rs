@@ -349,7 +349,14 @@ impl MessageVerifier {
                 if let Some(needs) = self.unknown_source([&*envelope].into_iter()) {
                     return Ok(self.early(from, self.instance.epoch, Message::Envelope(envelope), needs));
                 }
-                self.check_envelope_sender(from, &envelope)?;
+                // Envelopes from other senders would only add verification cost.
+                if !self.may_relay(&from, envelope.source()) {
+                    return if self.may_be_outdated() {
+                        Ok(Content::Ignored)
+                    } else {
+                        Err(Rejection::NotAValidator)
+                    };
+                }
                 self.check_envelopes(std::slice::from_ref(&*envelope))?;
                 Content::Plain(Box::new(Message::Envelope(envelope)))
             }
@@ -449,15 +456,6 @@ impl MessageVerifier {
         match self.committee.is_signed(by, &message, signature) {
             true => Ok(()),
             false => Err(Rejection::Held),
-        }
-    }
-
-    /// Accepts an envelope only from a member of its source group. Other senders would only add verification
-    /// cost.
-    fn check_envelope_sender(&self, from: NodeId, envelope: &Envelope) -> Result<(), Rejection> {
-        match self.may_relay(&from, envelope.source()) {
-            true => Ok(()),
-            false => Err(Rejection::NotAValidator),
         }
     }
 

@@ -97,8 +97,7 @@ impl MessageVerifier {
         let directory = self.directory.as_ref()?;
         let mut sources = envelopes.map(|envelope| (envelope.source(), envelope.seal.outcome.epoch));
         sources.find(|(group, epoch)| {
-            let is_later = directory.group(*group).map_or(self.may_change(directory), |it| *epoch > it.epoch);
-            *group != self.instance.group && is_later
+            *group != self.instance.group && directory.group(*group).is_none_or(|it| *epoch > it.epoch)
         })
     }
 
@@ -124,6 +123,11 @@ impl MessageVerifier {
         let is_member =
             source != self.instance.group && directory.members(source).iter().any(|it| it.node == *node);
         is_member || self.may_change(directory)
+    }
+
+    /// Whether this node may have missed changes of membership. A node that has lost its ledger knows only genesis.
+    pub(super) fn may_be_outdated(&self) -> bool {
+        self.directory.is_some()
     }
 
     /// Whether the network has left the protocol version whose groups and members are fixed.

@@ -332,3 +332,28 @@ fn a_repeatedly_delivered_envelope_is_consumed_once() {
     assert_eq!(carried, [0, 1], "in order, and each once");
     cluster.assert_sealed_alike(cluster.height(0));
 }
+
+/// A node that has lost its ledger knows only genesis, so honest envelopes may name any shard and come from any validator.
+#[test]
+fn a_replica_does_not_penalize_envelopes_of_shards_that_it_has_not_heard_of() {
+    let (stage, genesis) = (Stage::new(), Cluster::running(4, 0).genesis);
+    let open = witan_replica::Open {
+        genesis: &genesis,
+        group: GROUP,
+        identity: witan_replica::Identity { node: node(0), validator: None },
+        store: witan_ledger::MemoryStore::default(),
+        records: Vec::new(),
+        stable: 0,
+        batches: Vec::new(),
+        mempool: Default::default(),
+        min_batch_bytes: 1,
+        seed: 0,
+        scheme: witan_types::Scheme::Ed25519,
+    };
+    let now = witan_replica::Now { tick: Default::default(), wall_ms: 0 };
+    let stage = Stage { verifier: witan_replica::open_group(open, now).unwrap().1, ..stage };
+    let of_new_shard = stage.envelope(0..3, OTHER, |outcome, _| outcome.group = GroupId(9));
+    assert_eq!(stage.hear(node(1), of_new_shard), Ok(()));
+    let of_root = stage.envelope(0..3, OTHER, |outcome, _| outcome.group = GroupId::ROOT);
+    assert_eq!(stage.hear(node(30), of_root), Ok(()));
+}
