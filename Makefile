@@ -8,7 +8,7 @@ RUN_TIER := python3 scripts/testing/run.py
 
 .PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
-.PHONY: sim-moves bench-moves
+.PHONY: sim-failover sim-moves bench-moves
 
 ## Builds target/release/witan.
 build: install
@@ -69,11 +69,11 @@ api-check: install
 ## groups with an engine each, with transactions across groups, the last also with groups of some of the nodes. A seed that breaks a promise is printed with the command that
 ## replays it.
 FOR ?= 1m
-ENGINES ?= hotstuff pbft raft
+ENGINES ?= hotstuff pbft raft paxos primary-backup
 soak: build
 	@set -e; \
 	for engine in $(ENGINES); do for nodes in 4 7; do for attackers in "" --byzantine; do \
-		[ "$$engine$$attackers" = raft--byzantine ] && continue; \
+		case "$$engine$$attackers" in hotstuff*|pbft*) ;; *--byzantine) continue;; esac; \
 		echo "$$engine, $$nodes nodes $$attackers"; \
 		$(WITAN) sim run --engine $$engine -n $$nodes --for $(FOR) $$attackers; \
 	done; done; done; \
@@ -98,6 +98,11 @@ sim-epochs:
 MOVE_SEEDS ?= 1..2000
 sim-moves:
 	WITAN_MOVE_SEEDS=$(MOVE_SEEDS) $(CARGO) test --locked -p witan-testnet --test all sim_moves::campaign -- --nocapture
+
+## The simulator with FAILOVER_SEEDS under Paxos, and again under primary-backup with failovers and spares.
+FAILOVER_SEEDS ?= 1..3000
+sim-failover:
+	WITAN_FAILOVER_SEEDS=$(FAILOVER_SEEDS) $(CARGO) test --locked -p witan-testnet --test all sim_failover::campaign -- --nocapture
 
 ## Four validators of every engine side by side at four puts a second, for QUIET_FOR and until each consensus log has flushed. Reports
 ## peak memory and the slowest commit, and fails if a node exceeds 150 MB. Finds faults that full load hides.

@@ -4,12 +4,14 @@
 //! of a later step leaves before every record of an earlier one is durable, a re-sent vote included. Only what promises
 //! nothing leaves at once.
 
+pub use crate::verify::check_block;
+
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 use witan_types::{
     Block, BlockId, ChainId, Committee, Domain, EngineKind, Epoch, FaultModel, GroupId, Header, Height,
-    Payload, PublicKey, Role, Seal, SealedHeader, SecretKey, ValidatorIndex, Wire,
+    Payload, PublicKey, Role, Seal, SealedHeader, SecretKey, ValidatorIndex, View, Wire,
 };
 
 /// A record's place in the consensus log: ascending by one from the first record an epoch ever wrote.
@@ -71,7 +73,7 @@ pub struct Setup {
     pub seed: u64,
 }
 
-/// A message that [`Engine::verify`] accepted, and from whom. Nothing else makes one.
+/// A message that [`Engine::verify`] accepted, and its sender.
 #[derive(Clone, Debug)]
 pub struct Verified<M> {
     from: ValidatorIndex,
@@ -79,8 +81,8 @@ pub struct Verified<M> {
 }
 
 impl<M> Verified<M> {
-    /// For engines alone: what their `verify` returns once it has checked everything.
-    pub(crate) fn new(from: ValidatorIndex, message: M) -> Verified<M> {
+    /// Marks a message as verified. Call it only in [`Engine::verify`], after every check.
+    pub fn new(from: ValidatorIndex, message: M) -> Verified<M> {
         Verified { from, message }
     }
 
@@ -134,7 +136,7 @@ pub struct Turn {
 
 impl Turn {
     /// The block that `proposer` makes of the host's answer.
-    pub(crate) fn block(&self, instance: &Instance, proposer: ValidatorIndex, draft: Draft) -> Arc<Block> {
+    pub fn block(&self, instance: &Instance, proposer: ValidatorIndex, draft: Draft) -> Arc<Block> {
         let Instance { chain, group, epoch } = *instance;
         let header = Header {
             chain,
@@ -151,7 +153,7 @@ impl Turn {
     }
 
     /// Whether it is the same place, whatever became of its ancestors meanwhile.
-    pub(crate) fn is_place_of(&self, other: &Turn) -> bool {
+    pub fn is_place_of(&self, other: &Turn) -> bool {
         (self.height, self.tag, self.parent) == (other.height, other.tag, other.parent)
     }
 }
@@ -222,6 +224,21 @@ pub enum Input<E: Engine> {
     Ahead(ValidatorIndex),
     /// This node is about to stop. Whoever leads may hand that over, so that nobody has to wait for a time-out.
     Leaving,
+    /// The connection to this member has closed, so it has probably stopped.
+    Disconnected(ValidatorIndex),
+    /// The root group has sealed this view of the epoch. Only engines under [`FaultModel::Failover`] receive it.
+    View(View),
+}
+
+/// An engine's request for a view without some members.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Suspicion {
+    /// The number of the view that is to end.
+    pub view: u64,
+    /// The members that seem to have failed.
+    pub suspects: Vec<ValidatorIndex>,
+    /// Whether this member holds a block of the epoch.
+    pub has_block: bool,
 }
 
 /// What comes out of an engine. Field order is the order of obedience.
@@ -326,4 +343,21 @@ pub trait Engine: Sized + Debug {
 
     /// The timer that gives the current view up when it fires; none while it does not run.
     fn view_timer(&self) -> Option<Self::Timer>;
+
+    /// The report that the host must submit to the view service, for as long as it is returned.
+    fn suspicion(&self) -> Option<Suspicion> {
+        None
+    }
+}
+
+/// A second statement of an engine's persist-before-send rule, against which the simulator checks every message.
+pub trait WriteAheadRules: Engine {
+    /// The safety state that a disk's records add up to.
+    type Durable: Default + Debug + Send + 'static;
+
+    /// Applies a record that became durable.
+    fn apply(durable: &mut Self::Durable, record: Self::Record);
+
+    /// Whether the records that `message` depends on are durable.
+    fn is_durable(durable: &Self::Durable, message: &Self::Message) -> bool;
 }

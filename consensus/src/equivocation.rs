@@ -59,7 +59,8 @@ pub fn conflict(first: &[u8], second: &[u8]) -> Option<Equivocation> {
         ) if (engine, version) == (same, also) => match engine {
             EngineKind::HotStuff => hotstuff_conflict((message, first), (next, second)),
             EngineKind::Pbft => pbft_conflict((message, first), (next, second)),
-            EngineKind::Raft => None,
+            // The other engines sign nothing.
+            _ => None,
         },
         _ => None,
     }?;

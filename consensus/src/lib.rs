@@ -9,10 +9,12 @@
 //! | [`hotstuff`] | Byzantine, fewer than a third of the members | rotates every round |
 //! | [`pbft`] | Byzantine, fewer than a third of the members | rotates every 32 heights, and on a view change |
 //! | [`raft`] | crashes, fewer than half of the members | elected for a term |
+//! | [`paxos`] | crashes, fewer than half of the members | the owner of the highest ballot |
+//! | [`primary_backup`] | crashes, all members but one | named by the root group |
 //!
 //! # The engine interface
 //!
-//! All three implement [`engine::Engine`]:
+//! All implement [`engine::Engine`]:
 //!
 //! 1. [`engine::Engine::open`] starts an instance, or restores it from the records of its write-ahead log (WAL).
 //! 2. [`engine::Engine::verify`] checks a message's sender, signatures and certificates. It is stateless, so it can run
@@ -29,22 +31,32 @@
 //! - The WAL is truncated only when the host reports a *stable* block: one that is sealed (a quorum has signed its
 //!   execution result) and durable in the local ledger.
 //! - Timers that change the leader run only while there is work, so an idle group is quiet.
-//! - An instance serves one group for one epoch with a fixed committee. Engines have no reconfiguration protocol.
+//! - An instance serves one group for one epoch with a fixed committee. Engines have no reconfiguration protocol,
+//!   though primary-backup obeys views that remove members.
 //!
 //! # Where to start
 //!
 //! Read [`engine`], then an engine's overview and its `rules.rs`, which holds only the safety predicates. The engines
-//! share [`fetch`] and `tree.rs` (missing blocks and the block tree of the BFT engines), `pacing.rs` (backoff and rate
-//! limits), `verify.rs` (common message checks) and `planted.rs` (the hook for mutants, which only tests can enable).
-//! `docs/ARCHITECTURE.md` explains how to add an engine.
+//! share [`fetch`] and `tree.rs` (missing blocks and the block tree of the BFT engines), `chain.rs` (the log of the
+//! crash-fault engines), [`replication`] (the normal case of Paxos and primary-backup), `pacing.rs` (backoff and rate limits),
+//! `verify.rs` (common message checks) and `planted.rs` (the hook for mutants, which only tests can enable).
+//!
+//! [`with_engine!`] registers the engines. [`kit`] tests any engine, and `examples/sequencer.rs` is a small one.
 
+mod chain;
 pub mod engine;
 pub mod equivocation;
 pub mod fetch;
 pub mod hotstuff;
+pub mod kit;
 mod pacing;
+pub mod paxos;
 pub mod pbft;
 mod planted;
+pub mod primary_backup;
 pub mod raft;
+#[doc(hidden)]
+pub mod registry;
+pub mod replication;
 mod tree;
 mod verify;

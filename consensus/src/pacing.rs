@@ -70,6 +70,37 @@ impl Doubts {
     }
 }
 
+/// A timer that can be stopped. Hosts cancel no timer, so each setting has a number, and only the latest counts.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Countdown {
+    number: u64,
+    is_running: bool,
+}
+
+impl Countdown {
+    /// Starts a new setting, and returns its number.
+    pub(crate) fn start(&mut self) -> u64 {
+        *self = Countdown { number: self.number.wrapping_add(1), is_running: true };
+        self.number
+    }
+
+    pub(crate) fn stop(&mut self) {
+        self.is_running = false;
+    }
+
+    /// The number of the running setting.
+    pub(crate) fn running(&self) -> Option<u64> {
+        self.is_running.then_some(self.number)
+    }
+
+    /// Handles a timeout. Returns whether it is the running setting's, which it ends.
+    pub(crate) fn fires(&mut self, number: u64) -> bool {
+        let is_current = self.running() == Some(number);
+        self.is_running &= !is_current;
+        is_current
+    }
+}
+
 /// How often something is done for each member.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RateLimit {

@@ -4,8 +4,11 @@ use crate::engine::{Evidence, Instance, Rejected};
 use std::collections::BTreeSet;
 use witan_types::{Block, Committee, QuorumSignatures, Signature, Signed, ValidatorIndex};
 
-/// A block of this chain above the base, with the payload its header commits to.
-pub(crate) fn check_block(instance: &Instance, block: &Block) -> Result<(), Rejected> {
+/// Checks that a block belongs to an instance, and has the payload that its header commits to.
+///
+/// # Errors
+/// The first check that it fails.
+pub fn check_block(instance: &Instance, block: &Block) -> Result<(), Rejected> {
     let header = &block.header;
     if (header.chain, header.group, header.epoch) != (instance.chain, instance.group, instance.epoch) {
         return Err(Rejected::Inconsistent("a block from a different chain, group or epoch"));

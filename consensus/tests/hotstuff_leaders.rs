@@ -1,6 +1,5 @@
 //! Who leads under HotStuff, told as stories: a member that keeps failing is skipped, and leads again once it is back.
 
-use crate::common::cluster::{Cluster, Weather};
 use crate::common::hotstuff::{Stage, block};
 use crate::common::{base, committee, sealed};
 use proptest::prelude::*;
@@ -8,6 +7,7 @@ use witan_consensus::engine::Input;
 use witan_consensus::hotstuff::{
     HotStuff, Message, Proposal, QuorumCertificate, TRIAL_TURNS, home_of, leader_of,
 };
+use witan_consensus::kit::{Cluster, Subject, Weather};
 use witan_types::{Header, Scheme, ValidatorIndex};
 
 type Members = Cluster<HotStuff>;
@@ -54,7 +54,7 @@ proptest! {
     /// each of them has decided and forgotten, they name the same leaders, and progress is made.
     #[test]
     fn members_that_hold_different_ends_of_the_chain_agree_on_who_leads(seed: u64, size in 1_usize..8) {
-        let mut cluster = Members::new(size, seed, Scheme::StandIn, Weather::FOUL);
+        let mut cluster = Members::new(&Subject::default(), size, seed, Weather::FOUL);
         cluster.run(4_000);
         cluster.heal();
         goes_on(&mut cluster, 40);
@@ -64,7 +64,7 @@ proptest! {
     #[test]
     fn dead_members_are_skipped_and_lead_again_once_they_are_back(seed: u64, large: bool) {
         let (size, dead) = if large { (7, vec![2, 3]) } else { (4, vec![2]) };
-        let mut cluster = Members::new(size, seed, Scheme::StandIn, Weather::FAIR);
+        let mut cluster = Members::new(&Subject::default(), size, seed, Weather::FAIR);
         goes_on(&mut cluster, 20);
         prop_assert_eq!(lost_rounds(&newest(&cluster, 20)), 0);
         dead.iter().for_each(|member| cluster.stop(*member));
@@ -89,7 +89,7 @@ proptest! {
 
 #[test]
 fn where_nobody_may_be_faulty_nobody_is_skipped() {
-    let mut cluster = Members::new(3, 7, Scheme::StandIn, Weather::FAIR);
+    let mut cluster = Members::new(&Subject::default(), 3, 7, Weather::FAIR);
     cluster.stop(1);
     goes_on(&mut cluster, 40);
     let blocks = newest(&cluster, 20);

@@ -8,9 +8,12 @@
 //! WITAN_MODEL_SOAK=1 cargo test --release -p witan-consensus --test all never_forks -- --nocapture
 //! ```
 
+pub mod commit;
 pub mod hotstuff;
+pub mod paxos;
 pub mod pbft;
 pub mod pbft_window;
+pub mod primary_backup;
 pub mod raft;
 
 use stateright::{Checker, Model};

@@ -3,19 +3,9 @@
 
 use crate::common::BASE_TIMEOUT;
 use crate::common::raft::Stage;
-use crate::common::stage::Letter;
+use crate::common::stage::{Letter, forks_only_under};
 use witan_consensus::engine::{Input, Verdict};
 use witan_consensus::raft::{Message, PlantedFault};
-
-/// Plays a story with and without its fault.
-fn forks_only_under(fault: PlantedFault, size: usize, story: impl Fn(&mut Stage)) {
-    let mut honest = Stage::raft(size, None);
-    story(&mut honest);
-    assert!(!honest.has_forked(), "the rules hold");
-    let mut faulty = Stage::raft(size, Some(fault));
-    story(&mut faulty);
-    assert!(faulty.has_forked(), "the story finds the fault");
-}
 
 /// 0 and 1 both stand in term 1, and 2 is asked for its vote by 0 first; `between` happens before 1 asks it too.
 fn two_stand_in_one_term(stage: &mut Stage, between: impl Fn(&mut Stage)) {
@@ -57,7 +47,7 @@ fn zero_decides(stage: &mut Stage) {
 
 #[test]
 fn an_entry_of_an_older_term_committed_by_counting_forks() {
-    forks_only_under(PlantedFault::CommitOlderTerm, 5, |stage| {
+    forks_only_under(PlantedFault::CommitOlderTerm, 5, |stage: &mut Stage| {
         // Figure 8. (a) 0 leads, and its first block reaches 1 alone.
         assert!(stage.elect(0, &[2, 3]));
         stage.append(0, &[0, 1]);
@@ -78,7 +68,7 @@ fn an_entry_of_an_older_term_committed_by_counting_forks() {
 
 #[test]
 fn two_votes_in_a_term_fork() {
-    forks_only_under(PlantedFault::VoteTwice, 3, |stage| {
+    forks_only_under(PlantedFault::VoteTwice, 3, |stage: &mut Stage| {
         two_stand_in_one_term(stage, |_| {});
         both_append(stage);
     });
@@ -86,7 +76,7 @@ fn two_votes_in_a_term_fork() {
 
 #[test]
 fn a_vote_forgotten_in_a_crash_forks() {
-    forks_only_under(PlantedFault::BallotWithoutRecord, 3, |stage| {
+    forks_only_under(PlantedFault::BallotWithoutRecord, 3, |stage: &mut Stage| {
         two_stand_in_one_term(stage, |stage| stage.restart(2));
         both_append(stage);
     });
@@ -94,7 +84,7 @@ fn a_vote_forgotten_in_a_crash_forks() {
 
 #[test]
 fn a_refusal_taken_for_a_vote_forks() {
-    forks_only_under(PlantedFault::RefusalCounts, 3, |stage| {
+    forks_only_under(PlantedFault::RefusalCounts, 3, |stage: &mut Stage| {
         two_stand_in_one_term(stage, |_| {});
         both_append(stage);
     });
@@ -102,7 +92,7 @@ fn a_refusal_taken_for_a_vote_forks() {
 
 #[test]
 fn an_entry_forgotten_in_a_crash_forks() {
-    forks_only_under(PlantedFault::EntryWithoutRecord, 3, |stage| {
+    forks_only_under(PlantedFault::EntryWithoutRecord, 3, |stage: &mut Stage| {
         zero_decides(stage);
         // 1 crashes. If it forgot the block, it sees no reason not to follow 2, which never had it.
         stage.restart(1);
@@ -117,7 +107,7 @@ fn an_entry_forgotten_in_a_crash_forks() {
 
 #[test]
 fn a_leader_that_lacks_what_was_committed_forks() {
-    forks_only_under(PlantedFault::OutdatedCandidate, 3, |stage| {
+    forks_only_under(PlantedFault::OutdatedCandidate, 3, |stage: &mut Stage| {
         zero_decides(stage);
         stage.elect(2, &[1]);
         stage.append(2, &[1, 2]);
@@ -126,7 +116,7 @@ fn a_leader_that_lacks_what_was_committed_forks() {
 
 #[test]
 fn entries_taken_without_the_one_before_them_fork() {
-    forks_only_under(PlantedFault::AppendWithoutMatch, 3, |stage| {
+    forks_only_under(PlantedFault::AppendWithoutMatch, 3, |stage: &mut Stage| {
         // 0 has a block that nobody else has; 1 has another at that height.
         assert!(stage.elect(0, &[2]));
         stage.draft(0);
@@ -142,7 +132,7 @@ fn entries_taken_without_the_one_before_them_fork() {
 
 #[test]
 fn what_stands_where_the_leader_has_committed_taken_for_committed_forks() {
-    forks_only_under(PlantedFault::CommitUnmatched, 3, |stage| {
+    forks_only_under(PlantedFault::CommitUnmatched, 3, |stage: &mut Stage| {
         // 0 has a block that nobody else has; 1 leads the next term, and 2 has its block.
         assert!(stage.elect(0, &[2]));
         stage.draft(0);
@@ -163,7 +153,7 @@ fn what_stands_where_the_leader_has_committed_taken_for_committed_forks() {
 
 #[test]
 fn an_answer_of_an_earlier_term_taken_for_one_of_this_forks() {
-    forks_only_under(PlantedFault::OldAnswerCounts, 5, |stage| {
+    forks_only_under(PlantedFault::OldAnswerCounts, 5, |stage: &mut Stage| {
         // 0 leads; 1 takes three of its blocks, and says so very late.
         assert!(stage.elect(0, &[2, 3]));
         stage.append(0, &[0, 1]);
@@ -194,7 +184,7 @@ fn an_answer_of_an_earlier_term_taken_for_one_of_this_forks() {
 
 #[test]
 fn a_new_leader_that_goes_on_taking_what_the_last_one_sent_forks() {
-    forks_only_under(PlantedFault::LeaderTakesIn, 3, |stage| {
+    forks_only_under(PlantedFault::LeaderTakesIn, 3, |stage: &mut Stage| {
         assert!(stage.elect(0, &[1, 2]));
         stage.append(0, &[0, 1, 2]);
         // A block of 0 waits for the ledger of 1 when 0 hands over to it.

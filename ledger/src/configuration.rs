@@ -13,6 +13,7 @@ mod terms;
 #[cfg(test)]
 mod tests;
 mod transitions;
+mod views;
 
 pub(crate) use access::Access;
 pub use access::{MAX_SIGNERS, SignerRecord};
@@ -23,6 +24,7 @@ pub use recovery::{Authority, Certificate, RecoveryRecord, RootProof};
 pub use roster::{GroupPlan, Roster};
 pub use terms::Terms;
 pub use transitions::GroupRecord;
+pub use views::ViewRecord;
 
 use crate::records::{Record, Records};
 use crate::slots::{SLOTS, SlotMap};

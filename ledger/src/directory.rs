@@ -1,6 +1,8 @@
 //! The directory: the validators, the epochs of each group, and the owner of each slot.
 
-use crate::configuration::{EpochRecord, FIRST_VERSION, GroupRecord, Member, RecoveryRecord, Roster, Terms};
+use crate::configuration::{
+    EpochRecord, FIRST_VERSION, GroupRecord, Member, RecoveryRecord, Roster, Terms, ViewRecord,
+};
 use crate::moves::MoveRecord;
 use crate::records::Record;
 use crate::shards::{Rebalancer, ShardRecord, ShardStage};
@@ -11,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 use witan_types::{
-    ChainId, CodecError, Committee, EngineKind, Epoch, Genesis, GroupId, Key, NodeId, PublicKey,
+    ChainId, CodecError, Committee, EngineKind, Epoch, Genesis, GroupId, Height, Key, NodeId, PublicKey,
     ValidatorIndex, Wire as _,
 };
 
@@ -32,6 +34,9 @@ pub struct Directory {
     map_version: u64,
     shards: BTreeMap<GroupId, Arc<ShardRecord>>,
     rebalancer: Option<Rebalancer>,
+    views: BTreeMap<(GroupId, Epoch), Arc<ViewRecord>>,
+    /// The height of the root group's latest block that named a view.
+    last_view_change: Height,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -94,7 +99,7 @@ impl Directory {
     pub fn first(genesis: &Genesis) -> Directory {
         let history = |record: EpochRecord| History {
             epochs: BTreeMap::from([(record.epoch, Arc::new(GroupEntry::of(record.clone())))]),
-            latest: GroupRecord::first(Terms::first(record)),
+            latest: GroupRecord::first(Terms::of_genesis(genesis, record)),
             recoveries: BTreeMap::new(),
         };
         let records = genesis.groups.iter().filter_map(|group| EpochRecord::first(genesis, group.id));
@@ -111,6 +116,8 @@ impl Directory {
             map_version: FIRST_VERSION,
             shards: BTreeMap::new(),
             rebalancer: None,
+            views: BTreeMap::new(),
+            last_view_change: 0,
         }
     }
 
@@ -139,6 +146,7 @@ impl Directory {
             Record::Recovery(..) => self.set_recovery(RecoveryRecord::decode(bytes)?),
             Record::Move(_) => self.set_move(MoveRecord::decode(bytes)?),
             Record::Shard(_) => self.set_shard(ShardRecord::decode(bytes)?),
+            Record::View(..) => self.set_view(ViewRecord::decode(bytes)?),
             Record::Rebalancer => self.set_rebalancer(Rebalancer::decode(bytes)?),
             _ => {}
         }
@@ -172,6 +180,11 @@ impl Directory {
 
     pub(crate) fn set_rebalancer(&mut self, rebalancer: Rebalancer) {
         self.rebalancer = Some(rebalancer).filter(|it| it.max_slots > 0);
+    }
+
+    pub(crate) fn set_view(&mut self, record: ViewRecord) {
+        self.last_view_change = self.last_view_change.max(record.since);
+        self.views.insert((record.group, record.epoch), Arc::new(record));
     }
 
     pub(crate) fn set_roster(&mut self, roster: Roster) {
@@ -303,6 +316,16 @@ impl Directory {
         self.groups.get(&id).map(|history| &history.latest)
     }
 
+    /// The record of an epoch's latest view, once it has changed or has a vacancy.
+    pub fn view_record(&self, id: GroupId, epoch: Epoch) -> Option<&ViewRecord> {
+        self.views.get(&(id, epoch)).map(Arc::as_ref)
+    }
+
+    /// The height of the root group's latest block that changed a view, or 0.
+    pub fn last_view_change(&self) -> Height {
+        self.last_view_change
+    }
+
     /// The epochs after `epoch` that operators imposed on a group, in ascending order.
     pub fn recoveries(&self, id: GroupId, epoch: Epoch) -> impl Iterator<Item = &Arc<RecoveryRecord>> {
         let later = (Bound::Excluded(epoch), Bound::Unbounded);
@@ -337,9 +360,9 @@ impl Directory {
         nodes
     }
 
-    /// The nodes that must host a group: its members, its joiners, and the leavers of a change in flight.
+    /// The nodes that must host a group: its members, its joiners and invited spares, and the leavers of a change in flight.
     pub fn hosts(&self, id: GroupId) -> Vec<NodeId> {
-        let wanted = self.roster.members(id).map(|member| member.validator.node);
+        let wanted = self.candidates(id).map(|member| member.validator.node);
         let mut nodes: Vec<NodeId> = self.running(id).map(|member| member.node).chain(wanted).collect();
         nodes.sort_unstable();
         nodes.dedup();

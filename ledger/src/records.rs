@@ -39,6 +39,7 @@ const MOVE: u8 = b'Z';
 const REBALANCER: u8 = b'B';
 const SHARD: u8 = b'D';
 const SHARDS: u8 = b'L';
+const VIEW: u8 = b'U';
 // Before the transactions, whose locks are restored by their routes.
 const ROUTE: u8 = b'b';
 // After the transfers, and like `ENDED`.
@@ -110,6 +111,8 @@ pub enum Record {
     Shards,
     /// In the root group, the account that may move slots alone.
     Rebalancer,
+    /// In the root group, the latest view of a primary-backup shard's epoch.
+    View(GroupId, Epoch),
 }
 
 impl Record {
@@ -140,6 +143,7 @@ impl Record {
             Record::Recovery(group, epoch) => {
                 [of_group(RECOVERY, group), epoch.0.to_be_bytes().to_vec()].concat()
             }
+            Record::View(group, epoch) => [of_group(VIEW, group), epoch.0.to_be_bytes().to_vec()].concat(),
             Record::Shard(group) => of_group(SHARD, group),
             Record::Shards => vec![0, SHARDS],
             Record::Rebalancer => vec![0, REBALANCER],
@@ -188,6 +192,7 @@ impl Record {
             SIGNER => rest.try_into().ok().map(|bytes| Record::Signer(Account(PublicKey(bytes)))),
             RESTRICTED if rest.is_empty() => Some(Record::Restricted),
             RECOVERY => Some(Record::Recovery(group()?, Epoch(after_group()?))),
+            VIEW => Some(Record::View(group()?, Epoch(after_group()?))),
             SHARD => group().map(Record::Shard),
             SHARDS if rest.is_empty() => Some(Record::Shards),
             REBALANCER if rest.is_empty() => Some(Record::Rebalancer),

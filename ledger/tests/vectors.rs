@@ -112,6 +112,18 @@ fn protocol_3_shards() -> Vec<String> {
     ]
 }
 
+fn protocol_4() -> Vec<String> {
+    let (group, suspects) = (GroupId(4), vec![ValidatorIndex(1)]);
+    vec![
+        line("action-set-paxos", &Action::SetEngine { group, engine: EngineKind::Paxos }),
+        line("action-set-primary-backup", &Action::SetEngine { group, engine: EngineKind::PrimaryBackup }),
+        line(
+            "action-suspect",
+            &Action::Suspect { group, epoch: Epoch(7), view: 2, suspects, has_block: true },
+        ),
+    ]
+}
+
 #[test]
 fn values_failures_votes_and_decisions_keep_their_encoding() {
     let (id, attempt) = (TxId(Hash([7; 32])), 2);
@@ -142,7 +154,8 @@ fn values_failures_votes_and_decisions_keep_their_encoding() {
         line("decision-give-up", &decide(Decision::GiveUp)),
         line("decision-step-back", &decide(Decision::StepBack)),
     ];
-    let lines = [lines.as_slice(), &protocol_2(), &protocol_3(), &protocol_3_shards()].concat();
+    let lines =
+        [lines.as_slice(), &protocol_2(), &protocol_3(), &protocol_3_shards(), &protocol_4()].concat();
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors.txt");
     append_only::check(&path, &lines.concat(), append_only::Layout::CasePerLine);
 }

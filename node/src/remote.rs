@@ -193,7 +193,7 @@ impl RemoteGroups {
     /// Returns the connected members, rotated on each call to spread the load.
     fn in_turn(&self, group: GroupId) -> Vec<NodeId> {
         let connected: BTreeSet<NodeId> = self.network.peers().into_iter().map(|peer| peer.node).collect();
-        let mut nodes = self.topology.directory.get().nodes(group);
+        let mut nodes = self.topology.directory.get().serving_nodes(group);
         nodes.retain(|node| connected.contains(node));
         let turn = self.next_member.fetch_add(1, Ordering::Relaxed);
         if let Some(first) = turn.checked_rem(nodes.len()) {
@@ -208,7 +208,7 @@ impl RemoteGroups {
             .directory
             .get()
             .group(group)
-            .map_or(usize::MAX, |entry| entry.committee.max_faulty().saturating_add(1))
+            .map_or(usize::MAX, |entry| entry.committee.max_doubted().saturating_add(1))
     }
 
     /// Whether this node is connected to a quorum of a group's members.

@@ -9,7 +9,9 @@ use std::time::Duration;
 use witan_consensus::engine::{Evidence, Seq, Tick};
 use witan_ledger::configuration::Certificate;
 use witan_ledger::{BlockCommit, Directory, Origin};
-use witan_types::{Envelope, GroupId, Height, IdentifiedTransaction, NodeId, Seal, SealedHeader, TxId};
+use witan_types::{
+    Envelope, Epoch, GroupId, Height, IdentifiedTransaction, NodeId, Seal, SealedHeader, TxId,
+};
 
 /// A reading of the host's two clocks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -115,6 +117,19 @@ pub enum Event {
     Recover(Box<Certificate>),
     /// The shard is retired, and the host drops the replica after this step. It returns the transactions that it has accepted.
     Retired,
+    /// The root group's replica on this node is sealed up to this height, which covers a new view.
+    RootSealed(Height),
+}
+
+/// A member's report to the root group that other members of its primary-backup shard have failed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct FailureReport {
+    /// The reporter's epoch.
+    pub epoch: Epoch,
+    /// The view that is to end.
+    pub view: u64,
+    /// The suspected members.
+    pub suspects: Vec<NodeId>,
 }
 
 /// The result of submitting one transaction.
@@ -290,4 +305,6 @@ pub struct Effects {
     pub unsupported: Option<u32>,
     /// Transactions accepted here whose first key has moved. The host submits them to its new owner.
     pub misrouted: Vec<IdentifiedTransaction>,
+    /// A failure report, with the transaction to submit to the root group.
+    pub report: Option<(FailureReport, Box<IdentifiedTransaction>)>,
 }

@@ -16,8 +16,8 @@ pub use retention::{PrunePlan, Retention, pinned_heights};
 pub use witnesses::LogWitnesses;
 
 use crate::event::{
-    Admission, Class, Effects, Event, LedgerWrite, Notice, Now, Outgoing, Recipient, Relay, Source, Ticket,
-    Timer, Truncation, WriteSeq,
+    Admission, Class, Effects, Event, FailureReport, LedgerWrite, Notice, Now, Outgoing, Recipient, Relay,
+    Source, Ticket, Timer, Truncation, WriteSeq,
 };
 use crate::log_head::LogHead;
 use crate::message::Message;
@@ -80,6 +80,8 @@ pub enum Action<R> {
     Unsupported(u32),
     /// Submits transactions to the group, which is not hosted here. Their first keys have moved there.
     Forward(Vec<IdentifiedTransaction>),
+    /// Logs a failure report. The host has submitted it to the root group.
+    Reported(FailureReport),
 }
 
 /// The replicas of one node. Each input queues actions, which the caller takes and performs in order.
@@ -93,6 +95,8 @@ pub struct Host<R> {
     last_id: u64,
     stretch: Stretch,
     rerouting: Rerouting,
+    /// The last [`Event::RootSealed`] that all shards have received.
+    announced: Height,
     actions: Vec<(GroupId, Action<R>)>,
 }
 
@@ -101,13 +105,29 @@ impl<R> Host<R> {
     /// outlive the process that asked.
     pub fn new(node: NodeId, directory: Arc<Directory>, last_id: u64) -> Host<R> {
         let (groups, requests, stretch, rerouting, actions) = Default::default();
-        Host { node, directory, groups, requests, last_id, stretch, rerouting, actions }
+        Host { node, directory, groups, requests, last_id, stretch, rerouting, announced: 0, actions }
     }
 
     /// Adds a replica with the effects of opening it.
     pub fn add_group(&mut self, now: Now, id: GroupId, group: Box<dyn Group>, effects: Effects) {
         self.groups.insert(id, group);
+        self.announced = 0;
         self.queue(now, id, effects, None);
+        self.announce_views(now);
+    }
+
+    /// Tells the shards once the root group's block with a new view is sealed.
+    fn announce_views(&mut self, now: Now) {
+        let root =
+            self.groups.get(&GroupId::ROOT).filter(|_| self.directory.last_view_change() > self.announced);
+        if let Some(sealed) =
+            root.map(|root| root.status(now).sealed).filter(|sealed| *sealed > self.announced)
+        {
+            self.announced = sealed;
+            for shard in self.groups.keys().copied().filter(|id| *id != GroupId::ROOT).collect::<Vec<_>>() {
+                self.step(now, shard, Event::RootSealed(sealed));
+            }
+        }
     }
 
     /// The latest directory of the root group's replica.
@@ -285,6 +305,8 @@ impl<R> Host<R> {
     /// Converts effects to actions: disk writes first, then messages, timers and notifications.
     fn queue(&mut self, now: Now, id: GroupId, mut effects: Effects, response: Option<Action<R>>) {
         let (directory, enrolment) = (effects.directory.take(), effects.enrolment.take());
+        let (reported, report) = effects.report.take().unzip();
+        let is_root_write = id == GroupId::ROOT && !effects.writes.is_empty();
         let has_news = directory.is_some() || !effects.misrouted.is_empty();
         let has_executed = effects.writes.iter().any(|(_, write)| matches!(write, LedgerWrite::Block(_)));
         for tx in effects.misrouted.drain(..) {
@@ -299,8 +321,12 @@ impl<R> Host<R> {
                 self.step(now, shard, Event::Directory(Arc::clone(&directory)));
             }
         }
-        if let Some(enrolment) = enrolment {
-            self.submit(now, GroupId::ROOT, vec![(Origin::Local, *enrolment)]);
+        if is_root_write {
+            self.announce_views(now);
+        }
+        self.actions.extend(reported.map(|report| (id, Action::Reported(report))));
+        for request in enrolment.into_iter().chain(report) {
+            self.submit(now, GroupId::ROOT, vec![(Origin::Local, *request)]);
         }
         if has_news || has_executed {
             self.reroute(now, |group| has_news || group == id);

@@ -1,6 +1,6 @@
 //! The replica: one consensus group on one node, as a deterministic state machine without I/O.
 //!
-//! A [`Replica`] combines a consensus engine (HotStuff, PBFT or Raft) with the group's ledger and mempool.
+//! A [`Replica`] combines a consensus engine with the group's ledger and mempool.
 //! It adds everything that the engines have in common: transaction dissemination, block proposal and
 //! validation, execution certificates, cross-group messaging and catch-up. A node without a vote runs the
 //! same replica without an engine and follows the group by fetching sealed blocks.
@@ -82,8 +82,8 @@ pub mod verify;
 pub use batches::MIN_BATCH_BYTES;
 pub use batches::decode_stored_batch;
 pub use event::{
-    Admission, Class, Effects, Event, LedgerWrite, Notice, Now, Outgoing, Recipient, Relay, Source, Ticket,
-    Timer, Truncation, WriteSeq,
+    Admission, Class, Effects, Event, FailureReport, LedgerWrite, Notice, Now, Outgoing, Recipient, Relay,
+    Source, Ticket, Timer, Truncation, WriteSeq,
 };
 pub use faults::PlantedFault;
 pub use log_head::{LogHead, Standing};

@@ -5,7 +5,7 @@ use witan_consensus::engine::Instance;
 use witan_ledger::configuration::Terms;
 use witan_ledger::directory::GroupEntry;
 use witan_ledger::{Directory, Origin};
-use witan_types::{Committee, FaultModel, Header, Holders, NodeId, Scheme, SecretKey, ValidatorIndex};
+use witan_types::{Committee, FaultModel, Header, Holders, NodeId, Scheme, SecretKey, ValidatorIndex, View};
 
 /// This node's identity in the group.
 #[derive(Clone, Debug)]
@@ -28,6 +28,8 @@ pub(crate) struct Membership {
     nodes: Vec<NodeId>,
     outsiders: Vec<NodeId>,
     identity: Identity,
+    /// The latest sealed view, if the engine has views.
+    view: Option<View>,
 }
 
 impl Membership {
@@ -38,6 +40,7 @@ impl Membership {
             committee: entry.committee.clone().under(scheme),
             nodes: entry.members.iter().map(|member| member.node).collect(),
             outsiders: Vec::new(),
+            view: entry.engine.has_views().then(|| View::first(entry.members.len())),
             terms,
             entry,
             base,
@@ -80,6 +83,28 @@ impl Membership {
 
     pub(crate) fn is_bft(&self) -> bool {
         self.committee.faults() == FaultModel::Byzantine
+    }
+
+    pub(crate) fn view(&self) -> Option<View> {
+        self.view
+    }
+
+    pub(crate) fn set_view(&mut self, view: View) {
+        self.view = Some(view);
+    }
+
+    /// Whether no view has removed a member.
+    pub(crate) fn is_seated(&self, member: ValidatorIndex) -> bool {
+        self.view.is_none_or(|view| view.members.contains(member))
+    }
+
+    /// The number of seated members that a block needs.
+    pub(crate) fn deciding_quorum(&self) -> usize {
+        self.view.map_or(self.committee.quorum(), |view| view.members.count())
+    }
+
+    pub(crate) fn index_of(&self, node: &NodeId) -> Option<ValidatorIndex> {
+        self.iter().find(|(_, member)| member == node).map(|(index, _)| index)
     }
 
     /// The members' node IDs, in committee order.

@@ -124,7 +124,11 @@ impl Peers {
             true => self_votes,
             false => self.is_reachable(now, node) && self.heartbeat(node).is_none_or(|last| last.votes),
         };
-        members.iter().filter(|(_, node)| votes(node)).map(|(index, _)| index).collect()
+        members
+            .iter()
+            .filter(|(index, node)| members.is_seated(*index) && votes(node))
+            .map(|(index, _)| index)
+            .collect()
     }
 
     /// Whether a reachable member reports that it reaches a quorum.
@@ -138,7 +142,7 @@ impl Peers {
         let peers = members.nodes().iter().filter_map(|node| self.0.get(node)).filter(|peer| peer.connected);
         let mut claims: Vec<Height> = peers.filter_map(|peer| Some(peer.heartbeat?.0.sealed)).collect();
         claims.sort_unstable_by(|one, other| other.cmp(one));
-        claims.get(members.committee().max_faulty()).copied().unwrap_or(0)
+        claims.get(members.committee().max_doubted()).copied().unwrap_or(0)
     }
 
     /// The median of the validators' estimated wall clocks and this node's own.

@@ -23,7 +23,7 @@ use std::sync::Arc;
 use witan_consensus::engine::{Draft, Turn, Verdict};
 use witan_ledger::{BlockCommit, Limits, Mempool, Origin, Store};
 use witan_types::{
-    Block, BlockId, Envelope, Height, IdentifiedTransaction, NodeId, Outcome, SealShare, SealedBlock,
+    Block, BlockId, Envelope, Epoch, Height, IdentifiedTransaction, NodeId, Outcome, SealShare, SealedBlock,
     SealedHeader, ValidatorIndex,
 };
 
@@ -188,7 +188,7 @@ impl<S: Store> Pipeline<S> {
     }
 
     fn reaches_quorum(&self, now: Now) -> bool {
-        self.voters(now).len() >= self.cx.members.committee().quorum()
+        self.voters(now).len() >= self.cx.members.deciding_quorum()
     }
 
     fn is_first_block_due(&self, now: Now) -> bool {
@@ -601,7 +601,7 @@ impl<S: Store> Pipeline<S> {
         heartbeat: Heartbeat,
     ) -> Option<ValidatorIndex> {
         self.cx.peers.on_heartbeat(step.now, from, heartbeat);
-        let member = self.cx.members.iter().find(|(_, node)| *node == from).map(|(index, _)| index);
+        let member = self.cx.members.index_of(&from);
         if member.is_some() && from != self.cx.members.own_node() {
             self.screening.report(from, heartbeat.sealed);
         }
@@ -684,7 +684,12 @@ impl<S: Store> Pipeline<S> {
 
     /// Passes screening if this member has caught up, and then returns the newest durable sealed height.
     pub(crate) fn pass_screening(&mut self) -> Option<Height> {
-        self.screening.pass_if_caught_up(self.sealing.sealed(), self.cx.members.committee().quorum())
+        let members = &self.cx.members;
+        // Any one member of a primary-backup shard may hold blocks that the others lack. Later epochs must start without a
+        // failed member, and rely on log IDs.
+        let is_first = members.instance().epoch == Epoch(1);
+        let witnesses = if is_first { members.deciding_quorum() } else { members.committee().quorum() };
+        self.screening.pass_if_caught_up(self.sealing.sealed(), witnesses)
     }
 
     fn fail_screening(&mut self, step: &mut Step, signed: Height) {

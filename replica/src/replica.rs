@@ -2,6 +2,7 @@
 
 mod epochs;
 mod open;
+mod views;
 
 pub(crate) use open::open_member_with;
 pub use open::{Open, Opened, open_group, open_group_screened, open_member};
@@ -25,7 +26,7 @@ use witan_consensus::engine::{Engine, EngineStatus, Outputs, Seq, Setup};
 use witan_ledger::configuration::Certificate;
 use witan_ledger::directory::GroupEntry;
 use witan_ledger::{LedgerError, Origin, ProofWindow, Store};
-use witan_types::{EngineKind, GroupId, Header, Height, LogId, NodeId, Outcome, TxId, ValidatorIndex};
+use witan_types::{EngineKind, GroupId, Header, Height, LogId, NodeId, Outcome, TxId, ValidatorIndex, View};
 
 /// A snapshot of a group's status on this node.
 #[derive(Clone, Debug)]
@@ -48,7 +49,7 @@ pub struct GroupStatus {
     pub mempool_bytes: usize,
     /// The reachable voting validators, including this node if it votes.
     pub connected_validators: Vec<ValidatorIndex>,
-    /// The quorum size.
+    /// The number of members that a block needs.
     pub quorum: usize,
     /// Whether the group can produce blocks: this node reaches a quorum or, if it is not a validator, a
     /// validator reports reaching one.
@@ -74,6 +75,8 @@ pub struct GroupStatus {
     pub standing: Standing,
     /// The ID of this node's consensus log, if it has a validator key.
     pub log: Option<LogId>,
+    /// The latest sealed view, under primary-backup.
+    pub view: Option<View>,
 }
 
 /// The host's interface to a replica, independent of the engine type.
@@ -114,6 +117,7 @@ pub struct Replica<E: Engine, S: Store> {
     verifier: MessageVerifier,
     deferred: Deferred,
     boundary: epochs::Boundary,
+    views: views::Views,
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
@@ -140,7 +144,11 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             }
             Event::LedgerDurable(seq) => self.on_ledger_durable(step, seq),
             Event::PeerUp(node) => self.pipeline.on_peer_up(step, node),
-            Event::PeerDown(node) => self.pipeline.on_peer_down(step, &node),
+            Event::PeerDown(node) => {
+                self.pipeline.on_peer_down(step, &node);
+                self.drive(step, self.pipeline.context().members.index_of(&node).map(Input::Disconnected));
+            }
+            Event::RootSealed(height) => self.views.root_sealed = height,
             Event::RequestFailed(node) => self.pipeline.on_request_failed(step, &node),
             Event::Envelope(envelope) => self.pipeline.on_envelope(envelope),
             Event::Stretch(factor) => self.pipeline.set_stretch(factor),
@@ -244,8 +252,10 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             self.log.confirm();
             self.start_waiting_engine(step, stable);
         }
+        self.follow_view(step);
         self.replay_deferred(step);
         self.run_engine(step);
+        self.report_suspects(step);
         self.publish_directory(step);
         self.store_head(step);
         step.tag(self.pipeline.context().members.instance().epoch);
@@ -345,7 +355,7 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
 
     fn status(&self, now: Now) -> GroupStatus {
         let (pipeline, cx) = (&self.pipeline, self.pipeline.context());
-        let (voters, quorum) = (pipeline.voters(now), cx.members.committee().quorum());
+        let (voters, quorum) = (pipeline.voters(now), cx.members.deciding_quorum());
         // A follower may be connected to few validators, so it relies on their reports.
         let is_reported = cx.members.own_index().is_none() && cx.peers.any_reaches_quorum(now, &cx.members);
         GroupStatus {
@@ -370,6 +380,7 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
             protocol: cx.members.terms().protocol,
             standing: self.standing(),
             log: self.log.id(),
+            view: cx.members.view(),
         }
     }
 

@@ -73,7 +73,12 @@ impl Screening {
     /// Whether a newly verified seal shows that this member has signed or proposed before.
     pub(crate) fn finds_signature(&self, members: &Membership, sealed: &SealedHeader) -> bool {
         let me = members.own_index().filter(|_| self.blocks_engine());
-        me.is_some_and(|me| sealed.seal.signatures.signers.contains(me) || sealed.header.proposer == me)
+        // Under primary-backup, every member of the view has accepted every block.
+        me.is_some_and(|me| {
+            sealed.seal.signatures.signers.contains(me)
+                || sealed.header.proposer == me
+                || members.view().is_some()
+        })
     }
 
     /// Passes once this member has every block that a quorum, itself included, reported, and returns the

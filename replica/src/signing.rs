@@ -206,6 +206,7 @@ impl SigningLog {
 
     /// This node's standing under the `latest` terms that it knows.
     pub(crate) fn standing(&self, latest: &Terms, directory: &Directory) -> Standing {
+        let latest = &*directory.seated(latest);
         match self.own_seat(latest) {
             Some((_, _, listed)) if listed == self.head.id => Standing::Voter,
             // A ledger that was wiped replays epochs from before this log. A rejoin would discard a valid log.
@@ -221,7 +222,7 @@ impl SigningLog {
 
     fn joining_key(&self, latest: &Terms, directory: &Directory) -> Option<&SecretKey> {
         let joiners =
-            directory.roster().members(self.group).filter(|it| latest.log_of(&it.validator.key).is_none());
+            directory.candidates(self.group).filter(|it| latest.log_of(&it.validator.key).is_none());
         joiners.filter_map(|member| self.key_of(member)).next()
     }
 
@@ -245,9 +246,14 @@ impl SigningLog {
     /// The key with which to enrol this log in the group's next epoch, if that is needed and its ID is durable.
     pub(crate) fn key_to_enrol(&mut self, directory: &Directory, effects: &mut Effects) -> Option<SecretKey> {
         let record = directory.record(self.group)?;
+        let seated = directory.seated(&record.terms);
         let is_rejoining = self.standing(&record.terms, directory) == Standing::Rejoining;
-        let rejoiner = self.own_seat(&record.terms).filter(|_| is_rejoining).map(|(_, key, _)| key);
-        let key = self.joining_key(&record.terms, directory).or(rejoiner)?.clone();
+        let rejoiner = self.own_seat(&seated).filter(|_| is_rejoining).map(|(_, key, _)| key);
+        let key = self.joining_key(&seated, directory).or(rejoiner)?.clone();
+        // A view has removed this member before screening could confirm its ID.
+        if self.is_assumed {
+            self.draw();
+        }
         if self.head.grant == Grant::Drawn {
             self.request(effects);
         }

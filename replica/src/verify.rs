@@ -15,7 +15,7 @@ use std::sync::Arc;
 use witan_consensus::engine::{Engine, Instance, Rejected, Verified};
 use witan_ledger::Directory;
 use witan_types::{
-    BatchName, Block, BlockId, CodecError, Committee, Envelope, Epoch, FaultModel, GroupId, Holders,
+    BatchName, Block, BlockId, CodecError, Committee, Envelope, Epoch, GroupId, Holders,
     IdentifiedTransaction, NodeId, Outcome, Scheme, SealedBlock, SealedHeader, Signature, Signed,
     TransactionError, ValidatorIndex, Wire,
 };
@@ -305,7 +305,7 @@ impl MessageVerifier {
     /// Whether `from` is trusted to have verified client signatures on admission, as members of a crash-fault
     /// group are.
     pub fn trusts(&self, from: &NodeId) -> bool {
-        self.committee.faults() == FaultModel::Crash && self.validators.contains_key(from)
+        self.committee.faults().trusts_members() && self.validators.contains_key(from)
     }
 
     fn verify_message(

@@ -17,6 +17,7 @@ pub(crate) const LEDGER: Formats = Formats {
         Step { format: SNAPSHOT_LEDGER, passes: &[] },
         Step { format: EPOCH_LEDGER, passes: &[] },
         Step { format: MOVE_LEDGER, passes: &[] },
+        Step { format: FAILOVER_LEDGER, passes: &[] },
     ],
 };
 /// The format of a ledger that has been pruned: it has a floor, and values inside the history index.
@@ -27,6 +28,8 @@ pub(crate) const SNAPSHOT_LEDGER: u32 = 5;
 pub(crate) const EPOCH_LEDGER: u32 = 6;
 /// The format of a ledger with blocks or records of slot moves.
 pub(crate) const MOVE_LEDGER: u32 = 7;
+/// The format of a ledger with actions or records that name Paxos, primary-backup or its views.
+pub(crate) const FAILOVER_LEDGER: u32 = 8;
 
 /// Key of the format number (big-endian `u32`) in the `default` column family.
 pub(crate) const FORMAT_KEY: &[u8] = b"format";

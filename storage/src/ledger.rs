@@ -22,7 +22,7 @@ pub use snapshot::LedgerSnapshot;
 
 use crate::database::Trees;
 use crate::error::StorageError;
-use crate::formats::{EPOCH_LEDGER, MOVE_LEDGER, SNAPSHOT_LEDGER};
+use crate::formats::{EPOCH_LEDGER, FAILOVER_LEDGER, MOVE_LEDGER, SNAPSHOT_LEDGER};
 use crate::instance::Instance;
 use crate::keys;
 use crate::options::{FailureHandler, Family, Shape};
@@ -31,10 +31,11 @@ use rocksdb::WriteBatch;
 use std::borrow::Borrow;
 use std::fmt;
 use std::sync::Arc;
-use witan_ledger::BlockCommit;
+use witan_ledger::configuration::reading::epoch_of;
 use witan_ledger::records::Record;
+use witan_ledger::{BlockCommit, Entry};
 use witan_types::Key;
-use witan_types::action::MOVES_PROTOCOL;
+use witan_types::action::{FAILOVER_PROTOCOL, MOVES_PROTOCOL};
 use witan_types::codec::encode_onto;
 use witan_types::{Epoch, GroupId, Height, IdentifiedTransaction, Seal, Wire};
 
@@ -198,7 +199,8 @@ impl LedgerStore {
         batch.put_cf(self.instance.family(BLOCKS), &at_height, compress(&block_bytes));
         batch.put_cf(self.instance.family(OUTCOMES), &at_height, commit.outcome.encode());
         batch.put(self.meta_key(TIP), height.to_be_bytes());
-        let format = (uses_moves(commit).then_some(MOVE_LEDGER))
+        let format = (uses_failover(commit).then_some(FAILOVER_LEDGER))
+            .or(uses_moves(commit).then_some(MOVE_LEDGER))
             .or(uses_epochs(commit).then_some(EPOCH_LEDGER))
             .or(has_references.then_some(SNAPSHOT_LEDGER));
         let raises_format = format.is_some() && self.instance.format()? < format;
@@ -281,6 +283,21 @@ fn uses_moves(BlockCommit { block, outcome, changes, .. }: &BlockCommit) -> bool
     let mut actions = block.payload.transactions().filter_map(|known| known.transaction.action());
     changes.iter().map(|(key, _)| key).take_while(|key| key.is_reserved()).any(is_of_moves)
         || (outcome.group == GroupId::ROOT && actions.any(|action| action.protocol() >= MOVES_PROTOCOL))
+}
+
+/// Whether a release of protocol version 3 would misread a block.
+fn uses_failover(BlockCommit { block, outcome, changes, .. }: &BlockCommit) -> bool {
+    let mut actions = block.payload.transactions().filter_map(|known| known.transaction.action());
+    let mut records = changes.iter().take_while(|(key, _)| key.is_reserved());
+    outcome.group == GroupId::ROOT
+        && (actions.any(|action| action.protocol() >= FAILOVER_PROTOCOL)
+            || records.any(|(key, entry)| entry.as_ref().is_some_and(|entry| is_of_failover(key, entry))))
+}
+
+/// Whether an entry is the record of an epoch under an engine of protocol version 4.
+fn is_of_failover(key: &Key, entry: &Entry) -> bool {
+    matches!(Record::of(key), Some(Record::Epoch(..)))
+        && epoch_of(entry).is_some_and(|record| record.engine.protocol() >= FAILOVER_PROTOCOL)
 }
 
 /// Whether a key names one of the records with which a group starts to take part in moves.

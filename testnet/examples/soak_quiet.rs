@@ -16,7 +16,7 @@ use witan_testnet::bench::process::peak_resident_bytes;
 use witan_testnet::local::{Network, Spec};
 use witan_testnet::rpc::{TransactionState, Wait};
 use witan_testnet::unix_ms;
-use witan_types::{Account, EngineKind, FaultModel, Key, Op, SecretKey, SignedTransaction, Transaction};
+use witan_types::{Account, EngineKind, Key, Op, SecretKey, SignedTransaction, Transaction};
 
 type Failure = Box<dyn Error>;
 
@@ -95,7 +95,7 @@ async fn soak_all(
     duration: Duration,
 ) -> Result<(), Failure> {
     for engine in EngineKind::ALL {
-        let permissioned = engine.faults() == FaultModel::Crash;
+        let permissioned = engine.faults().trusts_members();
         let (dir, name) = (dir.to_owned(), engine.to_string());
         let spec = Spec { dir, name, engine, permissioned, port_base: 0, ..Spec::default() };
         let (_, network) = networks.push_mut((engine, Network::create(&spec)?.with_binary(binary)));

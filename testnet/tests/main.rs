@@ -8,6 +8,7 @@ mod scenarios;
 mod sim_configuration;
 mod sim_crossing;
 mod sim_epochs;
+mod sim_failover;
 mod sim_fairness;
 mod sim_moves;
 mod sim_pipeline;

@@ -24,7 +24,8 @@ fn eight_seeds_with_three_shards_converge_on_the_latest_parameters() {
 
 #[test]
 fn the_root_group_changes_the_parameters_of_one_shard_under_every_engine() {
-    for engine in EngineKind::ALL {
+    // Under primary-backup, only the runs of `sim_epochs` have operators.
+    for engine in EngineKind::ALL.into_iter().filter(|engine| !engine.has_views()) {
         change(&hold_every_promise(
             (1..=3).map(|seed| Scenario::of(seed, 4).with(engine).rooted()).collect(),
         ));

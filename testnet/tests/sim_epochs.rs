@@ -2,12 +2,11 @@
 //! under the usual random faults.
 
 use crate::common::{hold_every_promise, sample};
-use std::num::NonZero;
 use witan_ledger::two_phase::PlantedFault as LedgerFault;
 use witan_replica::PlantedFault;
 use witan_testnet::sim::{
     Attacks, CannotRun, Crash, EpochCounts, Epochs, PipelineCrash, Plan, Promise, Report, RetentionFault,
-    Scenario, Step, Total, Whom, run, run_all,
+    Scenario, Step, Whom, run,
 };
 use witan_types::{EngineKind, NEWEST_PROTOCOL};
 
@@ -89,7 +88,10 @@ fn a_crash_around_an_epoch_boundary_violates_no_invariant() {
         };
         let calm = hold_every_promise(vec![scenario(0, Whom::All, Crash::Power)]).remove(0);
         for step in Step::OF_EPOCHS {
-            assert!(calm.places.iter().any(|(_, at)| *at == step), "{engine}: no node came to {step:?}");
+            assert!(
+                calm.places.iter().any(|(_, at)| *at == step),
+                "{engine}: no node came to {step:?}: {calm}"
+            );
         }
         let is_chosen =
             |place: usize, step| Step::OF_EPOCHS.contains(step) || place.is_multiple_of(OTHER_POINTS_EVERY);
@@ -196,21 +198,7 @@ fn varied(seed: u64) -> Scenario {
 /// `make sim-epochs` runs it with thousands of seeds.
 #[test]
 fn campaign() {
-    let seeds = std::env::var("WITAN_EPOCH_SEEDS").unwrap_or_else(|_| "1..40".into());
-    let (first, last) = seeds.split_once("..").expect("WITAN_EPOCH_SEEDS must be FIRST..LAST");
-    let seeds = first.parse().unwrap()..=last.parse().unwrap();
-    let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
-    let (mut total, mut reports, started) = (Total::default(), Vec::new(), std::time::Instant::now());
-    run_all(seeds.map(varied), threads, &mut |report| {
-        if report.violation.is_some() || !report.counts {
-            println!("{report}\n");
-        }
-        total.add(&report);
-        reports.push(report);
-    })
-    .unwrap();
-    total.took(started.elapsed());
-    println!("{total}\n{:?}", totals(&reports));
-    assert!(total.is_good());
+    let reports = crate::common::campaign("WITAN_EPOCH_SEEDS", "1..40", varied);
+    println!("{:?}", totals(&reports));
     assert_every_kind_happened(&reports);
 }

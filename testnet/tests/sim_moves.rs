@@ -1,9 +1,8 @@
 //! Simulated slot moves, beside epoch changes and under the usual random faults.
 
 use crate::common::{hold_every_promise, sample};
-use std::num::NonZero;
 use witan_ledger::two_phase::PlantedFault;
-use witan_testnet::sim::{Attacks, Plan, Promise, Report, Scenario, Total, run, run_all};
+use witan_testnet::sim::{Attacks, Plan, Promise, Scenario, run};
 use witan_types::EngineKind;
 
 fn moving(seed: u64) -> Scenario {
@@ -110,20 +109,9 @@ fn mutants_that_let_two_shards_serve_a_slot_are_caught() {
 /// `make sim-moves` runs it with thousands of seeds.
 #[test]
 fn campaign() {
-    let seeds = std::env::var("WITAN_MOVE_SEEDS").unwrap_or_else(|_| "15..20".into());
-    let (first, last) = seeds.split_once("..").expect("WITAN_MOVE_SEEDS must be FIRST..LAST");
-    let seeds = first.parse().unwrap()..=last.parse().unwrap();
-    let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
-    let (mut total, mut moves, started) = (Total::default(), (0, 0), std::time::Instant::now());
-    run_all(seeds.map(varied), threads, &mut |report: Report| {
-        if report.violation.is_some() || !report.counts {
-            println!("{report}\n");
-        }
-        total.add(&report);
-        moves = (moves.0 + report.moves.done, moves.1 + report.moves.cancelled);
-    })
-    .unwrap();
-    total.took(started.elapsed());
-    println!("{total}\n{} moves done, {} cancelled", moves.0, moves.1);
-    assert!(total.is_good());
+    let reports = crate::common::campaign("WITAN_MOVE_SEEDS", "15..20", varied);
+    let moves = reports
+        .iter()
+        .fold((0, 0), |(done, cancelled), it| (done + it.moves.done, cancelled + it.moves.cancelled));
+    println!("{} moves done, {} cancelled", moves.0, moves.1);
 }

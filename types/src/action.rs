@@ -12,14 +12,16 @@ use borsh::io::{Error, ErrorKind, Read};
 use borsh::{BorshDeserialize, BorshSerialize};
 use serde::{Deserialize, Serialize};
 
-/// The protocol version of every network's first epochs.
+/// The protocol version at which a network starts, unless genesis names a later engine.
 pub const FIRST_PROTOCOL: u32 = 1;
 /// The newest protocol version that this release implements.
-pub const NEWEST_PROTOCOL: u32 = 3;
+pub const NEWEST_PROTOCOL: u32 = 4;
 /// The protocol version that introduced the actions on validators, engines and permissions.
 pub const ACTIONS_PROTOCOL: u32 = 2;
 /// The protocol version that introduced slot moves, and adding and retiring shards.
 pub const MOVES_PROTOCOL: u32 = 3;
+/// The protocol version that introduced the Paxos and primary-backup engines.
+pub const FAILOVER_PROTOCOL: u32 = 4;
 /// The maximum number of slot ranges in one action: one for each slot.
 pub const MAX_ACTION_RANGES: usize = 4096;
 /// The maximum number of accounts in one action.
@@ -189,6 +191,21 @@ pub enum Action {
         #[borsh(deserialize_with = "bounded::<MAX_ACTION_RANGES, _, _>")]
         ranges: Vec<SlotAssignment>,
     },
+    /// A report by a member of a primary-backup shard that other members have failed, which asks for a view without them.
+    /// It is signed with the validator key, needs no operator, and creates no configuration version.
+    Suspect {
+        /// The shard.
+        group: GroupId,
+        /// The reporter's epoch.
+        epoch: Epoch,
+        /// The reporter's view. The report is void in any other.
+        view: u64,
+        /// The committee indices of the suspected members.
+        #[borsh(deserialize_with = "bounded::<MAX_VALIDATORS, _, _>")]
+        suspects: Vec<ValidatorIndex>,
+        /// Whether the reporter's log holds a block of this epoch.
+        has_block: bool,
+    },
 }
 
 impl Action {
@@ -198,10 +215,14 @@ impl Action {
             Action::Upgrade { .. } => FIRST_PROTOCOL,
             Action::MoveSlots { .. }
             | Action::CancelMove { .. }
-            | Action::AddShard { .. }
             | Action::DrainShard { .. }
             | Action::SetRebalancer { .. }
             | Action::Rebalance { .. } => MOVES_PROTOCOL,
+            Action::AddShard { engine, .. } => engine.protocol().max(MOVES_PROTOCOL),
+            Action::SetEngine { engine, .. } | Action::Recover { recovery: Recovery { engine, .. } } => {
+                engine.protocol().max(ACTIONS_PROTOCOL)
+            }
+            Action::Suspect { .. } => FAILOVER_PROTOCOL,
             _ => ACTIONS_PROTOCOL,
         }
     }

@@ -27,7 +27,7 @@ pub struct Header {
     pub epoch: Epoch,
     /// One above the parent's.
     pub height: Height,
-    /// Fixed at first proposal and never changed: HotStuff's round, Raft's term, 0 under PBFT.
+    /// Fixed at first proposal and never changed: HotStuff's round, Raft's term, otherwise 0.
     pub tag: u64,
     /// The block before.
     pub parent: BlockId,

@@ -20,6 +20,27 @@ pub enum FaultModel {
     Byzantine,
     /// Crashes of up to `f` of `n >= 2f + 1` members, and no Byzantine behaviour.
     Crash,
+    /// Crashes of up to `f` of `n >= f + 1` members, which the root group removes, and no Byzantine behaviour. One
+    /// member's signature seals a block.
+    #[serde(rename = "crash-failover")]
+    Failover,
+}
+
+impl FaultModel {
+    /// Whether members are trusted not to lie, which requires a permissioned network.
+    pub fn trusts_members(self) -> bool {
+        self != FaultModel::Byzantine
+    }
+
+    /// The smallest group that tolerates this many faulty members.
+    pub fn members_for(self, faulty: usize) -> usize {
+        let per_fault = match self {
+            FaultModel::Byzantine => 3,
+            FaultModel::Crash => 2,
+            FaultModel::Failover => 1,
+        };
+        faulty.saturating_mul(per_fault).saturating_add(1)
+    }
 }
 
 impl fmt::Display for FaultModel {
@@ -27,6 +48,7 @@ impl fmt::Display for FaultModel {
         f.write_str(match self {
             FaultModel::Byzantine => "byzantine",
             FaultModel::Crash => "crash",
+            FaultModel::Failover => "crash-failover",
         })
     }
 }
@@ -148,15 +170,23 @@ impl Committee {
         match self.faults {
             FaultModel::Byzantine => self.keys.len().saturating_sub(1) / 3,
             FaultModel::Crash => self.keys.len().saturating_sub(1) / 2,
+            FaultModel::Failover => self.keys.len().saturating_sub(1),
         }
     }
 
+    /// The number of members whose word alone is not believed: `f`, or none where one signature seals.
+    pub fn max_doubted(&self) -> usize {
+        self.max_faulty().min(self.quorum().saturating_sub(1))
+    }
+
     /// How many members decide: any two quorums share an honest member. Byzantine: floor((n + f) / 2) + 1, which is
-    /// 2f + 1 only where n = 3f + 1; crash: a majority.
+    /// 2f + 1 only where n = 3f + 1; crash: a majority. Under failover one member seals, because all members of a view
+    /// decide.
     pub fn quorum(&self) -> usize {
         match self.faults {
             FaultModel::Byzantine => (self.keys.len() + self.max_faulty()) / 2 + 1,
             FaultModel::Crash => self.keys.len() / 2 + 1,
+            FaultModel::Failover => 1,
         }
     }
 }

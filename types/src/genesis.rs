@@ -9,6 +9,7 @@ pub use operators::{MAX_OPERATORS, Operators};
 pub use parameters::Parameters;
 
 use crate::account::Account;
+use crate::action::{FAILOVER_PROTOCOL, FIRST_PROTOCOL};
 use crate::block::{Header, Payload};
 use crate::codec::encode;
 use crate::committee::{Committee, FaultModel, MAX_VALIDATORS};
@@ -54,17 +55,28 @@ pub enum EngineKind {
     Pbft,
     /// Raft, which tolerates only crash faults.
     Raft,
+    /// Multi-Paxos, which tolerates only crash faults.
+    Paxos,
+    /// Primary-backup replication, with the root group as its view service. It tolerates only crash faults.
+    #[serde(rename = "primary-backup")]
+    PrimaryBackup,
 }
 
 impl EngineKind {
     /// Every engine there is.
-    pub const ALL: [EngineKind; 3] = [EngineKind::HotStuff, EngineKind::Pbft, EngineKind::Raft];
+    pub const ALL: [EngineKind; 5] = [
+        EngineKind::HotStuff,
+        EngineKind::Pbft,
+        EngineKind::Raft,
+        EngineKind::Paxos,
+        EngineKind::PrimaryBackup,
+    ];
 
     /// Its name for people, who must see wherever members are trusted not to lie: `raft (crash)`.
     pub fn label(self) -> String {
         match self.faults() {
             FaultModel::Byzantine => self.to_string(),
-            faults @ FaultModel::Crash => format!("{self} ({faults})"),
+            faults => format!("{self} ({faults})"),
         }
     }
 
@@ -72,8 +84,27 @@ impl EngineKind {
     pub fn faults(self) -> FaultModel {
         match self {
             EngineKind::HotStuff | EngineKind::Pbft => FaultModel::Byzantine,
-            EngineKind::Raft => FaultModel::Crash,
+            EngineKind::Raft | EngineKind::Paxos => FaultModel::Crash,
+            EngineKind::PrimaryBackup => FaultModel::Failover,
         }
+    }
+
+    /// The protocol version that introduced it.
+    pub fn protocol(self) -> u32 {
+        match self {
+            EngineKind::HotStuff | EngineKind::Pbft | EngineKind::Raft => FIRST_PROTOCOL,
+            EngineKind::Paxos | EngineKind::PrimaryBackup => FAILOVER_PROTOCOL,
+        }
+    }
+
+    /// Whether the root group manages its views, and therefore cannot run it.
+    pub fn has_views(self) -> bool {
+        self.faults() == FaultModel::Failover
+    }
+
+    /// The root group's engine in a network that was asked to run this one throughout.
+    pub fn for_root(self) -> EngineKind {
+        if self.has_views() { EngineKind::Paxos } else { self }
     }
 }
 
@@ -83,13 +114,15 @@ impl fmt::Display for EngineKind {
             EngineKind::HotStuff => "hotstuff",
             EngineKind::Pbft => "pbft",
             EngineKind::Raft => "raft",
+            EngineKind::Paxos => "paxos",
+            EngineKind::PrimaryBackup => "primary-backup",
         })
     }
 }
 
 /// A name that no engine has.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("unknown engine {0:?}: expected hotstuff, pbft or raft")]
+#[error("unknown engine {0:?}: expected hotstuff, pbft, raft, paxos or primary-backup")]
 pub struct UnknownEngine(pub String);
 
 impl FromStr for EngineKind {
@@ -167,7 +200,7 @@ pub struct Genesis {
     /// Whether fault injection and development accounts are allowed.
     #[serde(default)]
     pub devnet: bool,
-    /// Whether only listed nodes may connect: validators and followers. Raft requires it.
+    /// Whether only listed nodes may connect: validators and followers. Crash-fault engines require it.
     #[serde(default)]
     pub permissioned: bool,
     /// All validators.
@@ -232,6 +265,14 @@ pub enum GenesisError {
     /// A parameter without sense.
     #[error("parameter {0}")]
     Parameter(&'static str),
+    /// A crash-fault engine other than Raft without permission.
+    #[error(
+        "group {0} runs {1}, which does not tolerate Byzantine members: set \"permissioned\": true in genesis"
+    )]
+    NeedsPermission(GroupId, EngineKind),
+    /// A root group whose engine needs a view service.
+    #[error("the root group cannot run {0}, because it is that engine's view service: use paxos")]
+    RootEngine(EngineKind),
 }
 
 impl Genesis {
@@ -243,6 +284,11 @@ impl Genesis {
     /// The engine of a group.
     pub fn engine(&self, group: GroupId) -> Option<EngineKind> {
         self.groups.iter().find(|entry| entry.id == group).map(|entry| entry.engine)
+    }
+
+    /// The protocol version at which the network starts: the first that has all its engines.
+    pub fn protocol(&self) -> u32 {
+        self.groups.iter().map(|group| group.engine.protocol()).fold(FIRST_PROTOCOL, u32::max)
     }
 
     /// The groups that hold users' keys: all but the root group.

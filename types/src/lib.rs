@@ -64,6 +64,7 @@ pub mod merkle_list;
 pub mod schema;
 pub mod seal;
 pub mod transaction;
+pub mod view;
 
 pub use account::Account;
 pub use action::{Action, FIRST_PROTOCOL, LogId, NEWEST_PROTOCOL, Recovery, SlotAssignment, Survivor};
@@ -81,3 +82,4 @@ pub use ids::{BlockId, ChainId, Epoch, GroupId, Height, NodeId, TxId, ValidatorI
 pub use lookup::Lookup;
 pub use seal::{Outcome, Seal, SealShare, SealedBlock, SealedHeader};
 pub use transaction::{Check, Key, Op, SignedTransaction, Transaction, TransactionError};
+pub use view::View;

@@ -18,12 +18,13 @@ use witan_testnet::bench::{self, AcrossPlan, BenchNode, BenchPlan, BenchReport, 
 use witan_testnet::load::presign::{MAX_LOAD_KEYS, MIN_LOAD_BYTES};
 use witan_testnet::local::{Network, Spec};
 use witan_types::genesis::UnknownEngine;
-use witan_types::{Committee, EngineKind, FaultModel, PublicKey};
+use witan_types::{Committee, EngineKind, PublicKey};
 
 const EXAMPLE: &str = "\
 Example:
   witan bench -n 4 --for 20s
   witan bench -e hotstuff,pbft,raft --dead 1
+  witan bench -e hotstuff,pbft,raft,paxos,primary-backup --tolerate 1
   witan bench --rate 50% --dead 1
   witan bench -n 3 -e raft --clients 256 --value-size 256
   witan bench -s 1,8
@@ -74,15 +75,18 @@ impl fmt::Display for Loaded {
 }
 
 /// Benchmark throughput and latency on a temporary local network.
-#[derive(clap::Args, Debug)]
+#[derive(clap::Args, Clone, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
     /// Number of validators
     #[arg(short = 'n', long = "nodes", default_value_t = 4)]
     nodes: usize,
-    /// Consensus engine: hotstuff, pbft or raft; give several to compare them
+    /// Consensus engine: hotstuff, pbft, raft, paxos or primary-backup; give several to compare them
     #[arg(short = 'e', long = "engine", default_value = "hotstuff", value_name = "ENGINE")]
     engines: Vec<Engines>,
+    /// Give each engine the fewest validators that tolerate this many faults, instead of -n
+    #[arg(long, value_name = "FAULTS", conflicts_with_all = ["nodes", "across", "calls", "flood"])]
+    tolerate: Option<u8>,
     /// Repeat each run with this many validators down, and compare the results
     #[arg(long, default_value_t = 0, value_name = "COUNT")]
     dead: usize,
@@ -162,6 +166,12 @@ impl Args {
         self.engines.iter().flat_map(|engines| engines.0.iter().copied()).collect()
     }
 
+    /// These arguments with the number of validators for an engine.
+    fn sized_for(&self, engine: EngineKind) -> Args {
+        let nodes = self.tolerate.map_or(self.nodes, |faults| engine.faults().members_for(faults.into()));
+        Args { nodes, ..self.clone() }
+    }
+
     fn tx_bytes(&self) -> usize {
         let value = self.value_size.and_then(|bytes| usize::try_from(bytes).ok());
         value.map_or(self.size, |bytes| bytes.saturating_add(MIN_LOAD_BYTES))
@@ -205,10 +215,11 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         return across(&args, context).await;
     }
     let engines = args.engines();
-    engines.iter().try_for_each(|engine| check_dead(&args, *engine))?;
+    engines.iter().try_for_each(|engine| check_dead(&args.sized_for(*engine), *engine))?;
     let of_engine = |engine| args.shards.iter().map(move |shards| Loaded { engine, shards: *shards });
     let mut runs = Vec::new();
     for loaded in engines.into_iter().flat_map(of_engine) {
+        let args = args.sized_for(loaded.engine);
         runs.push(match args.rate {
             Some(rate) => rate::run(&args, loaded, rate, context).await?,
             None => with_and_without_dead(&args, loaded, args.closed(), context).await?,
@@ -259,7 +270,8 @@ async fn across(args: &Args, context: &Context) -> Result<(), CliError> {
 /// Refuses to measure a group that can't decide.
 fn check_dead(args: &Args, engine: EngineKind) -> Result<(), CliError> {
     let keys = vec![PublicKey([0; 32]); args.nodes];
-    let quorum = Committee::new(keys, engine.faults()).quorum();
+    // Primary-backup needs the root group to remove the dead.
+    let quorum = Committee::new(keys, engine.for_root().faults()).quorum();
     if args.dead == 0 || args.nodes.saturating_sub(args.dead) >= quorum {
         return Ok(());
     }
@@ -285,7 +297,7 @@ fn spec(args: &Args, engine: EngineKind, suffix: &str) -> Spec {
         engine,
         seed: Some(args.seed),
         port_base: 0,
-        permissioned: engine.faults() == FaultModel::Crash,
+        permissioned: engine.faults().trusts_members(),
         ..Spec::default()
     }
 }
@@ -359,10 +371,18 @@ async fn on_its_own_network(
     on_a_network(args, spec, context, measured).await
 }
 
-/// Starts the first `live` validators; the others are never started.
+/// Starts the first `live` validators. The others run only until the first block, and only if a shard needs them for that.
 async fn start(network: &mut Network, live: usize) -> Result<Vec<BenchNode>, CliError> {
     let names: Vec<String> = network.node_names().into_iter().take(live).collect();
-    names.iter().try_for_each(|name| network.start(name))?;
+    if network.description().groups.iter().any(|group| group.engine.has_views()) {
+        network.start_all()?;
+        network.wait_ready(READY_WITHIN).await?;
+        for name in network.node_names().iter().skip(live) {
+            network.kill(name).await?;
+        }
+    } else {
+        names.iter().try_for_each(|name| network.start(name))?;
+    }
     network.wait_committed(&names, READY_WITHIN).await?;
     let mut nodes = Vec::new();
     for name in names {

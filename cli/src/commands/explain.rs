@@ -109,5 +109,5 @@ fn groups_of(network: &Network) -> Vec<GroupFacts> {
         let quorum = Committee::new(vec![PublicKey([0; 32]); entry.validators.len()], entry.faults).quorum();
         GroupFacts { group: GroupId(entry.id), members: entry.validators.clone(), quorum }
     };
-    network.description().groups.iter().map(facts).collect()
+    network.description().groups.iter().filter(|entry| !entry.engine.has_views()).map(facts).collect()
 }

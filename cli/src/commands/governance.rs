@@ -85,7 +85,8 @@ impl Report {
     }
 
     pub(super) fn describe(&self, context: &Context) -> String {
-        let is_move = self.plan.action.protocol() == witan_types::action::MOVES_PROTOCOL;
+        let is_move = matches!(self.plan.action, Action::AddShard { .. })
+            || self.plan.action.protocol() == witan_types::action::MOVES_PROTOCOL;
         let (version, list) =
             (self.plan.version, context.command(if is_move { "shard moves" } else { "validator list" }));
         match self.status {

@@ -74,7 +74,7 @@ const ABOUT: &str = "Witan is a Byzantine fault-tolerant (BFT) consensus node wi
 const LONG_ABOUT: &str = "\
 Witan is a Byzantine fault-tolerant (BFT) consensus node with a sharded key-value store.
 
-Validators order transactions with HotStuff, PBFT or Raft (crash faults only), execute them atomically across shards,
+Validators order transactions with a Byzantine or a crash-fault engine, execute them atomically across shards,
 and sign the results, so that clients can verify them offline.";
 
 const EXAMPLE: &str = "\

@@ -68,10 +68,10 @@ enum What {
         after_help = "Example:\n  witan shard add --engine pbft --members n0,n1,n2,n3\n  witan shard rebalance --apply"
     )]
     Add {
-        /// Its engine: hotstuff, pbft or raft (permissioned networks only) [default: that of the newest shard]
+        /// Its engine: hotstuff, pbft, or on a permissioned network raft, paxos or primary-backup [default: that of the newest shard]
         #[arg(long)]
         engine: Option<EngineKind>,
-        /// Its validators, by name [default: all]
+        /// Its validators, by name [default: all, or two for primary-backup]
         #[arg(long, value_delimiter = ',', value_name = "NAMES")]
         members: Vec<String>,
         #[command(flatten)]

@@ -77,7 +77,7 @@ struct RunArgs {
     /// Number of validators
     #[arg(short = 'n', long = "nodes", default_value_t = 4, value_parser = parse_nodes, value_name = "COUNT")]
     nodes: usize,
-    /// Consensus engine: hotstuff, pbft or raft
+    /// Consensus engine: hotstuff, pbft, raft, paxos or primary-backup
     #[arg(short = 'e', long, default_value = "hotstuff")]
     engine: EngineKind,
     /// Number of shards, each a consensus group with its own chain

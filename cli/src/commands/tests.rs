@@ -117,8 +117,7 @@ fn wrong_usage_is_exit_code_2_and_an_unknown_command_suggests_the_right_one() {
     let error = Cli::try_parse_from(["witan", "testnet", "upp"]).unwrap_err();
     assert_eq!(error.exit_code(), 2);
     assert!(error.to_string().contains("'up'"), "{error}");
-    for line in
-        [&["witan"][..], &["witan", "testnet", "up", "-e", "paxos"], &["witan", "start", "--set", "x"]]
+    for line in [&["witan"][..], &["witan", "testnet", "up", "-e", "zab"], &["witan", "start", "--set", "x"]]
     {
         assert_eq!(Cli::try_parse_from(line).unwrap_err().exit_code(), 2, "{line:?}");
     }

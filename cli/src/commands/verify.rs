@@ -13,7 +13,7 @@ use witan_light::Verifier;
 use witan_rpc::Client;
 use witan_testnet::local::LocalError;
 use witan_types::genesis::GenesisValidator;
-use witan_types::{EngineKind, FaultModel, GroupId, Hash};
+use witan_types::{EngineKind, GroupId, Hash};
 
 const EXAMPLE: &str = "\
 Example:
@@ -139,10 +139,10 @@ fn refuse(file: &Path, why: &dyn std::fmt::Display) -> CliError {
 
 /// What a proof rests on beside signatures, where that is more than their quorum.
 fn caveat(group: GroupId, engine: EngineKind) -> Option<String> {
-    let trusting = engine.faults() == FaultModel::Crash;
-    trusting.then(|| {
+    let signer = if engine.has_views() { " One member's signature seals its blocks." } else { "" };
+    engine.faults().trusts_members().then(|| {
         format!(
-            " Group {group} runs {}, so this holds only if none of its members is Byzantine.",
+            " Group {group} runs {}, so this holds only if none of its members is Byzantine.{signer}",
             engine.label()
         )
     })

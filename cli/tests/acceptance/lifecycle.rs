@@ -49,7 +49,8 @@ async fn four_validators_come_up_with_a_block_each_and_leave_no_process_and_no_p
     let faults = engine.faults().to_string();
     assert_eq!((group["engine"].as_str(), group["faults"].as_str()), (Some(&*name), Some(&*faults)));
     let status = testnet.run(&["testnet", "status"]).await;
-    assert!(status.stdout.contains(&format!("4 of 4 nodes ready, running {}", engine.label())), "{status:?}");
+    let summary = status.stdout.lines().find(|line| line.contains("4 of 4 nodes ready, running "));
+    assert!(summary.is_some_and(|line| line.contains(&engine.label())), "{status:?}");
     for (node, printed) in nodes.iter().zip(printed["nodes"].as_array().unwrap()) {
         assert_eq!(
             (printed["name"].as_str(), printed["rpc"].as_str()),

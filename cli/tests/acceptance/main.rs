@@ -15,6 +15,8 @@ macro_rules! stories {
         stories!(hotstuff HotStuff $($way: [$($story),+]);+);
         stories!(pbft Pbft $($way: [$($story),+]);+);
         stories!(raft Raft $($way: [$($story),+]);+);
+        stories!(paxos Paxos $($way: [$($story),+]);+);
+        stories!(primary_backup PrimaryBackup $($way: [$($story),+]);+);
     };
     ($module:ident $engine:ident $($way:ident: [$($story:ident),+]);+) => {
         mod $module {
@@ -31,6 +33,7 @@ macro_rules! stories {
 mod access;
 mod apart;
 mod bad_input;
+mod ballots;
 mod bank;
 mod bench;
 mod check;
@@ -40,6 +43,7 @@ mod conformance;
 mod copied_network;
 mod crashes;
 mod epochs;
+mod failover;
 mod fairness;
 mod faults;
 mod followers;

@@ -1,5 +1,6 @@
 //! Slot moves on real processes.
 
+mod engines;
 mod shards;
 
 use crate::command::{run, text};

@@ -14,8 +14,8 @@ use witan_rpc::{
 use witan_testnet::local::{Network, Spec};
 use witan_testnet::unix_ms;
 use witan_types::{
-    Account, BlockId, EngineKind, FaultModel, Genesis, GroupId, Hash, Height, Key, Op, SecretKey,
-    SignedTransaction, Transaction, TxId,
+    Account, BlockId, EngineKind, Genesis, GroupId, Hash, Height, Key, Op, SecretKey, SignedTransaction,
+    Transaction, TxId,
 };
 
 /// The group that executes transactions.
@@ -143,7 +143,7 @@ pub(crate) fn runtime() -> tokio::runtime::Runtime {
 
 /// Whether only listed nodes may connect to a network under this engine: only where they must be.
 pub(crate) fn needs_permission(engine: EngineKind) -> bool {
-    engine.faults() == FaultModel::Crash
+    engine.faults().trusts_members()
 }
 
 impl Testnet {

@@ -45,7 +45,7 @@ fn a_key_restored_without_its_markers_does_not_vote() {
         let home = testnet.network.node("n3").unwrap().home.clone();
         ["data", "signed"].iter().for_each(|folder| fs::remove_dir_all(home.join(folder)).unwrap());
         testnet.network.start("n3").unwrap();
-        logs(testnet, "a sealed block carries this validator's signature").await;
+        logs(testnet, "the chain shows that this validator has voted").await;
         observes(testnet).await;
         let marker = home.join("signed/group-1-epoch-1");
         until("the verdict is stored beside the key", async || marker.exists().then_some(())).await;

@@ -16,6 +16,7 @@ import {
   epochRecord,
   outcome as wireOutcome,
   signingBytes,
+  trustsMembers,
 } from "./wire.js";
 
 /** A consensus engine. */
@@ -48,7 +49,9 @@ interface Era {
 function committeeOf({ engine, members }: EpochRecord): Committee {
   const size = members.length;
   const faulty = Math.floor((size - 1) / 3);
-  const quorum = engine === "raft" ? Math.floor(size / 2) + 1 : Math.floor((size + faulty) / 2) + 1;
+  const overlapping = Math.floor((size + (trustsMembers(engine) ? 0 : faulty)) / 2) + 1;
+  // Under primary-backup all members of a view decide a block, so one of them seals it.
+  const quorum = engine === "primary-backup" ? 1 : overlapping;
   return { keys: members.map(({ key }) => key), quorum, engine };
 }
 

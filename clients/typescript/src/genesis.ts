@@ -14,6 +14,7 @@ import {
   chainOf,
   type genesis as wire,
   type parameters,
+  trustsMembers,
 } from "./wire.js";
 
 type Genesis = ValueOf<typeof wire>;
@@ -195,8 +196,10 @@ function checkGroups({ groups, permissioned, validators }: Genesis): void {
   require(inOrder &&
     groups.length >= 2 &&
     groups.length <= MAX_GROUPS, `expected 2 to ${MAX_GROUPS} groups, numbered 0, 1, 2, ... in order`);
-  require(permissioned ||
-    groups.every(({ engine }) => engine !== "raft"), 'raft trusts its members: "permissioned" must be true');
+  for (const { id, engine } of groups) {
+    require(permissioned || !trustsMembers(engine), `${engine} trusts its members: "permissioned" must be true`);
+    require(id !== 0 || engine !== "primary-backup", `the root group cannot run ${engine}`);
+  }
   const ascending = (places: number[]) =>
     places.length > 0 && places.every((place, at) => place < validators.length && place > (places[at - 1] ?? -1));
   require(groups.every(

@@ -150,6 +150,18 @@ export type Action = {
   /** The slots and their new owners, in ascending order without overlap. */
   ranges: SlotAssignment[];
   type: "rebalance";
+} | {
+  /** The reporter's epoch. */
+  epoch: Epoch;
+  /** The shard. */
+  group: GroupId;
+  /** Whether the reporter's log holds a block of this epoch. */
+  hasBlock: boolean;
+  /** The committee indices of the suspected members. */
+  suspects: ValidatorIndex[];
+  type: "suspect";
+  /** The reporter's view. The report is void in any other. */
+  view: number;
 };
 
 /** A change that has approvals but has not taken effect. */
@@ -265,7 +277,7 @@ export type BlockView = {
   sealed: boolean;
   /** The state root after the block; null if its result is not stored. */
   stateRoot: Hash | null;
-  /** Fixed at first proposal: HotStuff's round, Raft's term, 0 under PBFT. */
+  /** Fixed at first proposal: HotStuff's round, Raft's term, otherwise 0. */
   tag: number;
   /** Its block time, Unix milliseconds. */
   timeMs: number;
@@ -373,6 +385,8 @@ export type ConsensusStatusView = {
   timerRunning: boolean;
   /** The engine's round, view or term. */
   view: number;
+  /** Under primary-backup, the members of the current view: the leader and its backups. */
+  viewMembers?: ValidatorIndex[] | null;
 };
 
 /** The direction in which traffic between two nodes is blocked. */
@@ -388,7 +402,7 @@ export type Direction = "inbound" | "outbound";
 export type Encoding = "hex" | "utf8" | "base64";
 
 /** A consensus engine. */
-export type EngineKind = "hotstuff" | "pbft" | "raft";
+export type EngineKind = "hotstuff" | "pbft" | "raft" | "paxos" | "primary-backup";
 
 /** An epoch of a group: a range of blocks with a fixed committee and engine. The first is 1. */
 export type Epoch = number;
@@ -545,7 +559,7 @@ export type FaultList = {
 };
 
 /** The fault model of a group. */
-export type FaultModel = "byzantine" | "crash";
+export type FaultModel = "byzantine" | "crash" | "crash-failover";
 
 /** An injected fault: the result of `fault_set`. */
 export type FaultStaged = {
@@ -651,7 +665,7 @@ export type FollowedBlock = {
   sealed: boolean;
   /** The state root after the block; null if its result is not stored. */
   stateRoot: Hash | null;
-  /** Fixed at first proposal: HotStuff's round, Raft's term, 0 under PBFT. */
+  /** Fixed at first proposal: HotStuff's round, Raft's term, otherwise 0. */
   tag: number;
   /** Its block time, Unix milliseconds. */
   timeMs: number;
@@ -679,7 +693,7 @@ export type Genesis = {
   operators?: Operators;
   /** The consensus parameters. */
   parameters: Parameters;
-  /** Whether only listed nodes may connect: validators and followers. Raft requires it. */
+  /** Whether only listed nodes may connect: validators and followers. Crash-fault engines require it. */
   permissioned: boolean;
   /** The time of each group's block 0, in Unix milliseconds. */
   timeMs: number;
@@ -783,6 +797,8 @@ export type GroupStatus = {
   height: number;
   /** The view's leader. */
   leader: ValidatorIndex | null;
+  /** The leader's name. `leader` is an index among the members of the epoch, which may differ from genesis. */
+  leaderName?: string | null;
   /** The number of transactions in the mempool. */
   mempool: number;
   /** The oldest height whose block and state this node keeps; 0 unless it was pruned or started from a snapshot. */
@@ -963,7 +979,7 @@ export type LightBlockView = {
   signers: ValidatorIndex[];
   /** The state root after the block. */
   stateRoot: Hash;
-  /** Fixed at first proposal: HotStuff's round, Raft's term, 0 under PBFT. */
+  /** Fixed at first proposal: HotStuff's round, Raft's term, otherwise 0. */
   tag: number;
   /** Its block time, Unix milliseconds. */
   timeMs: number;
@@ -1877,7 +1893,9 @@ export type ValueType = "bytes" | "list" | "counter" | "balance";
 
 /** The software version: the result of `node_version`. */
 export type VersionView = {
-  /** The supported engines. */
+  /** All supported engines. Absent means `engines`. */
+  allEngines?: EngineKind[];
+  /** The supported engines of protocol version 1, which every client can decode. */
   engines: EngineKind[];
   /** The newest supported protocol version. Absent means 1. */
   protocol?: number | null;

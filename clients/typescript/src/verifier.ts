@@ -46,6 +46,7 @@ import {
   seal as wireSeal,
   sealedBlock,
   sealedHeader,
+  trustsMembers,
 } from "./wire.js";
 
 const STATE_FORMAT = "witan-state-proof-1";
@@ -314,7 +315,7 @@ export class Verifier {
       blockId: toHex(outcome.blockId),
       engine,
       signers,
-      trust: engine === "raft" ? "members" : "quorum",
+      trust: trustsMembers(engine) ? "members" : "quorum",
     };
   }
 

@@ -105,7 +105,9 @@ export const parameters = struct({
   readTimeoutMs: u64,
 });
 export const operators = struct({ accounts: list(account, MAX_OPERATORS), threshold: u16 });
-export const engine = oneOf("hotstuff", "pbft", "raft");
+export const engine = oneOf("hotstuff", "pbft", "raft", "paxos", "primary-backup");
+/** Whether an engine tolerates only crashes, so that one Byzantine member can forge its seals. */
+export const trustsMembers = (name: string): boolean => ["raft", "paxos", "primary-backup"].includes(name);
 const validator = struct({ name: text(MAX_NAME_BYTES), key: hash, node: hash });
 const recovery = struct({
   group: u32,
@@ -135,6 +137,7 @@ export const action = choice("type", {
   drainShard: { group: u32, ranges },
   setRebalancer: { account, maxSlots: u16, intervalSeconds: u32 },
   rebalance: { mapVersion: u64, ranges },
+  suspect: { group: u32, epoch: u64, view: u64, suspects: list(u16, MAX_VALIDATORS), hasBlock: bool },
 });
 export const change = struct({
   version: u64,

@@ -1,4 +1,4 @@
-// The encodings that protocol versions 2 and 3 add. A real node checks them in reconfiguration.test.ts.
+// The encodings that protocol versions 2 to 4 add. A real node checks them in reconfiguration.test.ts.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -18,7 +18,7 @@ test("every action has the layout of types/src/action.rs", () => {
   assert.throws(() => decode(wire.action, Uint8Array.of(ACTIONS.length), 1), MalformedError);
 });
 
-test("the actions on slots and shards match ledger/vectors.txt", () => {
+test("the actions on slots, shards and views match ledger/vectors.txt", () => {
   const vectors = readFileSync(new URL("../../../ledger/vectors.txt", import.meta.url), "utf8").split("\n");
   const ranges = [{ first: 1, last: 9, to: 2 }];
   const actions: Record<string, Action> = {
@@ -28,6 +28,9 @@ test("the actions on slots and shards match ledger/vectors.txt", () => {
     "action-drain-shard": { type: "drainShard", group: 4, ranges },
     "action-set-rebalancer": { type: "setRebalancer", account: addressOf(new Uint8Array(32).fill(1)), maxSlots: 5, intervalSeconds: 6 },
     "action-rebalance": { type: "rebalance", mapVersion: 7n, ranges },
+    "action-set-paxos": { type: "setEngine", group: 4, engine: "paxos" },
+    "action-set-primary-backup": { type: "setEngine", group: 4, engine: "primary-backup" },
+    "action-suspect": { type: "suspect", group: 4, epoch: 7n, view: 2n, suspects: [1], hasBlock: true },
   };
   for (const [name, action] of Object.entries(actions)) {
     assert.equal(`${name} ${toHex(encode(wire.action, action)).slice(2)}`, vectors.find((line) => line.startsWith(`${name} `)));

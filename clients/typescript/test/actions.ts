@@ -33,4 +33,8 @@ export const ACTIONS: [Action, string][] = [
   [{ type: "drainShard", group: 4, ranges: [{ first: 1, last: 9, to: 2 }] }, "0f 04000000 01000000 0100 0900 02000000"],
   [{ type: "setRebalancer", account, maxSlots: 5, intervalSeconds: 6 }, `10 ${AA} 0500 06000000`],
   [{ type: "rebalance", mapVersion: 7n, ranges: [{ first: 1, last: 9, to: 2 }] }, "11 0700000000000000 01000000 0100 0900 02000000"],
+  [
+    { type: "suspect", group: 4, epoch: 7n, view: 2n, suspects: [1], hasBlock: true },
+    "12 04000000 0700000000000000 0200000000000000 01000000 0100 01",
+  ],
 ];

@@ -122,10 +122,10 @@ function network(engine: string) {
     node: `0x0${place}${"00".repeat(31)}`,
   }));
   const groups = [
-    { id: 0, engine },
+    { id: 0, engine: engine === "primary-backup" ? "paxos" : engine },
     { id: 1, engine },
   ];
-  return new Verifier({ name: engine, timeMs: 1, permissioned: engine === "raft", validators, groups, balances: [] });
+  return new Verifier({ name: engine, timeMs: 1, permissioned: wire.trustsMembers(engine), validators, groups, balances: [] });
 }
 
 function headerOf(judge: Verifier): wire.Header {
@@ -174,6 +174,7 @@ test("a quorum seals, fewer do not, under each engine, and it is said whose word
     ["hotstuff", 3, "quorum"],
     ["pbft", 3, "quorum"],
     ["raft", 3, "members"],
+    ["paxos", 3, "members"],
   ] as const) {
     const judge = network(engine);
     for (const signers of [
@@ -187,6 +188,13 @@ test("a quorum seals, fewer do not, under each engine, and it is said whose word
     const few = encode(wire.seal, sealed(outcomeOf(judge), [1, 3]));
     assert.throws(() => judge.verifySeal(few), new RegExp(`2 signers with 2 signatures, but the quorum is ${quorum}`));
   }
+});
+
+test("one member seals under primary-backup, and the result says that members are trusted", () => {
+  const judge = network("primary-backup");
+  const verify = (signers: number[]) => judge.verifySeal(encode(wire.seal, sealed(outcomeOf(judge), signers)));
+  assert.deepEqual([verify([2]).trust, verify([2]).engine], ["members", "primary-backup"]);
+  assert.throws(() => verify([]), /the quorum is 1/);
 });
 
 test("a seal with signatures that are missing, repeated, swapped, or of somebody else is refused", () => {
@@ -434,7 +442,9 @@ test("a genesis that breaks a rule is refused", () => {
     [{ groups: [genesis.groups[0]] }, /groups/],
     [{ groups: [...genesis.groups].reverse() }, /groups/],
     [{ groups: [genesis.groups[0], { id: 1, engine: "raft" }] }, /permissioned/],
-    [{ groups: [genesis.groups[0], { id: 1, engine: "paxos" }] }, /paxos/],
+    [{ groups: [genesis.groups[0], { id: 1, engine: "paxos" }] }, /paxos trusts its members/],
+    [{ groups: [genesis.groups[0], { id: 1, engine: "zab" }] }, /zab/],
+    [{ permissioned: true, groups: [{ id: 0, engine: "primary-backup" }, genesis.groups[1]] }, /cannot run primary-backup/],
     [{ groups: [genesis.groups[0], { id: 1, engine: "pbft", members: [1, 1] }] }, /members/],
     [{ groups: [genesis.groups[0], { id: 1, engine: "pbft", members: [4] }] }, /members/],
     [{ groups: [{ id: 0, engine: "pbft", members: [0] }, genesis.groups[1]] }, /members/],

@@ -91,6 +91,7 @@ pub mod state;
 mod sync;
 mod tally;
 mod voting;
+mod write_ahead;
 
 pub use certificate::{Kind, OrderCertificate, QuorumCertificate, Round, TimeoutCertificate};
 pub use faults::PlantedFault;
@@ -213,6 +214,7 @@ impl Engine for HotStuff {
             Input::Pending(pending) => self.pending = pending,
             Input::Ahead(member) => self.greet(To::One(member)),
             Input::Leaving => {} // Its turn is a round long.
+            Input::Disconnected(_) | Input::View(_) => {}
         }
         self.settle()
     }

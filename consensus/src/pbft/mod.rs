@@ -100,6 +100,7 @@ mod turns;
 mod view_change;
 mod voting;
 mod window;
+mod write_ahead;
 
 pub use certificate::{FinalCertificate, Finality, Kind, PreparedCertificate};
 pub use faults::PlantedFault;
@@ -242,6 +243,7 @@ impl Engine for Pbft {
             Input::Pending(pending) => self.pending = pending,
             Input::Ahead(member) => self.greet(To::One(member)),
             Input::Leaving => {} // The next turn has another leader anyway.
+            Input::Disconnected(_) | Input::View(_) => {}
         }
         self.settle()
     }

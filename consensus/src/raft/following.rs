@@ -117,7 +117,7 @@ impl Raft {
         match self.known(height) {
             Some(own) if own.id == id => return,
             Some(_) if self.rules.may_replace(height, self.commit) => {
-                self.log.cut(height);
+                self.log.chain.cut(height);
                 self.incoming.cut(height);
             }
             Some(_) => return,

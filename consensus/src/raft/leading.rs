@@ -1,13 +1,12 @@
 //! The leader: what each follower holds, what is sent to it, what is committed.
 
-use super::message::{Append, AppendResult, Appended, MAX_ENTRIES, Message};
+use super::message::{Append, AppendResult, Appended, Message};
 use super::rules;
 use super::{Raft, Role};
 use crate::engine::{Draft, Setup, Tick, To, Turn};
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
 use std::time::Duration;
-use witan_types::{Block, Height, ValidatorIndex, Wire};
+use witan_types::{Height, ValidatorIndex};
 
 /// How many blocks a leader has under way above the committed ones.
 pub const IN_FLIGHT: Height = 4;
@@ -162,15 +161,7 @@ impl Raft {
             progress.agrees = false;
             return false;
         };
-        let mut entries: Vec<Arc<Block>> = Vec::new();
-        let mut bytes = 0_usize;
-        for entry in self.log.from(progress.next).take(MAX_ENTRIES) {
-            bytes = bytes.saturating_add(entry.bytes);
-            if bytes > Block::MAX_BYTES && !entries.is_empty() {
-                break;
-            }
-            entries.push(Arc::clone(&entry.block));
-        }
+        let entries = self.log.chain.page(progress.next);
         let Some(last) = entries.last().map(|block| block.header.height) else { return false };
         progress.next = last.saturating_add(1);
         progress.unanswered.push_back(last);
@@ -182,7 +173,7 @@ impl Raft {
     /// What a leader appends goes to its own disk meanwhile (thesis, section 10.2.1): that it leads rests on a ballot that is there, and
     /// it counts its own entries no sooner than they are. One whose disk hangs falls silent, so that another one leads.
     fn append_to(&mut self, member: ValidatorIndex, append: Append) {
-        let written = self.log.durable_up_to(self.durable);
+        let written = self.log.chain.durable_up_to(self.durable);
         let is_written_soon = self.log.last().height.saturating_sub(written) < IN_FLIGHT;
         let out = if is_written_soon { &mut self.out.at_once } else { &mut self.out.send };
         out.push((To::One(member), Message::Append(append)));
@@ -236,7 +227,7 @@ impl Raft {
     /// anyone else: by what is on its disk.
     pub(super) fn advance_commit(&mut self) {
         let Role::Leader(leading) = &self.role else { return };
-        let own = self.log.durable_up_to(self.durable);
+        let own = self.log.chain.durable_up_to(self.durable);
         let matched: Vec<Height> =
             leading.followers.values().map(|progress| progress.matched).chain([own]).collect();
         let held = rules::held_by_quorum(&matched, self.setup.committee.quorum());
@@ -288,15 +279,8 @@ impl Raft {
         if !is_leader || (under_way >= IN_FLIGHT && !is_first) {
             return None;
         }
-        let undecided = self.log.from(self.commit.saturating_add(1)).rev();
-        Some(Turn {
-            height: last.height.checked_add(1)?,
-            tag: self.term(),
-            parent: last.id,
-            parent_time_ms: self.log.last_time_ms(),
-            ancestors: undecided.map(|entry| Arc::clone(&entry.block)).collect(),
-            at_once: is_first, // It commits what earlier terms left (section 8).
-        })
+        // The first block of a term commits what earlier terms left (section 8).
+        self.log.chain.turn(self.commit, self.term(), is_first)
     }
 
     /// Appends a block of its own.

@@ -10,7 +10,7 @@ use witan_types::codec::bounded;
 use witan_types::{Block, BlockId, Committee, Height, ValidatorIndex, Wire};
 
 /// The most entries that one append carries.
-pub const MAX_ENTRIES: usize = 64;
+pub const MAX_ENTRIES: usize = crate::chain::MAX_BLOCKS;
 
 /// A message between members (figure 2; thesis, sections 3.10 and 9.6).
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]

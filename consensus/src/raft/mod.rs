@@ -91,6 +91,7 @@ pub mod message;
 mod pacemaker;
 pub mod rules;
 pub mod state;
+mod write_ahead;
 
 pub use faults::PlantedFault;
 pub use leading::{IN_FLIGHT, MAX_APPENDS};
@@ -203,6 +204,7 @@ impl Engine for Raft {
             Input::Pending(pending) => self.pending = pending,
             Input::Ahead(member) => self.look_for_leader(member),
             Input::Leaving => self.hand_over(),
+            Input::Disconnected(_) | Input::View(_) => {}
         }
         self.settle()
     }
@@ -343,7 +345,7 @@ impl Raft {
             self.record_ballot(self.recorded.ballot);
         }
         let seq = if self.rules.entry_is_saved() { self.write(Record::Entry(Arc::clone(&block))) } else { 0 };
-        self.log.push(log::Entry::new(block, seq));
+        self.log.chain.push(block, seq, ());
     }
 
     fn on_durable(&mut self, durable: Seq) {
@@ -354,7 +356,7 @@ impl Raft {
     /// Hands out what is committed, oldest first, each once.
     fn decide(&mut self) {
         let from = self.rules.first_undecided(self.emitted, self.commit);
-        let decided = self.log.from(from).take_while(|entry| entry.block.header.height <= self.commit);
+        let decided = self.log.chain.from(from).take_while(|entry| entry.block.header.height <= self.commit);
         let decided: Vec<Arc<Block>> = decided.map(|entry| Arc::clone(&entry.block)).collect();
         self.emitted = decided.last().map_or(self.emitted, |block| block.header.height);
         self.out.decided.extend(decided);
@@ -371,7 +373,7 @@ impl Raft {
             // Others decided it without this member, perhaps in a later term than the one that it leads.
             self.enter_term(header.tag);
         }
-        if !self.log.settle_at(header, self.base) {
+        if !self.log.chain.settle_at(header) {
             self.incoming.forget();
             if matches!(self.role, Role::Leader(_)) {
                 // It lacked what was committed, so a later term has begun. What followers hold of its old log must not count
@@ -387,7 +389,7 @@ impl Raft {
 
     /// Names the oldest record still needed.
     fn truncate(&mut self) {
-        let oldest = self.log.oldest_record(self.stable).unwrap_or(self.next_seq);
+        let oldest = self.log.chain.oldest_record(self.stable).unwrap_or(self.next_seq);
         self.out.truncate = self.recorded.seq.into_iter().chain([oldest]).min();
     }
 }

@@ -1,6 +1,6 @@
 //! What survives a crash.
 
-use super::log::{Entry, Log};
+use super::log::Log;
 use super::rules::Ballot;
 use crate::engine::Seq;
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -32,24 +32,17 @@ pub(super) struct Recorded {
 /// Takes up what the records tell: the ballot, and into `log` the entries that reach its root.
 pub(super) fn restore(log: &mut Log, records: Vec<(Seq, Record)>) -> Recorded {
     let mut recorded = Recorded::default();
-    let mut entries: BTreeMap<Height, (Seq, Arc<Block>)> = BTreeMap::new();
+    let mut entries: BTreeMap<Height, (Arc<Block>, Seq, ())> = BTreeMap::new();
     for (seq, record) in records {
         match record {
             Record::Ballot(ballot) => recorded = Recorded { ballot, seq: Some(seq) },
             Record::Entry(block) => {
                 let height = block.header.height;
                 drop(entries.split_off(&height));
-                entries.insert(height, (seq, block));
+                entries.insert(height, (block, seq, ()));
             }
         }
     }
-    let above = entries.split_off(&log.root().height.saturating_add(1));
-    for (height, (seq, block)) in above {
-        let last = log.last();
-        if last.height.checked_add(1) != Some(height) || block.header.parent != last.id {
-            break;
-        }
-        log.push(Entry::new(block, seq));
-    }
+    log.chain.restore(entries);
     recorded
 }

@@ -1,7 +1,6 @@
 //! HotStuff on the stage: its messages by kind and round, its timers, its blocks.
 
 use super::BASE_TIMEOUT;
-use super::cluster::Subject;
 use super::stage::{Letter, Staged};
 use std::sync::Arc;
 use witan_consensus::engine::{Engine as _, Input, Instance, Outputs, Rejected, Seq, Setup, To, Verified};
@@ -43,26 +42,25 @@ impl Staged for HotStuff {
     }
 }
 
-impl Subject for HotStuff {
-    fn commitments(_: usize, _: To, message: &Message) -> Vec<(String, String)> {
-        let one = |question: String, answer: String| vec![(question, answer)];
-        match message {
-            Message::Proposal(proposal) => {
-                one(format!("proposal of round {}", proposal.round()), format!("{}", proposal.block.id()))
-            }
-            Message::Vote(vote) => one(format!("vote in round {}", vote.round), format!("{}", vote.block)),
-            Message::OrderVote(vote) => {
-                one(format!("order vote in round {}", vote.round), format!("{}", vote.block))
-            }
-            Message::Timeout(timeout) => {
-                one(format!("time-out of round {}", timeout.round), format!("{}", timeout.high_qc.round))
-            }
-            Message::Certificates(_)
-            | Message::Hello(_)
-            | Message::Fetch(_)
-            | Message::Blocks(_)
-            | Message::Gone(_) => Vec::new(),
+/// The statements to which a message commits its author.
+pub fn commitments(_: usize, _: To, message: &Message) -> Vec<(String, String)> {
+    let one = |question: String, answer: String| vec![(question, answer)];
+    match message {
+        Message::Proposal(proposal) => {
+            one(format!("proposal of round {}", proposal.round()), format!("{}", proposal.block.id()))
         }
+        Message::Vote(vote) => one(format!("vote in round {}", vote.round), format!("{}", vote.block)),
+        Message::OrderVote(vote) => {
+            one(format!("order vote in round {}", vote.round), format!("{}", vote.block))
+        }
+        Message::Timeout(timeout) => {
+            one(format!("time-out of round {}", timeout.round), format!("{}", timeout.high_qc.round))
+        }
+        Message::Certificates(_)
+        | Message::Hello(_)
+        | Message::Fetch(_)
+        | Message::Blocks(_)
+        | Message::Gone(_) => Vec::new(),
     }
 }
 

@@ -66,11 +66,6 @@ impl Letter<Message> {
     pub fn is_replication(&self) -> bool {
         matches!(self.message, Message::Append(_) | Message::Appended(_) | Message::Gone(_))
     }
-
-    /// Whether it is between these two, or within one group of them.
-    pub fn is_between(&self, members: &[usize]) -> bool {
-        members.contains(&self.from) && members.contains(&self.to)
-    }
 }
 
 impl Stage {

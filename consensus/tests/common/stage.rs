@@ -99,6 +99,8 @@ pub struct Stage<E: Staged> {
     fault: Option<E::Fault>,
     /// Whether a leader has a payload at once, or when [`Stage::draft`] says so.
     pub drafts: Drafts,
+    /// Added to the time of each draft, so that a second proposal for a height differs from the first.
+    pub draft_delay_ms: u64,
     /// What the members did, for a story to take; not kept unless asked for.
     pub deeds: Option<Vec<Deed<E>>>,
     /// What anyone ever decided, by height, whoever has crashed since.
@@ -166,6 +168,7 @@ impl<E: Staged> Stage<E> {
             deeds,
             chain: BTreeMap::new(),
             forked: false,
+            draft_delay_ms: 0,
             verdict: Some(Verdict::Valid),
             now: Duration::ZERO,
             pool: Vec::new(),
@@ -264,7 +267,10 @@ impl<E: Staged> Stage<E> {
         // So that twins propose different blocks.
         let me = self.members[place].setup.me;
         let is_second = u64::from(self.members[..place].iter().any(|member| member.setup.me == me));
-        let draft = Draft { time_ms: turn.parent_time_ms + 1 + is_second, payload: Payload::default() };
+        let draft = Draft {
+            time_ms: turn.parent_time_ms + 1 + is_second + self.draft_delay_ms,
+            payload: Payload::default(),
+        };
         self.give(place, Input::Payload(turn, draft));
         true
     }
@@ -277,6 +283,11 @@ impl<E: Staged> Stage<E> {
     /// How a member's engine stands.
     pub fn status(&self, place: usize) -> EngineStatus {
         self.members[place].engine.status()
+    }
+
+    /// A member's engine.
+    pub fn engine(&self, place: usize) -> &E {
+        &self.members[place].engine
     }
 
     /// What a member has decided since it started.
@@ -386,6 +397,23 @@ impl<E: Staged> Stage<E> {
                 self.draft(place);
             }
         }
+    }
+}
+
+impl<M> Letter<M> {
+    /// Whether its sender and its receiver are both among these members.
+    pub fn is_between(&self, members: &[usize]) -> bool {
+        members.contains(&self.from) && members.contains(&self.to)
+    }
+}
+
+/// Plays a story with and without a mutant. Only the mutant may fork the chain.
+pub fn forks_only_under<E: Staged>(fault: E::Fault, size: usize, story: impl Fn(&mut Stage<E>)) {
+    for fault in [None, Some(fault)] {
+        let mut stage = Stage::new(size, fault);
+        stage.drafts = Drafts::WhenTold;
+        story(&mut stage);
+        assert_eq!(stage.has_forked(), fault.is_some(), "whether the story forks");
     }
 }
 

@@ -1,4 +1,4 @@
-//! The root group's transactions: operators approve changes, validators enrol, and the rebalancer moves slots.
+//! The root group's transactions: operators approve changes, validators enrol or report failures, and the rebalancer moves slots.
 
 use super::{Access, Authority, Certificate, RecoveryRecord, RootProof, Roster};
 use crate::execute::{Executor, Stopped};
@@ -38,6 +38,12 @@ impl Executor<'_> {
                     state.put_rebalancer(rebalancer);
                     state.start_moves(ranges);
                 }),
+            Some(Change { kind: ChangeKind::Action(action @ Action::Suspect { .. }), .. }) => {
+                state.directory.check_suspicion(&signer.0, action).map(|mut record| {
+                    record.since = self.height;
+                    Arc::make_mut(&mut state.directory).put_view(record, &mut state.records);
+                })
+            }
             Some(change) => {
                 let verdict = state.judge_root_transaction(transaction, self.now_ms);
                 if let Some(group) = state.full_channel(change).filter(|_| verdict.is_ok()) {
@@ -85,6 +91,9 @@ impl GroupState {
                     .check_rebalance(&transaction.signer, (*map_version, ranges), now_ms)
                     .map(drop);
             }
+            Some(action @ Action::Suspect { .. }) => {
+                return self.directory.check_suspicion(&transaction.signer.0, action).map(drop);
+            }
             // Version 1 gives validators no authority, except to leave it.
             None if !has_actions && !self.configuration.has_operators() => {
                 return Err(FailureReason::NotAnOperator);
@@ -110,6 +119,12 @@ impl GroupState {
             if !(1..=1 + skips).contains(&recovery.epoch.0.saturating_sub(latest)) {
                 return Err(format!("epoch {} does not follow the latest epoch, {latest}", recovery.epoch));
             }
+        }
+        // The recovery of the root group does not pass the protocol check of transactions.
+        if let Action::Recover { recovery } = action
+            && recovery.engine.protocol() > self.directory.roster().protocol
+        {
+            return Err(format!("{} needs protocol version {}", recovery.engine, recovery.engine.protocol()));
         }
         if !self.access.has_room(action) {
             return Err(format!("at most {} accounts may be listed", super::MAX_SIGNERS));

@@ -40,6 +40,15 @@ pub struct Member {
     pub validator: ValidatorRecord,
 }
 
+impl Member {
+    /// Whether the two share a place, a key or a node, and so cannot sit in one committee.
+    pub(super) fn overlaps(&self, other: &Member) -> bool {
+        self.place == other.place
+            || self.validator.key == other.validator.key
+            || self.validator.node == other.validator.node
+    }
+}
+
 /// One epoch of a group: who runs it, and how. Once written it changes in one thing alone: that the epoch closes.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct EpochRecord {

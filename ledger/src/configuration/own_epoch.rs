@@ -24,7 +24,7 @@ impl OwnEpoch {
         let unlisted =
             || witan_types::genesis::GenesisGroup::of_all(group, witan_types::EngineKind::HotStuff);
         let record = EpochRecord::of_genesis(genesis, &listed.unwrap_or_else(unlisted));
-        OwnEpoch { terms: Terms::first(record), base: genesis.base_header(group), next: None }
+        OwnEpoch { terms: Terms::of_genesis(genesis, record), base: genesis.base_header(group), next: None }
     }
 
     /// Ends the epoch with the current block, if `next` directly follows it. Returns whether it does. An order from before

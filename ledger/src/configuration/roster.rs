@@ -8,7 +8,7 @@ use witan_types::codec::bounded;
 use witan_types::committee::MAX_VALIDATORS;
 use witan_types::genesis::{GenesisValidator, MAX_FOLLOWERS, MAX_GROUPS};
 use witan_types::{
-    Action, EngineKind, FIRST_PROTOCOL, FaultModel, Genesis, GroupId, NodeId, Recovery, ValidatorIndex, Wire,
+    Action, EngineKind, Genesis, GenesisError, GroupId, NodeId, Recovery, ValidatorIndex, Wire,
 };
 
 /// The wanted state of the network.
@@ -61,7 +61,7 @@ impl Roster {
             places: record.members.iter().map(|member| member.place).collect(),
         };
         Roster {
-            protocol: FIRST_PROTOCOL,
+            protocol: genesis.protocol(),
             permissioned: genesis.permissioned,
             validators: (0..).zip(&genesis.validators).map(member).collect(),
             next_place: u16::try_from(genesis.validators.len()).unwrap_or(u16::MAX),
@@ -115,6 +115,7 @@ impl Roster {
             | Action::AllowSigners { .. }
             | Action::SetQuota { .. }
             | Action::Enrol { .. }
+            | Action::Suspect { .. }
             | Action::MoveSlots { .. }
             | Action::CancelMove { .. }
             | Action::DrainShard { .. }
@@ -212,8 +213,11 @@ impl Roster {
     }
 
     fn set_engine(&mut self, group: GroupId, engine: EngineKind) -> Result<(), String> {
-        if engine.faults() == FaultModel::Crash && !self.permissioned {
+        if engine.faults().trusts_members() && !self.permissioned {
             return Err(format!("{engine} tolerates only crashes, so it requires a permissioned network"));
+        }
+        if engine.has_views() && group == GroupId::ROOT {
+            return Err(GenesisError::RootEngine(engine).to_string());
         }
         self.plan_mut(group)?.engine = engine;
         Ok(())

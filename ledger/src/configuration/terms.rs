@@ -5,7 +5,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::action::{ACTIONS_PROTOCOL, MOVES_PROTOCOL};
 use witan_types::codec::bounded;
 use witan_types::committee::MAX_VALIDATORS;
-use witan_types::{Epoch, FIRST_PROTOCOL, LogId, PublicKey, Recovery, Survivor};
+use witan_types::{Epoch, FIRST_PROTOCOL, Genesis, LogId, PublicKey, Recovery, Survivor};
 
 /// Everything that a node needs to run an epoch. [`EpochRecord`] is a frozen format, so the rest stands beside it.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
@@ -20,14 +20,22 @@ pub struct Terms {
 }
 
 impl Terms {
-    /// The terms of a group's first epoch.
+    /// The terms of a first epoch at protocol version 1.
     pub fn first(record: EpochRecord) -> Terms {
         Terms { logs: vec![LogId::GENESIS; record.members.len()], protocol: FIRST_PROTOCOL, record }
     }
 
+    /// The terms of the first epoch of a group that genesis lists.
+    pub fn of_genesis(genesis: &Genesis, record: EpochRecord) -> Terms {
+        Terms { protocol: genesis.protocol(), ..Terms::first(record) }
+    }
+
     /// The terms of the first epoch of a shard that was added after genesis. An epoch change brings it to a later version.
     pub fn founding(record: EpochRecord) -> Terms {
-        Terms { protocol: MOVES_PROTOCOL, ..Terms::first(EpochRecord { closed: None, ..record }) }
+        Terms {
+            protocol: record.engine.protocol().max(MOVES_PROTOCOL),
+            ..Terms::first(EpochRecord { closed: None, ..record })
+        }
     }
 
     /// The terms that a recovery imposes on a network at version `protocol`.

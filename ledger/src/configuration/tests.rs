@@ -41,7 +41,10 @@ impl Network {
 
     fn with(operators: Operators) -> Network {
         let of = |id| GenesisGroup::of_all(GroupId(id), EngineKind::HotStuff);
-        let genesis = Genesis { groups: GROUPS.map(of).collect(), operators, ..crate::fixtures::genesis() };
+        Network::of(Genesis { groups: GROUPS.map(of).collect(), operators, ..crate::fixtures::genesis() })
+    }
+
+    fn of(genesis: Genesis) -> Network {
         let open = |id| {
             let (mut ledger, commit) = Ledger::open(MemoryStore::default(), &genesis, GroupId(id)).unwrap();
             ledger.store_mut().apply(&commit.unwrap());

@@ -14,6 +14,9 @@ use witan_types::{BlockId, Epoch, GroupId, Height, LogId, PublicKey, Wire};
 /// once, and regains one rejoin per interval of block time.
 const REJOIN_INTERVAL_MS: u64 = 8 * 60 * 60 * 1000;
 const REJOIN_BURST: u64 = 5;
+/// The limits in a primary-backup shard, where every restart costs a member its seat. They apply to all enrolments.
+const FAILOVER_INTERVAL_MS: u64 = 60 * 60 * 1000;
+const FAILOVER_BURST: u64 = 64;
 
 /// The root group's record of a group's latest epoch.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
@@ -46,47 +49,58 @@ impl GroupRecord {
 
     /// The block time from which a member may rejoin, in Unix milliseconds.
     pub fn may_rejoin_at_ms(&self, key: &PublicKey) -> u64 {
-        self.rested_at_ms(key).saturating_sub((REJOIN_BURST - 1) * REJOIN_INTERVAL_MS)
+        let (burst, interval_ms) = self.rejoin_limits();
+        self.rested_at_ms(key).saturating_sub((burst - 1) * interval_ms)
+    }
+
+    fn rejoin_limits(&self) -> (u64, u64) {
+        if self.has_views() {
+            (FAILOVER_BURST, FAILOVER_INTERVAL_MS)
+        } else {
+            (REJOIN_BURST, REJOIN_INTERVAL_MS)
+        }
+    }
+
+    fn has_views(&self) -> bool {
+        self.terms.record.engine.has_views()
+    }
+
+    /// Whether a validator's enrolments count against the rejoin limit.
+    fn is_limited(&self, key: &PublicKey) -> bool {
+        self.has_views() || self.terms.log_of(key).is_some()
     }
 
     fn rested_at_ms(&self, key: &PublicKey) -> u64 {
         self.rejoins.iter().find(|(member, _)| member == key).map_or(0, |(_, at_ms)| *at_ms)
     }
-
-    /// The log that a validator would have in the next epoch, or `None` for a joiner that has not enrolled.
-    pub fn next_log(&self, member: &Member) -> Option<LogId> {
-        let key = &member.validator.key;
-        self.enrolment(key).or_else(|| self.terms.log_of(key))
-    }
-
-    /// The terms of the group's next epoch, unless they equal the latest. The members change only when every joiner has
-    /// enrolled, so that a replacement never lowers the fault tolerance.
-    fn next_terms(&self, roster: &Roster) -> Option<Terms> {
-        let latest = &self.terms.record;
-        let seats = |members: &mut dyn Iterator<Item = &Member>| -> Option<(Vec<Member>, Vec<LogId>)> {
-            members.map(|member| Some((member.clone(), self.next_log(member)?))).collect()
-        };
-        let (members, logs) =
-            seats(&mut roster.members(latest.group)).or_else(|| seats(&mut latest.members.iter()))?;
-        let record = EpochRecord { engine: roster.plan(latest.group)?.engine, members, ..latest.clone() };
-        let mut next = Terms { record, protocol: roster.protocol, logs };
-        (next != self.terms).then_some(())?;
-        next.record.epoch = Epoch(latest.epoch.0.checked_add(1)?);
-        Some(next)
-    }
-
-    /// Drops the enrolments that are granted or that no epoch can grant, and the limits of former members.
-    fn tidy(&mut self, roster: &Roster) {
-        let terms = &self.terms;
-        let is_wanted =
-            |key: &PublicKey| roster.members(terms.record.group).any(|it| it.validator.key == *key);
-        self.enrolments
-            .retain(|(key, log)| terms.log_of(key).map_or_else(|| is_wanted(key), |it| it != *log));
-        self.rejoins.retain(|(key, _)| terms.log_of(key).is_some());
-    }
 }
 
 impl Directory {
+    /// The log that a validator would have in a group's next epoch, or `None` if it has no seat and has not enrolled.
+    pub fn next_log(&self, group: GroupId, member: &Member) -> Option<LogId> {
+        let (record, key) = (self.record(group)?, &member.validator.key);
+        record.enrolment(key).or_else(|| self.seated(&record.terms).log_of(key))
+    }
+
+    /// The terms of a group's next epoch, unless they equal the latest. The roster's members take over only when every joiner
+    /// has enrolled, so that a replacement never lowers the fault tolerance.
+    fn next_terms(&self, latest: &GroupRecord) -> Option<Terms> {
+        let (roster, seated, group) = (self.roster(), self.seated(&latest.terms), latest.terms.record.group);
+        let seats = |members: &mut dyn Iterator<Item = &Member>| -> Option<(Vec<Member>, Vec<LogId>)> {
+            members.map(|member| Some((member.clone(), self.next_log(group, member)?))).collect()
+        };
+        let interim = || match latest.has_views() {
+            true => seats(&mut self.interim_members(latest, &seated.record.members).into_iter()),
+            false => seats(&mut seated.record.members.iter()),
+        };
+        let (members, logs) = seats(&mut roster.members(group)).or_else(interim)?;
+        let record = EpochRecord { engine: roster.plan(group)?.engine, members, ..seated.record.clone() };
+        let mut next = Terms { record, protocol: roster.protocol, logs };
+        (next != *seated).then_some(())?;
+        next.record.epoch = Epoch(seated.epoch().0.checked_add(1)?);
+        Some(next)
+    }
+
     /// Records a validator's request for a vote in a group's next epoch.
     pub(crate) fn enrol(
         &mut self,
@@ -96,11 +110,11 @@ impl Directory {
         records: &mut Records,
     ) -> Result<(), FailureReason> {
         let mut record = self.check_enrolment(&key, group, epoch, now_ms)?.clone();
-        if record.enrolment(&key).or(record.terms.log_of(&key)) == Some(log) {
+        if record.enrolment(&key).or(self.seated(&record.terms).log_of(&key)) == Some(log) {
             return Ok(());
         }
-        if record.terms.log_of(&key).is_some() {
-            let rested_at_ms = record.rested_at_ms(&key).max(now_ms).saturating_add(REJOIN_INTERVAL_MS);
+        if record.is_limited(&key) {
+            let rested_at_ms = record.rested_at_ms(&key).max(now_ms).saturating_add(record.rejoin_limits().1);
             record.rejoins.retain(|(member, _)| *member != key);
             record.rejoins.push((key, rested_at_ms));
         }
@@ -120,12 +134,12 @@ impl Directory {
     ) -> Result<&GroupRecord, FailureReason> {
         let record =
             self.record(group).filter(|_| !self.is_retired(group)).ok_or(FailureReason::BadChange)?;
-        let is_member = record.terms.log_of(key).is_some();
-        if !is_member && !self.roster().members(group).any(|member| member.validator.key == *key) {
+        let is_member = self.seated(&record.terms).log_of(key).is_some();
+        if !is_member && !self.candidates(group).any(|member| member.validator.key == *key) {
             Err(FailureReason::NotPermitted)
         } else if epoch != record.terms.epoch() {
             Err(FailureReason::StaleVersion)
-        } else if is_member && now_ms < record.may_rejoin_at_ms(key) {
+        } else if record.is_limited(key) && now_ms < record.may_rejoin_at_ms(key) {
             Err(FailureReason::QuotaExceeded)
         } else {
             Ok(record)
@@ -136,7 +150,7 @@ impl Directory {
     pub(crate) fn due_epochs(&self, ignores_changes_in_flight: bool) -> Vec<Terms> {
         let records = self.groups().filter_map(|(group, _)| self.record(group));
         let settled = records.filter(|record| record.is_open || ignores_changes_in_flight);
-        settled.filter_map(|record| record.next_terms(self.roster())).collect()
+        settled.filter_map(|record| self.next_terms(record)).collect()
     }
 
     /// Adds a group with its first epoch.
@@ -147,7 +161,10 @@ impl Directory {
 
     /// Makes `terms` a group's latest epoch.
     pub(crate) fn start_epoch(&mut self, terms: Terms, records: &mut Records) {
-        let Some(record) = self.record(terms.record.group).cloned() else { return };
+        let Some(mut record) = self.record(terms.record.group).cloned() else { return };
+        if record.has_views() != terms.record.engine.has_views() {
+            record.rejoins.clear();
+        }
         self.put_epoch(terms.record.clone(), records);
         self.put_group(GroupRecord { terms, is_open: false, ..record }, records);
     }
@@ -214,8 +231,25 @@ impl Directory {
     }
 
     fn put_group(&mut self, mut record: GroupRecord, records: &mut Records) {
-        record.tidy(self.roster());
+        // The candidates depend on the new terms.
+        self.set_record(record.clone());
+        self.tidy(&mut record);
         records.put(Record::Group(record.terms.record.group), &record);
         self.set_record(record);
+    }
+
+    /// Drops the enrolments that are granted or that no epoch can grant, and the limits of former members.
+    fn tidy(&self, record: &mut GroupRecord) {
+        let (seated, has_views) = (self.seated(&record.terms), record.has_views());
+        let is_wanted =
+            |key: &PublicKey| self.candidates(seated.record.group).any(|it| it.validator.key == *key);
+        record
+            .enrolments
+            .retain(|(key, log)| seated.log_of(key).map_or_else(|| is_wanted(key), |it| it != *log));
+        let is_validator =
+            |key: &PublicKey| self.roster().validators.iter().any(|it| it.validator.key == *key);
+        record
+            .rejoins
+            .retain(|(key, _)| if has_views { is_validator(key) } else { seated.log_of(key).is_some() });
     }
 }

@@ -92,7 +92,8 @@ impl GroupState {
         }
     }
 
-    /// In the root group: starts the next epoch of every group that differs from the roster and has no change in flight.
+    /// In the root group: starts the next epoch of every group that differs from the roster and has no change in flight,
+    /// and invites spares to the shards that still lack members.
     pub(super) fn start_due_epochs(&mut self, header: &Header) {
         if self.me != GroupId::ROOT || self.directory.roster().protocol < ACTIONS_PROTOCOL {
             return;
@@ -106,6 +107,9 @@ impl GroupState {
             } else {
                 self.channels.send(group, Message::Close(Box::new(terms)).encode(), false);
             }
+        }
+        for record in self.directory.due_invitations(header.time_ms) {
+            Arc::make_mut(&mut self.directory).put_view(record, &mut self.records);
         }
     }
 }

@@ -42,7 +42,11 @@ impl<S: Store> Ledger<S> {
     /// The block time from which something is due for a transaction that this group coordinates, or for a slot move;
     /// Unix milliseconds.
     pub fn next_due_ms(&self) -> Option<u64> {
-        self.state.coordinator.next_due_ms().into_iter().chain(self.state.moves.next_due_ms()).min()
+        let state = &self.state;
+        [state.coordinator.next_due_ms(), state.moves.next_due_ms(), state.directory.next_invitation_ms()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Whether any cross-shard transaction is pending here.

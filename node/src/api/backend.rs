@@ -221,7 +221,11 @@ impl Backend for NodeBackend {
     fn version(&self) -> VersionView {
         VersionView {
             version: env!("CARGO_PKG_VERSION").into(),
-            engines: EngineKind::ALL.to_vec(),
+            engines: EngineKind::ALL
+                .into_iter()
+                .filter(|it| it.protocol() == witan_types::FIRST_PROTOCOL)
+                .collect(),
+            all_engines: EngineKind::ALL.to_vec(),
             protocol: Some(NEWEST_PROTOCOL),
         }
     }

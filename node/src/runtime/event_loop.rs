@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 use witan_consensus::engine::Tick;
 use witan_p2p::{Misbehaviour, ResponseToken};
 use witan_replica::host::{Action, Host, LogWrite};
-use witan_replica::{Admission, Effects, Event, Group, GroupStatus, Now, Origin, Standing};
+use witan_replica::{Admission, Effects, Event, FailureReport, Group, GroupStatus, Now, Origin, Standing};
 use witan_storage::StorageError;
 use witan_types::{Envelope, GroupId, IdentifiedTransaction, NodeId};
 
@@ -384,6 +384,13 @@ impl EventLoop {
                 Action::Forward(list) => {
                     drop(self.misrouted.as_ref().map(|queue| queue.try_send((group, list))))
                 }
+                Action::Reported(FailureReport { epoch, view, suspects }) => tracing::warn!(
+                    group = group.0,
+                    epoch = epoch.0,
+                    view,
+                    ?suspects,
+                    "members do not respond: asking the root group for a view without them"
+                ),
                 Action::Unsupported(protocol) => self.unsupported = Some(protocol),
             }
         }

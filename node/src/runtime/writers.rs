@@ -212,7 +212,7 @@ impl LogWriter {
                 tracing::error!(
                     group = group.0,
                     height,
-                    "a sealed block carries this validator's signature, but its consensus records are gone"
+                    "the chain shows that this validator has voted, but its consensus records are gone"
                 );
             }
             if let Some((seq, _)) = write.records.last() {

@@ -13,16 +13,15 @@ use std::sync::Arc;
 use witan_consensus::engine::{
     Draft, Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, Turn, Verified,
 };
-use witan_consensus::hotstuff::HotStuff;
-use witan_consensus::pbft::Pbft;
+use witan_consensus::with_engine;
 use witan_ledger::{LedgerError, Store};
 use witan_types::{Block, Committee, EngineKind, FaultModel, Payload, ValidatorIndex, Wire};
 
 /// The percentage of the timeout that passes before a proposal. The rest covers jitter and the votes.
 const DELAY_PERCENT: u32 = 80;
 
-/// Like [`open_group`], for a validator that performs [`Attack::SlowLeader`](super::Attack::SlowLeader). Raft
-/// tolerates no Byzantine faults, so a Raft group opens unchanged.
+/// Like [`open_group`], for a validator that performs [`Attack::SlowLeader`](super::Attack::SlowLeader). A
+/// group that tolerates no Byzantine faults opens unchanged.
 ///
 /// # Errors
 /// As [`open_group`].
@@ -30,10 +29,9 @@ pub fn open_slow_leader<S: Store + Send + 'static>(
     open: Open<'_, S>,
     now: Now,
 ) -> Result<Opened, LedgerError> {
-    match open.genesis.engine(open.group) {
-        Some(EngineKind::HotStuff) => open_with::<HotStuff, S>(open, now),
-        Some(EngineKind::Pbft) => open_with::<Pbft, S>(open, now),
-        Some(EngineKind::Raft) | None => open_group(open, now),
+    match attackable_engine(&open) {
+        Some(kind) => with_engine!(kind, E => open_with::<E, S>(open, now)),
+        None => open_group(open, now),
     }
 }
 
@@ -46,11 +44,14 @@ pub fn open_slow_member<S: Store + Send + 'static>(
     credentials: Credentials,
     now: Now,
 ) -> Result<Opened, LedgerError> {
-    match open.genesis.engine(open.group) {
-        Some(EngineKind::HotStuff) => open_member_with::<Slow<HotStuff>, S>(open, credentials, now),
-        Some(EngineKind::Pbft) => open_member_with::<Slow<Pbft>, S>(open, credentials, now),
-        Some(EngineKind::Raft) | None => open_member(open, credentials, now),
+    match attackable_engine(&open) {
+        Some(kind) => with_engine!(kind, E => open_member_with::<Slow<E>, S>(open, credentials, now)),
+        None => open_member(open, credentials, now),
     }
+}
+
+fn attackable_engine<S>(open: &Open<'_, S>) -> Option<EngineKind> {
+    open.genesis.engine(open.group).filter(|engine| !engine.faults().trusts_members())
 }
 
 fn open_with<E: Engine + Send + 'static, S: Store + Send + 'static>(
@@ -149,6 +150,8 @@ impl<E: Engine> Engine for Slow<E> {
             Input::Pending(pending) => Some(Input::Pending(pending)),
             Input::Ahead(member) => Some(Input::Ahead(member)),
             Input::Leaving => Some(Input::Leaving),
+            Input::Disconnected(member) => Some(Input::Disconnected(member)),
+            Input::View(view) => Some(Input::View(view)),
         };
         let outputs = input.map(|input| self.engine.step(now, input)).unwrap_or_default();
         self.wrap(outputs)

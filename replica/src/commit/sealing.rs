@@ -109,7 +109,7 @@ impl Sealing {
         let signatures = QuorumSignatures::collect(agreeing.map(|share| (share.validator, share.signature)));
         let differing = shares.len().saturating_sub(signatures.signatures.len());
         assert!(
-            differing <= committee.max_faulty(),
+            differing <= committee.max_doubted(),
             "{differing} validators signed a different result for block {height}: this node's execution diverged ({ours:?})"
         );
         if signatures.signatures.len() < committee.quorum() {
@@ -145,6 +145,9 @@ impl Sealing {
     }
 
     /// Adds a peer's verified shares. If it retransmits shares of sealed blocks, responds with their seals.
+    ///
+    /// # Panics
+    /// If a single share is a seal, and its result differs from the local one.
     pub(crate) fn on_shares<S: Store>(
         &mut self,
         cx: &Context<S>,
@@ -156,6 +159,15 @@ impl Sealing {
         let mut stale = BTreeSet::new();
         for share in shares {
             if share.outcome.height <= self.sealed {
+                // A member that seals alone has not compared its result with any other.
+                let ours = (cx.members.committee().quorum() == 1)
+                    .then(|| cx.ledger.outcome(share.outcome.height))
+                    .flatten();
+                assert!(
+                    ours.as_ref().is_none_or(|it| *it == share.outcome),
+                    "a member sealed {:?}, this node executed {ours:?}",
+                    share.outcome
+                );
                 stale.insert(share.outcome.height);
             } else if let Some((first, second)) = self.add(share) {
                 step.effects.accuse.extend(evidence(cx.members.committee(), &first, &second));

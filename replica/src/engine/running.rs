@@ -1,4 +1,4 @@
-//! An epoch's engine with its types erased. This is the one place that maps an [`EngineKind`] to its implementation.
+//! An epoch's engine with its types erased.
 
 use super::driver::Driver;
 use crate::event::{Outgoing, Timer, Truncation};
@@ -9,12 +9,13 @@ use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{
-    Draft, Engine, EngineStatus, Evidence, Input, Outputs, Seq, Setup, Tick, Turn, Verdict, Verified,
+    Draft, Engine, EngineStatus, Evidence, Input, Outputs, Seq, Setup, Suspicion, Tick, Turn, Verdict,
+    Verified,
 };
-use witan_consensus::hotstuff::HotStuff;
-use witan_consensus::pbft::Pbft;
-use witan_consensus::raft::Raft;
-use witan_types::{Block, BlockId, EngineKind, Epoch, Height, NodeId, SealedHeader, ValidatorIndex, Wire};
+use witan_consensus::with_engine;
+use witan_types::{
+    Block, BlockId, EngineKind, Epoch, Height, NodeId, SealedHeader, ValidatorIndex, View, Wire,
+};
 
 /// An [`Input`] of any engine.
 #[expect(clippy::large_enum_variant, reason = "inputs are consumed one by one, never stored in numbers")]
@@ -28,6 +29,8 @@ pub(crate) enum EngineInput {
     Pending(bool),
     Ahead(ValidatorIndex),
     Leaving,
+    Disconnected(ValidatorIndex),
+    View(View),
 }
 
 /// The [`Outputs`] of any engine, except its messages, which wait for their records.
@@ -47,6 +50,7 @@ pub(crate) struct EngineOutputs {
 pub(crate) trait AnyEngine: Send + Debug {
     fn step(&mut self, now: Tick, input: EngineInput) -> EngineOutputs;
     fn status(&self) -> EngineStatus;
+    fn suspicion(&self) -> Option<Suspicion>;
     fn next_timeout(&self, now: Tick) -> Option<Duration>;
     fn released(&mut self) -> Vec<Outgoing>;
     fn holds_back(&self) -> bool;
@@ -95,9 +99,7 @@ impl<E: Engine + Send> Running<E> {
                 let (adapter, outputs) = Adapter::start(launch, open);
                 (Running::Own(Box::new(adapter)), outputs)
             }
-            EngineKind::HotStuff => other::<HotStuff, E>(launch),
-            EngineKind::Pbft => other::<Pbft, E>(launch),
-            EngineKind::Raft => other::<Raft, E>(launch),
+            _ => with_engine!(kind, Other => other::<Other, E>(launch)),
         }
     }
 
@@ -120,9 +122,7 @@ impl<E: Engine + Send> Running<E> {
 pub(crate) fn verify_function<E: Engine>(kind: EngineKind) -> EngineVerify {
     match kind {
         _ if kind == E::KIND => verify_engine::<E>,
-        EngineKind::HotStuff => verify_engine::<HotStuff>,
-        EngineKind::Pbft => verify_engine::<Pbft>,
-        EngineKind::Raft => verify_engine::<Raft>,
+        _ => with_engine!(kind, Other => verify_engine::<Other>),
     }
 }
 
@@ -169,6 +169,8 @@ impl<E: Engine> Adapter<E> {
             EngineInput::Pending(pending) => Input::Pending(pending),
             EngineInput::Ahead(member) => Input::Ahead(member),
             EngineInput::Leaving => Input::Leaving,
+            EngineInput::Disconnected(member) => Input::Disconnected(member),
+            EngineInput::View(view) => Input::View(view),
         })
     }
 
@@ -194,6 +196,10 @@ impl<E: Engine + Send> AnyEngine for Adapter<E> {
 
     fn status(&self) -> EngineStatus {
         self.driver.engine().status()
+    }
+
+    fn suspicion(&self) -> Option<Suspicion> {
+        self.driver.engine().suspicion()
     }
 
     fn next_timeout(&self, now: Tick) -> Option<Duration> {

@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use witan_ledger::configuration::RecoveryRecord;
 use witan_ledger::{Directory, Store};
-use witan_types::{Height, NodeId, Seal, SealedHeader};
+use witan_types::{Epoch, Height, NodeId, Seal, SealedHeader, View};
 
 /// A joiner counts as caught up within this many blocks of the group.
 const CAUGHT_UP: u64 = 16;
@@ -62,6 +62,23 @@ impl<S: Store> Pipeline<S> {
         self.sealing.set_ceiling(Some(height));
         self.cx.members.stop_signing();
         (self.cx.has_engine, self.screening) = Default::default();
+    }
+
+    /// Adopts a sealed view. A member that it removes becomes a follower, and passes its transactions on.
+    pub(crate) fn set_view(&mut self, step: &mut Step, view: View) {
+        // A view of epoch 1 changes only after all members have promised, so a member without records has lost them.
+        if self.screening.blocks_engine() && self.cx.members.instance().epoch == Epoch(1) {
+            self.fail_screening(step, self.sealed());
+        }
+        self.cx.members.set_view(view);
+        if self.cx.members.own_index().is_some_and(|me| !view.members.contains(me)) {
+            self.cx.members.stop_signing();
+            (self.cx.has_engine, self.screening, self.proposer) =
+                (false, Screening::default(), Proposer::new(step.now));
+            self.outbox.clear_routes();
+            self.pool.on_epoch(&self.cx, step);
+            self.continue_fetching(step);
+        }
     }
 
     /// Undoes the ceiling of [`Pipeline::halt_at`] and reports that the recovery contradicts this node's sealed chain.

@@ -105,10 +105,11 @@ impl Forwarder {
 
     /// The next reachable validator in round-robin order.
     fn next_validator<S>(&mut self, cx: &Context<S>, now: Now) -> Option<NodeId> {
-        let reachable: Vec<_> =
-            cx.members.nodes().iter().filter(|node| cx.peers.is_reachable(now, node)).collect();
+        let seated =
+            cx.members.iter().filter(|(index, _)| cx.members.is_seated(*index)).map(|(_, node)| node);
+        let reachable: Vec<_> = seated.filter(|node| cx.peers.is_reachable(now, node)).collect();
         self.cursor = self.cursor.wrapping_add(1);
-        reachable.get(self.cursor.checked_rem(reachable.len())?).map(|node| **node)
+        reachable.get(self.cursor.checked_rem(reachable.len())?).copied()
     }
 
     /// Rebroadcasts overdue transactions, least recently sent first, so that none starves.

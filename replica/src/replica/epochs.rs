@@ -2,10 +2,10 @@
 //! validator for epochs in which it has no vote yet.
 
 use super::Replica;
-use crate::context::Step;
+use crate::context::{Context, Step};
 use crate::deferred::Early;
 use crate::engine::{Startup, verify_function};
-use crate::event::Source;
+use crate::event::{Now, Source};
 use crate::faults::PlantedFault;
 use crate::log_head::Standing;
 use crate::membership::{Identity, Membership};
@@ -18,7 +18,8 @@ use witan_ledger::configuration::{Certificate, Terms};
 use witan_ledger::{Directory, Store};
 use witan_types::action::ACTIONS_PROTOCOL;
 use witan_types::{
-    Account, Action, Change, ChangeKind, Epoch, GroupId, Height, NEWEST_PROTOCOL, Op, Recovery, Transaction,
+    Account, Action, Change, ChangeKind, Epoch, GroupId, Height, IdentifiedTransaction, NEWEST_PROTOCOL, Op,
+    Recovery, SecretKey, Transaction,
 };
 
 /// The delay before an enrolment that has not taken effect is signed anew.
@@ -174,18 +175,33 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let key = is_due.then(|| self.log.key_to_enrol(&cx.directory, &mut step.effects)).flatten();
         let Some(key) = key.filter(|key| record.may_rejoin_at_ms(&key.public()) <= now_ms) else { return };
         let action = Action::Enrol { group, epoch, log: self.log.head().id };
-        let transaction = Transaction {
-            chain: cx.members.instance().chain,
-            signer: Account(key.public()),
-            salt: 0,
-            expires_at_ms: now_ms
-                .saturating_add(ENROLMENT_LIFETIME_MS.min(cx.ledger.parameters().max_tx_lifetime_ms / 2)),
-            checks: Vec::new(),
-            ops: vec![Op::Approve { change: Change { version: 0, kind: ChangeKind::Action(action) } }],
-        };
-        step.effects.enrolment = Some(Box::new(transaction.sign(&key).into()));
+        step.effects.enrolment = Some(root_transaction(cx, step.now, &key, action, ENROLMENT_LIFETIME_MS));
         self.boundary.enrolled = Some((epoch, step.now.tick));
     }
+}
+
+/// Signs a validator's own request to the root group.
+pub(super) fn root_transaction<S: Store>(
+    cx: &Context<S>,
+    now: Now,
+    key: &SecretKey,
+    action: Action,
+    lifetime_ms: u64,
+) -> Box<IdentifiedTransaction> {
+    // The median of a pair's clocks is the slower one, which may be that of the failed member.
+    let own_ms = cx.members.view().map_or(0, |_| now.wall_ms);
+    let transaction = Transaction {
+        chain: cx.members.instance().chain,
+        signer: Account(key.public()),
+        salt: 0,
+        expires_at_ms: cx
+            .clock_ms(now)
+            .max(own_ms)
+            .saturating_add(lifetime_ms.min(cx.ledger.parameters().max_tx_lifetime_ms / 2)),
+        checks: Vec::new(),
+        ops: vec![Op::Approve { change: Change { version: 0, kind: ChangeKind::Action(action) } }],
+    };
+    Box::new(transaction.sign(key).into())
 }
 
 /// Recovery.

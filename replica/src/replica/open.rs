@@ -14,12 +14,10 @@ use crate::signing::{Credentials, Records, SigningLog};
 use crate::verify::MessageVerifier;
 use std::sync::Arc;
 use witan_consensus::engine::{Engine, Outputs, Seq, Setup};
-use witan_consensus::hotstuff::HotStuff;
-use witan_consensus::pbft::Pbft;
-use witan_consensus::raft::Raft;
+use witan_consensus::with_engine;
 use witan_ledger::configuration::Terms;
 use witan_ledger::{Directory, EpochRecord, Ledger, LedgerError, Limits, Store};
-use witan_types::{EngineKind, Epoch, Genesis, GroupId, Height, Scheme};
+use witan_types::{Epoch, Genesis, GroupId, Height, Scheme};
 
 /// The configuration and persisted state that a replica opens with.
 #[derive(Debug)]
@@ -110,11 +108,7 @@ fn open_any<S: Store + Send + 'static>(
     now: Now,
     signing: Signing,
 ) -> Result<Opened, LedgerError> {
-    match signing.first_terms(open.genesis, open.group)?.record.engine {
-        EngineKind::HotStuff => open_with::<HotStuff, S>(open, now, signing),
-        EngineKind::Pbft => open_with::<Pbft, S>(open, now, signing),
-        EngineKind::Raft => open_with::<Raft, S>(open, now, signing),
-    }
+    with_engine!(signing.first_terms(open.genesis, open.group)?.record.engine, E => open_with::<E, S>(open, now, signing))
 }
 
 fn open_with<E: Engine + Send + 'static, S: Store + Send + 'static>(
@@ -220,6 +214,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             log,
             verifier,
             deferred: Deferred::default(),
+            views: Default::default(),
             boundary: Boundary { stable: sealed, seed, screens, keeps_head, ..Boundary::default() },
         };
         replica.pipeline.recover(&mut step, genesis_commit, batches);
@@ -257,7 +252,7 @@ impl Signing {
             Signing::FirstEpoch { .. } => None,
         };
         EpochRecord::first(genesis, group)
-            .map(Terms::first)
+            .map(|record| Terms::of_genesis(genesis, record))
             .or_else(added)
             .ok_or(LedgerError::UnknownGroup(group))
     }

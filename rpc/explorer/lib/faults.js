@@ -89,10 +89,10 @@ export function theory(kind, set, me) {
   const size = `${others} of ${validators.length} members remain without this node, and the quorum is ${quorum}`;
   const alone = !isMember ? `this node is not a member; ${others} of ${validators.length} members are running, and the quorum is ${quorum}` : size;
   // A group of this node alone goes on whatever happens to its links.
-  const single = isMember && quorum === 1;
+  const single = isMember && validators.length === 1;
   const goesOn = without || (single && all) ? true : kind.misses === "pace" ? (all ? undefined : false) : false;
   const self = kind.self === "halts" && single ? "follows" : kind.self;
-  const withstood = `it tolerates ${plural(maxFaulty, faults === "crash" ? "crash" : "Byzantine member", faults === "crash" ? "crashes" : "Byzantine members")}`;
+  const withstood = `it tolerates ${faults === "byzantine" ? plural(maxFaulty, "Byzantine member") : plural(maxFaulty, "crash", "crashes")}`;
   return { group, goesOn, self, quorum, left: others, size: alone, fork: `No, unless members are Byzantine: network, disk and clock faults alone never cause a fork. The group has ${validators.length} members, and ${withstood}.` };
 }
 

@@ -51,7 +51,7 @@ export function Judgement({ state, testid = "proof" }) {
     <strong>✓ verified in this browser</strong>
     <p>Valid as of block <${BlockRef} group=${verified.group} height=${verified.height} />, sealed by <b data-testid="seal-signers">${plural(verified.signers.length, "validator")}</b>${" "}
       (${listed(names)}) at ${date(verified.timeMs)}. ${verified.trust === "members"
-        ? "The block was sealed under Raft, so this holds only if none of its members is Byzantine."
+        ? "A crash-fault engine sealed it, so this holds only if none of the group's members is Byzantine."
         : "This holds unless more members are Byzantine than the engine tolerates."}</p>
     <p class="faint">Checked in ${Math.max(1, Math.round(tookMs))} ms: ${number(verified.signers.length)} signatures, and the Merkle path from the data shown to the sealed root.
       The trust anchor is the genesis with chain id <span class="mono whole">${network.get().chain}</span>. This node supplied it, and this browser computed its id:

@@ -66,8 +66,8 @@ export const Group = ({ id }) =>
 
 /** An engine with what its members may do wrong: whoever reads that a group runs it has to see what that trusts. */
 export const Engine = ({ engine, faults }) =>
-  html`<span class="engine">${engine} <${Badge} kind=${faults === "crash" ? "warn" : "plain"}
-    title=${faults === "crash" ? "tolerates only crash faults" : "tolerates Byzantine members"}>${faults}</${Badge}></span>`;
+  html`<span class="engine">${engine} <${Badge} kind=${faults === "byzantine" ? "plain" : "warn"}
+    title=${faults === "byzantine" ? "tolerates Byzantine members" : "tolerates only crash faults"}>${faults}</${Badge}></span>`;
 
 export function Card({ title, side, children, testid, wide = false }) {
   return html`<section class=${wide ? "card wide" : "card"} data-testid=${testid}>

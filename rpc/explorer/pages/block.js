@@ -64,7 +64,7 @@ export function Block({ about: [group, height] }) {
           ["Proposer", memberName(block, block.proposer)],
           ["Epoch", number(block.epoch)],
           epoch && ["Engine", html`<${Engine} ...${epoch} />`],
-          ["Tag", html`<span class="num" title="HotStuff's round, Raft's term, 0 under PBFT">${number(block.tag)}</span>`],
+          ["Tag", html`<span class="num" title="HotStuff's round, Raft's term, otherwise 0">${number(block.tag)}</span>`],
           ["Payload root", html`<${Name} of=${block.payloadRoot} />`],
         ]} />
       </${Card}>

@@ -31,7 +31,8 @@ function GroupConsensus({ one, explained }) {
   return html`<${Card} title=${html`<${Group} id=${one.group} />`} side=${html`<${Engine} ...${one} />`} testid=${`consensus-${one.group}`}>
     <${Steps} one=${one} />
     <${Facts} rows=${[
-      [one.engine === "raft" ? "Term" : "View", html`<span class="num">${number(one.view)}</span>`],
+      [{ raft: "Term", paxos: "Ballot" }[one.engine] ?? "View", html`<span class="num">${number(one.view)}</span>`],
+      one.viewMembers && ["Members of the view", listed(one.viewMembers.map((index) => memberName(one, index)))],
       ["Leader", one.leader === null ? html`<span class="bad-text">none</span>` : memberName(one, one.leader)],
       ["Timer", one.timerRunning ? html`<${Badge} kind="warn">running</${Badge}>` : html`<span class="faint">stopped: there is no work</span>`],
       explained?.nextTimeoutMs !== null && explained?.nextTimeoutMs !== undefined && ["Next timeout in", html`<span class="num">${span(explained.nextTimeoutMs)}</span>`],

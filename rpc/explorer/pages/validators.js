@@ -90,7 +90,7 @@ function GroupValidators({ group }) {
       <${Asked} state=${seals}>${(found) => html`<${Grid} group=${group} members=${set.validators} data=${found} proposers=${proposers} />`}</${Asked}></${Card}>
     <${Card} title="Members" side=${engine && html`<${Engine} engine=${engine} faults=${set.faults} />`}>
       <${Facts} rows=${[["Epoch", number(set.epoch)], ["Quorum", html`<span class="num" data-testid="quorum">${set.quorum} of ${set.validators.length}</span>`],
-        ["Tolerates", plural(set.maxFaulty, set.faults === "crash" ? "crashed member" : "Byzantine member", set.faults === "crash" ? "crashed members" : "Byzantine members")]]} />
+        ["Tolerates", plural(set.maxFaulty, set.faults === "byzantine" ? "Byzantine member" : "crashed member")]]} />
       <${Table} head=${["Index", "Name", "Connected", "In seals", "Signing key", "Node id"]} testid="members"
         rows=${set.validators.map((one) => [html`<span class="num">${one.index}</span>`, html`<b>${one.name}</b>`,
           one.connected ? html`<${Badge} kind="good">yes</${Badge}>` : html`<${Badge} kind="bad">no</${Badge}>`,

@@ -125,6 +125,9 @@ pub struct ConsensusStatusView {
     pub timed_out: Vec<ValidatorIndex>,
     /// Whether the view's timer is running. It runs only while work is pending.
     pub timer_running: bool,
+    /// Under primary-backup, the members of the current view: the leader and its backups.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub view_members: Option<Vec<ValidatorIndex>>,
 }
 
 /// A group's validator set: the result of `consensus_validators`.

@@ -87,6 +87,9 @@ pub struct GroupStatus {
     /// This node's part in the group. Absent on nodes that predate epochs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub standing: Option<super::Standing>,
+    /// The leader's name. `leader` is an index among the members of the epoch, which may differ from genesis.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader_name: Option<String>,
 }
 
 /// The progress of fetching a snapshot from peers.
@@ -153,8 +156,11 @@ pub struct Health {
 pub struct VersionView {
     /// The release version.
     pub version: String,
-    /// The supported engines.
+    /// The supported engines of protocol version 1, which every client can decode.
     pub engines: Vec<EngineKind>,
+    /// All supported engines. Absent means `engines`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub all_engines: Vec<EngineKind>,
     /// The newest supported protocol version. Absent means 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub protocol: Option<u32>,

@@ -70,7 +70,7 @@ pub struct LightBlockView {
     #[serde(with = "text")]
     #[schemars(with = "BlockId")]
     pub parent: BlockId,
-    /// Fixed at first proposal: HotStuff's round, Raft's term, 0 under PBFT.
+    /// Fixed at first proposal: HotStuff's round, Raft's term, otherwise 0.
     pub tag: u64,
     /// The group's epoch.
     pub epoch: Epoch,

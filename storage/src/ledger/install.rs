@@ -10,7 +10,7 @@ use super::{
 };
 use crate::error::StorageError;
 use crate::files::remove_if_present;
-use crate::formats::{EPOCH_LEDGER, MOVE_LEDGER, SNAPSHOT_LEDGER};
+use crate::formats::{EPOCH_LEDGER, FAILOVER_LEDGER, MOVE_LEDGER, SNAPSHOT_LEDGER};
 use crate::keys;
 use crate::options::{self, Shape};
 use rocksdb::{IngestExternalFileOptions, SstFileWriter, WriteBatch};
@@ -130,9 +130,12 @@ impl Installer<'_> {
     }
 
     fn add_entries(&mut self, entries: Vec<(Key, Entry)>) -> Result<(), StorageError> {
-        if entries.iter().any(|(key, _)| super::is_of_moves(key)) {
+        let format =
+            (entries.iter().any(|(key, entry)| super::is_of_failover(key, entry)).then_some(FAILOVER_LEDGER))
+                .or_else(|| entries.iter().any(|(key, _)| super::is_of_moves(key)).then_some(MOVE_LEDGER));
+        if let Some(format) = format {
             let (_floors, mut batch) = (self.store.trees.lock_floors(), WriteBatch::new());
-            self.store.instance.require_format(&mut batch, MOVE_LEDGER)?;
+            self.store.instance.require_format(&mut batch, format)?;
             self.store.instance.write(batch, false)?;
         }
         self.tree.add(&entries)?;

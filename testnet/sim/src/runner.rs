@@ -16,7 +16,7 @@ use std::sync::mpsc::channel;
 /// If the scenario is invalid.
 pub fn run(scenario: &Scenario) -> Result<Report, CannotRun> {
     scenario.check()?;
-    let mut world = World::new(scenario.clone());
+    let mut world = World::new(scenario.clone().with_view_service());
     // Report a panic as a violation, so that the seed and the preceding events are not lost.
     if let Err(panic) = catch_unwind(AssertUnwindSafe(|| world.run())) {
         world.record_result(Err(Failure { promise: Promise::NoPanic, what: panic_message(panic.as_ref()) }));

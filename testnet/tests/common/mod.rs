@@ -1,7 +1,7 @@
 //! Shared helpers for the simulator tests.
 
 use std::num::NonZero;
-use witan_testnet::sim::{Report, Scenario, run_all};
+use witan_testnet::sim::{Report, Scenario, Total, run_all};
 
 /// Returns every run of a sweep, or every Nth with `WITAN_TEST_SAMPLE=N`, which the shorter test tiers set.
 pub(crate) fn sample<T>(runs: impl IntoIterator<Item = T>) -> Vec<T> {
@@ -21,5 +21,26 @@ pub(crate) fn hold_every_promise(scenarios: Vec<Scenario>) -> Vec<Report> {
     let bad = |report: &&Report| report.violation.is_some() || !report.counts;
     let bad: Vec<String> = reports.iter().filter(bad).map(Report::to_string).collect();
     assert!(bad.is_empty(), "{} of {count} runs are not as they should be:\n{}", bad.len(), bad.join("\n\n"));
+    reports
+}
+
+/// Runs the seeds `FIRST..LAST` of an environment variable, or the default ones, and prints each failure as it occurs.
+pub(crate) fn campaign(variable: &str, default: &str, scenario: fn(u64) -> Scenario) -> Vec<Report> {
+    let seeds = std::env::var(variable).unwrap_or_else(|_| default.into());
+    let (first, last) = seeds.split_once("..").unwrap_or_else(|| panic!("{variable} must be FIRST..LAST"));
+    let seeds = first.parse().unwrap()..=last.parse().unwrap();
+    let threads = std::thread::available_parallelism().map_or(1, NonZero::get);
+    let (mut total, mut reports, started) = (Total::default(), Vec::new(), std::time::Instant::now());
+    run_all(seeds.map(scenario), threads, &mut |report| {
+        if report.violation.is_some() || !report.counts {
+            println!("{report}\n");
+        }
+        total.add(&report);
+        reports.push(report);
+    })
+    .unwrap();
+    total.took(started.elapsed());
+    println!("{total}");
+    assert!(total.is_good());
     reports
 }

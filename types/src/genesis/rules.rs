@@ -86,13 +86,24 @@ impl Genesis {
         let is_listed_right = ascending && (2..=MAX_GROUPS).contains(&self.groups.len());
         let list = (!is_listed_right).then(|| ("groups".into(), GenesisError::Groups));
         let all = || self.groups.iter().enumerate();
-        let raft = all().filter(|(_, group)| group.engine == EngineKind::Raft && !self.permissioned).map(
-            |(index, group)| (format!("groups[{index}].engine"), GenesisError::RaftNeedsPermission(group.id)),
-        );
+        let engines = all().filter_map(|(index, group)| {
+            Some((format!("groups[{index}].engine"), self.engine_error(group)?))
+        });
         let members = all()
             .filter(|(_, group)| !self.has_members(group))
             .map(|(index, group)| (format!("groups[{index}].members"), GenesisError::Members(group.id)));
-        list.into_iter().chain(raft).chain(members)
+        list.into_iter().chain(engines).chain(members)
+    }
+
+    fn engine_error(&self, group: &GenesisGroup) -> Option<GenesisError> {
+        match group.engine {
+            engine if engine.has_views() && group.id == GroupId::ROOT => {
+                Some(GenesisError::RootEngine(engine))
+            }
+            engine if self.permissioned || !engine.faults().trusts_members() => None,
+            EngineKind::Raft => Some(GenesisError::RaftNeedsPermission(group.id)),
+            engine => Some(GenesisError::NeedsPermission(group.id, engine)),
+        }
     }
 
     fn has_members(&self, group: &GenesisGroup) -> bool {

@@ -212,9 +212,12 @@ fn engines_are_known_by_name_and_by_whether_their_members_are_trusted() {
         assert_eq!(engine.to_string().parse(), Ok(engine));
         assert_eq!(serde_json::to_value(engine).unwrap(), engine.to_string());
     }
-    let why = "paxos".parse::<EngineKind>().unwrap_err().to_string();
-    assert_eq!(why, "unknown engine \"paxos\": expected hotstuff, pbft or raft");
-    assert_eq!(EngineKind::ALL.map(EngineKind::label), ["hotstuff", "pbft", "raft (crash)"]);
+    let why = "zab".parse::<EngineKind>().unwrap_err().to_string();
+    assert_eq!(why, "unknown engine \"zab\": expected hotstuff, pbft, raft, paxos or primary-backup");
+    assert_eq!(
+        EngineKind::ALL.map(EngineKind::label),
+        ["hotstuff", "pbft", "raft (crash)", "paxos (crash)", "primary-backup (crash-failover)"]
+    );
     assert_eq!(serde_json::to_value(EngineKind::Raft.faults()).unwrap(), "crash");
     assert_eq!(serde_json::to_value(EngineKind::Pbft.faults()).unwrap(), "byzantine");
 }
@@ -337,4 +340,20 @@ fn a_name_of_a_validator_has_at_most_64_bytes() {
     };
     assert_eq!(named(64), Ok(()));
     assert_eq!(named(65), Err(GenesisError::Name("n".repeat(65))));
+}
+
+#[test]
+fn crash_fault_engines_need_permission_and_the_root_group_needs_no_view_service() {
+    let with = |group: usize, engine, permissioned| {
+        verdict(|it| (it.groups[group].engine, it.permissioned) = (engine, permissioned))
+    };
+    for engine in [EngineKind::Paxos, EngineKind::PrimaryBackup] {
+        assert_eq!(with(1, engine, true), Ok(()));
+        assert_eq!(with(1, engine, false), Err(GenesisError::NeedsPermission(GroupId(1), engine)));
+    }
+    assert_eq!(with(0, EngineKind::Paxos, true), Ok(()));
+    assert_eq!(
+        with(0, EngineKind::PrimaryBackup, true),
+        Err(GenesisError::RootEngine(EngineKind::PrimaryBackup))
+    );
 }

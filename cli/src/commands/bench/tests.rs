@@ -24,9 +24,9 @@ fn engines_come_in_a_list_or_one_by_one_in_the_order_given() {
     ] {
         assert_eq!(args(line).engines(), expected, "{line:?}");
     }
-    for wrong in ["paxos", "raft,", "", "raft;pbft"] {
+    for wrong in ["zab", "raft,", "", "raft;pbft"] {
         let error = Command::try_parse_from(["bench", "-e", wrong]).unwrap_err().to_string();
-        assert!(error.contains("hotstuff, pbft or raft"), "{error}");
+        assert!(error.contains("hotstuff, pbft, raft, paxos or primary-backup"), "{error}");
     }
 }
 

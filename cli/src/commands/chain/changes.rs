@@ -18,7 +18,7 @@ pub(super) enum What {
     /// Change a group's consensus engine, keeping its data
     #[command(after_help = "Example:\n  witan chain set-engine --group 1 pbft --from operator.key")]
     SetEngine {
-        /// New engine: hotstuff, pbft or raft (permissioned networks only)
+        /// New engine: hotstuff, pbft, or on a permissioned network raft, paxos or primary-backup
         engine: EngineKind,
         #[command(flatten)]
         options: Options,

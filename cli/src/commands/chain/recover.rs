@@ -110,6 +110,16 @@ fn prepare(
             node.name
         )));
     }
+    // Its failover could seal further blocks before the recovery takes effect.
+    let survivor =
+        hosts.iter().find(|(node, hosted)| hosted.height > 0 && hosted.voters.contains(&node.name));
+    if let Some((node, _)) = survivor.filter(|_| latest.engine.has_views()) {
+        return Err(CliError::failed(format!(
+            "refused: {} is a current replica of group {group}, and takes over once the root group has a quorum. To recover \
+             without it, stop it first",
+            node.name
+        )));
+    }
     let (holder, base) = hosts.iter().max_by_key(|(_, hosted)| hosted.sealed_height).ok_or_else(|| {
         CliError::failed(format!(
             "no responding node hosts group {group}: start one that has its ledger or a snapshot"

@@ -139,7 +139,12 @@ fn of_silent(groups: &[GroupFacts], silent: &[&Answer], answers: &[Answer]) -> S
     let hit = |facts: &&GroupFacts| left(facts) < facts.members.len();
     let dead: Vec<&GroupFacts> =
         groups.iter().filter(hit).filter(|facts| left(facts) < facts.quorum).collect();
+    let mut findings = answers.iter().filter_map(|it| it.explanation.as_ref()).flat_map(|it| &it.findings);
     let consequence = match dead.as_slice() {
+        // Only the nodes know the view of a primary-backup shard.
+        [] if findings.any(|it| ["NO_CURRENT_REPLICA", "AWAITING_VIEW"].contains(&it.reason.as_str())) => {
+            String::new()
+        }
         [] => {
             let spare = groups.iter().filter(hit).map(|facts| left(facts) - facts.quorum).min();
             match spare {

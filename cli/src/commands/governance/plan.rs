@@ -10,8 +10,8 @@ use witan_ledger::directory::Validator;
 use witan_rpc::{MembershipView, ValidatorEntry, ValidatorState};
 use witan_types::genesis::GenesisValidator;
 use witan_types::{
-    Action, Change, ChangeKind, Committee, EngineKind, FIRST_PROTOCOL, FaultModel, GroupId, Hash,
-    SlotAssignment, ValidatorIndex, Wire as _,
+    Action, Change, ChangeKind, Committee, EngineKind, FIRST_PROTOCOL, GroupId, Hash, SlotAssignment,
+    ValidatorIndex, Wire as _,
 };
 
 /// A change, with what it does to each group.
@@ -60,7 +60,7 @@ impl Shape {
     }
 
     fn describe(&self) -> String {
-        let faults = if self.engine.faults() == FaultModel::Crash { "crashed" } else { "Byzantine" };
+        let faults = if self.engine.faults().trusts_members() { "crashed" } else { "Byzantine" };
         format!("{} on {}; tolerates {} {faults}", self.engine, self.members.join(" "), self.tolerates)
     }
 }
@@ -162,10 +162,11 @@ impl Plan {
             view.validators.iter().any(|it| it.validator.key == member.validator.key && it.votes)
         };
         let live = self.roster.members(group).filter(votes).count();
-        if live < shape.quorum {
+        // A primary-backup shard makes its first block with all members.
+        let needed = if engine.has_views() { shape.members.len() } else { shape.quorum };
+        if live < needed {
             return Err(CliError::failed(format!(
-                "refused: shard {group} would need {} voting members and have {live}. Start the others first",
-                shape.quorum
+                "refused: shard {group} would need {needed} voting members and have {live}. Start the others first"
             )));
         }
         self.notes.push(format!("It runs {}.", shape.describe()));
@@ -189,7 +190,7 @@ impl Plan {
                     down.join(", ")
                 )));
             }
-            if after.engine.faults() == FaultModel::Crash && before.engine.faults() != FaultModel::Crash {
+            if after.engine.faults().trusts_members() && !before.engine.faults().trusts_members() {
                 self.notes.push(format!(
                     "One Byzantine member could then corrupt group {group} and forge its proofs."
                 ));
@@ -279,6 +280,7 @@ pub(in crate::commands) fn describe_action(action: &Action, validators: &[Valida
             format!("{} follower {node}", if *allowed { "allow" } else { "revoke" })
         }
         Action::Enrol { group, .. } => format!("request a vote in group {group}"),
+        Action::Suspect { group, view, .. } => format!("end view {view} of group {group}"),
         Action::MoveSlots { ranges } | Action::Rebalance { ranges, .. } => {
             format!("move slots: {}", describe_ranges(ranges))
         }

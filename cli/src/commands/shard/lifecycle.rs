@@ -20,19 +20,20 @@ pub(super) async fn add(
     let nodes = Nodes::find(context)?;
     let node = nodes.best(context).await?;
     let (layout, view) = (Layout::of(&node).await?, &node.view);
+    let engine = engine.or(view.groups.last().map(|newest| newest.engine)).unwrap_or(EngineKind::HotStuff);
     let places: BTreeSet<_> = match members {
-        [] => view
-            .validators
-            .iter()
-            .filter(|it| it.state != ValidatorState::Leaving)
-            .map(|it| it.place)
-            .collect(),
+        [] => {
+            let mut all: Vec<_> =
+                view.validators.iter().filter(|it| it.state != ValidatorState::Leaving).collect();
+            // Stable, so that all operators arrive at the same pair.
+            all.sort_by_key(|it| it.groups.len());
+            all.iter().take(if engine.has_views() { 2 } else { all.len() }).map(|it| it.place).collect()
+        }
         names => names
             .iter()
             .map(|name| Ok(validator::find(view, name)?.place))
             .collect::<Result<_, CliError>>()?,
     };
-    let engine = engine.or(view.groups.last().map(|newest| newest.engine)).unwrap_or(EngineKind::HotStuff);
     let group = layout.moves.next_group;
     let action = Action::AddShard { group, engine, places: places.into_iter().collect() };
     let report = enact(&nodes, (&node, &layout), action, options, context).await?;

@@ -47,9 +47,7 @@ impl Pace {
         (self.height, self.at) = (Some(height), Instant::now());
         let per_second = transactions / elapsed.as_secs_f64().max(0.001);
         let group = report.status.iter().flat_map(|status| &status.groups).find(|group| group.group == shard);
-        let leader = group
-            .and_then(|group| group.leader)
-            .and_then(|leader| network.description().member(shard, leader));
+        let leader = group.and_then(|group| network.description().leader(group));
         let leader = leader.unwrap_or("-");
         let sealed = group.map_or(0, |group| group.sealed_height);
         format!(

@@ -80,7 +80,7 @@ fn status_rows(report: &NodeReport, description: &Description) -> Vec<[String; 1
         return vec![[report.name.clone(), pid, group, height, sealed, view, leader, peers, mempool, state]];
     };
     let state = if status.ready { "ready".into() } else { status.reasons.join(" ") };
-    let leader = |group: &GroupStatus| description.member(group.group, group.leader?).map(str::to_owned);
+    let leader = |group: &GroupStatus| description.leader(group).map(str::to_owned);
     let row = |group: &GroupStatus| {
         [
             report.name.clone(),

@@ -23,12 +23,15 @@ Example:
   witan testnet up --reset --seed 1    Start over, with the same keys every time
   witan testnet up -n 7 --name seven --port-base 0 -d
   witan testnet up -e raft --permissioned
+  witan testnet up -e primary-backup --permissioned
   witan testnet up -s 4 --group-engines 2=pbft
   witan testnet up -n 8 -s 2 --group-nodes 1=n0+n1+n2+n3,2=n4+n5+n6+n7
   witan testnet up --link delay=40ms,jitter=5ms,loss=1%
 
 Node i uses three ports (P2P, RPC, metrics), starting at --port-base + 10 * i. An existing network keeps its ports;
 --port-base moves it only if they are taken, for example by the network that it was copied from.
+
+With primary-backup, the root group runs paxos and each shard gets two validators. The others are spares.
 
 A permissioned genesis lists the validators and a few spare followers for `witan testnet add`.
 
@@ -41,7 +44,7 @@ pub(super) struct Args {
     /// Number of validators [default: 4]
     #[arg(long, short = 'n', value_name = "COUNT")]
     nodes: Option<usize>,
-    /// Consensus engine: hotstuff, pbft or raft [default: hotstuff]
+    /// Consensus engine: hotstuff, pbft, raft, paxos or primary-backup [default: hotstuff]
     #[arg(long, short)]
     engine: Option<EngineKind>,
     /// Number of shards, each a consensus group with its own chain [default: 1]
@@ -50,10 +53,10 @@ pub(super) struct Args {
     /// Engines of individual groups, such as root=pbft,2=hotstuff
     #[arg(long, value_name = "GROUP=ENGINE,..", value_delimiter = ',', value_parser = group_engine)]
     group_engines: Vec<(GroupId, EngineKind)>,
-    /// Members of individual groups, such as 1=n0+n1+n2+n3 [default: all validators]
+    /// Members of individual groups, such as 1=n0+n1+n2+n3 [default: all validators, or two for primary-backup]
     #[arg(long, value_name = "GROUP=NODE+..,..", value_delimiter = ',', value_parser = group_nodes)]
     group_nodes: Vec<(GroupId, Vec<u16>)>,
-    /// Admit only nodes listed in genesis; required for raft, which is not BFT
+    /// Admit only nodes listed in genesis; required for the engines that are not BFT
     #[arg(long)]
     permissioned: bool,
     /// Minimum time between blocks, such as 200ms [default: 0]
@@ -135,6 +138,7 @@ impl Args {
             accounts: self.accounts.unwrap_or(defaults.accounts),
             permissioned: self.permissioned,
         }
+        .with_replica_pairs()
     }
 
     /// Options that only a new network can take.
@@ -161,7 +165,9 @@ impl Args {
         let validators = description.nodes.iter().filter(|node| node.validator).count();
         let wanted = |group: GroupId| {
             let named = self.group_engines.iter().rev().find(|(named, _)| *named == group);
-            named.map(|(_, engine)| *engine).or(self.engine)
+            named
+                .map(|(_, engine)| *engine)
+                .or(self.engine.map(|it| if group == GroupId::ROOT { it.for_root() } else { it }))
         };
         let wrong_size = self.nodes.is_some_and(|nodes| nodes != validators);
         let other = |group: &GroupEntry| wanted(GroupId(group.id)).is_some_and(|it| it != group.engine);

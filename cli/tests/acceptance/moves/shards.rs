@@ -224,23 +224,27 @@ fn stored_homes_of_protocol_3_open_finish_their_move_and_replay_from_genesis() {
         json(&testnet, "testnet up --detach --port-base 0").await;
         testnet.network.refresh().unwrap();
         reaches(&testnet, "n0", 3, MoveState::Done).await;
-        json(&testnet, "testnet add --sync blocks").await;
-        json(&testnet, "testnet add --sync snapshot").await;
-        testnet.network.refresh().unwrap();
-        for name in testnet.names() {
-            for key in ["first", "second", "third"] {
-                until(&format!("{name} has {key}"), async || {
-                    let value =
-                        testnet.client(&name).state(key.as_bytes(), At::Latest, false).await.ok()?.value;
-                    (text_of(value).as_deref() == Some("kept")).then_some(())
-                })
-                .await;
-            }
-        }
+        old_and_new_nodes_have_the_stored_keys(&mut testnet).await;
         let moves = json(&testnet, "shard moves").await;
         assert_eq!(
             (&moves["shards"], &moves["rebalancer"]["maxSlots"]),
             (&json!([{"group": 1, "stage": "retired"}]), &json!(128))
         );
     });
+}
+
+/// Adds one node that replays a fixture from genesis and one that syncs its state.
+pub(super) async fn old_and_new_nodes_have_the_stored_keys(testnet: &mut Testnet) {
+    json(testnet, "testnet add --sync blocks").await;
+    json(testnet, "testnet add --sync snapshot").await;
+    testnet.network.refresh().unwrap();
+    for name in testnet.names() {
+        for key in ["first", "second", "third"] {
+            until(&format!("{name} has {key}"), async || {
+                let value = testnet.client(&name).state(key.as_bytes(), At::Latest, false).await.ok()?.value;
+                (text_of(value).as_deref() == Some("kept")).then_some(())
+            })
+            .await;
+        }
+    }
 }

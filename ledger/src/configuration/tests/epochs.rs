@@ -1,5 +1,7 @@
 //! Epoch changes: who may ask for one, when it starts, and what other groups accept afterwards.
 
+mod views;
+
 use super::*;
 use crate::configuration::{Certificate, GroupRecord};
 use witan_types::genesis::GenesisValidator;

@@ -31,8 +31,7 @@ pub(crate) fn standing_of(status: &GroupStatus) -> Standing {
 
 /// The names of a group's joiners that have not enrolled.
 pub(super) fn awaited(directory: &Directory, group: GroupId) -> Vec<String> {
-    let is_awaited =
-        |member: &&Member| directory.record(group).is_some_and(|record| record.next_log(member).is_none());
+    let is_awaited = |member: &&Member| directory.next_log(group, member).is_none();
     directory.roster().members(group).filter(is_awaited).map(|member| Validator::from(member).name).collect()
 }
 
@@ -52,13 +51,22 @@ impl NodeBackend {
             let peer = peers.iter().find(|peer| peer.node == it.node);
             let groups: Vec<GroupId> = directory
                 .groups()
-                .filter(|(_, entry)| entry.members.contains(it))
+                .filter(|(id, entry)| {
+                    entry.members.contains(it) && directory.serving_nodes(*id).contains(&it.node)
+                })
                 .map(|(id, _)| id)
                 .collect();
             let mut wanted = roster.groups.iter().filter(|plan| plan.places.contains(&it.place));
             let state = match roster.validators.iter().any(|member| Validator::from(member) == *it) {
                 false => ValidatorState::Leaving,
-                true if wanted.all(|plan| groups.contains(&plan.group)) => ValidatorState::Active,
+                // A view may have taken its seat.
+                true if wanted.all(|plan| {
+                    groups.contains(&plan.group)
+                        || (plan.engine.has_views() && groups.contains(&GroupId::ROOT))
+                }) =>
+                {
+                    ValidatorState::Active
+                }
                 true => ValidatorState::Joining,
             };
             ValidatorEntry {
@@ -95,7 +103,7 @@ impl NodeBackend {
 
     fn group_membership(&self, directory: &Directory, group: GroupId) -> Option<GroupMembership> {
         let (record, roster) = (directory.record(group)?, directory.roster());
-        let latest = &record.terms.record;
+        let latest = &directory.seated(&record.terms).record;
         let is_as_planned = roster.members(group).eq(&latest.members)
             && roster.plan(group).is_some_and(|plan| plan.engine == latest.engine)
             && roster.protocol == record.terms.protocol;

@@ -71,8 +71,8 @@ impl NodeBackend {
             state_root: root(latest.height),
             sealed_height,
             sealed_state_root: root(sealed_height),
-            view: status.consensus.as_ref().map_or(0, |consensus| consensus.view),
-            leader: status.consensus.as_ref().and_then(|consensus| consensus.leader),
+            view: view_of(status).0,
+            leader: view_of(status).1,
             validators: status.epoch.members.len(),
             connected_validators: status.connected_validators.len(),
             mempool: status.mempool_count,
@@ -81,6 +81,9 @@ impl NodeBackend {
             state_sync: progress.map(state_sync_view),
             epoch: Some(status.epoch.epoch),
             standing: Some(super::membership::standing_of(status)),
+            leader_name: view_of(status)
+                .1
+                .and_then(|it| Some(status.epoch.members.get(it.at())?.name.clone())),
         })
     }
 
@@ -133,8 +136,8 @@ impl NodeBackend {
             engine: status.engine,
             faults: status.engine.faults(),
             epoch: status.epoch.epoch,
-            view: consensus.map_or(0, |consensus| consensus.view),
-            leader: consensus.and_then(|consensus| consensus.leader),
+            view: view_of(status).0,
+            leader: view_of(status).1,
             decided_height: consensus.map_or(status.tip.height, |consensus| consensus.decided),
             certified_height: consensus.map_or(status.tip.height, |consensus| consensus.certified),
             executed_height: status.tip.height,
@@ -142,6 +145,7 @@ impl NodeBackend {
             consecutive_timeouts: consensus.map_or(0, |consensus| consensus.consecutive_timeouts),
             timed_out: consensus.map(|consensus| consensus.timed_out.clone()).unwrap_or_default(),
             timer_running: consensus.is_some_and(|consensus| consensus.timer_running),
+            view_members: status.view.map(|view| view.members.iter().collect()),
         })
     }
 
@@ -176,6 +180,12 @@ impl NodeBackend {
             validators: validators.collect(),
         })
     }
+}
+
+/// A group's view and leader. Under primary-backup a node knows them without running the engine.
+pub(super) fn view_of(status: &witan_replica::GroupStatus) -> (u64, Option<ValidatorIndex>) {
+    let own = status.consensus.as_ref().map(|consensus| (consensus.view, consensus.leader));
+    status.view.map(|view| (view.number, Some(view.primary))).or(own).unwrap_or((0, None))
 }
 
 fn is_syncing(view: &View) -> bool {

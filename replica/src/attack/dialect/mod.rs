@@ -1,8 +1,7 @@
-//! Engine-specific message forgery. A new engine needs a file here and an arm in [`forger`].
+//! Engine-specific message forgery. Only an engine that signs messages needs a file here.
 
 mod hotstuff;
 mod pbft;
-mod raft;
 
 use super::{Chance, Signer};
 use std::fmt::Debug;
@@ -12,7 +11,7 @@ use witan_consensus::engine::Engine;
 use witan_consensus::fetch::Blocks;
 use witan_consensus::hotstuff::HotStuff;
 use witan_consensus::pbft::Pbft;
-use witan_consensus::raft::Raft;
+use witan_consensus::with_engine;
 use witan_types::{Block, EngineKind, Hash, Height, Wire};
 
 /// Returns the message forger for an engine.
@@ -20,7 +19,7 @@ pub(super) fn forger(engine: EngineKind) -> &'static dyn Forger {
     match engine {
         EngineKind::HotStuff => &Erased::<HotStuff>(PhantomData),
         EngineKind::Pbft => &Erased::<Pbft>(PhantomData),
-        EngineKind::Raft => &Erased::<Raft>(PhantomData),
+        _ => with_engine!(engine, E => &Unsigned::<E>(PhantomData)),
     }
 }
 
@@ -77,6 +76,28 @@ impl<E: Dialect + 'static> Forger for Erased<E> {
     fn misleading(&self, bytes: &[u8], chance: &mut dyn Chance) -> Option<Vec<u8>> {
         let message = E::Message::decode(bytes).ok()?;
         E::misleading(&message, chance).map(|message| message.encode())
+    }
+}
+
+/// The forger of an engine that trusts its members. Nothing is forged, but proposals may be withheld.
+#[derive(Debug)]
+struct Unsigned<E>(PhantomData<fn() -> E>);
+
+impl<E: Engine> Forger for Unsigned<E> {
+    fn is_proposal(&self, bytes: &[u8]) -> bool {
+        E::Message::decode(bytes).is_ok_and(|message| !E::blocks(&message).is_empty())
+    }
+
+    fn conflicting(&self, _: &[u8], _: Signer<'_>) -> Option<Vec<u8>> {
+        None
+    }
+
+    fn changed(&self, _: &[u8], _: Change<'_>, _: Signer<'_>) -> Option<Vec<u8>> {
+        None
+    }
+
+    fn misleading(&self, _: &[u8], _: &mut dyn Chance) -> Option<Vec<u8>> {
+        None
     }
 }
 

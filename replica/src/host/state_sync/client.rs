@@ -225,7 +225,7 @@ impl StateSync {
                 let peers = self.peers.iter().filter(|(node, _)| nodes.contains(node) == of_members);
                 peers.filter_map(|(_, peer)| peer.holding(*group)).collect()
             };
-            let max_faulty = self.directory.group(*group).map_or(0, |entry| entry.committee.max_faulty());
+            let max_faulty = self.directory.group(*group).map_or(0, |entry| entry.committee.max_doubted());
             let claims = Claims { members: holdings(true), others: holdings(false), max_faulty };
             state.need = state.lag.observe(now, sealed, &claims, self.policy);
             state.retained.take_if(|_| state.lag.gap.is_some_and(|gap| gap <= CAUGHT_UP));

@@ -61,6 +61,7 @@ fn standing(view: u64) -> ConsensusStatusView {
         consecutive_timeouts: 0,
         timed_out: Vec::new(),
         timer_running: true,
+        view_members: None,
     }
 }
 

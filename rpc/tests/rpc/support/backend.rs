@@ -58,6 +58,7 @@ impl Backend for FakeNode {
             mempool: 0,
             syncing: false,
             oldest_height: 0,
+            leader_name: None,
             state_sync: None,
             epoch: None,
             standing: None,
@@ -77,7 +78,12 @@ impl Backend for FakeNode {
     }
 
     fn version(&self) -> VersionView {
-        VersionView { version: "0.1.0".into(), engines: vec![EngineKind::HotStuff], protocol: None }
+        VersionView {
+            version: "0.1.0".into(),
+            engines: vec![EngineKind::HotStuff],
+            all_engines: Vec::new(),
+            protocol: None,
+        }
     }
 
     fn genesis(&self) -> GenesisView {
@@ -418,6 +424,7 @@ impl Backend for FakeNode {
             consecutive_timeouts: 0,
             timed_out: Vec::new(),
             timer_running: false,
+            view_members: None,
         })
     }
 

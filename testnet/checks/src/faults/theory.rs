@@ -189,7 +189,9 @@ impl FaultState<'_> {
             .collect();
         let together = self.reach.largest_together(&honest);
         let (byzantine, silent) = (of_group(&self.byzantine), of_group(&self.silent));
-        let (progress, why) = if together.len() >= quorum {
+        let (progress, why) = if group.engine.has_views() && together.len() < group.places.len() {
+            self.failover(group)
+        } else if together.len() >= quorum {
             self.progress(group, &together, byzantine + silent)
         } else if together.len() + byzantine >= quorum {
             (
@@ -205,11 +207,8 @@ impl FaultState<'_> {
                 format!("only {} members are connected, and {quorum} are needed", together.len()),
             )
         };
-        let forks = match group.engine.faults() {
-            FaultModel::Crash if byzantine > 0 => Forks::Possible,
-            FaultModel::Byzantine if byzantine > max_faulty => Forks::Possible,
-            FaultModel::Crash | FaultModel::Byzantine => Forks::Never,
-        };
+        let tolerated = if group.engine.faults().trusts_members() { 0 } else { max_faulty };
+        let forks = if byzantine > tolerated { Forks::Possible } else { Forks::Never };
         GroupTheory {
             group: group.group,
             engine: group.engine,
@@ -221,6 +220,29 @@ impl FaultState<'_> {
             forks,
             why,
         }
+    }
+
+    /// Predicts the progress of a primary-backup shard that misses a member. An earlier view change may have replaced that
+    /// member, so a halt is certain only without any other validator.
+    fn failover(&self, group: &Members) -> (Progress, String) {
+        let all: Vec<u16> = (0..self.setting.nodes).collect();
+        let unlisted = Members { group: GroupId::ROOT, engine: group.engine.for_root(), places: all };
+        let root = self.setting.groups.iter().find(|it| it.group == GroupId::ROOT).unwrap_or(&unlisted);
+        let running: Vec<u16> = root.places.iter().copied().filter(|it| !self.silent.contains(it)).collect();
+        let connected = self.reach.largest_together(&running);
+        let (progress, why) = if running.is_empty() {
+            (Progress::Halts, "no member runs")
+        } else if connected.len() < committee(root).quorum() {
+            (Progress::MayHalt, "a block needs every member, and the root group has no quorum to remove one")
+        } else if group.places.iter().any(|member| connected.contains(member)) {
+            (Progress::GoesOnSlowly, "the root group removes the unreachable members after a timeout")
+        } else {
+            (
+                Progress::MayHalt,
+                "no member reaches the root group, so only a spare that took over earlier can continue",
+            )
+        };
+        (progress, why.into())
     }
 
     /// Predicts the progress of a group that has an honest, connected quorum.
@@ -344,7 +366,12 @@ impl fmt::Display for Progress {
 impl fmt::Display for GroupTheory {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let GroupTheory { group, engine, members, quorum, progress, why, .. } = self;
-        write!(f, "group {group} ({engine}, quorum {quorum} of {members}) {progress}: {why}. ")?;
+        let size = if engine.has_views() {
+            format!("{members} members")
+        } else {
+            format!("quorum {quorum} of {members}")
+        };
+        write!(f, "group {group} ({engine}, {size}) {progress}: {why}. ")?;
         match (self.forks, engine.faults()) {
             (Forks::Never, FaultModel::Byzantine) => {
                 write!(
@@ -353,11 +380,11 @@ impl fmt::Display for GroupTheory {
                     self.max_faulty
                 )
             }
-            (Forks::Never, FaultModel::Crash) => f.write_str("It cannot fork without Byzantine members."),
+            (Forks::Never, _) => f.write_str("It cannot fork without Byzantine members."),
             (Forks::Possible, FaultModel::Byzantine) => {
                 write!(f, "It MAY FORK: Byzantine members exceed the tolerance of {}.", self.max_faulty)
             }
-            (Forks::Possible, FaultModel::Crash) => {
+            (Forks::Possible, _) => {
                 f.write_str("It MAY FORK: its engine does not tolerate Byzantine members.")
             }
         }

@@ -147,8 +147,7 @@ impl Stage {
         let mut views: BTreeMap<GroupId, (u64, u16)> = BTreeMap::new();
         for status in reports.iter().filter_map(|report| report.status.as_ref()) {
             for group in status.groups.iter().filter(|group| asked.contains(&group.group)) {
-                let leader =
-                    group.leader.and_then(|index| self.network.description().member(group.group, index));
+                let leader = self.network.description().leader(group);
                 let index = leader.and_then(|name| self.index_of(name));
                 // The node in the highest view has the most recent information.
                 if let Some(index) =

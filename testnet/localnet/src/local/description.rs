@@ -117,10 +117,15 @@ pub(super) fn lock(folder: &Path) -> Result<DescriptionLock, LocalError> {
 }
 
 impl Description {
-    /// Returns the name of the member at an index of a group's committee.
+    /// Returns the name of the member at an index of a group's first committee.
     pub fn member(&self, group: GroupId, index: ValidatorIndex) -> Option<&str> {
         let group = self.groups.iter().find(|entry| entry.id == group.0)?;
         group.validators.get(usize::from(index.0)).map(String::as_str)
+    }
+
+    /// Returns the name of a group's leader. Nodes that predate epochs report only its index.
+    pub fn leader<'a>(&'a self, status: &'a witan_rpc::GroupStatus) -> Option<&'a str> {
+        status.leader_name.as_deref().or_else(|| self.member(status.group, status.leader?))
     }
 
     /// Reads the description and adjusts it to `folder`, which may have been copied or moved.

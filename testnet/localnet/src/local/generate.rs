@@ -7,7 +7,7 @@ use super::description::{
 use super::error::LocalError;
 use super::folder::{MAX_NAME, is_plain_name, require_inside};
 use super::ports;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use witan_types::committee::MAX_VALIDATORS;
 use witan_types::genesis::{
     GenesisBalance, GenesisGroup, GenesisValidator, MAX_GROUPS, Operators, Parameters,
 };
-use witan_types::{Account, EngineKind, FaultModel, Genesis, GroupId, Hash, NodeId, SecretKey, sha256};
+use witan_types::{Account, EngineKind, Genesis, GroupId, Hash, NodeId, SecretKey, sha256};
 
 /// The genesis balance of each development account.
 pub const BALANCE: u128 = 1_000_000_000;
@@ -48,7 +48,7 @@ pub struct Spec {
     pub name: String,
     /// The number of validators.
     pub validators: usize,
-    /// The consensus engine of every group not listed in `group_engines`.
+    /// The consensus engine of every group not listed in `group_engines`. With primary-backup, the root group runs Paxos.
     pub engine: EngineKind,
     /// The number of shards, which excludes the root group.
     pub shards: u32,
@@ -89,6 +89,22 @@ impl Default for Spec {
             accounts: 10,
             permissioned: false,
         }
+    }
+}
+
+impl Spec {
+    /// Gives each primary-backup shard without listed members two of the validators, which leaves the others as spares.
+    #[must_use]
+    pub fn with_replica_pairs(mut self) -> Spec {
+        let count = u16::try_from(self.validators).unwrap_or(u16::MAX);
+        let mut places = (0..count).cycle();
+        for id in (1..=self.shards).take(MAX_SHARDS).map(GroupId) {
+            if self.group_engines.get(&id).unwrap_or(&self.engine).has_views() && count > 2 {
+                let pair: BTreeSet<u16> = places.by_ref().take(2).collect();
+                self.group_nodes.entry(id).or_insert(pair.into_iter().collect());
+            }
+        }
+        self
     }
 }
 
@@ -253,7 +269,7 @@ pub(super) fn check(spec: &Spec) -> Result<(), LocalError> {
 
 fn check_groups(spec: &Spec) -> Result<(), LocalError> {
     spec.group_nodes.iter().try_for_each(|(group, places)| check_members(spec, *group, places))?;
-    let trusting = groups(spec).into_iter().find(|group| group.engine.faults() == FaultModel::Crash);
+    let trusting = groups(spec).into_iter().rfind(|group| group.engine.faults().trusts_members());
     match trusting.filter(|_| !spec.permissioned) {
         Some(group) => Err(LocalError::NeedsPermission(group.engine)),
         None => Ok(()),
@@ -319,7 +335,11 @@ fn operators(accounts: &[SecretKey]) -> Operators {
 fn groups(spec: &Spec) -> Vec<GenesisGroup> {
     let group = |id| GenesisGroup {
         id,
-        engine: spec.group_engines.get(&id).copied().unwrap_or(spec.engine),
+        engine: spec.group_engines.get(&id).copied().unwrap_or(if id == GroupId::ROOT {
+            spec.engine.for_root()
+        } else {
+            spec.engine
+        }),
         members: spec.group_nodes.get(&id).cloned(),
     };
     (0..=spec.shards).map(GroupId).map(group).collect()

@@ -138,12 +138,12 @@ fn the_genesis_of_a_permissioned_network_lists_its_followers() {
 
 #[test]
 fn a_group_is_described_with_its_fault_model() {
-    for engine in EngineKind::ALL {
+    let models = ["byzantine", "byzantine", "crash", "crash", "crash-failover"];
+    for (engine, expected) in EngineKind::ALL.into_iter().zip(models) {
         let folder = folder();
         let network = Network::create(&Spec { engine, permissioned: true, ..spec(&folder) }).unwrap();
         let text = std::fs::read_to_string(network.description_path()).unwrap();
         let json: serde_json::Value = serde_json::from_str(&text).unwrap();
-        let expected = if engine == EngineKind::Raft { "crash" } else { "byzantine" };
         assert_eq!(json["groups"][1]["engine"], engine.to_string());
         assert_eq!(json["groups"][1]["faults"], expected);
     }

@@ -108,7 +108,11 @@ impl Network {
 
     /// Returns a group's consensus engine.
     pub fn engine_of(&self, group: GroupId) -> EngineKind {
-        self.engines.get(&group).copied().unwrap_or(self.engine)
+        self.engines.get(&group).copied().unwrap_or(if group == GroupId::ROOT {
+            self.engine.for_root()
+        } else {
+            self.engine
+        })
     }
 
     /// Returns the node indices of a group's members.

@@ -17,7 +17,7 @@ use witan_checks::faults::{Fault, Span, Who};
 use witan_checks::timeline::{Load, Timed};
 use witan_input::Document;
 use witan_types::genesis::MAX_GROUPS;
-use witan_types::{EngineKind, FaultModel, GroupId};
+use witan_types::{EngineKind, GroupId};
 
 /// The top level of the file. Required keys are optional here, so that one missing key does not hide other problems.
 #[derive(Deserialize)]
@@ -187,9 +187,10 @@ fn network(problems: &mut Problems<'_>, raw: &RawScenario, dropped: &[String]) -
     }
     let (engine, permissioned, block_time) = (raw.engine?, raw.permissioned, raw.block_time.0);
     let network = Network { nodes, engine, shards, engines, members, permissioned, block_time };
-    let trusts = (0..=shards).any(|id| network.engine_of(GroupId(id)).faults() == FaultModel::Crash);
-    problems.require(!trusts || permissioned || is_dropped("permissioned"), start, || {
-        "raft does not tolerate Byzantine nodes: add `permissioned = true`".into()
+    let trusting =
+        (0..=shards).map(|id| network.engine_of(GroupId(id))).rfind(|it| it.faults().trusts_members());
+    problems.require(trusting.is_none() || permissioned || is_dropped("permissioned"), start, || {
+        format!("{} does not tolerate Byzantine nodes: add `permissioned = true`", trusting.unwrap_or(engine))
     });
     Some(network)
 }

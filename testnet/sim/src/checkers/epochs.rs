@@ -57,6 +57,11 @@ impl EpochChecker {
         opened.clone().zip(opened.skip(1)).filter(|(before, after)| differ(before, after)).count() as u64
     }
 
+    /// Records the terms of epoch 1, unless they are known.
+    pub(crate) fn founded(&mut self, terms: Terms) {
+        self.terms.entry(Epoch(1)).or_insert(terms);
+    }
+
     /// Records the group's latest terms, and checks that the change before them has completed.
     pub(crate) fn ordered(&mut self, terms: &Terms) -> CheckResult {
         let (epoch, running) = (terms.epoch(), self.running());

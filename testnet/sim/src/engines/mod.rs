@@ -1,12 +1,7 @@
 //! Engine-specific support: formatting of messages and timers, and the durable records that each message requires.
-//!
-//! A new engine needs a file here and one arm in [`adapter`].
 
-mod hotstuff;
-mod pbft;
 #[cfg(feature = "planted-faults")]
 mod planted;
-mod raft;
 #[cfg(test)]
 mod tests;
 
@@ -19,31 +14,13 @@ pub(crate) use planted::{
 
 use std::fmt::Debug;
 use std::marker::PhantomData;
-use witan_consensus::engine::Engine;
-use witan_consensus::hotstuff::HotStuff;
-use witan_consensus::pbft::Pbft;
-use witan_consensus::raft::Raft;
+use witan_consensus::engine::WriteAheadRules;
+use witan_consensus::with_engine;
 use witan_types::{EngineKind, Wire};
 
 /// Returns the type-erased [`WriteAheadRules`] of an engine.
 pub(crate) fn adapter(engine: EngineKind) -> &'static dyn EngineAdapter {
-    match engine {
-        EngineKind::HotStuff => &Erased::<HotStuff>(PhantomData),
-        EngineKind::Pbft => &Erased::<Pbft>(PhantomData),
-        EngineKind::Raft => &Erased::<Raft>(PhantomData),
-    }
-}
-
-/// An engine's write-ahead rules.
-pub(crate) trait WriteAheadRules: Engine {
-    /// The safety state reconstructed from a disk's records, which determines the messages that the node may send.
-    type Durable: Default + Debug + Send + 'static;
-
-    /// Applies a record that became durable.
-    fn apply(durable: &mut Self::Durable, record: Self::Record);
-
-    /// Whether the records that `message` depends on are durable.
-    fn is_durable(durable: &Self::Durable, message: &Self::Message) -> bool;
+    with_engine!(engine, E => &Erased::<E>(PhantomData))
 }
 
 /// A type-erased [`WriteAheadRules`] over wire bytes, for engines chosen at run time.

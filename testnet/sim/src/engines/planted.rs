@@ -6,13 +6,13 @@ use witan_consensus::engine::Engine;
 use witan_consensus::hotstuff::{self, HotStuff};
 use witan_consensus::pbft::{self, Pbft};
 use witan_consensus::raft::{self, Raft};
+use witan_consensus::with_engine;
 use witan_ledger::LedgerError;
 use witan_ledger::two_phase::PlantedFault;
 use witan_replica::{Credentials, Effects, MessageVerifier, Now, Open, Opened, Replica};
 use witan_types::EngineKind;
 
-/// A deliberate bug (mutant) in an engine's rules. A new engine needs a variant here and an arm in each `match` of this
-/// file.
+/// A deliberate bug (mutant) in an engine's rules.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RuleFault {
     /// A HotStuff mutant.
@@ -85,11 +85,7 @@ pub(crate) fn open_member_with_faults(
     faults: Faults,
 ) -> Result<Opened, LedgerError> {
     let first = credentials.directory.epoch(open.group, witan_types::Epoch(1));
-    match first.ok_or(LedgerError::UnknownGroup(open.group))?.engine {
-        EngineKind::HotStuff => open_member_under::<HotStuff>(open, credentials, now, faults),
-        EngineKind::Pbft => open_member_under::<Pbft>(open, credentials, now, faults),
-        EngineKind::Raft => open_member_under::<Raft>(open, credentials, now, faults),
-    }
+    with_engine!(first.ok_or(LedgerError::UnknownGroup(open.group))?.engine, E => open_member_under::<E>(open, credentials, now, faults))
 }
 
 fn open_member_under<E: Engine + Send + 'static>(
@@ -109,11 +105,7 @@ enum Mutant {
 }
 
 fn open_planted(open: Open<'_, SharedStore>, now: Now, mistake: Mutant) -> Result<Opened, LedgerError> {
-    match open.genesis.engine(open.group).ok_or(LedgerError::UnknownGroup(open.group))? {
-        EngineKind::HotStuff => open_under::<HotStuff>(open, now, mistake),
-        EngineKind::Pbft => open_under::<Pbft>(open, now, mistake),
-        EngineKind::Raft => open_under::<Raft>(open, now, mistake),
-    }
+    with_engine!(open.genesis.engine(open.group).ok_or(LedgerError::UnknownGroup(open.group))?, E => open_under::<E>(open, now, mistake))
 }
 
 fn open_under<E: Engine + Send + 'static>(

@@ -4,8 +4,10 @@ use super::SimFault;
 use crate::checkers::WriteAhead;
 use crate::report::EpochCounts;
 use crate::report::trace::TraceEvent;
+use crate::scenario::Epochs;
 use crate::scenario::plan::Plan;
 use crate::world::{Delivery, Packet, ReplicaEvent, SimEvent, World};
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use witan_replica::{Message, Standing};
@@ -28,6 +30,8 @@ const MAX_LOSSES: u64 = 3;
 pub(crate) struct EpochFaults {
     pub(crate) counts: EpochCounts,
     last_victim: Option<usize>,
+    /// The epoch and view of each node's latest failure report in each group.
+    pub(crate) reports: BTreeMap<(usize, GroupId), (Epoch, u64)>,
 }
 
 impl World {
@@ -67,9 +71,34 @@ impl World {
         let mut disks =
             hosted.filter(|(group, _)| !self.directory.is_retired(**group)).map(|(_, hosted)| &hosted.disk);
         self.epoch_faults.counts.lost_disks < MAX_LOSSES
-            && self.scenario.attackers().len() < self.scenario.tolerance()
+            && self.has_fault_budget()
             && disks.all(|disk| disk.durable_sealed_tip() >= disk.stable)
             && self.checkers.iter().all(is_intact)
+    }
+
+    fn has_fault_budget(&self) -> bool {
+        match self.scenario.epochs() {
+            Some(Epochs::Failover) => {
+                self.directory.groups().all(|(_, entry)| entry.committee.max_faulty() > 0)
+            }
+            _ => self.scenario.attackers().len() < self.scenario.tolerance(),
+        }
+    }
+
+    /// Whether a primary-backup shard may depend on a node's disk alone: it is the last of its view or has asked to be, or the
+    /// others may lack the block that they need to take over.
+    fn is_indispensable(&self, at: usize, group: GroupId) -> bool {
+        let Some((record, chain)) = self.directory.record(group).zip(self.checkers.get(&group)) else {
+            return false;
+        };
+        let (epoch, running) = (record.terms.epoch(), chain.epochs.running());
+        let has_views = [epoch, running].into_iter().any(|it| self.directory.view(group, it).is_some());
+        let is_running = record.is_open && chain.epochs.base(epoch) < Some(chain.agreement.newest());
+        let has_backup = self.directory.view(group, epoch).is_some_and(|view| {
+            view.members.count() > 1
+                && self.epoch_faults.reports.get(&(at, group)) != Some(&(epoch, view.number))
+        });
+        has_views && !(is_running && has_backup)
     }
 
     /// Draws an honest validator, often the previous one. A joiner is spared, because an enrolment of its lost log could
@@ -86,7 +115,9 @@ impl World {
                 directory.record(group).is_some_and(|record| record.terms.log_of(&it.validator.key).is_none())
             })
         };
-        (self.is_honest(at) && !self.live_groups().into_iter().any(joins)).then_some(at)
+        (self.is_honest(at)
+            && !self.live_groups().into_iter().any(|group| joins(group) || self.is_indispensable(at, group)))
+        .then_some(at)
     }
 
     /// Erases a node's ledgers and consensus logs. It keeps its keys, and its signing markers are current, or those of

@@ -262,16 +262,19 @@ impl World {
 
     /// Whether a node considers itself the leader of a group.
     pub(crate) fn leads(&self, at: usize, group: GroupId) -> bool {
-        let leader = self.status(at, group).and_then(|status| status.consensus?.leader);
-        leader.is_some() && leader.map(|leader| leader.0) == self.scenario.validator_index(group, at)
+        self.status(at, group).and_then(|status| self.leader_in(&status)) == Some(self.home(at))
+    }
+
+    fn leader_in(&self, status: &GroupStatus) -> Option<usize> {
+        self.index_of(&status.epoch.members.get(status.consensus.as_ref()?.leader?.at())?.node)
     }
 
     /// Returns a group's leader according to the validator with the highest view among those that know one.
     fn leader(&self, group: GroupId) -> Option<usize> {
-        let engines = (0..self.scenario.nodes).filter_map(|at| self.status(at, group)?.consensus);
-        let led = engines.filter_map(|engine| Some((engine.view, engine.leader?)));
-        let (_, leader) = led.max_by_key(|(view, _)| *view)?;
-        (0..self.scenario.nodes).find(|at| self.scenario.validator_index(group, *at) == Some(leader.0))
+        let statuses = (0..self.scenario.nodes).filter_map(|at| self.status(at, group));
+        let led = statuses
+            .filter_map(|it| Some(((it.epoch.epoch, it.consensus.as_ref()?.view), self.leader_in(&it)?)));
+        led.max_by_key(|(view, _)| *view).map(|(_, leader)| leader)
     }
 
     /// Samples the height of every running validator in each of its groups.

@@ -222,6 +222,10 @@ impl World {
             }
             // The node has yet to open a new shard.
             Action::Forward(list) => list.into_iter().for_each(|tx| self.submit_to_owner(tx)),
+            Action::Reported(report) => {
+                self.trace.event(self.now_us, at, TraceEvent::Fault(format!("group {group}: {report:?}")));
+                self.epoch_faults.reports.insert((at, group), (report.epoch, report.view));
+            }
             Action::Unsupported(protocol) => self.on_unsupported(at, group, protocol),
         }
     }

@@ -137,6 +137,8 @@ pub struct EpochCounts {
     pub lost_disks: u64,
     /// Envelopes forged with the keys of a retired epoch.
     pub forged_envelopes: u64,
+    /// View changes of primary-backup shards, which are not epoch changes.
+    pub view_changes: u64,
 }
 
 /// Counts of the slot moves.
@@ -203,6 +205,9 @@ impl fmt::Display for Report {
         }
         if self.moves.steps > 0 {
             write!(f, "{} slot moves, {} cancelled, ", self.moves.done, self.moves.cancelled)?;
+        }
+        if self.epochs.view_changes > 0 {
+            write!(f, "{} failovers, ", self.epochs.view_changes)?;
         }
         if self.epochs.changes > 0 {
             write!(f, "{} epoch changes, {} lost disks, ", self.epochs.changes, self.epochs.lost_disks)?;

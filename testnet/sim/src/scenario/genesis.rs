@@ -8,7 +8,7 @@ use crate::host::hardware::Machines;
 use crate::workload::flood;
 use witan_ledger::{Limits, first_owner, slot_of};
 use witan_types::genesis::{GenesisBalance, GenesisGroup, GenesisValidator, Operators, Parameters};
-use witan_types::{Account, EngineKind, Genesis, GroupId, Hash, Key, NodeId, SecretKey, sha256};
+use witan_types::{Account, Genesis, GroupId, Hash, Key, NodeId, SecretKey, sha256};
 
 /// Number of client accounts per shard.
 const ACCOUNTS: usize = 6;
@@ -132,7 +132,8 @@ impl Scenario {
             name: "simulation".into(),
             time_ms: GENESIS_MS,
             devnet: true,
-            permissioned: self.has_epochs() || groups.iter().any(|group| group.engine == EngineKind::Raft),
+            permissioned: self.has_epochs()
+                || groups.iter().any(|group| group.engine.faults().trusts_members()),
             validators: (0..self.nodes).map(|index| self.validator(index, 0)).collect(),
             followers: Vec::new(),
             operators: self.operators(),

@@ -17,7 +17,7 @@ use std::str::FromStr;
 use witan_replica::MIN_BATCH_BYTES;
 use witan_replica::attack::Attack;
 use witan_types::genesis::MAX_GROUPS;
-use witan_types::{EngineKind, FaultModel, GroupId, Scheme};
+use witan_types::{EngineKind, GroupId, Scheme};
 
 /// The first shard, and the only one unless the scenario has several.
 pub(crate) const GROUP: GroupId = GroupId(1);
@@ -86,6 +86,9 @@ pub enum Epochs {
     Moving,
     /// Like [`Epochs::Moving`], and operators also add shards and drain some until they retire. Nodes do not prune.
     Resharding,
+    /// Only the root group changes epochs, to refill primary-backup shards and to let validators rejoin. A run with such a
+    /// shard has this unless it names another.
+    Failover,
 }
 
 /// The choice of signature scheme for a run.
@@ -210,6 +213,9 @@ pub enum CannotRun {
     /// Epoch changes were requested without the root group.
     #[error("epoch changes need the root group")]
     NoRoot,
+    /// The root group was given an engine that needs a view service.
+    #[error("the root group cannot run {0}, because it is that engine's view service: use paxos")]
+    RootEngine(EngineKind),
 }
 
 impl fmt::Display for Scenario {
@@ -229,7 +235,9 @@ impl fmt::Display for Scenario {
             let others = others.iter().map(|(group, engine)| format!("{group}={engine}"));
             write!(f, " --group-engines {}", others.collect::<Vec<_>>().join(","))?;
         }
-        if self.reshards() {
+        if self.epochs() == Some(Epochs::Failover) {
+            // The engine implies it.
+        } else if self.reshards() {
             f.write_str(" --reshard")?;
         } else if self.has_moves() {
             f.write_str(" --moves")?;
@@ -388,13 +396,16 @@ impl Scenario {
         if self.has_epochs() && !self.root {
             return Err(CannotRun::NoRoot);
         }
+        if self.engine_of(GroupId::ROOT).has_views() {
+            return Err(CannotRun::RootEngine(self.engine_of(GroupId::ROOT)));
+        }
         if self.attacks == Attacks::None {
             return Ok(());
         }
         if (self.shards > 1 || self.root) && !self.has_epochs() {
             return Err(CannotRun::AttackedShards(self.shards.saturating_add(u32::from(self.root))));
         }
-        match self.running().map(|group| self.engine_of(group)).find(|it| it.faults() == FaultModel::Crash) {
+        match self.running().map(|group| self.engine_of(group)).find(|it| it.faults().trusts_members()) {
             Some(engine) => Err(CannotRun::Trusting(engine)),
             _ if self.max_attackers() == 0 => Err(CannotRun::TooFew(self.nodes)),
             _ => Ok(()),
@@ -474,12 +485,29 @@ impl Scenario {
     }
 
     pub(crate) fn engine_of(&self, group: GroupId) -> EngineKind {
-        self.engines.get(&group).copied().unwrap_or(self.engine)
+        self.engines.get(&group).copied().unwrap_or(self.default_engine(group))
+    }
+
+    fn default_engine(&self, group: GroupId) -> EngineKind {
+        if group == GroupId::ROOT { self.engine.for_root() } else { self.engine }
+    }
+
+    /// Adds the root group and epochs if a shard needs a view service.
+    pub(crate) fn with_view_service(self) -> Scenario {
+        if self.has_epochs() || !self.groups().any(|group| self.engine_of(group).has_views()) {
+            return self;
+        }
+        Scenario { plan: Plan::Epochs(Epochs::Failover, Box::new(self.plan.clone())), root: true, ..self }
+    }
+
+    /// Whether operators change the configuration.
+    pub(crate) fn has_operators(&self) -> bool {
+        self.root && self.epochs() != Some(Epochs::Failover)
     }
 
     /// Returns the groups whose engine differs from the default.
     pub(crate) fn other_engines(&self) -> BTreeMap<GroupId, EngineKind> {
-        let named = self.engines.iter().filter(|(_, engine)| **engine != self.engine);
+        let named = self.engines.iter().filter(|(group, engine)| **engine != self.default_engine(**group));
         named.map(|(group, engine)| (*group, *engine)).collect()
     }
 

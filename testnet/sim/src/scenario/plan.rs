@@ -14,6 +14,7 @@ use crate::world::{ReplicaEvent, SimEvent, World};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use witan_ledger::{BlockCommit, TransactionOutcome};
+use witan_types::action::NEWEST_PROTOCOL;
 use witan_types::{GroupId, Height, IdentifiedTransaction};
 
 /// Submission time of the transactions in a crash enumeration, in microseconds.
@@ -101,8 +102,14 @@ impl StallWatch {
 impl World {
     /// Schedules the plan's initial events.
     pub(crate) fn begin_plan(&mut self) {
-        if self.scenario.has_epochs() {
-            self.plan_change();
+        if self.scenario.epochs() == Some(Epochs::Failover) {
+            self.schedule(operators::FIRST, SimEvent::EpochTick);
+        } else if self.scenario.has_epochs() {
+            // A crash plan makes its own change later, and needs only the upgrade first.
+            let is_upgraded = self.directory.roster().protocol == NEWEST_PROTOCOL;
+            if !(is_upgraded && matches!(self.scenario.inner_plan(), Plan::CrashInPipeline(_))) {
+                self.plan_change();
+            }
             self.schedule(operators::UPGRADE, SimEvent::OperatorTick);
             self.schedule(operators::FIRST, SimEvent::EpochTick);
         } else if self.scenario.root {

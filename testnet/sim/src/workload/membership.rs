@@ -9,7 +9,7 @@ use crate::scenario::plan::Plan;
 use crate::world::World;
 use witan_ledger::Member;
 use witan_types::genesis::GenesisValidator;
-use witan_types::{Action, EngineKind, FIRST_PROTOCOL, FaultModel, GroupId, Hash, NEWEST_PROTOCOL};
+use witan_types::{Action, EngineKind, GroupId, Hash, NEWEST_PROTOCOL};
 
 /// The number of draws before the operators change the parameters instead.
 const ATTEMPTS: usize = 4;
@@ -22,7 +22,7 @@ impl World {
 
     /// Draws the operators' next action, or `None` for a parameter change.
     pub(crate) fn draw_action(&mut self) -> Option<Action> {
-        if self.directory.roster().protocol == FIRST_PROTOCOL {
+        if self.directory.roster().protocol < self.upgradable() {
             return Some(Action::Upgrade { protocol: self.upgradable() });
         }
         if let Some(action) = self.scenario.reshards().then(|| self.draw_resharding()).flatten() {
@@ -90,7 +90,7 @@ impl World {
             next != *roster
                 && next.groups.iter().all(|plan| {
                     plan.places.len() > 3 * self.scenario.tolerance()
-                        && !(is_attacked && plan.engine.faults() == FaultModel::Crash)
+                        && !(is_attacked && plan.engine.faults().trusts_members())
                 })
         })
     }

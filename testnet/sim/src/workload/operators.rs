@@ -4,7 +4,7 @@
 
 use crate::checkers::{Failure, Promise};
 use crate::scenario::plan::Plan;
-use crate::scenario::{LIFETIME_MS, Scenario};
+use crate::scenario::{Epochs, LIFETIME_MS, Scenario};
 use crate::world::{ReplicaEvent, SimEvent, World};
 use witan_checks::sign;
 use witan_ledger::Store;
@@ -157,7 +157,13 @@ impl World {
     /// Checks that the change required after the heal has committed, and that every group on every honest disk has the
     /// latest parameters.
     pub(crate) fn check_configuration(&self) -> Result<(), Failure> {
-        let Some(target) = self.operators.target else { return Ok(()) };
+        let Some(target) = self.operators.target else {
+            return if self.scenario.epochs() == Some(Epochs::Failover) {
+                self.check_epochs_settled()
+            } else {
+                Ok(())
+            };
+        };
         let broken = |what: String| Err(Failure { promise: Promise::Configuration, what });
         let newest = match self.newest_configuration() {
             Some(newest) if newest.version >= target => newest,

@@ -53,7 +53,8 @@ impl World {
                     | Record::Group(_)
                     | Record::Roster
                     | Record::Move(_)
-                    | Record::Shard(_),
+                    | Record::Shard(_)
+                    | Record::View(..),
                 ),
                 Some(entry),
             ) = (Record::of(key), entry)
@@ -73,6 +74,9 @@ impl World {
             self.trace.set_engine(group, terms.epoch(), adapter(terms.record.engine));
             let chain = self.checkers(group);
             chain.seals.adopt(&directory);
+            // The block that adds a shard may already order its second epoch.
+            let first = directory.epoch(group, Epoch(1)).filter(|_| terms.epoch() > Epoch(1));
+            first.into_iter().for_each(|it| chain.epochs.founded(Terms::founding(it.record.clone())));
             let verdict = chain.epochs.ordered(terms).and(self.check_logs_stored(terms));
             self.record_group_result(group, verdict);
         }
@@ -143,7 +147,8 @@ impl World {
             let (terms, group, epoch) = (&record.terms, record.terms.record.group, record.terms.epoch());
             let is_as_planned = roster.members(group).eq(&terms.record.members)
                 && roster.plan(group).is_some_and(|plan| plan.engine == terms.record.engine)
-                && roster.protocol == terms.protocol;
+                && roster.protocol == terms.protocol
+                && self.directory.vacancies(group) == 0;
             ensure(Promise::Liveness, record.is_open && is_as_planned, || {
                 format!("group {group} has not reached the roster after epoch {epoch}")
             })?;
@@ -197,6 +202,10 @@ impl World {
             rejoins: count(&|before, after| {
                 after.seats().any(|(it, log)| before.log_of(&it.validator.key).is_some_and(|old| old != log))
             }),
+            view_changes: (self.checkers.keys())
+                .flat_map(|group| self.directory.epochs(*group))
+                .filter_map(|record| Some(self.directory.view(record.group, record.epoch)?.number - 1))
+                .sum(),
             ..self.epoch_faults.counts
         }
     }

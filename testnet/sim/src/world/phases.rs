@@ -6,7 +6,7 @@ use crate::faults::crash_points::Crash;
 use crate::faults::{SimFault, pruning};
 use crate::report::trace::TraceEvent;
 use crate::scenario::plan::Plan;
-use crate::scenario::{Disks, GROUP};
+use crate::scenario::{Disks, Epochs, GROUP};
 use witan_ledger::execute::groups_of;
 use witan_types::{GroupId, Height, IdentifiedTransaction, Key, SignedTransaction};
 
@@ -16,6 +16,8 @@ const MIN_BLOCKS: u64 = 50;
 const MIN_FAULT_KINDS: usize = 3;
 /// A run with epochs counts only if its groups completed this many changes, on average, during the fault phase.
 const MIN_EPOCH_CHANGES: u64 = 3;
+/// A run with only failovers counts only if it had this many view changes.
+const MIN_VIEW_CHANGES: u64 = 3;
 /// A run with moves counts only if it completed this many during the fault phase.
 const MIN_MOVES: u64 = 2;
 /// Runs with epochs have more nodes and groups, so they divide the minimum number of blocks and the minimum length of
@@ -86,6 +88,13 @@ impl World {
         if self.scenario.has_moves() {
             self.counts &=
                 self.move_counts().done >= MIN_MOVES && (!self.scenario.reshards() || self.has_resharded());
+        } else if self.scenario.epochs() == Some(Epochs::Failover) {
+            let shards = self.scenario.groups().filter(|it| self.scenario.engine_of(*it).has_views());
+            let has_backups = shards.map(|it| self.genesis.members(it).len()).any(|members| members > 1);
+            // A root group of two loses its quorum with either member.
+            self.counts &= !has_backups
+                || self.scenario.nodes < 3
+                || self.epoch_counts().view_changes >= MIN_VIEW_CHANGES;
         } else if self.scenario.has_epochs() {
             self.counts &= self.epoch_counts().changes >= MIN_EPOCH_CHANGES * self.checkers.len() as u64;
         }
@@ -114,7 +123,7 @@ impl World {
         self.faults.end_all();
         self.apply_faults();
         self.healed_us = Some(self.now_us);
-        if self.scenario.root {
+        if self.scenario.has_operators() {
             self.require_change();
         }
         let (now_us, wall_ms) = (self.now_us, self.wall_ms());

@@ -93,7 +93,7 @@ impl Observer {
             let (leading, consensus) = leading(&reports, group).await;
             let pace = self.pace_of(group, leading).await;
             let status = leading.map(|(_, status)| status);
-            let leader = status.and_then(|status| description.member(group, status.leader?));
+            let leader = status.and_then(|status| description.leader(status));
             let sealed = each(&reports, group).map(|(_, status)| status.sealed_height).max();
             groups.push(GroupLook {
                 group,

@@ -63,6 +63,7 @@ impl NodeBackend {
             standings: views.iter().map(|view| (view.status.group, view.status.standing)).collect(),
             has_actions: self.directory().roster().protocol >= witan_types::action::ACTIONS_PROTOCOL,
             changes: self.changes_under_way(),
+            vacancies: self.vacancies(),
             clocks: self.clocks(&views),
             groups,
             elsewhere: self.remote_groups(&connected, &on_other_chain),
@@ -120,7 +121,9 @@ impl NodeBackend {
     ) -> GroupSituation {
         let (status, progress) = (&view.status, &view.progress);
         let reached = &status.connected_validators;
-        let members = status.epoch.members.iter().zip(0_u16..);
+        let is_seated =
+            |place: u16| status.view.is_none_or(|view| view.members.contains(ValidatorIndex(place)));
+        let members = status.epoch.members.iter().zip(0_u16..).filter(|(_, place)| is_seated(*place));
         // Every responsive member reports its clock, so a clock sample shows that it is sending.
         let is_sending =
             |place| status.clocks_ahead_ms.iter().any(|(told, _)| *told == ValidatorIndex(place));
@@ -131,7 +134,7 @@ impl NodeBackend {
             heard: is_sending(place),
             is_me: entry.node == self.node && self.keys.contains(&entry.key),
         });
-        let consensus = status.consensus.as_ref();
+        let (consensus, (view, leader)) = (status.consensus.as_ref(), super::super::network::view_of(status));
         let next = status.next_timeout.map(|left| u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
         GroupSituation {
             group: status.group,
@@ -144,8 +147,8 @@ impl NodeBackend {
             sealed: status.sealed,
             sealed_elsewhere: status.sealed_elsewhere,
             seal_rate: progress.seal_rate(),
-            view: consensus.map_or(0, |consensus| consensus.view),
-            leader: consensus.and_then(|consensus| consensus.leader).map(|place| usize::from(place.0)),
+            view,
+            leader: leader.map(|leader| (0..leader.0).filter(|place| is_seated(*place)).count()),
             timeouts: consensus.map_or(0, |consensus| consensus.consecutive_timeouts),
             next_timeout_ms: next,
             has_work: status.has_work,
@@ -181,7 +184,18 @@ impl NodeBackend {
         let awaited = directory
             .groups()
             .map(|(group, _)| (group, super::super::membership::awaited(&directory, group)));
-        awaited.filter(|(_, names)| !names.is_empty()).collect()
+        awaited.filter(|(group, names)| !names.is_empty() && directory.vacancies(*group) == 0).collect()
+    }
+
+    fn vacancies(&self) -> BTreeMap<GroupId, Vec<String>> {
+        let directory = self.directory();
+        let candidates = |group: GroupId| {
+            let awaited = directory
+                .candidates(group)
+                .filter(|it| !directory.serving_nodes(group).contains(&it.validator.node));
+            (group, awaited.map(|member| self.name_of(&member.validator.node)).collect())
+        };
+        directory.shards().filter(|group| directory.vacancies(*group) > 0).map(candidates).collect()
     }
 
     /// Describes the remote groups, using only the connection state of their members.
@@ -192,18 +206,21 @@ impl NodeBackend {
     ) -> Vec<RemoteGroup> {
         let directory = self.directory();
         let remote = |group: GroupId| {
-            let members = directory.members(group).iter().map(|entry| {
-                let connected = connected.contains(&entry.node) && !on_other_chain.contains(&entry.node);
-                Member {
-                    name: entry.name.clone(),
-                    reached: connected,
-                    connected,
-                    heard: connected,
-                    is_me: false,
-                }
-            });
-            let quorum = directory.group(group)?.committee.quorum();
-            Some(RemoteGroup { group, members: members.collect(), quorum })
+            let serving = directory.serving_nodes(group);
+            let members =
+                directory.members(group).iter().filter(|it| serving.contains(&it.node)).map(|entry| {
+                    let connected = connected.contains(&entry.node) && !on_other_chain.contains(&entry.node);
+                    Member {
+                        name: entry.name.clone(),
+                        reached: connected,
+                        connected,
+                        heard: connected,
+                        is_me: false,
+                    }
+                });
+            let entry = directory.group(group)?;
+            let (quorum, has_views) = (entry.committee.quorum(), entry.engine.has_views());
+            Some(RemoteGroup { group, members: members.collect(), quorum, has_views })
         };
         directory.shards().filter(|group| self.remote.has(*group)).filter_map(remote).collect()
     }

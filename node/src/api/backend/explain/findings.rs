@@ -1,5 +1,6 @@
 //! Diagnostic rules, which turn a situation into findings that name the affected nodes.
 
+mod failover;
 mod network;
 mod node;
 
@@ -25,6 +26,7 @@ pub(super) fn diagnose(situation: &Situation) -> Vec<Found> {
     network::wrong_genesis(situation, &mut found);
     network::lost(situation, &mut found);
     network::no_quorum(situation, &mut found);
+    failover::stopped(situation, &mut found);
     node::state_sync(situation, &mut found);
     network::stuck(situation, &mut found);
     node::vote(situation, &mut found);
@@ -39,6 +41,7 @@ pub(super) fn diagnose(situation: &Situation) -> Vec<Found> {
     network::strangers(situation, &mut found);
     network::mute(situation, &mut found);
     network::absent(situation, &mut found);
+    failover::under_replicated(situation, &mut found);
     joiners(situation, &mut found);
     stuck_moves(situation, &mut found);
     node::faults(situation, &mut found);
@@ -62,9 +65,14 @@ fn joiners(situation: &Situation, found: &mut Vec<Found>) {
     let Some((group, names)) = situation.changes.first() else { return };
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let text = format!("Group {group} keeps its members until {} has caught up.", names.join(", "));
-    let fix =
-        "Start the joining validator with its new key, or cancel with `witan validator remove NAME`.".into();
-    found.push(info("AWAITING_JOINER", Some(*group), &names, text, fix));
+    let has_views = situation.groups.iter().any(|it| it.group == *group && it.engine.has_views());
+    let fix = match has_views {
+        true => "Start that validator, or name other members with `witan chain set-members`.",
+        false => {
+            "Start the joining validator with its new key, or cancel with `witan validator remove NAME`."
+        }
+    };
+    found.push(info("AWAITING_JOINER", Some(*group), &names, text, fix.into()));
 }
 
 fn stuck_moves(situation: &Situation, found: &mut Vec<Found>) {

@@ -27,6 +27,8 @@ pub(super) struct Situation {
     pub(super) has_actions: bool,
     /// The groups whose change of members waits for these joiners.
     pub(super) changes: Vec<(GroupId, Vec<String>)>,
+    /// The primary-backup shards that have fewer members than they should, with the validators that may fill the seats.
+    pub(super) vacancies: BTreeMap<GroupId, Vec<String>>,
     /// The moves and shards that do not advance: the shard, what is stuck, and the cause with its remedy.
     pub(super) stuck_moves: Vec<(GroupId, String, String)>,
     /// The hosted groups.
@@ -74,6 +76,7 @@ pub(super) enum Link {
 pub(super) struct GroupSituation {
     pub(super) group: GroupId,
     pub(super) engine: EngineKind,
+    /// Without those that a view has removed.
     pub(super) members: Vec<Member>,
     pub(super) quorum: usize,
     /// Whether members report a quorum that this node, as a follower, does not reach directly.
@@ -130,6 +133,7 @@ pub(super) struct RemoteGroup {
     pub(super) group: GroupId,
     pub(super) members: Vec<Member>,
     pub(super) quorum: usize,
+    pub(super) has_views: bool,
 }
 
 /// The keys that one transaction has locked in one group.

@@ -413,7 +413,8 @@ fn a_syncing_node_reports_its_progress_and_speed() {
 
 #[test]
 fn a_locked_key_reports_the_members_of_the_coordinating_group() {
-    let elsewhere = RemoteGroup { group: GroupId(2), members: members(&["n2", "n3"]), quorum: 3 };
+    let elsewhere =
+        RemoteGroup { group: GroupId(2), members: members(&["n2", "n3"]), quorum: 3, has_views: false };
     let apart = Situation { locks: vec![lock(2)], elsewhere: vec![elsewhere], ..well() };
     let young = Situation { locks: vec![Lock { age: Duration::from_secs(4), ..lock(1) }], ..well() };
     check([

@@ -356,6 +356,7 @@ impl Source for FakeNode {
                 mempool: 0,
                 syncing: false,
                 oldest_height: 0,
+                leader_name: None,
                 state_sync: None,
                 epoch: None,
                 standing: None,

@@ -105,7 +105,7 @@ pub(super) fn foreign_peers(situation: &Situation, found: &mut Vec<Found>) {
 }
 
 /// Whether this node is a follower with no validator connection, and so cannot know the state of its groups.
-fn is_lost(situation: &Situation) -> bool {
+pub(super) fn is_lost(situation: &Situation) -> bool {
     let mut members = situation.groups.iter().flat_map(|group| &group.members).peekable();
     members.peek().is_some()
         && members.all(|member| !member.is_me && !member.connected)
@@ -134,7 +134,7 @@ pub(super) fn no_quorum(situation: &Situation, found: &mut Vec<Found>) {
     let lacking: Vec<&GroupSituation> = situation.groups.iter().filter(|group| !group.has_quorum()).collect();
     let reason = if lacking.len() == situation.groups.len() { "NO_QUORUM" } else { "GROUP_WITHOUT_QUORUM" };
     let mut alike: BTreeMap<Shortfall<'_>, Vec<GroupId>> = BTreeMap::new();
-    for group in &lacking {
+    for group in lacking.iter().filter(|group| !group.engine.has_views()) {
         let shortfall = Shortfall {
             absent: Absent::of(group, situation),
             lacks_own: group.lacks_own_vote(),
@@ -304,7 +304,7 @@ fn other_groups_note(groups: &[GroupId]) -> String {
     format!("{} {}", groups_named(groups), by_count(groups.len(), "continues", "continue"))
 }
 
-fn start_command(names: &[&str]) -> String {
+pub(super) fn start_command(names: &[&str]) -> String {
     format!("on a local network: `witan testnet start {}`", names.join(" "))
 }
 
@@ -393,6 +393,11 @@ pub(super) fn elsewhere(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
     for group in situation.elsewhere.iter().filter(|group| !group.has_quorum()) {
         let missing = names(&group.missing());
+        if group.has_views {
+            let (text, fix) = super::failover::no_current_replica(situation, group.group, &missing);
+            found.push(info("NO_CURRENT_REPLICA", Some(group.group), &missing, text, fix));
+            continue;
+        }
         let text = format!(
             "{} can't be reached from {me}, so group {}, which {me} does not host, appears to have no quorum.",
             listed(&missing),

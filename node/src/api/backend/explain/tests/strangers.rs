@@ -65,7 +65,7 @@ fn follower(gone: &[&str]) -> Situation {
 fn a_follower_relies_on_the_validators_it_reaches_or_suggests_checking_its_peers() {
     let mut told = follower(&["n1", "n2", "n3"]);
     told.groups.iter_mut().for_each(|group| group.quorum_reported = true);
-    let apart = RemoteGroup { group: GroupId(2), members: members(&ALL), quorum: 3 };
+    let apart = RemoteGroup { group: GroupId(2), members: members(&ALL), quorum: 3, has_views: false };
     check([
         (
             told,

@@ -1,13 +1,13 @@
-//! The simulator's write-ahead rules for PBFT.
+//! The write-ahead rules of PBFT.
 
-use super::WriteAheadRules;
+use super::{Commit, Message, Pbft, PrePrepare, Prepare, Record, View, Vote};
+use crate::engine::WriteAheadRules;
 use std::collections::{BTreeMap, BTreeSet};
-use witan_consensus::pbft::{Commit, Message, Pbft, PrePrepare, Prepare, Record, View, Vote};
 use witan_types::{BlockId, Height};
 
 /// All votes, view changes and new views that were ever durable on one disk.
 #[derive(Debug, Default)]
-pub(crate) struct Given {
+pub struct Given {
     prepares: BTreeMap<(View, Height), BlockId>,
     commits: BTreeMap<(View, Height), BlockId>,
     view_changes: BTreeSet<View>,

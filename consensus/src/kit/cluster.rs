@@ -1,20 +1,14 @@
 //! A cluster of one engine under a seeded scheduler: late, lost and repeated messages, crashes at any record, slow
 //! disks. It checks the laws that every engine obeys at every step.
 
-use super::{Choices, MAX_TIMEOUT, sealed, setup};
+use super::Subject;
+use super::fixtures::{Choices, sealed, setup};
+use crate::engine::{
+    Draft, Engine, Input, Outputs, PROPOSERS_A_MEMBER, Seq, Setup, Suspicion, Tick, To, Turn, Verdict,
+};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
-use witan_consensus::engine::{
-    Draft, Engine, Input, Outputs, PROPOSERS_A_MEMBER, Seq, Setup, Tick, To, Turn, Verdict,
-};
-use witan_types::{BlockId, Header, Height, Payload, Scheme, Seal, ValidatorIndex, Wire};
-
-/// An engine whose messages the laws can read.
-pub trait Subject: Engine {
-    /// What a message commits its author to, as (question, answer): no honest author ever gives one question two
-    /// answers, however often it restarts.
-    fn commitments(author: usize, to: To, message: &Self::Message) -> Vec<(String, String)>;
-}
+use witan_types::{BlockId, Header, Height, Payload, Seal, ValidatorIndex, View, Wire};
 
 /// How unkind the world is.
 #[derive(Clone, Copy, Debug)]
@@ -50,6 +44,8 @@ enum Event<E: Engine> {
     Restarts { node: usize },
     Stabilises { node: usize, life: u32, header: Header },
     IsBehind { node: usize, life: u32, height: Height },
+    Reported { node: usize, suspicion: Suspicion },
+    ViewSealed { node: usize },
 }
 
 /// What waits for records to be durable.
@@ -79,16 +75,19 @@ struct Node<E: Engine> {
     stable: Header,
     stable_seal: Option<Seal>,
     commitments: BTreeMap<String, String>,
+    /// Whether a suspicion is on its way to the view service.
+    is_reporting: bool,
 }
 
-/// The cluster.
-pub struct Cluster<E: Subject> {
+/// Simulated members of one engine, with their hosts and a view service. It panics when a safety law is broken.
+pub struct Cluster<E: Engine> {
+    subject: Subject<E>,
+    view: View,
     nodes: Vec<Node<E>>,
     events: BTreeMap<(Duration, u64), Event<E>>,
     now: Duration,
     count: u64,
     choices: Choices,
-    scheme: Scheme,
     /// How things are now.
     pub weather: Weather,
     cut: Option<usize>,
@@ -104,20 +103,16 @@ pub struct Cluster<E: Subject> {
     pub sent: u64,
 }
 
-impl<E: Subject> Cluster<E> {
-    /// A cluster of `size`, all started.
-    pub fn new(size: usize, seed: u64, scheme: Scheme, weather: Weather) -> Cluster<E> {
-        Cluster::with_longest_timeout(size, seed, scheme, weather, MAX_TIMEOUT)
+impl<E: Engine> std::fmt::Debug for Cluster<E> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "a cluster of {} at height {}", self.nodes.len(), self.highest())
     }
+}
 
-    /// A cluster whose members wait as long as this for a view, after many failed ones.
-    pub fn with_longest_timeout(
-        size: usize,
-        seed: u64,
-        scheme: Scheme,
-        weather: Weather,
-        max_timeout: Duration,
-    ) -> Cluster<E> {
+impl<E: Engine> Cluster<E> {
+    /// Starts `size` members.
+    pub fn new(subject: &Subject<E>, size: usize, seed: u64, weather: Weather) -> Cluster<E> {
+        let (scheme, max_timeout) = (subject.scheme, subject.max_timeout);
         let nodes = (0..size).map(|place| {
             let setup = Setup { max_timeout, ..setup::<E>(place, size, scheme, seed) };
             let base = setup.base.clone();
@@ -136,16 +131,18 @@ impl<E: Subject> Cluster<E> {
                 stable: base,
                 stable_seal: None,
                 commitments: BTreeMap::new(),
+                is_reporting: false,
                 setup,
             }
         });
         let mut cluster = Cluster {
+            subject: subject.clone(),
+            view: View::first(size),
             nodes: nodes.collect(),
             events: BTreeMap::new(),
             now: Duration::ZERO,
             count: 0,
             choices: Choices(seed),
-            scheme,
             weather,
             cut: None,
             cut_line: None,
@@ -192,6 +189,11 @@ impl<E: Subject> Cluster<E> {
         host.waiting.clear();
         host.timers.clear();
         host.turn = None;
+        // Peers see a closed connection after some crashes only.
+        if host.life.is_multiple_of(2) {
+            let me = host.setup.me;
+            (0..self.nodes.len()).for_each(|peer| self.give(peer, Input::Disconnected(me)));
+        }
     }
 
     /// Loses every message between members below `place` and the others.
@@ -204,9 +206,10 @@ impl<E: Subject> Cluster<E> {
         self.cut_line = Some((from, to));
     }
 
-    /// The lowest height that a running member has decided.
+    /// The lowest height that a running member of the view has decided.
     pub fn lowest(&self) -> Height {
-        let running = self.nodes.iter().filter_map(|node| node.engine.as_ref());
+        let members = self.nodes.iter().filter(|node| self.view.members.contains(node.setup.me));
+        let running = members.filter_map(|node| node.engine.as_ref());
         running.map(|engine| engine.status().decided).min().unwrap()
     }
 
@@ -270,8 +273,29 @@ impl<E: Subject> Cluster<E> {
                     self.start(node);
                 }
             }
+            Event::Reported { node, suspicion } => self.change_view(node, &suspicion),
+            Event::ViewSealed { node } => self.give(node, Input::View(self.view)),
         }
         true
+    }
+
+    /// Plays the root group.
+    fn change_view(&mut self, node: usize, suspicion: &Suspicion) {
+        self.nodes[node].is_reporting = false;
+        let is_valid = suspicion.view == self.view.number && (suspicion.has_block || self.chain.is_empty());
+        if let Some(next) =
+            self.view.after(self.nodes[node].setup.me, &suspicion.suspects).filter(|_| is_valid)
+        {
+            self.view = next;
+            (0..self.nodes.len()).for_each(|node| self.announce_view(node));
+        }
+    }
+
+    fn announce_view(&mut self, node: usize) {
+        if self.view.number > 1 {
+            let delay = self.choices.below(4 * self.weather.delay_ms);
+            self.at(delay, Event::ViewSealed { node });
+        }
     }
 
     /// A turn waits for work, unless it must be answered at once.
@@ -296,7 +320,13 @@ impl<E: Subject> Cluster<E> {
     fn give(&mut self, node: usize, input: Input<E>) {
         let now = Tick(self.now);
         if let Some(engine) = &mut self.nodes[node].engine {
-            let outputs = engine.step(now, input);
+            let (outputs, suspicion) = (engine.step(now, input), engine.suspicion());
+            if let Some(suspicion) =
+                suspicion.filter(|_| !std::mem::replace(&mut self.nodes[node].is_reporting, true))
+            {
+                let delay = self.choices.below(4 * self.weather.delay_ms);
+                self.at(delay, Event::Reported { node, suspicion });
+            }
             self.obey(node, outputs);
         }
     }
@@ -380,7 +410,7 @@ impl<E: Subject> Cluster<E> {
     }
 
     fn send(&mut self, node: usize, to: To, message: &E::Message) {
-        for (question, answer) in E::commitments(node, to, message) {
+        for (question, answer) in (self.subject.commitments)(node, to, message) {
             let earlier = self.nodes[node].commitments.entry(question.clone()).or_insert(answer.clone());
             assert_eq!(*earlier, answer, "node {node} answers {question} in two ways");
         }
@@ -462,7 +492,7 @@ impl<E: Subject> Cluster<E> {
         let heights = self.nodes[node].stable.height + 1..=header.height;
         let headers: Vec<Header> = self.chain.range(heights).map(|(_, header)| header.clone()).collect();
         for header in headers {
-            let sealed = sealed(&header, self.nodes.len(), self.scheme);
+            let sealed = sealed(&header, self.nodes.len(), self.subject.scheme);
             (self.nodes[node].stable, self.nodes[node].stable_seal) = (header, Some(sealed.seal.clone()));
             self.give(node, Input::Stable(sealed));
         }
@@ -486,10 +516,11 @@ impl<E: Subject> Cluster<E> {
         let decode =
             |(seq, bytes): &(Seq, Vec<u8>)| (*seq, E::Record::decode(bytes).expect("records decode"));
         let records = host.disk.iter().map(decode).collect();
-        let (engine, outputs) = E::open(host.setup.clone(), records);
+        let (engine, outputs) = (self.subject.open)(host.setup.clone(), records);
         host.engine = Some(engine);
         self.obey(node, outputs);
         self.give(node, Input::Pending(self.work));
+        self.announce_view(node);
         self.stabilise(node);
     }
 }

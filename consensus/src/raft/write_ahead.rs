@@ -1,13 +1,13 @@
-//! The simulator's write-ahead rules for Raft.
+//! The write-ahead rules of Raft.
 
-use super::WriteAheadRules;
+use super::{Message, Raft, Record, Term};
+use crate::engine::WriteAheadRules;
 use std::collections::BTreeMap;
-use witan_consensus::raft::{Message, Raft, Record, Term};
 use witan_types::ValidatorIndex;
 
 /// All votes that were ever durable on one disk, by term.
 #[derive(Debug, Default)]
-pub(crate) struct Held(BTreeMap<Term, ValidatorIndex>);
+pub struct Held(BTreeMap<Term, ValidatorIndex>);
 
 impl WriteAheadRules for Raft {
     type Durable = Held;

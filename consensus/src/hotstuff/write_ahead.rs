@@ -1,7 +1,7 @@
-//! The simulator's write-ahead rules for HotStuff.
+//! The write-ahead rules of HotStuff.
 
-use super::WriteAheadRules;
-use witan_consensus::hotstuff::{HotStuff, Message, Record, SafetyState};
+use super::{HotStuff, Message, Record, SafetyState};
+use crate::engine::WriteAheadRules;
 
 impl WriteAheadRules for HotStuff {
     /// A single safety record covers everything signed so far.

@@ -1,0 +1,290 @@
+//! Primary-backup on real processes. Shard 1 runs on n3 and n4. The other three validators run shard 2 under Paxos, so a
+//! spare starts without any of shard 1's data.
+
+use crate::command::{run, text};
+use crate::load::Load;
+use crate::network::{DEADLINE, GROUP, Testnet, put, signal, tell, tell_story, text_of, until};
+use crate::slots::Slot;
+use nix::sys::signal::Signal;
+use serde_json::Value;
+use std::time::{Duration, Instant};
+use witan_rpc::{RpcError, TransactionState, Wait};
+use witan_testnet::local::Spec;
+use witan_testnet::workload::{ListsPlan, run_lists};
+use witan_types::{EngineKind, GroupId, SignedTransaction};
+
+/// Two keys of shard 1.
+const KEY: &str = "{second}key";
+const OTHER_KEY: &str = "{second}other";
+/// How long a client waits for something that must not happen.
+const WAIT: Duration = Duration::from_secs(4);
+
+fn on_a_pair(story: impl AsyncFn(&mut Testnet)) {
+    let slot = Slot::take();
+    let spec = Spec {
+        validators: 5,
+        engine: EngineKind::PrimaryBackup,
+        shards: 2,
+        group_engines: [(GroupId(2), EngineKind::Paxos)].into(),
+        group_nodes: [(GROUP, vec![3, 4]), (GroupId(2), vec![0, 1, 2])].into(),
+        permissioned: true,
+        port_base: slot.port_base(),
+        ..Spec::default()
+    };
+    tell_story(spec, story);
+}
+
+/// Like [`on_a_pair`], while clients of n1 and n2 write and read. No acknowledged write may be lost, and their history must be
+/// strictly serializable.
+fn under_load(story: impl AsyncFn(&mut Testnet)) {
+    on_a_pair(async |testnet: &mut Testnet| {
+        let load = Load::start(testnet, &["n1".into()], 2);
+        let (clients, chain, secret) =
+            (["n1", "n2"].map(|name| testnet.client(name)), testnet.genesis().chain(), testnet.secret(1));
+        let is_done = std::cell::Cell::new(false);
+        let lists = async {
+            let (window, lifetime) = (Duration::from_secs(4), Duration::from_secs(30));
+            let plan = ListsPlan { clients: 2, lists: 4, strict_reads: 30, window, lifetime };
+            while !is_done.get() {
+                run_lists(&clients, chain, &secret, &plan)
+                    .await
+                    .unwrap_or_else(|violation| panic!("{violation}"));
+            }
+        };
+        let faults = async {
+            until("the load runs", async || (load.committed() >= 10).then_some(())).await;
+            story(testnet).await;
+            is_done.set(true);
+        };
+        tokio::join!(lists, faults);
+        let told = load.end().await;
+        assert_eq!(told.open.len(), 0, "a client got an error");
+        for member in seats(testnet, 2).await {
+            testnet.put(&member, OTHER_KEY, &member).await;
+            testnet.holds(&member, &told.committed).await;
+        }
+    });
+}
+
+/// Waits until `count` running members are in one view, and returns them with the primary first.
+async fn seats(testnet: &Testnet, count: usize) -> Vec<String> {
+    until(&format!("the shard has {count} running members"), async || {
+        let members = testnet.client("n1").membership().await.ok()?.groups.into_iter().nth(1)?.members;
+        let asked = members.iter().find(|name| testnet.network.is_running(name))?;
+        let status = testnet.client(asked).consensus(GROUP).await.ok()?;
+        let (primary, mut seated) = (status.leader?, status.view_members?);
+        seated.sort_by_key(|index| *index != primary);
+        let names: Vec<String> =
+            seated.iter().map(|index| members.get(index.at()).cloned()).collect::<Option<_>>()?;
+        for name in &names {
+            let explanation = testnet.client(name).explain().await.ok()?;
+            explanation.groups.iter().find(|it| it.group == GROUP && it.reached == count)?;
+        }
+        (names.len() == count).then_some(names)
+    })
+    .await
+}
+
+async fn json(testnet: &Testnet, line: &str) -> Value {
+    testnet.run(&line.split(' ').chain(["--json"]).collect::<Vec<_>>()).await.json()
+}
+
+async fn explains(testnet: &Testnet, node: &str, reason: &str) -> witan_rpc::Finding {
+    until(&format!("{node} reports {reason}"), async || {
+        testnet.client(node).explain().await.ok()?.findings.into_iter().find(|it| it.reason == reason)
+    })
+    .await
+}
+
+async fn is_not_acknowledged(testnet: &Testnet, node: &str) -> SignedTransaction {
+    let tx = testnet.signed(vec![put(OTHER_KEY, "late")]);
+    let error = testnet.client(node).submit(&tx, Wait::Committed, WAIT).await.unwrap_err();
+    assert!(matches!(error.rpc(), Some(RpcError::WaitTimeout { .. })), "{error:?}");
+    tx
+}
+
+/// Pauses both members before it kills them, so that neither reports the other.
+async fn kill_together(testnet: &mut Testnet, pair: [&str; 2]) {
+    pair.iter().for_each(|name| signal(testnet.network.pid(name).unwrap(), Signal::SIGSTOP));
+    for name in pair {
+        testnet.network.kill(name).await.unwrap();
+    }
+}
+
+/// Kills a member, and returns the members once a spare has replaced it.
+async fn replace(testnet: &mut Testnet, victim: &str) -> Vec<String> {
+    testnet.put("n1", KEY, "before").await;
+    let killed = Instant::now();
+    testnet.network.kill(victim).await.unwrap();
+    testnet.put("n1", KEY, victim).await;
+    tell("from the kill to a committed write", killed.elapsed(), "2 s");
+    let members = seats(testnet, 2).await;
+    assert!(!members.iter().any(|name| name == victim), "{members:?}");
+    members
+}
+
+#[test]
+fn the_backup_takes_over_from_a_dead_primary() {
+    under_load(async |testnet: &mut Testnet| {
+        let pair = seats(testnet, 2).await;
+        let members = replace(testnet, &pair[0]).await;
+        assert!(members.contains(&pair[1]));
+        assert_eq!(testnet.network.description().leader(&testnet.group(&pair[1]).await), Some(&*members[0]));
+        let proof = testnet.path("proof.json");
+        json(testnet, &format!("state get {KEY} --prove --out {}", text(&proof))).await;
+        let said = run(&["verify", text(&proof), "--genesis", text(&testnet.network.genesis_path())]).await;
+        let output = format!("{}{}", said.stdout, said.stderr);
+        assert!(said.code == Some(0) && output.contains("primary-backup (crash-failover)"), "{said:?}");
+    });
+}
+
+#[test]
+fn a_spare_stands_in_for_a_dead_backup_until_it_returns() {
+    under_load(async |testnet: &mut Testnet| {
+        let pair = seats(testnet, 2).await;
+        assert!(replace(testnet, &pair[1]).await.contains(&pair[0]));
+        testnet.network.start(&pair[1]).unwrap();
+        until("the backup has its seat again", async || {
+            seats(testnet, 2).await.contains(&pair[1]).then_some(())
+        })
+        .await;
+    });
+}
+
+#[test]
+fn both_members_die_in_turn_and_spares_keep_their_data() {
+    under_load(async |testnet: &mut Testnet| {
+        for victim in seats(testnet, 2).await {
+            replace(testnet, &victim).await;
+        }
+    });
+}
+
+#[test]
+fn a_primary_that_restarts_without_its_data_is_replaced_and_then_recruited() {
+    under_load(async |testnet: &mut Testnet| {
+        let primary = seats(testnet, 2).await.remove(0);
+        let epoch = testnet.client(&primary).consensus(GROUP).await.unwrap().epoch;
+        testnet.put("n1", KEY, "kept").await;
+        testnet.network.kill(&primary).await.unwrap();
+        std::fs::remove_dir_all(testnet.network.node(&primary).unwrap().home.join("data")).unwrap();
+        testnet.network.start(&primary).unwrap();
+        testnet.network.wait_answering(std::slice::from_ref(&primary), DEADLINE).await.unwrap();
+        until("it is a member of a later epoch", async || {
+            let client = testnet.client(&primary);
+            if let Ok(read) = client.strict_state(KEY.as_bytes()).await {
+                assert_eq!(text_of(read.value).as_deref(), Some("kept"));
+            }
+            let is_later = client.consensus(GROUP).await.ok()?.epoch > epoch;
+            (is_later && seats(testnet, 2).await.contains(&primary)).then_some(())
+        })
+        .await;
+    });
+}
+
+#[test]
+fn a_sole_survivor_that_loses_its_disk_and_marker_does_not_start_the_shard_again() {
+    on_a_pair(async |testnet: &mut Testnet| {
+        let spare = replace(testnet, "n3").await.into_iter().find(|name| name != "n4").unwrap();
+        kill_together(testnet, [&spare, "n4"]).await;
+        let home = testnet.network.node("n4").unwrap().home.clone();
+        ["data", "signed"].iter().for_each(|folder| std::fs::remove_dir_all(home.join(folder)).unwrap());
+        testnet.network.start("n4").unwrap();
+        until("n4 knows the later epoch", async || {
+            (testnet.client("n4").membership().await.ok()?.groups[1].epoch.0 > 1).then_some(())
+        })
+        .await;
+        is_not_acknowledged(testnet, "n4").await;
+        assert_eq!(testnet.height("n4").await, 0);
+
+        testnet.network.start(&spare).unwrap();
+        let read = until("n4 serves a strict read", async || {
+            testnet.client("n4").strict_state(KEY.as_bytes()).await.ok()
+        })
+        .await;
+        assert_eq!(text_of(read.value).as_deref(), Some("n3"));
+        let first = async |node: &str| Some(testnet.client(node).seal(GROUP, 1).await.ok()?.block_id);
+        assert_eq!(until("n4 has block 1", async || first("n4").await).await, first(&spare).await.unwrap());
+    });
+}
+
+#[test]
+fn the_slow_clock_of_a_dead_member_does_not_prevent_its_removal() {
+    on_a_pair(async |testnet: &mut Testnet| {
+        json(testnet, "testnet fault clock n4 --behind 30s").await;
+        until("n3 has seen the clock", async || {
+            let findings = testnet.client("n3").explain().await.ok()?.findings;
+            findings.iter().any(|it| it.reason.contains("CLOCK")).then_some(())
+        })
+        .await;
+        replace(testnet, "n4").await;
+    });
+}
+
+#[test]
+fn a_deposed_primary_that_clients_reach_acknowledges_no_write_and_serves_no_strict_read() {
+    on_a_pair(async |testnet: &mut Testnet| {
+        let primary = seats(testnet, 2).await.remove(0);
+        testnet.put(&primary, KEY, "old").await;
+        json(testnet, &format!("testnet fault isolate {primary}")).await;
+        testnet.put("n1", KEY, "new").await;
+        assert_eq!(testnet.text_at(&primary, KEY).await.unwrap(), "old", "it has not heard of the write");
+        let client = testnet.client(&primary);
+        let (read, late) =
+            tokio::join!(client.strict_state(KEY.as_bytes()), is_not_acknowledged(testnet, &primary));
+        assert!(read.is_err(), "{read:?}");
+
+        json(testnet, "testnet fault heal").await;
+        let status = client.submit(&late, Wait::Committed, DEADLINE / 2).await.unwrap();
+        assert_eq!(status.status, TransactionState::Committed);
+        assert_eq!(text_of(client.strict_state(KEY.as_bytes()).await.unwrap().value).unwrap(), "new");
+    });
+}
+
+#[test]
+fn a_shard_serves_without_the_view_service_but_fails_over_only_with_it() {
+    on_a_pair(async |testnet: &mut Testnet| {
+        let pair = seats(testnet, 2).await;
+        for name in ["n0", "n1", "n2"] {
+            testnet.network.kill(name).await.unwrap();
+        }
+        testnet.put(&pair[1], KEY, "without a root group").await;
+        testnet.network.kill(&pair[0]).await.unwrap();
+        let late = is_not_acknowledged(testnet, &pair[1]).await;
+        let finding = explains(testnet, &pair[1], "AWAITING_VIEW").await;
+        assert!(finding.fix.starts_with("Restore the root group's quorum"), "{finding:?}");
+
+        let refused = testnet.run(&["chain", "recover", "--group", "1", "--force"]).await;
+        assert!(refused.code == Some(1) && refused.stderr.contains("is a current replica"), "{refused:?}");
+
+        for name in ["n0", "n1"] {
+            testnet.network.start(name).unwrap();
+        }
+        let client = testnet.client(&pair[1]);
+        let status = client.submit(&late, Wait::Committed, DEADLINE / 2).await.unwrap();
+        assert_eq!(status.status, TransactionState::Committed);
+        assert_eq!(
+            text_of(client.strict_state(KEY.as_bytes()).await.unwrap().value).unwrap(),
+            "without a root group"
+        );
+    });
+}
+
+#[test]
+fn a_shard_without_a_current_replica_stops_and_says_why() {
+    on_a_pair(async |testnet: &mut Testnet| {
+        assert_eq!(testnet.put("n1", KEY, "kept").await.group, Some(GROUP));
+        kill_together(testnet, ["n3", "n4"]).await;
+        let finding = explains(testnet, "n1", "NO_CURRENT_REPLICA").await;
+        assert_eq!(finding.nodes, ["n3", "n4"]);
+        assert!(testnet.client("n1").strict_state(KEY.as_bytes()).await.is_err());
+
+        // The member that returns is in the view, so it holds every acknowledged write.
+        testnet.network.start("n4").unwrap();
+        assert!(seats(testnet, 2).await.contains(&"n4".to_owned()));
+        assert_eq!(
+            text_of(testnet.client("n1").strict_state(KEY.as_bytes()).await.unwrap().value).unwrap(),
+            "kept"
+        );
+    });
+}

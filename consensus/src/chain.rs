@@ -1,0 +1,152 @@
+//! The in-memory log of the crash-fault engines: the blocks above the newest stable one, and some below it for slow members.
+
+use crate::engine::{Seq, Turn};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use witan_types::codec::encoded_length;
+use witan_types::{Block, BlockId, Header, Height, Wire as _};
+
+/// The maximum number of entries kept for slow members, who otherwise fetch sealed blocks.
+const MAX_KEPT: usize = 4_096;
+/// The maximum size of the whole log, while it has entries that may be dropped.
+const MAX_KEPT_BYTES: usize = 8 * 1024 * 1024;
+/// This many entries below the newest stable block are always kept, like all above it.
+const LEAST_KEPT: Height = 16;
+/// The maximum number of blocks in one message.
+pub(crate) const MAX_BLOCKS: usize = 64;
+
+/// A block with the position of its record. `T` is what the engine notes beside it.
+#[derive(Clone, Debug)]
+pub(crate) struct Entry<T = ()> {
+    pub(crate) id: BlockId,
+    pub(crate) block: Arc<Block>,
+    pub(crate) seq: Seq,
+    pub(crate) note: T,
+    /// The block's encoded size.
+    bytes: usize,
+}
+
+/// Entries without gaps above a stable root. Each is the child of the one below.
+#[derive(Clone, Debug)]
+pub(crate) struct Chain<T = ()> {
+    root: (Header, BlockId),
+    entries: BTreeMap<Height, Entry<T>>,
+    bytes: usize,
+}
+
+impl<T> Chain<T> {
+    pub(crate) fn new(root: &Header) -> Chain<T> {
+        Chain { root: (root.clone(), root.id()), entries: BTreeMap::new(), bytes: 0 }
+    }
+
+    /// The parent of the lowest entry.
+    pub(crate) fn root(&self) -> (&Header, BlockId) {
+        (&self.root.0, self.root.1)
+    }
+
+    /// The last entry, or the root.
+    pub(crate) fn last(&self) -> (&Header, BlockId) {
+        self.entries.last_key_value().map_or(self.root(), |(_, entry)| (&entry.block.header, entry.id))
+    }
+
+    /// The entry or the root at a height.
+    pub(crate) fn at(&self, height: Height) -> Option<(&Header, BlockId)> {
+        let entry = self.entries.get(&height).map(|entry| (&entry.block.header, entry.id));
+        entry.or((height == self.root.0.height).then(|| self.root()))
+    }
+
+    pub(crate) fn note_mut(&mut self, height: Height) -> Option<&mut T> {
+        self.entries.get_mut(&height).map(|entry| &mut entry.note)
+    }
+
+    /// The entries from a height on, ascending.
+    pub(crate) fn from(&self, height: Height) -> impl DoubleEndedIterator<Item = &Entry<T>> {
+        self.entries.range(height..).map(|(_, entry)| entry)
+    }
+
+    /// The entries up to a height, descending.
+    pub(crate) fn down_from(&self, height: Height) -> impl Iterator<Item = &Entry<T>> {
+        self.entries.range(..=height).rev().map(|(_, entry)| entry)
+    }
+
+    /// The blocks from a height on that fit one message: at least one, if there is any.
+    pub(crate) fn page(&self, height: Height) -> Vec<Arc<Block>> {
+        let mut bytes = 0_usize;
+        let fits = |(index, entry): &(usize, &Entry<T>)| {
+            bytes = bytes.saturating_add(entry.bytes);
+            *index == 0 || bytes <= Block::MAX_BYTES
+        };
+        let entries = self.from(height).take(MAX_BLOCKS).enumerate().take_while(fits);
+        entries.map(|(_, entry)| Arc::clone(&entry.block)).collect()
+    }
+
+    /// The turn for the next block, above the `decided` height.
+    pub(crate) fn turn(&self, decided: Height, tag: u64, at_once: bool) -> Option<Turn> {
+        let (last, parent) = self.last();
+        let undecided = self.from(decided.saturating_add(1)).rev();
+        let ancestors = undecided.map(|entry| Arc::clone(&entry.block)).collect();
+        Some(Turn {
+            height: last.height.checked_add(1)?,
+            tag,
+            parent,
+            parent_time_ms: last.time_ms,
+            ancestors,
+            at_once,
+        })
+    }
+
+    /// Adds an entry on top.
+    pub(crate) fn push(&mut self, block: Arc<Block>, seq: Seq, note: T) {
+        let entry = Entry { id: block.id(), bytes: encoded_length(&*block), block, seq, note };
+        self.bytes = self.bytes.saturating_add(entry.bytes);
+        if let Some(replaced) = self.entries.insert(entry.block.header.height, entry) {
+            self.bytes = self.bytes.saturating_sub(replaced.bytes);
+        }
+    }
+
+    /// Adds the stored entries that extend the root without a gap.
+    pub(crate) fn restore(&mut self, mut stored: BTreeMap<Height, (Arc<Block>, Seq, T)>) {
+        for (height, (block, seq, note)) in stored.split_off(&self.root.0.height.saturating_add(1)) {
+            let (last, id) = self.last();
+            if last.height.checked_add(1) != Some(height) || block.header.parent != id {
+                break;
+            }
+            self.push(block, seq, note);
+        }
+    }
+
+    /// Drops the entries from a height on.
+    pub(crate) fn cut(&mut self, from: Height) {
+        let gone = self.entries.split_off(&from);
+        self.bytes = gone.values().fold(self.bytes, |bytes, entry| bytes.saturating_sub(entry.bytes));
+    }
+
+    /// The highest height whose record is durable. Records are written in height order.
+    pub(crate) fn durable_up_to(&self, durable: Seq) -> Height {
+        let held = self.entries.values().rev().find(|entry| entry.seq <= durable);
+        held.map_or(self.root.0.height, |entry| entry.block.header.height)
+    }
+
+    /// Notes a stable block, and drops old entries beyond the limits. Returns false if the chain lacks that block, and then
+    /// restarts from it.
+    pub(crate) fn settle_at(&mut self, stable: &Header) -> bool {
+        if self.at(stable.height).is_none_or(|(_, id)| id != stable.id()) {
+            *self = Chain::new(stable);
+            return false;
+        }
+        let spare = stable.height.saturating_sub(LEAST_KEPT);
+        while (self.entries.len() > MAX_KEPT || self.bytes > MAX_KEPT_BYTES)
+            && let Some(lowest) = self.entries.first_entry().filter(|lowest| *lowest.key() <= spare)
+        {
+            let entry = lowest.remove();
+            self.bytes = self.bytes.saturating_sub(entry.bytes);
+            self.root = (entry.block.header.clone(), entry.id);
+        }
+        true
+    }
+
+    /// The oldest record of an entry above the stable height.
+    pub(crate) fn oldest_record(&self, stable: Height) -> Option<Seq> {
+        self.from(stable.saturating_add(1)).next().map(|entry| entry.seq)
+    }
+}

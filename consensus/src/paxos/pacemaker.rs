@@ -1,0 +1,162 @@
+//! The timers of Paxos. They affect only progress, and run only while there is work.
+
+use super::{Paxos, Role};
+use crate::engine::Tick;
+use crate::pacing::{Countdown, backed_off, spread};
+use borsh::{BorshDeserialize, BorshSerialize};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use witan_types::{ValidatorIndex, Wire};
+
+/// The number of heartbeats in a base timeout.
+const BEATS: u32 = 4;
+/// A follower counts as reachable until it has missed this many heartbeats.
+const MAX_MISSED: u32 = 2 * BEATS;
+/// A member that knows the leader to be absent waits this fraction of the base timeout.
+const SHORT_WAIT: u32 = 10;
+
+/// The engine's timers, each with the number of its setting.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, BorshSerialize, BorshDeserialize)]
+pub enum Timer {
+    /// Starts probing, unless a leader was heard meanwhile.
+    Election(u64),
+    /// Sends the leader's heartbeats, or repeats a candidate's requests.
+    Heartbeat(u64),
+}
+
+impl Wire for Timer {
+    const MAX_BYTES: usize = 9;
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Pacemaker {
+    pub(super) election: Countdown,
+    heartbeat: Countdown,
+    /// The current wait for a leader.
+    wait: Duration,
+    /// The time of the last message from a leader.
+    heard: Option<Tick>,
+    /// Whether the next wait is short, because the epoch is new or the leader has disconnected.
+    is_leaderless: bool,
+    /// The number of consecutive runs of phase one that timed out.
+    pub(super) failures: u32,
+    /// At the leader: the heartbeats since each follower last answered.
+    missed: BTreeMap<ValidatorIndex, u32>,
+}
+
+impl Pacemaker {
+    pub(super) fn restart_wait(&mut self) {
+        self.is_leaderless = false;
+        self.election.stop();
+    }
+
+    /// Shortens the next wait.
+    pub(super) fn on_no_leader(&mut self) {
+        self.restart_wait();
+        (self.heard, self.is_leaderless) = (None, true);
+    }
+
+    pub(super) fn on_leader_heard(&mut self, now: Tick) {
+        (self.heard, self.failures) = (Some(now), 0);
+        if self.is_leaderless {
+            self.restart_wait();
+        }
+    }
+
+    pub(super) fn on_leadership(&mut self, followers: impl Iterator<Item = ValidatorIndex>) {
+        (self.missed, self.failures) = (followers.map(|follower| (follower, 0)).collect(), 0);
+    }
+
+    pub(super) fn on_answer(&mut self, follower: ValidatorIndex) {
+        self.missed.insert(follower, 0);
+    }
+
+    /// Whether a follower has answered recently.
+    pub(super) fn hears(&self, follower: ValidatorIndex) -> bool {
+        self.missed.get(&follower).is_some_and(|missed| *missed < MAX_MISSED)
+    }
+
+    /// The size of the group that has missed fewer than `limit` heartbeats, with the leader.
+    fn reached(&self, limit: u32) -> usize {
+        self.missed.values().filter(|missed| **missed < limit).count() + 1
+    }
+}
+
+impl Paxos {
+    /// Whether this member has reason to believe in a working leader, which may be itself.
+    pub(super) fn hears_leader(&self) -> bool {
+        let setup = &self.log.setup;
+        let is_recent = |heard: Tick| self.now.0.saturating_sub(heard.0) < setup.base_timeout;
+        match self.role {
+            Role::Leading => self.pacemaker.reached(BEATS) >= setup.committee.quorum(),
+            Role::Following(Some(_)) => self.pacemaker.heard.is_some_and(is_recent),
+            _ => false,
+        }
+    }
+
+    /// Starts the timers that the role needs, and stops the others.
+    pub(super) fn run_timers(&mut self) {
+        let last = Some(self.log.acceptor.last().height);
+        let has_laggard = self.log.leader().is_some_and(|leader| {
+            leader.followers().any(|it| self.pacemaker.hears(it) && leader.accepted(it) < last)
+        });
+        let is_preparing = matches!(self.role, Role::Preparing(_));
+        let is_busy = self.log.has_work() || has_laggard || is_preparing;
+        let (setup, pacemaker, leads) =
+            (&self.log.setup, &mut self.pacemaker, matches!(self.role, Role::Leading));
+        if !is_busy || !(leads || is_preparing) {
+            pacemaker.heartbeat.stop();
+        } else if pacemaker.heartbeat.running().is_none() {
+            self.log
+                .out
+                .timers
+                .push((Timer::Heartbeat(pacemaker.heartbeat.start()), setup.base_timeout / BEATS));
+        }
+        if !is_busy || leads {
+            pacemaker.election.stop();
+        } else if pacemaker.election.running().is_none() {
+            let (number, is_short) = (pacemaker.election.start(), pacemaker.is_leaderless && !is_preparing);
+            let timeout = if is_short {
+                setup.base_timeout / SHORT_WAIT
+            } else {
+                backed_off(setup, pacemaker.failures.into())
+            };
+            pacemaker.wait = spread(setup, number, timeout, 1000);
+            self.log.out.timers.push((Timer::Election(number), pacemaker.wait));
+        }
+    }
+
+    pub(super) fn on_timer(&mut self, timer: Timer) {
+        match timer {
+            Timer::Election(number) if self.pacemaker.election.fires(number) => self.on_election_timer(),
+            Timer::Heartbeat(number) if self.pacemaker.heartbeat.fires(number) => self.on_heartbeat_timer(),
+            _ => {}
+        }
+    }
+
+    fn on_election_timer(&mut self) {
+        let pacemaker = &mut self.pacemaker;
+        let due = pacemaker.heard.map_or(Duration::ZERO, |heard| heard.0.saturating_add(pacemaker.wait));
+        if let Some(left) = due.checked_sub(self.now.0).filter(|left| !left.is_zero()) {
+            let timer = Timer::Election(pacemaker.election.start());
+            return self.log.out.timers.push((timer, left.max(Duration::from_millis(1))));
+        }
+        // Probes do not back off, so a group recovers quickly from a long time without a majority.
+        pacemaker.failures =
+            pacemaker.failures.saturating_add(matches!(self.role, Role::Preparing(_)).into());
+        pacemaker.is_leaderless = false;
+        self.probe();
+    }
+
+    /// A leader that no majority answers steps down, so that members who hear it may elect another.
+    fn on_heartbeat_timer(&mut self) {
+        self.repeat_prepare();
+        self.pacemaker.missed.values_mut().for_each(|missed| *missed = missed.saturating_add(1));
+        if matches!(self.role, Role::Leading)
+            && self.pacemaker.reached(MAX_MISSED) < self.log.setup.committee.quorum()
+        {
+            self.step_down();
+        }
+        self.log.heartbeat();
+    }
+}

@@ -1,0 +1,44 @@
+//! The safety predicates of phase one of Multi-Paxos. [`crate::replication::rules`] has those of phase two.
+//!
+//! Sources: Lamport, "Paxos Made Simple" (ACM SIGACT News 32(4), 2001), and van Renesse and Altinbuken, "Paxos Made
+//! Moderately Complex" (ACM Computing Surveys 47(3), 2015).
+
+use borsh::{BorshDeserialize, BorshSerialize};
+use witan_types::{Height, ValidatorIndex};
+
+/// A ballot number. Ballots are totally ordered and each has one leader (van Renesse and Altinbuken, section 2.2). The
+/// default is below every ballot in use.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, BorshSerialize, BorshDeserialize)]
+pub struct Ballot {
+    /// Counts from 1.
+    pub round: u64,
+    /// The member that may use it.
+    pub leader: ValidatorIndex,
+}
+
+impl Ballot {
+    /// A ballot of `leader` above this one.
+    pub fn next(self, leader: ValidatorIndex) -> Ballot {
+        Ballot { round: self.round.saturating_add(1), leader }
+    }
+}
+
+/// Whether an acceptor may answer a prepare request (Lamport, phase 1b). A repeated request is answered again.
+pub fn may_promise(promised: Ballot, ballot: Ballot) -> bool {
+    ballot >= promised
+}
+
+/// Whether an acceptor whose log starts above `root` can report all it accepted above `known`. A shorter report would hide
+/// chosen blocks.
+pub fn can_report(root: Height, known: Height) -> bool {
+    root <= known
+}
+
+/// The block that a new leader must propose as the child of `parent`, given each reported proposal of that height as
+/// `(ballot, parent, block)` (Lamport, P2c; `pmax` in van Renesse and Altinbuken, section 2.4).
+///
+/// It is the one with the highest ballot among the children of `parent`. No other block can have been chosen, because a chosen
+/// block's parent was chosen too. With `None`, the leader is free at this and every greater height.
+pub fn select<Id: PartialEq, V>(parent: &Id, reported: impl Iterator<Item = (Ballot, Id, V)>) -> Option<V> {
+    reported.filter(|(_, of, _)| of == parent).max_by_key(|(ballot, _, _)| *ballot).map(|(_, _, block)| block)
+}

@@ -1,0 +1,56 @@
+//! Failure detection between the primary and its backups.
+//!
+//! It counts heartbeat intervals instead of reading the clock, so a member that was itself paused suspects nobody when it
+//! resumes.
+
+use std::collections::BTreeMap;
+use witan_types::ValidatorIndex;
+
+/// The number of heartbeats in a base timeout. A member is suspected once it has missed more.
+pub(super) const BEATS: u32 = 4;
+/// The limit for a member that has not been heard in this view, and may still be starting its engine.
+const FIRST_BEATS: u32 = 3 * BEATS;
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Watch {
+    missed: u32,
+    was_heard: bool,
+    is_disconnected: bool,
+    is_suspected: bool,
+}
+
+/// The members that this one watches: its backups, or its primary.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Detector(BTreeMap<ValidatorIndex, Watch>);
+
+impl Detector {
+    pub(super) fn new(watched: impl Iterator<Item = ValidatorIndex>) -> Detector {
+        Detector(watched.map(|member| (member, Watch::default())).collect())
+    }
+
+    pub(super) fn on_heard(&mut self, member: ValidatorIndex) {
+        self.0.entry(member).and_modify(|watch| *watch = Watch { was_heard: true, ..Watch::default() });
+    }
+
+    pub(super) fn on_disconnected(&mut self, member: ValidatorIndex) {
+        self.0.entry(member).and_modify(|watch| watch.is_disconnected = true);
+    }
+
+    /// Counts an interval. If work waits, a disconnected member is suspected at once.
+    pub(super) fn on_beat(&mut self, has_work: bool) {
+        for watch in self.0.values_mut() {
+            watch.missed = watch.missed.saturating_add(1);
+            let limit = if watch.was_heard || watch.is_disconnected { BEATS } else { FIRST_BEATS };
+            watch.is_suspected |= watch.missed > limit || (watch.is_disconnected && has_work);
+        }
+    }
+
+    /// Whether a member has disconnected or has missed a heartbeat, and has not been heard since.
+    pub(super) fn has_doubts(&self) -> bool {
+        self.0.values().any(|watch| watch.is_disconnected || watch.missed > 1)
+    }
+
+    pub(super) fn suspects(&self) -> Vec<ValidatorIndex> {
+        self.0.iter().filter(|(_, watch)| watch.is_suspected).map(|(member, _)| *member).collect()
+    }
+}

@@ -1,0 +1,31 @@
+//! The safety predicates of primary-backup. [`View::after`] has the view service's rule, and [`crate::replication::rules`]
+//! those of replication.
+//!
+//! Sources: Lamport, Malkhi and Zhou, "Vertical Paxos and Primary-Backup Replication" (PODC 2009), and Lin, Yang, Zhang and
+//! Zhou, "PacificA: Replication in Log-Based Distributed Storage Systems" (MSR-TR-2008-25), section 2.
+
+use borsh::{BorshDeserialize, BorshSerialize};
+use witan_types::{ValidatorIndex, View};
+
+/// One run of a view's primary. A restarted primary may have sent blocks that it never wrote, so it takes a new attempt.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, BorshSerialize, BorshDeserialize)]
+pub struct Ballot {
+    /// The view's number.
+    pub view: u64,
+    /// Counts from 1 in each view.
+    pub attempt: u64,
+}
+
+/// The ballot under which a member leads: only as the view's primary, and only if it has heard of no later view.
+///
+/// Promising that ballot fences the old primary, whose blocks all need this member's acceptance.
+pub fn ballot_to_lead(view: &View, me: ValidatorIndex, promised: Ballot) -> Option<Ballot> {
+    let attempt = if promised.view == view.number { promised.attempt.checked_add(1)? } else { 1 };
+    (view.primary == me && view.number >= promised.view).then_some(Ballot { view: view.number, attempt })
+}
+
+/// The number of members that must hold a block before it is decided: all of the view. Any one of them can therefore become
+/// the primary without asking the others.
+pub fn quorum(view: &View) -> usize {
+    view.members.count()
+}

@@ -1,0 +1,88 @@
+//! The blocks that the leader of the promised ballot has sent, while they wait for the host's validation.
+
+use super::message::Point;
+use crate::engine::Verdict;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use witan_types::{Block, BlockId, Height};
+
+/// The maximum number of waiting blocks. The leader retransmits any further ones.
+const MAX_WAITING: usize = 256;
+
+#[derive(Clone, Debug)]
+struct Waiting {
+    point: Point,
+    block: Arc<Block>,
+    is_asked: bool,
+    verdict: Option<Verdict>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Inbox {
+    /// A chain that extends the acceptor's agreed block.
+    waiting: VecDeque<Waiting>,
+    /// The leader's chosen height.
+    chosen: Height,
+}
+
+impl Inbox {
+    pub(super) fn is_empty(&self) -> bool {
+        self.waiting.is_empty()
+    }
+
+    pub(super) fn chosen(&self) -> Height {
+        self.chosen
+    }
+
+    pub(super) fn raise_chosen(&mut self, height: Height) {
+        self.chosen = self.chosen.max(height);
+    }
+
+    /// Adds the blocks that extend the waiting chain, and returns the height at which it ends.
+    pub(super) fn extend(&mut self, agreed: Point, blocks: Vec<Arc<Block>>) -> Height {
+        self.rebase(agreed);
+        let mut top = self.waiting.back().map_or(agreed, |waiting| waiting.point);
+        for block in blocks {
+            if top.is_parent_of(&block) && self.waiting.len() < MAX_WAITING {
+                top = Point::of(&block);
+                self.waiting.push_back(Waiting { point: top, block, is_asked: false, verdict: None });
+            }
+        }
+        top.height
+    }
+
+    pub(super) fn on_verdict(&mut self, id: BlockId, verdict: Verdict) {
+        if let Some(waiting) = self.waiting.iter_mut().find(|waiting| waiting.point.id == id) {
+            waiting.verdict = Some(verdict);
+        }
+    }
+
+    /// Removes and returns the blocks that may be accepted, and also returns those that the host has yet to be asked about.
+    /// A block that is chosen or already held needs no validation.
+    pub(super) fn take(
+        &mut self,
+        agreed: Point,
+        is_held: impl Fn(Point) -> bool,
+    ) -> (Vec<Arc<Block>>, Vec<Arc<Block>>) {
+        self.rebase(agreed);
+        let chosen = self.chosen;
+        let is_ready = |waiting: &mut Waiting| {
+            waiting.verdict == Some(Verdict::Valid)
+                || waiting.point.height <= chosen
+                || is_held(waiting.point)
+        };
+        let ready = std::iter::from_fn(|| self.waiting.pop_front_if(is_ready)).map(|it| it.block).collect();
+        if self.waiting.front().is_some_and(|front| front.verdict == Some(Verdict::Never)) {
+            self.waiting.clear();
+        }
+        let unasked = self.waiting.iter_mut().filter_map(|waiting| {
+            (!std::mem::replace(&mut waiting.is_asked, true)).then(|| Arc::clone(&waiting.block))
+        });
+        (ready, unasked.collect())
+    }
+
+    /// Drops the blocks that do not extend `agreed`, which a seal may have moved.
+    fn rebase(&mut self, agreed: Point) {
+        while self.waiting.pop_front_if(|front| !agreed.is_parent_of(&front.block)).is_some() {}
+    }
+}

@@ -1,0 +1,130 @@
+//! The messages and records of replication. Members trust each other and links are authenticated, so nothing is signed.
+
+use crate::chain::MAX_BLOCKS;
+use crate::engine::{Instance, Rejected};
+use crate::verify::check_block;
+use borsh::{BorshDeserialize, BorshSerialize};
+use std::sync::Arc;
+use witan_types::codec::bounded;
+use witan_types::{Block, BlockId, Height, Wire};
+
+/// An upper bound on the encoded size of a message of either engine.
+pub(crate) const MAX_MESSAGE_BYTES: usize = Block::MAX_BYTES + 2048;
+
+/// A block by height and ID. IDs form a hash chain, so it also names all ancestors.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
+pub struct Point {
+    /// The block's height.
+    pub height: Height,
+    /// The block's ID.
+    pub id: BlockId,
+}
+
+/// A proposal (phase 2a), or a heartbeat if it has no blocks.
+#[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
+pub struct Accept<B> {
+    /// The leader's ballot.
+    pub ballot: B,
+    /// The parent of the first block.
+    pub parent: Point,
+    /// A chain of blocks, ascending.
+    #[borsh(deserialize_with = "bounded::<MAX_BLOCKS, _, _>")]
+    pub blocks: Vec<Arc<Block>>,
+    /// The leader's chosen height.
+    pub chosen: Height,
+}
+
+/// A message between a leader and an acceptor.
+#[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
+pub enum Message<B> {
+    /// A proposal or a heartbeat.
+    Accept(Accept<B>),
+    /// The sender has durably accepted the ballot's chain up to this block, or knows it as chosen (phase 2b).
+    Accepted(B, Point),
+    /// Like `Accepted`, but the sender lacks the blocks between this one and those of an `Accept`.
+    Missing(B, Point),
+    /// The ballot's chain is chosen up to this height.
+    Chosen(B, Height),
+    /// The sender has promised this higher ballot.
+    Preempted(B),
+    /// The sender's log starts above this height, so the receiver must fetch sealed blocks.
+    Gone(Height),
+}
+
+/// A record of the consensus log.
+#[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
+pub enum Record<B> {
+    /// The promised ballot.
+    Promise(B),
+    /// A block accepted under a ballot. It replaces the blocks at and above its height.
+    Accepted(B, Arc<Block>),
+    /// The held block at this height, accepted again under a higher ballot.
+    Reaccepted(B, Height),
+}
+
+impl<B: BorshSerialize + BorshDeserialize> Wire for Record<B> {
+    const MAX_BYTES: usize = Block::MAX_BYTES + 64;
+}
+
+/// The highest durable promise of a disk, for [`WriteAheadRules`](crate::engine::WriteAheadRules).
+#[derive(Debug, Default)]
+pub struct Promised<B>(pub(crate) B);
+
+impl<B: Copy + Ord> Promised<B> {
+    pub(crate) fn apply(&mut self, record: &Record<B>) {
+        if let Record::Promise(ballot) = record {
+            self.0 = self.0.max(*ballot);
+        }
+    }
+
+    /// Accepted blocks are not checked: a seal may stand in for them, which the records do not show.
+    pub(crate) fn allows(&self, message: &Message<B>) -> bool {
+        match message {
+            Message::Accept(Accept { ballot, .. })
+            | Message::Accepted(ballot, _)
+            | Message::Missing(ballot, _)
+            | Message::Chosen(ballot, _) => *ballot <= self.0,
+            Message::Preempted(_) | Message::Gone(_) => true,
+        }
+    }
+}
+
+impl<B> Message<B> {
+    /// The blocks that it carries.
+    pub(crate) fn blocks(&self) -> Vec<&Arc<Block>> {
+        if let Message::Accept(accept) = self { accept.blocks.iter().collect() } else { Vec::new() }
+    }
+
+    /// Checks that its blocks form a chain of this instance.
+    pub(crate) fn verify(&self, instance: &Instance) -> Result<(), Rejected> {
+        let Message::Accept(accept) = self else { return Ok(()) };
+        check_chain(instance, accept.parent, accept.blocks.iter())
+    }
+}
+
+/// Checks that blocks of this instance extend `parent`.
+pub(crate) fn check_chain<'a>(
+    instance: &Instance,
+    mut parent: Point,
+    blocks: impl Iterator<Item = &'a Arc<Block>>,
+) -> Result<(), Rejected> {
+    for block in blocks {
+        check_block(instance, block)?;
+        if !parent.is_parent_of(block) || block.header.tag != 0 {
+            return Err(Rejected::Inconsistent("blocks that do not form a chain with tag 0"));
+        }
+        parent = Point::of(block);
+    }
+    Ok(())
+}
+
+impl Point {
+    /// The point of a block.
+    pub fn of(block: &Block) -> Point {
+        Point { height: block.header.height, id: block.id() }
+    }
+
+    pub(crate) fn is_parent_of(&self, block: &Block) -> bool {
+        self.height.checked_add(1) == Some(block.header.height) && block.header.parent == self.id
+    }
+}

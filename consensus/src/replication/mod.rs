@@ -1,0 +1,292 @@
+//! Replication under ballots: the normal case that Paxos and primary-backup share.
+//!
+//! It is phase two of Paxos over a chain of blocks. The engines differ in how a member comes to lead a ballot, and in the
+//! quorum: a majority under Paxos, and every member of the view under primary-backup. Lamport, Malkhi and Zhou show this
+//! kinship in "Vertical Paxos and Primary-Backup Replication" (PODC 2009).
+//!
+//! ```text
+//! leader     Accept     blocks under its ballot; the leader writes its own copy in parallel
+//! acceptor   Accepted   sent once the blocks are durable
+//! leader     Chosen     the new chosen height, once a quorum has accepted it
+//! ```
+//!
+//! The leader keeps up to [`IN_FLIGHT`] blocks in flight. A block's header has tag 0 and its ballot is stored beside it, so a
+//! later ballot proposes the same block again.
+//!
+//! An acceptor holds one chain, and accepts in height order. Accepting a block therefore accepts its ancestors under the same
+//! ballot. Accepting a sibling drops the old block's descendants, which can no longer be chosen.
+//!
+//! | File | Contents |
+//! |---|---|
+//! | [`rules`] | safety predicates; read this first |
+//! | `mod.rs` | the inputs that both engines pass on, and decisions |
+//! | [`message`] | messages, records and their stateless checks |
+//! | `acceptor.rs` | the durable state: the promise and the accepted chain |
+//! | `inbox.rs` | received blocks that wait for validation |
+//! | `leader.rs` | the progress of each follower, and retransmission |
+//! | `faults.rs` | mutants, which the tests must catch |
+
+mod acceptor;
+mod faults;
+mod inbox;
+mod leader;
+pub mod message;
+pub mod rules;
+
+pub use faults::PlantedFault;
+pub use message::{Accept, Message, Point, Promised, Record};
+
+use crate::engine::{Draft, Engine, EngineStatus, Outputs, Seq, Setup, To, Turn, Verdict};
+use crate::planted::Planted;
+use acceptor::Acceptor;
+use inbox::Inbox;
+use leader::Leader;
+use std::fmt::Debug;
+use std::sync::Arc;
+use witan_types::{BlockId, Header, Height, ValidatorIndex};
+
+/// The number of blocks that a leader proposes above the chosen ones.
+pub const IN_FLIGHT: Height = 4;
+
+/// What a message revealed, for the engine's own protocol.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Heard<B> {
+    /// The sender leads the promised ballot. `lacks_chosen` if this member does not hold all that it calls chosen.
+    Leader {
+        lacks_chosen: bool,
+    },
+    /// A follower answered. `keeps_up` if it has advanced or holds the leader's whole log.
+    Follower {
+        keeps_up: bool,
+    },
+    /// A member has promised this higher ballot.
+    Preempted(B),
+    /// A follower knows a chosen block that this leader lacks.
+    Outdated,
+    Nothing,
+}
+
+/// One member's replicated log. `B` is the ballot of engine `E`.
+#[derive(Clone, Debug)]
+pub(crate) struct Replication<E: Engine, B> {
+    pub(crate) setup: Setup,
+    pub(crate) acceptor: Acceptor<B>,
+    pub(crate) out: Outputs<E>,
+    /// Whether the host has work.
+    pub(crate) pending: bool,
+    inbox: Inbox,
+    leader: Option<Leader>,
+    /// The sender and ballot of the last `Accept` that was not refused.
+    following: Option<(ValidatorIndex, B)>,
+    is_answer_due: bool,
+    /// The highest height that was output as decided, or durable at the start.
+    emitted: Height,
+    wanted: Option<Turn>,
+    planted: Planted<PlantedFault>,
+}
+
+impl<E, B> Replication<E, B>
+where
+    E: Engine<Record = Record<B>, Message: From<Message<B>>>,
+    B: Copy + Ord + Default + Debug,
+{
+    pub(crate) fn open(setup: Setup, records: Vec<(Seq, Record<B>)>, planted: Planted<PlantedFault>) -> Self {
+        Replication {
+            acceptor: Acceptor::open(&setup.stable, records, planted),
+            out: Outputs::default(),
+            pending: false,
+            inbox: Inbox::default(),
+            leader: None,
+            following: None,
+            is_answer_due: false,
+            emitted: setup.durable,
+            wanted: None,
+            planted,
+            setup,
+        }
+    }
+
+    pub(crate) fn send(&mut self, to: ValidatorIndex, message: impl Into<E::Message>) {
+        self.out.send.push((To::One(to), message.into()));
+    }
+
+    /// Promises a ballot, if it is higher than the promised one, and then stops leading.
+    pub(crate) fn promise(&mut self, ballot: B) {
+        if self.acceptor.promise(ballot) {
+            self.inbox = Inbox::default();
+            self.step_down();
+        }
+    }
+
+    /// Starts to lead the promised ballot, and proposes the whole log above the chosen height under it.
+    pub(crate) fn lead(&mut self, followers: impl Iterator<Item = ValidatorIndex>, quorum: usize) {
+        self.acceptor.accept_up_to(self.acceptor.last().height);
+        let quorum = quorum.saturating_sub(self.planted.is(PlantedFault::SmallQuorum).into()).max(1);
+        self.leader = Some(Leader::new(followers, quorum, self.acceptor.chosen()));
+        self.heartbeat();
+    }
+
+    pub(crate) fn step_down(&mut self) {
+        (self.leader, self.wanted) = (None, None);
+    }
+
+    pub(crate) fn leader(&self) -> Option<&Leader> {
+        self.leader.as_ref()
+    }
+
+    /// Sends each follower an empty `Accept`, which makes it report any gap.
+    pub(crate) fn heartbeat(&mut self) {
+        let followers: Vec<ValidatorIndex> = self.leader.iter().flat_map(Leader::followers).collect();
+        followers.into_iter().for_each(|follower| self.heartbeat_to(follower));
+    }
+
+    /// A heartbeat waits for this member's records, so a leader whose disk hangs falls silent.
+    pub(crate) fn heartbeat_to(&mut self, follower: ValidatorIndex) {
+        let heartbeat = self.leader.as_mut().and_then(|leader| leader.heartbeat(follower, &self.acceptor));
+        heartbeat.into_iter().for_each(|message| self.send(follower, message));
+    }
+
+    pub(crate) fn on_message(&mut self, from: ValidatorIndex, message: Message<B>) -> Heard<B> {
+        let promised = self.acceptor.promised();
+        let is_current = |ballot| ballot == promised || self.planted.is(PlantedFault::OldAnswerCounts);
+        match message {
+            Message::Accept(accept) => self.on_accept(from, accept),
+            Message::Chosen(ballot, height) if ballot == promised => {
+                self.inbox.raise_chosen(height);
+                Heard::Leader { lacks_chosen: false }
+            }
+            Message::Accepted(ballot, point) if is_current(ballot) => self.on_answer(from, point, false),
+            Message::Missing(ballot, point) if is_current(ballot) => self.on_answer(from, point, true),
+            Message::Preempted(ballot) if ballot > promised => Heard::Preempted(ballot),
+            Message::Gone(height) if height > self.acceptor.chosen() => {
+                self.out.behind = self.out.behind.max(Some(height));
+                Heard::Nothing
+            }
+            _ => Heard::Nothing,
+        }
+    }
+
+    fn on_accept(&mut self, from: ValidatorIndex, accept: Accept<B>) -> Heard<B> {
+        let (Accept { ballot, parent, blocks, chosen }, promised) = (accept, self.acceptor.promised());
+        if !rules::may_accept(promised, ballot) && !self.planted.is(PlantedFault::AcceptsBelowPromise) {
+            self.send(from, Message::Preempted(promised));
+            return Heard::Nothing;
+        }
+        self.promise(ballot);
+        if self.leader.is_some() {
+            return Heard::Nothing;
+        }
+        let lacks_chosen = chosen > self.acceptor.last().height;
+        if parent.height <= chosen {
+            self.acceptor.learn(parent);
+        }
+        self.inbox.raise_chosen(chosen);
+        if self.inbox.extend(self.acceptor.agreed(), blocks) < parent.height {
+            self.send(from, Message::Missing(ballot, self.acceptor.agreed()));
+        } else {
+            self.is_answer_due = true;
+        }
+        self.following = Some((from, ballot));
+        Heard::Leader { lacks_chosen }
+    }
+
+    fn on_answer(&mut self, from: ValidatorIndex, point: Point, has_gap: bool) -> Heard<B> {
+        let Some(leader) = &mut self.leader else { return Heard::Nothing };
+        let root = self.acceptor.root();
+        if point.height >= root && !self.acceptor.holds(point) {
+            return Heard::Outdated;
+        }
+        let has_advanced = point.height >= root && leader.on_accepted(from, point.height);
+        if has_gap && leader.rewind(from, point.height, root) && point.height < root {
+            self.send(from, Message::Gone(root));
+        }
+        Heard::Follower { keeps_up: has_advanced || point == self.acceptor.last() }
+    }
+
+    pub(crate) fn on_payload(&mut self, turn: &Turn, draft: Draft) {
+        if self.wanted.take_if(|wanted| wanted.is_place_of(turn)).is_some() {
+            self.acceptor.accept(turn.block(&self.setup.instance, self.setup.me, draft));
+        }
+    }
+
+    pub(crate) fn on_validated(&mut self, id: BlockId, verdict: Verdict) {
+        self.inbox.on_verdict(id, verdict);
+    }
+
+    /// Notes a stable block. Returns false if the log lacked it: others have chosen it without this member, which
+    /// therefore stops leading.
+    pub(crate) fn on_stable(&mut self, header: &Header) -> bool {
+        let is_held = self.acceptor.on_stable(header);
+        if !is_held {
+            self.step_down();
+        }
+        self.emitted = self.emitted.max(header.height);
+        self.out.truncate = Some(self.acceptor.oldest_record());
+        is_held
+    }
+
+    /// Whether anything waits to be chosen.
+    pub(crate) fn has_work(&self) -> bool {
+        self.pending || !self.inbox.is_empty() || self.acceptor.last().height > self.acceptor.chosen()
+    }
+
+    /// The status fields that follow from the log.
+    pub(crate) fn status(&self) -> EngineStatus {
+        EngineStatus {
+            view: 0,
+            leader: None,
+            decided: self.acceptor.chosen(),
+            certified: self.acceptor.last().height,
+            consecutive_timeouts: 0,
+            timed_out: Vec::new(),
+            timer_running: false,
+        }
+    }
+
+    /// Ends a step: accepts, decides and replicates what it allows, and asks for a payload if `may_propose`.
+    pub(crate) fn settle(&mut self, may_propose: bool) {
+        self.take_in();
+        self.replicate();
+        let chosen = self.acceptor.chosen();
+        let decided = self.acceptor.chain().from(self.emitted.saturating_add(1));
+        let decided = decided.take_while(|entry| entry.block.header.height <= chosen);
+        self.out.decided.extend(decided.map(|entry| Arc::clone(&entry.block)));
+        self.emitted = self.emitted.max(chosen);
+        let has_room = self.acceptor.last().height.saturating_sub(chosen) < IN_FLIGHT;
+        let is_due = may_propose && has_room && self.leader.is_some();
+        let turn = is_due.then(|| self.acceptor.chain().turn(chosen, 0, false)).flatten();
+        let shape = |turn: &Turn| (turn.parent, turn.ancestors.len());
+        if turn.as_ref().is_some_and(|turn| Some(shape(turn)) != self.wanted.as_ref().map(shape)) {
+            self.out.want.clone_from(&turn);
+        }
+        self.wanted = turn;
+    }
+
+    /// Takes the outputs of a step.
+    pub(crate) fn outputs(&mut self) -> Outputs<E> {
+        Outputs { persist: self.acceptor.take_records(), ..std::mem::take(&mut self.out) }
+    }
+
+    /// Accepts the received blocks that are valid or chosen, and answers their sender.
+    fn take_in(&mut self) {
+        let (ready, unchecked) = self.inbox.take(self.acceptor.agreed(), |point| self.acceptor.holds(point));
+        self.out.validate.extend(unchecked);
+        let is_answer_due = std::mem::take(&mut self.is_answer_due) || !ready.is_empty();
+        self.acceptor.accept_all(ready);
+        self.acceptor.choose(self.inbox.chosen().min(self.acceptor.accepted()));
+        if let Some((leader, ballot)) = self.following.filter(|_| is_answer_due) {
+            self.send(leader, Message::Accepted(ballot, self.acceptor.agreed()));
+        }
+    }
+
+    fn replicate(&mut self) {
+        let Some(leader) = &mut self.leader else { return };
+        self.acceptor.choose(leader.chosen(self.acceptor.durably_accepted()));
+        // Blocks need not wait for the leader's fsync, but its ballot must be durable: it could otherwise be used twice.
+        let queue =
+            if self.acceptor.is_promise_durable() { &mut self.out.at_once } else { &mut self.out.send };
+        queue.extend(
+            leader.news(&self.acceptor).into_iter().map(|(to, message)| (To::One(to), message.into())),
+        );
+    }
+}

@@ -1,0 +1,22 @@
+//! The safety predicates of replication under ballots: phase two in Lamport, "Paxos Made Simple" (2001), section 2.2.
+
+use witan_types::Height;
+
+/// Whether an acceptor may accept a proposal: unless it has promised a higher ballot (P1a).
+pub fn may_accept<B: Ord>(promised: B, ballot: B) -> bool {
+    ballot >= promised
+}
+
+/// The highest chosen height, given how far each member has durably accepted one ballot's chain (section 2.3).
+pub fn chosen(accepted: &[Height], quorum: usize) -> Option<Height> {
+    crate::raft::rules::held_by_quorum(accepted, quorum)
+}
+
+/// Completes the ballots of an acceptor's chain, lowest block first: accepting a block accepted its ancestors too.
+pub fn inherit_ballots<B: Ord + Copy>(ballots: &mut [B]) {
+    let mut highest = None;
+    for ballot in ballots.iter_mut().rev() {
+        *ballot = highest.map_or(*ballot, |above: B| above.max(*ballot));
+        highest = Some(*ballot);
+    }
+}

@@ -1,0 +1,205 @@
+//! Primary-backup with three members and a chain of two blocks.
+//!
+//! Any member may suspect any other at any time, and learns views in any order. Every proposal stays deliverable for good. A
+//! primary sends blocks before it writes them, and loses the unwritten ones when it restarts.
+
+use super::paxos::{Chain, agree, extend};
+use super::{AGREEMENT, forks, holds, is_soak};
+use stateright::{Model, Property};
+use witan_consensus::primary_backup::{Ballot, rules};
+use witan_consensus::replication::rules as replication;
+use witan_types::{Height, ValidatorIndex, View};
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Broken {
+    SmallQuorum,
+    NoFence,
+    RemovedMemberReturns,
+    ReusesAttempt,
+    CountsUnwritten,
+}
+
+/// A primary's life under one ballot.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+struct Run {
+    /// An index into the views, and the attempt.
+    ballot: (usize, u64),
+    chain: Chain,
+    /// The number of its blocks that each member has written.
+    accepted: [u8; 3],
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+struct State {
+    /// The primary and the members of each view.
+    views: Vec<(u16, [bool; 3])>,
+    /// Each member's promised ballot and durable blocks.
+    members: [((u64, u64), Chain); 3],
+    runs: Vec<Run>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Step {
+    Suspect {
+        reporter: u16,
+        suspect: u16,
+    },
+    /// The view's primary learns of it, or restarts in it.
+    Lead {
+        view: usize,
+    },
+    Propose {
+        run: usize,
+    },
+    /// A backup accepts the next block, or the primary writes it.
+    Accept {
+        member: usize,
+        run: usize,
+    },
+}
+
+struct PrimaryBackup {
+    runs: usize,
+    broken: Option<Broken>,
+}
+
+fn ballot((view, attempt): (u64, u64)) -> Ballot {
+    Ballot { view, attempt }
+}
+
+impl State {
+    fn view(&self, index: usize) -> View {
+        let (primary, members) = self.views[index];
+        let members = (0..3).filter(|it| members[usize::from(*it)]).map(ValidatorIndex).collect();
+        View { number: index as u64 + 1, primary: ValidatorIndex(primary), members }
+    }
+}
+
+impl PrimaryBackup {
+    fn has(&self, broken: Broken) -> bool {
+        self.broken == Some(broken)
+    }
+
+    fn decided<'a>(&self, state: &'a State) -> Vec<&'a [u8]> {
+        let prefix = |run: &'a Run| {
+            let view = state.view(run.ballot.0);
+            let proposed = run.chain.iter().filter(|id| **id > 0).count() as Height;
+            let written = |it: ValidatorIndex| match it == view.primary && self.has(Broken::CountsUnwritten) {
+                true => proposed,
+                false => run.accepted[it.at()].into(),
+            };
+            let quorum = (rules::quorum(&view) - usize::from(self.has(Broken::SmallQuorum))).max(1);
+            let height =
+                replication::chosen(&view.members.iter().map(written).collect::<Vec<_>>(), quorum).unwrap();
+            &run.chain[..usize::try_from(height).unwrap()]
+        };
+        state.runs.iter().map(prefix).collect()
+    }
+}
+
+impl Model for PrimaryBackup {
+    type State = State;
+    type Action = Step;
+
+    fn init_states(&self) -> Vec<State> {
+        vec![State { views: vec![(0, [true; 3])], members: Default::default(), runs: Vec::new() }]
+    }
+
+    fn actions(&self, state: &State, steps: &mut Vec<Step>) {
+        let pairs =
+            (0..3).flat_map(|reporter| (0..3).map(move |suspect| Step::Suspect { reporter, suspect }));
+        steps.extend(pairs.filter(|_| state.views.len() < 3));
+        steps.extend(
+            (0..state.views.len()).filter(|_| state.runs.len() < self.runs).map(|view| Step::Lead { view }),
+        );
+        for run in 0..state.runs.len() {
+            steps.push(Step::Propose { run });
+            steps.extend((0..3).map(|member| Step::Accept { member, run }));
+        }
+    }
+
+    fn next_state(&self, last: &State, step: Step) -> Option<State> {
+        let mut state = last.clone();
+        match step {
+            Step::Suspect { reporter, suspect } => {
+                let mut view = last.view(last.views.len() - 1);
+                if self.has(Broken::RemovedMemberReturns) {
+                    view.members.insert(ValidatorIndex(reporter));
+                }
+                let next = view.after(ValidatorIndex(reporter), &[ValidatorIndex(suspect)])?;
+                state
+                    .views
+                    .push((next.primary.0, [0, 1, 2].map(|it| next.members.contains(ValidatorIndex(it)))));
+            }
+            Step::Lead { view: index } => {
+                let view = last.view(index);
+                let (promised, chain) = &mut state.members[view.primary.at()];
+                let attempt = rules::ballot_to_lead(&view, view.primary, ballot(*promised))?.attempt;
+                *promised = (view.number, if self.has(Broken::ReusesAttempt) { 1 } else { attempt });
+                let mut accepted = [0; 3];
+                accepted[view.primary.at()] = chain.iter().map(|id| u8::from(*id > 0)).sum();
+                state.runs.push(Run { ballot: (index, promised.1), chain: *chain, accepted });
+            }
+            Step::Propose { run } => extend(&mut state.runs[run].chain, 2, run)?,
+            Step::Accept { member, run } => {
+                let Run { ballot: (view, attempt), chain, accepted } = &mut state.runs[run];
+                let (proposal, (promised, log)) = ((*view as u64 + 1, *attempt), &mut state.members[member]);
+                let height = usize::from(accepted[member]);
+                let id = *chain.get(height).filter(|id| **id > 0 && last.views[*view].1[member])?;
+                let is_fenced = !replication::may_accept(ballot(*promised), ballot(proposal))
+                    && !self.has(Broken::NoFence);
+                // A primary that has restarted no longer has the earlier run's unwritten blocks.
+                let is_lost = usize::from(last.views[*view].0) == member
+                    && last.runs[run + 1..].iter().any(|it| it.ballot.0 == *view);
+                (!is_fenced && !is_lost).then_some(())?;
+                if log[height] != id {
+                    log[height..].fill(0);
+                    log[..=height].copy_from_slice(&chain[..=height]);
+                }
+                (*promised, accepted[member]) = (proposal.max(*promised), accepted[member] + 1);
+            }
+        }
+        Some(state)
+    }
+
+    fn properties(&self) -> Vec<Property<PrimaryBackup>> {
+        vec![
+            Property::always(AGREEMENT, |model: &PrimaryBackup, state: &State| agree(&model.decided(state))),
+            Property::sometimes(
+                "the last survivor extends the first view's block",
+                |model: &PrimaryBackup, state: &State| {
+                    let mut runs = state.runs.iter().zip(model.decided(state));
+                    runs.any(|(run, ids)| {
+                        run.ballot.0 == 2
+                            && state.views[2].0 != 0
+                            && ids.len() == 2
+                            && ids[0] == 1
+                            && state.runs[0].ballot.0 == 0
+                    })
+                },
+            ),
+        ]
+    }
+}
+
+#[test]
+fn primary_backup_never_forks() {
+    let runs = if is_soak() { 4 } else { 3 };
+    holds(
+        &format!("primary-backup, 3 views, {runs} runs"),
+        PrimaryBackup { runs, broken: None },
+        State::clone,
+    );
+}
+
+#[test]
+fn primary_backup_forks_without_any_one_rule() {
+    use Broken::{CountsUnwritten, NoFence, RemovedMemberReturns, ReusesAttempt, SmallQuorum};
+    for broken in [SmallQuorum, NoFence, RemovedMemberReturns, ReusesAttempt, CountsUnwritten] {
+        forks(
+            &format!("primary-backup, {broken:?}"),
+            PrimaryBackup { runs: 3, broken: Some(broken) },
+            State::clone,
+        );
+    }
+}

@@ -1,0 +1,191 @@
+//! Directed runs of primary-backup, in which the story plays the view service. Those with a mutant fork the chain under it,
+//! and only then. `paxos_stories.rs` has the remaining mutants of replication.
+
+use crate::common::stage::{Drafts, Staged, forks_only_under, ids};
+use witan_consensus::engine::{Engine as _, Input, Outputs, Seq, Setup, Suspicion};
+use witan_consensus::primary_backup::{Message, PlantedFault, PrimaryBackup, Record};
+use witan_consensus::replication::PlantedFault as Replication;
+use witan_types::{ValidatorIndex, View};
+
+type Stage = crate::common::stage::Stage<PrimaryBackup>;
+
+impl Staged for PrimaryBackup {
+    type Fault = PlantedFault;
+
+    fn open_with(
+        setup: Setup,
+        records: Vec<(Seq, Record)>,
+        fault: Option<PlantedFault>,
+    ) -> (Self, Outputs<Self>) {
+        match fault {
+            Some(fault) => PrimaryBackup::open_with_fault(setup, records, fault),
+            None => PrimaryBackup::open(setup, records),
+        }
+    }
+
+    fn is_greeting(_: &Message) -> bool {
+        false
+    }
+}
+
+/// Lets member 0 decide a block with all backups.
+fn start(stage: &mut Stage) {
+    stage.drafts = Drafts::WhenTold;
+    stage.deliver(|_| true);
+    propose(stage, 0);
+}
+
+fn propose(stage: &mut Stage, primary: usize) {
+    stage.now += std::time::Duration::from_millis(50);
+    stage.draft(primary);
+    stage.deliver(|_| true);
+}
+
+/// Lets a member's heartbeats pass without any message.
+fn wait(stage: &mut Stage, place: usize, beats: usize) -> Option<Suspicion> {
+    (0..beats).for_each(|_| stage.fire_timers(place));
+    stage.lose(|_| true);
+    stage.engine(place).suspicion()
+}
+
+/// Gives a backup the view that it asks for, if it asks.
+fn fail_over(stage: &mut Stage, backup: usize) {
+    if let Some(suspicion) = wait(stage, backup, 20).filter(|it| it.has_block) {
+        let view = View::first(stage.size()).after(stage.setup(backup).me, &suspicion.suspects);
+        stage.give(backup, Input::View(view.unwrap()));
+    }
+}
+
+#[test]
+fn a_block_waits_for_every_backup_until_a_view_removes_the_silent_one() {
+    let mut stage = Stage::new(3, None);
+    start(&mut stage);
+    stage.draft(0);
+    for _ in 0..5 {
+        assert_eq!(stage.engine(0).suspicion(), None);
+        stage.deliver(|letter| letter.is_between(&[0, 1]));
+        stage.fire_timers(0);
+    }
+    assert_eq!(stage.decided(0).len(), 1);
+    let suspects = vec![ValidatorIndex(2)];
+    assert_eq!(
+        stage.engine(0).suspicion(),
+        Some(Suspicion { view: 1, suspects: suspects.clone(), has_block: true })
+    );
+    stage.give(0, Input::View(View::first(3).after(ValidatorIndex(0), &suspects).unwrap()));
+    stage.deliver(|letter| letter.is_between(&[0, 1]));
+    assert_eq!((stage.decided(0).len(), ids(stage.decided(1))), (2, ids(stage.decided(0))));
+}
+
+#[test]
+fn a_closed_connection_shortens_the_wait_and_an_answer_withdraws_the_suspicion() {
+    let mut stage = Stage::new(2, None);
+    start(&mut stage);
+    assert_eq!(wait(&mut stage, 1, 1), None);
+    stage.give(1, Input::Disconnected(ValidatorIndex(0)));
+    assert!(wait(&mut stage, 1, 1).is_some());
+    stage.fire_timers(1);
+    stage.deliver(|_| true);
+    assert_eq!(stage.engine(1).suspicion(), None);
+}
+
+/// The backup is promoted. Both then propose, and the old primary's block reaches the backup first.
+fn deposed_primary_proposes(stage: &mut Stage, restarts: bool) {
+    start(stage);
+    fail_over(stage, 1);
+    let view = View::first(2).after(ValidatorIndex(1), &[ValidatorIndex(0)]).unwrap();
+    stage.draft(1);
+    assert_eq!(stage.decided(1).len(), 2);
+    if restarts {
+        stage.restart(1);
+    }
+    propose(stage, 0);
+    stage.give(1, Input::View(view));
+}
+
+#[test]
+fn a_deposed_primary_decides_nothing() {
+    for restarts in [false, true] {
+        let mut stage = Stage::new(2, None);
+        deposed_primary_proposes(&mut stage, restarts);
+        assert_eq!((stage.decided(0).len(), stage.has_forked()), (1, false));
+    }
+}
+
+#[test]
+fn a_backup_that_does_not_fence_the_old_primary_forks() {
+    for fault in [Replication::AcceptsBelowPromise, Replication::PromiseNotSaved, Replication::SmallQuorum] {
+        forks_only_under(PlantedFault::Replication(fault), 2, |stage: &mut Stage| {
+            deposed_primary_proposes(stage, true)
+        });
+    }
+}
+
+#[test]
+fn a_backup_that_does_not_save_blocks_forks() {
+    forks_only_under(PlantedFault::Replication(Replication::BlockNotSaved), 2, |stage: &mut Stage| {
+        start(stage);
+        stage.restart(1);
+        stage.give(1, Input::View(View::first(2).after(ValidatorIndex(1), &[ValidatorIndex(0)]).unwrap()));
+        propose(stage, 1);
+    });
+}
+
+#[test]
+fn members_that_skip_the_view_service_fork() {
+    forks_only_under(PlantedFault::SkipsViewService, 2, |stage: &mut Stage| {
+        start(stage);
+        for place in [0, 1] {
+            wait(stage, place, 20);
+        }
+        propose(stage, 0);
+        propose(stage, 1);
+    });
+}
+
+#[test]
+fn a_restarted_primary_that_reuses_its_ballot_forks() {
+    forks_only_under(PlantedFault::ReusesAttempt, 2, |stage: &mut Stage| {
+        start(stage);
+        // The primary sends a block, and crashes before it has written it.
+        let written = stage.disk(0).len();
+        stage.draft(0);
+        let late = std::mem::take(&mut stage.pool);
+        stage.restart_with(0, written);
+        stage.draft_delay_ms = 5;
+        stage.deliver(|_| true);
+        propose(stage, 0);
+        assert_eq!(stage.decided(0).len(), 2);
+        stage.restart(1);
+        stage.pool = late;
+        stage.deliver(|letter| letter.to == 1);
+        fail_over(stage, 1);
+        assert_eq!(stage.decided(1).len(), 2);
+    });
+}
+
+#[test]
+fn a_backup_that_has_lost_blocks_and_takes_over_forks() {
+    forks_only_under(PlantedFault::IgnoresLostBlocks, 2, |stage: &mut Stage| {
+        start(stage);
+        let old_copy = stage.disk(1).len();
+        propose(stage, 0);
+        stage.restart_with(1, old_copy);
+        stage.fire_timers(0);
+        stage.deliver(|letter| letter.to == 1);
+        fail_over(stage, 1);
+        propose(stage, 1);
+    });
+}
+
+#[test]
+fn a_primary_without_its_data_proposes_nothing_and_is_replaced() {
+    let mut stage = Stage::new(2, None);
+    start(&mut stage);
+    stage.restart_with(0, 0);
+    stage.deliver(|_| true);
+    assert!(!stage.draft(0) && wait(&mut stage, 0, 20).is_none());
+    fail_over(&mut stage, 1);
+    propose(&mut stage, 1);
+    assert_eq!((stage.decided(1).len(), stage.has_forked()), (2, false));
+}

@@ -1,0 +1,82 @@
+//! A primary-backup replica's exchange with its view service: sealed views go to the engine, and the engine's suspicions go
+//! to the root group.
+
+use super::Replica;
+use super::epochs::root_transaction;
+use crate::context::Step;
+use crate::engine::EngineInput;
+use crate::event::FailureReport;
+use std::time::Duration;
+use witan_consensus::engine::{Engine, Suspicion, Tick};
+use witan_ledger::Store;
+use witan_types::{Action, Epoch, Height};
+
+/// The delay before a report that has had no effect is signed anew.
+const REPORT_AGAIN: Duration = Duration::from_secs(2);
+/// The lifetime of a report. One that waited longer for the root group may no longer be true.
+const REPORT_LIFETIME_MS: u64 = 5_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Views {
+    /// The root group's sealed height, as of its latest sealed view change.
+    pub(super) root_sealed: Height,
+    /// The epoch, view and time of the last report.
+    reported: Option<(Epoch, u64, Tick)>,
+}
+
+impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
+    /// Adopts the epoch's latest view once it is sealed.
+    pub(super) fn follow_view(&mut self, step: &mut Step) {
+        let cx = self.pipeline.context();
+        let Some(current) = cx.members.view() else { return };
+        let instance = cx.members.instance();
+        let sealed = cx
+            .directory
+            .view_record(instance.group, instance.epoch)
+            .filter(|it| it.since <= self.views.root_sealed);
+        let view =
+            sealed.map(|record| record.view).filter(|view| view.number > current.number).unwrap_or(current);
+        if view != current {
+            self.pipeline.set_view(step, view);
+        }
+        if self.pipeline.context().members.own_index().is_none() {
+            (self.engine, self.startup) = (None, None);
+        }
+        // An engine starts in the first view.
+        if self.engine.as_ref().is_some_and(|engine| engine.get().status().view < view.number) {
+            self.drive(step, [EngineInput::View(view)]);
+        }
+    }
+
+    /// Asks the root group for a view without the members that the engine suspects.
+    pub(super) fn report_suspects(&mut self, step: &mut Step) {
+        let cx = self.pipeline.context();
+        let suspicion = self.engine.as_ref().and_then(|engine| engine.get().suspicion());
+        let Some((Suspicion { view, suspects, has_block }, (_, key))) = suspicion.zip(cx.members.signer())
+        else {
+            return;
+        };
+        let (group, epoch, now) = (cx.members.instance().group, cx.members.instance().epoch, step.now.tick);
+        let is_recent = |(of, last, at): (Epoch, u64, Tick)| {
+            (of, last) == (epoch, view) && now.0.saturating_sub(at.0) < REPORT_AGAIN
+        };
+        // A paused member must not take over, and neither must one that has stopped listening.
+        if self.views.reported.is_some_and(is_recent)
+            || self.pipeline.is_paused()
+            || self.pipeline.is_overloaded()
+        {
+            return;
+        }
+        let nodes = suspects.iter().filter_map(|suspect| cx.members.node(*suspect)).collect();
+        let action = Action::Suspect { group, epoch, view, suspects, has_block };
+        // The root group would only record a failed transaction.
+        if cx.directory.view(group, epoch).is_some()
+            && !cx.directory.accepts_suspicion(&key.public(), &action)
+        {
+            return;
+        }
+        let transaction = root_transaction(cx, step.now, key, action, REPORT_LIFETIME_MS);
+        step.effects.report = Some((FailureReport { epoch, view, suspects: nodes }, transaction));
+        self.views.reported = Some((epoch, view, now));
+    }
+}
