@@ -74,7 +74,7 @@ fn a_misspelt_or_malformed_genesis_is_refused() {
     refuses(&["parameters", "blockTime"], 1.into());
     refuses(&["validators", "0", "key"], "0x12".into());
     refuses(&["validators", "0", "node"], "12".into());
-    refuses(&["groups", "0", "engine"], "paxos".into());
+    refuses(&["groups", "0", "engine"], "zab".into());
     refuses(&["balances", "0", "account"], "witan1".into());
     refuses(&["balances", "0", "balance"], "-1".into());
     refuses(&["balances", "0", "balance"], "340282366920938463463374607431768211456".into());
