@@ -189,3 +189,14 @@ fn a_primary_without_its_data_proposes_nothing_and_is_replaced() {
     propose(&mut stage, 1);
     assert_eq!((stage.decided(1).len(), stage.has_forked()), (2, false));
 }
+
+#[test]
+fn a_restarted_backup_without_work_notices_a_primary_that_is_down() {
+    let mut stage = Stage::new(2, None);
+    start(&mut stage);
+    stage.fire_timers(0);
+    stage.deliver(|_| true);
+    let stable = stage.decided(1)[0].header.clone();
+    stage.restart_from(1, &stable);
+    assert_eq!(wait(&mut stage, 1, 20).map(|it| it.suspects), Some(vec![ValidatorIndex(0)]));
+}

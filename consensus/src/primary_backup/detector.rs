@@ -45,9 +45,9 @@ impl Detector {
         }
     }
 
-    /// Whether a member has disconnected or has missed a heartbeat, and has not been heard since.
+    /// Whether a member has not been heard in this view, or since it disconnected or missed a heartbeat.
     pub(super) fn has_doubts(&self) -> bool {
-        self.0.values().any(|watch| watch.is_disconnected || watch.missed > 1)
+        self.0.values().any(|watch| !watch.was_heard || watch.is_disconnected || watch.missed > 1)
     }
 
     pub(super) fn suspects(&self) -> Vec<ValidatorIndex> {
