@@ -2,12 +2,15 @@
 
 use crate::command::{run, text};
 use crate::network::{
-    DEADLINE, Testnet, from_nothing, in_four_groups, in_two_groups, on_four_validators, put, text_of, until,
+    DEADLINE, Testnet, from_nothing, in_four_groups, in_two_groups, on_four_validators, put, tell_story,
+    text_of, until,
 };
+use crate::slots::Slot;
 use serde_json::Value;
 use std::cell::Cell;
 use std::time::Duration;
 use witan_rpc::{At, ClientError, FaultEffect, Rejection, RpcError, Standing, TransactionState, Wait};
+use witan_testnet::local::Spec;
 use witan_testnet::workload::{Bank, BankPlan, ListsPlan, run_lists};
 use witan_types::{EngineKind, GroupId};
 
@@ -103,6 +106,17 @@ fn all_validators_and_an_engine_change_under_cross_shard_load() {
             assert!(verify(testnet, line).await["epoch"].as_u64().unwrap() > 7, "{line}");
         }
         json(testnet, "testnet check").await;
+    });
+}
+
+#[test]
+fn the_only_validator_rotates_its_key() {
+    let slot = Slot::take();
+    let spec = Spec { validators: 1, port_base: slot.port_base(), ..Spec::default() };
+    tell_story(spec, async |testnet: &mut Testnet| {
+        govern(testnet, "chain upgrade").await;
+        govern(testnet, "validator rotate-key n0").await;
+        testnet.put("n0", "key", "signed with the new key").await;
     });
 }
 

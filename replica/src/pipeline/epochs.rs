@@ -32,7 +32,11 @@ impl<S: Store> Pipeline<S> {
     /// Whether this node follows the group closely enough to vote in it.
     pub(crate) fn is_caught_up(&self, now: Now) -> bool {
         let elsewhere = self.cx.peers.sealed_elsewhere(&self.cx.members);
-        (1..=self.sealed().saturating_add(CAUGHT_UP)).contains(&elsewhere) && self.reaches_quorum(now)
+        // A group's only member has no peer to compare with.
+        let decides_alone = self.cx.members.own_index().is_some() && self.cx.members.deciding_quorum() == 1;
+        decides_alone
+            || ((1..=self.sealed().saturating_add(CAUGHT_UP)).contains(&elsewhere)
+                && self.reaches_quorum(now))
     }
 
     /// Whether this member makes no progress and reaches no quorum, although the network may have changed its members.
