@@ -5,7 +5,7 @@ use crate::configuration::{
 };
 use crate::moves::MoveRecord;
 use crate::records::Record;
-use crate::shards::{Rebalancer, ShardRecord, ShardStage};
+use crate::shards::{Founding, Rebalancer, ShardRecord, ShardStage};
 use crate::slots::{SlotMap, SlotSet};
 use crate::store::Store;
 use crate::value::{Entry, Value};
@@ -33,6 +33,7 @@ pub struct Directory {
     active_moves: BTreeSet<u32>,
     map_version: u64,
     shards: BTreeMap<GroupId, Arc<ShardRecord>>,
+    foundings: BTreeMap<GroupId, Founding>,
     rebalancer: Option<Rebalancer>,
     views: BTreeMap<(GroupId, Epoch), Arc<ViewRecord>>,
     /// The height of the root group's latest block that named a view.
@@ -115,6 +116,7 @@ impl Directory {
             active_moves: BTreeSet::new(),
             map_version: FIRST_VERSION,
             shards: BTreeMap::new(),
+            foundings: BTreeMap::new(),
             rebalancer: None,
             views: BTreeMap::new(),
             last_view_change: 0,
@@ -146,6 +148,7 @@ impl Directory {
             Record::Recovery(..) => self.set_recovery(RecoveryRecord::decode(bytes)?),
             Record::Move(_) => self.set_move(MoveRecord::decode(bytes)?),
             Record::Shard(_) => self.set_shard(ShardRecord::decode(bytes)?),
+            Record::Founding(group) => self.set_founding(group, Founding::decode(bytes)?),
             Record::View(..) => self.set_view(ViewRecord::decode(bytes)?),
             Record::Rebalancer => self.set_rebalancer(Rebalancer::decode(bytes)?),
             _ => {}
@@ -176,6 +179,17 @@ impl Directory {
     pub(crate) fn set_shard(&mut self, record: ShardRecord) {
         self.shards.insert(record.group, Arc::new(record));
         self.derive_validators();
+    }
+
+    pub(crate) fn set_founding(&mut self, group: GroupId, founding: Founding) {
+        self.foundings.insert(group, founding);
+    }
+
+    /// The terms of an added shard's first epoch.
+    pub(crate) fn founding_terms(&self, first: EpochRecord) -> Terms {
+        let added_at = self.foundings.get(&first.group).map_or(0, |founding| founding.protocol);
+        let terms = Terms::founding(first);
+        Terms { protocol: terms.protocol.max(added_at), ..terms }
     }
 
     pub(crate) fn set_rebalancer(&mut self, rebalancer: Rebalancer) {

@@ -138,6 +138,7 @@ impl GroupState {
             | Record::Recovery(..)
             | Record::Move(_)
             | Record::Shard(_)
+            | Record::Founding(_)
             | Record::View(..)
             | Record::Rebalancer => {
                 Arc::make_mut(&mut self.directory)

@@ -39,6 +39,7 @@ const MOVE: u8 = b'Z';
 const REBALANCER: u8 = b'B';
 const SHARD: u8 = b'D';
 const SHARDS: u8 = b'L';
+const FOUNDING: u8 = b'I';
 const VIEW: u8 = b'U';
 // Before the transactions, whose locks are restored by their routes.
 const ROUTE: u8 = b'b';
@@ -113,6 +114,8 @@ pub enum Record {
     Rebalancer,
     /// In the root group, the latest view of a primary-backup shard's epoch.
     View(GroupId, Epoch),
+    /// In the root group, the protocol version at which a shard was added.
+    Founding(GroupId),
 }
 
 impl Record {
@@ -145,6 +148,7 @@ impl Record {
             }
             Record::View(group, epoch) => [of_group(VIEW, group), epoch.0.to_be_bytes().to_vec()].concat(),
             Record::Shard(group) => of_group(SHARD, group),
+            Record::Founding(group) => of_group(FOUNDING, group),
             Record::Shards => vec![0, SHARDS],
             Record::Rebalancer => vec![0, REBALANCER],
             Record::Markers => vec![0, MARKERS],
@@ -194,6 +198,7 @@ impl Record {
             RECOVERY => Some(Record::Recovery(group()?, Epoch(after_group()?))),
             VIEW => Some(Record::View(group()?, Epoch(after_group()?))),
             SHARD => group().map(Record::Shard),
+            FOUNDING => group().map(Record::Founding),
             SHARDS if rest.is_empty() => Some(Record::Shards),
             REBALANCER if rest.is_empty() => Some(Record::Rebalancer),
             MARKERS if rest.is_empty() => Some(Record::Markers),

@@ -8,6 +8,7 @@ mod rebalancer;
 mod registry;
 
 pub use rebalancer::Rebalancer;
+pub(crate) use registry::Founding;
 pub use registry::{ShardRecord, ShardStage};
 
 use crate::configuration::Terms;
@@ -118,6 +119,6 @@ impl Directory {
     /// For a shard that was added after genesis: the terms of its first epoch, and the other groups' epochs at that time.
     pub fn founding(&self, group: GroupId) -> Option<(Terms, &[(GroupId, Epoch)])> {
         let fences = self.shard(group).map(|shard| shard.fences.as_slice()).filter(|it| !it.is_empty())?;
-        Some((Terms::founding(self.epoch(group, Epoch(1))?.record.clone()), fences))
+        Some((self.founding_terms(self.epoch(group, Epoch(1))?.record.clone()), fences))
     }
 }

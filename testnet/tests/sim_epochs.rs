@@ -108,7 +108,9 @@ fn a_crash_around_an_epoch_boundary_violates_no_invariant() {
         let reports = hold_every_promise(sample(runs));
         println!("{engine}: crashed at {} of {} points", reports.len(), calm.places.len());
         for report in reports {
-            assert!(report.crashed.is_some() && report.epochs.joins == 2, "{report}");
+            // A primary-backup member that the crash has cost its seat joins again.
+            let has_joined = report.epochs.joins == 2 || (engine.has_views() && report.epochs.joins > 2);
+            assert!(report.crashed.is_some() && has_joined, "{report}");
         }
     }
 }

@@ -30,7 +30,7 @@ impl Terms {
         Terms { protocol: genesis.protocol(), ..Terms::first(record) }
     }
 
-    /// The terms of the first epoch of a shard that was added after genesis. An epoch change brings it to a later version.
+    /// The terms of the first epoch of a shard that was added after genesis, at the lowest version that allows it.
     pub fn founding(record: EpochRecord) -> Terms {
         Terms {
             protocol: record.engine.protocol().max(MOVES_PROTOCOL),

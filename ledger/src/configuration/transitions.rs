@@ -4,8 +4,10 @@ use super::{Member, RecoveryRecord, Roster, Terms};
 use crate::configuration::EpochRecord;
 use crate::directory::Directory;
 use crate::records::{Record, Records};
+use crate::shards::Founding;
 use crate::value::FailureReason;
 use borsh::{BorshDeserialize, BorshSerialize};
+use witan_types::action::MOVES_PROTOCOL;
 use witan_types::codec::bounded;
 use witan_types::committee::MAX_VALIDATORS;
 use witan_types::{BlockId, Epoch, GroupId, Height, LogId, PublicKey, Wire};
@@ -94,7 +96,10 @@ impl Directory {
             false => seats(&mut seated.record.members.iter()),
         };
         let (members, logs) = seats(&mut roster.members(group)).or_else(interim)?;
-        let record = EpochRecord { engine: roster.plan(group)?.engine, members, ..seated.record.clone() };
+        // Other engines cannot replace a failed member, so they would inherit a vacancy for good.
+        let has_vacancy = latest.has_views() && members.len() < roster.members(group).count();
+        let engine = if has_vacancy { seated.record.engine } else { roster.plan(group)?.engine };
+        let record = EpochRecord { engine, members, ..seated.record.clone() };
         let mut next = Terms { record, protocol: roster.protocol, logs };
         (next != *seated).then_some(())?;
         next.record.epoch = Epoch(seated.epoch().0.checked_add(1)?);
@@ -154,9 +159,13 @@ impl Directory {
     }
 
     /// Adds a group with its first epoch.
-    pub(crate) fn found_group(&mut self, first: EpochRecord, records: &mut Records) {
+    pub(crate) fn found_group(&mut self, first: EpochRecord, protocol: u32, records: &mut Records) {
+        if protocol > MOVES_PROTOCOL {
+            records.put(Record::Founding(first.group), &Founding { protocol });
+            self.set_founding(first.group, Founding { protocol });
+        }
         self.put_epoch(first.clone(), records);
-        self.put_group(GroupRecord::first(Terms::founding(first)), records);
+        self.put_group(GroupRecord::first(self.founding_terms(first)), records);
     }
 
     /// Makes `terms` a group's latest epoch.

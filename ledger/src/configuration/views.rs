@@ -177,14 +177,9 @@ impl Directory {
         self.short_of_members().filter_map(invite).collect()
     }
 
-    /// The shards that have a vacancy and stay under primary-backup, each with the best spare that it has not invited: the one
-    /// with the fewest seats.
+    /// The shards that have a vacancy, each with the best spare that it has not invited: the one with the fewest seats.
     fn short_of_members(&self) -> impl Iterator<Item = (&GroupRecord, ValidatorIndex)> {
-        let plans = self
-            .roster()
-            .groups
-            .iter()
-            .filter(|plan| plan.engine.has_views() && self.vacancies(plan.group) > 0);
+        let plans = self.roster().groups.iter().filter(|plan| self.vacancies(plan.group) > 0);
         plans.filter_map(|plan| {
             let invited: Vec<ValidatorIndex> =
                 self.candidates(plan.group).map(|member| member.place).collect();

@@ -47,6 +47,16 @@ impl Wire for ShardRecord {
     const MAX_BYTES: usize = 5 + ShardList::MAX_BYTES + 4 + 12 * MAX_GROUPS;
 }
 
+/// The root group's record of the protocol version at which it added a shard, if that is above version 3.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
+pub(crate) struct Founding {
+    pub(crate) protocol: u32,
+}
+
+impl Wire for Founding {
+    const MAX_BYTES: usize = 4;
+}
+
 impl Directory {
     /// A shard's stage, or `None` if there is no such shard.
     pub fn stage(&self, group: GroupId) -> Option<&ShardStage> {
@@ -105,7 +115,7 @@ impl GroupState {
         let shards = self.directory.groups().skip(1).map(|(shard, entry)| (shard, entry.epoch));
         let fences = std::iter::once((GroupId::ROOT, self.epoch.terms.epoch())).chain(shards).collect();
         let first = EpochRecord { group, epoch: Epoch(1), engine, members, closed: None };
-        Arc::make_mut(&mut self.directory).found_group(first, &mut self.records);
+        Arc::make_mut(&mut self.directory).found_group(first, self.epoch.terms.protocol, &mut self.records);
         self.put_shard(ShardRecord { group, stage: ShardStage::Starting, fences });
         let shards = self.directory.staying();
         self.set_shards(shards.clone());

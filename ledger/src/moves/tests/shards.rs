@@ -198,3 +198,14 @@ fn a_plan_that_is_cut_to_a_limit_keeps_its_heaviest_slots() {
     let kept = crate::moves::planner::heaviest(&plan.ranges, &weights, 2);
     assert_eq!(kept.iter().flat_map(|it| it.first..=it.last).collect::<Vec<_>>(), [2, 4]);
 }
+
+#[test]
+fn an_added_shard_starts_at_the_protocol_version_of_the_root_group() {
+    let mut network = Network::start();
+    network.enact(Action::Upgrade { protocol: witan_types::NEWEST_PROTOCOL });
+    (0..3).for_each(|_| network.round());
+    network.enact(addition(4));
+    (0..6).for_each(|_| network.round());
+    let (terms, _) = network.ledger(4).epoch();
+    assert_eq!((terms.epoch().0, terms.protocol), (1, witan_types::NEWEST_PROTOCOL));
+}

@@ -54,6 +54,7 @@ impl World {
                     | Record::Roster
                     | Record::Move(_)
                     | Record::Shard(_)
+                    | Record::Founding(_)
                     | Record::View(..),
                 ),
                 Some(entry),
@@ -75,8 +76,8 @@ impl World {
             let chain = self.checkers(group);
             chain.seals.adopt(&directory);
             // The block that adds a shard may already order its second epoch.
-            let first = directory.epoch(group, Epoch(1)).filter(|_| terms.epoch() > Epoch(1));
-            first.into_iter().for_each(|it| chain.epochs.founded(Terms::founding(it.record.clone())));
+            let first = directory.founding(group).filter(|_| terms.epoch() > Epoch(1));
+            first.into_iter().for_each(|(first, _)| chain.epochs.founded(first));
             let verdict = chain.epochs.ordered(terms).and(self.check_logs_stored(terms));
             self.record_group_result(group, verdict);
         }
@@ -177,7 +178,18 @@ impl World {
             ))
         };
         let nodes = |group| (0..self.nodes.len()).filter_map(move |at| describe(group, at));
-        self.live_groups().into_iter().flat_map(nodes).collect()
+        let listed = |group| {
+            let record = self.directory.record(group)?;
+            let joiners = self.directory.roster().members(group);
+            let awaited = joiners.filter(|member| self.directory.next_log(group, member).is_none());
+            Some(format!(
+                "\n  group {group} in the root group: epoch {}, {}, awaits the enrolment of {:?}",
+                record.terms.epoch(),
+                if record.is_open { "open" } else { "not open" },
+                awaited.map(|member| self.index_of(&member.validator.node)).collect::<Vec<_>>(),
+            ))
+        };
+        self.live_groups().into_iter().flat_map(|group| nodes(group).chain(listed(group))).collect()
     }
 
     /// Counts the epoch changes of all groups.

@@ -144,3 +144,15 @@ fn the_new_engines_need_protocol_version_4_and_the_root_group_runs_no_primary_ba
     }
     assert_eq!(network.enact(swap(GroupId::ROOT, EngineKind::PrimaryBackup)), Err(FailureReason::BadChange));
 }
+
+#[test]
+fn a_swap_to_another_engine_waits_until_the_vacancy_is_filled() {
+    let mut network = Network::with_views();
+    network.suspect(6, (1, 1), 0).unwrap();
+    network.enact(Action::SetEngine { group: SHARD, engine: EngineKind::Paxos }).unwrap();
+    network.settle();
+    assert_eq!(network.record().terms.record.engine, EngineKind::PrimaryBackup);
+    network.enrol(7, 1, log(1)).unwrap();
+    network.settle();
+    assert_eq!((network.serving(), network.record().terms.record.engine), (vec![6, 7], EngineKind::Paxos));
+}
