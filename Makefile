@@ -8,7 +8,7 @@ RUN_TIER := python3 scripts/testing/run.py
 
 .PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
-.PHONY: sim-failover sim-moves bench-moves
+.PHONY: sim-failover sim-moves bench-moves bench-export
 
 ## Builds target/release/witan.
 build: install
@@ -153,6 +153,11 @@ MOVE_KEYS ?= 100000 1000000
 bench-moves: build
 	$(CARGO) build --locked --workspace --example move_speed
 	for keys in $(MOVE_KEYS); do "$(CARGO_TARGET_DIR)/debug/examples/move_speed" "$(WITAN)" $$keys || exit 1; done
+
+## The time and memory of an export and of the analytics jobs, for each number of EXPORT_ROWS.
+EXPORT_ROWS ?= 1000000 10000000
+bench-export: build
+	"$$(sh analytics/install.sh)/bin/python" bench/export.py "$(WITAN)" $(EXPORT_ROWS)
 
 ## What the build needs beside rust, gcc, g++, make, python3 and git: libclang for RocksDB's bindings, and RocksDB itself.
 install:

@@ -419,10 +419,6 @@ impl Executor<'_> {
         (self.height << 16) | u64::from(self.index)
     }
 
-    fn version(&self, key: &Key) -> Version {
-        Version::new(self.state.slots.incarnation(key), self.height, self.index)
-    }
-
     /// Checks on the state before, then ops in order; whatever it wrote is undone by the caller if it stops, or kept.
     pub(crate) fn run(
         &mut self,
@@ -494,31 +490,15 @@ impl Executor<'_> {
         reads: &mut Reads,
     ) -> Result<(), Stop> {
         match op {
-            Op::Transfer { to, amount } => {
-                let (from, to) = (Key::balance_of(&transaction.signer), Key::balance_of(to));
-                if self.is_mine(part, &from) {
-                    self.overlay.debit(&from, *amount, self.version(&from))?;
-                }
-                if self.is_mine(part, &to) {
-                    self.overlay.credit(&to, *amount, self.version(&to))?;
-                }
-            }
-            Op::Put { key, .. }
-            | Op::Delete { key }
-            | Op::Append { key, .. }
-            | Op::Add { key, .. }
-            | Op::Get { key }
-                if !self.is_mine(part, key) => {}
-            Op::Put { key, value } => self.overlay.put(key, Value::Bytes(value.clone()), self.version(key)),
-            Op::Delete { key } => self.overlay.delete(key),
-            Op::Append { key, item } => self.overlay.append(key, item, self.version(key))?,
-            Op::Add { key, delta } => self.overlay.add(key, *delta, self.version(key))?,
-            Op::Get { key } => {
+            Op::Get { key } if self.is_mine(part, key) => {
                 reads.charge(key.0.len() + self.overlay.size(key))?;
                 reads.list.push(Read { key: key.clone(), entry: self.overlay.copy(key) });
             }
-            // The root group's alone, which executes it elsewhere.
-            Op::Approve { .. } => return Err(Stop::Failed(FailureReason::ForbiddenKey)),
+            _ => {
+                let (state, height, index) = (&*self.state, self.height, self.index);
+                let version = |key: &Key| Version::new(state.slots.incarnation(key), height, index);
+                self.overlay.write(transaction, op, &|key| state.is_in(part, key).then(|| version(key)))?;
+            }
         }
         Ok(())
     }

@@ -3,6 +3,8 @@
 
 mod boundary;
 
+pub(crate) use boundary::is_closed;
+
 use crate::channels::{Channels, Incoming, Outgoing, Sent};
 use crate::configuration::{Access, ActiveConfiguration, OwnEpoch, SlotMapRecord, ValidatorRecord};
 use crate::directory::Directory;

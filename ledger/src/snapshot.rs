@@ -232,6 +232,17 @@ pub fn always_pinned(group: GroupId) -> Option<Height> {
     (group == GroupId::ROOT).then_some(1)
 }
 
+/// Reads the number of a group's messages that `other` has acknowledged. It is 0 for a closed channel, which drops its
+/// messages unacknowledged.
+pub fn acknowledged_count(entry_of: impl Fn(&Key) -> Option<Entry>, other: GroupId) -> u64 {
+    let is_closed = entry_of(&Record::Fence(other).key()).as_ref().is_some_and(crate::group_state::is_closed);
+    entry_of(&Record::Outgoing(other).key())
+        .filter(|_| !is_closed)
+        .as_ref()
+        .and_then(crate::records::reading::outgoing)
+        .map_or(0, |it| it.acknowledged)
+}
+
 /// Reads the number of messages that a group has sent to `other`, and the number that it has consumed from it.
 pub fn channel_counts(entry_of: impl Fn(&Key) -> Option<Entry>, other: GroupId) -> (u64, u64) {
     use crate::records::reading::{consumed, sent};

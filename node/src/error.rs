@@ -191,6 +191,14 @@ pub enum NodeError {
         /// The reason.
         why: String,
     },
+    /// Blocks could not be copied to a file.
+    #[error("cannot copy the blocks of group {group}: {why}")]
+    WriteBlocks {
+        /// The group.
+        group: witan_types::GroupId,
+        /// The reason.
+        why: String,
+    },
     /// The verification of a ledger could not finish.
     #[error("cannot verify the ledger: {0}")]
     Verify(String),

@@ -1,16 +1,18 @@
-//! Maintenance of a node's ledger: snapshots, disk usage and verification.
+//! Maintenance of a node's ledger: snapshots, block files, disk usage and verification.
 //!
 //! The functions here take the home of a stopped node and fail with [`NodeError::Locked`] if it is running. A running node
 //! offers the same operations, except restoring, on its admin socket.
 
+mod blocks;
 mod create;
 mod restore;
 mod stats;
 mod verify;
 
+pub use blocks::{BlocksReport, write_blocks};
 pub use create::{SnapshotGroup, SnapshotReport, create_snapshot};
 pub(crate) use restore::{Parts, install};
-pub use restore::{restore_snapshot, verify_snapshot};
+pub use restore::{restore_snapshot, verify_snapshot, visit_snapshot};
 pub use stats::{GroupStats, Stats, stats};
 pub use verify::{Damage, VerifiedGroup, VerifyReport, verify};
 

@@ -18,15 +18,15 @@ const MAX_RESPONSE_BYTES: usize = 16 * 1024 * 1024;
 /// # Errors
 /// If the socket cannot be reached, the connection ends, or the node responds with an error.
 pub async fn call_admin(path: &Path, method: &str, params: Value) -> io::Result<Value> {
+    let aborted = |error| io::Error::new(io::ErrorKind::ConnectionAborted, error);
     let stream = TokioIo::new(UnixStream::connect(path).await?);
-    let (mut sender, connection) =
-        hyper::client::conn::http1::handshake(stream).await.map_err(io::Error::other)?;
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await.map_err(aborted)?;
     tokio::spawn(connection);
     let body = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params}).to_string();
     let request =
         hyper::Request::post("/").header(HOST, "localhost").header(CONTENT_TYPE, "application/json");
     let request = request.body(Full::new(Bytes::from(body))).map_err(io::Error::other)?;
-    let body = sender.send_request(request).await.map_err(io::Error::other)?.into_body();
+    let body = sender.send_request(request).await.map_err(aborted)?.into_body();
     let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await.map_err(io::Error::other)?;
     let mut response: Value = serde_json::from_slice(&body.to_bytes())?;
     response.get_mut("result").map(Value::take).ok_or_else(|| {

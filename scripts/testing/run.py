@@ -34,6 +34,8 @@ COMMANDS = {
         INSTALL_NGINX,
         ["sh", "scripts/test-web.sh", "{witan}"],
     ],
+    "analytics": [["sh", "analytics/tests/run.sh", "{witan}"]],
+    "analytics-long": [["sh", "analytics/tests/run.sh", "{witan}", "--pattern", "long_*"]],
     "deploy": [["sh", "deploy/tests/run.sh", "{witan}"]],
     "upgrade": [["make", "--no-print-directory", "test-upgrade"]],
     "api": [["make", "--no-print-directory", "api-check"]],

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Each crate with the crates of this workspace that it may depend on, for its tests too.
-const ARROWS: [(&str, &[&str]); 18] = [
+const ARROWS: [(&str, &[&str]); 19] = [
     ("types", &[]),
     ("consensus", &["types"]),
     ("ledger", &["types"]),
@@ -28,6 +28,7 @@ const ARROWS: [(&str, &[&str]); 18] = [
     ("p2p", &["types"]),
     ("rpc", &["types"]),
     ("node", &["types", "consensus", "ledger", "replica", "light", "input", "storage", "p2p", "rpc"]),
+    ("export", &["types", "ledger", "node"]),
     ("testnet/checks", &["types", "ledger", "replica", "light", "rpc"]),
     ("testnet/sim", &["types", "consensus", "ledger", "replica", "light", "checks"]),
     ("testnet/loadgen", &["types", "ledger", "rpc", "checks"]),
@@ -36,7 +37,7 @@ const ARROWS: [(&str, &[&str]); 18] = [
         "testnet",
         &["types", "consensus", "ledger", "replica", "light", "rpc", "checks", "sim", "loadgen", "localnet"],
     ),
-    ("cli", &["types", "ledger", "light", "input", "rpc", "node", "testnet"]),
+    ("cli", &["types", "ledger", "light", "input", "rpc", "node", "export", "testnet"]),
     ("tidy", &[]),
     (
         "compat/released-program",

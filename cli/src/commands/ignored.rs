@@ -17,6 +17,7 @@ const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
     (&["genesis", "config", "doctor"], &[RPC, "dir", "name"]),
     (&["verify", "bench"], &[RPC]),
     (&["bench", "testnet run"], &["name"]),
+    (&["export"], &["rpc-*"]),
     // These refuse `--rpc` itself.
     (&["testnet"], &["rpc-*"]),
     (&["testnet fault heal", "testnet fault list", "testnet fault resume"], &["for", "dry-run"]),

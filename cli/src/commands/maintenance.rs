@@ -67,6 +67,10 @@ pub(super) async fn on_node<T: DeserializeOwned>(
     };
     result.map_err(|error| match error.kind() {
         std::io::ErrorKind::Other => CliError::failed(error),
+        std::io::ErrorKind::ConnectionAborted => CliError::failed(format!(
+            "the node of {} stopped before it had finished: {error}",
+            home.root().display()
+        )),
         _ => CliError::failed(format!(
             "another process is using {}, and no node answers at {}: {error}",
             home.root().display(),

@@ -9,6 +9,7 @@ pub(crate) mod db;
 pub(crate) mod doctor;
 mod epoch_proofs;
 pub(crate) mod explain;
+mod export;
 pub(crate) mod follow;
 mod genesis;
 mod governance;
@@ -170,7 +171,8 @@ pub(crate) enum Command {
     Validator(validator::Args),
     /// Diagnose a network: report its health, or why it has stalled
     Explain(explain::Args),
-    /// Verify a proof, block, seal, epoch or evidence offline
+    Export(export::Args),
+    /// Verify a proof, block, seal, epoch, evidence or export offline
     Verify(verify::Args),
     /// Load keys and values from a file
     Import(import::Args),
@@ -207,6 +209,7 @@ pub(crate) fn run(command: Command, context: &Context) -> Result<(), CliError> {
         Command::Chain(args) => block_on(chain::run(args, context)),
         Command::Validator(args) => block_on(validator::run(args, context)),
         Command::Explain(args) => block_on(explain::run(args, context)),
+        Command::Export(args) => export::run(&args, context),
         Command::Verify(args) => verify::run(&args, context),
         Command::Import(args) => block_on(import::run(args, context)),
         Command::Bench(args) => block_on(bench::run(args, context)),
@@ -217,7 +220,7 @@ pub(crate) fn run(command: Command, context: &Context) -> Result<(), CliError> {
 }
 
 /// Runs an asynchronous command: a few requests at a time, so one thread is enough for most.
-fn block_on(command: impl Future<Output = Result<(), CliError>>) -> Result<(), CliError> {
+fn block_on<T>(command: impl Future<Output = Result<T, CliError>>) -> Result<T, CliError> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()

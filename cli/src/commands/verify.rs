@@ -3,6 +3,7 @@
 mod document;
 
 use crate::commands::genesis;
+use crate::commands::maintenance::with_progress;
 use crate::commands::remote::failed;
 use crate::context::Context;
 use crate::error::CliError;
@@ -13,7 +14,7 @@ use witan_light::Verifier;
 use witan_rpc::Client;
 use witan_testnet::local::LocalError;
 use witan_types::genesis::GenesisValidator;
-use witan_types::{EngineKind, GroupId, Hash};
+use witan_types::{EngineKind, Genesis, GroupId, Hash};
 
 const EXAMPLE: &str = "\
 Example:
@@ -26,7 +27,7 @@ Example:
 
 FILE is the output of `state get`, `state slot`, `tx status`, `chain block` or `chain epoch` with --prove --json,
 or of `chain light`, `chain seal` or `chain evidence` with --json. Every field in it is compared with the proof; no node
-is contacted.
+is contacted. FILE may also be the folder that `witan export` wrote, whose every row is compared with the sealed data.
 
 Verification from genesis assumes that no epoch has ever had a quorum of its keys compromised. Verification from a
 checkpoint assumes that the checkpoint is authentic, and the same about the keys of its epoch and all later ones.";
@@ -34,11 +35,11 @@ checkpoint assumes that the checkpoint is authentic, and the same about the keys
 /// The most bytes a document may have: a block of the largest payload in hex, with what stands around it.
 const MAX_DOCUMENT_BYTES: u64 = 32 * 1024 * 1024;
 
-/// Verify a proof, block, seal, epoch or evidence offline.
+/// Verify a proof, block, seal, epoch, evidence or export offline.
 #[derive(clap::Args, Debug)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct Args {
-    /// JSON document to verify; - for stdin
+    /// JSON document, or the folder of an export; - for stdin
     file: PathBuf,
     /// Genesis file to trust [default: the local network's]
     #[arg(long, value_name = "FILE")]
@@ -56,6 +57,9 @@ pub(crate) struct Args {
 /// # Errors
 /// If the document proves nothing, with the reason.
 pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
+    if let Some(folder) = export_folder(&args.file) {
+        return verify_export(folder, args, context);
+    }
     let mut verifier = start(args, context)?;
     for path in &args.epochs {
         let text = read(path)?;
@@ -87,6 +91,37 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
     Ok(())
 }
 
+/// The export that a path names, as its folder or its manifest.
+fn export_folder(path: &Path) -> Option<&Path> {
+    let is_manifest =
+        path.ends_with(witan_export::manifest::MANIFEST) && path.with_file_name("proof").is_dir();
+    if is_manifest { path.parent() } else { path.is_dir().then_some(path) }
+}
+
+fn verify_export(folder: &Path, args: &Args, context: &Context) -> Result<(), CliError> {
+    if args.checkpoint.is_some() || !args.epochs.is_empty() {
+        return Err(CliError::Usage(
+            "an export is verified from genesis: remove --checkpoint and --epoch".into(),
+        ));
+    }
+    let genesis = trusted_genesis(args, context)?;
+    let manifest = with_progress(context.output, |report| witan_export::verify(folder, &genesis, report));
+    let manifest = manifest.map_err(|error| CliError::failed(format!("not verified: {error}")))?;
+    let caveats: String = manifest.groups.iter().filter_map(|it| caveat(it.group, it.engine)).collect();
+    let statement = format!(
+        "The export's {} match the seals of all groups.{caveats}",
+        super::export::contents(&manifest)
+    );
+    let document = json!({ "verified": true, "kind": "export", "chain": manifest.chain, "from": "genesis", "statement": statement });
+    context.output.result(&document, || format!("verified: {statement} Chain {}.", manifest.chain));
+    Ok(())
+}
+
+fn trusted_genesis(args: &Args, context: &Context) -> Result<Genesis, CliError> {
+    let path = args.genesis.clone().map_or_else(|| local_genesis(context), Ok)?;
+    Ok(genesis::read(&path, context.output)?.genesis)
+}
+
 /// Verifies a file of evidence against a node's genesis, and returns the hash of an item that convicts `validator`.
 ///
 /// # Errors
@@ -114,15 +149,11 @@ fn start(args: &Args, context: &Context) -> Result<Verifier, CliError> {
         let text = read(path)?;
         return document::checkpoint(text.text()).map_err(|error| refuse(path, &error));
     }
-    let genesis = match &args.genesis {
-        Some(path) => genesis::read(path, context.output)?.genesis,
-        None => genesis::read(&local_genesis(context)?, context.output)?.genesis,
-    };
-    Verifier::new(&genesis).map_err(|error| refuse(&args.file, &error))
+    Verifier::new(&trusted_genesis(args, context)?).map_err(|error| refuse(&args.file, &error))
 }
 
 /// The genesis file of the local network, which counts unless another one is named.
-fn local_genesis(context: &Context) -> Result<PathBuf, CliError> {
+pub(super) fn local_genesis(context: &Context) -> Result<PathBuf, CliError> {
     match context.network() {
         Err(CliError::Local(LocalError::Missing { name, dir })) => Err(CliError::Usage(format!(
             "no genesis to verify against: there is no local network {name:?} in {}; \

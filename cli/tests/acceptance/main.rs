@@ -43,6 +43,7 @@ mod conformance;
 mod copied_network;
 mod crashes;
 mod epochs;
+mod export;
 mod failover;
 mod fairness;
 mod faults;

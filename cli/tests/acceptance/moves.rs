@@ -1,6 +1,7 @@
 //! Slot moves on real processes.
 
 mod engines;
+mod exports;
 mod shards;
 
 use crate::command::{run, text};

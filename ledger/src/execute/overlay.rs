@@ -4,8 +4,8 @@ use super::StateView;
 use crate::value::{Entry, FailureReason, MAX_LIST_ITEMS, Value, Version};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Slot;
-use witan_types::Key;
 use witan_types::transaction::MAX_VALUE_BYTES;
+use witan_types::{Key, Op, Transaction};
 
 /// A key as the block sees it.
 #[derive(Debug)]
@@ -42,7 +42,7 @@ pub(crate) struct Overlay<'a> {
 }
 
 impl<'a> Overlay<'a> {
-    pub(super) fn new(view: &'a dyn StateView) -> Overlay<'a> {
+    pub(crate) fn new(view: &'a dyn StateView) -> Overlay<'a> {
         Overlay { view, cells: BTreeMap::new(), undo: Vec::new(), loaded_bytes: 0 }
     }
 
@@ -108,6 +108,41 @@ impl<'a> Overlay<'a> {
     /// The keys that the block has changed so far, in ascending order.
     pub(crate) fn changed(&self) -> impl Iterator<Item = &Key> {
         self.cells.iter().filter(|(_, cell)| cell.dirty).map(|(key, _)| key)
+    }
+
+    /// Makes the writes of an op to those keys for which `version_of` gives a version.
+    pub(crate) fn write(
+        &mut self,
+        transaction: &Transaction,
+        op: &Op,
+        version_of: &impl Fn(&Key) -> Option<Version>,
+    ) -> Result<(), FailureReason> {
+        match op {
+            Op::Transfer { to, amount } => {
+                let (from, to) = (Key::balance_of(&transaction.signer), Key::balance_of(to));
+                version_of(&from).map_or(Ok(()), |version| self.debit(&from, *amount, version))?;
+                version_of(&to).map_or(Ok(()), |version| self.credit(&to, *amount, version))
+            }
+            Op::Put { key, value } => {
+                version_of(key)
+                    .into_iter()
+                    .for_each(|version| self.put(key, Value::Bytes(value.clone()), version));
+                Ok(())
+            }
+            Op::Delete { key } => {
+                version_of(key).into_iter().for_each(|_| self.delete(key));
+                Ok(())
+            }
+            Op::Append { key, item } => {
+                version_of(key).map_or(Ok(()), |version| self.append(key, item, version))
+            }
+            Op::Add { key, delta } => {
+                version_of(key).map_or(Ok(()), |version| self.add(key, *delta, version))
+            }
+            Op::Get { .. } => Ok(()),
+            // Only the root group executes it, and not here.
+            Op::Approve { .. } => Err(FailureReason::ForbiddenKey),
+        }
     }
 
     pub(super) fn put(&mut self, key: &Key, value: Value, version: Version) {
@@ -210,7 +245,7 @@ impl<'a> Overlay<'a> {
     }
 
     /// Each changed key once, ascending.
-    pub(super) fn into_changes(self) -> Vec<(Key, Option<Entry>)> {
+    pub(crate) fn into_changes(self) -> Vec<(Key, Option<Entry>)> {
         self.cells.into_iter().filter(|(_, cell)| cell.dirty).map(|(key, cell)| (key, cell.entry)).collect()
     }
 }

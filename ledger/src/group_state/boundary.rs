@@ -4,6 +4,7 @@ use super::GroupState;
 use crate::configuration::{OwnEpoch, RecoveryRecord, Terms};
 use crate::records::Record;
 use crate::two_phase::{Message, PlantedFault};
+use crate::value::{Entry, Value};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::sync::Arc;
 use witan_types::action::ACTIONS_PROTOCOL;
@@ -19,6 +20,11 @@ impl Wire for Fence {
 
 /// The fence of a retired shard, above all its epochs.
 const RETIRED: Epoch = Epoch(u64::MAX);
+
+/// Whether the entry under a [`Record::Fence`] says that the channels with that group are closed.
+pub(crate) fn is_closed(fence: &Entry) -> bool {
+    matches!(&fence.value, Value::Record(bytes) if Fence::decode(bytes).is_ok_and(|it| it.0 == RETIRED))
+}
 
 impl GroupState {
     /// Starts the epoch that follows the block `base`: the imposed one if there is one, else the one that `base` named.

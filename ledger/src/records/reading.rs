@@ -75,8 +75,12 @@ pub fn consumed(cursor: &Entry) -> Option<u64> {
 
 /// The number of messages sent to a group, from the entry under its [`Record::Outgoing`].
 pub(crate) fn sent(cursor: &Entry) -> Option<u64> {
+    outgoing(cursor).map(|outgoing| outgoing.next)
+}
+
+pub(crate) fn outgoing(cursor: &Entry) -> Option<Outgoing> {
     let Value::Record(bytes) = &cursor.value else { return None };
-    Outgoing::decode(bytes).ok().map(|outgoing| outgoing.next)
+    Outgoing::decode(bytes).ok()
 }
 
 /// The newest step of a transaction in a group that takes part in it. The coordinator's decision, once there is one, tells

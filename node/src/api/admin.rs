@@ -21,7 +21,7 @@ use tracing_subscriber::EnvFilter;
 use witan_p2p::PeerAddress;
 use witan_rpc::RpcError;
 use witan_rpc::server::{AdminBackend, Backend as _};
-use witan_types::NodeId;
+use witan_types::{GroupId, Height, NodeId};
 
 /// The node's implementation of [`AdminBackend`].
 pub(crate) struct NodeAdmin {
@@ -138,6 +138,18 @@ impl AdminBackend for NodeAdmin {
             ledgers.create_snapshot(&groups, &path, report)
         })
         .await
+    }
+
+    async fn write_blocks(
+        &self,
+        group: GroupId,
+        first: Height,
+        last: Height,
+        path: &str,
+    ) -> Result<Value, RpcError> {
+        let path = Some(PathBuf::from(path)).filter(|path| path.is_absolute());
+        let path = path.ok_or_else(|| RpcError::parameter("path", "an absolute path"))?;
+        self.run("copying blocks", move |ledgers, _| ledgers.write_blocks(group, first..=last, &path)).await
     }
 
     async fn database_stats(&self) -> Result<Value, RpcError> {

@@ -8,7 +8,9 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use witan_ledger::Store as _;
-use witan_ledger::snapshot::{STATE_WINDOW, SnapshotError, SnapshotVerifier, channel_counts};
+use witan_ledger::snapshot::{
+    STATE_WINDOW, SnapshotError, SnapshotVerifier, acknowledged_count, channel_counts,
+};
 use witan_storage::snapshot_file::{FileError, Manifest, SnapshotReader, SnapshotWriter, write_atomically};
 use witan_storage::{LedgerSnapshot, LedgerStore, require_space};
 use witan_types::{GroupId, Height};
@@ -230,15 +232,16 @@ fn consistent_cut(views: &Views<'_>, mut cut: Cut) -> Option<Cut> {
     Some(cut)
 }
 
-/// Returns a group that has consumed a message which its sender has not sent at this cut.
+/// Returns a group that has consumed a message, or an acknowledgement, which its sender has not sent at this cut.
 fn ahead_of_a_sender(views: &Views<'_>, cut: &Cut) -> Option<GroupId> {
     let mut counts = BTreeMap::new();
     for ((group, view), height) in views.iter().zip(cut.values()) {
         let records = view.records_at(*height);
-        counts.extend(cut.keys().map(|other| ((*group, *other), channel_counts(&records, *other))));
+        let of = |other: GroupId| (channel_counts(&records, other), acknowledged_count(&records, other));
+        counts.extend(cut.keys().map(|other| ((*group, *other), of(*other))));
     }
-    let is_ahead = |((group, sender), (_, consumed)): &(&(GroupId, GroupId), &(u64, u64))| {
-        counts.get(&(*sender, *group)).is_some_and(|(sent, _)| consumed > sent)
-    };
-    counts.iter().find(is_ahead).map(|((group, _), _)| *group)
+    counts.iter().find_map(|((group, other), ((_, consumed), acknowledged))| {
+        let ((sent_there, consumed_there), _) = counts.get(&(*other, *group))?;
+        (consumed > sent_there || acknowledged > consumed_there).then_some(*group)
+    })
 }

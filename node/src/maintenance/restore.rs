@@ -87,21 +87,22 @@ pub(crate) fn install(
 }
 
 /// Reads a whole file, and lets `consume` take the parts of each group.
-fn read(
+fn read<E: From<NodeError>>(
     path: &Path,
     genesis: &Genesis,
-    mut consume: impl FnMut(&mut Parts<'_>) -> Result<(), NodeError>,
-) -> Result<SnapshotReport, NodeError> {
+    mut consume: impl FnMut(&mut Parts<'_>) -> Result<(), E>,
+) -> Result<SnapshotReport, E> {
     let (mut reader, manifest) = SnapshotReader::open(path).map_err(|error| rejected(path, error))?;
     let (mut directory, chain, mut groups) = (Directory::first(genesis), genesis.chain(), Vec::new());
     if manifest.chain != chain {
         return Err(rejected(
             path,
             format!("it belongs to chain {}, but the genesis is of chain {chain}", manifest.chain),
-        ));
+        )
+        .into());
     }
     if manifest.groups.is_empty() || !manifest.groups.is_sorted_by(|one, other| one.0 < other.0) {
-        return Err(rejected(path, "it was altered: its list of groups is empty or out of order"));
+        return Err(rejected(path, "it was altered: its list of groups is empty or out of order").into());
     }
     for (group, height) in manifest.groups {
         let rules = Rules::new(&directory, group, genesis.parameters.max_tx_lifetime_ms, Scheme::Ed25519);
@@ -115,7 +116,9 @@ fn read(
     }
     let (end, bytes) = reader.position();
     if end != bytes {
-        return Err(rejected(path, format!("it was altered: {} bytes follow its end", bytes.abs_diff(end))));
+        return Err(
+            rejected(path, format!("it was altered: {} bytes follow its end", bytes.abs_diff(end))).into()
+        );
     }
     let (path, chain) = (path.to_owned(), chain.to_string());
     Ok(SnapshotReport { path, bytes, chain, groups, consistent: None, previous_ledger: None })
@@ -133,6 +136,25 @@ pub fn verify_snapshot(
     read(path, genesis, |parts| {
         while parts.next()?.is_some() {
             report(&parts.progress("verified"));
+        }
+        Ok(())
+    })
+}
+
+/// Verifies a snapshot file like [`verify_snapshot`], and passes each verified part to `visit`, every group's head first.
+///
+/// # Errors
+/// If the file is invalid, or `visit` fails.
+pub fn visit_snapshot<E: From<NodeError>>(
+    path: &Path,
+    genesis: &Genesis,
+    visit: &mut dyn FnMut(GroupId, Part) -> Result<(), E>,
+) -> Result<SnapshotReport, E> {
+    read(path, genesis, |parts| {
+        let group = parts.rules.group();
+        visit(group, Part::Head(Box::new(parts.head.clone())))?;
+        while let Some(part) = parts.next()? {
+            visit(group, part)?;
         }
         Ok(())
     })

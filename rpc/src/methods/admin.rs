@@ -45,6 +45,18 @@ methods! {
         path "path": String,
     } -> Value, "The same as admin_snapshot.", {"path": "/var/backups/witan.snapshot"};
 
+    /// Writes the first sealed blocks of a range, about 16 MiB of them, to a new file for `witan export`.
+    "admin_blocksTo" BlocksTo {
+        /// The group.
+        group "group": witan_types::GroupId,
+        /// The first height.
+        first "first": u64,
+        /// The highest height wanted.
+        last "last": u64,
+        /// The absolute path of the file, on the node's machine.
+        path "path": String,
+    } -> Value, "last: the last height in the file, or null if there is no such block and no file was written.", {"group": 1, "first": 1, "last": 1000, "path": "/var/backups/witan.blocks"};
+
     /// Measures the data directory by kind of data and group.
     "admin_dbStats" DbStats {} -> Value, "groups (each with group, oldestHeight, height and bytes by kind), ledgerOverheadBytes, consensusLogBytes, replacedBytes, otherBytes and totalBytes.", {};
 

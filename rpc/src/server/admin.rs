@@ -8,8 +8,8 @@ use super::request::{self, Call, CallId, Message, Request};
 use crate::error::RpcError;
 use crate::method::{Arguments, Method};
 use crate::methods::admin::{
-    self, AddPeer, DbStats, DbVerify, DebugBundle, Discover, MakeSnapshot, PauseVoting, Prune, PruneBlocks,
-    Rejoin, RemovePeer, ResumeVoting, SetLogFilter, Shutdown, SnapshotTo, for_every_method,
+    self, AddPeer, BlocksTo, DbStats, DbVerify, DebugBundle, Discover, MakeSnapshot, PauseVoting, Prune,
+    PruneBlocks, Rejoin, RemovePeer, ResumeVoting, SetLogFilter, Shutdown, SnapshotTo, for_every_method,
 };
 use crate::openrpc;
 use crate::view::{LogFilter, PeerChange, Stopping, Voting};
@@ -63,6 +63,17 @@ pub trait AdminBackend: Send + Sync + 'static {
     /// Writes a snapshot to `path`, or else to a default file.
     async fn snapshot(&self, _path: Option<&str>) -> Result<Value, RpcError> {
         Err(RpcError::Unsupported { what: "snapshots".into() })
+    }
+
+    /// Writes the first blocks of a range to a new file.
+    async fn write_blocks(
+        &self,
+        _group: witan_types::GroupId,
+        _first: u64,
+        _last: u64,
+        _path: &str,
+    ) -> Result<Value, RpcError> {
+        Err(RpcError::Unsupported { what: "block files".into() })
     }
 
     /// Measures the data directory.
@@ -248,6 +259,12 @@ impl HandleAdmin for MakeSnapshot {
 impl HandleAdmin for SnapshotTo {
     async fn handle(self, backend: &dyn AdminBackend) -> Result<Value, RpcError> {
         backend.snapshot(Some(&self.path)).await
+    }
+}
+
+impl HandleAdmin for BlocksTo {
+    async fn handle(self, backend: &dyn AdminBackend) -> Result<Value, RpcError> {
+        backend.write_blocks(self.group, self.first, self.last, &self.path).await
     }
 }
 

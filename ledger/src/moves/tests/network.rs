@@ -92,10 +92,15 @@ impl Network {
     }
 
     pub(super) fn user_keys(&self, id: u32) -> usize {
-        let (mut count, mut store) = (0, self.ledger(id).store().clone());
+        self.entries(id).iter().filter(|(key, _)| !key.is_reserved()).count()
+    }
+
+    /// A group's whole state.
+    pub(super) fn entries(&self, id: u32) -> Vec<(Key, Entry)> {
+        let (mut entries, mut store) = (Vec::new(), self.ledger(id).store().clone());
         self.unflushed(id).iter().for_each(|commit| store.apply(commit));
-        store.visit_entries(&mut |key, _| count += usize::from(!key.is_reserved()));
-        count
+        store.visit_entries(&mut |key, entry| entries.push((key, entry)));
+        entries
     }
 
     pub(super) fn stage(&self, id: u32) -> MoveStage {

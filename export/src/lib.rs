@@ -1,0 +1,28 @@
+//! Verified exports of a whole network as Parquet files.
+//!
+//! An export holds its own sources in `proof/`: a snapshot, and files of sealed blocks. The tables and the manifest are a function
+//! of those. [`export`] computes that function and writes the result, and [`verify`] computes it and compares.
+//!
+//! | File | Contents |
+//! |---|---|
+//! | `derive.rs` | that function |
+//! | `rows.rs` | the schemas, and the row of each key, block and transaction |
+//! | `table.rs` | a table in memory, and its Parquet encoding |
+//! | `manifest.rs` | the manifest and the names of files |
+//! | `write.rs`, `folder.rs` | fetching from a [`Source`]; staging and publishing |
+//! | `verify.rs` | verification |
+
+mod derive;
+mod error;
+mod folder;
+pub mod manifest;
+mod rows;
+mod table;
+mod verify;
+mod write;
+
+pub use error::ExportError;
+pub use folder::STAGING;
+pub use manifest::Manifest;
+pub use verify::verify;
+pub use write::{Source, export};

@@ -1,0 +1,164 @@
+//! The manifest of an export, and the names of its files.
+
+use crate::error::{ExportError, at};
+use serde::{Deserialize, Serialize};
+use std::fs::File;
+use std::io::Read as _;
+use std::path::Path;
+use witan_types::{EngineKind, GroupId, Height};
+
+/// The value of [`Manifest::format`].
+pub const FORMAT: &str = "witan-export-1";
+/// The name of the manifest. A folder without it holds no complete export.
+pub const MANIFEST: &str = "manifest.json";
+pub(crate) const GENESIS: &str = "genesis.json";
+pub(crate) const SNAPSHOT: &str = "proof/state.snapshot";
+/// The folders that hold only files of the manifest.
+pub(crate) const FOLDERS: [&str; 4] = ["state", "blocks", "transactions", "proof"];
+const MAX_MANIFEST_BYTES: u64 = 64 * 1024 * 1024;
+
+/// The description of an export.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct Manifest {
+    /// The format.
+    pub format: String,
+    /// The chain ID.
+    pub chain: String,
+    /// The sealed block of each group after which the state was taken.
+    pub groups: Vec<GroupState>,
+    /// The drained shards, which have blocks but no state.
+    pub retired: Vec<GroupId>,
+    /// The number of committed transactions that the export applied to shards which had only prepared them.
+    pub completed_transactions: usize,
+    /// The exported blocks, one range for each file, ascending by group and height.
+    pub blocks: Vec<BlockRange>,
+    /// The tables and the genesis.
+    pub files: Vec<FileEntry>,
+}
+
+/// A group's place in the cut.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct GroupState {
+    /// The group.
+    pub group: GroupId,
+    /// The engine that sealed the block.
+    pub engine: EngineKind,
+    /// The block's height.
+    pub height: Height,
+    /// Its time, in Unix milliseconds.
+    pub time_ms: u64,
+    /// Its ID.
+    pub block_id: String,
+    /// The state root after it.
+    pub state_root: String,
+    /// Its encoded seal, in hex.
+    pub seal: String,
+}
+
+/// Consecutive blocks of a group.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct BlockRange {
+    /// The group.
+    pub group: GroupId,
+    /// The first height.
+    pub first: Height,
+    /// The last height.
+    pub last: Height,
+}
+
+impl BlockRange {
+    fn stem(&self) -> String {
+        format!("group-{:03}-{:012}-{:012}", self.group.0, self.first, self.last)
+    }
+
+    pub(crate) fn proof(&self) -> String {
+        format!("proof/{}.blocks", self.stem())
+    }
+
+    /// The files of its blocks and of its transactions.
+    pub(crate) fn tables(&self) -> [String; 2] {
+        ["blocks", "transactions"].map(|table| format!("{table}/{}.parquet", self.stem()))
+    }
+
+    /// The inverse of [`BlockRange::proof`].
+    pub(crate) fn of_proof(name: &str) -> Option<BlockRange> {
+        let mut numbers = name.strip_prefix("proof/group-")?.strip_suffix(".blocks")?.split('-');
+        let group = GroupId(numbers.next()?.parse().ok()?);
+        Some(BlockRange { group, first: numbers.next()?.parse().ok()?, last: numbers.next()?.parse().ok()? })
+    }
+}
+
+/// A file of an export.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct FileEntry {
+    /// Its path inside the export. The first component names its table.
+    pub path: String,
+    /// Its number of rows; 0 for the genesis.
+    pub rows: u64,
+    /// Its length.
+    pub bytes: u64,
+    /// Its SHA-256, as `sha256sum` prints it.
+    pub sha256: String,
+}
+
+impl FileEntry {
+    pub(crate) fn of(path: &str, rows: usize, contents: &[u8]) -> FileEntry {
+        let sha256 = hex::encode(witan_types::sha256(&[contents]).0);
+        FileEntry { path: path.to_owned(), rows: rows as u64, bytes: contents.len() as u64, sha256 }
+    }
+}
+
+impl Manifest {
+    /// The number of rows in a table.
+    pub fn rows(&self, table: &str) -> u64 {
+        self.files.iter().filter(|file| Path::new(&file.path).starts_with(table)).map(|file| file.rows).sum()
+    }
+
+    /// The paths of all files but the manifest.
+    pub(crate) fn paths(&self) -> impl Iterator<Item = String> {
+        let proofs = self.blocks.iter().map(BlockRange::proof).chain([SNAPSHOT.to_owned()]);
+        self.files.iter().map(|file| file.path.clone()).chain(proofs)
+    }
+
+    pub(crate) fn read(folder: &Path) -> Result<Manifest, ExportError> {
+        let path = folder.join(MANIFEST);
+        let invalid = |error: serde_json::Error| {
+            ExportError::file(&path, format!("it is not the manifest of an export: {error}"))
+        };
+        let bytes = read_bounded(&path, MAX_MANIFEST_BYTES)?;
+        let document: serde_json::Value = serde_json::from_slice(&bytes).map_err(invalid)?;
+        if let Some(format) = document.get("format").filter(|format| *format != FORMAT) {
+            return Err(ExportError::file(
+                &path,
+                format!("its format is {format}, and this version reads {FORMAT}"),
+            ));
+        }
+        let manifest: Manifest = serde_json::from_slice(&bytes).map_err(invalid)?;
+        let is_inside = |name: &str| match name.split_once('/') {
+            Some((folder, file)) => {
+                FOLDERS.contains(&folder) && !file.contains('/') && file.starts_with("group-")
+            }
+            None => name == GENESIS,
+        };
+        match manifest.files.iter().find(|file| !is_inside(&file.path)) {
+            Some(file) => Err(ExportError::file(
+                &path,
+                format!("{:?} is not the name of a file of an export", file.path),
+            )),
+            None => Ok(manifest),
+        }
+    }
+}
+
+pub(crate) fn read_bounded(path: &Path, limit: u64) -> Result<Vec<u8>, ExportError> {
+    let mut bytes = Vec::new();
+    File::open(path).and_then(|file| file.take(limit + 1).read_to_end(&mut bytes)).map_err(at(path))?;
+    if bytes.len() as u64 > limit {
+        return Err(ExportError::file(path, format!("it is larger than {limit} bytes")));
+    }
+    Ok(bytes)
+}
