@@ -49,12 +49,16 @@ async fn an_import_outlives_the_node_it_talks_to_and_that_node_rejoins(testnet: 
     testnet.agreement(&testnet.names()).await;
     assert_eq!(contents(testnet, "n0").await, records, "what the node that was away holds");
 
-    // With another one down, nothing commits or is sealed without the vote and the signature of the one that
-    // came back.
+    let engine = until("the node votes again", async || {
+        let shard = testnet.client("n0").membership().await.ok()?.groups.pop()?;
+        shard.hosted?.voters.contains(&"n0".to_owned()).then_some(shard.engine)
+    })
+    .await;
+    // With another one down, nothing commits without the one that came back. Under primary-backup, any member seals alone.
     testnet.network.stop("n2").await.unwrap();
     let height = testnet.put("n0", "back", "again").await.height.unwrap();
     let seal = until("a seal", async || testnet.client("n1").seal(GROUP, height).await.ok()).await;
-    assert!(seal.signers.contains(&ValidatorIndex(0)), "{:?}", seal.signers);
+    assert!(engine.has_views() || seal.signers.contains(&ValidatorIndex(0)), "{:?}", seal.signers);
     testnet.network.start("n2").unwrap();
     testnet.network.wait_answering(&["n2".to_owned()], DEADLINE).await.unwrap();
     testnet.same_chain(&testnet.names()).await;
