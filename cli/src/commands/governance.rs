@@ -233,9 +233,13 @@ pub(super) async fn complete(
     options: &Options,
     context: &Context,
 ) -> Result<Report, CliError> {
-    if let Some(goal) = goal.filter(|_| nodes.is_local()) {
+    if let Some(mut goal) = goal.filter(|_| nodes.is_local()) {
         report.awaited = progress::wait(nodes, &goal, options.timeout, context).await?;
-        if report.awaited.is_empty() && goal.is_complete {
+        // A group may have lacked its quorum only because a member was starting.
+        while !goal.skipped.is_empty() && goal.resume(&nodes.stalled_groups().await) {
+            report.awaited = progress::wait(nodes, &goal, options.timeout, context).await?;
+        }
+        if report.awaited.is_empty() && goal.skipped.is_empty() {
             report.status = Status::InForce;
         }
     }

@@ -49,7 +49,7 @@ struct CertificateFile {
 pub(super) async fn run(args: Args, group: GroupId, context: &Context) -> Result<(), CliError> {
     let nodes = Nodes::find(context)?;
     let survey = async || {
-        let (best, all) = (nodes.best(context).await?, nodes.all().await);
+        let (all, best) = (nodes.all_agreeing().await, nodes.best(context).await?);
         if !args.options.force {
             require_coverage(&nodes.silent(&all), &best.view, &all)?;
         }

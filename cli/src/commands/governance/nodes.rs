@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use futures::future::join_all;
 use std::collections::BTreeSet;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use witan_rpc::{Client, ClientError, GroupMembership, HostedGroup, MembershipView, Standing, redact_url};
 use witan_testnet::local::Network;
 use witan_types::GroupId;
@@ -34,6 +34,15 @@ impl Node {
     pub(in crate::commands) fn hosted(&self, group: GroupId) -> Option<&HostedGroup> {
         self.group(group)?.hosted.as_ref()
     }
+}
+
+fn counts_non_voter(nodes: &[Node]) -> bool {
+    nodes.iter().any(|node| {
+        let counts_it =
+            |other: &Node, group| other.hosted(group).is_some_and(|it| it.voters.contains(&node.name));
+        let mut idle = node.view.groups.iter().filter(|it| it.hosted.is_some() && !counts_it(node, it.group));
+        idle.any(|entry| nodes.iter().any(|other| counts_it(other, entry.group)))
+    })
 }
 
 impl Nodes {
@@ -85,6 +94,19 @@ impl Nodes {
     /// Returns the nodes that respond.
     pub(in crate::commands) async fn all(&self) -> Vec<Node> {
         self.ask().await.into_iter().flatten().collect()
+    }
+
+    /// Like [`Nodes::all`], but first waits a limited time until no node counts a voter that says that it does not vote. A
+    /// peer counts as a voter from its connection until its first heartbeat.
+    pub(in crate::commands) async fn all_agreeing(&self) -> Vec<Node> {
+        let started = Instant::now();
+        loop {
+            let all = self.all().await;
+            if !counts_non_voter(&all) || started.elapsed() >= RESPONSE_TIMEOUT {
+                return all;
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
     }
 
     /// Returns the names of the nodes that are not among `responding`.

@@ -21,8 +21,8 @@ pub(in crate::commands) struct Goal {
     /// The epoch that a recovery imposes.
     epoch: Option<Epoch>,
     is_permissioned: bool,
-    /// False if the change also concerns a group without a quorum, which cannot adopt it yet.
-    pub(super) is_complete: bool,
+    /// The groups that the change concerns too, but that cannot adopt it for lack of a quorum.
+    pub(super) skipped: Vec<GroupId>,
 }
 
 impl Goal {
@@ -45,7 +45,14 @@ impl Goal {
             Action::Recover { recovery } => (0, Some(recovery.epoch)),
             _ => (plan.version, None),
         };
-        Goal { version, epoch, height, groups, is_permissioned, is_complete: skipped.is_empty() }
+        Goal { version, epoch, height, groups, is_permissioned, skipped }
+    }
+
+    /// Adds the skipped groups that are no longer stalled, and returns whether there are any.
+    pub(super) fn resume(&mut self, stalled: &BTreeSet<GroupId>) -> bool {
+        let before = self.groups.len();
+        self.groups.extend(self.skipped.extract_if(.., |group| !stalled.contains(group)));
+        self.groups.len() > before
     }
 
     /// Returns what a node still has to do.
