@@ -394,6 +394,31 @@ impl RemoteGroups {
         best
     }
 
+    /// Looks up a receipt at a former owner of a slot. A lagging member does not know it, so only a quorum can deny it:
+    /// that includes a member that sealed the handover. For a retired shard, whose hosts may leave, f + 1 suffice.
+    pub(crate) async fn past_receipt(
+        &self,
+        group: GroupId,
+        id: TxId,
+    ) -> Result<Option<PortableReceipt>, RpcError> {
+        let directory = self.topology.directory.get();
+        let quorum = directory.group(group).map_or(usize::MAX, |entry| entry.committee.quorum());
+        let mut denials = 0;
+        for node in self.in_turn(group) {
+            match self.ask(node, group, QueryKind::Transaction(id)).await {
+                Some(Answer::Stands(TxStatus::Ended(proved))) => {
+                    if self.proves(node, group, &id, &proved) {
+                        return Ok(Some(proved));
+                    }
+                }
+                Some(Answer::Stands(TxStatus::Unknown | TxStatus::Expired)) => denials += 1,
+                Some(_) | None => {}
+            }
+        }
+        let needed = if directory.is_retired(group) { self.enough(group) } else { quorum };
+        if denials >= needed { Ok(None) } else { Err(self.unreachable(group)) }
+    }
+
     /// Verifies that a receipt belongs to the transaction and to a sealed block of the group. If not, reports the
     /// member for forgery.
     fn proves(&self, node: NodeId, group: GroupId, id: &TxId, proved: &PortableReceipt) -> bool {

@@ -191,7 +191,10 @@ impl<R> Host<R> {
         list: Vec<(Origin, IdentifiedTransaction)>,
     ) -> Vec<Admission> {
         let copy = if self.directory.has_moves() { list.clone() } else { Vec::new() };
-        let mut admissions = self.offer(now, id, list);
+        // The shard may have retired since the transactions were routed.
+        let is_gone = self.directory.is_retired(id) && !self.groups.contains_key(&id);
+        let mut admissions =
+            if is_gone { vec![Admission::Elsewhere; list.len()] } else { self.offer(now, id, list) };
         let misrouted =
             admissions.iter_mut().zip(copy).filter(|(admission, _)| **admission == Admission::Elsewhere);
         let mut has_kept = false;

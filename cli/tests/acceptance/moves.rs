@@ -98,6 +98,33 @@ fn a_transaction_from_before_a_move_is_found_and_not_repeated_through_any_node()
     });
 }
 
+#[test]
+fn a_node_that_lacks_the_former_owners_blocks_does_not_report_an_executed_transaction_as_expired() {
+    in_shards(&[&[4], &[0, 1, 2, 3], &[0]], async |testnet: &mut Testnet| {
+        json(testnet, "chain upgrade").await;
+        let write = |value| signed(testnet, Duration::from_secs(4), vec![put(&key_in(0..100, "k"), value)]);
+        let (executed, unsent) = (write("1"), write("2"));
+        let first = submit(testnet, "n4", &executed).await;
+        govern(testnet, "shard move --slots 0..99 --to 2").await;
+        // Only n4 has the blocks of shard 1, so the follower's replica stays at genesis.
+        json(testnet, "testnet stop n4").await;
+        json(testnet, "testnet add").await;
+        testnet.network.refresh().unwrap();
+        reaches(testnet, "n5", 1, MoveState::Done).await;
+        submit(testnet, "n5", &signed(testnet, LIFETIME, executed.transaction.ops.clone())).await;
+        let follower = testnet.client("n5");
+        let refusal = async |tx, timeout| match follower.submit(tx, Wait::Committed, timeout).await {
+            Err(witan_rpc::ClientError::Rpc(error)) => error.reason(),
+            other => panic!("{other:?}"),
+        };
+        assert_eq!(refusal(&executed, Duration::from_millis(500)).await, "SYNCING");
+
+        json(testnet, "testnet start n4").await;
+        assert_eq!(submit(testnet, "n5", &executed).await.height, first.height);
+        assert_eq!(refusal(&unsent, LIFETIME).await, "EXPIRED");
+    });
+}
+
 async fn scan_page(testnet: &Testnet, cursor: &Value) -> (Vec<String>, Value) {
     let params = json!({"prefix": "k", "encoding": "utf8", "limit": 7, "cursor": cursor});
     let page = crate::http::call(&testnet.network.node("n0").unwrap().rpc, "state_scan", params).await.body["result"].take();
@@ -226,6 +253,13 @@ fn a_stuck_move_blocks_neither_its_slots_nor_another_move_and_can_be_cancelled()
             finding.text.starts_with("Move 1 from shard 1") && finding.fix.contains("shard cancel 1"),
             "{finding:?}"
         );
+        until("the metrics count the stuck move", async || {
+            let address = testnet.network.node("n0").unwrap().metrics.trim_end_matches("/metrics");
+            let page = crate::http::get(address, "/metrics").await.body;
+            let has = |wanted| page.as_str().unwrap().lines().any(|line| line == wanted);
+            (has("witan_moves_active 1") && has("witan_moves_stuck 1")).then_some(())
+        })
+        .await;
         assert_eq!(json(testnet, "shard cancel 1").await["status"], "approved");
         json(testnet, "testnet start n4").await;
         reaches(testnet, "n4", 1, MoveState::Cancelled).await;

@@ -6,6 +6,7 @@
 mod chain;
 mod configuration;
 mod expensive;
+mod expired;
 mod explain;
 mod faults;
 #[cfg(test)]

@@ -106,8 +106,13 @@ impl NodeBackend {
             self.network.report(from, Misbehaviour::Forged);
             return Answer::Busy;
         };
-        match self.admit_to(Origin::Peer(from), group, good).await {
-            Ok(admissions) => Answer::Admitted(admissions),
+        // The slot's new owner may have executed it, and the peer may not know of the move.
+        let confirm = |(admission, tx)| match admission {
+            Admission::Expired if self.lacks_slot(group, tx) => Admission::Elsewhere,
+            other => other,
+        };
+        match self.admit_to(Origin::Peer(from), group, good.clone()).await {
+            Ok(admissions) => Answer::Admitted(admissions.into_iter().zip(&good).map(confirm).collect()),
             Err(_) => Answer::Admitted(vec![Admission::MempoolFull; count]),
         }
     }
@@ -124,7 +129,7 @@ impl NodeBackend {
         Some(match self.expensive.run(traced).await.ok()? {
             Some(standing) => standing,
             None if pending => TxStatus::Accepted,
-            None if self.shared.has_expired(&id) => TxStatus::Expired,
+            None if self.shared.has_expired(&id) && self.replicas_agree_on(|_| true) => TxStatus::Expired,
             None => TxStatus::Unknown,
         })
     }

@@ -319,3 +319,19 @@ fn a_transaction_stays_queued_until_more_members_reject_it_than_may_be_faulty() 
     assert_eq!(submit(&Stage::new([refuses, busy, honest, honest])), (vec![Admission::Pending], Some(GROUP)));
     assert_eq!(submit(&Stage::new([busy; 4])), (vec![Admission::Pending], Some(GROUP)), "nobody took it yet");
 }
+
+#[test]
+fn lagging_members_of_a_former_owner_cannot_deny_a_receipt() {
+    let (behind, busy): (Says, Says) = (|_| Answer::Stands(TxStatus::Unknown), |_| Answer::Busy);
+    let is_found = |stage: &Stage| {
+        stage
+            .runtime
+            .block_on(stage.elsewhere.past_receipt(GROUP, id()))
+            .map(|receipt| receipt.is_some())
+            .ok()
+    };
+    let one_current = Stage::new([behind, behind, behind, honest]);
+    assert!((0..MEMBERS).all(|_| is_found(&one_current) == Some(true)));
+    assert_eq!(is_found(&Stage::new([behind, behind, busy, busy])), None);
+    assert_eq!(is_found(&Stage::new([behind, behind, behind, busy])), Some(false));
+}

@@ -17,6 +17,7 @@ mod intake;
 mod leaders;
 mod parameters;
 mod proposing;
+mod rerouting;
 mod screening;
 mod sealing;
 mod trusting;

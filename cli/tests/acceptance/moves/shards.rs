@@ -195,6 +195,14 @@ fn a_drain_serves_arrived_slots_early_deletes_its_data_and_keeps_its_history() {
         testnet.network.refresh().unwrap();
         let late = testnet.network.description().nodes.last().unwrap().clone();
         assert_eq!(submit(testnet, &late.name, &tx).await.height, first.height);
+        until("the later node has caught up", async || {
+            let client = testnet.client(&late.name);
+            for group in [0, 2, 3].map(GroupId) {
+                client.seal(group, 1).await.ok()?;
+            }
+            client.health().await.ok().filter(|it| it.ready)
+        })
+        .await;
         let snapshot = testnet.path("snapshot");
         run(&["snapshot", "create", "--home", text(&late.home), "--out", text(&snapshot), "--json"])
             .await

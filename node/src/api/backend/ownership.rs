@@ -4,20 +4,16 @@
 //! leaving. Every read therefore checks that its shard held the slot at its height, and is retried if not.
 
 use super::NodeBackend;
-use super::transactions::too_late;
 use crate::remote::slot_moving;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
-use witan_ledger::execute::keys;
-use witan_ledger::moves::{Handoff, MoveRecord, MoveStage, Tenure};
-use witan_ledger::records::Record;
-use witan_ledger::{SlotSet, Store as _, slot_of};
+use witan_ledger::SlotSet;
+use witan_ledger::moves::{Handoff, Tenure};
 use witan_rpc::RpcError;
 use witan_rpc::parameter::At;
-use witan_rpc::view::{ReadPoint, TransactionState, TxStatusView};
-use witan_types::{GroupId, IdentifiedTransaction};
+use witan_rpc::view::ReadPoint;
+use witan_types::GroupId;
 
 /// How long a read waits for a slot to reach its new owner.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -39,63 +35,6 @@ where
 }
 
 impl NodeBackend {
-    /// The former owners of a transaction's first key that may have executed it.
-    pub(super) fn former_owners(&self, tx: &IdentifiedTransaction) -> BTreeSet<GroupId> {
-        let (directory, parameters) = (self.directory(), &self.genesis.parameters);
-        let Some(slot) = keys(&tx.transaction).next().map(|key| slot_of(&key)) else {
-            return BTreeSet::new();
-        };
-        let expires_at_ms = tx.transaction.expires_at_ms;
-        let earliest_ms = expires_at_ms
-            .saturating_sub(parameters.max_tx_lifetime_ms)
-            .saturating_sub(2 * parameters.max_drift_ms);
-        let ended_at_ms = |id| {
-            let root = self.stores.get(&GroupId::ROOT)?;
-            let height = root.entry(&Record::Move(id).key())?.version.height();
-            Some(root.header(height.max(root.floor()))?.time_ms)
-        };
-        let is_candidate = |it: &&MoveRecord| match it.stage {
-            MoveStage::Cancelled => false,
-            MoveStage::Done => ended_at_ms(it.plan.id).is_none_or(|ended_ms| earliest_ms <= ended_ms),
-            _ => true,
-        };
-        directory
-            .moves()
-            .filter(|it| it.plan.slots.contains(slot))
-            .filter(is_candidate)
-            .map(|it| it.plan.source)
-            .collect()
-    }
-
-    /// Replaces the answer "expired" with the outcome at a former owner of the transaction's first slot. A client that
-    /// hears "expired" signs the transaction again.
-    pub(super) async fn unless_ended_before_move(
-        &self,
-        tx: &IdentifiedTransaction,
-        result: Result<TxStatusView, RpcError>,
-    ) -> Result<TxStatusView, RpcError> {
-        let is_expired = result
-            .as_ref()
-            .map_or_else(|error| *error == too_late(), |it| it.status == TransactionState::Expired);
-        if is_expired && self.directory().has_moves() {
-            Box::pin(self.earlier_outcome(tx)).await?.map_or(result, Ok)
-        } else {
-            result
-        }
-    }
-
-    async fn earlier_outcome(&self, tx: &IdentifiedTransaction) -> Result<Option<TxStatusView>, RpcError> {
-        if let Some(status) = self.traced_everywhere(&tx.id()).await {
-            return Ok(Some(status));
-        }
-        for group in self.former_owners(tx).into_iter().filter(|group| self.remote.has(*group)) {
-            if let Some(found) = self.find_remote(group, tx.id()).await?.filter(|it| it.block_id.is_some()) {
-                return Ok(Some(found.status));
-            }
-        }
-        Ok(None)
-    }
-
     /// `None` if the group has never stored any slots but those of genesis. Call it after choosing the height to read.
     pub(super) fn tenure(&self, group: GroupId) -> Option<Arc<Tenure>> {
         self.shared.view(group)?.proofs.tenure()

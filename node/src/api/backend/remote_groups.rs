@@ -263,12 +263,13 @@ impl NodeBackend {
                 let status = self.pending_since(&id, group, since, &participants, &parts);
                 Some(Found::outside_blocks(status))
             }
-            RemoteStatus::Ended(proved) => {
-                let (executed, block_id) = ended(group, proved);
-                let status = self.status_of(&executed, &self.parts_of(&executed).await);
-                Some(Found { status, block_id: Some(block_id) })
-            }
+            RemoteStatus::Ended(proved) => Some(self.found_remote(group, proved).await),
         })
+    }
+
+    pub(super) async fn found_remote(&self, group: GroupId, proved: PortableReceipt) -> Found {
+        let (executed, block_id) = ended(group, proved);
+        Found { status: self.status_of(&executed, &self.parts_of(&executed).await), block_id: Some(block_id) }
     }
 
     pub(super) async fn read_entry_remote(

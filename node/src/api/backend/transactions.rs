@@ -1,8 +1,10 @@
 //! Transaction submission, waiting and lookup.
 
+use super::expired::is_expired;
 use super::remote_groups::Found;
 use super::{NodeBackend, RETRY_AFTER_MS, stopping};
 use crate::health::traces;
+use crate::remote::slot_moving;
 use crate::runtime::Command;
 use crate::runtime::shared::End;
 use crate::runtime::submission::{Answer, Refused, Routed, Submission, Submitted};
@@ -25,6 +27,8 @@ use witan_types::{GroupId, Height, IdentifiedTransaction, SignedTransaction, TxI
 
 /// The timeout for a remote group to admit a batch.
 const SUBMIT_TIMEOUT: Duration = Duration::from_secs(3);
+/// The interval at which a transaction is routed again while this node lags behind a slot move.
+const RESUBMIT_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A submitted transaction's admission result, or the error that prevented it.
 type Admitted = Result<Admission, RpcError>;
@@ -65,17 +69,33 @@ impl NodeBackend {
         wait: Wait,
         deadline: Instant,
     ) -> Result<TxStatusView, RpcError> {
-        let (id, submitted) = (tx.id(), tx.clone());
-        // If all groups are hosted, the waiter hears of the transaction wherever it ends.
-        let result = if wait == Wait::Accepted || self.remote.groups().next().is_none() {
-            self.submit_to_owner(origin, tx, wait, deadline).await
-        } else {
-            let direct = async {
-                Ok(Found { status: self.submit_to_owner(origin, tx, wait, deadline).await?, block_id: None })
+        loop {
+            let (id, copy, map_version) = (tx.id(), tx.clone(), self.directory().map_version());
+            // If all groups are hosted, the waiter hears of the transaction wherever it ends.
+            let result = if wait == Wait::Accepted || self.remote.groups().next().is_none() {
+                self.submit_to_owner(origin, copy, wait, deadline).await
+            } else {
+                let direct = async {
+                    Ok(Found {
+                        status: self.submit_to_owner(origin, copy, wait, deadline).await?,
+                        block_id: None,
+                    })
+                };
+                Box::pin(self.following_moves(id, wait, direct)).await.map(|found| found.status)
             };
-            Box::pin(self.following_moves(id, wait, direct)).await.map(|found| found.status)
-        };
-        self.unless_ended_before_move(&submitted, result).await
+            let doubt = match result {
+                _ if is_expired(&result) => match Box::pin(self.other_outcome(&tx, map_version)).await {
+                    Err(error @ RpcError::NotReady { .. }) => error,
+                    outcome => return outcome.transpose().unwrap_or(result),
+                },
+                Err(error) if error == slot_moving() => error,
+                result => return result,
+            };
+            if Instant::now() + RESUBMIT_INTERVAL >= deadline || self.shared.is_stopping() {
+                return Err(doubt);
+            }
+            tokio::time::sleep(RESUBMIT_INTERVAL).await;
+        }
     }
 
     pub(super) async fn submit_to_owner(
@@ -114,13 +134,18 @@ impl NodeBackend {
         let spans = txs.iter().enumerate().filter_map(|(place, tx)| Some((place, self.begin_span(tx)?)));
         let spans: Vec<_> = spans.collect();
         let answered = async {
+            let map_version = self.directory().map_version();
             let routed = txs.into_iter().map(|pooled| self.route(pooled));
             let routed: Vec<Routed> = routed.collect::<Result<_, _>>()?;
             let admissions = self.admit(origin, &routed).await?;
             let mut results = Vec::with_capacity(count);
             for ((_, pooled), admitted) in routed.iter().zip(admissions) {
                 let result = admitted.and_then(|admission| self.admitted(pooled.id(), admission));
-                results.push(self.unless_ended_before_move(pooled, result).await);
+                results.push(if is_expired(&result) {
+                    Box::pin(self.other_outcome(pooled, map_version)).await.transpose().unwrap_or(result)
+                } else {
+                    result
+                });
             }
             Ok(results)
         };
@@ -201,7 +226,11 @@ impl NodeBackend {
 
     /// Fails for an expired transaction that a pruned block may have executed. Rejecting it as expired would make its
     /// client sign it again, and so execute it twice.
-    fn require_known_outcome(&self, group: GroupId, tx: &IdentifiedTransaction) -> Result<(), RpcError> {
+    pub(super) fn require_known_outcome(
+        &self,
+        group: GroupId,
+        tx: &IdentifiedTransaction,
+    ) -> Result<(), RpcError> {
         let expires_ms = tx.transaction.expires_at_ms;
         let Some(store) = self.stores.get(&group).filter(|_| expires_ms <= self.shared.clock.wall_ms())
         else {
@@ -248,9 +277,8 @@ impl NodeBackend {
                 Rejection::ExpiryTooFar,
                 format!("expiresAtMs may be at most {latest} now (maxTxLifetimeMs of genesis)"),
             )),
-            Admission::Elsewhere => {
-                Err(RpcError::internal("it was submitted to a group that does not own its first key"))
-            }
+            // The shard and this node's root group are on different sides of a move.
+            Admission::Elsewhere => Err(slot_moving()),
             Admission::NotPermitted => Err(not_permitted()),
             Admission::QuotaExceeded => Err(RpcError::rejected(
                 Rejection::QuotaExceeded,
@@ -363,16 +391,11 @@ impl NodeBackend {
         if let Some(status) = self.traced_everywhere(&id).await {
             return Ok(status);
         }
-        let state = match (pending, self.shared.has_expired(&id)) {
-            (true, _) => TransactionState::Accepted,
-            // It may have expired here because it had ended at a former owner.
-            (false, true) => match self.find_anywhere(id).await {
-                Some(found) => return Ok(found.status),
-                None => TransactionState::Expired,
-            },
-            (false, false) => return self.query_remote(id).await,
-        };
-        Ok(TxStatusView::outside_blocks(id, state))
+        match (pending, self.shared.has_expired(&id)) {
+            (true, _) => Ok(accepted(id)),
+            (false, true) => Ok(self.status_of_expired(id).await),
+            (false, false) => self.query_remote(id).await,
+        }
     }
 
     /// Whether the transaction is in a local mempool, or in an executed block that is not flushed yet.
