@@ -53,9 +53,16 @@ fn duelling_proposers_choose_one_block_for_each_height() {
             Some(format!("n{}", testnet.client(node).consensus(GROUP).await.ok()?.leader?.0))
         };
         for _ in 0..3 {
-            let old = until("a leader", async || leader("n0").await).await;
-            let (before, others) = (ballot(testnet, &old).await, names.iter().filter(|name| **name != old));
-            let others: Vec<&String> = others.collect();
+            // After a heal, a member may still name the deposed leader.
+            let (before, old) = until("all follow one leader", async || {
+                let mut followed = Vec::new();
+                for name in names {
+                    followed.push((ballot(testnet, name).await, leader(name).await?));
+                }
+                followed.pop().filter(|last| followed.iter().all(|it| it == last))
+            })
+            .await;
+            let others: Vec<&String> = names.iter().filter(|name| **name != old).collect();
             fault(testnet, &format!("partition {old} {},{}", others[0], others[1])).await;
             let new = until("a rival leads", async || leader(others[0]).await.filter(|it| *it != old)).await;
             let acceptor = others.into_iter().find(|name| **name != new).unwrap();

@@ -56,7 +56,8 @@ async fn write(testnet: &Testnet, value: &str) {
     let ops = ["b", "k", "a"].map(|key| put(key, value)).into();
     let expires_at_ms = witan_testnet::unix_ms() + 4_000;
     let tx = Transaction { expires_at_ms, ..testnet.unsigned(0, ops) }.sign(&testnet.secret(0));
-    testnet.client("n0").submit(&tx, Wait::Applied, Duration::from_secs(60)).await.unwrap();
+    let status = testnet.client("n0").submit(&tx, Wait::Applied, Duration::from_secs(60)).await.unwrap();
+    assert_eq!(status.status, witan_rpc::TransactionState::Committed, "{status:?}");
 }
 
 fn blocks(manifest: &Value) -> &Vec<Value> {
@@ -105,7 +106,12 @@ fn blocks_of_another_history_of_the_same_chain_are_not_appended() {
             ["data", "signed"].iter().for_each(|folder| std::fs::remove_dir_all(home.join(folder)).unwrap());
             testnet.network.start(&name).unwrap();
         }
-        until("n0 is ready", async || testnet.client("n0").health().await.ok().filter(|it| it.ready)).await;
+        for name in testnet.names() {
+            until("the node is ready", async || {
+                testnet.client(&name).health().await.ok().filter(|it| it.ready)
+            })
+            .await;
+        }
         for value in ["2", "3", "4"] {
             write(testnet, value).await;
         }

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::task::JoinHandle;
 use witan_rpc::{At, Client, TransactionState, Wait};
+use witan_testnet::unix_ms;
 use witan_types::{SecretKey, SignedTransaction, Transaction, TxId};
 
 /// Questions to a node at once.
@@ -75,10 +76,12 @@ struct Worker {
 impl Worker {
     async fn work(self) -> Told {
         let mut told = Told::default();
+        let lifetime_ms = self.template.expires_at_ms - unix_ms();
         while !self.stop.load(Ordering::Relaxed) {
+            let expires_at_ms = unix_ms() + lifetime_ms;
             let salt = rand::random();
             let ops = vec![put(&key_of(salt), &value_of(salt))];
-            let tx = Transaction { salt, ops, ..self.template.clone() }.sign(&self.secret);
+            let tx = Transaction { salt, ops, expires_at_ms, ..self.template.clone() }.sign(&self.secret);
             match self.client.submit(&tx, Wait::Committed, PATIENCE).await {
                 Ok(status) => {
                     assert_eq!(status.status, TransactionState::Committed);

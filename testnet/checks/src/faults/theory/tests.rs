@@ -124,3 +124,15 @@ fn predictions_print_as_sentences() {
         assert!(text.contains(part), "{text}");
     }
 }
+
+#[test]
+fn primary_backup_fails_over_only_if_a_member_reaches_the_root_groups_quorum() {
+    let mut pair = setting(EngineKind::PrimaryBackup, 5);
+    pair.groups[0].places = vec![3, 4];
+    let without = |dead: &[u16]| Theory::of(&pair, &[Fault::Kill { nodes: some(dead) }]).groups[0].progress;
+    assert_eq!(without(&[0, 1, 2]), Progress::GoesOn);
+    assert_eq!(without(&[3]), Progress::GoesOnSlowly);
+    assert_eq!(without(&[3, 4]), Progress::MayHalt);
+    assert_eq!(without(&[0, 1, 3]), Progress::MayHalt);
+    assert_eq!(without(&[0, 1, 2, 3, 4]), Progress::Halts);
+}
