@@ -5,6 +5,9 @@ export CARGO
 export CARGO_TARGET_DIR ?= $(CURDIR)/target
 WITAN := $(CARGO_TARGET_DIR)/release/witan
 RUN_TIER := python3 scripts/testing/run.py
+# Seed campaigns reuse the test tiers' dependencies, and fully optimize the crates in which the simulator spends its time.
+CAMPAIGN := $(CARGO) test --locked --workspace --test all \
+	$(foreach crate,consensus ledger replica sim,$(addprefix --config=profile.dev.package.witan-$(crate).,opt-level=3 codegen-units=1 incremental=false))
 
 .PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
@@ -92,17 +95,17 @@ soak: build
 ## The simulator with epoch changes: EPOCH_SEEDS spread over engines, attackers, shards and pruning. Needs no node binary.
 EPOCH_SEEDS ?= 1..2000
 sim-epochs:
-	WITAN_EPOCH_SEEDS=$(EPOCH_SEEDS) $(CARGO) test --locked -p witan-testnet --test all sim_epochs::campaign -- --nocapture
+	WITAN_EPOCH_SEEDS=$(EPOCH_SEEDS) $(CAMPAIGN) sim_epochs::campaign -- --nocapture
 
 ## The simulator with slot moves, and with added and retired shards: MOVE_SEEDS spread over engines, attackers and pruning.
 MOVE_SEEDS ?= 1..2000
 sim-moves:
-	WITAN_MOVE_SEEDS=$(MOVE_SEEDS) $(CARGO) test --locked -p witan-testnet --test all sim_moves::campaign -- --nocapture
+	WITAN_MOVE_SEEDS=$(MOVE_SEEDS) $(CAMPAIGN) sim_moves::campaign -- --nocapture
 
 ## The simulator with FAILOVER_SEEDS under Paxos, and again under primary-backup with failovers and spares.
 FAILOVER_SEEDS ?= 1..3000
 sim-failover:
-	WITAN_FAILOVER_SEEDS=$(FAILOVER_SEEDS) $(CARGO) test --locked -p witan-testnet --test all sim_failover::campaign -- --nocapture
+	WITAN_FAILOVER_SEEDS=$(FAILOVER_SEEDS) $(CAMPAIGN) sim_failover::campaign -- --nocapture
 
 ## Four validators of every engine side by side at four puts a second, for QUIET_FOR and until each consensus log has flushed. Reports
 ## peak memory and the slowest commit, and fails if a node exceeds 150 MB. Finds faults that full load hides.

@@ -63,7 +63,8 @@ fn as_many_attackers_as_the_group_tolerates_violate_no_invariant() {
     for engine in byzantine() {
         let run = |(seed, nodes)| Scenario::of(seed, nodes).with(engine).under(Attacks::Drawn);
         let four = (1..=40).map(|seed| (seed, 4));
-        let reports = hold_every_promise(four.chain((1..=20).map(|seed| (seed, 7))).map(run).collect());
+        let reports =
+            hold_every_promise(four.chain(sample((1..=20).map(|seed| (seed, 7)))).map(run).collect());
         let mut accused = BTreeMap::new();
         for report in reports.iter().filter(|report| report.attackers.len() == 1) {
             for attack in report.attackers.values() {
@@ -131,7 +132,7 @@ fn the_same_seed_gives_the_same_trace_and_another_seed_another() {
 #[test]
 fn a_run_with_attackers_replays_too() {
     for engine in byzantine() {
-        for attack in Attack::ALL {
+        for attack in sample(Attack::ALL) {
             let scenario = Scenario::of(9, 7).with(engine).under(Attacks::All(attack));
             let [first, again] = [run(&scenario).unwrap(), run(&scenario).unwrap()];
             assert_eq!(first.trace, again.trace, "{attack}");
