@@ -1,0 +1,91 @@
+"""A client for the Witan ledger. The names exported here are its public interface."""
+
+from .address import address_of, public_key_of
+from .blocking import Client, Subscription
+from .client import AsyncClient
+from .entry import Entry
+from .errors import (
+    ConflictError,
+    MalformedError,
+    MissingEpochError,
+    OutcomeUnknownError,
+    ProofError,
+    RpcError,
+    TransactionFailedError,
+    TransportError,
+    WitanError,
+)
+from .keys import SecretKey, verify_signature
+from .ops import (
+    Absent,
+    Add,
+    Append,
+    Approve,
+    BalanceAtLeast,
+    Check,
+    Delete,
+    Exists,
+    Get,
+    Op,
+    Put,
+    Transfer,
+    ValueIs,
+    VersionIs,
+)
+from .outcome import Outcome
+from .positions import Position
+from .proofs.merkle import slot_of
+from .proofs.results import VerifiedBlock, VerifiedEntry, VerifiedOutcome, VerifiedSlot
+from .proofs.verifier import Verifier
+from .proofs.wire import EpochRecord
+from .submission import Wait
+from .subscription import AsyncSubscription, Change
+from .transaction import SignedTransaction, Transaction
+
+__all__ = [
+    "Absent",
+    "Add",
+    "Append",
+    "Approve",
+    "AsyncClient",
+    "AsyncSubscription",
+    "BalanceAtLeast",
+    "Change",
+    "Check",
+    "Client",
+    "ConflictError",
+    "Delete",
+    "Entry",
+    "EpochRecord",
+    "Exists",
+    "Get",
+    "MalformedError",
+    "MissingEpochError",
+    "Op",
+    "Outcome",
+    "OutcomeUnknownError",
+    "Position",
+    "ProofError",
+    "Put",
+    "RpcError",
+    "SecretKey",
+    "SignedTransaction",
+    "Subscription",
+    "Transaction",
+    "TransactionFailedError",
+    "Transfer",
+    "TransportError",
+    "ValueIs",
+    "VerifiedBlock",
+    "VerifiedEntry",
+    "VerifiedOutcome",
+    "VerifiedSlot",
+    "Verifier",
+    "VersionIs",
+    "Wait",
+    "WitanError",
+    "address_of",
+    "public_key_of",
+    "slot_of",
+    "verify_signature",
+]

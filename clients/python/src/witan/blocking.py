@@ -1,0 +1,145 @@
+"""The blocking client: `AsyncClient` on a background event loop."""
+
+import weakref
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from functools import partial, update_wrapper
+from ssl import SSLContext
+from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
+
+from .client import DEFAULT_RETRY_S, DEFAULT_TIMEOUT_S, AsyncClient
+from .entry import Entry
+from .keys import SecretKey
+from .loop_thread import Caller, LoopThread
+from .ops import Op
+from .optimistic import DEFAULT_ATTEMPTS
+from .outcome import Outcome
+from .positions import Position
+from .proofs.verifier import Verifier
+from .submission import Wait
+from .subscription import AsyncSubscription, Change
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+def _blocking(method: Callable[Concatenate[AsyncClient, P], Awaitable[T]]) -> Callable[Concatenate["Client", P], T]:
+    def call(self: "Client", /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return self._loop.run(lambda: method(self._inner, *args, **kwargs))
+
+    update_wrapper(call, method)
+    return call
+
+
+class Client:
+    """The blocking form of `AsyncClient`, which documents the options and methods. Threads may share one."""
+
+    def __init__(
+        self,
+        nodes: str | Iterable[str],
+        *,
+        key: SecretKey | None = None,
+        verifier: Verifier | None = None,
+        token: str | None = None,
+        tls: SSLContext | None = None,
+        timeout: float = DEFAULT_TIMEOUT_S,
+        retry_for: float = DEFAULT_RETRY_S,
+    ) -> None:
+        self._inner = AsyncClient(
+            nodes, key=key, verifier=verifier, token=token, tls=tls, timeout=timeout, retry_for=retry_for
+        )
+        self._loop = LoopThread(self._inner.close)
+        weakref.finalize(self, self._loop.stop)
+
+    call = _blocking(AsyncClient.call)
+    get = _blocking(AsyncClient.get)
+    get_many = _blocking(AsyncClient.get_many)
+    balance = _blocking(AsyncClient.balance)
+    put = _blocking(AsyncClient.put)
+    delete = _blocking(AsyncClient.delete)
+    transact = _blocking(AsyncClient.transact)
+    sign = _blocking(AsyncClient.sign)
+    submit = _blocking(AsyncClient.submit)
+    status = _blocking(AsyncClient.status)
+    prove = _blocking(AsyncClient.prove)
+    prove_slot = _blocking(AsyncClient.prove_slot)
+    prove_outcome = _blocking(AsyncClient.prove_outcome)
+
+    def scan(self, prefix: str | bytes = b"", *, page_size: int = 100) -> Iterator[Entry]:
+        """See `AsyncClient.scan`."""
+        entries = self._inner.scan(prefix, page_size=page_size)
+        while entry := self._loop.run(lambda: anext(entries, None)):
+            yield entry
+
+    def update(
+        self,
+        keys: Sequence[str | bytes],
+        modify: Callable[[list[Entry]], Sequence[Op]],
+        *,
+        attempts: int = DEFAULT_ATTEMPTS,
+        wait: Wait = "applied",
+    ) -> Outcome | None:
+        """See `AsyncClient.update`. `modify` runs in the calling thread."""
+        caller = Caller()
+
+        async def in_caller(entries: list[Entry]) -> Sequence[Op]:
+            return await caller.call(partial(modify, entries))
+
+        return self._loop.run(lambda: self._inner.update(keys, in_caller, attempts=attempts, wait=wait), caller)
+
+    def watch(
+        self, prefix: str | bytes = b"", *, group: int | None = None, since: Iterable[Position] = ()
+    ) -> "Subscription[Change]":
+        """See `AsyncClient.watch`."""
+        return Subscription(self, self._loop.run(lambda: self._inner.watch(prefix, group=group, since=since)))
+
+    def subscribe(
+        self, method: str, params: Mapping[str, Any] | None = None, *, since: Iterable[Position] = ()
+    ) -> "Subscription[dict[str, Any]]":
+        """See `AsyncClient.subscribe`."""
+        return Subscription(self, self._loop.run(lambda: self._inner.subscribe(method, params, since=since)))
+
+    def close(self) -> None:
+        """Closes all connections and ends the background thread."""
+        self._loop.stop()
+        self._loop.join()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class Subscription(Generic[T]):
+    """The blocking form of `AsyncSubscription`."""
+
+    def __init__(self, client: Client, inner: AsyncSubscription[T]) -> None:
+        # Holding the client keeps its loop running.
+        self._client, self._inner = client, inner
+
+    def positions(self) -> list[Position]:
+        """See `AsyncSubscription.positions`."""
+        return self._inner.positions()
+
+    def next(self, timeout: float | None = None) -> T:
+        """See `AsyncSubscription.next`."""
+        try:
+            return self._client._loop.run(lambda: self._inner.next(timeout))
+        except StopAsyncIteration:
+            raise StopIteration from None
+
+    def close(self) -> None:
+        if not self._client._loop.closed:
+            self._client._loop.run(self._inner.close)
+
+    def __iter__(self) -> Self:
+        return self
+
+    def __next__(self) -> T:
+        return self.next()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()

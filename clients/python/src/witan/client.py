@@ -1,0 +1,235 @@
+"""The asynchronous client, which the blocking one wraps."""
+
+import secrets
+import time
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+from ssl import SSLContext
+from typing import Any, Self, TypeVar
+
+from . import optimistic
+from .entry import Entry
+from .errors import MalformedError, ProofError
+from .failover import Cluster
+from .keys import SecretKey
+from .limits import MAX_OPS
+from .ops import Check, Delete, Op, Put
+from .outcome import Outcome
+from .parsing import from_decimal, items, optional, required, to_bytes, to_hex
+from .positions import Position
+from .proofs.genesis import Genesis, read_genesis
+from .proofs.online import verify_online
+from .proofs.results import VerifiedEntry, VerifiedOutcome, VerifiedSlot
+from .proofs.verifier import Proof, Verifier
+from .submission import NODE_WAIT_MS, Submission, Wait
+from .subscription import AsyncSubscription, Change
+from .transaction import SignedTransaction, Transaction
+from .transport import Node
+
+DEFAULT_TIMEOUT_S = 15.0
+DEFAULT_RETRY_S = 30.0
+DEFAULT_LIFETIME_MS = 60_000
+MAX_EMPTY_PAGES = 10_000
+# Repeating these elsewhere would act on another node, or hide that the first attempt took effect.
+_SENT_ONCE = ("admin_", "fault_", "tx_submit", "chain_recover")
+
+T = TypeVar("T")
+S = TypeVar("S")
+
+
+class AsyncClient:
+    """A client for one or more nodes of a network. Text in keys and values means its UTF-8, and times are seconds.
+
+    Writes need `key`. The `prove` methods need `verifier`, which also pins the chain that transactions are signed for.
+    All other results are taken from a node on trust. `timeout` limits one request, and `retry_for` is how long new
+    rounds of requests to all nodes may start. `tls` replaces the default certificate verification.
+    """
+
+    def __init__(
+        self,
+        nodes: str | Iterable[str],
+        *,
+        key: SecretKey | None = None,
+        verifier: Verifier | None = None,
+        token: str | None = None,
+        tls: SSLContext | None = None,
+        timeout: float = DEFAULT_TIMEOUT_S,
+        retry_for: float = DEFAULT_RETRY_S,
+    ) -> None:
+        urls = [nodes] if isinstance(nodes, str) else list(nodes)
+        if not (urls and timeout > 0 and retry_for >= 0):
+            raise ValueError("a client needs at least one node, a positive timeout and a non-negative retry_for")
+        if not (isinstance(key, SecretKey | None) and isinstance(verifier, Verifier | None)):
+            raise TypeError("key must be a SecretKey, and verifier a Verifier")
+        self._cluster = Cluster([Node(url, token, tls, timeout) for url in urls], retry_for)
+        self._key, self._verifier = key, verifier
+        self._genesis: Genesis | None = None
+
+    async def close(self) -> None:
+        """Closes all connections, including those of subscriptions."""
+        for node in self._cluster.nodes:
+            await node.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def call(self, method: str, params: Mapping[str, Any] | None = None) -> Any:
+        """Calls any method of docs/rpc.md. Reads fail over; a method with effects goes once, to the first node."""
+        params = params or {}
+        if method.startswith(_SENT_ONCE):
+            wait_ms = params.get("timeoutMs", NODE_WAIT_MS) if method == "tx_submit" else 0
+            return await self._cluster.nodes[0].call(method, params, wait_ms / 1000)
+        return await self._read(method, params, lambda result: result)
+
+    async def get(self, key: str | bytes, *, strict: bool = False) -> Entry:
+        """Reads a key. A plain read may be stale; a strict one is linearizable and takes as long as a transaction."""
+        return (await self.get_many([key], strict=strict))[0]
+
+    async def get_many(self, keys: Sequence[str | bytes], *, strict: bool = False) -> list[Entry]:
+        """Reads up to 128 keys, from one snapshot per shard or, if strict, one snapshot of all shards."""
+        if isinstance(keys, str | bytes):
+            raise TypeError("expected a list of keys")
+        wanted = [to_bytes(key) for key in keys]
+
+        def parse(result: object) -> list[Entry]:
+            entries = [Entry.from_json(item) for item in items(result, "items", MAX_OPS)]
+            if [entry.key for entry in entries] != wanted:
+                raise MalformedError("the response is for other keys")
+            return entries
+
+        params = {"keys": [to_hex(key) for key in wanted], "strict": strict}
+        return await self._read("state_getMany", params, parse) if wanted else []
+
+    async def balance(self, account: str, *, strict: bool = False) -> int:
+        """Reads an account's balance."""
+        params = {"account": account, "strict": strict}
+        return await self._read("state_account", params, lambda view: from_decimal(required(view, "balance", str)))
+
+    async def scan(self, prefix: str | bytes = b"", *, page_size: int = 100) -> AsyncIterator[Entry]:
+        """Yields the entries with a prefix, shard by shard. Each shard is one plain snapshot, in key order."""
+        params: dict[str, Any] = {"prefix": to_hex(prefix), "limit": page_size}
+
+        def parse(page: object) -> tuple[list[Entry], str | None]:
+            cursor = optional(page, "nextCursor", str)
+            if cursor is not None and cursor == params.get("cursor"):
+                raise MalformedError("the scan's cursor did not advance")
+            return [Entry.from_json(item) for item in items(page, "items", page_size)], cursor
+
+        empty_pages = 0
+        while empty_pages < MAX_EMPTY_PAGES:
+            entries, params["cursor"] = await self._read("state_scan", params, parse)
+            for entry in entries:
+                yield entry
+            if params["cursor"] is None:
+                return
+            empty_pages = 0 if entries else empty_pages + 1
+        raise MalformedError(f"the scan returned {MAX_EMPTY_PAGES} empty pages in a row")
+
+    async def put(self, key: str | bytes, value: str | bytes, *, wait: Wait = "applied") -> Outcome:
+        """Sets a key. Raises like `submit`."""
+        return await self.transact([Put(key, value)], wait=wait)
+
+    async def delete(self, key: str | bytes, *, wait: Wait = "applied") -> Outcome:
+        """Removes a key. Raises like `submit`."""
+        return await self.transact([Delete(key)], wait=wait)
+
+    async def transact(self, ops: Iterable[Op], *, checks: Iterable[Check] = (), wait: Wait = "applied") -> Outcome:
+        """Applies the operations atomically if all checks pass. Raises like `submit`."""
+        return await self.submit(await self.sign(ops, checks=checks), wait=wait)
+
+    async def sign(
+        self, ops: Iterable[Op], *, checks: Iterable[Check] = (), lifetime: float | None = None
+    ) -> SignedTransaction:
+        """Signs a transaction. By default it expires in a minute, or in half of `maxTxLifetimeMs` if that is less."""
+        if self._key is None:
+            raise ValueError("signing needs a client with a key")
+        if self._genesis is None:
+            self._genesis = await self._read("chain_getGenesis", {}, self._parse_genesis)
+        limit_ms = self._genesis.max_tx_lifetime_ms
+        # Half the limit leaves room for clock skew in both directions.
+        lifetime_ms = min(DEFAULT_LIFETIME_MS, limit_ms // 2) if lifetime is None else lifetime * 1000
+        if not 0 < lifetime_ms <= limit_ms:
+            raise ValueError(f"the lifetime must be positive, and at most {limit_ms / 1000} s on this network")
+        salt, expiry = secrets.randbits(64), int(time.time() * 1000 + lifetime_ms)
+        transaction = Transaction(self._genesis.chain, self._key.address, salt, expiry, tuple(checks), tuple(ops))
+        return transaction.sign(self._key)
+
+    async def submit(self, signed: SignedTransaction, *, wait: Wait = "applied") -> Outcome:
+        """Sends the same bytes to one node after another until the transaction reaches the stage `wait`.
+
+        Raises `TransactionFailedError` if it ended without effect, and `OutcomeUnknownError` if it may commit. Any
+        other `WitanError` means that no node admitted it during this call, and says nothing about earlier calls.
+        """
+        return await Submission(self._cluster, signed, wait).run()
+
+    async def status(self, tx_id: str) -> Outcome:
+        """Returns a transaction's status on one node. `unknown` does not mean that it cannot commit."""
+        return await self._read("tx_get", {"txId": tx_id}, lambda view: Outcome.from_json(view, tx_id))
+
+    async def update(
+        self,
+        keys: Sequence[str | bytes],
+        modify: optimistic.Modify,
+        *,
+        attempts: int = optimistic.DEFAULT_ATTEMPTS,
+        wait: Wait = "applied",
+    ) -> Outcome | None:
+        """Reads the keys, and commits the operations that `modify` returns for them unless a key has changed since.
+
+        `modify` may run several times, but at most one of its results is applied. If it returns no operations for a
+        strict read, the result is None. Raises `ConflictError` after `attempts` transactions, or like `submit`.
+        """
+        return await optimistic.update(self, keys, modify, attempts, wait)
+
+    async def watch(
+        self, prefix: str | bytes = b"", *, group: int | None = None, since: Iterable[Position] = ()
+    ) -> AsyncSubscription[Change]:
+        """Follows the keys with a prefix, from the next block or `since`. A node must host `group`, or all shards."""
+        params = {"prefix": to_hex(prefix), **({} if group is None else {"group": group})}
+        return await AsyncSubscription(self._cluster, "state_subscribe", params, since, Change.from_json).open()
+
+    async def subscribe(
+        self, method: str, params: Mapping[str, Any] | None = None, *, since: Iterable[Position] = ()
+    ) -> AsyncSubscription[dict[str, Any]]:
+        """Opens any subscription of docs/following.md. Its events are the notifications' JSON."""
+        return await AsyncSubscription(self._cluster, method, params or {}, since, lambda event: event).open()
+
+    async def prove(self, key: str | bytes) -> VerifiedEntry:
+        """Fetches and verifies a key's value or absence at a node's latest sealed block."""
+        return await self._prove("state_get", {"key": to_hex(key)}, Verifier.verify_state, key)
+
+    async def prove_slot(self, slot: int) -> VerifiedSlot:
+        """Fetches and verifies all entries of a slot: see `slot_of`."""
+        return await self._prove("state_getSlot", {"slot": slot}, Verifier.verify_slot, slot)
+
+    async def prove_outcome(self, tx_id: str) -> VerifiedOutcome:
+        """Fetches and verifies how a transaction ended, once that is sealed in all its shards."""
+        return await self._prove("tx_get", {"txId": tx_id}, Verifier.verify_outcome, tx_id)
+
+    async def _prove(
+        self, method: str, params: Mapping[str, Any], verify: Callable[[Verifier, Proof, S], T], subject: S
+    ) -> T:
+        verifier = self._verifier
+        if verifier is None:
+            raise ValueError("proofs need a client with a verifier")
+
+        async def request(node: Node) -> T:
+            document = {"proof": required(await node.call(method, {**params, "prove": True}), "proof", dict)}
+            return await verify_online(node, verifier, lambda: verify(verifier, document, subject))
+
+        return await self._cluster.run(request)
+
+    async def _read(self, method: str, params: Mapping[str, Any], parse: Callable[[Any], T]) -> T:
+        # Parsing is part of the request, so that a malformed result also fails over.
+        async def request(node: Node) -> T:
+            return parse(await node.call(method, params))
+
+        return await self._cluster.run(request)
+
+    def _parse_genesis(self, view: object) -> Genesis:
+        genesis = read_genesis(required(view, "genesis", dict))
+        if self._verifier and genesis.chain != self._verifier.chain:
+            raise ProofError("WRONG_CHAIN", "the node belongs to another network than the verifier")
+        return genesis

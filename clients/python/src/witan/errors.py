@@ -1,0 +1,91 @@
+"""The package's errors. Invalid arguments raise `TypeError` or `ValueError` instead."""
+
+from collections.abc import Mapping
+from enum import IntEnum
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from .outcome import Outcome
+    from .transaction import SignedTransaction
+
+
+class Code(IntEnum):
+    """The JSON-RPC error codes that the client acts on."""
+
+    REQUEST_TOO_LARGE = -32007
+    REJECTED = -32020
+    NOT_FOUND = -32030
+    RATE_LIMITED = -32040
+    UNAUTHORIZED = -32041
+    METHOD_NOT_FOUND = -32601
+    BAD_PARAMETER = -32602
+
+
+class WitanError(Exception):
+    """The base class. `retryable` says whether the identical request may succeed later on the same node."""
+
+    retryable = False
+
+
+class RpcError(WitanError):
+    """A node's error response. docs/rpc.md lists the codes and reasons."""
+
+    def __init__(self, code: int, message: str, data: Mapping[str, Any]) -> None:
+        super().__init__(message)
+        self.code = code
+        self.data = data
+        self.reason = str(data.get("reason", ""))
+        self.hint = str(data.get("hint", ""))
+        self.retryable = data.get("retryable") is True
+
+
+class TransportError(WitanError):
+    """No response arrived. `sent` is false if the request cannot have reached the node."""
+
+    def __init__(self, message: str, *, sent: bool = True, retryable: bool = True) -> None:
+        super().__init__(message)
+        self.sent = sent
+        self.retryable = retryable
+
+
+class MalformedError(WitanError, ValueError):
+    """A response, document or encoding has the wrong form or exceeds a bound."""
+
+
+class ProofError(WitanError):
+    """A proof is invalid. `reason` has the same names as in the Rust and TypeScript verifiers."""
+
+    def __init__(self, reason: str, message: str) -> None:
+        super().__init__(f"not proved ({reason}): {message}")
+        self.reason = reason
+
+
+class MissingEpochError(ProofError):
+    """A proof depends on an epoch that the verifier has not learned."""
+
+    retryable = True
+
+    def __init__(self, reason: str, group: int, epoch: int) -> None:
+        super().__init__(reason, f"the members of group {group} in epoch {epoch} are unknown")
+        self.group = group
+        self.epoch = epoch
+
+
+class TransactionFailedError(WitanError):
+    """A transaction failed, was aborted or expired. It had no effect and never will."""
+
+    def __init__(self, outcome: "Outcome") -> None:
+        super().__init__(f"transaction {outcome.tx_id} had no effect: {outcome.reason or outcome.status}")
+        self.outcome = outcome
+
+
+class ConflictError(TransactionFailedError):
+    """An update used all its attempts. `outcome` is that of the last one."""
+
+
+class OutcomeUnknownError(WitanError):
+    """A transaction may have committed, or may still commit. Signing a replacement could apply it twice."""
+
+    def __init__(self, signed: "SignedTransaction") -> None:
+        super().__init__(f"transaction {signed.tx_id} may commit: submit this error's `signed` again to find out")
+        self.signed = signed

@@ -1,0 +1,77 @@
+"""Retries a request on one node after another."""
+
+import asyncio
+import random
+import time
+from collections.abc import Awaitable, Callable, Sequence
+from itertools import count
+from typing import TypeVar
+
+from .errors import RpcError, TransportError, WitanError
+from .transport import Node
+
+FIRST_PAUSE_S = 0.05
+MAX_PAUSE_S = 2.0
+
+T = TypeVar("T")
+
+
+async def back_off(attempt: int, at_least: float = 0) -> None:
+    """Exponential backoff with full jitter."""
+    ceiling = min(FIRST_PAUSE_S * 2 ** min(attempt, 16), MAX_PAUSE_S)
+    await asyncio.sleep(max(at_least, random.uniform(0, ceiling)))
+
+
+class Retry:
+    """Decides whether to start another round after all nodes have failed."""
+
+    def __init__(self, seconds: float, *, wait_for_unreachable: bool = False) -> None:
+        self.deadline = time.monotonic() + seconds
+        self.wait_for_unreachable = wait_for_unreachable
+
+    def allows(self, errors: Sequence[WitanError]) -> bool:
+        if not self.wait_for_unreachable:
+            # A dead node must not delay an error on which the others agree.
+            errors = [error for error in errors if _is_answer(error)] or errors
+        return time.monotonic() < self.deadline and any(error.retryable for error in errors)
+
+
+class Cluster:
+    """Stays with the node that answered last, so plain reads see the client's own writes until that node fails."""
+
+    def __init__(self, nodes: Sequence[Node], retry_for: float) -> None:
+        self.nodes = nodes
+        self.retry_for = retry_for
+        self._current = 0
+
+    async def run(
+        self, request: Callable[[Node], Awaitable[T]], retry: Retry | None = None, after: Node | None = None
+    ) -> T:
+        """Returns the first success. Even a permanent error may be one node's alone, so each round tries them all."""
+        retry = retry or Retry(self.retry_for)
+        rounds = count()
+        while True:
+            errors = []
+            first = self._current if after is None else self.nodes.index(after) + 1
+            for node in [*self.nodes[first:], *self.nodes[:first]]:
+                try:
+                    result = await request(node)
+                except WitanError as error:
+                    errors.append(error)
+                    continue
+                if errors and after is None:
+                    self._current = self.nodes.index(node)
+                return result
+            if not retry.allows(errors):
+                raise max(errors, key=_is_answer)
+            await back_off(next(rounds), max(map(_retry_after, errors)))
+
+
+def _is_answer(error: WitanError) -> bool:
+    """False if the node was unreachable, or only named the nodes that host the group."""
+    return "nodes" not in error.data if isinstance(error, RpcError) else not isinstance(error, TransportError)
+
+
+def _retry_after(error: WitanError) -> float:
+    milliseconds = error.data.get("retryAfterMs") if isinstance(error, RpcError) else None
+    return min(max(milliseconds, 0), MAX_PAUSE_S * 1000) / 1000 if isinstance(milliseconds, int) else 0

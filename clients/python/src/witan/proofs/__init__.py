@@ -1,0 +1,1 @@
+"""Proof verification: the counterpart of the `light` crate."""

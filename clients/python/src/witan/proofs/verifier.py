@@ -1,0 +1,229 @@
+"""Offline verification of state, slot, outcome and epoch proofs."""
+
+import struct
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any, Self, TypeVar
+
+from ..codec import decode, encode
+from ..entry import Entry, StoredEntry
+from ..errors import MalformedError, ProofError
+from ..parsing import from_hex, items, required, to_bytes, to_hex
+from ..transaction import SignedTransaction
+from . import merkle, wire
+from .epochs import MAX_EPOCHS, ROOT, Epochs
+from .genesis import read_genesis
+from .results import VerifiedBlock, VerifiedEntry, VerifiedOutcome, VerifiedSlot
+
+# The largest valid proof, of an epoch with 128 links of 128 members, is just below this.
+MAX_PROOF_BYTES = 4 * 1024 * 1024
+
+T = TypeVar("T")
+Proof = bytes | str | Mapping[str, Any]
+
+_FORMATS: dict[type, str] = {
+    wire.StateProof: "witan-state-proof-1",
+    wire.SlotProof: "witan-slot-proof-1",
+    wire.OutcomeProof: "witan-outcome-proof-1",
+    wire.EpochProof: "witan-epoch-proof-1",
+}
+
+
+class Verifier:
+    """Verifies proofs against a parsed genesis.json, which must come from a trusted source. It makes no requests.
+
+    A proof is its bytes, their 0x hex, a `{format, bytes}` object, or a document with that object in `proof`. Of a
+    document, only `proof`, `epochLinks` and `epochProofs` are read, so rely on the result and not on its other fields.
+    Methods raise `ProofError` or `MalformedError`. A verifier is not thread-safe.
+    """
+
+    def __init__(self, genesis: Mapping[str, Any]) -> None:
+        parsed = read_genesis(genesis)
+        self._start(Epochs(parsed.chain, 1, parsed.epochs))
+
+    @classmethod
+    def from_checkpoint(cls, checkpoint: Mapping[str, Any]) -> Self:
+        """Trusts one epoch of the root group instead of genesis: the result of `chain_getEpoch` on a trusted node."""
+        record = _decode(wire.EpochRecord, required(checkpoint, "record", str))
+        named = (ROOT, required(checkpoint, "epoch", int), from_hex(checkpoint.get("hash")))
+        if (record.group, record.epoch, record.digest()) != named:
+            raise ProofError("NOT_THE_CHECKPOINT", "the record does not match the checkpoint")
+        verifier = cls.__new__(cls)
+        verifier._start(Epochs(from_hex(checkpoint.get("chain")), record.epoch, [replace(record, closed=None)]))
+        return verifier
+
+    def _start(self, epochs: Epochs) -> None:
+        self._epochs = epochs
+        # The evidence for each learned epoch, for the documents of results.
+        self._links: dict[int, str] = {}
+        self._epoch_proofs: dict[tuple[int, int], str] = {}
+
+    @property
+    def chain(self) -> bytes:
+        """The chain id."""
+        return self._epochs.chain
+
+    @property
+    def root_epochs(self) -> range:
+        """The known epochs of the root group."""
+        return range(self._epochs.first_root, self._epochs.newest_root + 1)
+
+    def known_epoch(self, group: int, epoch: int) -> wire.EpochRecord | None:
+        """Returns an epoch's engine and members, if they are trusted or proved."""
+        return self._epochs.known.get((group, epoch))
+
+    def verify_header(self, encoded: bytes | str) -> VerifiedBlock:
+        """Verifies a sealed header, such as `encoded` of `chain_getLightBlock`."""
+        return self._epochs.verify(_decode(wire.SealedHeader, encoded))
+
+    def verify_state(self, proof: Proof, key: str | bytes) -> VerifiedEntry:
+        """Verifies a key's value or absence."""
+        state = self._open(wire.StateProof, proof)
+        if state.key != to_bytes(key):
+            raise ProofError("ANOTHER_SUBJECT", "the proof is for another key")
+        _require_shard(state.sealed)
+        if state.path.marker is None:
+            raise ProofError("SLOT_NOT_OWNED", "the group does not own the key's slot")
+        _verify_path(state)
+        block = self._epochs.verify(state.sealed)
+        if state.path.marker.state == "frozen":
+            raise ProofError("SLOT_FROZEN", "the key's slot is moving to another group")
+        return VerifiedEntry(Entry.from_stored(state.key, state.entry), block, self._document(state, block))
+
+    def verify_slot(self, proof: Proof, slot: int) -> VerifiedSlot:
+        """Verifies the complete contents of a slot."""
+        contents = self._open(wire.SlotProof, proof)
+        if contents.slot != slot:
+            raise ProofError("ANOTHER_SUBJECT", f"the proof is for slot {contents.slot}")
+        _require_shard(contents.sealed)
+        if merkle.state_root_of_slot(contents) != contents.sealed.seal.outcome.state_root:
+            raise ProofError("WRONG_SLOT", "the entries do not match the sealed state root")
+        block = self._epochs.verify(contents.sealed)
+        if contents.marker.state == "frozen":
+            raise ProofError("WHOLE_SLOT_FROZEN", "the slot is moving to another group")
+        entries = tuple(Entry.from_stored(item.key, item.entry) for item in contents.items)
+        return VerifiedSlot(entries, block, self._document(contents, block))
+
+    def verify_outcome(self, proof: Proof, tx_id: str) -> VerifiedOutcome:
+        """Verifies how a transaction ended in every shard that it touches. Check the result's `status`."""
+        outcome = self._open(wire.OutcomeProof, proof)
+        receipt = outcome.receipt
+        if receipt.tx_id != from_hex(tx_id):
+            raise ProofError("ANOTHER_SUBJECT", f"the proof is for transaction {to_hex(receipt.tx_id)}")
+        if merkle.list_root(outcome.path, receipt.digest()) != outcome.sealed.seal.outcome.receipts_root:
+            raise ProofError("WRONG_RECEIPT", "the receipt does not match the sealed receipts root")
+        block = self._epochs.verify(outcome.sealed)
+        if outcome.signed:
+            self._verify_transaction(outcome.signed, tx_id)
+        if [part.sealed.header.group for part in outcome.parts] != [each.group for each in receipt.participants]:
+            raise ProofError("WRONG_PARTS", "the proof's parts do not match the receipt's participants")
+        pairs = zip(outcome.parts, receipt.participants, strict=True)
+        parts = tuple(self._verify_part(part, block.group, each.sequence) for part, each in pairs)
+        transaction = outcome.signed.transaction if outcome.signed else None
+        return VerifiedOutcome(*_result_of(receipt), transaction, block, parts, self._document(outcome, block, *parts))
+
+    def learn_epoch(self, proof: Proof, *, expected: tuple[int, int] | None = None) -> wire.EpochRecord:
+        """Verifies an epoch proof, optionally for an expected (group, epoch), and then accepts that epoch's seals."""
+        epoch = self._open(wire.EpochProof, proof)
+        for link in epoch.links:
+            self._follow(link)
+        if epoch.state.sealed.header.group != ROOT:
+            raise ProofError("NOT_THE_ROOT", "epoch records belong to the root group")
+        self._epochs.verify(epoch.state.sealed)
+        record = _proved_record(epoch.state)
+        if expected not in (None, (record.group, record.epoch)):
+            raise ProofError("ANOTHER_SUBJECT", "the proof is for another epoch")
+        self._epochs.learn(record)
+        self._epoch_proofs[record.group, record.epoch] = to_hex(encode(replace(epoch, links=())))
+        return record
+
+    def learn_link(self, encoded: bytes | str) -> None:
+        """Verifies a step between two epochs of the root group: one of `links` of `chain_getEpochLinks`."""
+        self._follow(_decode(wire.EpochLink, encoded))
+
+    def _follow(self, link: wire.EpochLink) -> None:
+        if self._epochs.follow(link):
+            self._links[link.record.epoch] = to_hex(encode(link))
+
+    def _open(self, kind: type[T], proof: Proof) -> T:
+        if not isinstance(proof, Mapping):
+            return _decode(kind, proof)
+        for link in items(proof, "epochLinks", MAX_EPOCHS):
+            self.learn_link(link)
+        for epoch in items(proof, "epochProofs", MAX_EPOCHS):
+            self.learn_epoch(from_hex(epoch))
+        view = proof.get("proof", proof)
+        if required(view, "format", str) != _FORMATS[kind]:
+            raise ProofError("FORMAT", f"expected the format {_FORMATS[kind]}")
+        return _decode(kind, required(view, "bytes", str))
+
+    def _document(self, proof: object, *blocks: VerifiedBlock) -> dict[str, Any]:
+        epochs = [(block.group, block.epoch) for block in blocks]
+        return {
+            "proof": {"format": _FORMATS[type(proof)], "bytes": to_hex(encode(proof))},
+            "epochLinks": [link for _, link in sorted(self._links.items())],
+            "epochProofs": [self._epoch_proofs[epoch] for epoch in epochs if epoch in self._epoch_proofs],
+        }
+
+    def _verify_transaction(self, signed: SignedTransaction, tx_id: str) -> None:
+        if signed.tx_id != tx_id:
+            raise ProofError("ANOTHER_TRANSACTION", "the transaction does not match the receipt")
+        if signed.transaction.chain != self.chain:
+            raise ProofError("WRONG_CHAIN", "the transaction is for another chain")
+        if not signed.has_valid_signature():
+            raise ProofError("NOT_SIGNED", "the transaction's signature is invalid")
+
+    def _verify_part(self, part: wire.Part, coordinator: int, sequence: int) -> VerifiedBlock:
+        """A participant applies a decision as it consumes it, so its channel cursor proves that it has."""
+        _verify_path(wire.StateProof(part.sealed, b"\0i" + coordinator.to_bytes(4), part.cursor, part.path))
+        block = self._epochs.verify(part.sealed)
+        cursor = _record_in(part.cursor, wire.Cursor)
+        if cursor is None or cursor.consumed <= sequence:
+            raise ProofError("NOT_HEARD", f"group {block.group} had not received the decision by block {block.height}")
+        return block
+
+
+def _decode(kind: type[T], encoded: bytes | str) -> T:
+    data = encoded if isinstance(encoded, bytes) else from_hex(encoded)
+    if len(data) > MAX_PROOF_BYTES:
+        raise MalformedError(f"the proof exceeds {MAX_PROOF_BYTES} bytes")
+    return decode(kind, data)
+
+
+def _require_shard(sealed: wire.SealedHeader) -> None:
+    if sealed.header.group == ROOT:
+        raise ProofError("ROOT_GROUP", "the root group holds no user keys")
+
+
+def _verify_path(state: wire.StateProof) -> None:
+    if merkle.state_root(state.path, state.key, state.entry) != state.sealed.seal.outcome.state_root:
+        raise ProofError("WRONG_PATH", "the entry does not match the sealed state root")
+
+
+def _record_in(entry: StoredEntry, kind: type[T]) -> T | None:
+    if entry.value.name == "record":
+        with suppress(MalformedError):
+            return decode(kind, entry.value.value)
+    return None
+
+
+def _proved_record(state: wire.StateProof) -> wire.EpochRecord:
+    if len(state.key) != 14 or not state.key.startswith(b"\0E"):
+        raise ProofError("NOT_AN_EPOCH", "the key is not that of an epoch record")
+    _verify_path(state)
+    if state.entry is None:
+        raise ProofError("NO_SUCH_EPOCH", "the proof shows that the epoch did not exist")
+    record = _record_in(state.entry, wire.EpochRecord)
+    if record is None or (record.group, record.epoch) != struct.unpack(">IQ", state.key[2:]):
+        raise ProofError("NOT_AN_EPOCH", "the value is not the record of the epoch that its key names")
+    return record
+
+
+def _result_of(receipt: wire.Receipt) -> tuple[str, str | None, tuple[Entry, ...]]:
+    status, detail = receipt.result
+    if status == "committed":
+        return status, None, tuple(Entry.from_stored(read.key, read.entry) for read in detail)
+    if status == "aborted":
+        return status, detail.value if detail.name == "participant" else detail.name, ()
+    return status, detail, ()

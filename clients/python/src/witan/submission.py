@@ -1,0 +1,72 @@
+"""Submits the same bytes until a node reports their outcome."""
+
+import time
+from typing import Literal, get_args
+
+from .errors import Code, OutcomeUnknownError, RpcError, TransactionFailedError, TransportError, WitanError
+from .failover import Cluster, Retry
+from .outcome import Outcome
+from .parsing import to_hex
+from .transaction import SignedTransaction
+from .transport import Node
+
+Wait = Literal["accepted", "committed", "sealed", "applied"]
+
+NODE_WAIT_MS = 10_000
+MAX_EXPIRY_WAIT_S = 120.0
+# Any other error can follow admission: a stopping node reports SYNCING for transactions that it has taken, and a
+# forwarding node reports MEMPOOL_FULL before all members have answered.
+_NOT_ADMITTED = (Code.REJECTED, Code.BAD_PARAMETER, Code.REQUEST_TOO_LARGE, Code.RATE_LIMITED, Code.UNAUTHORIZED)
+
+
+class Submission:
+    def __init__(self, cluster: Cluster, signed: SignedTransaction, wait: Wait) -> None:
+        if wait not in get_args(Wait):
+            raise ValueError(f"wait must be one of {', '.join(get_args(Wait))}")
+        self._cluster, self._signed, self._wait = cluster, signed, wait
+        self._tx_id = signed.tx_id
+        self._params = {"tx": to_hex(bytes(signed)), "wait": wait, "timeoutMs": NODE_WAIT_MS}
+        self._retry = Retry(cluster.retry_for)
+        self._in_doubt = False
+
+    async def run(self) -> Outcome:
+        try:
+            outcome = await self._cluster.run(self._attempt, self._retry)
+        except WitanError as error:
+            # One node's rejection does not undo another's admission.
+            if self._in_doubt:
+                raise OutcomeUnknownError(self._signed) from error
+            raise
+        if outcome.is_final and outcome.status != "committed":
+            raise TransactionFailedError(outcome)
+        return outcome
+
+    async def _attempt(self, node: Node) -> Outcome:
+        try:
+            outcome = Outcome.from_json(await node.call("tx_submit", self._params, NODE_WAIT_MS / 1000), self._tx_id)
+        except WitanError as error:
+            # Nodes judge expiry by block time and look for a receipt first, so this rejection is final.
+            if isinstance(error, RpcError) and (error.code, error.reason) == (Code.REJECTED, "EXPIRED"):
+                return Outcome(self._tx_id, "expired")
+            if _may_be_admitted(error):
+                self._doubt()
+            raise
+        if outcome.is_final or (self._wait == "accepted" and outcome.status != "unknown"):
+            return outcome
+        self._doubt()
+        raise TransportError(f"{node.url}: the transaction is still {outcome.status}")
+
+    def _doubt(self) -> None:
+        """Extends the retries past the expiry, when any working node can tell the outcome."""
+        if not self._in_doubt:
+            self._in_doubt = self._retry.wait_for_unreachable = True
+            remaining = self._signed.transaction.expires_at_ms / 1000 - time.time()
+            self._retry.deadline = (
+                time.monotonic() + min(max(remaining, 0), MAX_EXPIRY_WAIT_S) + self._cluster.retry_for
+            )
+
+
+def _may_be_admitted(error: WitanError) -> bool:
+    if isinstance(error, RpcError):
+        return error.code not in _NOT_ADMITTED
+    return error.sent if isinstance(error, TransportError) else True

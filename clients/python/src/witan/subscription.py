@@ -1,0 +1,184 @@
+"""Subscriptions that resume on another node without gaps or repeats."""
+
+import asyncio
+import time
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import asdict, dataclass
+from typing import Any, Generic, Self, TypeVar
+
+from .entry import Entry
+from .errors import MalformedError, TransportError, WitanError
+from .failover import Cluster, Retry, back_off
+from .limits import MAX_GROUP_IDS
+from .outcome import STAGES
+from .parsing import items, required
+from .positions import Position, missing_positions
+from .transport import PING_INTERVAL_S, Node, Stream
+
+_METHODS = ("chain_subscribeBlocks", "state_subscribe", "tx_subscribe", "consensus_subscribe")
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Change:
+    """A key's entry after a block that changed it."""
+
+    entry: Entry
+    group: int
+    height: int
+
+    @classmethod
+    def from_json(cls, view: object) -> Self:
+        return cls(Entry.from_json(view, "valueType"), required(view, "group", int), required(view, "height", int))
+
+
+class AsyncSubscription(Generic[T]):
+    """An iterator of events for one reader. If no node can continue it, it raises, and the next read tries again."""
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        method: str,
+        params: Mapping[str, Any],
+        since: Iterable[Position],
+        parse: Callable[[dict[str, Any]], T],
+    ) -> None:
+        self._cluster, self._method, self._params, self._parse = cluster, method, dict(params), parse
+        self._positions = {position.group: position for position in since}
+        self._follows_status = params.get("txId") is not None
+        self._has_cursors = method != "consensus_subscribe" and not self._follows_status
+        if method not in _METHODS:
+            raise ValueError(f"the subscription methods are {', '.join(_METHODS)}")
+        if "from" in params:
+            raise ValueError("pass positions as `since`, not as the parameter `from`")
+        if self._positions and not self._has_cursors:
+            raise ValueError("this subscription has no positions")
+        self._progress = (-1, 0)
+        self._stream: Stream | None = None
+        self._failed: Node | None = None
+        self._delivered: list[Position] = []
+        self._pending: asyncio.Task[T] | None = None
+        self._reading = asyncio.Lock()
+        self._closed = False
+
+    def positions(self) -> list[Position]:
+        """Returns the cursors after the events read so far. Pass them as `since` to continue after a restart."""
+        return sorted(self._delivered)
+
+    async def open(self) -> Self:
+        self._stream = await self._cluster.run(self._connect)
+        self._delivered = list(self._positions.values())
+        return self
+
+    async def next(self, timeout: float | None = None) -> T:
+        """Returns the next event, or raises `TimeoutError` after `timeout` seconds. A timeout loses no event."""
+        async with asyncio.timeout(timeout), self._reading:
+            # The read outlives a timeout or cancellation. Otherwise polling would keep restarting failure detection.
+            if self._pending is None:
+                self._pending = asyncio.create_task(self._next_from_any_node())
+                self._pending.add_done_callback(_mark_error_as_seen)
+            await asyncio.wait([self._pending])
+            read, self._pending = self._pending, None
+            if self._closed:
+                raise StopAsyncIteration
+            self._delivered = list(self._positions.values())
+            return read.result()
+
+    async def close(self) -> None:
+        self._closed = True
+        if self._pending:
+            self._pending.cancel()
+        await self._disconnect()
+
+    def __aiter__(self) -> Self:
+        return self
+
+    async def __anext__(self) -> T:
+        return await self.next()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def _next_from_any_node(self) -> T:
+        retry, failures = self._new_retry(), 0
+        while not self._closed:
+            if self._stream is None:
+                self._stream = await self._cluster.run(self._connect, retry, self._failed)
+                continue
+            stream, started = self._stream, time.monotonic()
+            try:
+                return await self._next_from(stream)
+            except WitanError:
+                self._failed = stream.node
+                await self._disconnect()
+                # Connections that fail at once count as one outage, or a broken node would be retried forever.
+                if failures == 0 or time.monotonic() - started > PING_INTERVAL_S:
+                    retry, failures = self._new_retry(), 0
+                elif failures >= len(self._cluster.nodes) and time.monotonic() >= retry.deadline:
+                    raise
+            await back_off(failures)
+            failures += 1
+        await self._disconnect()
+        raise StopAsyncIteration
+
+    def _new_retry(self) -> Retry:
+        return Retry(self._cluster.retry_for, wait_for_unreachable=True)
+
+    async def _next_from(self, stream: Stream) -> T:
+        while True:
+            event = await stream.notification()
+            kind = required(event, "type", str)
+            if kind == "end" and self._follows_status:
+                self._closed = True
+                await self._disconnect()
+                raise StopAsyncIteration
+            if kind in ("end", "lagged", "error"):
+                # These skip blocks without events, which may be pruned by now.
+                for position in map(Position.from_json, items(event, "resumeFrom", MAX_GROUP_IDS)):
+                    self._positions[position.group] = max(position, self._positions.get(position.group, position))
+                if kind == "error":
+                    raise stream.node.error_of(event.get("error"))
+                raise TransportError(f"{stream.node.url}: the node ended the subscription ({kind})")
+            # Parsing comes first, so that another node resends a malformed event.
+            parsed = self._parse(event)
+            if self._advance(event):
+                return parsed
+
+    def _advance(self, event: dict[str, Any]) -> bool:
+        """Returns false for a transaction status that an earlier node has already reported or passed."""
+        if self._has_cursors:
+            position = Position.from_json(event.get("next"))
+            if position <= self._positions.get(position.group, Position(position.group, 0)):
+                raise MalformedError("the node repeated an event")
+            self._positions[position.group] = position
+        elif self._follows_status:
+            stage = STAGES.get(required(event, "status", str), 0)
+            progress = (stage, required(event, "sealed", bool) + required(event, "applied", bool))
+            if progress <= self._progress:
+                return False
+            self._progress = progress
+        return True
+
+    async def _connect(self, node: Node) -> Stream:
+        if not self._has_cursors:
+            return await node.subscribe(self._method, self._params)
+        positions = await missing_positions(node, self._params.get("group"), self._positions)
+        positions += self._positions.values()
+        stream = await node.subscribe(self._method, {**self._params, "from": [asdict(each) for each in positions]})
+        self._positions = {position.group: position for position in positions}
+        return stream
+
+    async def _disconnect(self) -> None:
+        stream, self._stream = self._stream, None
+        if stream:
+            await stream.close()
+
+
+def _mark_error_as_seen(task: asyncio.Task[Any]) -> None:
+    """Keeps asyncio from logging the error of a read that its reader has abandoned."""
+    if not task.cancelled():
+        task.exception()

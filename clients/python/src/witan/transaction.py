@@ -1,0 +1,72 @@
+"""Transactions are encoded and signed locally, so no node chooses what is signed."""
+
+from dataclasses import dataclass
+from typing import Annotated, Self
+
+from .address import Account, public_key_of
+from .codec import U64, Hash, Signature, decode, encode, sha256
+from .keys import SecretKey, domain, verify_signature
+from .limits import MAX_CHECKS, MAX_OPS, MAX_TRANSACTION_BYTES
+from .ops import Approve, Check, Get, Keyed, Op
+from .parsing import to_bytes, to_hex
+
+
+@dataclass(frozen=True)
+class Transaction:
+    """An unsigned transaction. A client's `sign` fills in the first four fields."""
+
+    chain: Hash
+    signer: Account
+    salt: U64
+    expires_at_ms: U64
+    checks: Annotated[tuple[Check, ...], MAX_CHECKS]
+    ops: Annotated[tuple[Op, ...], MAX_OPS]
+
+    def signing_bytes(self) -> bytes:
+        return domain(self.chain, 0, 0, "transaction") + encode(self)
+
+    def sign(self, key: SecretKey) -> "SignedTransaction":
+        """Raises `TypeError` or `ValueError` if the transaction breaks a rule of docs/protocol.md."""
+        if key.address != self.signer:
+            raise ValueError("the key does not belong to the transaction's signer")
+        self._check_form()
+        # Decoding takes a copy, so a caller that later changes an argument cannot change what is resubmitted.
+        return SignedTransaction.from_bytes(encode(self) + key.sign(self.signing_bytes()))
+
+    def _check_form(self) -> None:
+        steps = (*self.checks, *self.ops)
+        if not self.ops:
+            raise ValueError("a transaction needs at least one operation")
+        if len(steps) > 1 and any(isinstance(op, Approve) for op in self.ops):
+            raise ValueError("Approve must be the only operation of a transaction without checks")
+        if any(isinstance(step, Keyed) and step.key[:1] in (b"", b"\0") for step in steps):
+            raise ValueError("a key must not be empty or start with a zero byte")
+        own = f"@{self.signer}/".encode()
+        for key in (to_bytes(op.key) for op in self.ops if isinstance(op, Keyed) and not isinstance(op, Get)):
+            if key.startswith(b"@") and (not key.startswith(own) or key == own + b"balance"):
+                raise ValueError("only its account may write a key under @<account>/, and only transfers a balance")
+
+
+@dataclass(frozen=True)
+class SignedTransaction:
+    """Executes at most once, however often it is submitted. Store `bytes(signed)` to resubmit it after a crash."""
+
+    transaction: Transaction
+    signature: Signature
+
+    @classmethod
+    def from_bytes(cls, data: bytes) -> Self:
+        if len(data) > MAX_TRANSACTION_BYTES:
+            raise ValueError(f"the transaction has {len(data)} bytes, above the limit of {MAX_TRANSACTION_BYTES}")
+        return decode(cls, data)
+
+    def __bytes__(self) -> bytes:
+        return encode(self)
+
+    @property
+    def tx_id(self) -> str:
+        return to_hex(sha256(self.transaction.signing_bytes()))
+
+    def has_valid_signature(self) -> bool:
+        signer = public_key_of(self.transaction.signer)
+        return verify_signature(signer, self.transaction.signing_bytes(), self.signature)

@@ -1,0 +1,196 @@
+"""JSON-RPC with one node, over HTTP and WebSocket."""
+
+import asyncio
+import json
+import re
+from collections.abc import Awaitable, Mapping
+from http import HTTPStatus
+from ssl import SSLContext
+from typing import Any, TypeVar
+from urllib.parse import urlsplit
+
+import aiohttp
+
+from .errors import Code, MalformedError, RpcError, TransportError
+from .parsing import optional, required
+
+MAX_RESPONSE_BYTES = 64 * 1024 * 1024
+MAX_ERROR_CHARACTERS = 1024
+MAX_CONCURRENT_CALLS = 64
+# Nodes ping a WebSocket this often.
+PING_INTERVAL_S = 10.0
+_CLOSE_TIMEOUT_S = 1.0
+# A connection has one request in flight, so all can use the same id.
+_ID = 1
+
+T = TypeVar("T")
+
+
+class Node:
+    def __init__(self, url: str, token: str | None, tls: SSLContext | None, timeout: float) -> None:
+        if not _is_valid(url):
+            raise ValueError("a node URL must be http(s)://host[:port][/path], without credentials or a query")
+        if token is not None and not re.fullmatch("[!-~]+", token):
+            raise ValueError("a token must be printable ASCII without spaces or line breaks")
+        if not isinstance(tls, SSLContext | None):
+            raise TypeError("tls must be an ssl.SSLContext")
+        self.url = url.rstrip("/") + "/"
+        self.timeout = timeout
+        self._token, self._tls = token, tls
+        self._calls = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
+        self._session: aiohttp.ClientSession | None = None
+        self._closed = False
+
+    async def call(self, method: str, params: Mapping[str, Any], wait: float = 0) -> Any:
+        """`wait` is how long the node was asked to hold the request, in seconds."""
+        async with self._calls:
+            return self.result_of(await self.guard(self._post(_request(method, params)), wait))
+
+    async def subscribe(self, method: str, params: Mapping[str, Any]) -> "Stream":
+        request = _request(method, params)
+        connect = self._open_session().ws_connect(
+            self.url + "ws",
+            autoping=False,
+            max_msg_size=MAX_RESPONSE_BYTES,
+            timeout=aiohttp.ClientWSTimeout(ws_close=_CLOSE_TIMEOUT_S),
+        )
+        socket = await self.guard(connect)
+        stream = Stream(self, socket)
+        try:
+            await self.guard(socket.send_str(request))
+            self.result_of(await self.guard(stream.message()))
+        except BaseException:
+            await stream.close()
+            raise
+        return stream
+
+    async def close(self) -> None:
+        self._closed = True
+        if self._session:
+            await self._session.close()
+
+    async def guard(self, operation: Awaitable[T], wait: float = 0) -> T:
+        """Applies the timeout, and converts network errors."""
+        try:
+            async with asyncio.timeout(self.timeout + wait):
+                return await operation
+        except aiohttp.ClientConnectorError as error:
+            retryable = not isinstance(error, aiohttp.ClientConnectorCertificateError)
+            failure = TransportError(f"{self.url}: {error}", sent=False, retryable=retryable)
+        except (aiohttp.ClientError, OSError) as error:
+            failure = TransportError(f"{self.url}: no valid response ({type(error).__name__})")
+        # Raised outside the handler, because aiohttp's errors hold the request's headers, including the token.
+        raise failure
+
+    def result_of(self, response: Any) -> Any:
+        if (error := optional(response, "error", dict)) is not None:
+            raise self.error_of(error)
+        if response.get("id") != _ID or "result" not in response:
+            raise MalformedError(f"{self.url}: the response does not answer the request")
+        return response["result"]
+
+    def error_of(self, error: object) -> RpcError:
+        data = optional(error, "data", dict) or {}
+        data = {name: self._redact(value) if isinstance(value, str) else value for name, value in data.items()}
+        return RpcError(required(error, "code", int), self._redact(required(error, "message", str)), data)
+
+    def _redact(self, text: str) -> str:
+        return (text.replace(self._token, "<token>") if self._token else text)[:MAX_ERROR_CHARACTERS]
+
+    def _open_session(self) -> aiohttp.ClientSession:
+        if self._closed:
+            raise RuntimeError("the client is closed")
+        if self._session is None:
+            authorization = {"Authorization": f"Bearer {self._token}"} if self._token else {}
+            self._session = aiohttp.ClientSession(
+                # A pool limit would let subscriptions starve calls, so `_calls` limits those instead.
+                connector=aiohttp.TCPConnector(limit=0, ssl=self._tls or True),
+                headers={"Accept-Encoding": "identity", **authorization},
+                auto_decompress=False,
+                cookie_jar=aiohttp.DummyCookieJar(),
+                timeout=aiohttp.ClientTimeout(),
+                middlewares=[self._check_status],
+            )
+        return self._session
+
+    async def _check_status(
+        self, request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
+    ) -> aiohttp.ClientResponse:
+        """A middleware, because that also covers WebSocket handshakes."""
+        response = await send(request)
+        if response.status == HTTPStatus.UNAUTHORIZED:
+            response.close()
+            raise RpcError(Code.UNAUTHORIZED, f"{self.url} requires a valid bearer token", {"reason": "UNAUTHORIZED"})
+        if response.status // 100 == 3:
+            response.close()
+            raise TransportError(f"{self.url}: redirects are not followed", retryable=False)
+        return response
+
+    async def _post(self, request: str) -> Any:
+        headers = {"Content-Type": "application/json"}
+        async with self._open_session().post(self.url, data=request, headers=headers) as response:
+            body = bytearray()
+            async for chunk in response.content.iter_any():
+                body += chunk
+                if len(body) > MAX_RESPONSE_BYTES:
+                    raise MalformedError(f"{self.url}: the response exceeds {MAX_RESPONSE_BYTES} bytes")
+        document = _json_object(body)
+        if "jsonrpc" not in document:
+            # Usually the error page of a proxy whose node is down.
+            raise TransportError(f"{self.url}: HTTP status {response.status} without a JSON-RPC response")
+        return document
+
+
+class Stream:
+    """A WebSocket with one subscription. It is read on demand, so a slow consumer slows the node's sending."""
+
+    def __init__(self, node: Node, socket: aiohttp.ClientWebSocketResponse) -> None:
+        self.node = node
+        self._socket = socket
+        self._sequence = 0
+
+    async def message(self) -> dict[str, Any]:
+        while True:
+            frame = await self.node.guard(self._socket.receive(), PING_INTERVAL_S)
+            if frame.type is aiohttp.WSMsgType.TEXT:
+                return _json_object(frame.data)
+            if frame.type is not aiohttp.WSMsgType.PING:
+                raise TransportError(f"{self.node.url}: the connection was lost")
+            await self.node.guard(self._socket.pong(frame.data))
+
+    async def notification(self) -> dict[str, Any]:
+        """Returns the next notification without its `seq`, which means nothing on another connection."""
+        event = required(required(await self.message(), "params", dict), "result", dict)
+        self._sequence += 1
+        if event.pop("seq", None) != self._sequence:
+            raise MalformedError(f"{self.node.url}: a notification is missing")
+        return event
+
+    async def close(self) -> None:
+        try:
+            # aiohttp restarts its own timeout with every frame that still arrives.
+            await self.node.guard(self._socket.close())
+        except TransportError:
+            return
+
+
+def _is_valid(url: str) -> bool:
+    try:
+        parts = urlsplit(url)
+        has_server = parts.scheme in ("http", "https") and bool(parts.hostname) and parts.port != 0
+    except ValueError:
+        return False
+    return has_server and not re.search(r"[@?#\s]", url)
+
+
+def _request(method: str, params: Mapping[str, Any]) -> str:
+    return json.dumps({"jsonrpc": "2.0", "id": _ID, "method": method, "params": dict(params)}, allow_nan=False)
+
+
+def _json_object(text: str | bytearray) -> dict[str, Any]:
+    """Returns an empty object for anything but a JSON object."""
+    try:
+        document = json.loads(text)
+    except (ValueError, RecursionError):
+        return {}
+    return document if isinstance(document, dict) else {}
