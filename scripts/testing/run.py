@@ -28,6 +28,7 @@ COMMANDS = {
         [*UNITTEST, "scripts/testing"],
     ],
     "clients": [["sh", "scripts/install-clients.sh"], ["sh", "scripts/test-clients.sh", "{witan}", "{hello}"]],
+    "python": [["sh", "scripts/install-clients.sh"], ["sh", "clients/python/tests/run.sh", "{witan}"]],
     "explorer": [
         ["sh", "scripts/install-clients.sh"],
         ["sh", "scripts/install-chromium.sh"],

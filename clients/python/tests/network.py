@@ -1,0 +1,56 @@
+"""A real network on loopback, in a temporary folder."""
+
+import json
+import os
+import subprocess
+import tempfile
+import unittest
+from itertools import count
+from pathlib import Path
+
+from witan import Client, SecretKey, Verifier, slot_of
+
+DEADLINE_S = 300
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("WITAN_", "PYTHON", "GIT_"))}
+
+
+class WithNetwork(unittest.TestCase):
+    """Starts one network for the tests of a class."""
+
+    NODES, SHARDS, FLAGS = 1, 2, ""
+
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.addClassCleanup(cls.witan, "testnet down")
+        cls.witan(f"testnet up -d --port-base 0 -n {cls.NODES} -s {cls.SHARDS} {cls.FLAGS}")
+        network = json.loads((cls.folder / ".witan/local/testnet.json").read_text())
+        cls.genesis = json.loads((cls.folder / ".witan/local/genesis.json").read_text())
+        cls.urls = [node["rpc"] for node in network["nodes"]]
+        cls.key = SecretKey(network["accounts"][0]["secret"])
+
+    @classmethod
+    def command(cls, *words):
+        ran = subprocess.run(
+            words, cwd=cls.folder, env=ENVIRONMENT, capture_output=True, text=True, timeout=DEADLINE_S, check=False
+        )
+        assert ran.returncode == 0, f"{words} exited with {ran.returncode}:\n{ran.stdout}\n{ran.stderr}"
+        return ran.stdout
+
+    @classmethod
+    def witan(cls, line):
+        return cls.command(os.environ["WITAN"], *line.split())
+
+    def options(self):
+        return {"key": self.key, "verifier": Verifier(self.genesis), "timeout": DEADLINE_S, "retry_for": DEADLINE_S}
+
+    def client(self, urls=None, **options):
+        return self.enterContext(Client(urls or self.urls, **self.options() | options))
+
+    def key_per_shard(self, prefix):
+        """Each key has a hash tag, so it keeps its shard under any prefix or suffix."""
+        keys = (f"{prefix}{{{number}}}" for number in count())
+        return [
+            next(key for key in keys if 4096 * shard // self.SHARDS <= slot_of(key) < 4096 * (shard + 1) // self.SHARDS)
+            for shard in range(self.SHARDS)
+        ]
