@@ -45,6 +45,7 @@ export {
   transactionId,
   transactionSigningBytes,
 } from "./transaction.js";
+export { type Modify, OutcomeUnknownError, UpdateFailedError, type UpdateOptions, update } from "./update.js";
 export {
   type Checkpoint,
   type EpochEvidence,
