@@ -14,7 +14,12 @@ export class SecretKey {
 
   /** From the seed's 32 bytes or their `0x` hex. */
   constructor(seed: Bytes | string) {
-    this.#seed = fixedBytes(seed, 32, "secret").slice();
+    try {
+      this.#seed = fixedBytes(seed, 32, "secret").slice();
+    } catch {
+      // The original error quotes the input.
+      throw new TypeError("secret: expected 32 bytes, or 0x and 64 lowercase hex digits");
+    }
     this.publicKey = ed25519.getPublicKey(this.#seed);
     this.address = addressOf(this.publicKey);
   }

@@ -25,8 +25,8 @@ const AFTER_EXPIRY_MS = 60_000;
 const FIRST_PAUSE_MS = 100;
 const LONGEST_PAUSE_MS = 2_000;
 
-/** Refusals by a node's own clock and chain: another node may have taken the same bytes. All others hold for every node. */
-const REFUSED_BY_ONE = ["EXPIRY_TOO_FAR", "WRONG_CHAIN"];
+/** Refusals by a node's own clock, chain or configuration: another node may have taken the same bytes. All others hold for every node. */
+const REFUSED_BY_ONE = ["EXPIRY_TOO_FAR", "WRONG_CHAIN", "NOT_PERMITTED", "QUOTA_EXCEEDED", "NEEDS_PROTOCOL"];
 /** How long the other nodes are still asked when one refused so what another may have taken. */
 const AFTER_REFUSAL_MS = 30_000;
 /** Who answers so took nothing. Not so `NotReady`: a node that stops says that of what it took, too. */

@@ -199,6 +199,17 @@ test("a submission that is given up says whether the transaction may still commi
   await ends([full, elsewhere], refused("WRONG_CHAIN"));
   await ends([silent, expired], refused("EXPIRED"));
   await ends([full], refused("MEMPOOL_FULL"));
+  for (const reason of ["NOT_PERMITTED", "QUOTA_EXCEEDED", "NEEDS_PROTOCOL"]) {
+    const refusing = await answering(-32020, reason);
+    await ends([silent, refusing], isOpen);
+    await ends([refusing], refused(reason));
+  }
+});
+
+test("the error for a malformed secret does not show it", () => {
+  for (const secret of ["ab".repeat(32), `0x${"ab".repeat(31)}`, new Uint8Array(64).fill(0xab)]) {
+    assert.throws(() => new SecretKey(secret), (error) => error instanceof TypeError && !/abab|171/.test(error.message));
+  }
 });
 
 test("a refusal shortens the wait for nodes that may have taken the transaction", async (context) => {
