@@ -26,6 +26,11 @@ fn routed(signed: SignedTransaction) -> Routed {
     (GROUP, signed.into())
 }
 
+/// Skips the reports of CPU pressure, which depend on the machine's load.
+fn is_result(command: &Command) -> bool {
+    !matches!(command, Command::CpuPressure { .. })
+}
+
 /// Acts as an event loop that admits everything, and returns the number of lists.
 fn admit_list(command: Command) -> usize {
     let Command::Submit(lists) = command else { panic!("{command:?}") };
@@ -63,7 +68,7 @@ fn batched_signatures_are_accepted_or_rejected_individually() {
         frame(vec![good(), good()]),
     ];
     assert!(verify_batch(&peer_verifier, &mut CpuPressure::default(), (mixed, Duration::ZERO)).is_some());
-    let mut passed_on: Vec<Command> = inbox.try_iter().collect();
+    let mut passed_on: Vec<Command> = inbox.try_iter().filter(is_result).collect();
     assert_eq!(admit_list(passed_on.pop().unwrap()), 2, "lists reach the loop together");
     assert_eq!(passed_on.len(), 2);
     let verdicts = runtime.block_on(first_verdicts.answers());
@@ -108,7 +113,7 @@ fn lists_verified_together_keep_their_own_results() {
         (0..40).map(|number| clients.submit(Origin::Local, list(number).map(routed)).unwrap()).collect();
     let mut answered = 0;
     while answered < submitted.len() {
-        answered += admit_list(inbox.recv().unwrap());
+        answered += admit_list(inbox.iter().find(is_result).unwrap());
     }
     for (number, submitted) in (0..).zip(submitted) {
         let expected = match number % 2 {
@@ -126,7 +131,7 @@ fn a_slow_event_loop_applies_backpressure_until_it_responds() {
     let (commands, inbox) = sync_channel(8);
     let (_frames, clients) = start(&PeerVerifier { commands, ..peer_verifier(&runtime) }, CHAIN, 1).unwrap();
     assert!(clients.submit(Origin::Local, vec![routed(foreign()); MAX_UNANSWERED.into()]).is_some());
-    let waiting = inbox.recv().unwrap();
+    let waiting = inbox.iter().find(is_result).unwrap();
     assert!(clients.submit(Origin::Local, [routed(good())]).is_none());
     admit_list(waiting);
     assert!(clients.submit(Origin::Local, [routed(good())]).is_some());

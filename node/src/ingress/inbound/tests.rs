@@ -281,6 +281,7 @@ impl Workers {
             Command::Message(source, message, _) => (source.node(), message.is_transactions()),
             Command::Request(from, _, message) => (from, message.is_transactions()),
             Command::Response(_, message) => (BYZANTINE, message.is_transactions()),
+            Command::CpuPressure { .. } => self.delivered(),
             other => panic!("{other:?}"),
         }
     }
