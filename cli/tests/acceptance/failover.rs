@@ -254,8 +254,14 @@ fn a_shard_serves_without_the_view_service_but_fails_over_only_with_it() {
         let finding = explains(testnet, &pair[1], "AWAITING_VIEW").await;
         assert!(finding.fix.starts_with("Restore the root group's quorum"), "{finding:?}");
 
-        let refused = testnet.run(&["chain", "recover", "--group", "1", "--force"]).await;
-        assert!(refused.code == Some(1) && refused.stderr.contains("is a current replica"), "{refused:?}");
+        let recover = ["chain", "recover", "--group", "1", "--force"];
+        let by_url = [&recover[..], &["--rpc", &testnet.network.node(&pair[1]).unwrap().rpc]].concat();
+        for refused in [testnet.run(&recover).await, run(&by_url).await] {
+            assert!(
+                refused.code == Some(1) && refused.stderr.contains("is a current replica"),
+                "{refused:?}"
+            );
+        }
 
         for name in ["n0", "n1"] {
             testnet.network.start(name).unwrap();

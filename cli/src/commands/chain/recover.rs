@@ -53,14 +53,15 @@ pub(super) async fn run(args: Args, group: GroupId, context: &Context) -> Result
         if !args.options.force {
             require_coverage(&nodes.silent(&all), &best.view, &all)?;
         }
-        prepare(&args, group, &best.view, &all).map(|prepared| (best, prepared))
+        let can_approve =
+            all.iter().filter_map(|node| node.hosted(GroupId::ROOT)).any(|root| root.has_quorum);
+        prepare(&args, group, &best.view, &all).map(|prepared| (best, can_approve, prepared))
     };
-    let (mut best, (mut recovery, mut notes)) = survey().await?;
-    let can_approve = best.hosted(GroupId::ROOT).is_some_and(|root| root.has_quorum);
+    let (mut best, can_approve, (mut recovery, mut notes)) = survey().await?;
     // An upgrade takes an epoch number, so it has to precede the plan.
     if can_approve && nodes.is_local() && args.options.from.is_none() && !args.options.dry_run {
         governance::upgrade(&nodes, args.options.timeout, context).await?;
-        (best, (recovery, notes)) = survey().await?;
+        (best, _, (recovery, notes)) = survey().await?;
     }
     let report = if group == GroupId::ROOT {
         let mut plan = Plan::new(&best.view, Action::Recover { recovery: recovery.clone() }, true)?;
@@ -111,8 +112,9 @@ fn prepare(
         )));
     }
     // Its failover could seal further blocks before the recovery takes effect.
-    let survivor =
-        hosts.iter().find(|(node, hosted)| hosted.height > 0 && hosted.voters.contains(&node.name));
+    let survivor = hosts.iter().find(|(node, hosted)| {
+        hosted.height > 0 && hosted.voters.iter().any(|it| it == node.validator_name())
+    });
     if let Some((node, _)) = survivor.filter(|_| latest.engine.has_views()) {
         return Err(CliError::failed(format!(
             "refused: {} is a current replica of group {group}, and takes over once the root group has a quorum. To recover \

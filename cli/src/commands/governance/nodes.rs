@@ -34,14 +34,31 @@ impl Node {
     pub(in crate::commands) fn hosted(&self, group: GroupId) -> Option<&HostedGroup> {
         self.group(group)?.hosted.as_ref()
     }
+
+    /// The name under which the roster lists this node. With `--rpc`, `name` is a URL.
+    pub(in crate::commands) fn validator_name(&self) -> &str {
+        let entry = self.view.validators.iter().find(|entry| entry.validator.node == self.view.node_id);
+        entry.map_or(&self.name, |entry| &entry.validator.name)
+    }
 }
 
-fn counts_non_voter(nodes: &[Node]) -> bool {
-    nodes.iter().any(|node| {
-        let counts_it =
-            |other: &Node, group| other.hosted(group).is_some_and(|it| it.voters.contains(&node.name));
-        let mut idle = node.view.groups.iter().filter(|it| it.hosted.is_some() && !counts_it(node, it.group));
-        idle.any(|entry| nodes.iter().any(|other| counts_it(other, entry.group)))
+/// Whether the replicas of one group, by node name, agree on its voters and its quorum.
+///
+/// A peer counts as a voter from its connection until its first heartbeat. A node without a vote repeats the quorum that its
+/// peers last reported, so it keeps that error for another heartbeat.
+fn replicas_agree(replicas: &[(&str, &HostedGroup)]) -> bool {
+    let counts = |replica: &HostedGroup, name: &str| replica.voters.iter().any(|voter| voter == name);
+    let voter_has_quorum = replicas.iter().any(|(name, replica)| counts(replica, name) && replica.has_quorum);
+    replicas.iter().filter(|(name, replica)| !counts(replica, name)).all(|(name, non_voter)| {
+        (voter_has_quorum || !non_voter.has_quorum) && replicas.iter().all(|(_, other)| !counts(other, name))
+    })
+}
+
+fn nodes_agree(nodes: &[Node]) -> bool {
+    nodes.iter().flat_map(|node| &node.view.groups).all(|entry| {
+        let replicas =
+            nodes.iter().filter_map(|node| Some((node.validator_name(), node.hosted(entry.group)?)));
+        replicas_agree(&replicas.collect::<Vec<_>>())
     })
 }
 
@@ -96,13 +113,12 @@ impl Nodes {
         self.ask().await.into_iter().flatten().collect()
     }
 
-    /// Like [`Nodes::all`], but first waits a limited time until no node counts a voter that says that it does not vote. A
-    /// peer counts as a voter from its connection until its first heartbeat.
+    /// Like [`Nodes::all`], but first waits a limited time until the nodes agree on each group's voters and quorum.
     pub(in crate::commands) async fn all_agreeing(&self) -> Vec<Node> {
         let started = Instant::now();
         loop {
             let all = self.all().await;
-            if !counts_non_voter(&all) || started.elapsed() >= RESPONSE_TIMEOUT {
+            if nodes_agree(&all) || started.elapsed() >= RESPONSE_TIMEOUT {
                 return all;
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
@@ -138,5 +154,42 @@ impl Nodes {
         groups
             .filter(|group| !nodes.iter().filter_map(|node| node.hosted(*group)).any(|it| it.has_quorum))
             .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use witan_types::{BlockId, Epoch};
+
+    fn replica(voters: &[&str], has_quorum: bool) -> HostedGroup {
+        HostedGroup {
+            epoch: Epoch(1),
+            standing: Standing::default(),
+            log: None,
+            voters: voters.iter().map(ToString::to_string).collect(),
+            has_quorum,
+            is_current: true,
+            height: 1,
+            sealed_height: 1,
+            sealed_block_id: BlockId::default(),
+            unsealed_transactions: 0,
+            channels: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn a_quorum_that_only_non_voters_report_is_a_disagreement() {
+        let hearsay = ("n1", &replica(&["n0"], true));
+        assert!(!replicas_agree(&[("n0", &replica(&["n0"], false)), hearsay]));
+        assert!(replicas_agree(&[("n0", &replica(&["n0", "n2", "n3"], true)), hearsay]));
+        assert!(!replicas_agree(&[("n0", &replica(&[], true)), ("n1", &replica(&[], true))]));
+    }
+
+    #[test]
+    fn counting_a_node_that_does_not_vote_is_a_disagreement() {
+        let lost = ("n1", &replica(&["n0"], false));
+        assert!(!replicas_agree(&[("n0", &replica(&["n0", "n1"], false)), lost]));
+        assert!(replicas_agree(&[("n0", &replica(&["n0"], false)), lost]));
     }
 }
