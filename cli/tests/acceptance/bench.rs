@@ -32,6 +32,15 @@ fn a_benchmark_that_is_told_to_stop_leaves_no_validator_behind() {
     });
 }
 
+#[test]
+fn each_engine_gets_the_fewest_validators_that_tolerate_a_fault() {
+    from_nothing(EngineKind::HotStuff, async |engine| {
+        let suite = bench(engine, &["-e", "paxos,primary-backup", "--tolerate", "1", "--rate", "50"]).await;
+        let nodes: Vec<&Value> = suite["runs"].as_array().unwrap().iter().map(|run| &run["nodes"]).collect();
+        assert_eq!(nodes, [4, 3, 2], "{suite}");
+    });
+}
+
 async fn bench(engine: EngineKind, arguments: &[&str]) -> Value {
     let folder = tempfile::tempdir().unwrap();
     let engine = engine.to_string();

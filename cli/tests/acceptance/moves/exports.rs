@@ -43,7 +43,8 @@ fn every_export_adds_up_to_genesis() {
         let exports = async {
             let supply: u128 = testnet.genesis().balances.iter().map(|it| it.balance).sum();
             let (mut count, mut during_moves, mut completed) = (0, 0, 0);
-            while count < EXPORTS || !has_moved.get() {
+            // Whether a cut falls between a decision and its last participant is a matter of chance.
+            while count < EXPORTS || !has_moved.get() || (completed == 0 && count < 10 * EXPORTS) {
                 let was_moving = is_moving(testnet).await;
                 let manifest = export(testnet, &out, &["--blocks", ".."]).await.json();
                 let balances = rows(&out, "state").into_iter().filter(|row| row["type"] == "balance");
