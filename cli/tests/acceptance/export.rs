@@ -115,7 +115,10 @@ fn blocks_of_another_history_of_the_same_chain_are_not_appended() {
         for value in ["2", "3", "4"] {
             write(testnet, value).await;
         }
-        assert!(refusal(&export(testnet, &out, &[]).await).contains("Was the network reset?"));
+        // The root group must be past its exported height too, which an idle block may have raised.
+        testnet.run(&["chain", "upgrade", "--json"]).await.json();
+        let refused = refusal(&export(testnet, &out, &[]).await);
+        assert!(refused.contains("Was the network reset?"), "{refused}");
         verifies(testnet, &out).await;
     });
 }

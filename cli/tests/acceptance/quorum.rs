@@ -43,12 +43,13 @@ async fn two_of_four_commit_nothing_and_say_so_until_the_others_are_back(testnet
     testnet.network.kill("n3").await.unwrap();
     for node in left {
         let rpc = testnet.network.node(node).unwrap().rpc.clone();
-        let body = until(&format!("{node} is not ready"), async || {
+        // Under primary-backup, the first of the two losses already makes a node unready.
+        until(&format!("{node} is not ready for lack of a quorum"), async || {
             let answer = get(&rpc, "/readyz").await;
-            (answer.status == 503).then_some(answer.body)
+            (answer.status == 503 && answer.body["reasons"].as_array()?.contains(&"NO_QUORUM".into()))
+                .then_some(())
         })
         .await;
-        assert!(body["reasons"].as_array().unwrap().contains(&"NO_QUORUM".into()), "{body}");
         let status = testnet.status(node).await;
         assert!(!status.ready && status.reasons.contains(&"NO_QUORUM".to_owned()), "{:?}", status.reasons);
     }
