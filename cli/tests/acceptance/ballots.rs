@@ -34,6 +34,11 @@ async fn ballot(testnet: &Testnet, node: &str) -> u64 {
     testnet.client(node).consensus(GROUP).await.unwrap().view
 }
 
+/// A node publishes its status after it has sent its messages, so a peer may show the effect of a promise first.
+async fn promises_above(testnet: &Testnet, node: &str, before: u64) {
+    until("a higher ballot is promised", async || (ballot(testnet, node).await > before).then_some(())).await;
+}
+
 /// Commits some writes through `node`, and checks that it has them.
 async fn commits(testnet: &Testnet, node: &String) {
     let load = Load::start(testnet, std::slice::from_ref(node), 4);
@@ -66,7 +71,7 @@ fn duelling_proposers_choose_one_block_for_each_height() {
             fault(testnet, &format!("partition {old} {},{}", others[0], others[1])).await;
             let new = until("a rival leads", async || leader(others[0]).await.filter(|it| *it != old)).await;
             let acceptor = others.into_iter().find(|name| **name != new).unwrap();
-            assert!(ballot(testnet, acceptor).await > before);
+            promises_above(testnet, acceptor, before).await;
             fault(testnet, &format!("partition {old} {new}")).await;
             let faults = testnet.run(&["testnet", "fault", "list", "--json"]).await.json();
             fault(testnet, &format!("heal {}", faults[0]["id"])).await;
@@ -87,7 +92,7 @@ fn a_deaf_leader_is_replaced_and_a_deaf_member_disturbs_nobody() {
         let (deaf, before) = (&names[0], ballot(testnet, &names[1]).await);
         fault(testnet, &format!("link --from {} --to {deaf} --loss 100%", names[1..].join(","))).await;
         commits(testnet, &names[1]).await;
-        assert!(ballot(testnet, &names[1]).await > before);
+        promises_above(testnet, &names[1], before).await;
         let stuck = testnet.signed(vec![put("deaf", "write")]);
         testnet.client(deaf).submit(&stuck, Wait::Committed, Duration::from_secs(4)).await.unwrap_err();
         // It has had several timeouts, and no majority supported it.
