@@ -75,6 +75,7 @@ impl<'a> Surveyed<'a> {
         let mut files = StateFiles {
             sink,
             group: GroupId::ROOT,
+            time_ms: 0,
             table: rows::state_table(),
             number: 0,
             done: Vec::new(),
@@ -86,7 +87,7 @@ impl<'a> Surveyed<'a> {
                     if self.heads.get(&group).is_some_and(|(seal, _)| *seal == head.block.seal) =>
                 {
                     files.end_group(&mut cut)?;
-                    files.group = group;
+                    (files.group, files.time_ms) = (group, head.block.block.header.time_ms);
                 }
                 Part::Head(_) => return Err(ExportError::file(snapshot, "it changed while it was read")),
                 Part::State(chunk) => {
@@ -178,6 +179,8 @@ impl<'a> Surveyed<'a> {
 struct StateFiles<'a> {
     sink: Sink<'a>,
     group: GroupId,
+    /// The time of the group's block, at which expired keys are left out.
+    time_ms: u64,
     table: Table,
     /// The number of the group's finished files.
     number: usize,
@@ -186,6 +189,10 @@ struct StateFiles<'a> {
 
 impl StateFiles<'_> {
     fn push(&mut self, row: &Row) -> Result<(), ExportError> {
+        if matches!(row.value, witan_ledger::Value::Expiring { expires_at_ms, .. } if expires_at_ms <= self.time_ms)
+        {
+            return Ok(());
+        }
         if self.table.rows() >= FILE_ROWS || self.table.bytes() >= FILE_BYTES {
             self.flush()?;
         }

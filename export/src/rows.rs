@@ -77,7 +77,9 @@ fn number<'a>(value: impl Into<u64>) -> Cell<'a> {
 
 pub(crate) fn push_key(table: &mut Table, group: GroupId, row: &Row) {
     let (kind, bytes, decimal, items) = match &row.value {
-        Value::Bytes(bytes) => ("bytes", Some(bytes.as_slice()), None, &[][..]),
+        Value::Bytes(bytes) | Value::Expiring { bytes, .. } => {
+            ("bytes", Some(bytes.as_slice()), None, &[][..])
+        }
         Value::Record(bytes) => ("record", Some(bytes.as_slice()), None, &[][..]),
         Value::List(items) => ("list", None, None, items.as_slice()),
         Value::Counter(count) => ("counter", None, Some(count.to_string()), &[][..]),
@@ -134,6 +136,12 @@ impl<'a> Step<'a> {
             Check::Version { key, version } => {
                 Step { amount: Some(version.to_string()), ..Step::on("version", key) }
             }
+            Check::AtLeast { key, bound } => {
+                Step { amount: Some(bound.to_string()), ..Step::on("atLeast", key) }
+            }
+            Check::AtMost { key, bound } => {
+                Step { amount: Some(bound.to_string()), ..Step::on("atMost", key) }
+            }
             Check::Balance { account, at_least } => Step::paying("balance", account, *at_least),
         }
     }
@@ -144,6 +152,15 @@ impl<'a> Step<'a> {
             Op::Delete { key } => Step::on("delete", key),
             Op::Append { key, item } => Step { value: Some(item.into()), ..Step::on("append", key) },
             Op::Add { key, delta } => Step { amount: Some(delta.to_string()), ..Step::on("add", key) },
+            Op::PutExpiring { key, value, ttl_ms } => {
+                Step { value: Some(value.into()), amount: Some(ttl_ms.to_string()), ..Step::on("put", key) }
+            }
+            Op::Renew { key, ttl_ms } => Step { amount: Some(ttl_ms.to_string()), ..Step::on("renew", key) },
+            Op::AddBounded { key, delta, min, max } => Step {
+                value: Some(format!("{min}..{max}").into_bytes().into()),
+                amount: Some(delta.to_string()),
+                ..Step::on("add", key)
+            },
             Op::Transfer { to, amount } => Step::paying("transfer", to, *amount),
             Op::Get { key } => Step::on("get", key),
             Op::Approve { change } => {
@@ -175,8 +192,7 @@ pub(crate) fn push_transaction(
 ) {
     let (status, reason) = match &receipt.outcome {
         TransactionOutcome::Applied { .. } => ("committed", None),
-        TransactionOutcome::Failed { reason } => ("failed", Some(reason.name())),
-        TransactionOutcome::Aborted { reason } => ("aborted", Some(reason.name())),
+        other => (if other.is_abort() { "aborted" } else { "failed" }, other.reason()),
     };
     let (id, signer) = (receipt.id.to_string(), transaction.signer.to_string());
     let numbers =

@@ -14,6 +14,7 @@ mod terms;
 mod tests;
 mod transitions;
 mod views;
+mod write_rules;
 
 pub(crate) use access::Access;
 pub use access::{MAX_SIGNERS, SignerRecord};
@@ -25,6 +26,7 @@ pub use roster::{GroupPlan, Roster};
 pub use terms::Terms;
 pub use transitions::GroupRecord;
 pub use views::ViewRecord;
+pub use write_rules::{MAX_WRITE_GRANTS, MAX_WRITE_RULES, WriteRule, WriteRules};
 
 use crate::records::{Record, Records};
 use crate::slots::{SLOTS, SlotMap};

@@ -1,6 +1,7 @@
 //! Execution: what a block does to state. A function of the state before and the block alone, so every
 //! node comes to the same result.
 
+mod checks;
 mod keys;
 mod overlay;
 mod simulate;
@@ -14,16 +15,13 @@ use crate::group_state::GroupState;
 use crate::locks::{BEFORE_CLAIMS, Holder, Outcome, Request};
 use crate::slots::SlotSet;
 use crate::two_phase::{Message, Place, PlantedFault, Prepare};
-use crate::value::{
-    Entry, FailureReason, Participant, Parties, Read, Receipt, TransactionOutcome, Value, Version,
-};
-use keys::check_key;
+use crate::value::{Entry, FailureReason, Participant, Parties, Read, Receipt, TransactionOutcome, Version};
 pub(crate) use overlay::Overlay;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
-use witan_types::action::MOVES_PROTOCOL;
+use witan_types::action::LEASES_PROTOCOL;
 use witan_types::{
-    Block, Check, Envelope, GroupId, Hash, Header, Height, IdentifiedTransaction, Key, Lookup, Op,
+    Block, Envelope, GroupId, Hash, Header, Height, IdentifiedTransaction, Key, Lookup, Op,
     SignedTransaction, Transaction, TxId, Wire,
 };
 
@@ -138,6 +136,7 @@ pub(crate) fn execute_block(
         result: Execution::default(),
     };
     executor.state.begin_block(block.header.height, block.header.time_ms);
+    executor.sweep_expired();
     executor.delete_moved_slots(view);
     executor.decide_alone();
     if executor.state.planted.is(PlantedFault::DeadlineBeforeVotes) {
@@ -161,7 +160,15 @@ pub(crate) fn execute_block(
             && !executor.state.planted.is(PlantedFault::PendingIsUnseen);
         let expired = signed.transaction.expires_at_ms < block.header.time_ms;
         let is_inherited = executor.state.is_inherited(id, signed.transaction.expires_at_ms);
-        if expired || is_pending || is_inherited || seen(signed) || done.insert(id, ()).is_some() {
+        // Voters do not see the transactions of named batches.
+        let is_premature = !executor.has_leases() && signed.transaction.protocol() >= LEASES_PROTOCOL;
+        if expired
+            || is_premature
+            || is_pending
+            || is_inherited
+            || seen(signed)
+            || done.insert(id, ()).is_some()
+        {
             executor.result.skipped.push(id);
         } else {
             executor.execute(signed, id);
@@ -190,6 +197,11 @@ pub(crate) struct Executor<'a> {
 }
 
 impl Executor<'_> {
+    /// Whether the epoch runs protocol version 5 or later.
+    pub(crate) fn has_leases(&self) -> bool {
+        self.state.epoch.terms.protocol >= LEASES_PROTOCOL
+    }
+
     /// Obeys what other groups say. Users' signatures in it are judged here, all at once: that a group asks is no proof
     /// that its user did.
     fn receive(&mut self, view: &dyn LedgerView, envelopes: &[Envelope]) {
@@ -211,8 +223,7 @@ impl Executor<'_> {
             }
             // What is no message is consumed like any other, and asks for nothing.
             let messages = news.iter().filter_map(|bytes| Message::decode(bytes).ok());
-            let has_moves = self.state.epoch.terms.protocol >= MOVES_PROTOCOL;
-            let messages = messages.filter(|message| has_moves || !message.needs_moves());
+            let messages = messages.filter(|message| message.protocol() <= self.state.epoch.terms.protocol);
             received.extend(messages.map(|message| (&envelope.seal.outcome, message)));
         }
         let mut signed: Vec<bool> = self.signed(&received);
@@ -310,10 +321,14 @@ impl Executor<'_> {
         if self.is_full() {
             return self.defer(id, Stopped::Full);
         }
+        if let Err(key) = self.evict_expired(transaction) {
+            return self.defer(id, Stopped::Key(key));
+        }
         let outcome = match self.look_at_locks(transaction, id) {
             Some(Outcome::Conflict { key, .. }) => return self.defer(id, Stopped::Key(key)),
             Some(Outcome::Impossible { reason, .. }) => {
-                TransactionOutcome::Failed { reason: self.first_failure(transaction, Part::Whole, reason) }
+                let reason = self.first_failure(transaction, Part::Whole, reason);
+                self.failure(transaction, reason)
             }
             Some(Outcome::Granted | Outcome::Full) | None => {
                 let room = self.receipt_room() - RECEIPT_BYTES;
@@ -324,7 +339,7 @@ impl Executor<'_> {
                     }
                     Err(Stop::Failed(reason)) => {
                         self.overlay.undo();
-                        TransactionOutcome::Failed { reason }
+                        self.failure(transaction, reason)
                     }
                     Err(Stop::Deferred) => {
                         self.overlay.undo();
@@ -402,9 +417,11 @@ impl Executor<'_> {
     fn finish(self, header: &Header, is_idle: bool) -> Execution {
         let mut result = self.result;
         let outbox_root = self.state.end_block(header, is_idle);
+        let mut written = self.overlay.into_changes();
+        self.state.expiries.update(&written, &mut self.state.records);
         let mut changes = std::mem::take(&mut self.state.records).into_changes(self.height);
         // Reserved keys sort before all others.
-        changes.append(&mut self.overlay.into_changes());
+        changes.append(&mut written);
         result.freed = self.state.locks.freed();
         Execution { changes, outbox_root, ..result }
     }
@@ -428,24 +445,13 @@ impl Executor<'_> {
     ) -> Result<Vec<Read>, Stop> {
         // Judged before a vote: what does not pass here was voted in by a faulty quorum, and has no effect.
         transaction.check_form().map_err(|_| FailureReason::ForbiddenKey)?;
-        if !self.passes_checks(transaction, part) {
+        if self.failing_check(transaction, part).is_some() {
             return Err(Stop::Failed(FailureReason::CheckFailed));
         }
+        if !self.state.has_room_to_expire(transaction, part) {
+            return Err(Stop::Failed(FailureReason::Overflow));
+        }
         self.run_ops(transaction, part, room)
-    }
-
-    fn passes_checks(&mut self, transaction: &Transaction, part: Part) -> bool {
-        transaction.checks.iter().all(|check| !self.is_mine(part, &check_key(check)) || self.holds(check))
-    }
-
-    /// Why a transaction fails whose ops do for this reason: checks come before them.
-    pub(crate) fn first_failure(
-        &mut self,
-        transaction: &Transaction,
-        part: Part,
-        of_ops: FailureReason,
-    ) -> FailureReason {
-        if self.passes_checks(transaction, part) { of_ops } else { FailureReason::CheckFailed }
     }
 
     /// The ops in order, without the checks.
@@ -466,22 +472,6 @@ impl Executor<'_> {
         self.state.is_in(part, key)
     }
 
-    fn holds(&mut self, check: &Check) -> bool {
-        match check {
-            Check::Absent { key } => self.overlay.entry(key).is_none(),
-            Check::Exists { key } => self.overlay.entry(key).is_some(),
-            Check::Value { key, value } => {
-                matches!(self.overlay.entry(key), Some(Entry { value: Value::Bytes(held), .. }) if held == value)
-            }
-            Check::Version { key, version } => {
-                self.overlay.entry(key).map_or(Version::default(), |entry| entry.version) == Version(*version)
-            }
-            Check::Balance { account, at_least } => {
-                self.overlay.balance(&Key::balance_of(account)).is_ok_and(|balance| balance >= *at_least)
-            }
-        }
-    }
-
     fn apply(
         &mut self,
         transaction: &Transaction,
@@ -497,7 +487,9 @@ impl Executor<'_> {
             _ => {
                 let (state, height, index) = (&*self.state, self.height, self.index);
                 let version = |key: &Key| Version::new(state.slots.incarnation(key), height, index);
-                self.overlay.write(transaction, op, &|key| state.is_in(part, key).then(|| version(key)))?;
+                self.overlay.write(transaction, op, self.now_ms, &|key| {
+                    state.is_in(part, key).then(|| version(key))
+                })?;
             }
         }
         Ok(())

@@ -10,6 +10,7 @@ use crate::configuration::{Access, ActiveConfiguration, OwnEpoch, SlotMapRecord,
 use crate::directory::Directory;
 use crate::error::LedgerError;
 use crate::execute::{Part, groups_of};
+use crate::expiry::ExpiryIndex;
 use crate::locks::{ClaimRecord, Holder, LockTable, Mode, modes_of};
 use crate::moves::{Moves, Owners, Tenure};
 use crate::records::{Record, Records};
@@ -55,6 +56,7 @@ pub(crate) struct GroupState {
     /// For each other group, the oldest epoch whose envelopes count, if that is not the first.
     fences: BTreeMap<GroupId, Epoch>,
     pub(crate) access: Access,
+    pub(crate) expiries: ExpiryIndex,
     /// What is said to other groups and heard from them.
     pub(crate) channels: Channels,
     /// The keys that undecided transactions hold, whoever coordinates them.
@@ -87,6 +89,7 @@ impl GroupState {
             directory: Arc::new(Directory::first(genesis)),
             fences: BTreeMap::new(),
             access: Access::default(),
+            expiries: ExpiryIndex::default(),
             channels: Channels::default(),
             locks: LockTable::new(prepare_timeout_ms),
             coordinator: CoordinatorTable::default(),
@@ -152,6 +155,8 @@ impl GroupState {
             Record::Shards => self.configuration.set_others(decode::<ShardList>(bytes)?.0),
             Record::Signer(account) => drop(self.access.signers.insert(account, decode(bytes)?)),
             Record::Restricted => self.access.is_restricted = true,
+            Record::WriteRules => self.access.write_rules = decode(bytes)?,
+            Record::Expiry(_) => self.expiries.restore(&decode(bytes)?),
             Record::SlotMap => drop(decode::<SlotMapRecord>(bytes)?),
             Record::Handoff(_) => Arc::make_mut(&mut self.tenure).insert(decode(bytes)?),
             Record::Owners => self.slots = decode::<Owners>(bytes)?.into_map(),
@@ -222,7 +227,7 @@ impl GroupState {
         let mut modes = modes_of(transaction).ok()?;
         let ignores = self.planted.is(PlantedFault::ReadIgnoresLocks) && only_reads(transaction);
         let is_locked = |mode: &Mode| {
-            let is_none = self.planted.is(PlantedFault::AddLockIsNone) && matches!(mode, Mode::Add(_));
+            let is_none = self.planted.is(PlantedFault::AddLockIsNone) && mode.delta().is_some();
             !is_none && !ignores
         };
         modes.retain(|key, mode| self.is_in(part, key) && is_locked(mode));

@@ -47,6 +47,7 @@ pub mod cost;
 pub mod directory;
 pub mod error;
 pub mod execute;
+pub mod expiry;
 pub mod export;
 #[cfg(test)]
 mod fixtures;

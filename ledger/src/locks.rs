@@ -1,6 +1,7 @@
 //! The lock table of two-phase commit in one group: which keys are held for transactions that are prepared and not yet
 //! decided, by whom, and who goes next. A function of the calls made and of the block times and committed values given.
 
+mod bounds;
 mod claim;
 mod held;
 mod mode;
@@ -12,7 +13,7 @@ mod tests;
 use crate::value::{FailureReason, Value};
 use claim::{Claim, Claims};
 use held::{KeyLocks, Lock};
-use reservation::{Fit, Reservations, Room};
+use reservation::{Fit, Room};
 use std::collections::{BTreeMap, BTreeSet};
 use witan_types::transaction::MAX_KEY_BYTES;
 use witan_types::{Key, TxId};
@@ -146,12 +147,12 @@ impl LockTable {
         if let Some(holder) = locks.and_then(|locks| locks.excludes(mode)) {
             return Verdict::Met(holder);
         }
-        if let Mode::Add(delta) = mode {
+        if let Some(delta) = mode.delta() {
             let room = match Room::around(key, committed(key).as_ref()) {
                 Ok(room) => room,
                 Err(reason) => return Verdict::Impossible(reason),
             };
-            self.judge_add(age, key, delta, room)
+            self.judge_add(age, key, (mode, delta), room)
         } else {
             let met = self.claims.first_older(age, key, |claimed| !claimed.is_compatible(mode));
             met.map_or(Verdict::Free, Verdict::Met)
@@ -159,37 +160,40 @@ impl LockTable {
     }
 
     /// Judges an add on a key that only adds hold.
-    fn judge_add(&self, age: Age, key: &Key, delta: Delta, room: Room) -> Verdict {
-        let locks = self.keys.get(key);
-        let reserved = locks.map(KeyLocks::reserved).unwrap_or_default();
-        match (reserved.fit(room, delta), locks.and_then(KeyLocks::first)) {
-            (Fit::Always, _) => {}
-            (Fit::Sometimes, Some(holder)) => return Verdict::Met(holder),
-            _ => return Verdict::Impossible(reservation::failure(key, delta)),
+    fn judge_add(&self, age: Age, key: &Key, (mode, delta): (Mode, Delta), room: Room) -> Verdict {
+        let unlocked = KeyLocks::default();
+        let locks = self.keys.get(key).unwrap_or(&unlocked);
+        match (locks.fit(room, mode), locks.first()) {
+            (Fit::Always, _) => {
+                self.claim_before_add(age, key, delta, room, locks).map_or(Verdict::Free, Verdict::Met)
+            }
+            (Fit::Sometimes, Some(holder)) => Verdict::Met(holder),
+            _ if locks.reserved().fit(room, delta) == Fit::Always => {
+                Verdict::Impossible(FailureReason::OutOfBounds)
+            }
+            _ => Verdict::Impossible(reservation::failure(key, delta)),
         }
-        let met = self.claim_before_add(age, key, delta, room, reserved);
-        met.map_or(Verdict::Free, Verdict::Met)
     }
 
-    /// Who goes before an add that what is `reserved` allows.
+    /// The claimant that goes before an add that the held `locks` allow.
     fn claim_before_add(
         &self,
         age: Age,
         key: &Key,
         delta: Delta,
         room: Room,
-        reserved: Reservations,
+        locks: &KeyLocks,
     ) -> Option<Holder> {
-        let mut ahead = reserved;
-        let is_before = |claimed| {
-            let Mode::Add(claimed) = claimed else {
+        let mut ahead = locks.reserved();
+        let is_before = |mode: Mode| {
+            let Some(claimed) = mode.delta() else {
                 return true;
             };
             // Otherwise many small adds would use up what a large one waits for.
             ahead = ahead.ahead_of(claimed);
             // And a claim that does not fit yet must come to an end with those who hold the key now: one undecided
             // deposit after the other would keep a withdrawal between grant and failure.
-            let is_waiting = delta != Delta::ZERO && reserved.fit(room, claimed) != Fit::Always;
+            let is_waiting = delta != Delta::ZERO && locks.fit(room, mode) != Fit::Always;
             is_waiting || ahead.fit(room, delta) != Fit::Always
         };
         self.claims.first_older(age, key, is_before)

@@ -41,11 +41,13 @@ const SHARD: u8 = b'D';
 const SHARDS: u8 = b'L';
 const FOUNDING: u8 = b'I';
 const VIEW: u8 = b'U';
+const WRITE_RULES: u8 = b'X';
 // Before the transactions, whose locks are restored by their routes.
 const ROUTE: u8 = b'b';
 // After the transfers, and like `ENDED`.
 const BACKLOG: u8 = b'u';
 const INHERITED: u8 = b'v';
+const EXPIRY: u8 = b'x';
 
 /// Names a record.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -116,6 +118,10 @@ pub enum Record {
     View(GroupId, Epoch),
     /// In the root group, the protocol version at which a shard was added.
     Founding(GroupId),
+    /// The protected prefixes, once there has been one.
+    WriteRules,
+    /// In a shard, the expiry of the key with this hash.
+    Expiry(Hash),
 }
 
 impl Record {
@@ -149,6 +155,8 @@ impl Record {
             Record::View(group, epoch) => [of_group(VIEW, group), epoch.0.to_be_bytes().to_vec()].concat(),
             Record::Shard(group) => of_group(SHARD, group),
             Record::Founding(group) => of_group(FOUNDING, group),
+            Record::WriteRules => vec![0, WRITE_RULES],
+            Record::Expiry(hash) => [&[0, EXPIRY][..], hash.as_bytes()].concat(),
             Record::Shards => vec![0, SHARDS],
             Record::Rebalancer => vec![0, REBALANCER],
             Record::Markers => vec![0, MARKERS],
@@ -199,6 +207,8 @@ impl Record {
             VIEW => Some(Record::View(group()?, Epoch(after_group()?))),
             SHARD => group().map(Record::Shard),
             FOUNDING => group().map(Record::Founding),
+            WRITE_RULES if rest.is_empty() => Some(Record::WriteRules),
+            EXPIRY => rest.try_into().ok().map(|bytes| Record::Expiry(Hash(bytes))),
             SHARDS if rest.is_empty() => Some(Record::Shards),
             REBALANCER if rest.is_empty() => Some(Record::Rebalancer),
             MARKERS if rest.is_empty() => Some(Record::Markers),

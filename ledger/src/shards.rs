@@ -11,7 +11,7 @@ pub use rebalancer::Rebalancer;
 pub(crate) use registry::Founding;
 pub use registry::{ShardRecord, ShardStage};
 
-use crate::configuration::Terms;
+use crate::configuration::{Terms, WriteRules};
 use crate::directory::Directory;
 use crate::group_state::GroupState;
 use crate::moves::Owners;
@@ -48,6 +48,8 @@ pub enum ShardMessage {
     Farewell,
     /// From a shard to the root group: it has consumed this shard's farewell.
     Closed(GroupId),
+    /// From the root group to a new shard: the protected prefixes, if there are any.
+    WriteRules(WriteRules),
 }
 
 /// Shards in ascending order.
@@ -73,6 +75,9 @@ impl GroupState {
             ShardMessage::Signers { page, next } if is_from_root => {
                 self.access.insert_page(&page, &mut self.records);
                 self.send_shard_message(from, ShardMessage::MoreSigners(next));
+            }
+            ShardMessage::WriteRules(rules) if is_from_root => {
+                self.access.set_write_rules(rules, &mut self.records)
             }
             ShardMessage::Leave(ShardList(shards)) if is_from_root => {
                 shards.into_iter().for_each(|shard| self.send_shard_message(shard, ShardMessage::Farewell));

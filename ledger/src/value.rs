@@ -45,6 +45,14 @@ pub enum Value {
     Balance(u128),
     /// What a group remembers under a reserved key. No transaction reads or writes it.
     Record(#[borsh(deserialize_with = "bounded_bytes::<MAX_RECORD_BYTES, _>")] Vec<u8>),
+    /// Bytes that were put with a TTL.
+    Expiring {
+        /// The bytes.
+        #[borsh(deserialize_with = "bounded_bytes::<MAX_VALUE_BYTES, _>")]
+        bytes: Vec<u8>,
+        /// The block time from which the key is absent; Unix milliseconds.
+        expires_at_ms: u64,
+    },
 }
 
 impl Value {
@@ -53,6 +61,7 @@ impl Value {
         let length = size_of::<u32>();
         let content = match self {
             Value::Bytes(bytes) | Value::Record(bytes) => length + bytes.len(),
+            Value::Expiring { bytes, .. } => length + bytes.len() + size_of::<u64>(),
             Value::List(items) => length + items.iter().map(|item| Value::item_size(item)).sum::<usize>(),
             Value::Counter(_) | Value::Balance(_) => size_of::<u128>(),
         };
@@ -64,7 +73,11 @@ impl Value {
     pub(crate) fn overhead(&self) -> usize {
         match self {
             Value::List(items) => ITEM_OVERHEAD * items.len(),
-            Value::Bytes(_) | Value::Counter(_) | Value::Balance(_) | Value::Record(_) => 0,
+            Value::Bytes(_)
+            | Value::Counter(_)
+            | Value::Balance(_)
+            | Value::Record(_)
+            | Value::Expiring { .. } => 0,
         }
     }
 
@@ -103,6 +116,16 @@ pub struct Entry {
 }
 
 impl Entry {
+    /// The block time from which the key is absent, if it has a TTL; Unix milliseconds.
+    pub fn expires_at_ms(&self) -> Option<u64> {
+        if let Value::Expiring { expires_at_ms, .. } = self.value { Some(expires_at_ms) } else { None }
+    }
+
+    /// Whether the key counts as absent in a block of this time, although it may still be stored.
+    pub fn has_expired(&self, time_ms: u64) -> bool {
+        self.expires_at_ms().is_some_and(|at_ms| at_ms <= time_ms)
+    }
+
     /// The hash that the Merkle tree's leaf commits to, beside the key.
     pub fn hash(&self) -> Hash {
         sha256(&[&hashed_text(ENTRY, self)])
@@ -137,7 +160,7 @@ pub enum FailureReason {
     InsufficientBalance,
     /// An op on a value of another type.
     WrongType,
-    /// A counter, balance or list out of its range.
+    /// A counter, balance or list out of its range, or too many expiring keys.
     Overflow,
     /// Gets returned more than `MAX_READ_BYTES`.
     ReadTooLarge,
@@ -153,6 +176,10 @@ pub enum FailureReason {
     NotPermitted,
     /// The signer has used up its quota for this minute, or a validator has rejoined too often.
     QuotaExceeded,
+    /// A bounded add whose result is outside its bounds.
+    OutOfBounds,
+    /// A renewal of a key that is absent or has expired.
+    KeyAbsent,
 }
 
 impl FailureReason {
@@ -170,6 +197,8 @@ impl FailureReason {
             FailureReason::BadChange => "BAD_CHANGE",
             FailureReason::NotPermitted => "NOT_PERMITTED",
             FailureReason::QuotaExceeded => "QUOTA_EXCEEDED",
+            FailureReason::OutOfBounds => "OUT_OF_BOUNDS",
+            FailureReason::KeyAbsent => "KEY_ABSENT",
         }
     }
 }
@@ -224,14 +253,58 @@ pub enum TransactionOutcome {
         /// Why.
         reason: AbortReason,
     },
+    /// One of several checks failed, and nothing of it happened. Protocol version 5 records this in place of a failure
+    /// or an abort with [`FailureReason::CheckFailed`].
+    CheckFailed {
+        /// The index of the check in the transaction.
+        check: u8,
+        /// Whether it failed at a participant, which makes this an abort.
+        aborted: bool,
+    },
 }
 
 impl TransactionOutcome {
+    /// The name of the reason for which the transaction had no effect; `None` if it was applied.
+    pub fn reason(&self) -> Option<&'static str> {
+        match self {
+            TransactionOutcome::Applied { .. } => None,
+            TransactionOutcome::Failed { reason } => Some(reason.name()),
+            TransactionOutcome::Aborted { reason } => Some(reason.name()),
+            TransactionOutcome::CheckFailed { .. } => Some(FailureReason::CheckFailed.name()),
+        }
+    }
+
+    /// Whether the coordinator gave the transaction up because of another group.
+    pub fn is_abort(&self) -> bool {
+        matches!(
+            self,
+            TransactionOutcome::Aborted { .. } | TransactionOutcome::CheckFailed { aborted: true, .. }
+        )
+    }
+
+    /// The outcome as protocol versions before 5 record it.
+    #[must_use]
+    pub fn without_check(self) -> TransactionOutcome {
+        let reason = FailureReason::CheckFailed;
+        match self {
+            TransactionOutcome::CheckFailed { aborted: false, .. } => TransactionOutcome::Failed { reason },
+            TransactionOutcome::CheckFailed { .. } => {
+                TransactionOutcome::Aborted { reason: AbortReason::Failed(reason) }
+            }
+            other => other,
+        }
+    }
+
+    /// The index of the check that failed, if the outcome records it.
+    pub fn failed_check(&self) -> Option<u8> {
+        if let TransactionOutcome::CheckFailed { check, .. } = self { Some(*check) } else { None }
+    }
+
     /// What its gets returned, in order.
     pub(crate) fn reads(&self) -> &[Read] {
         match self {
             TransactionOutcome::Applied { reads } => reads,
-            TransactionOutcome::Failed { .. } | TransactionOutcome::Aborted { .. } => &[],
+            _ => &[],
         }
     }
 }

@@ -31,6 +31,8 @@ pub struct VerifiedOutcome {
     pub transaction: Option<SignedTransaction>,
     /// For each other group a block by which it had obeyed: its part is visible after that block, or was dropped by then.
     pub parts: Vec<VerifiedBlock>,
+    /// The index of the check that failed, if the proof records it. `receipt` shows a plain failure or abort.
+    pub failed_check: Option<u8>,
 }
 
 impl Verifier {
@@ -74,7 +76,7 @@ impl Verifier {
             block_id: header.id(),
             time_ms: header.time_ms,
             key: key.clone(),
-            entry: entry.clone(),
+            entry: entry.clone().filter(|entry| !entry.has_expired(header.time_ms)),
         })
     }
 
@@ -95,8 +97,9 @@ impl Verifier {
         if portable.proof.marker.state == SlotState::Frozen {
             return Err(LightError::WholeSlotFrozen(header.group, portable.slot));
         }
-        let (at, slot, entries) = (VerifiedBlock::of(header), portable.slot, portable.entries.clone());
-        Ok(VerifiedSlot { at, slot, entries })
+        let entries =
+            portable.entries.iter().filter(|it| !it.entry.has_expired(header.time_ms)).cloned().collect();
+        Ok(VerifiedSlot { at: VerifiedBlock::of(header), slot: portable.slot, entries })
     }
 
     /// Checks how a transaction ended in every group it touches. Its coordinator's receipt says how, and where in the channel to
@@ -122,7 +125,8 @@ impl Verifier {
         }
         Ok(VerifiedOutcome {
             at: VerifiedBlock::of(header),
-            receipt: receipt.clone(),
+            receipt: Receipt { outcome: receipt.outcome.clone().without_check(), ..receipt.clone() },
+            failed_check: receipt.outcome.failed_check(),
             transaction: transaction.clone(),
             parts: parts.iter().map(|part| VerifiedBlock::of(&part.header.header)).collect(),
         })

@@ -16,16 +16,20 @@
 mod endpoint;
 mod failure;
 mod faults;
+mod lease;
 mod membership;
 mod options;
 mod subscriber;
 mod tls;
 mod transport;
+mod writer;
 
 pub use endpoint::redact_url;
+pub use lease::Lease;
 pub use options::ClientOptions;
 pub use subscriber::{Follow, Following, Subscriber};
 pub use tls::{TrustRoots, TrustRootsError};
+pub use writer::{WriteError, Writer};
 
 use crate::any_json::AnyJson;
 use crate::encoding::{Encoding, write_hex};
@@ -36,7 +40,7 @@ use crate::methods::{
     GetGenesis, GetHealth, GetLightBlock, GetManyStates, GetMempool, GetNetInfo, GetNodeStatus, GetPeers,
     GetSeal, GetShard, GetSlot, GetState, GetTransaction, GetValidators, GetVersion, ListBlocks,
     ListEvidence, ListFaults, ListHistory, ListLocks, ListShards, ListTransactions, PrepareTransaction,
-    ScanState, SetFault, SimulateTransaction, SubmitBatch, SubmitTransaction,
+    ScanKeys, SetFault, SimulateTransaction, SubmitBatch, SubmitTransaction,
 };
 use crate::parameter::{At, IdText, Order, TransactionDetail, TxInput, Wait};
 use crate::server::ScanRange;
@@ -418,7 +422,20 @@ impl Client {
         cursor: Option<String>,
         at: At,
     ) -> Answer<ScanPage> {
-        let request = ScanState {
+        self.scan_in_order((range, Order::Asc), limit, cursor, at).await
+    }
+
+    /// `state_scan`, with the keys of each shard in this order.
+    pub async fn scan_in_order(
+        &self,
+        (range, order): (&ScanRange, Order),
+        limit: u32,
+        cursor: Option<String>,
+        at: At,
+    ) -> Answer<ScanPage> {
+        let request = ScanKeys {
+            // Released nodes refuse the parameter.
+            reverse: (order == Order::Desc).then_some(true),
             prefix: None,
             start: Some(write_hex(&range.start)),
             end: range.end.as_ref().map(|end| write_hex(end)),

@@ -86,7 +86,7 @@ impl Rejection {
                  writable only by that account, and balances change only by transfer"
             }
             Rejection::NotPermitted => {
-                "ask the operators to run `witan chain signers allow` for this account"
+                "ask the operators to run `witan chain signers allow` or `witan chain acl grant` for this account"
             }
             Rejection::QuotaExceeded => {
                 "submit it again in the next minute, or ask the operators for a higher quota"
@@ -485,6 +485,8 @@ impl From<TransactionError> for RpcError {
         let reason = match &error {
             TransactionError::TooLarge(_) | TransactionError::ValueTooLarge(_) => Rejection::TooLarge,
             TransactionError::NobodysAccount(_)
+            | TransactionError::Ttl(_)
+            | TransactionError::EmptyBounds(_)
             | TransactionError::NoOps
             | TransactionError::TooMany { .. }
             | TransactionError::ApproveAlone

@@ -14,7 +14,8 @@
 //! # Client
 //!
 //! A [`Client`] calls one node over HTTP, and a [`Subscriber`] receives notifications over WebSocket. Both need a Tokio
-//! runtime. They trust the node: to verify a result, request its proof and check it with `witan-light`.
+//! runtime. A [`Writer`] signs transactions, fails over between nodes, and offers read-modify-write and locks.
+//! They trust the node: to verify a result, request its proof and check it with `witan-light`.
 //!
 //! ```no_run
 //! use witan_rpc::{At, Client, ClientError};
@@ -55,7 +56,10 @@ pub mod view;
 
 pub use admin_client::call_admin;
 pub use any_json::AnyJson;
-pub use client::{Client, ClientError, ClientOptions, Following, Subscriber, TrustRoots, redact_url};
+pub use client::{
+    Client, ClientError, ClientOptions, Following, Lease, Subscriber, TrustRoots, WriteError, Writer,
+    redact_url,
+};
 pub use encoding::{Blob, Encoding};
 pub use error::{ErrorView, NoSnapshot, NotReady, Rejection, RpcError};
 pub use parameter::{At, Order, Since, TransactionDetail, Wait};

@@ -84,6 +84,27 @@ macro_rules! methods {
 
 pub mod admin;
 
+request! {
+    /// `state_scan` with the parameters of the first release. [`ScanKeys`] has all of them.
+    "state_scan" ScanState {
+        /// The prefix. An alternative to start and end.
+        prefix "prefix": Option<String>,
+        /// The first key.
+        start "start": Option<String>,
+        /// The end of the range, exclusive. Default: unbounded.
+        end "end": Option<String>,
+        /// The page size, at most 1000. Default: 100.
+        limit "limit": Option<u32>,
+        /// The nextCursor of the previous page. It pins the height within a group.
+        cursor "cursor": Option<String>,
+        /// The block to read at. Default: latest. With a cursor, omit it or repeat the first page's value.
+        at "at": Option<At>,
+        /// The encoding of keys and values. Default: hex.
+        encoding "encoding": Option<Encoding>,
+    } -> view::ScanPage, "items, nextCursor, group, height and blockId.",
+        {"prefix": "", "limit": 3, "encoding": "utf8"}, 20
+}
+
 methods! {
     /// Returns the OpenRPC document that describes every method.
     "rpc.discover" Discover {} -> AnyJson, "The OpenRPC document, the same as /openrpc.json.",
@@ -191,6 +212,13 @@ methods! {
         cursor "cursor": Option<String>,
     } -> view::SignerPage, "restricted, items (account, allowed, perMinute) and nextCursor.",
         {"limit": 10}, costs 2;
+
+    /// Lists the protected key prefixes, and the accounts that may write under each.
+    "chain_listWriteRules" ListWriteRules {
+        /// The encoding of the prefixes. Default: hex.
+        encoding "encoding": Option<Encoding>,
+    } -> view::WriteRuleList, "items (prefix, writers).",
+        {"encoding": "utf8"}, costs 5;
 
     /// Submits a recovery of a root group that has lost its quorum. The certificate carries the operators' signatures, and
     /// the node passes it to its peers. `witan chain recover` makes it.
@@ -319,7 +347,7 @@ methods! {
     /// Lists keys and values by prefix, or from start (inclusive) to end (exclusive), in key order within each group. A
     /// page may be short or empty if many keys were deleted: continue until nextCursor is null. If this node does not
     /// host the next group, the error names the nodes that do, and the cursor is valid there.
-    "state_scan" ScanState {
+    "state_scan" ScanKeys {
         /// The prefix. An alternative to start and end.
         prefix "prefix": Option<String>,
         /// The first key.
@@ -334,6 +362,8 @@ methods! {
         at "at": Option<At>,
         /// The encoding of keys and values. Default: hex.
         encoding "encoding": Option<Encoding>,
+        /// Whether to list each group's keys in descending order. Repeat it with a cursor.
+        reverse "reverse": Option<bool>,
     } -> view::ScanPage, "items, nextCursor, group, height and blockId.",
         {"prefix": "", "limit": 3, "encoding": "utf8"}, costs 20;
 

@@ -93,7 +93,7 @@ subscriptions! {
         {"txId": example::tx_id().to_string()};
 
     /// Streams changes to the keys with a prefix: one per key and block, with the value after that block.
-    "state_subscribe" "state_unsubscribe" SubscribeState {
+    "state_subscribe" "state_unsubscribe" SubscribeChanges {
         /// The key prefix. An empty prefix (0x in hex) selects every key.
         prefix "prefix": String,
         /// One group. Default: all groups of the network, which the node must then host.
@@ -102,7 +102,9 @@ subscriptions! {
         since "from": Option<Since>,
         /// The encoding of the prefix, keys and values. Default: hex.
         encoding "encoding": Option<Encoding>,
-    } -> view::StateNews, ["change"], "seq, type, key, value (null if deleted), valueType, version, group, height, blockId and next.",
+        /// Whether to include what each key held before the block.
+        previous "previous": Option<bool>,
+    } -> view::StateNews, ["change"], "seq, type, key, value (null if deleted), valueType, version, group, height, blockId and next; expiresAtMs, expired and previous where they apply.",
         {"prefix": "greet", "encoding": "utf8"};
 
     /// Streams changes of the consensus status. The status is sampled periodically, so short-lived states may be
@@ -112,4 +114,30 @@ subscriptions! {
         group "group": Option<GroupId>,
     } -> view::ConsensusNews, ["view", "leader", "decided", "sealed", "timeout"], "seq, type (the kind of change), and the result of consensus_status.",
         {"group": 1};
+}
+
+request! {
+    /// `state_subscribe` with the parameters of the first release. [`SubscribeChanges`] has all of them.
+    "state_subscribe" SubscribeState {
+        /// The key prefix. An empty prefix (0x in hex) selects every key.
+        prefix "prefix": String,
+        /// One group. Default: all groups of the network, which the node must then host.
+        group "group": Option<GroupId>,
+        /// The first block to send, as for chain_subscribeBlocks.
+        since "from": Option<Since>,
+        /// The encoding of the prefix, keys and values. Default: hex.
+        encoding "encoding": Option<Encoding>,
+    } -> String, "The subscription's id.", {"prefix": "0x"}, COST
+}
+
+impl Subscription for SubscribeState {
+    const UNSUBSCRIBE: &'static str = SubscribeChanges::UNSUBSCRIBE;
+    type News = view::StateNews;
+
+    fn describe_news(generator: &mut SchemaGenerator) -> SubscriptionDescription {
+        SubscriptionDescription {
+            method: Self::describe(generator),
+            ..SubscribeChanges::describe_news(generator)
+        }
+    }
 }

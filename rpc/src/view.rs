@@ -18,6 +18,7 @@ mod proofs;
 mod shard;
 mod state;
 mod transaction;
+mod write_rules;
 
 pub use admin::{LogFilter, PeerChange, Stopping, Voting};
 pub use chain::{
@@ -58,6 +59,7 @@ pub use transaction::{
     BatchAnswer, BatchItem, Phase, PhaseView, PreparedView, ReadView, TransactionResult, TransactionState,
     TxStatusView,
 };
+pub use write_rules::{WriteRuleList, WriteRuleView};
 
 use crate::encoding::Encoding;
 

@@ -18,6 +18,7 @@ pub(crate) const LEDGER: Formats = Formats {
         Step { format: EPOCH_LEDGER, passes: &[] },
         Step { format: MOVE_LEDGER, passes: &[] },
         Step { format: FAILOVER_LEDGER, passes: &[] },
+        Step { format: LEASE_LEDGER, passes: &[] },
     ],
 };
 /// The format of a ledger that has been pruned: it has a floor, and values inside the history index.
@@ -30,6 +31,8 @@ pub(crate) const EPOCH_LEDGER: u32 = 6;
 pub(crate) const MOVE_LEDGER: u32 = 7;
 /// The format of a ledger with actions or records that name Paxos, primary-backup or its views.
 pub(crate) const FAILOVER_LEDGER: u32 = 8;
+/// The format of a ledger with a group that runs protocol version 5, or has its write permissions.
+pub(crate) const LEASE_LEDGER: u32 = 9;
 
 /// Key of the format number (big-endian `u32`) in the `default` column family.
 pub(crate) const FORMAT_KEY: &[u8] = b"format";

@@ -22,7 +22,7 @@ pub use snapshot::LedgerSnapshot;
 
 use crate::database::Trees;
 use crate::error::StorageError;
-use crate::formats::{EPOCH_LEDGER, FAILOVER_LEDGER, MOVE_LEDGER, SNAPSHOT_LEDGER};
+use crate::formats::{EPOCH_LEDGER, FAILOVER_LEDGER, LEASE_LEDGER, MOVE_LEDGER, SNAPSHOT_LEDGER};
 use crate::instance::Instance;
 use crate::keys;
 use crate::options::{FailureHandler, Family, Shape};
@@ -31,11 +31,11 @@ use rocksdb::WriteBatch;
 use std::borrow::Borrow;
 use std::fmt;
 use std::sync::Arc;
-use witan_ledger::configuration::reading::epoch_of;
+use witan_ledger::configuration::reading::{epoch_of, protocol_of};
 use witan_ledger::records::Record;
 use witan_ledger::{BlockCommit, Entry};
 use witan_types::Key;
-use witan_types::action::{FAILOVER_PROTOCOL, MOVES_PROTOCOL};
+use witan_types::action::{FAILOVER_PROTOCOL, LEASES_PROTOCOL, MOVES_PROTOCOL};
 use witan_types::codec::encode_onto;
 use witan_types::{Epoch, GroupId, Height, IdentifiedTransaction, Seal, Wire};
 
@@ -199,7 +199,8 @@ impl LedgerStore {
         batch.put_cf(self.instance.family(BLOCKS), &at_height, compress(&block_bytes));
         batch.put_cf(self.instance.family(OUTCOMES), &at_height, commit.outcome.encode());
         batch.put(self.meta_key(TIP), height.to_be_bytes());
-        let format = (uses_failover(commit).then_some(FAILOVER_LEDGER))
+        let format = (uses_leases(commit).then_some(LEASE_LEDGER))
+            .or(uses_failover(commit).then_some(FAILOVER_LEDGER))
             .or(uses_moves(commit).then_some(MOVE_LEDGER))
             .or(uses_epochs(commit).then_some(EPOCH_LEDGER))
             .or(has_references.then_some(SNAPSHOT_LEDGER));
@@ -292,6 +293,21 @@ fn uses_failover(BlockCommit { block, outcome, changes, .. }: &BlockCommit) -> b
     outcome.group == GroupId::ROOT
         && (actions.any(|action| action.protocol() >= FAILOVER_PROTOCOL)
             || records.any(|(key, entry)| entry.as_ref().is_some_and(|entry| is_of_failover(key, entry))))
+}
+
+/// Whether a release of protocol version 4 would misread a block.
+fn uses_leases(BlockCommit { changes, .. }: &BlockCommit) -> bool {
+    let mut records = changes.iter().take_while(|(key, _)| key.is_reserved());
+    records.any(|(key, entry)| entry.as_ref().is_some_and(|entry| is_of_leases(key, entry)))
+}
+
+/// Whether an entry shows that protocol version 5 is in use. Its ops can then appear in blocks, receipts and messages. A
+/// shard that is founded at that version has no such record, but the root group in the same database has.
+fn is_of_leases(key: &Key, entry: &Entry) -> bool {
+    match Record::of(key) {
+        Some(Record::OwnEpoch) => protocol_of(entry) >= Some(LEASES_PROTOCOL),
+        record => record == Some(Record::WriteRules),
+    }
 }
 
 /// Whether an entry is the record of an epoch under an engine of protocol version 4.

@@ -106,6 +106,11 @@ fn mutants_that_let_two_shards_serve_a_slot_are_caught() {
     }
 }
 
+#[test]
+fn a_mutant_that_expires_a_locked_key_is_caught() {
+    assert_caught(PlantedFault::LockedKeyExpires, &[Promise::Serializability, Promise::NoPanic]);
+}
+
 /// `make sim-moves` runs it with thousands of seeds.
 #[test]
 fn campaign() {

@@ -4,10 +4,11 @@ use crate::account::Account;
 use crate::codec::{bounded, bounded_bytes};
 use crate::committee::MAX_VALIDATORS;
 use crate::crypto::PublicKey;
-use crate::genesis::json::{hex32, text, text_list};
+use crate::genesis::json::{hex_prefix, hex32, text, text_list};
 use crate::genesis::{EngineKind, GenesisValidator, MAX_GROUPS, MAX_NAME_BYTES};
 use crate::hash::Hash;
 use crate::ids::{BlockId, Epoch, GroupId, Height, NodeId, ValidatorIndex};
+use crate::transaction::MAX_KEY_BYTES;
 use borsh::io::{Error, ErrorKind, Read};
 use borsh::{BorshDeserialize, BorshSerialize};
 use serde::{Deserialize, Serialize};
@@ -15,13 +16,15 @@ use serde::{Deserialize, Serialize};
 /// The protocol version at which a network starts, unless genesis names a later engine.
 pub const FIRST_PROTOCOL: u32 = 1;
 /// The newest protocol version that this release implements.
-pub const NEWEST_PROTOCOL: u32 = 4;
+pub const NEWEST_PROTOCOL: u32 = 5;
 /// The protocol version that introduced the actions on validators, engines and permissions.
 pub const ACTIONS_PROTOCOL: u32 = 2;
 /// The protocol version that introduced slot moves, and adding and retiring shards.
 pub const MOVES_PROTOCOL: u32 = 3;
 /// The protocol version that introduced the Paxos and primary-backup engines.
 pub const FAILOVER_PROTOCOL: u32 = 4;
+/// The protocol version that introduced expiring keys, bounds on counters and write permissions.
+pub const LEASES_PROTOCOL: u32 = 5;
 /// The maximum number of slot ranges in one action: one for each slot.
 pub const MAX_ACTION_RANGES: usize = 4096;
 /// The maximum number of accounts in one action.
@@ -206,6 +209,28 @@ pub enum Action {
         /// Whether the reporter's log holds a block of this epoch.
         has_block: bool,
     },
+    /// Lets an account write the keys under a prefix, or revokes that. The first grant protects the prefix.
+    AllowWriter {
+        /// The prefix, in hex.
+        #[serde(with = "hex_prefix")]
+        #[cfg_attr(feature = "schema", schemars(with = "crate::schema::Hex"))]
+        #[borsh(deserialize_with = "bounded_bytes::<MAX_KEY_BYTES, _>")]
+        prefix: Vec<u8>,
+        /// The account.
+        #[serde(with = "text")]
+        #[cfg_attr(feature = "schema", schemars(with = "Account"))]
+        account: Account,
+        /// False to revoke the grant.
+        allowed: bool,
+    },
+    /// Removes the protection of a prefix, with all its grants.
+    OpenPrefix {
+        /// The prefix, in hex.
+        #[serde(with = "hex_prefix")]
+        #[cfg_attr(feature = "schema", schemars(with = "crate::schema::Hex"))]
+        #[borsh(deserialize_with = "bounded_bytes::<MAX_KEY_BYTES, _>")]
+        prefix: Vec<u8>,
+    },
 }
 
 impl Action {
@@ -223,6 +248,7 @@ impl Action {
                 engine.protocol().max(ACTIONS_PROTOCOL)
             }
             Action::Suspect { .. } => FAILOVER_PROTOCOL,
+            Action::AllowWriter { .. } | Action::OpenPrefix { .. } => LEASES_PROTOCOL,
             _ => ACTIONS_PROTOCOL,
         }
     }

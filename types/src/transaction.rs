@@ -1,12 +1,14 @@
 //! Transactions: what clients sign.
 
 use crate::account::Account;
+use crate::action::{FIRST_PROTOCOL, LEASES_PROTOCOL};
 use crate::change::Change;
 use crate::codec::{Wire, bounded, bounded_bytes};
 use crate::crypto::{Domain, PublicKey, Scheme, SecretKey, Signature, Signed};
 use crate::hash::sha256;
 use crate::ids::{ChainId, TxId};
 use borsh::{BorshDeserialize, BorshSerialize};
+use std::borrow::Cow;
 use std::fmt;
 
 /// The most bytes a state key may have; it has at least one.
@@ -19,6 +21,8 @@ pub const MAX_OPS: usize = 128;
 pub const MAX_CHECKS: usize = 128;
 /// The most bytes a signed transaction may take.
 pub const MAX_TRANSACTION_BYTES: usize = 128 * 1024;
+/// The longest TTL of a key: 3,650 days, in milliseconds.
+pub const MAX_TTL_MS: u64 = 3_650 * 24 * 60 * 60 * 1000;
 /// Bytes of a signature.
 const SIGNATURE_BYTES: usize = 64;
 /// Bytes before the transaction in what its signer signs: prefix and domain.
@@ -95,6 +99,35 @@ pub enum Check {
         /// At least this.
         at_least: u128,
     },
+    /// The key holds a counter of at least this value. An absent key counts as 0.
+    AtLeast {
+        /// The key.
+        key: Key,
+        /// The lowest value that passes.
+        bound: i128,
+    },
+    /// The key holds a counter of at most this value. An absent key counts as 0.
+    AtMost {
+        /// The key.
+        key: Key,
+        /// The highest value that passes.
+        bound: i128,
+    },
+}
+
+impl Check {
+    /// The key that the check reads.
+    pub fn key(&self) -> Cow<'_, Key> {
+        match self {
+            Check::Absent { key }
+            | Check::Exists { key }
+            | Check::Value { key, .. }
+            | Check::Version { key, .. }
+            | Check::AtLeast { key, .. }
+            | Check::AtMost { key, .. } => Cow::Borrowed(key),
+            Check::Balance { account, .. } => Cow::Owned(Key::balance_of(account)),
+        }
+    }
 }
 
 /// One step of a transaction.
@@ -146,6 +179,58 @@ pub enum Op {
         /// Which change.
         change: Change,
     },
+    /// Sets a key that expires. A later `Put` makes it permanent.
+    PutExpiring {
+        /// The key.
+        key: Key,
+        /// Its new value.
+        #[borsh(deserialize_with = "bounded_bytes::<MAX_VALUE_BYTES, _>")]
+        value: Vec<u8>,
+        /// Its lifetime from the time of the block that writes it: 1 to [`MAX_TTL_MS`] milliseconds.
+        ttl_ms: u64,
+    },
+    /// Gives an expiring key a new lifetime, and keeps its value and version. It fails on any other key.
+    Renew {
+        /// The key.
+        key: Key,
+        /// Its lifetime from the time of the block that renews it: 1 to [`MAX_TTL_MS`] milliseconds.
+        ttl_ms: u64,
+    },
+    /// Like `Add`, but fails unless the result is within bounds. Unlike a check, it lets other adds share the key.
+    AddBounded {
+        /// The key.
+        key: Key,
+        /// What to add; may be negative.
+        delta: i128,
+        /// The lowest permitted result.
+        min: i128,
+        /// The highest permitted result.
+        max: i128,
+    },
+}
+
+impl Op {
+    /// An add whose result must respect the given bounds; a plain one if there are none.
+    pub fn add_within(key: Key, delta: i128, min: Option<i128>, max: Option<i128>) -> Op {
+        match (min, max) {
+            (None, None) => Op::Add { key, delta },
+            _ => Op::AddBounded { key, delta, min: min.unwrap_or(i128::MIN), max: max.unwrap_or(i128::MAX) },
+        }
+    }
+
+    /// The key that the op names and writes. Transfers and approvals name none.
+    pub fn written_key(&self) -> Option<&Key> {
+        match self {
+            Op::Put { key, .. }
+            | Op::Delete { key }
+            | Op::Append { key, .. }
+            | Op::Add { key, .. }
+            | Op::PutExpiring { key, .. }
+            | Op::Renew { key, .. }
+            | Op::AddBounded { key, .. } => Some(key),
+            Op::Get { .. } | Op::Transfer { .. } | Op::Approve { .. } => None,
+        }
+    }
 }
 
 /// What a client wants done: all of it or nothing.
@@ -199,6 +284,12 @@ pub enum TransactionError {
     /// A write under another account or to a balance, or any use of a reserved key.
     #[error("the signer is not allowed to use key {0:?} in this way")]
     ForbiddenKey(Key),
+    /// A TTL of zero, or above [`MAX_TTL_MS`].
+    #[error("a TTL is {0} ms; expected 1 to {MAX_TTL_MS}")]
+    Ttl(u64),
+    /// A bounded add that no result satisfies.
+    #[error("the add to key {0:?} has a min above its max")]
+    EmptyBounds(Key),
 }
 
 impl Transaction {
@@ -240,6 +331,17 @@ impl Transaction {
         }
     }
 
+    /// The oldest protocol version that has all its checks and ops.
+    pub fn protocol(&self) -> u32 {
+        let has_new_op =
+            |op: &Op| matches!(op, Op::PutExpiring { .. } | Op::Renew { .. } | Op::AddBounded { .. });
+        let has_new_check = |check: &Check| matches!(check, Check::AtLeast { .. } | Check::AtMost { .. });
+        if self.ops.iter().any(has_new_op) || self.checks.iter().any(has_new_check) {
+            return LEASES_PROTOCOL;
+        }
+        self.action().map_or(FIRST_PROTOCOL, crate::Action::protocol)
+    }
+
     /// Judges everything but signature, chain and time: size, counts, lengths, and who may write which key.
     ///
     /// # Errors
@@ -279,7 +381,14 @@ impl Transaction {
         match op {
             Op::Put { key, value } => self.check_write(key).and(value_length(value)),
             Op::Append { key, item } => self.check_write(key).and(value_length(item)),
-            Op::Delete { key } | Op::Add { key, .. } => self.check_write(key),
+            Op::PutExpiring { key, value, ttl_ms } => {
+                self.check_write(key).and(value_length(value)).and(check_ttl(*ttl_ms))
+            }
+            Op::Renew { key, ttl_ms } => self.check_write(key).and(check_ttl(*ttl_ms)),
+            Op::AddBounded { key, min, max, .. } if min > max => {
+                Err(TransactionError::EmptyBounds(key.clone()))
+            }
+            Op::Delete { key } | Op::Add { key, .. } | Op::AddBounded { key, .. } => self.check_write(key),
             Op::Get { key } => usable(key),
             Op::Transfer { .. } | Op::Approve { .. } => Ok(()),
         }
@@ -301,7 +410,11 @@ impl Transaction {
 
 fn check_check(check: &Check) -> Result<(), TransactionError> {
     match check {
-        Check::Absent { key } | Check::Exists { key } | Check::Version { key, .. } => usable(key),
+        Check::Absent { key }
+        | Check::Exists { key }
+        | Check::Version { key, .. }
+        | Check::AtLeast { key, .. }
+        | Check::AtMost { key, .. } => usable(key),
         Check::Value { key, value } => usable(key).and(value_length(value)),
         Check::Balance { .. } => Ok(()),
     }
@@ -313,6 +426,10 @@ fn usable(key: &Key) -> Result<(), TransactionError> {
         1..=MAX_KEY_BYTES => Ok(()),
         length => Err(TransactionError::KeyLength(length)),
     }
+}
+
+fn check_ttl(ttl_ms: u64) -> Result<(), TransactionError> {
+    if (1..=MAX_TTL_MS).contains(&ttl_ms) { Ok(()) } else { Err(TransactionError::Ttl(ttl_ms)) }
 }
 
 fn value_length(value: &[u8]) -> Result<(), TransactionError> {

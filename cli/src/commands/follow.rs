@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 use witan_rpc::client::{Follow, Following};
 use witan_rpc::parameter::IdText;
-use witan_rpc::subscriptions::{SubscribeBlocks, SubscribeState, SubscribeTransactions};
+use witan_rpc::subscriptions::{SubscribeBlocks, SubscribeChanges, SubscribeTransactions};
 use witan_rpc::view::FollowedBlock;
 use witan_rpc::{
     AccountTransaction, BlockNews, Client, ClientError, Encoded, RpcError, Since, StateChange, StateNews,
@@ -138,12 +138,28 @@ fn describe_status(status: &TxStatusView) -> String {
 ///
 /// # Errors
 /// If the node refuses, or is not there at the start.
-pub(crate) async fn state(prefix: &[u8], hex: bool, context: &Context) -> Result<(), CliError> {
+pub(crate) async fn state(
+    prefix: &[u8],
+    previous: bool,
+    hex: bool,
+    context: &Context,
+) -> Result<(), CliError> {
     let prefix = format!("0x{}", hex::encode(prefix));
-    let changes = |group| SubscribeState { prefix: prefix.clone(), group, since: None, encoding: None };
+    let changes = |group| SubscribeChanges {
+        prefix: prefix.clone(),
+        previous: previous.then_some(true),
+        group,
+        since: None,
+        encoding: None,
+    };
     follow(open(None, changes, context).await?, context, |mut news| {
-        let StateNews::Change(StateChange { key, value, at, .. }) = &news;
-        let value = value.as_ref().map_or("(deleted)".to_owned(), |value| text::show_value(value, hex));
+        let StateNews::Change(StateChange { key, value, at, expired, previous, .. }) = &news;
+        let show = |value: &Option<_>, none: &str| {
+            value.as_ref().map_or(none.to_owned(), |value| text::show_value(value, hex))
+        };
+        let mut value = show(value, if *expired == Some(true) { "(expired)" } else { "(deleted)" });
+        value
+            .extend(previous.as_ref().map(|previous| format!(", was {}", show(&previous.value, "(absent)"))));
         let text = format!("{} = {value}  (block {} of group {})", text::show(key, hex), at.height, at.group);
         Ok((text, written(&mut news, hex)?))
     })

@@ -27,6 +27,8 @@ const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
     (&["tx list", "state account"], &["hex"]),
     (&["state watch"], &["at"]),
     (&["chain config", "chain evidence", "chain upgrade", "chain signers", "chain followers"], &["group"]),
+    (&["chain acl"], &["group"]),
+    (&["tx delete-prefix"], &["expires", "wait"]),
     (&["validator rejoin"], &[RPC, "dir", "name"]),
 ];
 /// Commands, subcommands included, with the inherited flags that they reject with an error.
@@ -52,8 +54,9 @@ const ALTERNATIVES: [(&str, &str, &str); 9] = [
     ("keys list", "dir", "--home"),
     ("keys new", "dir", "--out"),
 ];
-/// Variables that `witan testnet env` exports for other programs, without the prefix.
-const EXPORTED_VARIABLES: [&str; 5] = ["ACCOUNT", "CHAIN", "GENESIS", "SECRET", "WS"];
+/// Variables that `witan testnet env` and `witan lock` export for other programs, without the prefix.
+const EXPORTED_VARIABLES: [&str; 7] =
+    ["ACCOUNT", "CHAIN", "GENESIS", "LOCK_KEY", "LOCK_TOKEN", "SECRET", "WS"];
 /// Variables of this project's scripts and tests, without the prefix.
 const DEVELOPMENT_VARIABLES: [&str; 11] = [
     "BANK_SECONDS",

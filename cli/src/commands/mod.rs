@@ -19,6 +19,7 @@ mod ignored;
 pub(crate) mod import;
 pub(crate) mod init;
 pub(crate) mod keys;
+mod lock;
 mod maintenance;
 pub(crate) mod man;
 mod remote;
@@ -164,6 +165,7 @@ pub(crate) enum Command {
     Tx(tx::Args),
     /// Read keys and account balances
     State(state::Args),
+    Lock(lock::Args),
     /// Show shards, key placement and locks
     Shard(shard::Args),
     /// Show blocks, seals and epochs, and change the chain configuration
@@ -205,6 +207,7 @@ pub(crate) fn run(command: Command, context: &Context) -> Result<(), CliError> {
         Command::Snapshot(args) => block_on(snapshot::run(args, context)),
         Command::Tx(args) => block_on(tx::run(args, context)),
         Command::State(args) => block_on(state::run(args, context)),
+        Command::Lock(args) => block_on(lock::run(args, context)),
         Command::Shard(args) => block_on(shard::run(args, context)),
         Command::Chain(args) => block_on(chain::run(args, context)),
         Command::Validator(args) => block_on(validator::run(args, context)),

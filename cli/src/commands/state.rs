@@ -13,7 +13,7 @@ use crate::error::CliError;
 use crate::output::Table;
 use std::path::{Path, PathBuf};
 use witan_rpc::server::ScanRange;
-use witan_rpc::{At, ReadPoint, ScanItem, ScanPage, SlotView, StateValue};
+use witan_rpc::{At, Order, ReadPoint, ScanItem, ScanPage, SlotView, StateValue};
 use witan_types::{Account, Height};
 
 const EXAMPLE: &str = "\
@@ -86,6 +86,9 @@ enum What {
         /// Maximum number of keys to list
         #[arg(long, default_value_t = 100)]
         limit: usize,
+        /// List each shard's keys in descending order
+        #[arg(long)]
+        reverse: bool,
     },
     /// Print changes to keys until Ctrl-C; with --json, one document per line
     #[command(after_help = "Example:\n  witan state watch user/")]
@@ -93,6 +96,9 @@ enum What {
         /// Watch only keys with this prefix
         #[arg(default_value = "", conflicts_with = "at")]
         prefix: String,
+        /// Also print what each key held before
+        #[arg(long)]
+        previous: bool,
     },
     /// List the versions of a key, newest first
     #[command(after_help = "Example:\n  witan state history greeting --limit 5")]
@@ -123,9 +129,9 @@ fn parse_at(text: &str) -> Result<At, String> {
 /// # Errors
 /// If the node has no answer.
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    if let What::Watch { prefix } = &args.what {
+    if let What::Watch { prefix, previous } = &args.what {
         let prefix = text::bytes(prefix, args.hex).map_err(CliError::Usage)?;
-        return follow::state(&prefix, args.hex, context).await;
+        return follow::state(&prefix, *previous, args.hex, context).await;
     }
     let contact = Contact::find(context)?;
     let client = contact.node();
@@ -153,9 +159,10 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             let epochs = EpochProofs::fetch(client, epochs_of(view.proof.as_ref())).await?;
             show_slot(view, &epochs, args.hex, out.as_deref(), context)
         }
-        What::Scan { prefix, limit } => {
+        What::Scan { prefix, limit, reverse } => {
             let prefix = text::bytes(&prefix, args.hex).map_err(CliError::Usage)?;
-            let found = scan(&contact, &prefix, limit, args.at.unwrap_or_default()).await?;
+            let order = if reverse { Order::Desc } else { Order::Asc };
+            let found = scan(&contact, &prefix, order, limit, args.at.unwrap_or_default()).await?;
             show_found(found, args.hex, context)
         }
         What::History { key, limit } => {
@@ -212,7 +219,10 @@ fn show(
     if !context.output.is_json() {
         let proof = if value.proof.is_some() { ", with a proof" } else { "" };
         let what = if shown.is_some() { format!("version {}", value.version) } else { "absent".into() };
-        context.output.note(&format!("{what}, {}{proof}", place(&value.at)));
+        let left = |at_ms: u64| at_ms.saturating_sub(witan_testnet::unix_ms()).div_ceil(1_000);
+        let expiry =
+            value.expires_at_ms.map_or(String::new(), |at_ms| format!(", expires in {} s", left(at_ms)));
+        context.output.note(&format!("{what}{expiry}, {}{proof}", place(&value.at)));
     }
     context.output.result(&document, || shown.unwrap_or_default());
     Ok(())
@@ -266,16 +276,25 @@ struct Found {
 }
 
 /// The first keys with a prefix, page by page.
-async fn scan(contact: &Contact, prefix: &[u8], limit: usize, at: At) -> Result<Found, CliError> {
+async fn scan(
+    contact: &Contact,
+    prefix: &[u8],
+    order: Order,
+    limit: usize,
+    at: At,
+) -> Result<Found, CliError> {
     let range = ScanRange { start: prefix.to_vec(), end: after_prefix(prefix) };
     let next = |left: usize| u32::try_from(left).unwrap_or(PAGE).clamp(1, PAGE);
-    let page = contact.ask(async |node| node.scan(&range, next(limit), None, at).await).await?;
+    let page =
+        contact.ask(async |node| node.scan_in_order((&range, order), next(limit), None, at).await).await?;
     let mut found = Found { at: vec![page.at], page };
     while found.page.items.len() < limit
         && let Some(cursor) = found.page.next_cursor.take()
     {
         let left = next(limit - found.page.items.len());
-        let more = contact.ask(async |node| node.scan(&range, left, Some(cursor.clone()), at).await).await?;
+        let more = contact
+            .ask(async |node| node.scan_in_order((&range, order), left, Some(cursor.clone()), at).await)
+            .await?;
         found.page.items.extend(more.items);
         found.page.next_cursor = more.next_cursor;
         if found.at.last() != Some(&more.at) {

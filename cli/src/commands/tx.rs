@@ -2,6 +2,7 @@
 
 pub(super) mod approve;
 pub(crate) mod check;
+mod delete_prefix;
 mod dry_run;
 mod file;
 mod listing;
@@ -21,7 +22,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use witan_rpc::{Phase, PhaseView, TransactionState, TxStatusView, Wait};
 use witan_types::transaction::MAX_TRANSACTION_BYTES;
-use witan_types::{Account, Key, Op, Transaction, TxId};
+use witan_types::{Account, Check, Key, Op, Transaction, TxId};
 
 const EXAMPLE: &str = "\
 Example:
@@ -37,7 +38,8 @@ Example:
   witan tx status 0x... --prove --json | witan verify -
 
 A transaction takes effect only if every --check holds. The forms are KEY=absent, KEY=exists, KEY=value:TEXT,
-KEY=version:NUMBER and @ACCOUNT=balance:NUMBER (a minimum balance).
+KEY=version:NUMBER, KEY=atLeast:NUMBER and KEY=atMost:NUMBER (for counters), and
+@ACCOUNT=balance:NUMBER (a minimum balance).
 
 Exits 0 if the transaction committed (with --wait accepted: if a node accepted it), and 1 if it failed, was aborted,
 was rejected or expired.";
@@ -64,13 +66,27 @@ pub(crate) struct Args {
 #[derive(clap::Subcommand, Debug)]
 enum What {
     /// Set a key to a value
-    #[command(after_help = "Example:\n  witan tx put greeting hello")]
+    #[command(
+        after_help = "Example:\n  witan tx put greeting hello\n  witan tx put workers/a alive --ttl 30s"
+    )]
     Put {
         /// Key to set
         key: String,
         /// Value to store
         #[arg(allow_negative_numbers = true)]
         value: String,
+        /// Delete the key after this time, unless it is renewed
+        #[arg(long, value_parser = text::duration, value_name = "TIME")]
+        ttl: Option<Duration>,
+    },
+    /// Give an expiring key a new lifetime, keeping its value and version
+    #[command(after_help = "Example:\n  witan tx renew workers/a --ttl 30s")]
+    Renew {
+        /// Key to renew
+        key: String,
+        /// New lifetime, from now
+        #[arg(long, value_parser = text::duration, value_name = "TIME")]
+        ttl: Duration,
     },
     /// Read several keys atomically, in one transaction
     #[command(after_help = "Example:\n  witan tx get greeting user/1")]
@@ -85,14 +101,28 @@ enum What {
         /// Key to delete
         key: String,
     },
+    /// Delete all keys with a prefix, in batches
+    #[command(after_help = delete_prefix::EXAMPLE)]
+    DeletePrefix {
+        /// Prefix of the keys to delete
+        prefix: String,
+    },
     /// Add to a counter
-    #[command(after_help = "Example:\n  witan tx add hits -1 --wait applied")]
+    #[command(
+        after_help = "Example:\n  witan tx add hits -1 --wait applied\n  witan tx add stock -1 --min 0"
+    )]
     Add {
         /// Key of the counter
         key: String,
         /// Amount to add; may be negative
         #[arg(allow_negative_numbers = true)]
         delta: i128,
+        /// Fail if the result would be below this
+        #[arg(long, allow_negative_numbers = true)]
+        min: Option<i128>,
+        /// Fail if the result would be above this
+        #[arg(long, allow_negative_numbers = true)]
+        max: Option<i128>,
     },
     /// Append an item to a list
     #[command(after_help = "Example:\n  witan tx append events started")]
@@ -231,10 +261,13 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             let encoding = write_readable(&mut written, args.options.hex);
             write_document(path, &epochs.attach(with_encoding(&written, encoding)?))?;
         }
-        return report(status, None, &epochs, &args.options, context);
+        return report((status, &[]), None, &epochs, &args.options, context);
     }
     if let What::Watch { id, account } = &args.what {
         return watch(*id, account.as_deref(), args.options.hex, context).await;
+    }
+    if let What::DeletePrefix { prefix } = &args.what {
+        return delete_prefix::run(prefix, &args.options, context).await;
     }
     if let What::List(listing) = &args.what {
         return listing.show(args.options.from.as_deref(), context).await;
@@ -277,7 +310,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         Some(change) => Some(Standing::of(&change, client).await?),
         None => None,
     };
-    report(status, standing, &EpochProofs::default(), &args.options, context)
+    report((status, &signed.transaction.checks), standing, &EpochProofs::default(), &args.options, context)
 }
 
 /// Follows a transaction, or an account.
@@ -296,6 +329,12 @@ async fn watch(
     }
 }
 
+impl Options {
+    fn checks(&self) -> Result<Vec<Check>, CliError> {
+        self.check.iter().map(|argument| check::parse(argument, self.hex).map_err(CliError::Usage)).collect()
+    }
+}
+
 impl Args {
     /// Writes ops and checks into a transaction.
     fn fill(&self, transaction: &mut Transaction) -> Result<(), CliError> {
@@ -305,9 +344,7 @@ impl Args {
         } else {
             transaction.ops = self.what.ops(hex).map_err(CliError::Usage)?;
         }
-        for argument in &self.options.check {
-            transaction.checks.push(check::parse(argument, hex).map_err(CliError::Usage)?);
-        }
+        transaction.checks.extend(self.options.checks()?);
         Ok(())
     }
 }
@@ -315,8 +352,15 @@ impl Args {
 impl What {
     fn ops(&self, hex: bool) -> Result<Vec<Op>, String> {
         let key = |text: &String| text::bytes(text, hex).map(Key);
+        let millis = |ttl: &Duration| ttl.as_millis().try_into().unwrap_or(u64::MAX);
         Ok(match self {
-            What::Put { key: name, value } => {
+            What::Put { key: name, value, ttl: Some(ttl) } => vec![Op::PutExpiring {
+                key: key(name)?,
+                value: text::bytes(value, hex)?,
+                ttl_ms: millis(ttl),
+            }],
+            What::Renew { key: name, ttl } => vec![Op::Renew { key: key(name)?, ttl_ms: millis(ttl) }],
+            What::Put { key: name, value, ttl: None } => {
                 vec![Op::Put { key: key(name)?, value: text::bytes(value, hex)? }]
             }
             What::Append { key: name, value } => {
@@ -326,9 +370,10 @@ impl What {
                 keys.iter().map(|name| Ok(Op::Get { key: key(name)? })).collect::<Result<_, String>>()?
             }
             What::Delete { key: name } => vec![Op::Delete { key: key(name)? }],
-            What::Add { key: name, delta } => vec![Op::Add { key: key(name)?, delta: *delta }],
+            What::Add { key: name, delta, min, max } => vec![Op::add_within(key(name)?, *delta, *min, *max)],
             What::Transfer { to, amount } => vec![Op::Transfer { to: *to, amount: *amount }],
             What::Send { .. }
+            | What::DeletePrefix { .. }
             | What::Approve(_)
             | What::List(_)
             | What::Status { .. }
@@ -338,13 +383,16 @@ impl What {
 }
 
 fn report(
-    mut status: TxStatusView,
+    (mut status, checks): (TxStatusView, &[Check]),
     standing: Option<Standing>,
     epochs: &EpochProofs,
     options: &Options,
     context: &Context,
 ) -> Result<(), CliError> {
     let mut text = describe(&status, options.hex);
+    text.extend(
+        status.result.as_ref().and_then(|result| check::describe_failure(result, checks, options.hex)),
+    );
     let encoding = write_readable(&mut status, options.hex);
     let mut document = epochs.attach(with_encoding(&status, encoding)?);
     if let Some(standing) = standing {

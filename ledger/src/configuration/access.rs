@@ -1,5 +1,6 @@
 //! Allowed signers and their quotas. The root group decides them, and every shard enforces its own copy.
 
+use super::WriteRules;
 use crate::records::{Record, Records};
 use crate::two_phase::only_reads;
 use crate::value::FailureReason;
@@ -44,14 +45,19 @@ impl Wire for Restricted {
 pub(crate) struct Access {
     pub(crate) is_restricted: bool,
     pub(crate) signers: BTreeMap<Account, SignerRecord>,
+    pub(crate) write_rules: WriteRules,
 }
 
 impl Access {
-    /// Whether an action changes signers or quotas.
+    /// Whether an action changes signers, quotas or write permissions.
     pub(crate) fn concerns(action: &Action) -> bool {
         matches!(
             action,
-            Action::RestrictSigners { .. } | Action::AllowSigners { .. } | Action::SetQuota { .. }
+            Action::RestrictSigners { .. }
+                | Action::AllowSigners { .. }
+                | Action::SetQuota { .. }
+                | Action::AllowWriter { .. }
+                | Action::OpenPrefix { .. }
         )
     }
 
@@ -82,8 +88,22 @@ impl Access {
             Action::SetQuota { account, per_minute } => {
                 self.update(*account, records, |it| it.per_minute = *per_minute);
             }
+            Action::AllowWriter { .. } | Action::OpenPrefix { .. } => {
+                if let Ok(rules) = self.write_rules.after(action) {
+                    self.set_write_rules(rules, records);
+                }
+            }
             _ => {}
         }
+    }
+
+    pub(crate) fn set_write_rules(&mut self, rules: WriteRules, records: &mut Records) {
+        records.put(Record::WriteRules, &rules);
+        self.write_rules = rules;
+    }
+
+    pub(crate) fn check_writes(&self, transaction: &Transaction) -> Result<(), FailureReason> {
+        self.write_rules.forbidden_key(transaction).map_or(Ok(()), |_| Err(FailureReason::ForbiddenKey))
     }
 
     /// At most `limit` signers from `first` on, and the one after them.
@@ -126,7 +146,7 @@ impl Access {
         } else if record.per_minute > 0 && pending >= left {
             FailureReason::QuotaExceeded
         } else {
-            return Ok(());
+            return self.check_writes(transaction);
         };
         if only_reads(transaction) { Ok(()) } else { Err(reason) }
     }

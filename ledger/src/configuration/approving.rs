@@ -129,6 +129,7 @@ impl GroupState {
         if !self.access.has_room(action) {
             return Err(format!("at most {} accounts may be listed", super::MAX_SIGNERS));
         }
+        self.access.write_rules.after(action)?;
         self.directory.check_moves(action)?;
         self.directory.roster().after(action)
     }

@@ -1,7 +1,7 @@
 //! What a stored ledger tells users of the configuration. Read from flushed records alone, on any thread. A record that
 //! can't be read is told as absent: no ledger opens over one.
 
-use super::{Configuration, EpochRecord, ParametersRecord, SignerRecord};
+use super::{Configuration, EpochRecord, ParametersRecord, SignerRecord, WriteRules};
 use crate::records::Record;
 use crate::store::Store;
 use crate::value::{Entry, Value};
@@ -40,6 +40,11 @@ pub fn approvals(root: &dyn Store) -> Vec<(Change, Vec<Account>)> {
 /// Whether only allowed accounts may sign.
 pub fn is_restricted(store: &dyn Store) -> bool {
     store.entry(&Record::Restricted.key()).is_some()
+}
+
+/// The protected prefixes.
+pub fn write_rules(store: &dyn Store) -> WriteRules {
+    read(store, Record::WriteRules).unwrap_or_default()
 }
 
 /// An account's permission and quota.
@@ -85,6 +90,12 @@ pub fn epochs(root: &dyn Store, group: GroupId) -> Vec<EpochRecord> {
 pub fn epoch_of(entry: &Entry) -> Option<EpochRecord> {
     let Value::Record(bytes) = &entry.value else { return None };
     EpochRecord::decode(bytes).ok()
+}
+
+/// The protocol version in the entry of a [`Record::OwnEpoch`].
+pub fn protocol_of(entry: &Entry) -> Option<u32> {
+    let Value::Record(bytes) = &entry.value else { return None };
+    super::OwnEpoch::decode(bytes).ok().map(|epoch| epoch.terms.protocol)
 }
 
 fn read<T: Wire>(store: &dyn Store, record: Record) -> Option<T> {

@@ -114,6 +114,8 @@ impl Roster {
             Action::RestrictSigners { .. }
             | Action::AllowSigners { .. }
             | Action::SetQuota { .. }
+            | Action::AllowWriter { .. }
+            | Action::OpenPrefix { .. }
             | Action::Enrol { .. }
             | Action::Suspect { .. }
             | Action::MoveSlots { .. }

@@ -42,8 +42,9 @@ impl Size {
     /// An upper bound of the size after an op on this key, whether its transaction succeeds or fails.
     pub(super) fn after(self, op: &Op) -> Size {
         match op {
-            Op::Put { value, .. } => {
-                let bytes = ENTRY_BYTES + value.len();
+            Op::Put { value, .. } | Op::PutExpiring { value, .. } => {
+                let expiry = if matches!(op, Op::Put { .. }) { 0 } else { size_of::<u64>() };
+                let bytes = ENTRY_BYTES + value.len() + expiry;
                 Size { encoded: self.encoded.max(bytes), memory: self.memory.max(bytes) }
             }
             Op::Append { item, .. } => {
@@ -155,6 +156,12 @@ impl EntrySizes {
             }
         }
         cost.receipt += reads.min(MAX_READ_BYTES);
+        // A renewal copies its entry, as a get does.
+        for op in ops {
+            if let Op::Renew { key, .. } = op {
+                cost.loaded += key.0.len() + self.read(ledger, key).memory;
+            }
+        }
         let is_loaded = |key: &Key| earlier.is_some_and(|earlier| earlier.loaded.contains(key));
         for key in loaded_keys(&known.transaction).filter(|key| !is_loaded(key)) {
             let size = if depth == Depth::All { Some(self.read(ledger, key)) } else { self.cached(key) };
@@ -196,7 +203,7 @@ impl EntrySizes {
 /// The key whose entry an op may enlarge.
 pub(super) fn written_key(op: &Op) -> Option<&Key> {
     match op {
-        Op::Put { key, .. } | Op::Append { key, .. } => Some(key),
+        Op::Put { key, .. } | Op::PutExpiring { key, .. } | Op::Append { key, .. } => Some(key),
         _ => None,
     }
 }
@@ -207,11 +214,14 @@ pub(super) fn loaded_keys(transaction: &Transaction) -> impl Iterator<Item = &Ke
         Check::Absent { key }
         | Check::Exists { key }
         | Check::Value { key, .. }
-        | Check::Version { key, .. } => Some(key),
+        | Check::Version { key, .. }
+        | Check::AtLeast { key, .. }
+        | Check::AtMost { key, .. } => Some(key),
         Check::Balance { .. } => None,
     });
     checked.chain(transaction.ops.iter().filter_map(|op| match op {
-        Op::Delete { key } | Op::Append { key, .. } | Op::Add { key, .. } | Op::Get { key } => Some(key),
-        Op::Put { .. } | Op::Transfer { .. } | Op::Approve { .. } => None,
+        Op::Put { .. } | Op::PutExpiring { .. } => None,
+        Op::Get { key } => Some(key),
+        _ => op.written_key(),
     }))
 }

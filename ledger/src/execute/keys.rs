@@ -3,30 +3,15 @@
 use std::borrow::Cow;
 use witan_types::{Check, GroupId, Key, Op, Transaction};
 
-/// The key that a check looks at.
-pub(super) fn check_key(check: &Check) -> Cow<'_, Key> {
-    match check {
-        Check::Absent { key }
-        | Check::Exists { key }
-        | Check::Value { key, .. }
-        | Check::Version { key, .. } => Cow::Borrowed(key),
-        Check::Balance { account, .. } => Cow::Owned(Key::balance_of(account)),
-    }
-}
-
 /// Every key that a transaction reads or writes, balances included.
 pub fn keys(transaction: &Transaction) -> impl Iterator<Item = Cow<'_, Key>> {
-    let checked = transaction.checks.iter().map(check_key);
+    let checked = transaction.checks.iter().map(Check::key);
     let pays = transaction.ops.iter().any(|op| matches!(op, Op::Transfer { .. }));
     let payer = pays.then(|| Cow::Owned(Key::balance_of(&transaction.signer)));
     let used = transaction.ops.iter().filter_map(|op| match op {
-        Op::Put { key, .. }
-        | Op::Delete { key }
-        | Op::Append { key, .. }
-        | Op::Add { key, .. }
-        | Op::Get { key } => Some(Cow::Borrowed(key)),
+        Op::Get { key } => Some(Cow::Borrowed(key)),
         Op::Transfer { to, .. } => Some(Cow::Owned(Key::balance_of(to))),
-        Op::Approve { .. } => None,
+        _ => op.written_key().map(Cow::Borrowed),
     });
     checked.chain(payer).chain(used)
 }

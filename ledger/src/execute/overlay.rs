@@ -4,6 +4,7 @@ use super::StateView;
 use crate::value::{Entry, FailureReason, MAX_LIST_ITEMS, Value, Version};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Slot;
+use std::ops::RangeInclusive;
 use witan_types::transaction::MAX_VALUE_BYTES;
 use witan_types::{Key, Op, Transaction};
 
@@ -110,11 +111,12 @@ impl<'a> Overlay<'a> {
         self.cells.iter().filter(|(_, cell)| cell.dirty).map(|(key, _)| key)
     }
 
-    /// Makes the writes of an op to those keys for which `version_of` gives a version.
+    /// Makes the writes of an op to those keys for which `version_of` gives a version. TTLs count from `now_ms`.
     pub(crate) fn write(
         &mut self,
         transaction: &Transaction,
         op: &Op,
+        now_ms: u64,
         version_of: &impl Fn(&Key) -> Option<Version>,
     ) -> Result<(), FailureReason> {
         match op {
@@ -136,8 +138,20 @@ impl<'a> Overlay<'a> {
             Op::Append { key, item } => {
                 version_of(key).map_or(Ok(()), |version| self.append(key, item, version))
             }
-            Op::Add { key, delta } => {
-                version_of(key).map_or(Ok(()), |version| self.add(key, *delta, version))
+            Op::Add { key, delta } => version_of(key)
+                .map_or(Ok(()), |version| self.add(key, *delta, i128::MIN..=i128::MAX, version)),
+            Op::AddBounded { key, delta, min, max } => {
+                version_of(key).map_or(Ok(()), |version| self.add(key, *delta, *min..=*max, version))
+            }
+            Op::PutExpiring { key, value, ttl_ms } => {
+                if let Some(version) = version_of(key) {
+                    let expires_at_ms = now_ms.saturating_add(*ttl_ms);
+                    self.put(key, Value::Expiring { bytes: value.clone(), expires_at_ms }, version);
+                }
+                Ok(())
+            }
+            Op::Renew { key, ttl_ms } => {
+                version_of(key).map_or(Ok(()), |_| self.renew(key, now_ms.saturating_add(*ttl_ms)))
             }
             Op::Get { .. } => Ok(()),
             // Only the root group executes it, and not here.
@@ -181,13 +195,33 @@ impl<'a> Overlay<'a> {
         Ok(())
     }
 
-    pub(super) fn add(&mut self, key: &Key, delta: i128, version: Version) -> Result<(), FailureReason> {
-        let count = match self.entry(key).map(|entry| &entry.value) {
-            None => 0,
-            Some(Value::Counter(count)) => *count,
-            Some(_) => return Err(FailureReason::WrongType),
-        };
-        let sum = count.checked_add(delta).ok_or(FailureReason::Overflow)?;
+    fn renew(&mut self, key: &Key, expires_at_ms: u64) -> Result<(), FailureReason> {
+        let Entry { value, version } = self.copy(key).ok_or(FailureReason::KeyAbsent)?;
+        let Value::Expiring { bytes, .. } = value else { return Err(FailureReason::WrongType) };
+        self.put(key, Value::Expiring { bytes, expires_at_ms }, version);
+        Ok(())
+    }
+
+    /// The counter at a key; an absent one is 0.
+    pub(super) fn counter(&mut self, key: &Key) -> Result<i128, FailureReason> {
+        match self.entry(key).map(|entry| &entry.value) {
+            None => Ok(0),
+            Some(Value::Counter(count)) => Ok(*count),
+            Some(_) => Err(FailureReason::WrongType),
+        }
+    }
+
+    fn add(
+        &mut self,
+        key: &Key,
+        delta: i128,
+        bounds: RangeInclusive<i128>,
+        version: Version,
+    ) -> Result<(), FailureReason> {
+        let sum = self.counter(key)?.checked_add(delta).ok_or(FailureReason::Overflow)?;
+        if !bounds.contains(&sum) {
+            return Err(FailureReason::OutOfBounds);
+        }
         self.put(key, Value::Counter(sum), version);
         Ok(())
     }

@@ -7,8 +7,9 @@ mod tests;
 use super::overlay::Overlay;
 use super::{Execution, Executor, MAX_READ_BYTES, Part, StateView, Stop, Stopped, bytes_of, keys};
 use crate::error::LedgerError;
+use crate::expiry;
 use crate::group_state::GroupState;
-use crate::locks::{BEFORE_CLAIMS, Holder, Outcome, Request};
+use crate::locks::{BEFORE_CLAIMS, Holder, Mode, Outcome, Request};
 use crate::records::Record;
 use crate::store::Store;
 use crate::two_phase::{CoordinatorRecord, ParticipantRecord, ParticipantStage, Place, Prepare, Refusal};
@@ -37,6 +38,8 @@ pub enum PartOutcome {
     Expired,
     /// It expires later than any transaction may; the latest possible expiry, Unix milliseconds.
     ExpiryTooFar(u64),
+    /// It would fail at the check with this index, which is one of several.
+    CheckFailed(u8),
 }
 
 /// A part of a transaction that was tried.
@@ -142,6 +145,7 @@ impl Executor<'_> {
                 TransactionOutcome::Failed { reason }
                 | TransactionOutcome::Aborted { reason: AbortReason::Failed(reason) },
             ) => PartOutcome::Failed(reason),
+            Some(TransactionOutcome::CheckFailed { check, .. }) => PartOutcome::CheckFailed(check),
             // It was locked and tried, and the others are asked: what follows is what a commit does.
             Some(TransactionOutcome::Aborted { .. }) | None => self.commit_tried(&signed.transaction),
         }
@@ -158,6 +162,7 @@ impl Executor<'_> {
         match self.prepare(source, id, &prepare) {
             Ok(_) => self.commit_tried(&signed.transaction),
             Err(Refusal::Failed(reason)) => PartOutcome::Failed(reason),
+            Err(Refusal::CheckFailed(check)) => PartOutcome::CheckFailed(check),
             Err(Refusal::Conflict) => {
                 let key = keys(&signed.transaction).find(|key| self.state.owns(key));
                 PartOutcome::Deferred(key.map_or(Stopped::Room, |key| Stopped::Lock(key.into_owned())))
@@ -190,13 +195,16 @@ fn restore(
     store.visit_reserved(&Key(vec![0]), &mut |key, entry| {
         match Record::of(&key) {
             // The last of all: what was said, which nothing here asks for.
-            Some(Record::Sent(..)) => return ControlFlow::Break(()),
+            Some(Record::Sent(..) | Record::Expiry(_)) => return ControlFlow::Break(()),
             Some(record) if !concerns(record, &entry, id, &wanted) => {}
             _ => result = state.restore(&key, &entry),
         }
         if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     });
     result?;
+    for key in wanted.iter().map(|key| expiry::record_of(key).key()) {
+        store.entry(&key).map_or(Ok(()), |entry| state.restore(&key, &entry))?;
+    }
     state.restored();
     Ok(state)
 }
@@ -232,6 +240,10 @@ fn blockers(
     };
     let holder = Holder { id, attempt: 0 };
     let blocked = |(key, mode)| {
+        // An expired key shares no lock.
+        let is_overdue =
+            state.locks.is_locked(&key) && store.entry(&key).is_some_and(|it| it.has_expired(now_ms));
+        let mode = if is_overdue { Mode::Write } else { mode };
         let modes = BTreeMap::from([(key, mode)]);
         let request = Request { holder, since_ms, expires_at_ms: transaction.expires_at_ms, modes };
         match state.locks.judge(&request, &|key| store.entry(key).map(|entry| entry.value)) {
@@ -255,6 +267,9 @@ pub fn put_together(
     let own = match parts.remove(&coordinator) {
         Some(PartOutcome::Applied { reads, .. }) => reads,
         Some(PartOutcome::Failed(reason)) => return Simulated::Ends(TransactionOutcome::Failed { reason }),
+        Some(PartOutcome::CheckFailed(check)) => {
+            return Simulated::Ends(TransactionOutcome::CheckFailed { check, aborted: false });
+        }
         Some(PartOutcome::Deferred(stopped)) => return Simulated::Waits(coordinator, stopped),
         Some(PartOutcome::Repeated) => return Simulated::Repeated,
         Some(PartOutcome::Expired) => return Simulated::Expired,
@@ -263,12 +278,15 @@ pub fn put_together(
     };
     let abort = |reason| Simulated::Ends(TransactionOutcome::Aborted { reason: AbortReason::Failed(reason) });
     let failed = |part: &PartOutcome| match part {
-        PartOutcome::Failed(reason) => Some(*reason),
+        PartOutcome::Failed(reason) => Some(abort(*reason)),
+        &PartOutcome::CheckFailed(check) => {
+            Some(Simulated::Ends(TransactionOutcome::CheckFailed { check, aborted: true }))
+        }
         _ => None,
     };
     // Whoever only waits is asked again, until the one that fails has said so.
-    if let Some(reason) = parts.values().find_map(failed) {
-        return abort(reason);
+    if let Some(aborted) = parts.values().find_map(failed) {
+        return aborted;
     }
     let (mut reads, is_alone) = (BTreeMap::from([(coordinator, own)]), parts.is_empty());
     for (group, part) in parts {

@@ -267,7 +267,9 @@ fn complete(
     let mut overlay = Overlay::new(&before);
     for transaction in transactions {
         let version_of = |written: &Key| (*written == key).then(Version::default);
-        let applied = transaction.ops.iter().try_for_each(|op| overlay.write(transaction, op, &version_of));
+        // A TTL starts in a later block, so it has not ended in this cut.
+        let applied =
+            transaction.ops.iter().try_for_each(|op| overlay.write(transaction, op, u64::MAX, &version_of));
         applied.map_err(|_| CutError::Part(key.clone()))?;
     }
     Ok(match overlay.into_changes().pop() {

@@ -39,14 +39,19 @@ impl<S: Store> Ledger<S> {
         Some(Envelope { seal: seal.clone(), contents, proof })
     }
 
-    /// The block time from which something is due for a transaction that this group coordinates, or for a slot move;
-    /// Unix milliseconds.
+    /// The block time from which something is due for a transaction that this group coordinates, a slot move or an
+    /// expiring key; Unix milliseconds.
     pub fn next_due_ms(&self) -> Option<u64> {
         let state = &self.state;
-        [state.coordinator.next_due_ms(), state.moves.next_due_ms(), state.directory.next_invitation_ms()]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            state.coordinator.next_due_ms(),
+            state.moves.next_due_ms(),
+            state.directory.next_invitation_ms(),
+            state.next_expiry_ms(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// Whether any cross-shard transaction is pending here.

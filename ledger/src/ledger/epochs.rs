@@ -76,7 +76,7 @@ impl<S: Store> Ledger<S> {
             return Err(FailureReason::NotPermitted);
         }
         if !access.is_restricted && access.signers.is_empty() {
-            return Ok(());
+            return access.check_writes(transaction);
         }
         if self.state.me != GroupId::ROOT {
             return access.check(transaction, now_ms, pending());
@@ -93,6 +93,6 @@ impl<S: Store> Ledger<S> {
     /// The protocol version that a transaction needs, if the epoch runs an older one. An upgrade needs none, but
     /// releases from before it cannot decode it.
     pub fn lacks_protocol(&self, transaction: &Transaction) -> Option<u32> {
-        transaction.action().map(Action::protocol).filter(|needed| self.state.epoch.terms.protocol < *needed)
+        Some(transaction.protocol()).filter(|needed| self.state.epoch.terms.protocol < *needed)
     }
 }

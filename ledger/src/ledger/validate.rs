@@ -83,9 +83,7 @@ impl<S: Store> Ledger<S> {
             && envelopes_fit(header.group, payload)
             && transactions_bytes(payload).saturating_add(envelopes_bytes(payload)) <= MAX_TRANSACTIONS_BYTES
             && named_fit(header.time_ms..=latest_expiry, payload)
-            && (header.group != GroupId::ROOT
-                || header.epoch > self.state.epoch.terms.epoch()
-                || self.has_protocol(payload))
+            && (header.epoch > self.state.epoch.terms.epoch() || self.has_protocol(payload))
             && payload
                 .transactions()
                 .all(|known| known.transaction.expires_at_ms <= latest_expiry && is_first(known.id()))

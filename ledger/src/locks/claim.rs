@@ -44,7 +44,7 @@ pub(crate) struct ClaimRecord {
 }
 
 impl Wire for ClaimRecord {
-    const MAX_BYTES: usize = 32 + MAX_KEYS * (4 + MAX_KEY_BYTES + 18);
+    const MAX_BYTES: usize = 32 + MAX_KEYS * (4 + MAX_KEY_BYTES + 50);
 }
 
 /// All claims, the oldest first.

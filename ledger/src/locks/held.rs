@@ -1,8 +1,9 @@
 //! The locks that are held on one key.
 
-use super::mode::Mode;
+use super::bounds::HeldBounds;
+use super::mode::{Delta, Mode};
 use super::request::Holder;
-use super::reservation::Reservations;
+use super::reservation::{Fit, Reservations, Room};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeMap;
 
@@ -19,6 +20,7 @@ pub(super) struct Lock {
 pub(super) struct KeyLocks {
     held: BTreeMap<Holder, Lock>,
     reserved: Reservations,
+    bounds: HeldBounds,
 }
 
 impl KeyLocks {
@@ -30,13 +32,10 @@ impl KeyLocks {
 
     /// Whether the lock is held now; nothing changes otherwise.
     pub(super) fn hold(&mut self, holder: Holder, lock: Lock) -> bool {
-        let reserved = match lock.mode {
-            Mode::Add(delta) => self.reserved.with(delta),
-            Mode::Read | Mode::Write => Some(self.reserved),
-        };
-        match reserved {
+        match self.reserved.with(lock.mode.delta().unwrap_or(Delta::ZERO)) {
             Some(reserved) if self.excludes(lock.mode).is_none() => {
                 self.reserved = reserved;
+                self.bounds.insert(holder, lock.mode);
                 self.held.insert(holder, lock);
                 true
             }
@@ -45,8 +44,9 @@ impl KeyLocks {
     }
 
     pub(super) fn release(&mut self, holder: &Holder) {
-        if let Some(Lock { mode: Mode::Add(delta), .. }) = self.held.remove(holder) {
-            self.reserved = self.reserved.without(delta);
+        if let Some(Lock { mode, .. }) = self.held.remove(holder) {
+            self.reserved = self.reserved.without(mode.delta().unwrap_or(Delta::ZERO));
+            self.bounds.remove(*holder, mode);
         }
     }
 
@@ -57,6 +57,14 @@ impl KeyLocks {
 
     pub(super) fn is_empty(&self) -> bool {
         self.held.is_empty()
+    }
+
+    /// Whether an add stays within the value's range and within all bounds, beside the held adds.
+    pub(super) fn fit(&self, room: Room, mode: Mode) -> Fit {
+        match self.reserved.fit(room, mode.delta().unwrap_or(Delta::ZERO)) {
+            Fit::Always => self.bounds.fit(self.reserved, room, mode),
+            other => other,
+        }
     }
 
     /// What its adds reserve.

@@ -55,12 +55,29 @@ pub enum Mode {
     /// Changes a counter or balance without looking at it, in one direction: with steps in both, the way to the sum could
     /// leave the range although the sum does not, so such a transaction writes.
     Add(Delta),
+    /// A single add whose result must stay within bounds.
+    BoundedAdd {
+        /// The change.
+        delta: Delta,
+        /// The lowest permitted result.
+        min: i128,
+        /// The highest permitted result.
+        max: i128,
+    },
 }
 
 impl Mode {
+    /// The change, if this is an add.
+    pub fn delta(self) -> Option<Delta> {
+        match self {
+            Mode::Add(delta) | Mode::BoundedAdd { delta, .. } => Some(delta),
+            Mode::Read | Mode::Write => None,
+        }
+    }
+
     /// Whether two transactions may hold these modes on one key. Of two adds, reservations have the last word.
     pub fn is_compatible(self, other: Mode) -> bool {
-        matches!((self, other), (Mode::Read, Mode::Read) | (Mode::Add(_), Mode::Add(_)))
+        (self, other) == (Mode::Read, Mode::Read) || (self.delta().is_some() && other.delta().is_some())
     }
 }
 
@@ -80,6 +97,8 @@ struct Uses {
     falls: bool,
     /// The sum of its adds; `None` once it overflowed.
     sum: Option<Delta>,
+    /// The mode of its bounded add, which holds only if that is its sole use of the key.
+    bounded: Option<Mode>,
 }
 
 impl Uses {
@@ -96,6 +115,8 @@ impl Uses {
     fn mode(&self) -> Option<Mode> {
         match (self.rises, self.falls) {
             _ if self.writes => Some(Mode::Write),
+            (false, false) if !self.reads && self.bounded.is_some() => self.bounded,
+            _ if self.bounded.is_some() => Some(Mode::Write),
             (false, false) => Some(Mode::Read),
             (true, true) => Some(Mode::Write),
             _ if self.reads => Some(Mode::Write),
@@ -109,29 +130,37 @@ struct Collector(BTreeMap<Key, Uses>);
 
 impl Collector {
     fn of(&mut self, key: Key) -> &mut Uses {
-        let unused =
-            || Uses { reads: false, writes: false, rises: false, falls: false, sum: Some(Delta::ZERO) };
+        let unused = || Uses {
+            reads: false,
+            writes: false,
+            rises: false,
+            falls: false,
+            sum: Some(Delta::ZERO),
+            bounded: None,
+        };
         self.0.entry(key).or_insert_with(unused)
     }
 
     fn check(&mut self, check: &Check) {
-        let key = match check {
-            Check::Absent { key }
-            | Check::Exists { key }
-            | Check::Value { key, .. }
-            | Check::Version { key, .. } => key.clone(),
-            Check::Balance { account, .. } => Key::balance_of(account),
-        };
-        self.of(key).reads = true;
+        self.of(check.key().into_owned()).reads = true;
     }
 
     fn op(&mut self, transaction: &Transaction, op: &Op) {
         match op {
             Op::Get { key } => self.of(key.clone()).reads = true,
-            Op::Put { key, .. } | Op::Delete { key } | Op::Append { key, .. } => {
+            Op::Put { key, .. }
+            | Op::Delete { key }
+            | Op::Append { key, .. }
+            | Op::PutExpiring { key, .. }
+            | Op::Renew { key, .. } => {
                 self.of(key.clone()).writes = true;
             }
             Op::Add { key, delta } => self.of(key.clone()).add(Delta::from(*delta)),
+            &Op::AddBounded { ref key, delta, min, max } => {
+                let uses = self.of(key.clone());
+                uses.writes |=
+                    uses.bounded.replace(Mode::BoundedAdd { delta: delta.into(), min, max }).is_some();
+            }
             Op::Transfer { to, amount } => {
                 self.of(Key::balance_of(&transaction.signer)).add(Delta::down(*amount));
                 self.of(Key::balance_of(to)).add(Delta::Up(*amount));

@@ -81,6 +81,11 @@ impl Reservations {
         }
     }
 
+    /// The lowest and the highest value that these can produce, measured like [`Room::below`].
+    pub(super) fn extremes(self, room: Room) -> [u128; 2] {
+        [room.below.saturating_sub(self.down), room.below.saturating_add(self.up)]
+    }
+
     /// These with `delta` reserved too; `None` if a sum overflows, which no delta that fits brings about.
     pub(super) fn with(self, delta: Delta) -> Option<Reservations> {
         match delta {

@@ -10,13 +10,14 @@ use witan_types::{GroupId, Hash, Key};
 /// The maximum number of inherited IDs. A source that would exceed it has its move discarded.
 const MAX_INHERITED: usize = 1 << 22;
 
-/// Whether transactions at the source can have produced this entry.
-fn is_valid(plan: &Move, (key, entry): &(Key, Option<Entry>)) -> bool {
+/// Whether transactions at the source can have produced this entry, and this shard's protocol version can hold it.
+fn is_valid(plan: &Move, (key, entry): &(Key, Option<Entry>), has_leases: bool) -> bool {
     let is_valid_entry = |entry: &Entry| {
         entry.version < Version::new(plan.id, 0, 0)
             && match entry.value {
                 Value::List(_) => entry.value.size() <= MAX_VALUE_BYTES,
                 Value::Bytes(_) | Value::Counter(_) | Value::Balance(_) => true,
+                Value::Expiring { .. } => has_leases,
                 Value::Record(_) => false,
             }
     };
@@ -44,7 +45,7 @@ impl Executor<'_> {
     pub(super) fn on_chunk(&mut self, from: GroupId, id: u32, Chunk { entries, mut ended }: Chunk) {
         let Some(plan) = self.staging(from, id) else { return };
         let has_room = self.state.moves.inherited().len() + ended.len() <= MAX_INHERITED;
-        if !has_room || !entries.iter().all(|change| is_valid(&plan, change)) {
+        if !has_room || !entries.iter().all(|change| is_valid(&plan, change, self.has_leases())) {
             return self.start_deleting(plan);
         }
         entries.into_iter().for_each(|(key, entry)| self.overlay.install(&key, entry));

@@ -126,6 +126,9 @@ impl GroupState {
         {
             self.channels.send(group, message.encode(), false);
         }
+        if !self.access.write_rules.0.is_empty() {
+            self.send_shard_message(group, ShardMessage::WriteRules(self.access.write_rules.clone()));
+        }
         self.on_more_signers(group, Some(Account(PublicKey([0; 32]))));
     }
 

@@ -61,7 +61,8 @@ impl Executor<'_> {
             Err(NotLocked::Conflict(key)) => self.defer(id, Stopped::Lock(key)),
             Err(NotLocked::Full) => self.defer(id, Stopped::Room),
             Err(NotLocked::Failed(reason)) => {
-                self.receipt(&signed.transaction, id, TransactionOutcome::Failed { reason }, Vec::new());
+                let outcome = self.failure(&signed.transaction, reason);
+                self.receipt(&signed.transaction, id, outcome, Vec::new());
             }
         }
     }
@@ -129,6 +130,9 @@ impl Executor<'_> {
             (Some(record), Answer::No { refusal: why @ (Refusal::Conflict | Refusal::Full) }) => {
                 let refused = Some(Refused { by: source, why });
                 self.retry_later(id, record, AbortReason::Conflict, refused);
+            }
+            (Some(_), Answer::No { refusal: Refusal::CheckFailed(check) }) => {
+                self.give_up(&id, TransactionOutcome::CheckFailed { check, aborted: true });
             }
             (Some(_), Answer::No { refusal: Refusal::Failed(reason) }) => {
                 self.give_up(&id, TransactionOutcome::Aborted { reason: AbortReason::Failed(reason) });
@@ -305,7 +309,10 @@ impl Executor<'_> {
             Err(NotLocked::Conflict(_) | NotLocked::Full) => {
                 self.retry_later(id, record, AbortReason::Conflict, None)
             }
-            Err(NotLocked::Failed(reason)) => self.give_up(&id, TransactionOutcome::Failed { reason }),
+            Err(NotLocked::Failed(reason)) => {
+                let outcome = self.failure(&signed.transaction, reason);
+                self.give_up(&id, outcome);
+            }
         }
     }
 

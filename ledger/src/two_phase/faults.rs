@@ -43,6 +43,8 @@ pub enum PlantedFault {
     CancelAfterFreeze,
     /// A move's source marks the slots that it deletes as serving.
     OldOwnerProvesAbsence,
+    /// A key expires while a prepared transaction has locked it.
+    LockedKeyExpires,
 }
 
 /// The mistake planted, if any. Without the feature `planted-faults` there is no room for one.

@@ -6,6 +6,7 @@ use crate::moves::MoveMessage;
 use crate::shards::ShardMessage;
 use crate::value::{FailureReason, Read};
 use borsh::{BorshDeserialize, BorshSerialize};
+use witan_types::action::{FIRST_PROTOCOL, LEASES_PROTOCOL, MOVES_PROTOCOL};
 use witan_types::codec::bounded;
 use witan_types::envelope::MAX_MESSAGE_BYTES;
 use witan_types::transaction::MAX_OPS;
@@ -50,7 +51,7 @@ pub enum Message {
         /// The height and ID of the previous block.
         base: (Height, BlockId),
     },
-    /// From the root group: a change to the allowed signers or their quotas.
+    /// From the root group: a change to the allowed signers, their quotas or the write permissions.
     Access(Action),
     /// Like [`Message::Prepare`], for an attempt that does not follow the slot map of genesis.
     RoutedPrepare {
@@ -70,9 +71,27 @@ pub enum Message {
 }
 
 impl Message {
-    /// Whether protocol versions without slot moves ignore it.
-    pub(crate) fn needs_moves(&self) -> bool {
-        matches!(self, Message::RoutedPrepare { .. } | Message::Move(_) | Message::Shard(_))
+    /// The protocol version below which a group ignores it, as older releases do. Changes of permissions need none: they
+    /// may arrive in the last block of an epoch, and must not be lost.
+    pub(crate) fn protocol(&self) -> u32 {
+        let expires = |read: &Read| read.entry.as_ref().is_some_and(|entry| entry.expires_at_ms().is_some());
+        match self {
+            Message::Prepare { transaction, .. } | Message::RoutedPrepare { transaction, .. }
+                if transaction.transaction.protocol() >= LEASES_PROTOCOL =>
+            {
+                LEASES_PROTOCOL
+            }
+            Message::Vote { answer: Answer::Yes { reads }, .. } if reads.iter().any(expires) => {
+                LEASES_PROTOCOL
+            }
+            Message::Vote { answer: Answer::No { refusal }, .. } => match refusal {
+                Refusal::CheckFailed(_)
+                | Refusal::Failed(FailureReason::OutOfBounds | FailureReason::KeyAbsent) => LEASES_PROTOCOL,
+                _ => FIRST_PROTOCOL,
+            },
+            Message::RoutedPrepare { .. } | Message::Move(_) | Message::Shard(_) => MOVES_PROTOCOL,
+            _ => FIRST_PROTOCOL,
+        }
     }
 }
 
@@ -105,6 +124,8 @@ pub enum Refusal {
     Failed(FailureReason),
     /// There is no room for it now, or it is asked at a wrong time: a later attempt may go through.
     Full,
+    /// The check with this index fails, and the transaction has several.
+    CheckFailed(u8),
 }
 
 /// How the coordinator ends an attempt.

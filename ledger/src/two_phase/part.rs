@@ -3,7 +3,7 @@
 
 use super::{Modes, PlantedFault};
 use crate::execute::{Executor, MAX_READ_BYTES, Part, Stop};
-use crate::locks::{Holder, Mode, Outcome, Request};
+use crate::locks::{Holder, Outcome, Request};
 use crate::value::{Entry, FailureReason, Read, Value};
 use std::collections::BTreeMap;
 use witan_types::{Key, Transaction, TxId};
@@ -27,6 +27,8 @@ impl Executor<'_> {
         holder: Holder,
         since_ms: u64,
     ) -> Result<Vec<Read>, NotLocked> {
+        self.state.access.check_writes(transaction).map_err(NotLocked::Failed)?;
+        self.evict_expired(transaction).map_err(NotLocked::Conflict)?;
         let overflow = || NotLocked::Failed(FailureReason::Overflow);
         let modes = self.state.modes_here(transaction).ok_or_else(overflow)?;
         let committed = self.committed(&modes);
@@ -60,9 +62,11 @@ impl Executor<'_> {
     pub(crate) fn committed(&mut self, modes: &Modes) -> BTreeMap<Key, Option<Value>> {
         let number = |entry: &Entry| match entry.value {
             Value::Counter(_) | Value::Balance(_) => entry.value.clone(),
-            Value::Bytes(_) | Value::List(_) | Value::Record(_) => Value::Bytes(Vec::new()),
+            Value::Bytes(_) | Value::List(_) | Value::Record(_) | Value::Expiring { .. } => {
+                Value::Bytes(Vec::new())
+            }
         };
-        let added = modes.iter().filter(|(_, mode)| matches!(mode, Mode::Add(_)));
+        let added = modes.iter().filter(|(_, mode)| mode.delta().is_some());
         added.map(|(key, _)| (key.clone(), self.overlay.entry(key).map(number))).collect()
     }
 

@@ -111,7 +111,10 @@ impl Executor<'_> {
             Ok(reads) => reads,
             Err(NotLocked::Conflict(_)) => return Err(Refusal::Conflict),
             Err(NotLocked::Full) => return Err(Refusal::Full),
-            Err(NotLocked::Failed(reason)) => return Err(Refusal::Failed(reason)),
+            Err(NotLocked::Failed(reason)) => {
+                let check = self.failure(&signed.transaction, reason).failed_check();
+                return Err(check.map_or(Refusal::Failed(reason), Refusal::CheckFailed));
+            }
         };
         let answer = Answer::Yes { reads };
         let bytes = Message::Vote { id, attempt: *attempt, answer: answer.clone() }.encode().len();

@@ -389,7 +389,25 @@ impl Backend for NodeBackend {
         limit: usize,
         at: At,
     ) -> Result<(ScanSlice, Option<u64>), RpcError> {
-        across_moves(|| self.expensive.run(|| self.read_scan((from.clone(), map), &range, limit, at))).await
+        across_moves(|| {
+            self.expensive.run(|| self.read_scan((from.clone(), map), (&range, Order::Asc), limit, at))
+        })
+        .await
+    }
+
+    async fn scan_back(
+        &self,
+        from: (Option<ScanNext>, Option<u64>),
+        range: ScanRange,
+        limit: usize,
+        at: At,
+    ) -> Result<(ScanSlice, Option<u64>), RpcError> {
+        across_moves(|| self.expensive.run(|| self.read_scan(from.clone(), (&range, Order::Desc), limit, at)))
+            .await
+    }
+
+    async fn write_rules(&self) -> Result<witan_rpc::WriteRuleList, RpcError> {
+        self.unless_installing(self.expensive.run(|| self.read_write_rules()).await)
     }
 
     async fn moves(&self) -> Result<MoveList, RpcError> {

@@ -2,8 +2,12 @@
 
 use super::{Answer, Client};
 use crate::encoding::write_hex;
-use crate::methods::{GetEpochLinks, GetLoad, GetMembership, ListMoves, ListSigners, MAX_PAGE, Recover};
-use crate::view::{EpochLinks, MembershipView, MoveList, RecoveryAccepted, SignerPage, SlotLoad};
+use crate::methods::{
+    GetEpochLinks, GetLoad, GetMembership, ListMoves, ListSigners, ListWriteRules, MAX_PAGE, Recover,
+};
+use crate::view::{
+    EpochLinks, MembershipView, MoveList, RecoveryAccepted, SignerPage, SlotLoad, WriteRuleList,
+};
 use witan_types::{Epoch, GroupId};
 
 #[expect(clippy::missing_errors_doc, reason = "every call fails like `Client::call`")]
@@ -21,6 +25,11 @@ impl Client {
     /// `chain_listSigners`, with the largest page.
     pub async fn signers(&self, cursor: Option<String>) -> Answer<SignerPage> {
         self.call(&ListSigners { limit: Some(MAX_PAGE), cursor }).await
+    }
+
+    /// `chain_listWriteRules`.
+    pub async fn write_rules(&self) -> Answer<WriteRuleList> {
+        self.call(&ListWriteRules { encoding: None }).await
     }
 
     /// `shard_listMoves`.

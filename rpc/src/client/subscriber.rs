@@ -7,7 +7,9 @@ use crate::method::Method;
 use crate::methods::{GetBlock, GetNodeStatus};
 use crate::parameter::{At, IdText, Since, TransactionDetail};
 use crate::subscription::Subscription;
-use crate::subscriptions::{SubscribeBlocks, SubscribeConsensus, SubscribeState, SubscribeTransactions};
+use crate::subscriptions::{
+    SubscribeBlocks, SubscribeChanges, SubscribeConsensus, SubscribeState, SubscribeTransactions,
+};
 use crate::view::{BlockNews, ConsensusNews, Last, Notification, Position, StateNews, Told, TransactionNews};
 use jsonrpsee::core::client::{
     ClientT as _, Subscription as Stream, SubscriptionClientT as _, SubscriptionCloseReason,
@@ -74,6 +76,16 @@ impl Follow for SubscribeState {
     fn position(news: &StateNews) -> Option<Position> {
         let StateNews::Change(change) = news;
         Some(change.next)
+    }
+}
+
+impl Follow for SubscribeChanges {
+    fn chains(&mut self) -> Option<(Option<GroupId>, &mut Option<Since>)> {
+        Some((self.group, &mut self.since))
+    }
+
+    fn position(news: &StateNews) -> Option<Position> {
+        SubscribeState::position(news)
     }
 }
 

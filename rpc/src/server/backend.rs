@@ -171,6 +171,22 @@ pub trait Backend: Followed {
         Err(RpcError::Unsupported { what: "signer lists".into() })
     }
 
+    /// The protected key prefixes.
+    async fn write_rules(&self) -> Result<crate::view::WriteRuleList, RpcError> {
+        Err(RpcError::Unsupported { what: "write permissions".into() })
+    }
+
+    /// Like [`Backend::scan_by_map`], with the keys of each shard in descending order.
+    async fn scan_back(
+        &self,
+        _from: (Option<ScanNext>, Option<u64>),
+        _range: ScanRange,
+        _limit: usize,
+        _at: At,
+    ) -> Result<(ScanSlice, Option<u64>), RpcError> {
+        Err(RpcError::Unsupported { what: "reverse scans".into() })
+    }
+
     /// The unfinished slot moves and the latest finished ones.
     async fn moves(&self) -> Result<crate::view::MoveList, RpcError> {
         Err(RpcError::Unsupported { what: "slot moves".into() })

@@ -71,6 +71,25 @@ pub trait Followed: Send + Sync + 'static {
         skip: u32,
     ) -> Result<NewsSlice<ScanItem>, RpcError>;
 
+    /// Like [`Followed::changed`], with expiries, and with the previous values if `with_previous`.
+    ///
+    /// # Errors
+    /// As [`Followed::changed`], or if the state before the block is pruned.
+    fn changed_keys(
+        &self,
+        prefix: &[u8],
+        from: crate::view::Position,
+        with_previous: bool,
+    ) -> Result<NewsSlice<ChangedKey>, RpcError> {
+        if with_previous {
+            return Err(RpcError::Unsupported { what: "previous values".into() });
+        }
+        let NewsSlice { items, more, at } = self.changed(prefix, from.group, from.height, from.index)?;
+        let items =
+            items.into_iter().map(|item| ChangedKey { item, previous: None, has_expired: false }).collect();
+        Ok(NewsSlice { items, more, at })
+    }
+
     /// Whether a group was added after genesis.
     fn is_added(&self, _group: GroupId) -> bool {
         false
@@ -80,4 +99,15 @@ pub trait Followed: Send + Sync + 'static {
     fn precursors(&self, _group: GroupId, _height: Height) -> Vec<(GroupId, Height)> {
         Vec::new()
     }
+}
+
+/// A key that a block changed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ChangedKey {
+    /// The key as the block left it.
+    pub item: ScanItem,
+    /// The key before the block, if requested.
+    pub previous: Option<ScanItem>,
+    /// Whether the block removed it because its TTL had ended.
+    pub has_expired: bool,
 }

@@ -18,6 +18,8 @@ pub(super) type Result<T> = std::result::Result<T, TransactionJsonError>;
 const UNSIGNED: [&str; 7] = ["chain", "signer", "salt", "expiresAtMs", "checks", "ops", "encoding"];
 /// What an amount looks like.
 const AMOUNT: &str = "an amount, below 2^128, as a decimal string";
+const COUNT: &str = "a whole number from -2^127 to 2^127 - 1 as a decimal string";
+const TTL: &str = "a whole number of milliseconds";
 
 /// Reads the JSON form of a signed transaction. `path` is the parameter's name, for errors. Its own `encoding` counts more than
 /// the one given here, and a `txId` beside it, as blocks show one, must be its own.
@@ -66,7 +68,7 @@ fn read_transaction(object: &Object<'_>) -> Result<Transaction> {
 }
 
 fn read_check(object: &Object<'_>) -> Result<Check> {
-    let kinds = "\"absent\", \"exists\", \"value\", \"version\" or \"balance\"";
+    let kinds = "\"absent\", \"exists\", \"value\", \"version\", \"balance\", \"atLeast\" or \"atMost\"";
     match object.text("check", kinds)? {
         "absent" => object.only(&["check", "key"]).and_then(|()| Ok(Check::Absent { key: object.key()? })),
         "exists" => object.only(&["check", "key"]).and_then(|()| Ok(Check::Exists { key: object.key()? })),
@@ -84,16 +86,29 @@ fn read_check(object: &Object<'_>) -> Result<Check> {
             let account = object.parsed("account", "an account, witan1...")?;
             Ok(Check::Balance { account, at_least: object.number("atLeast", AMOUNT)? })
         }
+        kind @ ("atLeast" | "atMost") => {
+            object.only(&["check", "key", "bound"])?;
+            let (key, bound) = (object.key()?, object.number("bound", COUNT)?);
+            Ok(if kind == "atLeast" { Check::AtLeast { key, bound } } else { Check::AtMost { key, bound } })
+        }
         _ => Err(object.wrong("check", kinds)),
     }
 }
 
 fn read_op(object: &Object<'_>) -> Result<Op> {
-    let kinds = "\"put\", \"delete\", \"append\", \"add\", \"transfer\", \"get\" or \"approve\"";
+    let kinds = "\"put\", \"delete\", \"append\", \"add\", \"transfer\", \"get\", \"renew\" or \"approve\"";
     match object.text("op", kinds)? {
         "put" => {
-            object.only(&["op", "key", "value"])?;
-            Ok(Op::Put { key: object.key()?, value: object.bytes("value")? })
+            object.only(&["op", "key", "value", "ttlMs"])?;
+            let (key, value) = (object.key()?, object.bytes("value")?);
+            Ok(match object.optional_number("ttlMs", TTL)? {
+                Some(ttl_ms) => Op::PutExpiring { key, value, ttl_ms },
+                None => Op::Put { key, value },
+            })
+        }
+        "renew" => {
+            object.only(&["op", "key", "ttlMs"])?;
+            Ok(Op::Renew { key: object.key()?, ttl_ms: object.number("ttlMs", TTL)? })
         }
         "append" => {
             object.only(&["op", "key", "value"])?;
@@ -102,12 +117,14 @@ fn read_op(object: &Object<'_>) -> Result<Op> {
         "delete" => object.only(&["op", "key"]).and_then(|()| Ok(Op::Delete { key: object.key()? })),
         "get" => object.only(&["op", "key"]).and_then(|()| Ok(Op::Get { key: object.key()? })),
         "add" => {
-            object.only(&["op", "key", "delta"])?;
-            Ok(Op::Add {
-                key: object.key()?,
-                delta: object
-                    .number("delta", "a whole number from -2^127 to 2^127 - 1 as a decimal string")?,
-            })
+            object.only(&["op", "key", "delta", "min", "max"])?;
+            let (key, delta) = (object.key()?, object.number("delta", COUNT)?);
+            Ok(Op::add_within(
+                key,
+                delta,
+                object.optional_number("min", COUNT)?,
+                object.optional_number("max", COUNT)?,
+            ))
         }
         "transfer" => {
             object.only(&["op", "to", "amount"])?;
@@ -178,6 +195,10 @@ impl<'a> Object<'a> {
         // `parse` takes a leading plus; the format has one way to write a number.
         let plain = !digits.starts_with('+');
         digits.parse().ok().filter(|_| plain).ok_or_else(|| self.wrong(field, expected))
+    }
+
+    fn optional_number<T: FromStr>(&self, field: &str, expected: &str) -> Result<Option<T>> {
+        self.has(field).then(|| self.number(field, expected)).transpose()
     }
 
     fn milliseconds(&self, field: &str) -> Result<u64> {

@@ -3,7 +3,8 @@
 
 use crate::encoding::{Blob, Encoding};
 use crate::view::ChangeView;
-use schemars::JsonSchema;
+use schemars::{JsonSchema, Schema};
+use serde_json::Value;
 use witan_types::schema::{Decimal, Hex, SignedDecimal};
 use witan_types::{Account, ChainId, TxId};
 
@@ -87,11 +88,28 @@ pub enum TransactionCheck {
         /// The amount, below 2^128.
         at_least: Decimal,
     },
+    /// The key holds a counter of at least this value. An absent key counts as 0.
+    #[serde(rename = "atLeast")]
+    AtLeast {
+        /// The key.
+        key: Blob,
+        /// The bound, inclusive.
+        bound: SignedDecimal,
+    },
+    /// The key holds a counter of at most this value. An absent key counts as 0.
+    #[serde(rename = "atMost")]
+    AtMost {
+        /// The key.
+        key: Blob,
+        /// The bound, inclusive.
+        bound: SignedDecimal,
+    },
 }
 
 /// An operation of a transaction.
 #[derive(Debug, JsonSchema)]
 #[serde(tag = "op", rename_all = "lowercase")]
+#[schemars(transform = merge_same_op)]
 pub enum TransactionOp {
     /// Writes a value.
     Put {
@@ -136,4 +154,52 @@ pub enum TransactionOp {
         /// The complete change.
         change: ChangeView,
     },
+    /// Writes a value that expires.
+    #[serde(rename = "put")]
+    PutExpiring {
+        /// The key.
+        key: Blob,
+        /// The value.
+        value: Blob,
+        /// The lifetime in milliseconds of block time, at most 3,650 days.
+        #[serde(rename = "ttlMs")]
+        ttl_ms: u64,
+    },
+    /// Gives an expiring key a new lifetime, and keeps its value and version.
+    Renew {
+        /// The key.
+        key: Blob,
+        /// The lifetime in milliseconds of block time, at most 3,650 days.
+        #[serde(rename = "ttlMs")]
+        ttl_ms: u64,
+    },
+    /// Adds to a counter, and fails with `OUT_OF_BOUNDS` unless the result is within the bounds.
+    #[serde(rename = "add")]
+    AddBounded {
+        /// The key.
+        key: Blob,
+        /// The amount to add.
+        delta: SignedDecimal,
+        /// The lowest permitted result; beyond it the transaction fails with `OUT_OF_BOUNDS`.
+        min: SignedDecimal,
+        /// The highest permitted result; beyond it the transaction fails with `OUT_OF_BOUNDS`.
+        max: SignedDecimal,
+    },
+}
+
+/// Shows variants with the same `op` as one, whose later fields are optional. They are separate here only because a
+/// released variant cannot gain fields.
+fn merge_same_op(schema: &mut Schema) {
+    const TAG: &str = "/properties/op/const";
+    let Some(Value::Array(variants)) = schema.get_mut("oneOf") else { return };
+    for variant in std::mem::take(variants) {
+        let first = variants.iter_mut().find(|first| first.pointer(TAG) == variant.pointer(TAG));
+        let Some(Value::Object(fields)) = first.and_then(|first| first.get_mut("properties")) else {
+            variants.push(variant);
+            continue;
+        };
+        for (name, field) in variant.get("properties").and_then(Value::as_object).into_iter().flatten() {
+            fields.entry(name).or_insert_with(|| field.clone());
+        }
+    }
 }

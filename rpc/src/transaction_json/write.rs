@@ -36,7 +36,11 @@ pub fn unsigned_to_json(transaction: &Transaction, encoding: Encoding) -> Map<St
 /// The key and the value that a check names.
 fn bytes_of_check(check: &Check) -> [Option<&[u8]>; 2] {
     match check {
-        Check::Absent { key } | Check::Exists { key } | Check::Version { key, .. } => [Some(&key.0), None],
+        Check::Absent { key }
+        | Check::Exists { key }
+        | Check::Version { key, .. }
+        | Check::AtLeast { key, .. }
+        | Check::AtMost { key, .. } => [Some(&key.0), None],
         Check::Value { key, value } => [Some(&key.0), Some(value)],
         Check::Balance { .. } => [None, None],
     }
@@ -45,8 +49,14 @@ fn bytes_of_check(check: &Check) -> [Option<&[u8]>; 2] {
 /// The key and the value that an op names.
 fn bytes_of_op(op: &Op) -> [Option<&[u8]>; 2] {
     match op {
-        Op::Put { key, value } | Op::Append { key, item: value } => [Some(&key.0), Some(value)],
-        Op::Delete { key } | Op::Add { key, .. } | Op::Get { key } => [Some(&key.0), None],
+        Op::Put { key, value } | Op::PutExpiring { key, value, .. } | Op::Append { key, item: value } => {
+            [Some(&key.0), Some(value)]
+        }
+        Op::Delete { key }
+        | Op::Add { key, .. }
+        | Op::AddBounded { key, .. }
+        | Op::Renew { key, .. }
+        | Op::Get { key } => [Some(&key.0), None],
         Op::Transfer { .. } | Op::Approve { .. } => [None, None],
     }
 }
@@ -62,6 +72,12 @@ fn write_check(check: &Check, encoding: Encoding) -> Value {
         Check::Version { key, version } => {
             json!({"check": "version", "key": write(&key.0), "version": version.to_string()})
         }
+        Check::AtLeast { key, bound } => {
+            json!({"check": "atLeast", "key": write(&key.0), "bound": bound.to_string()})
+        }
+        Check::AtMost { key, bound } => {
+            json!({"check": "atMost", "key": write(&key.0), "bound": bound.to_string()})
+        }
         Check::Balance { account, at_least } => {
             json!({"check": "balance", "account": account.to_string(), "atLeast": at_least.to_string()})
         }
@@ -75,6 +91,14 @@ fn write_op(op: &Op, encoding: Encoding) -> Value {
         Op::Delete { key } => json!({"op": "delete", "key": write(&key.0)}),
         Op::Append { key, item } => json!({"op": "append", "key": write(&key.0), "value": write(item)}),
         Op::Add { key, delta } => json!({"op": "add", "key": write(&key.0), "delta": delta.to_string()}),
+        Op::PutExpiring { key, value, ttl_ms } => {
+            json!({"op": "put", "key": write(&key.0), "value": write(value), "ttlMs": ttl_ms})
+        }
+        Op::Renew { key, ttl_ms } => json!({"op": "renew", "key": write(&key.0), "ttlMs": ttl_ms}),
+        Op::AddBounded { key, delta, min, max } => {
+            let [delta, min, max] = [delta, min, max].map(i128::to_string);
+            json!({"op": "add", "key": write(&key.0), "delta": delta, "min": min, "max": max})
+        }
         Op::Transfer { to, amount } => {
             json!({"op": "transfer", "to": to.to_string(), "amount": amount.to_string()})
         }

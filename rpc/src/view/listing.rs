@@ -96,6 +96,9 @@ pub struct HistoryItem {
     /// The value's encoding, if it could not be represented in the requested one.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub encoding: Option<Encoding>,
+    /// The block time from which the key is absent, if it has a TTL.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub expires_at_ms: Option<u64>,
 }
 
 /// The versions of a key, newest first: the result of `state_history`.
@@ -163,6 +166,9 @@ pub struct WriteView {
     /// The encoding of the key and value, if they could not be represented in the requested one.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub encoding: Option<Encoding>,
+    /// The block time from which the key is absent, if it has a TTL.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub expires_at_ms: Option<u64>,
 }
 
 /// A key that another transaction has locked or claimed.

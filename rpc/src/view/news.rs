@@ -174,12 +174,22 @@ pub struct StateChange {
     pub at: ReadPoint,
     /// The value of `from` that resumes after this event.
     pub next: Position,
+    /// The block time from which the key is absent, if it has a TTL.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub expires_at_ms: Option<u64>,
+    /// True if the key is gone because its TTL ended.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub expired: Option<bool>,
+    /// What the key stored before the block, even if that had expired; only if requested.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub previous: Option<Box<super::ScanItem>>,
 }
 
 impl Encoded for StateNews {
     fn write_as(&mut self, encoding: Encoding) {
         let StateNews::Change(change) = self;
         change.encoding = write_item(Some(&mut change.key), change.value.as_mut(), encoding);
+        change.previous.iter_mut().for_each(|previous| previous.write_as(encoding));
     }
 }
 

@@ -223,6 +223,9 @@ pub struct StateValue {
     /// The proof, if requested.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub proof: Option<ProofView>,
+    /// The block time from which the key is absent, if it has a TTL.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub expires_at_ms: Option<u64>,
 }
 
 impl Encoded for StateValue {
@@ -250,6 +253,9 @@ pub struct ScanItem {
     /// The encoding of the key and value, if they could not be represented in the requested one.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub encoding: Option<Encoding>,
+    /// The block time from which the key is absent, if it has a TTL.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub expires_at_ms: Option<u64>,
 }
 
 impl Encoded for ScanItem {
@@ -278,7 +284,7 @@ impl Encoded for ManyValues {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ScanPage {
-    /// Keys and their values, in ascending order.
+    /// Keys and their values, in the requested order.
     pub items: Vec<ScanItem>,
     /// The cursor for the next page; null on the last page.
     pub next_cursor: Option<String>,

@@ -141,6 +141,9 @@ pub struct TransactionResult {
     /// The results of its gets, in order.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub reads: Vec<ReadView>,
+    /// With `CHECK_FAILED` and several checks: the index of one that failed, from 0. Needs protocol version 5.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub failed_check: Option<u8>,
 }
 
 /// The result of a get.
@@ -160,6 +163,9 @@ pub struct ReadView {
     /// The encoding of the key and value, if they could not be represented in the requested one.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub encoding: Option<Encoding>,
+    /// The block time from which the key is absent, if it has a TTL.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub expires_at_ms: Option<u64>,
 }
 
 /// The phase of a cross-shard transaction in one group.

@@ -8,7 +8,7 @@ use crate::error::StorageError;
 use crate::keys;
 use borsh::{BorshDeserialize, BorshSerialize};
 use rocksdb::WriteBatch;
-use std::ops::{ControlFlow, RangeBounds};
+use std::ops::{Bound, ControlFlow, RangeBounds};
 use witan_ledger::Entry;
 use witan_types::codec::encode_onto;
 use witan_types::transaction::MAX_KEY_BYTES;
@@ -101,6 +101,17 @@ impl LedgerStore {
         visit: impl FnMut(Key, Entry) -> ControlFlow<()>,
     ) -> Option<Key> {
         self.or_report(self.snapshot().try_visit_at(range, at, steps, visit))
+    }
+
+    /// Like [`LedgerStore::visit_at`], in descending order. Each key takes three of `steps`.
+    pub fn visit_back_at(
+        &self,
+        range: impl RangeBounds<Key>,
+        at: Height,
+        steps: &mut usize,
+        visit: impl FnMut(Key, Entry) -> ControlFlow<()>,
+    ) -> Option<Key> {
+        self.or_report(self.snapshot().try_visit_back_at(range, at, steps, visit))
     }
 }
 
@@ -217,6 +228,34 @@ impl LedgerSnapshot<'_> {
             .store
             .instance
             .corrupt(format!("the start of the list under {key:?} in block {height} is missing")))
+    }
+
+    fn try_visit_back_at(
+        &self,
+        range: impl RangeBounds<Key>,
+        at: Height,
+        steps: &mut usize,
+        mut visit: impl FnMut(Key, Entry) -> ControlFlow<()>,
+    ) -> Result<Option<Key>, StorageError> {
+        let group = self.store.group;
+        let mut iterator = self.iterate_back(HISTORY, keys::scan_start(group, range.start_bound()));
+        // A bound lies between two keys' versions, and is never stored itself.
+        match keys::scan_end(group, range.end_bound()) {
+            Some(end) => iterator.seek_for_prev(end),
+            None => iterator.seek_to_last(),
+        }
+        while let Some(oldest) = iterator.key() {
+            let (key, _) = self.store.decode_history(oldest)?;
+            if *steps == 0 {
+                return Ok(Some(key));
+            }
+            *steps = steps.saturating_sub(3);
+            iterator.seek_for_prev(keys::scan_start(group, Bound::Included(&key)));
+            if self.read_entry_at(&key, at)?.is_some_and(|entry| visit(key, entry).is_break()) {
+                return Ok(None);
+            }
+        }
+        self.store.instance.finish(&iterator).map(|()| None)
     }
 
     fn try_visit_at(

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::error::StorageError;
 use crate::files::remove_if_present;
-use crate::formats::{EPOCH_LEDGER, FAILOVER_LEDGER, MOVE_LEDGER, SNAPSHOT_LEDGER};
+use crate::formats::{EPOCH_LEDGER, FAILOVER_LEDGER, LEASE_LEDGER, MOVE_LEDGER, SNAPSHOT_LEDGER};
 use crate::keys;
 use crate::options::{self, Shape};
 use rocksdb::{IngestExternalFileOptions, SstFileWriter, WriteBatch};
@@ -130,9 +130,11 @@ impl Installer<'_> {
     }
 
     fn add_entries(&mut self, entries: Vec<(Key, Entry)>) -> Result<(), StorageError> {
-        let format =
-            (entries.iter().any(|(key, entry)| super::is_of_failover(key, entry)).then_some(FAILOVER_LEDGER))
-                .or_else(|| entries.iter().any(|(key, _)| super::is_of_moves(key)).then_some(MOVE_LEDGER));
+        let any = |test: fn(&Key, &Entry) -> bool| entries.iter().any(|(key, entry)| test(key, entry));
+        let format = any(super::is_of_leases)
+            .then_some(LEASE_LEDGER)
+            .or(any(super::is_of_failover).then_some(FAILOVER_LEDGER))
+            .or(any(|key, _| super::is_of_moves(key)).then_some(MOVE_LEDGER));
         if let Some(format) = format {
             let (_floors, mut batch) = (self.store.trees.lock_floors(), WriteBatch::new());
             self.store.instance.require_format(&mut batch, format)?;

@@ -26,6 +26,12 @@ impl From<&TransactionOutcome> for Ended {
             TransactionOutcome::Applied { .. } => Ended::Applied,
             TransactionOutcome::Failed { reason } => Ended::Failed(*reason),
             TransactionOutcome::Aborted { reason } => Ended::Aborted(*reason),
+            TransactionOutcome::CheckFailed { aborted: false, .. } => {
+                Ended::Failed(FailureReason::CheckFailed)
+            }
+            TransactionOutcome::CheckFailed { .. } => {
+                Ended::Aborted(AbortReason::Failed(FailureReason::CheckFailed))
+            }
         }
     }
 }

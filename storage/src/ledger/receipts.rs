@@ -106,7 +106,7 @@ impl LedgerStore {
     ) -> bool {
         let reads = match &receipt.outcome {
             TransactionOutcome::Applied { reads } => reads.as_slice(),
-            TransactionOutcome::Failed { .. } | TransactionOutcome::Aborted { .. } => &[],
+            _ => &[],
         };
         let locate = |(index, Read { key, entry }): (u32, &'a Read)| {
             let entry = entry.as_ref().filter(|entry| entry.size() >= MIN_REFERENCED_BYTES)?;

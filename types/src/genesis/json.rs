@@ -65,6 +65,24 @@ pub(crate) mod hex32_list {
     }
 }
 
+/// Key prefixes as `0x` hex in JSON.
+pub(crate) mod hex_prefix {
+    use crate::transaction::MAX_KEY_BYTES;
+    use serde::de::Error as _;
+    use serde::{Deserialize as _, Deserializer, Serializer};
+
+    pub(crate) fn serialize<S: Serializer>(prefix: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(&format_args!("0x{}", hex::encode(prefix)))
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<u8>, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        let prefix = text.strip_prefix("0x").and_then(|digits| hex::decode(digits).ok());
+        let invalid = || D::Error::custom(format!("a prefix is 0x and at most {MAX_KEY_BYTES} bytes in hex"));
+        prefix.filter(|prefix| prefix.len() <= MAX_KEY_BYTES).ok_or_else(invalid)
+    }
+}
+
 /// Values that are written as text in JSON.
 pub(crate) mod text {
     use serde::de::Error as _;

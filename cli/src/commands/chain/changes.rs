@@ -1,6 +1,6 @@
 //! The commands of `witan chain` that operators approve.
 
-use super::{access, recover};
+use super::{access, acl, recover};
 use crate::commands::governance::{self, Options};
 use crate::commands::validator;
 use crate::context::Context;
@@ -44,6 +44,9 @@ pub(super) enum What {
     /// List and change the followers of a permissioned network
     #[command(subcommand, after_help = "Example:\n  witan chain followers list")]
     Followers(access::Followers),
+    /// List and change write permissions by key prefix
+    #[command(subcommand, after_help = acl::EXAMPLE)]
+    Acl(acl::What),
 }
 
 pub(super) async fn run(what: What, group: GroupId, context: &Context) -> Result<(), CliError> {
@@ -63,6 +66,7 @@ pub(super) async fn run(what: What, group: GroupId, context: &Context) -> Result
             governance::run(&options, context, action).await
         }
         What::Recover(args) => recover::run(args, group, context).await,
+        What::Acl(what) => acl::run(what, context).await,
         What::Signers(what) => access::signers(what, context).await,
         What::Followers(what) => access::followers(what, context).await,
     }

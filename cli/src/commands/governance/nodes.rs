@@ -95,6 +95,10 @@ impl Nodes {
         }
     }
 
+    pub(in crate::commands) fn into_clients(self) -> Vec<Client> {
+        self.clients.into_iter().map(|(_, client)| client).collect()
+    }
+
     pub(in crate::commands) fn is_local(&self) -> bool {
         self.local.is_some()
     }

@@ -89,6 +89,8 @@ impl Plan {
             Action::RestrictSigners { restricted } => restricted != view.restricted_signers,
             Action::AllowSigners { .. }
             | Action::SetQuota { .. }
+            | Action::AllowWriter { .. }
+            | Action::OpenPrefix { .. }
             | Action::Recover { .. }
             | Action::CancelMove { .. }
             | Action::DrainShard { .. }
@@ -266,6 +268,11 @@ pub(in crate::commands) fn describe_action(action: &Action, validators: &[Valida
             "recover group {} from block {} ({}), as epoch {}",
             recovery.group, recovery.height, recovery.block_id, recovery.epoch
         ),
+        Action::AllowWriter { prefix, account, allowed } => {
+            let verb = if *allowed { "grant" } else { "revoke" };
+            format!("{verb} write permission under \"{}\" for {account}", prefix.escape_ascii())
+        }
+        Action::OpenPrefix { prefix } => format!("remove the protection of \"{}\"", prefix.escape_ascii()),
         Action::RestrictSigners { restricted: true } => "admit only allowed signers".into(),
         Action::RestrictSigners { restricted: false } => "admit any signer".into(),
         Action::AllowSigners { accounts, allowed } => {

@@ -1,11 +1,12 @@
 //! Checks as the command line writes them: `key=version:3`, `key=absent`, `@account=balance:10`.
 
 use super::text;
+use witan_rpc::TransactionResult;
 use witan_types::{Account, Check, Key};
 
 /// What a check may look like.
-const FORMS: &str =
-    "KEY=absent, KEY=exists, KEY=value:TEXT, KEY=version:NUMBER or @ACCOUNT=balance:NUMBER (at least)";
+const FORMS: &str = "KEY=absent, KEY=exists, KEY=value:TEXT, KEY=version:NUMBER, KEY=atLeast:NUMBER, \
+    KEY=atMost:NUMBER or @ACCOUNT=balance:NUMBER (at least)";
 
 /// Reads a check. The key ends at the first `=` that a condition follows, so keys and values may hold `=`.
 ///
@@ -40,6 +41,8 @@ fn condition_on(subject: &str, condition: &str, hex: bool) -> Option<Result<Chec
         ("version", Some(version)) => {
             key().and_then(|key| Ok(Check::Version { key, version: number(version)? }))
         }
+        ("atLeast", Some(bound)) => key().and_then(|key| Ok(Check::AtLeast { key, bound: count(bound)? })),
+        ("atMost", Some(bound)) => key().and_then(|key| Ok(Check::AtMost { key, bound: count(bound)? })),
         ("balance", Some(amount)) => balance(subject, amount),
         _ => return None,
     })
@@ -51,6 +54,32 @@ fn balance(subject: &str, amount: &str) -> Result<Check, String> {
         .ok_or("a balance check needs an account: write @witan1...=balance:NUMBER")?;
     let account: Account = address.parse().map_err(|error| format!("{error}"))?;
     Ok(Check::Balance { account, at_least: number(amount)? })
+}
+
+fn count(text: &str) -> Result<i128, String> {
+    text.parse().map_err(|_| format!("{text:?} is not a whole number from -2^127 to 2^127 - 1"))
+}
+
+/// Writes a check as [`parse`] reads it.
+pub(super) fn show(check: &Check, hex: bool) -> String {
+    let condition = match check {
+        Check::Absent { .. } => "absent".into(),
+        Check::Exists { .. } => "exists".into(),
+        Check::Value { value, .. } => format!("value:{}", text::show(value, hex)),
+        Check::Version { version, .. } => format!("version:{version}"),
+        Check::AtLeast { bound, .. } => format!("atLeast:{bound}"),
+        Check::AtMost { bound, .. } => format!("atMost:{bound}"),
+        Check::Balance { account, at_least } => return format!("@{account}=balance:{at_least}"),
+    };
+    format!("{}={condition}", text::show(&check.key().0, hex))
+}
+
+/// A line that names the failed one of a transaction's checks, or only its index if they are not known.
+pub(super) fn describe_failure(result: &TransactionResult, checks: &[Check], hex: bool) -> Option<String> {
+    let is_only = checks.len() == 1 && result.reason.as_deref() == Some("CHECK_FAILED");
+    let index = usize::from(result.failed_check.or(is_only.then_some(0))?);
+    let check = checks.get(index).map_or_else(|| format!("checks[{index}]"), |check| show(check, hex));
+    Some(format!("\nfailed check: {check}"))
 }
 
 fn number(text: &str) -> Result<u128, String> {
@@ -80,6 +109,16 @@ mod tests {
         assert_eq!(parse(&balance, false), Ok(Check::Balance { account: account(), at_least: 10 }));
         let hex = parse("0x00=value:0xff", true);
         assert_eq!(hex, Ok(Check::Value { key: Key(vec![0]), value: vec![255] }));
+    }
+
+    #[test]
+    fn a_check_is_shown_as_it_was_written() {
+        let balance = format!("@{}=balance:10", account());
+        for text in
+            ["a=absent", "a=exists", "a=value:b", "a=version:3", "a=atLeast:-2", "a=atMost:7", &balance]
+        {
+            assert_eq!(show(&parse(text, false).unwrap(), false), text);
+        }
     }
 
     #[test]

@@ -21,7 +21,8 @@ pub(super) async fn show(
     context: &Context,
 ) -> Result<(), CliError> {
     let mut simulated = contact.ask(async |node| node.simulate(signed).await).await?;
-    let said = describe(&simulated, hex);
+    let mut said = describe(&simulated, hex);
+    said.extend(super::check::describe_failure(&simulated.result, &signed.transaction.checks, hex));
     let encoding = write_readable(&mut simulated, hex);
     let document = json!({
         "txId": signed.id().to_string(),

@@ -1,10 +1,18 @@
 //! Who signs: a development account by its index, or a key file.
 
+use crate::commands::governance::Nodes;
+use crate::commands::remote::failed;
 use crate::context::Context;
 use crate::error::CliError;
 use std::path::Path;
 use witan_node::keys::{self, Access, PasswordSource};
+use witan_rpc::Writer;
 use witan_types::{Hash, PublicKey, SecretKey};
+
+/// Connects a signer to all nodes that the command line means, so that it can fail over.
+pub(in crate::commands) async fn writer(from: &str, context: &Context) -> Result<Writer, CliError> {
+    Writer::connect(Nodes::find(context)?.into_clients(), find(from, context)?).await.map_err(failed)
+}
 
 /// The key that `--from` means: an index into the development accounts of the local network, or the path of a key
 /// file, whose password is asked for if it has one.

@@ -117,7 +117,9 @@ fn decode<T: Wire>(proof: &ProofView) -> Result<T, String> {
 
 fn value_view(value: StoredValue) -> ValueView {
     match value {
-        StoredValue::Bytes(bytes) | StoredValue::Record(bytes) => ValueView::Bytes(bytes.into()),
+        StoredValue::Bytes(bytes) | StoredValue::Expiring { bytes, .. } | StoredValue::Record(bytes) => {
+            ValueView::Bytes(bytes.into())
+        }
         StoredValue::List(items) => ValueView::List(items.into_iter().map(Into::into).collect()),
         StoredValue::Counter(count) => ValueView::Counter(count),
         StoredValue::Balance(balance) => ValueView::Balance(balance),

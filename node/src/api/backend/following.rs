@@ -1,7 +1,7 @@
 //! Data sources for subscriptions: chain heads, and each block's transactions and state changes.
 
 use super::listing::outcome_of;
-use super::state::scan_item;
+use super::state::{has_expired, scan_item, size_of_value};
 use super::{NodeBackend, not_started};
 use std::ops::ControlFlow;
 use tokio::sync::watch;
@@ -9,7 +9,7 @@ use witan_ledger::Store as _;
 use witan_ledger::moves::{Move, Role, Transfer};
 use witan_rpc::RpcError;
 use witan_rpc::parameter::At;
-use witan_rpc::server::{Followed, Heights, NewsSlice};
+use witan_rpc::server::{ChangedKey, Followed, Heights, NewsSlice};
 use witan_rpc::view::{AccountTransaction, Position, ScanItem, TxStatusView};
 use witan_storage::LedgerStore;
 use witan_types::{Account, GroupId, Height, TxId};
@@ -89,6 +89,17 @@ impl Followed for NodeBackend {
         height: Height,
         skip: u32,
     ) -> Result<NewsSlice<ScanItem>, RpcError> {
+        let NewsSlice { items, more, at } =
+            self.changed_keys(prefix, Position { group, height, index: skip }, false)?;
+        Ok(NewsSlice { items: items.into_iter().map(|changed| changed.item).collect(), more, at })
+    }
+
+    fn changed_keys(
+        &self,
+        prefix: &[u8],
+        Position { group, height, index: skip }: Position,
+        with_previous: bool,
+    ) -> Result<NewsSlice<ChangedKey>, RpcError> {
         let at = self.point(group, At::Height(height))?;
         let store = self.store(group)?;
         let (mut skipped, mut items, mut bytes, mut more) = (0, Vec::new(), 0_usize, false);
@@ -106,12 +117,22 @@ impl Followed for NodeBackend {
                 more = true;
                 return ControlFlow::Break(());
             }
-            let size = entry.as_ref().map_or(0, |entry| super::state::size_of_value(&entry.value));
+            let earlier = height.checked_sub(1).filter(|_| with_previous || entry.is_none());
+            let before = earlier.and_then(|height| store.entry_at(&key, height));
+            let size: usize = entry.iter().chain(&before).map(|entry| size_of_value(&entry.value)).sum();
             bytes = bytes.saturating_add(key.0.len()).saturating_add(size);
-            items.push(scan_item(&key, entry.as_ref()));
+            items.push(ChangedKey {
+                item: scan_item(&key, entry.as_ref()),
+                previous: with_previous.then(|| scan_item(&key, before.as_ref())),
+                has_expired: entry.is_none()
+                    && before.is_some_and(|before| has_expired(store, &before, height)),
+            });
             ControlFlow::Continue(())
         });
         self.require_changes(group, height)?;
+        if with_previous {
+            self.require_retained(group, height.saturating_sub(1))?;
+        }
         Ok(NewsSlice { items, more, at })
     }
 

@@ -278,6 +278,7 @@ pub(super) fn outcome_of(ended: Ended) -> (TransactionState, Option<&'static str
 
 fn version_item(entry: Option<&Entry>, header: &Header) -> HistoryItem {
     HistoryItem {
+        expires_at_ms: entry.and_then(Entry::expires_at_ms),
         value: entry.map(|entry| value_view(&entry.value)),
         version: version_of(entry),
         height: header.height,

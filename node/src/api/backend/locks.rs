@@ -34,8 +34,12 @@ fn view(lock: StoredLock) -> LockView {
     let (mode, delta) = match lock.mode {
         Mode::Read => (LockMode::Read, None),
         Mode::Write => (LockMode::Write, None),
-        Mode::Add(Delta::Up(amount)) => (LockMode::Add, Some(amount.to_string())),
-        Mode::Add(Delta::Down(amount)) => (LockMode::Add, Some(format!("-{amount}"))),
+        Mode::Add(Delta::Up(amount)) | Mode::BoundedAdd { delta: Delta::Up(amount), .. } => {
+            (LockMode::Add, Some(amount.to_string()))
+        }
+        Mode::Add(Delta::Down(amount)) | Mode::BoundedAdd { delta: Delta::Down(amount), .. } => {
+            (LockMode::Add, Some(format!("-{amount}")))
+        }
     };
     let (key, since_height) = (Blob::from(lock.key.0), lock.since_height);
     LockView { key, tx_id: lock.id, mode, delta, since_height, encoding: None }

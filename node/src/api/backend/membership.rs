@@ -12,7 +12,7 @@ use witan_rpc::RpcError;
 use witan_rpc::parameter::{At, IdText};
 use witan_rpc::view::{
     ChannelView, GroupMembership, HexBytes, HostedGroup, MembershipView, RecoveryAccepted, SignerPage,
-    SignerView, Standing, ValidatorEntry, ValidatorState,
+    SignerView, Standing, TextAccount, ValidatorEntry, ValidatorState, WriteRuleList, WriteRuleView,
 };
 use witan_types::genesis::GenesisValidator;
 use witan_types::{Account, GroupId, NEWEST_PROTOCOL, Operators, PublicKey, Wire as _};
@@ -159,6 +159,16 @@ impl NodeBackend {
             per_minute: Some(record.per_minute).filter(|limit| *limit > 0),
         });
         Ok(SignerPage { restricted: reading::is_restricted(root), items: items.collect(), next_cursor })
+    }
+
+    pub(super) fn read_write_rules(&self) -> Result<WriteRuleList, RpcError> {
+        let items =
+            reading::write_rules(self.store(GroupId::ROOT)?).0.into_iter().map(|rule| WriteRuleView {
+                prefix: rule.prefix.into(),
+                writers: rule.writers.into_iter().map(TextAccount).collect(),
+                encoding: None,
+            });
+        Ok(WriteRuleList { items: items.collect() })
     }
 
     pub(super) async fn submit_recovery(&self, bytes: &[u8]) -> Result<RecoveryAccepted, RpcError> {

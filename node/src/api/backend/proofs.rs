@@ -3,7 +3,7 @@
 //! Slot and record proofs are verified against the seal before they are returned.
 
 use super::NodeBackend;
-use super::state::scan_item;
+use super::state::{has_expired, scan_item};
 use super::status::Executed;
 use crate::api::epoch_view::epoch_view;
 use std::ops::{Bound, ControlFlow};
@@ -305,8 +305,10 @@ impl NodeBackend {
             Err(Walked::TooMuch) => return Err(too_large(slot)),
             Err(Walked::TooLong) => return Err(too_long(slot)),
         };
+        let store = self.store(group)?;
+        let live = entries.iter().filter(|it| !has_expired(store, &it.entry, at.height));
+        let items = live.map(|it| scan_item(&it.key, Some(&it.entry))).collect();
         self.require_retained(at.group, at.height)?;
-        let items = entries.iter().map(|it| scan_item(&it.key, Some(&it.entry))).collect();
         let proof = match path {
             None => None,
             Some((proof, header)) => {

@@ -1,7 +1,7 @@
 //! Client submissions and queries for groups that this node does not host.
 
 use super::NodeBackend;
-use super::state::state_value;
+use super::state::{proved_entry, state_value};
 use super::status::{Executed, Parts};
 use super::transactions::{accepted, too_late};
 use crate::remote::message::PartStep;
@@ -303,7 +303,7 @@ impl NodeBackend {
         prove: bool,
     ) -> Result<StateValue, RpcError> {
         let (point, portable) = self.prove_remote(group, key, at).await?;
-        let mut value = state_value(key, portable.entry.as_ref(), point);
+        let mut value = state_value(key, proved_entry(&portable), point);
         value.proof = prove.then(|| ProofView::new(portable.encode()));
         Ok(value)
     }

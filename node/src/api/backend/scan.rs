@@ -1,15 +1,15 @@
 //! Paginated key range scans, one shard after another.
 
 use super::NodeBackend;
-use super::state::{scan_item, size_of_value};
+use super::state::{has_expired, scan_item, size_of_value};
 use crate::remote::slot_moving;
 use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
-use witan_ledger::SlotSet;
 use witan_ledger::configuration::FIRST_VERSION;
 use witan_ledger::moves::{Handoff, MoveRecord};
+use witan_ledger::{Entry, SlotSet};
 use witan_rpc::RpcError;
-use witan_rpc::parameter::At;
+use witan_rpc::parameter::{At, Order};
 use witan_rpc::server::{ScanNext, ScanRange, ScanSlice};
 use witan_rpc::view::ReadPoint;
 use witan_storage::LedgerStore;
@@ -34,7 +34,7 @@ impl NodeBackend {
     pub(super) fn read_scan(
         &self,
         (from, map): (Option<ScanNext>, Option<u64>),
-        range: &ScanRange,
+        (range, order): (&ScanRange, Order),
         limit: usize,
         at: At,
     ) -> Result<(ScanSlice, Option<u64>), RpcError> {
@@ -59,13 +59,13 @@ impl NodeBackend {
         }
         all.retain(|group| directory.slots_in(version, *group).iter().next().is_some());
         let mut groups = all.range(group..).copied().peekable();
-        let start = key.as_ref().unwrap_or(&range.start).clone();
-        let range = ScanRange { start, end: range.end.clone() };
+        let range = key.clone().map_or_else(|| range.clone(), |key| remainder(range, order, key));
         let mut steps = SCAN_STEPS;
         loop {
             let group = groups.next().ok_or(RpcError::CursorInvalid)?;
             let (point, slots) = self.part_of_scan(group, version, at)?;
-            let mut slice = scan(self.store(group)?, (&range, slots.as_ref()), limit, point, &mut steps);
+            let mut slice =
+                scan(self.store(group)?, (&range, order, slots.as_ref()), limit, point, &mut steps);
             self.require_retained(group, slice.at.height)?;
             let Some(other) = groups.peek().filter(|_| slice.next.is_none()) else {
                 return Ok((slice, map));
@@ -113,10 +113,18 @@ impl NodeBackend {
     }
 }
 
+/// The part of a range that is left when `next` is the next key.
+fn remainder(range: &ScanRange, order: Order, next: Vec<u8>) -> ScanRange {
+    match order {
+        Order::Asc => ScanRange { start: next, end: range.end.clone() },
+        Order::Desc => ScanRange { start: range.start.clone(), end: Some([next, vec![0]].concat()) },
+    }
+}
+
 /// Scans one shard until the page is full or `steps` is exhausted.
 fn scan(
     store: &LedgerStore,
-    (range, slots): (&ScanRange, Option<&SlotSet>),
+    (range, order, slots): (&ScanRange, Order, Option<&SlotSet>),
     limit: usize,
     at: ReadPoint,
     steps: &mut usize,
@@ -124,8 +132,8 @@ fn scan(
     let end = range.end.clone().map_or(Bound::Unbounded, |end| Bound::Excluded(Key(end)));
     let bounds = (Bound::Included(Key(range.start.clone())), end);
     let (mut items, mut more, mut bytes) = (Vec::new(), None, 0);
-    let unseen = store.visit_at(bounds, at.height, steps, |key, entry| {
-        if slots.is_some_and(|slots| !slots.holds(&key)) {
+    let visit = |key: Key, entry: Entry| {
+        if slots.is_some_and(|slots| !slots.holds(&key)) || has_expired(store, &entry, at.height) {
             return ControlFlow::Continue(());
         }
         if items.len() == limit || bytes > SCAN_BYTES {
@@ -135,7 +143,11 @@ fn scan(
         bytes += key.0.len() + size_of_value(&entry.value);
         items.push(scan_item(&key, Some(&entry)));
         ControlFlow::Continue(())
-    });
+    };
+    let unseen = match order {
+        Order::Asc => store.visit_at(bounds, at.height, steps, visit),
+        Order::Desc => store.visit_back_at(bounds, at.height, steps, visit),
+    };
     let next = more.or(unseen).map(|key| ScanNext { group: at.group, key: Some(key.0) });
     ScanSlice { items, next, at }
 }

@@ -1,7 +1,7 @@
 //! Transaction simulation on a snapshot of the latest flushed state of each group involved.
 
 use super::state::value_view;
-use super::status::read_view;
+use super::status::ended;
 use super::transactions::{refused, too_late};
 use super::{NodeBackend, not_started, stopping};
 use crate::os::clock::Clock;
@@ -18,7 +18,7 @@ use witan_replica::learn_together;
 use witan_rpc::encoding::Blob;
 use witan_rpc::server::Trial;
 use witan_rpc::view::{
-    LockedKeyView, ReadPoint, SimulatedState, SimulationView, TransactionResult, WriteView,
+    LockedKeyView, ReadPoint, SimulatedState, SimulationView, TransactionResult, TransactionState, WriteView,
 };
 use witan_rpc::{Rejection, RpcError};
 use witan_storage::LedgerStore;
@@ -124,18 +124,14 @@ fn try_in(
 }
 
 fn outcome_view(simulated: Simulated) -> Result<(SimulatedState, TransactionResult), RpcError> {
-    let because = |reason: &str| TransactionResult { reason: Some(reason.into()), reads: Vec::new() };
+    let because =
+        |reason: &str| TransactionResult { reason: Some(reason.into()), ..TransactionResult::default() };
     match simulated {
-        Simulated::Ends(TransactionOutcome::Applied { reads }) => {
-            let reads = reads.into_iter().map(read_view).collect();
-            Ok((SimulatedState::Committed, TransactionResult { reason: None, reads }))
-        }
-        Simulated::Ends(TransactionOutcome::Failed { reason }) => {
-            Ok((SimulatedState::Failed, because(reason.name())))
-        }
-        Simulated::Ends(TransactionOutcome::Aborted { reason }) => {
-            Ok((SimulatedState::Aborted, because(reason.name())))
-        }
+        Simulated::Ends(outcome) => Ok(match ended(outcome) {
+            (TransactionState::Committed, result) => (SimulatedState::Committed, result),
+            (TransactionState::Aborted, result) => (SimulatedState::Aborted, result),
+            (_, result) => (SimulatedState::Failed, result),
+        }),
         Simulated::Waits(_, Stopped::Key(_) | Stopped::Lock(_)) => {
             Ok((SimulatedState::Deferred, because("LOCKED")))
         }
@@ -152,7 +148,13 @@ fn outcome_view(simulated: Simulated) -> Result<(SimulatedState, TransactionResu
 
 fn write_view(group: GroupId, (key, entry): &(Key, Option<Entry>)) -> WriteView {
     let value = entry.as_ref().map(|entry| value_view(&entry.value));
-    WriteView { key: Blob::from(key.0.clone()), value, group, encoding: None }
+    WriteView {
+        key: Blob::from(key.0.clone()),
+        value,
+        group,
+        encoding: None,
+        expires_at_ms: entry.as_ref().and_then(Entry::expires_at_ms),
+    }
 }
 
 fn locked_view(group: GroupId, (key, id): &(Key, TxId)) -> LockedKeyView {

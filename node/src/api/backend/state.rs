@@ -11,12 +11,25 @@ use witan_rpc::RpcError;
 use witan_rpc::encoding::Blob;
 use witan_rpc::parameter::At;
 use witan_rpc::view::{AccountView, ManyValues, ProofView, ReadPoint, ScanItem, StateValue, ValueView};
-use witan_types::{Account, GroupId, Key, SealedHeader, Wire};
+use witan_storage::LedgerStore;
+use witan_types::{Account, GroupId, Height, Key, SealedHeader, Wire};
 
 /// The time that a proved read waits for the latest block's seal.
 const SEAL_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// Whether an entry had expired by the block at `height`. The sweep may not have reached it yet.
+pub(super) fn has_expired(store: &LedgerStore, entry: &Entry, height: Height) -> bool {
+    entry.expires_at_ms().is_some()
+        && store.header(height).is_some_and(|header| entry.has_expired(header.time_ms))
+}
+
+/// The entry of a proof, unless it had expired by the proof's block.
+pub(super) fn proved_entry(proof: &PortableStateProof) -> Option<&Entry> {
+    proof.entry.as_ref().filter(|entry| !entry.has_expired(proof.header.header.time_ms))
+}
+
 impl NodeBackend {
+    /// Reads the stored entry, which may have expired.
     fn read_entry(&self, group: GroupId, key: &Key, at: At) -> Result<(ReadPoint, Option<Entry>), RpcError> {
         let point = self.point(group, at)?;
         self.require_held(point, slot_of(key), at)?;
@@ -36,8 +49,10 @@ impl NodeBackend {
         {
             return Ok(state_value(key, Some(&entry), at));
         }
-        let (at, entry) = self.read_entry(group, key, at)?;
-        Ok(state_value(key, entry.as_ref(), at))
+        let (point, entry) = self.read_entry(group, key, at)?;
+        let store = self.store(group)?;
+        let entry = entry.filter(|entry| !has_expired(store, entry, point.height));
+        self.require_retained(group, point.height).map(|()| state_value(key, entry.as_ref(), point))
     }
 
     /// The fast path for most reads: a single lookup of the key's latest entry. The entry is valid at the latest
@@ -45,7 +60,8 @@ impl NodeBackend {
     fn read_newest(&self, group: GroupId, key: &Key) -> Option<(ReadPoint, Entry)> {
         let point = self.shared.flushed(group)?;
         let entry = self.store(group).ok()?.entry(key)?;
-        (entry.version.height() <= point.height).then_some((point, entry))
+        // A renewal keeps the version, so that of an expiring entry does not date it.
+        (entry.version.height() <= point.height && entry.expires_at_ms().is_none()).then_some((point, entry))
     }
 
     /// Reads a value with its proof, which requires a sealed block. `latest` waits briefly for the tip's seal, so that
@@ -70,9 +86,9 @@ impl NodeBackend {
         let proof = proofs.prove(point.height, key).ok_or_else(|| pruned.clone())?;
         require_serving(proof.marker)?;
         let (header, seal) = store.header(point.height).zip(store.seal(point.height)).ok_or(pruned)?;
-        let mut value = state_value(key, entry.as_ref(), point);
         let header = SealedHeader { header, seal };
         let portable = PortableStateProof { header, key: key.clone(), entry, proof };
+        let mut value = state_value(key, proved_entry(&portable), point);
         value.proof = Some(ProofView::new(portable.encode()));
         Ok(value)
     }
@@ -88,8 +104,7 @@ impl NodeBackend {
         let mut items = Vec::with_capacity(keys.len());
         for (key, group) in keys.iter().zip(groups) {
             if let Some(proofs) = entries.get_mut(&group) {
-                let entry = proofs.next().and_then(|proof| proof.entry);
-                items.push(scan_item(key, entry.as_ref()));
+                items.push(scan_item(key, proofs.next().as_ref().and_then(proved_entry)));
                 continue;
             }
             let point = match points.entry(group) {
@@ -97,7 +112,9 @@ impl NodeBackend {
                 Slot::Vacant(new) => new.insert(self.point(group, at)?),
             };
             self.require_held(*point, slot_of(key), at)?;
-            let entry = self.store(group)?.entry_at(key, point.height);
+            let store = self.store(group)?;
+            let entry =
+                store.entry_at(key, point.height).filter(|entry| !has_expired(store, entry, point.height));
             items.push(scan_item(key, entry.as_ref()));
         }
         let mut hosted = points.values().filter(|point| self.stores.contains_key(&point.group));
@@ -115,7 +132,7 @@ impl NodeBackend {
         };
         let balance = match entry.as_ref().map(|entry| &entry.value) {
             Some(Value::Balance(balance)) => *balance,
-            Some(Value::Bytes(_) | Value::List(_) | Value::Counter(_) | Value::Record(_)) | None => 0,
+            _ => 0,
         };
         Ok(AccountView { account, balance, version: version_of(entry.as_ref()), at })
     }
@@ -123,7 +140,7 @@ impl NodeBackend {
 
 pub(super) fn value_view(value: &Value) -> ValueView {
     match value {
-        Value::Bytes(bytes) => ValueView::Bytes(Blob::from(bytes.clone())),
+        Value::Bytes(bytes) | Value::Expiring { bytes, .. } => ValueView::Bytes(Blob::from(bytes.clone())),
         Value::List(items) => ValueView::List(items.iter().cloned().map(Blob::from).collect()),
         Value::Counter(count) => ValueView::Counter(*count),
         Value::Balance(balance) => ValueView::Balance(*balance),
@@ -138,7 +155,7 @@ pub(super) fn version_of(entry: Option<&Entry>) -> u128 {
 
 pub(super) fn size_of_value(value: &Value) -> usize {
     match value {
-        Value::Bytes(bytes) | Value::Record(bytes) => bytes.len(),
+        Value::Bytes(bytes) | Value::Expiring { bytes, .. } | Value::Record(bytes) => bytes.len(),
         Value::List(items) => items.iter().map(Vec::len).sum(),
         Value::Counter(_) | Value::Balance(_) => size_of::<u128>(),
     }
@@ -147,10 +164,24 @@ pub(super) fn size_of_value(value: &Value) -> usize {
 pub(super) fn state_value(key: &Key, entry: Option<&Entry>, at: ReadPoint) -> StateValue {
     let value = entry.map(|entry| value_view(&entry.value));
     let (key, version) = (Blob::from(key.0.clone()), version_of(entry));
-    StateValue { key, value, version, encoding: None, at, proof: None }
+    StateValue {
+        key,
+        value,
+        version,
+        expires_at_ms: entry.and_then(Entry::expires_at_ms),
+        encoding: None,
+        at,
+        proof: None,
+    }
 }
 
 pub(super) fn scan_item(key: &Key, entry: Option<&Entry>) -> ScanItem {
     let value = entry.map(|entry| value_view(&entry.value));
-    ScanItem { key: Blob::from(key.0.clone()), value, version: version_of(entry), encoding: None }
+    ScanItem {
+        key: Blob::from(key.0.clone()),
+        value,
+        version: version_of(entry),
+        expires_at_ms: entry.and_then(Entry::expires_at_ms),
+        encoding: None,
+    }
 }

@@ -123,8 +123,12 @@ impl NodeBackend {
         }
         let (phase, commits) = match receipt.outcome {
             TransactionOutcome::Applied { .. } => (Phase::Committed, true),
-            TransactionOutcome::Failed { .. } => (Phase::Failed, false),
-            TransactionOutcome::Aborted { .. } => (Phase::Aborted, false),
+            TransactionOutcome::Failed { .. } | TransactionOutcome::CheckFailed { aborted: false, .. } => {
+                (Phase::Failed, false)
+            }
+            TransactionOutcome::Aborted { .. } | TransactionOutcome::CheckFailed { .. } => {
+                (Phase::Aborted, false)
+            }
         };
         let decided = PhaseView { group: coordinator, phase, height: Some(height) };
         let others = receipt.participants.iter().map(|to| {
@@ -160,21 +164,22 @@ impl NodeBackend {
 
 /// Converts an outcome to its RPC state and result.
 pub(super) fn ended(outcome: TransactionOutcome) -> (TransactionState, TransactionResult) {
-    let because = |reason: &str| TransactionResult { reason: Some(reason.into()), reads: Vec::new() };
-    match outcome {
+    let (reason, failed_check) = (outcome.reason().map(str::to_owned), outcome.failed_check());
+    let (state, reads) = match outcome {
         TransactionOutcome::Applied { reads } => {
-            let reads = reads.into_iter().map(read_view).collect();
-            (TransactionState::Committed, TransactionResult { reason: None, reads })
+            (TransactionState::Committed, reads.into_iter().map(read_view).collect())
         }
-        TransactionOutcome::Failed { reason } => (TransactionState::Failed, because(reason.name())),
-        TransactionOutcome::Aborted { reason } => (TransactionState::Aborted, because(reason.name())),
-    }
+        _ if outcome.is_abort() => (TransactionState::Aborted, Vec::new()),
+        _ => (TransactionState::Failed, Vec::new()),
+    };
+    (state, TransactionResult { reason, reads, failed_check })
 }
 
-pub(super) fn read_view(read: Read) -> ReadView {
+fn read_view(read: Read) -> ReadView {
     ReadView {
         value: read.entry.as_ref().map(|entry| value_view(&entry.value)),
         version: version_of(read.entry.as_ref()),
+        expires_at_ms: read.entry.and_then(|entry| entry.expires_at_ms()),
         key: Blob::from(read.key.0),
         encoding: None,
     }

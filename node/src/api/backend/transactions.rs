@@ -36,8 +36,14 @@ type Admitted = Result<Admission, RpcError>;
 /// Transactions by coordinator, each with its index in the request.
 type ByGroup = BTreeMap<GroupId, Vec<(usize, IdentifiedTransaction)>>;
 
-fn not_permitted() -> RpcError {
-    RpcError::rejected(Rejection::NotPermitted, "this network admits only listed signers")
+fn not_permitted(root: &witan_storage::LedgerStore) -> RpcError {
+    let has_rules = !configuration::write_rules(root).0.is_empty();
+    let detail = match (has_rules, configuration::is_restricted(root)) {
+        (false, _) => "this network admits only listed signers",
+        (true, false) => "the signer has no grant for a protected key that the transaction writes",
+        (true, true) => "the signer is not listed, or has no grant for a protected key",
+    };
+    RpcError::rejected(Rejection::NotPermitted, detail)
 }
 
 impl NodeBackend {
@@ -206,7 +212,7 @@ impl NodeBackend {
             let root = self.store(GroupId::ROOT)?;
             if configuration::is_restricted(root) && !configuration::signer(root, transaction.signer).allowed
             {
-                return Err(not_permitted());
+                return Err(not_permitted(root));
             }
         }
         Ok((self.coordinator_of(&pooled)?, pooled))
@@ -279,7 +285,7 @@ impl NodeBackend {
             )),
             // The shard and this node's root group are on different sides of a move.
             Admission::Elsewhere => Err(slot_moving()),
-            Admission::NotPermitted => Err(not_permitted()),
+            Admission::NotPermitted => Err(not_permitted(self.store(GroupId::ROOT)?)),
             Admission::QuotaExceeded => Err(RpcError::rejected(
                 Rejection::QuotaExceeded,
                 "the signer has used up its quota for this minute",

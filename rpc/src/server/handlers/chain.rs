@@ -4,7 +4,7 @@ use super::{Handle, Service, page, write_as};
 use crate::error::RpcError;
 use crate::methods::{
     GetBlock, GetConfiguration, GetEpoch, GetEpochLinks, GetGenesis, GetLightBlock, GetMembership, GetSeal,
-    ListBlocks, ListSigners, Recover,
+    ListBlocks, ListSigners, ListWriteRules, Recover,
 };
 use crate::parameter::{At, Order};
 use crate::server::cursor::{self, BlockCursor};
@@ -86,6 +86,12 @@ impl Handle for ListSigners {
         let from =
             self.cursor.map(|cursor| cursor.parse().map_err(|_| RpcError::CursorInvalid)).transpose()?;
         service.backend.signers(from, page(self.limit)?).await
+    }
+}
+
+impl Handle for ListWriteRules {
+    async fn handle(self, service: &Service) -> Result<view::WriteRuleList, RpcError> {
+        Ok(write_as(service.backend.write_rules().await?, self.encoding))
     }
 }
 

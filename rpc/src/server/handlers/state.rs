@@ -5,7 +5,7 @@ use crate::encoding::Encoding;
 use crate::error::RpcError;
 use crate::methods::{
     GetAccount, GetLoad, GetManyStates, GetShard, GetSlot, GetState, ListLocks, ListMoves, ListShards,
-    MAX_KEYS, ScanState,
+    MAX_KEYS, ScanKeys,
 };
 use crate::parameter::At;
 use crate::server::cursor::{self, LockCursor, ScanCursor};
@@ -68,8 +68,8 @@ fn only_strict(at: Option<At>, prove: Option<bool>) -> Result<(), RpcError> {
 async fn strict_state(service: &Service, key: Key) -> Result<view::StateValue, RpcError> {
     let ManyValues { items, at } = service.backend.strict_states(vec![key]).await?;
     let (item, at) = items.into_iter().next().zip(at.into_iter().next()).ok_or_else(no_answer)?;
-    let view::ScanItem { key, value, version, encoding } = item;
-    Ok(view::StateValue { key, value, version, encoding, at, proof: None })
+    let view::ScanItem { key, value, version, expires_at_ms, encoding } = item;
+    Ok(view::StateValue { key, value, version, expires_at_ms, encoding, at, proof: None })
 }
 
 fn no_answer() -> RpcError {
@@ -128,7 +128,7 @@ impl Handle for GetManyStates {
     }
 }
 
-impl ScanState {
+impl ScanKeys {
     fn range(&self) -> Result<ScanRange, RpcError> {
         let encoding = self.encoding.unwrap_or_default();
         let read = |name, text: &Option<String>| {
@@ -136,7 +136,7 @@ impl ScanState {
         };
         let (prefix, start, end) =
             (read("prefix", &self.prefix)?, read("start", &self.start)?, read("end", &self.end)?);
-        let mut range = ScanState::range_of(prefix, start, end)?;
+        let mut range = ScanKeys::range_of(prefix, start, end)?;
         if range.start.is_empty() {
             range.start = FIRST_KEY.to_vec();
         }
@@ -160,14 +160,15 @@ impl ScanState {
     }
 }
 
-impl Handle for ScanState {
+impl Handle for ScanKeys {
     async fn handle(self, service: &Service) -> Result<view::ScanPage, RpcError> {
         let (limit, range) = (page(self.limit)?, self.range()?);
         let (mut began, mut from) = (self.at.unwrap_or_default(), None);
+        let is_reverse = self.reverse == Some(true);
         let (mut at, mut map) = (began, None);
         if let Some(text) = &self.cursor {
             let cursor: ScanCursor;
-            (cursor, map) = cursor::read_extended(text)?;
+            (cursor, map) = if is_reverse { cursor::read(text)? } else { cursor::read_extended(text)? };
             if !cursor.fits(&range, self.at) {
                 return Err(RpcError::CursorInvalid);
             }
@@ -175,13 +176,15 @@ impl Handle for ScanState {
             at = cursor.inside.as_ref().map_or(began, |(height, _)| At::Height(*height));
             from = Some(ScanNext { group: cursor.group, key: cursor.inside.map(|(_, key)| key) });
         }
-        let (slice, map) = service.backend.scan_by_map((from, map), range, limit, at).await?;
+        let (slice, map) = match is_reverse {
+            true => service.backend.scan_back((from, map), range, limit, at).await?,
+            false => service.backend.scan_by_map((from, map), range, limit, at).await?,
+        };
         let height = slice.at.height;
         let next_cursor = slice.next.map(|ScanNext { group, key }| {
-            cursor::write_extended(
-                &ScanCursor { group, at: began, inside: key.map(|key| (height, key)) },
-                map,
-            )
+            let next = ScanCursor { group, at: began, inside: key.map(|key| (height, key)) };
+            // The tag of the option makes a cursor invalid in the other direction.
+            if is_reverse { cursor::write(&(next, map)) } else { cursor::write_extended(&next, map) }
         });
         Ok(write_as(view::ScanPage { items: slice.items, next_cursor, at: slice.at }, self.encoding))
     }

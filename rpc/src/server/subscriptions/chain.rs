@@ -4,9 +4,9 @@ use super::{End, Job, Open, Outlet};
 use crate::encoding::Encoding;
 use crate::error::RpcError;
 use crate::parameter::{At, Since, TransactionDetail};
-use crate::server::followed::{Heights, NewsSlice};
+use crate::server::followed::{ChangedKey, Heights, NewsSlice};
 use crate::server::handlers::{Service, read_prefix, write_as};
-use crate::subscriptions::{SubscribeBlocks, SubscribeState};
+use crate::subscriptions::{SubscribeBlocks, SubscribeChanges};
 use crate::view::{
     AccountTransaction, BlockNews, FollowedBlock, Position, ScanItem, StateChange, StateNews, TransactionNews,
 };
@@ -23,7 +23,7 @@ pub(super) enum Reading {
     /// The transactions of an account that it decided.
     Account(Account),
     /// The keys with a prefix that it changed.
-    State(Vec<u8>),
+    State { prefix: Vec<u8>, with_previous: bool },
 }
 
 /// News of one of the kinds, with the place after it.
@@ -60,10 +60,11 @@ impl Open for SubscribeBlocks {
     }
 }
 
-impl Open for SubscribeState {
+impl Open for SubscribeChanges {
     async fn open(self, service: &Arc<Service>) -> Result<Job, RpcError> {
         let prefix = read_prefix("prefix", &self.prefix, self.encoding.unwrap_or_default())?;
-        Chains::open(service, Reading::State(prefix), self.group, self.since, self.encoding).await
+        let reading = Reading::State { prefix, with_previous: self.previous == Some(true) };
+        Chains::open(service, reading, self.group, self.since, self.encoding).await
     }
 }
 
@@ -166,7 +167,7 @@ impl Chains {
     /// Whether a block's changes must wait, so that those of a moved key stay in order. Fails if the former owner has
     /// retired before this node had all its blocks.
     fn awaits_former_owner(&self, Position { group, height, .. }: Position) -> Result<bool, RpcError> {
-        if !matches!(self.reading, Reading::State(_)) {
+        if !matches!(self.reading, Reading::State { .. }) {
             return Ok(false);
         }
         let is_untold = |(other, height): &(GroupId, Height)| {
@@ -201,10 +202,22 @@ impl Chains {
                     News::Transaction(TransactionNews::Tx(AccountTransaction { next, ..item }))
                 }))
             }
-            Reading::State(prefix) => {
-                let slice = backend.changed(prefix, group, height, index)?;
-                Ok(page(place, slice, |ScanItem { key, value, version, encoding }, at, next| {
-                    let change = StateChange { key, value, version, encoding, at, next };
+            Reading::State { prefix, with_previous } => {
+                let slice = backend.changed_keys(prefix, place, *with_previous)?;
+                Ok(page(place, slice, |ChangedKey { item, previous, has_expired }, at, next| {
+                    let ScanItem { key, value, version, encoding, expires_at_ms } = item;
+                    let (expired, previous) = (has_expired.then_some(true), previous.map(Box::new));
+                    let change = StateChange {
+                        key,
+                        value,
+                        version,
+                        encoding,
+                        at,
+                        next,
+                        expires_at_ms,
+                        expired,
+                        previous,
+                    };
                     News::State(write_as(StateNews::Change(change), self.encoding))
                 }))
             }

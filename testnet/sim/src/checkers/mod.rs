@@ -12,6 +12,7 @@ mod fairness;
 pub(crate) mod group;
 mod liveness;
 mod locking;
+pub(crate) mod model;
 mod order;
 mod ownership;
 pub(crate) mod recorder;

@@ -52,19 +52,26 @@ impl Ownership {
         others.into_iter().try_for_each(|(slot, marker)| self.mark(group, slot, marker))
     }
 
+    pub(crate) fn serves(&self, group: GroupId, key: &Key) -> bool {
+        self.servers.get(usize::from(slot_of(key))) == Some(&Some(group))
+    }
+
     fn write(&mut self, group: GroupId, place: (u16, Key), entry: Option<&Entry>) -> CheckResult {
         let set = |entries: &mut Entries| match entry {
             Some(entry) => entries.insert(place.clone(), entry.clone()),
             None => entries.remove(&place),
         };
         set(self.stored.entry(group).or_default());
-        if self.servers.get(usize::from(place.0)) != Some(&Some(group)) {
+        if !self.serves(group, &place.1) {
             return Ok(());
         }
         let before = set(&mut self.served).map_or(Version::default(), |before| before.version);
-        ensure(Promise::Ownership, entry.is_none_or(|entry| entry.version > before), || {
-            format!("the version of {:?} did not rise", place.1)
-        })
+        let is_renewal = |entry: &Entry| entry.version == before && entry.expires_at_ms().is_some();
+        ensure(
+            Promise::Ownership,
+            entry.is_none_or(|entry| entry.version > before || is_renewal(entry)),
+            || format!("the version of {:?} did not rise", place.1),
+        )
     }
 
     fn mark(&mut self, group: GroupId, slot: u16, marker: Option<SlotMarker>) -> CheckResult {

@@ -48,11 +48,7 @@ impl Recorder {
                 Some(MicroOperation::Append { key: self.list(key)?, value: value_of(item)? })
             }
             Op::Get { key } => Some(MicroOperation::Read { key: self.list(key)?, values: None }),
-            Op::Put { .. }
-            | Op::Delete { .. }
-            | Op::Add { .. }
-            | Op::Transfer { .. }
-            | Op::Approve { .. } => None,
+            _ => None,
         }
     }
 
@@ -81,7 +77,7 @@ impl Recorder {
                     transaction.outcome = Outcome::Committed;
                     fill_reads(&mut transaction.operations, reads.iter().map(items_of));
                 }
-                TransactionOutcome::Failed { .. } | TransactionOutcome::Aborted { .. } => {
+                _ => {
                     transaction.outcome = Outcome::Aborted;
                 }
             }
@@ -109,7 +105,7 @@ impl Recorder {
                 TransactionOutcome::Applied { .. } => &mut across.applied,
                 TransactionOutcome::Aborted { reason: AbortReason::Conflict } => &mut across.conflicts,
                 TransactionOutcome::Aborted { reason: AbortReason::Deadline } => &mut across.late,
-                TransactionOutcome::Aborted { .. } | TransactionOutcome::Failed { .. } => &mut across.failed,
+                _ => &mut across.failed,
             } += 1;
         }
         across

@@ -25,7 +25,7 @@ struct ShardKeys {
 }
 
 /// The body of a transaction: checks and ops.
-type Body = (Vec<Check>, Vec<Op>);
+pub(super) type Body = (Vec<Check>, Vec<Op>);
 
 impl ShardKeys {
     fn new(scenario: &Scenario, genesis: &Genesis, group: GroupId) -> ShardKeys {
@@ -101,6 +101,12 @@ impl Clients {
         let body =
             if across { self.cross_shard_body(random, group) } else { self.shards.get(&group)?.body(random) };
         self.sign(random, wall_ms.saturating_add(lives), group, body?)
+    }
+
+    /// Generates a transaction on leases and bounded counters.
+    pub(crate) fn on_leases(&mut self, random: &mut Random, wall_ms: u64) -> Option<SignedTransaction> {
+        let (group, body) = (self.draw(random)?, super::leases::body(random));
+        self.sign(random, wall_ms.saturating_add(self.lifetime_ms), group, body)
     }
 
     /// Generates a transaction for `group` that lives long enough for a healthy network to commit it. With `reads_all`

@@ -2,6 +2,7 @@
 
 pub(crate) mod clients;
 pub(crate) mod flood;
+mod leases;
 mod membership;
 pub(crate) mod moves;
 pub(crate) mod operators;

@@ -30,7 +30,8 @@ impl World {
             return;
         }
         if self.scenario.has_moves() {
-            let verdict = self.ownership.executed(commit);
+            let verdict =
+                self.ownership.executed(commit).and_then(|()| self.model.executed(commit, &self.ownership));
             self.record_group_result(group, verdict);
             self.count_move_step(commit);
         }

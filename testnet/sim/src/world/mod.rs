@@ -7,6 +7,7 @@ mod sampling;
 
 use crate::checkers::Ownership;
 use crate::checkers::group::GroupCheckers;
+use crate::checkers::model::Model;
 use crate::checkers::recorder::Recorder;
 use crate::checkers::{Accountability, CheckResult, Conservation, Failure, Locking, Order, WriteAhead};
 use crate::faults::CLOCK_ERROR_MS;
@@ -164,6 +165,7 @@ pub(crate) struct World {
     pub(crate) checkers: BTreeMap<GroupId, GroupCheckers>,
     pub(crate) conservation: Conservation,
     pub(crate) recorder: Recorder,
+    pub(crate) model: Model,
     pub(crate) locking: Locking,
     pub(crate) ownership: Ownership,
     pub(crate) moves: MoveWorkload,
@@ -228,6 +230,7 @@ impl World {
             checkers: scenario.possible().map(chain).collect(),
             conservation: Conservation::new(&genesis),
             recorder: Recorder::default(),
+            model: Model::default(),
             locking: Locking::default(),
             ownership: Ownership::new(&genesis),
             moves: MoveWorkload::default(),

@@ -29,6 +29,8 @@ const MIN_FAULT_PHASE_US: u64 = 10_000_000;
 const MAX_FAULT_PHASE_US: u64 = 240_000_000;
 /// Shorter maximum for runs whose disks violate durability, since the group may never progress; microseconds.
 const MAX_MUTANT_FAULT_PHASE_US: u64 = 20_000_000;
+/// The share of the transactions in a run with moves that use leases and bounded counters.
+const LEASE_PERCENT: u64 = 30;
 
 impl World {
     /// Returns the group that admits a transaction: the owner of its first key, or the root group.
@@ -48,7 +50,13 @@ impl World {
         let pause = self.random.within(1..=2 * self.client_pause_us);
         self.schedule(pause, SimEvent::ClientTick);
         let wall_ms = self.wall_ms();
-        let Some(transaction) = self.clients.next(&mut self.random, wall_ms) else { return };
+        // Runs with moves have epochs too, and so reach the newest protocol version.
+        let transaction = if self.scenario.has_moves() && self.random.chance(LEASE_PERCENT) {
+            self.clients.on_leases(&mut self.random, wall_ms)
+        } else {
+            self.clients.next(&mut self.random, wall_ms)
+        };
+        let Some(transaction) = transaction else { return };
         self.record(&transaction);
         let transaction = IdentifiedTransaction::from(transaction);
         self.submit_to_owner(transaction.clone());
@@ -68,6 +76,7 @@ impl World {
     }
 
     pub(crate) fn record(&mut self, transaction: &SignedTransaction) {
+        self.model.submitted(transaction);
         self.recorder.invoke(self.now_us, transaction);
         if self.clients.reads_all_balances(transaction) {
             self.recorder.reads_all_balances(transaction.id());

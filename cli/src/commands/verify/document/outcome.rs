@@ -2,7 +2,7 @@
 
 use super::{Proved, compare, decode, describe_block, object, value_view};
 use serde_json::{Map, Value};
-use witan_ledger::{PortableOutcome, Read, Receipt, TransactionOutcome};
+use witan_ledger::{PortableOutcome, Read, TransactionOutcome};
 use witan_light::{VerifiedBlock, VerifiedOutcome, Verifier};
 use witan_rpc::{
     BlockTransactions, Encoded as _, Phase, PhaseView, ProofView, ReadView, TransactionResult,
@@ -29,12 +29,12 @@ pub(super) fn verify(
 }
 
 fn describe(outcome: &VerifiedOutcome) -> String {
-    let VerifiedOutcome { at, receipt, transaction, parts } = outcome;
-    let how = match &receipt.outcome {
-        TransactionOutcome::Applied { .. } => "committed".to_owned(),
-        TransactionOutcome::Failed { reason } => format!("failed ({}) without any effect", reason.name()),
-        TransactionOutcome::Aborted { reason } => format!("aborted ({}) without any effect", reason.name()),
-    };
+    let VerifiedOutcome { at, receipt, transaction, parts, .. } = outcome;
+    let verb = if receipt.outcome.is_abort() { "aborted" } else { "failed" };
+    let how = receipt
+        .outcome
+        .reason()
+        .map_or("committed".into(), |reason| format!("{verb} ({reason}) without any effect"));
     let ops = transaction.as_ref().map_or(String::new(), |signed| {
         let ops = signed.transaction.ops.len();
         format!(", signed by {}, with {ops} ops,", signed.transaction.signer)
@@ -54,7 +54,7 @@ fn describe(outcome: &VerifiedOutcome) -> String {
 /// The document that this outcome would be shown as.
 fn as_shown(outcome: &VerifiedOutcome) -> TxStatusView {
     let VerifiedOutcome { at, receipt, parts, .. } = outcome;
-    let (status, result) = ended(receipt);
+    let (status, result) = ended(outcome);
     let (own, other) = match status {
         TransactionState::Committed => (Phase::Committed, Phase::Applied),
         TransactionState::Failed => (Phase::Failed, Phase::Released),
@@ -76,20 +76,22 @@ fn as_shown(outcome: &VerifiedOutcome) -> TxStatusView {
     }
 }
 
-fn ended(receipt: &Receipt) -> (TransactionState, TransactionResult) {
-    let because = |reason: &str| TransactionResult { reason: Some(reason.into()), reads: Vec::new() };
-    match &receipt.outcome {
+fn ended(verified: &VerifiedOutcome) -> (TransactionState, TransactionResult) {
+    let outcome = &verified.receipt.outcome;
+    let (reason, failed_check) = (outcome.reason().map(str::to_owned), verified.failed_check);
+    let (state, reads) = match outcome {
         TransactionOutcome::Applied { reads } => {
-            let reads = reads.iter().cloned().map(read_view).collect();
-            (TransactionState::Committed, TransactionResult { reason: None, reads })
+            (TransactionState::Committed, reads.iter().cloned().map(read_view).collect())
         }
-        TransactionOutcome::Failed { reason } => (TransactionState::Failed, because(reason.name())),
-        TransactionOutcome::Aborted { reason } => (TransactionState::Aborted, because(reason.name())),
-    }
+        _ if outcome.is_abort() => (TransactionState::Aborted, Vec::new()),
+        _ => (TransactionState::Failed, Vec::new()),
+    };
+    (state, TransactionResult { reason, reads, failed_check })
 }
 
 fn read_view(read: Read) -> ReadView {
     let version = read.entry.as_ref().map_or(0, |entry| entry.version.0);
+    let expires_at_ms = read.entry.as_ref().and_then(|entry| entry.expires_at_ms());
     let value = read.entry.map(|entry| value_view(entry.value));
-    ReadView { key: read.key.0.into(), value, version, encoding: None }
+    ReadView { key: read.key.0.into(), value, version, expires_at_ms, encoding: None }
 }

@@ -30,6 +30,10 @@ fn describe_entry(entry: &VerifiedEntry) -> String {
         Some((StoredValue::Bytes(bytes), version)) => {
             format!("held the {} bytes shown, at version {version}", bytes.len())
         }
+        Some((StoredValue::Expiring { bytes, expires_at_ms }, version)) => format!(
+            "held the {} bytes shown, at version {version}, to expire at Unix time {expires_at_ms} ms",
+            bytes.len()
+        ),
         Some((StoredValue::List(items), version)) => {
             format!("held a list of the {} items shown, at version {version}", items.len())
         }
@@ -50,9 +54,18 @@ fn describe_entry(entry: &VerifiedEntry) -> String {
 /// The document that this entry would be shown as.
 fn state_as_shown(entry: VerifiedEntry, proof: &ProofView) -> Result<Map<String, Value>, String> {
     let version = entry.entry.as_ref().map_or(0, |entry| entry.version.0);
+    let expires_at_ms = entry.entry.as_ref().and_then(Entry::expires_at_ms);
     let value = entry.entry.map(|Entry { value, .. }| value_view(value));
     let at = ReadPoint { group: entry.group, height: entry.height, block_id: entry.block_id };
-    let mut shown = StateValue { key: entry.key.0.into(), value, version, encoding: None, at, proof: None };
+    let mut shown = StateValue {
+        key: entry.key.0.into(),
+        value,
+        version,
+        expires_at_ms,
+        encoding: None,
+        at,
+        proof: None,
+    };
     shown.write_as(proof.encoding);
     object(&shown)
 }

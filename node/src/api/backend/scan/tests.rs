@@ -18,20 +18,28 @@ fn gone(keys: impl IntoIterator<Item = usize>) -> Vec<(Key, Option<Entry>)> {
     keys.into_iter().map(|number| (key(number), None)).collect()
 }
 
-/// Returns the keys of each page of a scan at a height, with the given step limit per page.
+/// Returns the keys of each page of a scan at a height, with the given step limit per page. Checks that a reverse
+/// scan finds the same keys.
 fn pages(store: &LedgerStore, height: u64, limit: usize, steps: usize) -> Vec<Vec<Vec<u8>>> {
+    let [forward, backward] =
+        [Order::Asc, Order::Desc].map(|order| pages_in(order, store, height, limit, steps));
+    assert!(forward.concat().iter().eq(backward.concat().iter().rev()), "{backward:?}");
+    forward
+}
+
+fn pages_in(order: Order, store: &LedgerStore, height: u64, limit: usize, steps: usize) -> Vec<Vec<Vec<u8>>> {
     let at = ReadPoint { group: GROUP, height, block_id: BlockId::default() };
     let mut range = ScanRange { start: vec![1], end: None };
     let mut pages = Vec::new();
     loop {
         let mut left = steps;
-        let page = scan(store, (&range, None), limit, at, &mut left);
+        let page = scan(store, (&range, order, None), limit, at, &mut left);
         pages.push(page.items.into_iter().map(|item| item.key.to_vec()).collect());
         let Some(next) = page.next else { return pages };
         assert_eq!(next.group, GROUP);
-        let next = next.key.unwrap();
-        assert!(next > range.start, "each page gets on");
-        range.start = next;
+        let rest = remainder(&range, order, next.key.unwrap());
+        assert_ne!(rest, range, "each page gets on");
+        range = rest;
     }
 }
 
@@ -57,4 +65,15 @@ fn a_page_of_maximum_size_is_not_truncated() {
     let most = usize::try_from(witan_rpc::methods::MAX_PAGE).unwrap();
     let sizes: Vec<usize> = pages(&store, 1, most, SCAN_STEPS).iter().map(Vec::len).collect();
     assert_eq!(sizes, [1_000, 200]);
+}
+
+#[test]
+fn a_scan_omits_expired_keys_that_are_still_stored() {
+    let expiring = |number, expires_at_ms| {
+        let value = Value::Expiring { bytes: vec![7], expires_at_ms };
+        (key(number), Some(Entry { value, version: Version::new(0, 0, 0) }))
+    };
+    let folder = tempfile::tempdir().unwrap();
+    let store = store(folder.path(), vec![vec![expiring(1, 0), expiring(2, u64::MAX)]]);
+    assert_eq!(pages(&store, 0, 10, SCAN_STEPS), [[key(2).0]]);
 }

@@ -1,0 +1,63 @@
+//! `witan tx delete-prefix`.
+
+use super::{FIRST_ACCOUNT, Options, signer, text};
+use crate::commands::contact::Contact;
+use crate::context::Context;
+use crate::error::CliError;
+use serde_json::json;
+use std::time::{Duration, Instant};
+use witan_rpc::At;
+use witan_rpc::methods::MAX_PAGE;
+use witan_rpc::server::ScanRange;
+
+pub(super) const EXAMPLE: &str = "\
+Example:
+  witan tx delete-prefix cache/ --dry-run    Count the keys
+  witan tx delete-prefix cache/
+
+The deletion is not atomic. Each transaction deletes at most 128 keys, under every --check, and keys that are created
+meanwhile may remain. To resume after an interruption, run it again.";
+
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
+
+pub(super) async fn run(prefix: &str, options: &Options, context: &Context) -> Result<(), CliError> {
+    let (prefix, checks) = (text::bytes(prefix, options.hex).map_err(CliError::Usage)?, options.checks()?);
+    if prefix.is_empty() {
+        return Err(CliError::Usage("the prefix is empty, which would delete every key".into()));
+    }
+    if options.dry_run {
+        let found = count(&ScanRange::prefix(prefix), context).await?;
+        context
+            .output
+            .result(&json!({ "found": found, "deleted": 0 }), || format!("would delete {found} keys"));
+        return Ok(());
+    }
+    let writer = signer::writer(options.from.as_deref().unwrap_or(FIRST_ACCOUNT), context).await?;
+    let (mut deleted, mut noted) = (0, Instant::now());
+    let progress = |count| {
+        deleted = count;
+        if noted.elapsed() >= PROGRESS_INTERVAL {
+            context.output.note(&format!("{count} keys deleted so far"));
+            noted = Instant::now();
+        }
+    };
+    if let Err(error) = writer.delete_prefix(&prefix, &checks, progress).await {
+        return Err(CliError::failed(format!("stopped after {deleted} keys: {error}")));
+    }
+    context
+        .output
+        .result(&json!({ "found": deleted, "deleted": deleted }), || format!("deleted {deleted} keys"));
+    Ok(())
+}
+
+async fn count(range: &ScanRange, context: &Context) -> Result<usize, CliError> {
+    let (contact, mut cursor, mut found) = (Contact::find(context)?, None, 0);
+    loop {
+        let page =
+            contact.ask(async |node| node.scan(range, MAX_PAGE, cursor.clone(), At::Latest).await).await?;
+        (found, cursor) = (found + page.items.len(), page.next_cursor);
+        if cursor.is_none() {
+            return Ok(found);
+        }
+    }
+}

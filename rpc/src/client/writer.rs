@@ -1,0 +1,239 @@
+//! A client that signs and submits transactions, with failover between nodes.
+
+use super::{Client, ClientError};
+use crate::error::RpcError;
+use crate::methods::MAX_PAGE;
+use crate::parameter::{At, Wait};
+use crate::server::ScanRange;
+use crate::view::{ScanItem, TransactionState, TxStatusView};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, SystemTime};
+use tokio::time::{Instant, sleep, timeout};
+use witan_types::transaction::MAX_OPS;
+use witan_types::{Account, ChainId, Check, Key, Op, SecretKey, Transaction, TxId};
+
+/// The lifetime of a transaction, unless the network allows less than twice this.
+const LIFETIME: Duration = Duration::from_secs(60);
+/// The time for which a request is still retried after a transaction's lifetime.
+const GRACE: Duration = Duration::from_secs(10);
+/// The time after which a silent node is passed over.
+const NODE_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
+const MAX_UPDATE_ATTEMPTS: u32 = 100;
+/// The random delay after a conflict doubles up to this many times, from at most 5 ms.
+const MAX_BACKOFF_DOUBLINGS: u32 = 7;
+
+/// Why a write is not known to have committed.
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum WriteError {
+    /// A read failed, or the node refused the transaction. It had no effect.
+    #[error("{0}; {hint}", hint = .0.hint())]
+    Refused(#[from] ClientError),
+    /// The transaction failed, was aborted or expired. It had no effect.
+    #[error("transaction {} had no effect: {}", .0.tx_id, reason_of(.0))]
+    NotApplied(Box<TxStatusView>),
+    /// The outcome is unknown. Look it up before signing the same change again.
+    #[error("transaction {0} may have committed: {1}")]
+    Unknown(TxId, ClientError),
+}
+
+fn reason_of(status: &TxStatusView) -> &str {
+    status.result.as_ref().and_then(|result| result.reason.as_deref()).unwrap_or(status.status.name())
+}
+
+impl WriteError {
+    /// The reason for which an executed transaction had no effect, such as `CHECK_FAILED`.
+    pub fn reason(&self) -> Option<&str> {
+        if let WriteError::NotApplied(status) = self { Some(reason_of(status)) } else { None }
+    }
+
+    /// Whether the transaction had no effect because of others or of timing, so that a new one may succeed.
+    pub fn is_conflict(&self) -> bool {
+        matches!(self.reason(), Some("CHECK_FAILED" | "CONFLICT" | "DEADLINE" | "expired"))
+    }
+}
+
+pub(super) fn is_transient(error: &ClientError) -> bool {
+    use RpcError::{Internal, MempoolFull, NotReady, RateLimited, ReadAborted, WaitTimeout};
+    matches!(error, ClientError::Transport { .. })
+        || matches!(
+            error.rpc(),
+            Some(
+                Internal { .. }
+                    | MempoolFull { .. }
+                    | NotReady { .. }
+                    | RateLimited { .. }
+                    | ReadAborted { .. }
+                    | WaitTimeout { .. }
+            )
+        )
+}
+
+pub(super) fn millis(duration: Duration) -> u64 {
+    duration.as_millis().try_into().unwrap_or(u64::MAX)
+}
+
+pub(super) fn unix_ms() -> u64 {
+    SystemTime::UNIX_EPOCH.elapsed().map_or(0, millis)
+}
+
+/// An account's connection to a network. After a lost response it resubmits the same signed bytes, so a transaction
+/// executes at most once. Clones share their connections.
+#[derive(Clone, Debug)]
+pub struct Writer {
+    nodes: Arc<[Client]>,
+    /// The index of the node to ask first.
+    current: Arc<AtomicUsize>,
+    key: SecretKey,
+    chain: ChainId,
+    lifetime: Duration,
+    pub(super) node_timeout: Duration,
+}
+
+impl Writer {
+    /// Connects to the network of these nodes, to sign with `key`.
+    ///
+    /// # Errors
+    /// If none of them responds within ten seconds.
+    pub async fn connect(nodes: Vec<Client>, key: SecretKey) -> Result<Writer, ClientError> {
+        let (nodes, current) = (nodes.into(), Arc::default());
+        let writer = Writer {
+            nodes,
+            current,
+            key,
+            chain: ChainId::default(),
+            lifetime: Duration::ZERO,
+            node_timeout: NODE_TIMEOUT,
+        };
+        let genesis = writer.ask(|node| async move { node.genesis().await }).await?;
+        // Half leaves room for a clock that is ahead of the network's.
+        let lifetime = LIFETIME.min(Duration::from_millis(genesis.genesis.parameters.max_tx_lifetime_ms / 2));
+        Ok(Writer { chain: genesis.chain, lifetime, ..writer })
+    }
+
+    /// Makes an idempotent request, and moves on to the next node after a transient error.
+    pub(super) async fn ask<T, F>(&self, mut request: impl FnMut(Client) -> F) -> Result<T, ClientError>
+    where
+        F: Future<Output = Result<T, ClientError>>,
+    {
+        let (deadline, first) =
+            (Instant::now() + self.lifetime + GRACE, self.current.load(Ordering::Relaxed));
+        for (asked, (index, node)) in (1..).zip(self.nodes.iter().enumerate().cycle().skip(first)) {
+            self.current.store(index, Ordering::Relaxed);
+            let error = match timeout(self.node_timeout, request(node.clone())).await {
+                Ok(Ok(answer)) => return Ok(answer),
+                Ok(Err(error)) => error,
+                Err(_) => node.http.connector.endpoint.error("the request timed out".to_owned()),
+            };
+            let has_other_host =
+                matches!(error.rpc(), Some(RpcError::NotHosted { .. })) && asked < self.nodes.len();
+            if !(is_transient(&error) || has_other_host) || Instant::now() >= deadline {
+                return Err(error);
+            }
+            sleep(RETRY_DELAY).await;
+        }
+        Err(ClientError::Rpc(RpcError::parameter("nodes", "at least one node")))
+    }
+
+    /// Signs a transaction, and waits until it has committed.
+    ///
+    /// # Errors
+    /// If it had no effect, or its outcome is unknown.
+    pub async fn send(&self, checks: Vec<Check>, ops: Vec<Op>) -> Result<TxStatusView, WriteError> {
+        self.send_until(checks, ops, Wait::Committed).await
+    }
+
+    async fn send_until(
+        &self,
+        checks: Vec<Check>,
+        ops: Vec<Op>,
+        wait: Wait,
+    ) -> Result<TxStatusView, WriteError> {
+        let (signer, expires_at_ms) =
+            (Account(self.key.public()), unix_ms().saturating_add(millis(self.lifetime)));
+        let transaction =
+            Transaction { chain: self.chain, signer, salt: rand::random(), expires_at_ms, checks, ops };
+        transaction.check_form().map_err(|error| ClientError::Rpc(error.into()))?;
+        let (signed, mut attempts) = (&transaction.sign(&self.key), 0_u32);
+        let submit = |node: Client| {
+            attempts += 1;
+            async move { node.submit(signed, wait, self.node_timeout).await }
+        };
+        match self.ask(submit).await {
+            Ok(status) if status.status == TransactionState::Committed => Ok(status),
+            Ok(status) => Err(WriteError::NotApplied(status.into())),
+            // A later refusal says nothing of what an earlier attempt did.
+            Err(
+                error @ ClientError::Rpc(
+                    RpcError::Rejected { .. } | RpcError::BadParameter { .. } | RpcError::Unauthorized,
+                ),
+            ) if attempts == 1 => Err(error.into()),
+            Err(error) => Err(WriteError::Unknown(signed.id(), error)),
+        }
+    }
+
+    /// Reads up to 128 keys, and commits the ops that `change` derives from them unless one of those keys has changed.
+    /// After a conflict it starts again, so `change` must have no side effects. Returns `None` if it returns no ops.
+    ///
+    /// # Errors
+    /// As [`Writer::send`]. The hundredth conflict is returned too.
+    pub async fn update<K: AsRef<[u8]>>(
+        &self,
+        keys: &[K],
+        mut change: impl FnMut(&[ScanItem]) -> Vec<Op>,
+    ) -> Result<Option<TxStatusView>, WriteError> {
+        let mut attempt = 0;
+        loop {
+            let items = self.ask(|node| async move { node.strict_states(keys).await }).await?.items;
+            let ops = change(&items);
+            if ops.is_empty() {
+                return Ok(None);
+            }
+            let unchanged =
+                |item: &ScanItem| Check::Version { key: Key(item.key.to_vec()), version: item.version };
+            match self.send(items.iter().map(unchanged).collect(), ops).await {
+                Err(error) if error.is_conflict() && attempt + 1 < MAX_UPDATE_ATTEMPTS => {}
+                result => return result.map(Some),
+            }
+            sleep(Duration::from_millis(rand::random_range(0..=5 << attempt.min(MAX_BACKOFF_DOUBLINGS))))
+                .await;
+            attempt += 1;
+        }
+    }
+
+    /// Deletes the keys with a prefix, and returns their number. `progress` gets the number so far after each transaction.
+    ///
+    /// It is not atomic: each transaction deletes at most 128 keys, under `checks`. Keys that are created meanwhile, or
+    /// that a lagging node does not list yet, may remain. Call it again to resume after an error.
+    ///
+    /// # Errors
+    /// As [`Writer::send`], or if the prefix is empty.
+    pub async fn delete_prefix(
+        &self,
+        prefix: &[u8],
+        checks: &[Check],
+        mut progress: impl FnMut(usize),
+    ) -> Result<usize, WriteError> {
+        if prefix.is_empty() {
+            return Err(ClientError::Rpc(RpcError::parameter("prefix", "at least one byte")).into());
+        }
+        let (range, mut cursor, mut deleted) = (&ScanRange::prefix(prefix.to_vec()), None, 0);
+        loop {
+            let from = &cursor;
+            let page = self
+                .ask(|node| async move { node.scan(range, MAX_PAGE, from.clone(), At::Latest).await })
+                .await?;
+            for batch in page.items.chunks(MAX_OPS) {
+                let ops = batch.iter().map(|item| Op::Delete { key: Key(item.key.to_vec()) });
+                self.send_until(checks.to_vec(), ops.collect(), Wait::Applied).await?;
+                deleted += batch.len();
+                progress(deleted);
+            }
+            cursor = page.next_cursor;
+            if cursor.is_none() {
+                return Ok(deleted);
+            }
+        }
+    }
+}
