@@ -84,11 +84,15 @@ impl Message {
             Message::Vote { answer: Answer::Yes { reads }, .. } if reads.iter().any(expires) => {
                 LEASES_PROTOCOL
             }
-            Message::Vote { answer: Answer::No { refusal }, .. } => match refusal {
-                Refusal::CheckFailed(_)
-                | Refusal::Failed(FailureReason::OutOfBounds | FailureReason::KeyAbsent) => LEASES_PROTOCOL,
-                _ => FIRST_PROTOCOL,
-            },
+            Message::Vote {
+                answer:
+                    Answer::No {
+                        refusal:
+                            Refusal::CheckFailed(_)
+                            | Refusal::Failed(FailureReason::OutOfBounds | FailureReason::KeyAbsent),
+                    },
+                ..
+            } => LEASES_PROTOCOL,
             Message::RoutedPrepare { .. } | Message::Move(_) | Message::Shard(_) => MOVES_PROTOCOL,
             _ => FIRST_PROTOCOL,
         }

@@ -35,6 +35,7 @@ fn attempt(
                 state.get(key).is_some_and(|entry| entry.value == Value::Bytes(value.clone()))
             }
             Check::Version { key, version } => state.get(key).map_or(0, |entry| entry.version.0) == *version,
+            Check::AtLeast { .. } | Check::AtMost { .. } => unreachable!("not in protocol version 1"),
             Check::Balance { account, at_least } => balance(state, &Key::balance_of(account)) >= *at_least,
         };
         if !holds {
@@ -75,6 +76,9 @@ fn attempt(
                 set(state, &from, Value::Balance(left), version);
                 let sum = balance(state, &to).checked_add(*amount).ok_or(FailureReason::Overflow)?;
                 set(state, &to, Value::Balance(sum), version);
+            }
+            Op::PutExpiring { .. } | Op::Renew { .. } | Op::AddBounded { .. } => {
+                unreachable!("not in protocol version 1")
             }
             Op::Approve { .. } => return Err(FailureReason::ForbiddenKey),
             Op::Get { key } => {

@@ -114,10 +114,14 @@ impl Network {
     }
 
     pub(super) fn signed(&mut self, ops: Vec<Op>) -> SignedTransaction {
+        self.checked(vec![], ops)
+    }
+
+    pub(super) fn checked(&mut self, checks: Vec<witan_types::Check>, ops: Vec<Op>) -> SignedTransaction {
         self.salt += 1;
         let (chain, signer) = (self.genesis.chain(), Account(secret().public()));
         let expires_at_ms = self.now_ms + self.lifetime_ms;
-        Transaction { chain, signer, expires_at_ms, ..transaction(self.salt, vec![], ops) }.sign(&secret())
+        Transaction { chain, signer, expires_at_ms, ..transaction(self.salt, checks, ops) }.sign(&secret())
     }
 
     /// Executes a transaction in a block of its own.
@@ -220,6 +224,7 @@ impl Network {
                     && before.moves.backlogs == after.moves.backlogs
             );
             assert_eq!((&before.locks, &before.directory), (&after.locks, &after.directory));
+            assert_eq!((&before.expiries, &before.access), (&after.expiries, &after.access));
             assert_eq!((&before.channels, &before.epoch), (&after.channels, &after.epoch));
             assert_eq!(before.configuration.others(), after.configuration.others());
         }

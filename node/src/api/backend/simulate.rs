@@ -13,7 +13,7 @@ use tokio::sync::Semaphore;
 use witan_ledger::execute::keys;
 use witan_ledger::execute::{PartOutcome, Simulated, TriedPart, groups_of, put_together, try_part};
 use witan_ledger::slot_of;
-use witan_ledger::{Entry, Stopped, Store as _, TransactionOutcome};
+use witan_ledger::{Entry, Stopped, Store as _};
 use witan_replica::learn_together;
 use witan_rpc::encoding::Blob;
 use witan_rpc::server::Trial;
