@@ -92,6 +92,7 @@ impl Model {
     fn judge(&self, age: Age, key: &Key, mode: Mode) -> Judgement {
         let excludes = |others: &[(Holder, Mode)]| -> Vec<Holder> {
             let is_apart = |other: Mode| match (other, mode) {
+                (Mode::BoundedAdd { .. }, _) => unreachable!("the model draws no bounds"),
                 (Mode::Read, Mode::Read) | (Mode::Add(_), Mode::Add(_)) => false,
                 (Mode::Read | Mode::Write | Mode::Add(_), _) => true,
             };
@@ -123,11 +124,13 @@ impl Model {
                     other.signum() == delta.signum() || is_waiting(other)
                 }
                 Mode::Read | Mode::Write => false,
+                Mode::BoundedAdd { .. } => unreachable!("the model draws no bounds"),
             };
             let before: Vec<_> = older.iter().filter(counts).copied().collect();
             let waits = |(_, mode): &(Holder, Mode)| match mode {
                 Mode::Add(other) => is_waiting(number_of(*other)),
                 Mode::Read | Mode::Write => false,
+                Mode::BoundedAdd { .. } => unreachable!("the model draws no bounds"),
             };
             let all = [held.clone(), before.clone()].concat();
             let is_behind = before.iter().any(waits) || self.fits(key, delta, &all).contains(&false);
