@@ -225,6 +225,11 @@ export function option<T>(item: Codec<T>): Codec<T | null> {
   };
 }
 
+/** A codec whose values have another shape than their encoding. The two functions must be inverses: values are hashed. */
+export function mapped<W, T>(codec: Codec<W>, toWire: (value: T) => W, fromWire: (wire: W) => T): Codec<T> {
+  return { write: (to, value) => codec.write(to, toWire(value)), read: (from) => fromWire(codec.read(from)) };
+}
+
 // A value of any type may stand in a field, whose own codec judges it.
 type Fields = Record<string, Codec<any>>;
 type Struct<F extends Fields> = { [N in keyof F]: ValueOf<F[N]> };

@@ -13,10 +13,13 @@ export {
   WitanClient,
 } from "./client.js";
 export { MalformedError } from "./codec.js";
+export { type DeletePrefixOptions, deletePrefix } from "./delete-prefix.js";
 export { TransportError, WitanError } from "./errors.js";
 export type { Engine } from "./epochs.js";
 export { GenesisError } from "./genesis.js";
 export { SecretKey, verifySignature } from "./keys.js";
+export { type Lease, LeaseLostError } from "./lease.js";
+export { type Holder, type LockOptions, holder, lock, tryLock } from "./lock.js";
 export { slotOf } from "./merkle.js";
 export { OnlineVerifier, type OnlineVerifierOptions } from "./online.js";
 export type { Position } from "./positions.js";

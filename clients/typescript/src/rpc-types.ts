@@ -162,6 +162,14 @@ export type Action = {
   type: "suspect";
   /** The reporter's view. The report is void in any other. */
   view: number;
+} | {
+  account: Account;
+  allowed: boolean;
+  prefix: Hex;
+  type: "allowWriter";
+} | {
+  prefix: Hex;
+  type: "openPrefix";
 };
 
 /** A change that has approvals but has not taken effect. */
@@ -864,6 +872,7 @@ export type HistoryItem = {
   value: ValueForms | null;
   /** The version; 0 if the key was deleted. */
   version: Decimal;
+  expiresAtMs?: number | null;
 };
 
 /** The versions of a key, newest first: the result of `state_history`. */
@@ -1347,6 +1356,7 @@ export type ReadView = {
   value: ValueForms | null;
   /** The version of the last write; 0 if the key was absent. */
   version: Decimal;
+  expiresAtMs?: number | null;
 };
 
 /** The permission to move slots without approvals. */
@@ -1395,6 +1405,7 @@ export type ScanItem = {
   value: ValueForms | null;
   /** The version of the last write; 0 if the key is absent. */
   version: Decimal;
+  expiresAtMs?: number | null;
 };
 
 /** An ordered range of keys: the result of `state_scan`. */
@@ -1619,6 +1630,9 @@ export type StateChange = {
   valueType: ValueType | null;
   /** The new version; 0 if the block deleted the key. */
   version: Decimal;
+  expiresAtMs?: number | null;
+  expired?: boolean | null;
+  previous?: ScanItem | null;
 };
 
 /** An event of `state_subscribe`. */
@@ -1665,6 +1679,7 @@ export type StateValue = {
   value: ValueForms | null;
   /** The version of the last write; 0 if the key is absent. */
   version: Decimal;
+  expiresAtMs?: number | null;
 };
 
 /** A member of a recovered group. */
@@ -1710,6 +1725,14 @@ export type TransactionCheck = {
   /** The amount, below 2^128. */
   atLeast: Decimal;
   check: "balance";
+} | {
+  bound: SignedDecimal;
+  check: "atLeast";
+  key: Bytes;
+} | {
+  bound: SignedDecimal;
+  check: "atMost";
+  key: Bytes;
 };
 
 /** An event of `tx_subscribe`. */
@@ -1724,6 +1747,7 @@ export type TransactionOp = {
   /** The key. */
   key: Bytes;
   op: "put";
+  ttlMs?: number;
   /** The value. */
   value: Bytes;
 } | {
@@ -1741,6 +1765,8 @@ export type TransactionOp = {
   delta: SignedDecimal;
   /** The key. */
   key: Bytes;
+  max?: SignedDecimal;
+  min?: SignedDecimal;
   op: "add";
 } | {
   /** The amount, below 2^128. */
@@ -1756,6 +1782,10 @@ export type TransactionOp = {
   /** The complete change. */
   change: ChangeView;
   op: "approve";
+} | {
+  key: Bytes;
+  op: "renew";
+  ttlMs: number;
 };
 
 /** Transactions, newest first: the result of `tx_list`. */
@@ -1774,6 +1804,7 @@ export type TransactionResult = {
   reads?: ReadView[];
   /** The reason if it failed or was aborted: `CHECK_FAILED`, `INSUFFICIENT_BALANCE`, `CONFLICT`, ... */
   reason?: string | null;
+  failedCheck?: number | null;
 };
 
 /** The stage or outcome of a transaction. */
@@ -1918,6 +1949,7 @@ export type WriteView = {
   type: ValueType | null;
   /** The value: bytes, a list of bytes, or a decimal string; null if the key is absent. */
   value: ValueForms | null;
+  expiresAtMs?: number | null;
 };
 
 /** Every method: its parameters, by name, and what it answers. */
@@ -2205,6 +2237,7 @@ export interface Methods {
    */
   state_scan: {
     params: {
+      reverse?: boolean;
       /** The prefix. An alternative to start and end. */
       prefix?: string;
       /** The first key. */
@@ -2221,6 +2254,12 @@ export interface Methods {
       encoding?: Encoding;
     };
     result: ScanPage;
+  };
+  chain_listWriteRules: {
+    params: {
+      encoding?: Encoding;
+    };
+    result: WriteRuleList;
   };
   /** Lists a key's versions, newest first: one for each block that changed it. */
   state_history: {
@@ -2444,6 +2483,7 @@ export interface Methods {
   /** Streams changes to the keys with a prefix: one per key and block, with the value after that block. */
   state_subscribe: {
     params: {
+      previous?: boolean;
       /** The key prefix. An empty prefix (0x in hex) selects every key. */
       prefix: string;
       /** One group. Default: all groups of the network, which the node must then host. */
@@ -2502,3 +2542,13 @@ export const ERROR_CODES = {
   WaitTimeout: -32023,
   WebSocketOnly: -32042,
 } as const;
+
+export type WriteRuleList = {
+  items: WriteRuleView[];
+};
+
+export type WriteRuleView = {
+  encoding?: Encoding | null;
+  prefix: Bytes;
+  writers: TextAccount[];
+};

@@ -51,7 +51,7 @@ export interface Subscriptions {
     news: News & ((Methods["tx_get"]["result"] & { next?: undefined }) | AccountTransaction);
   };
   state_subscribe: {
-    params: { prefix: string; group?: number; from?: From; encoding?: Encoding };
+    params: { prefix: string; group?: number; from?: From; encoding?: Encoding; previous?: boolean };
     news: News & StateChange;
   };
   consensus_subscribe: {

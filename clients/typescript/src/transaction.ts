@@ -10,10 +10,13 @@ import {
   type Change,
   LIMITS,
   MAX_CHECKS,
+  MAX_COUNTER,
   MAX_KEY_BYTES,
   MAX_OPS,
   MAX_TRANSACTION_BYTES,
+  MAX_TTL_MS,
   MAX_VALUE_BYTES,
+  MIN_COUNTER,
   type Op,
   type SignedTransaction,
   type Transaction,
@@ -32,13 +35,17 @@ export type CheckInput =
   | { check: "absent" | "exists"; key: Text }
   | { check: "value"; key: Text; value: Text }
   | { check: "version"; key: Text; version: Whole }
-  | { check: "balance"; account: string; atLeast: Whole };
+  | { check: "balance"; account: string; atLeast: Whole }
+  | { check: "atLeast"; key: Text; bound: Whole }
+  | { check: "atMost"; key: Text; bound: Whole };
 
 /** One step of a transaction. */
 export type OpInput =
   | { op: "put" | "append"; key: Text; value: Text }
+  | { op: "put"; key: Text; value: Text; ttlMs: Whole }
+  | { op: "renew"; key: Text; ttlMs: Whole }
   | { op: "delete" | "get"; key: Text }
-  | { op: "add"; key: Text; delta: Whole }
+  | { op: "add"; key: Text; delta: Whole; min?: Whole; max?: Whole }
   | { op: "transfer"; to: string; amount: Whole }
   | { op: "approve"; change: Change };
 
@@ -101,6 +108,9 @@ function buildCheck(input: CheckInput): Check {
       return { check: input.check, key: textBytes(input.key), value: textBytes(input.value) };
     case "version":
       return { check: input.check, key: textBytes(input.key), version: whole(input.version, "version") };
+    case "atLeast":
+    case "atMost":
+      return { check: input.check, key: textBytes(input.key), bound: whole(input.bound, "bound") };
     case "balance":
       return { check: input.check, account: input.account, atLeast: whole(input.atLeast, "atLeast") };
     default:
@@ -110,14 +120,25 @@ function buildCheck(input: CheckInput): Check {
 
 function buildOp(input: OpInput): Op {
   switch (input.op) {
-    case "put":
+    case "put": {
+      // A TTL or bound that is present but undefined is refused: ignoring it would silently lift a limit.
+      const ttl = "ttlMs" in input && { ttlMs: whole(input.ttlMs, "ttlMs") };
+      return { op: input.op, key: textBytes(input.key), value: textBytes(input.value), ...ttl };
+    }
+    case "renew":
+      return { op: input.op, key: textBytes(input.key), ttlMs: whole(input.ttlMs, "ttlMs") };
     case "append":
       return { op: input.op, key: textBytes(input.key), value: textBytes(input.value) };
     case "delete":
     case "get":
       return { op: input.op, key: textBytes(input.key) };
-    case "add":
-      return { op: input.op, key: textBytes(input.key), delta: whole(input.delta, "delta") };
+    case "add": {
+      const bounds = ("min" in input || "max" in input) && {
+        min: "min" in input ? whole(input.min, "min") : MIN_COUNTER,
+        max: "max" in input ? whole(input.max, "max") : MAX_COUNTER,
+      };
+      return { op: input.op, key: textBytes(input.key), delta: whole(input.delta, "delta"), ...bounds };
+    }
     case "transfer":
       return { op: input.op, to: input.to, amount: whole(input.amount, "amount") };
     case "approve":
@@ -147,6 +168,12 @@ function checkForm(built: Transaction): void {
     }
     if ("value" in part && part.value.length > MAX_VALUE_BYTES) {
       throw new RangeError(`a value has ${part.value.length} bytes, above the limit of ${MAX_VALUE_BYTES}`);
+    }
+    if ("ttlMs" in part && (part.ttlMs < 1 || part.ttlMs > MAX_TTL_MS)) {
+      throw new RangeError(`a TTL is ${part.ttlMs} ms; expected 1 to ${MAX_TTL_MS}`);
+    }
+    if ("min" in part && "max" in part && part.min > part.max) {
+      throw new RangeError(`the add to key ${shown(utf8(part.key) ?? toHex(part.key))} has a min above its max`);
     }
     if ("op" in part && "key" in part && part.op !== "get") {
       checkWrite(part.key, signer);

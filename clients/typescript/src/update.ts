@@ -1,11 +1,11 @@
 // Read-modify-write with optimistic concurrency control.
 
-import { type Bytes, fromHex, textBytes, toHex } from "./bytes.js";
+import { type Bytes, textBytes, toHex } from "./bytes.js";
 import { type Answer, CLIENT_OPTIONS, type ClientOptions, WitanClient } from "./client.js";
 import { TransportError, WitanError } from "./errors.js";
 import { rejectUnknownFields } from "./fields.js";
 import type { SecretKey } from "./keys.js";
-import type { ScanItem } from "./rpc-types.js";
+import { CONFLICTS, backOff, defaultLifetime, fromAnyNode, read } from "./requests.js";
 import { submit } from "./submit.js";
 import { type OpInput, type Signed, type Text, sign, transaction } from "./transaction.js";
 import { type Entry, MAX_CHECKS } from "./wire.js";
@@ -51,14 +51,9 @@ export class OutcomeUnknownError extends Error {
 }
 
 const OPTIONS: (keyof UpdateOptions)[] = [...CLIENT_OPTIONS, "chain", "signer", "keys", "attempts", "wait", "lifetimeMs", "deadlineMs"];
-const CONFLICTS = ["CHECK_FAILED", "CONFLICT", "DEADLINE"];
 /** `submit` throws these only if the transaction cannot commit. After another rejection, a node tried earlier may have admitted it. */
 const FINAL_REJECTIONS = ["EXPIRED", "WRONG_CHAIN", "EXPIRY_TOO_FAR"];
 const DEFAULT_ATTEMPTS = 16;
-const DEFAULT_LIFETIME_MS = 60_000;
-const READ_DEADLINE_MS = 30_000;
-const FIRST_PAUSE_MS = 50;
-const MAX_PAUSE_MS = 2_000;
 
 /**
  * Reads the keys and commits the ops that `modify` returns, starting over if a key has changed meanwhile. At most one result of
@@ -120,51 +115,4 @@ async function finalOutcome(...[clients, signed, options]: Parameters<typeof sub
     throw new OutcomeUnknownError(signed, new TransportError("the node did not report the transaction's final status"));
   }
   return outcome;
-}
-
-/** Returns the first success, and rotates `clients` so that later requests start at that node. */
-async function fromAnyNode<T>(clients: WitanClient[], request: (client: WitanClient) => Promise<T>, deadlineMs = READ_DEADLINE_MS): Promise<T> {
-  const deadline = performance.now() + deadlineMs;
-  for (let round = 0; ; round++) {
-    const errors: unknown[] = [];
-    for (const client of [...clients]) {
-      try {
-        return await request(client);
-      } catch (error) {
-        errors.push(error);
-        clients.push(...clients.splice(0, 1));
-      }
-    }
-    // A dead node must not delay an error on which the others agree.
-    const answers = errors.filter((error) => !(error instanceof TransportError));
-    const mayPass = answers.length === 0 || answers.some((error) => error instanceof WitanError && error.retryable);
-    if (!mayPass || performance.now() >= deadline) throw answers[0] ?? errors[0];
-    await backOff(round);
-  }
-}
-
-/** Half the network's limit leaves room for clock skew in both directions. */
-async function defaultLifetime(client: WitanClient): Promise<number> {
-  const { genesis } = await client.call("chain_getGenesis");
-  return Math.min(DEFAULT_LIFETIME_MS, Math.floor((genesis.parameters?.maxTxLifetimeMs ?? Infinity) / 2));
-}
-
-async function read(client: WitanClient, keys: string[], strict: boolean): Promise<(Entry | null)[]> {
-  const { items } = await client.call("state_getMany", { keys, strict });
-  if (items.length !== keys.length || items.some((item, index) => item.key !== keys[index])) {
-    throw new TransportError("the response is for other keys");
-  }
-  return items.map((item) => (item.type === null ? null : { value: valueOf(item), version: BigInt(item.version) }));
-}
-
-function valueOf({ type, value }: ScanItem): Entry["value"] {
-  if (type === "list" && Array.isArray(value)) return { type, value: value.map((item) => fromHex(item)) };
-  if (type === "bytes" && typeof value === "string") return { type, value: fromHex(value) };
-  if ((type === "counter" || type === "balance") && typeof value === "string") return { type, value: BigInt(value) };
-  throw new TypeError("unknown value type: the node may be newer than this package");
-}
-
-/** Exponential backoff with full jitter. */
-function backOff(attempt: number): Promise<void> {
-  return new Promise((resume) => setTimeout(resume, Math.random() * Math.min(FIRST_PAUSE_MS * 2 ** attempt, MAX_PAUSE_MS)));
 }

@@ -356,7 +356,7 @@ export class Verifier {
     if (proof.marker.state === "frozen") {
       refuse("SLOT_FROZEN", `the slot of key ${name} is frozen in group ${verified.group}: it is moving to another group`);
     }
-    return { ...verified, key, entry };
+    return { ...verified, key, entry: entry === null || hasExpired(entry, verified) ? null : entry };
   }
 
   #receipt({ header, receipt, proof }: PortableReceipt): VerifiedReceipt {
@@ -389,7 +389,7 @@ export class Verifier {
     if (proof.marker.state === "frozen") {
       refuse("WHOLE_SLOT_FROZEN", `slot ${slot} is frozen in group ${verified.group}: it is moving to another group`);
     }
-    return { ...verified, slot, entries };
+    return { ...verified, slot, entries: entries.filter(({ entry }) => !hasExpired(entry, verified)) };
   }
 
   #outcome({ transaction, receipt: portable, parts }: PortableOutcome): VerifiedOutcome {
@@ -486,6 +486,11 @@ export class Verifier {
     });
     return { at, record };
   }
+}
+
+/** An expired key is absent, although the state holds it until a block sweeps it. */
+function hasExpired({ expiresAtMs }: Entry, { timeMs }: VerifiedHeader): boolean {
+  return expiresAtMs !== undefined && expiresAtMs <= timeMs;
 }
 
 /** The reserved key of the channel from a group: 00 | i | group u32, big endian. */

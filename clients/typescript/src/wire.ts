@@ -12,10 +12,12 @@ import {
   fixed,
   i128,
   list,
+  mapped,
   oneOf,
   option,
   struct,
   text,
+  u8,
   u16,
   u32,
   u64,
@@ -27,6 +29,9 @@ export const MAX_VALUE_BYTES = 64 * 1024;
 export const MAX_OPS = 128;
 export const MAX_CHECKS = 128;
 export const MAX_TRANSACTION_BYTES = 128 * 1024;
+export const MAX_TTL_MS = 315_360_000_000;
+export const MIN_COUNTER = -(2n ** 127n);
+export const MAX_COUNTER = 2n ** 127n - 1n;
 export const MAX_VALIDATORS = 128;
 export const MAX_GROUPS = 65;
 export const MAX_GROUP_IDS = 256;
@@ -138,6 +143,8 @@ export const action = choice("type", {
   setRebalancer: { account, maxSlots: u16, intervalSeconds: u32 },
   rebalance: { mapVersion: u64, ranges },
   suspect: { group: u32, epoch: u64, view: u64, suspects: list(u16, MAX_VALIDATORS), hasBlock: bool },
+  allowWriter: { prefix: key, account, allowed: bool },
+  openPrefix: { prefix: key },
 });
 export const change = struct({
   version: u64,
@@ -150,8 +157,10 @@ export const check = choice("check", {
   value: { key, value },
   version: { key, version: u128 },
   balance: { account, atLeast: u128 },
+  atLeast: { key, bound: i128 },
+  atMost: { key, bound: i128 },
 });
-export const op = choice("op", {
+const wireOp = choice("op", {
   put: { key, value },
   delete: { key },
   append: { key, value },
@@ -159,7 +168,25 @@ export const op = choice("op", {
   transfer: { to: account, amount: u128 },
   get: { key },
   approve: { change },
+  putExpiring: { key, value, ttlMs: u64 },
+  renew: { key, ttlMs: u64 },
+  addBounded: { key, delta: i128, min: i128, max: i128 },
 });
+/** As in JSON, a TTL and bounds are optional fields of `put` and `add`. */
+export const op = mapped<
+  ValueOf<typeof wireOp>,
+  | Exclude<ValueOf<typeof wireOp>, { op: "put" | "putExpiring" | "add" | "addBounded" }>
+  | { op: "put"; key: Bytes; value: Bytes; ttlMs?: bigint }
+  | { op: "add"; key: Bytes; delta: bigint; min?: bigint; max?: bigint }
+>(
+  wireOp,
+  (it) => {
+    if (it.op === "put" && it.ttlMs !== undefined) return { ...it, op: "putExpiring", ttlMs: it.ttlMs };
+    if (it.op !== "add" || (it.min === undefined && it.max === undefined)) return it;
+    return { min: MIN_COUNTER, max: MAX_COUNTER, ...it, op: "addBounded" };
+  },
+  (it) => (it.op === "putExpiring" ? { ...it, op: "put" } : it.op === "addBounded" ? { ...it, op: "add" } : it),
+);
 export const transaction = struct({
   chain: hash,
   signer: account,
@@ -211,16 +238,32 @@ export const payload = struct({ batches: list(batch, MAX_BATCHES), envelopes: li
 export const block = struct({ header, payload });
 export const sealedBlock = struct({ block, seal });
 
-export const entry = struct({
+const wireEntry = struct({
   value: choice("type", {
     bytes: { value },
     list: { value: list(value, MAX_LIST_ITEMS) },
     counter: { value: i128 },
     balance: { value: u128 },
     record: { value: bytes(MAX_RECORD_BYTES) },
+    expiring: { value, expiresAtMs: u64 },
   }),
   version: u128,
 });
+/** An expiring value is shown as bytes, so programs that know no TTLs can read it. */
+export const entry = mapped<
+  ValueOf<typeof wireEntry>,
+  { value: Exclude<ValueOf<typeof wireEntry>["value"], { type: "expiring" }>; version: bigint; expiresAtMs?: bigint }
+>(
+  wireEntry,
+  ({ value, version, expiresAtMs }) =>
+    value.type === "bytes" && expiresAtMs !== undefined
+      ? { value: { ...value, type: "expiring", expiresAtMs }, version }
+      : { value, version },
+  ({ value, version }) =>
+    value.type === "expiring"
+      ? { value: { type: "bytes", value: value.value }, version, expiresAtMs: value.expiresAtMs }
+      : { value, version },
+);
 
 const failure = oneOf(
   "CHECK_FAILED",
@@ -234,6 +277,8 @@ const failure = oneOf(
   "BAD_CHANGE",
   "NOT_PERMITTED",
   "QUOTA_EXCEEDED",
+  "OUT_OF_BOUNDS",
+  "KEY_ABSENT",
 );
 const given = oneOf("CONFLICT", "DEADLINE", "failed there");
 /** Why a transaction was aborted; a reason for which it would have failed in another group stands for itself. */
@@ -251,15 +296,34 @@ const abort: Codec<"CONFLICT" | "DEADLINE" | ValueOf<typeof failure>> = {
     return reason === "failed there" ? failure.read(from) : reason;
   },
 };
+const wireResult = choice("status", {
+  applied: { reads: list(struct({ key, entry: option(entry) }), MAX_OPS) },
+  failed: { reason: failure },
+  aborted: { reason: abort },
+  checkFailed: { check: u8, aborted: bool },
+});
+/** An outcome that names a check is shown as the plain failure or abort, with the check's index. */
+const result = mapped<
+  ValueOf<typeof wireResult>,
+  | Extract<ValueOf<typeof wireResult>, { status: "applied" }>
+  | { status: "failed"; reason: ValueOf<typeof failure>; failedCheck?: number }
+  | { status: "aborted"; reason: ValueOf<typeof abort>; failedCheck?: number }
+>(
+  wireResult,
+  (it) =>
+    it.status !== "applied" && it.failedCheck !== undefined
+      ? { status: "checkFailed", check: it.failedCheck, aborted: it.status === "aborted" }
+      : it,
+  (it) =>
+    it.status === "checkFailed"
+      ? { status: it.aborted ? "aborted" : "failed", reason: "CHECK_FAILED", failedCheck: it.check }
+      : it,
+);
 export const receipt = struct({
   id: hash,
   expiresAtMs: u64,
   index: u32,
-  outcome: choice("status", {
-    applied: { reads: list(struct({ key, entry: option(entry) }), MAX_OPS) },
-    failed: { reason: failure },
-    aborted: { reason: abort },
-  }),
+  outcome: result,
   told: list(struct({ group: u32, place: u64 }), MAX_GROUPS),
 });
 

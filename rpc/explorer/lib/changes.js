@@ -1,6 +1,6 @@
 // Configuration changes in words. The results are plain strings, because validator names come from users.
 
-import { listed, number, plural, short, slotCount } from "./format.js";
+import { listed, number, plural, readable, short, slotCount } from "./format.js";
 
 /** @typedef {import("../../../clients/typescript/src/rpc-types.js").Action} Action */
 /** @typedef {import("../../../clients/typescript/src/rpc-types.js").ChangeView} ChangeView */
@@ -8,6 +8,8 @@ import { listed, number, plural, short, slotCount } from "./format.js";
 
 /** @type {(group: number) => string} */
 export const groupName = (group) => (group === 0 ? "the root group" : `group ${group}`);
+
+const keysUnder = (prefix) => (prefix === "0x" ? "all keys" : `the keys under “${readable(prefix)}”`);
 
 const moved = (ranges) => `${plural(slotCount(ranges), "slot")} to ${listed([...new Set(ranges.map(({ to }) => groupName(to)))])}`;
 
@@ -63,6 +65,12 @@ export function describeAction(action, validators) {
         : `Let ${action.account} move up to ${plural(action.maxSlots, "slot")} every ${number(action.intervalSeconds)} s`;
     case "rebalance":
       return `Move ${moved(action.ranges)}, if the slot map is at version ${action.mapVersion}`;
+    case "allowWriter":
+      return action.allowed
+        ? `Let ${action.account} write ${keysUnder(action.prefix)}`
+        : `Revoke the grant of ${action.account} on ${keysUnder(action.prefix)}`;
+    case "openPrefix":
+      return `Remove the write rule for ${keysUnder(action.prefix)}`;
     default:
       return JSON.stringify(action);
   }

@@ -36,6 +36,12 @@ export function span(ms) {
   return `${(ms / 1000).toFixed(ms < 10_000 ? 2 : 1)} s`;
 }
 
+/** A TTL in the largest unit that shows it exactly. */
+export function ttl(ms) {
+  const [size, unit] = [[86_400_000, "d"], [3_600_000, "h"], [60_000, "min"], [1000, "s"]].find(([size]) => ms % size === 0) ?? [1, "ms"];
+  return `${number(ms / size)} ${unit}`;
+}
+
 /** Characters that nobody sees, so that two names could look the same. */
 const UNSEEN = /[\p{Cc}\p{Cf}\p{Co}\p{Cn}]/u;
 /** Those of them that texts are made with: lines, tabs, and what joins or parts letters. */

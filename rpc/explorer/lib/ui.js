@@ -2,7 +2,7 @@
 
 import { html, useEffect, useRef, useState } from "../vendor/preact.js";
 import { told } from "./api.js";
-import { clip, number, plural, readable, short, shortAccount, textOf } from "./format.js";
+import { clip, date, number, plural, readable, short, shortAccount, textOf } from "./format.js";
 
 export function Copy({ text }) {
   const [done, setDone] = useState(false);
@@ -111,3 +111,6 @@ export const Choice = ({ label, value, options, onChange, testid }) => html`<lab
   <select value=${value} onChange=${(event) => onChange(event.target.value)} data-testid=${testid}>
     ${options.map(([id, name]) => html`<option value=${id} selected=${String(id) === String(value)}>${name}</option>`)}
   </select></label>`;
+
+/** A note after a value that has a TTL. */
+export const Expiry = ({ expiresAtMs }) => (expiresAtMs ? html`${" "}<span class="faint num">until ${date(expiresAtMs)}</span>` : null);

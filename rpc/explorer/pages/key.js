@@ -7,7 +7,7 @@ import { network } from "../lib/live.js";
 import { Judgement, judge } from "../lib/proof.js";
 import { usePoll, useStore } from "../lib/store.js";
 import { fromHex, toHex } from "../vendor/witan-client.js";
-import { Asked, Badge, BlockRef, Card, Copy, Facts, Group, Heading, Table, Value } from "../lib/ui.js";
+import { Asked, Badge, BlockRef, Card, Copy, Expiry, Facts, Group, Heading, Table, Value } from "../lib/ui.js";
 
 const LOOK_MS = 2000;
 const PAGE = 20;
@@ -19,6 +19,8 @@ function shown(entry) {
   if (type === "bytes") return { type, value: toHex(value) };
   return { type, value: type === "list" ? value.map(toHex) : String(value) };
 }
+
+const expiryRow = (name, entry) => Boolean(entry?.expiresAtMs) && [name, html`<span class="num">${date(Number(entry.expiresAtMs))}</span>`];
 
 function Proof({ hex }) {
   const [count, setCount] = useState(0);
@@ -32,7 +34,8 @@ function Proof({ hex }) {
   return html`<${Card} title="Proof" side=${html`<button type="button" onClick=${() => setCount(count + 1)} data-testid="prove">Prove again</button>`}>
     <${Judgement} state=${state} />
     ${proved && html`<${Facts} rows=${[["Proved value", html`<${Value} ...${proved} />`],
-      ["Proved version", html`<span class="num">${state.data.verified.entry === null ? "absent" : decimal(state.data.verified.entry.version)}</span>`]]} testid="proved" />`}
+      ["Proved version", html`<span class="num">${state.data.verified.entry === null ? "absent" : decimal(state.data.verified.entry.version)}</span>`],
+      expiryRow("Proved expiry", state.data.verified.entry)]} testid="proved" />`}
   </${Card}>`;
 }
 
@@ -47,7 +50,7 @@ function History({ hex }) {
     <${Asked} state=${state}>${({ items, nextCursor, group }) => html`
       <${Table} head=${["Value", "Type", "Version", "Block", "Block time"]} testid="history" empty="No stored block changed this key."
         keys=${items.map(({ version, height }) => `${version}/${height}`)}
-        rows=${items.map((item) => [html`<${Value} ...${item} most=${120} />`, item.type ?? "deleted", html`<span class="num">${decimal(item.version)}</span>`,
+        rows=${items.map((item) => [html`<${Value} ...${item} most=${120} /><${Expiry} ...${item} />`, item.type ?? "deleted", html`<span class="num">${decimal(item.version)}</span>`,
           html`<${BlockRef} group=${group} height=${item.height} />`, html`<span class="num">${date(item.timeMs)}</span>`])} />
       <p class="steps">${cursors.length > 1 && html`<button type="button" onClick=${() => setCursors(cursors.slice(0, -1))}>← newer</button>`}
         ${nextCursor && html`<button type="button" onClick=${() => setCursors([...cursors, nextCursor].slice(-100))}>older →</button>`}</p>`}</${Asked}>
@@ -68,6 +71,7 @@ export function Key({ about: [hex = "0x"] }) {
           <${Facts} testid="key-facts" rows=${[
             ["Type", entry.type ?? "absent"],
             ["Version", html`<span class="num">${decimal(entry.version)}</span>`],
+            expiryRow("Expires", entry),
             ["Group", html`<${Group} id=${entry.group} />`],
             !(place instanceof Error) && ["Slot", html`<span class="num">${place.slot}</span> <span class="faint">of 4,096</span>`],
             ["As of", html`<${BlockRef} group=${entry.group} height=${entry.height} />`],

@@ -4,11 +4,11 @@ import { html, useEffect, useState } from "../vendor/preact.js";
 import { call, calls, canSubscribe, subscribe } from "../lib/api.js";
 import { describeAction } from "../lib/changes.js";
 import { epochOf } from "../lib/epochs.js";
-import { date, decimal, plural } from "../lib/format.js";
+import { date, decimal, plural, ttl } from "../lib/format.js";
 import { network } from "../lib/live.js";
 import { Judgement, judge } from "../lib/proof.js";
 import { usePoll, useStore } from "../lib/store.js";
-import { AccountName, Asked, Badge, BlockRef, Card, Copy, Facts, Failure, Group, Heading, KeyName, Table, Value } from "../lib/ui.js";
+import { AccountName, Asked, Badge, BlockRef, Card, Copy, Expiry, Facts, Failure, Group, Heading, KeyName, Table, Value } from "../lib/ui.js";
 import { Swimlanes } from "./swimlanes.js";
 
 const LOOK_MS = 700;
@@ -104,30 +104,43 @@ function actionRow({ version, action }, { group, epoch }) {
   return action.type === "enrol" ? ["enrol", html`<${Group} id=${action.group} />`, words] : ["approve", `version ${version}`, words];
 }
 
+const remark = (text) => text && html`${" "}<span class="faint num">${text}</span>`;
+
+/** An add encodes a missing bound as the end of a counter's range. */
+function bounds({ min, max }) {
+  const lower = min !== undefined && BigInt(min) > -(2n ** 127n) && `min ${decimal(min)}`;
+  const upper = max !== undefined && BigInt(max) < 2n ** 127n - 1n && `max ${decimal(max)}`;
+  return [lower, upper].filter(Boolean).join(", ");
+}
+
 function opRow(op, block) {
   if (op.change?.action) return actionRow(op.change, block);
   const key = op.key && html`<${KeyName} hex=${op.key} />`;
   switch (op.op) {
-    case "put": return ["put", key, html`<${Value} type="bytes" value=${op.value} />`];
+    case "put": return ["put", key, html`<${Value} type="bytes" value=${op.value} />${remark(op.ttlMs && `TTL ${ttl(op.ttlMs)}`)}`];
+    case "renew": return ["renew", key, html`<span class="num">TTL ${ttl(op.ttlMs)}</span>`];
     case "append": return ["append", key, html`<${Value} type="bytes" value=${op.value} />`];
-    case "add": return ["add", key, html`<span class="num">${op.delta}</span>`];
+    case "add": return ["add", key, html`<span class="num">${op.delta}</span>${remark(bounds(op))}`];
     case "transfer": return ["transfer", html`<${AccountName} account=${op.to} />`, html`<span class="num">${decimal(op.amount)}</span>`];
     case "approve": return ["approve", `version ${op.change.version}`, html`<code class="value">${JSON.stringify(op.change.parameters ?? op.change.operators)}</code>`];
     default: return [op.op, key, ""];
   }
 }
 
-function checkRow(check) {
+function checkRow(check, hasFailed) {
   const about = check.key ? html`<${KeyName} hex=${check.key} />` : html`<${AccountName} account=${check.account} />`;
   const value = check.check === "value" ? html`<${Value} type="bytes" value=${check.value} />`
     : check.check === "version" ? html`<span class="num">${decimal(check.version)}</span>`
+    : check.bound !== undefined ? html`<span class="num">${decimal(check.bound)}</span>`
     : check.check === "balance" ? html`at least <span class="num">${decimal(check.atLeast)}</span>` : "";
-  return [check.check, about, value];
+  return [hasFailed ? html`${check.check} <${Badge} kind="bad">failed</${Badge}>` : check.check, about, value];
 }
 
 function Contents({ found, tx }) {
   const signed = found?.signed;
   if (signed === undefined) return html`<p class="empty">${tx.status === "accepted" ? "The transaction is in a mempool. Its contents appear here once a block includes it." : "This node does not store the block that included it."}</p>`;
+  // A receipt names the check only if there are several.
+  const failedCheck = tx.result?.reason === "CHECK_FAILED" && signed.checks?.length === 1 ? 0 : tx.result?.failedCheck;
   return html`<${Facts} rows=${[
       ["Signer", html`<${AccountName} account=${signed.signer} />`],
       ["Included in", html`<${BlockRef} group=${found.group} height=${found.height} /> <span class="faint num">${date(found.timeMs)}</span>`],
@@ -135,7 +148,7 @@ function Contents({ found, tx }) {
       ["Salt", html`<span class="mono">${signed.salt}</span>`],
     ]} />
     <h3>Checks</h3>
-    <${Table} head=${["Check", "Target", "Value"]} rows=${(signed.checks ?? []).map(checkRow)} empty="No checks: the transaction is unconditional." />
+    <${Table} head=${["Check", "Target", "Value"]} rows=${(signed.checks ?? []).map((check, index) => checkRow(check, index === failedCheck))} testid="checks" empty="No checks: the transaction is unconditional." />
     <h3>Operations</h3>
     <${Table} head=${["Op", "Target", "Value"]} rows=${(signed.ops ?? []).map((op) => opRow(op, found))} empty="None." testid="ops" />`;
 }
@@ -149,7 +162,9 @@ function Proof({ tx }) {
     return judge((verifier) => verifier.verifyOutcome(proof, tx.txId));
   }, 0, [tx.txId, ready]);
   if (!ready) return html`<p class="empty">${tx.status === "expired" ? "An expired transaction has no receipt to prove." : "It can be proved once it is finished and sealed in every group."}</p>`;
+  const failedCheck = state.data?.verified.receipt.outcome.failedCheck;
   return html`<${Judgement} state=${state} />${state.error === undefined && state.data && html`<p class="faint">Proved: it was <b>${state.data.verified.receipt.outcome.status}</b>${
+    failedCheck === undefined ? "" : ` at the check with index ${failedCheck}`}${
     state.data.verified.parts.length > 0 ? `, and ${plural(state.data.verified.parts.length, "other group")} applied the decision` : ""}.</p>`}`;
 }
 
@@ -165,6 +180,7 @@ function Details({ tx, seen }) {
       <${Facts} testid="tx-facts" rows=${[
         tx.group !== null && tx.group !== undefined && ["Decided by", html`<${Group} id=${tx.group} /> ${tx.height !== null && tx.height !== undefined && html`in block <${BlockRef} group=${tx.group} height=${tx.height} />`}`],
         tx.result?.reason && ["Reason", html`<code data-testid="reason">${tx.result.reason}</code>`],
+        Number.isInteger(tx.result?.failedCheck) && ["Failed check", html`<span class="num" data-testid="failed-check">index ${tx.result.failedCheck}</span>`],
       ]} /></${Card}>
     ${across && html`<${Card} title="Two-phase commit" side=${html`<span class="faint">${plural(tx.phases.length, "group")}, the coordinator first</span>`}>
       <${Swimlanes} tx=${tx} seen=${seen} taken=${taken} times=${at.data ?? new Map()} /></${Card}>`}
@@ -172,7 +188,7 @@ function Details({ tx, seen }) {
       <${Card} title="Signed contents">${found.error ? html`<${Failure} error=${found.error} />` : found.loading ? html`<p class="empty loading">Loading…</p>` : html`<${Contents} found=${taken} tx=${tx} />`}</${Card}>
       <div>
         ${tx.result?.reads?.length > 0 && html`<${Card} title="Read results"><${Table} head=${["Key", "Value", "Version"]}
-          rows=${tx.result.reads.map((read) => [html`<${KeyName} hex=${read.key} />`, html`<${Value} ...${read} />`, html`<span class="num">${decimal(read.version)}</span>`])} /></${Card}>`}
+          rows=${tx.result.reads.map((read) => [html`<${KeyName} hex=${read.key} />`, html`<${Value} ...${read} /><${Expiry} ...${read} />`, html`<span class="num">${decimal(read.version)}</span>`])} /></${Card}>`}
         <${Card} title="Proof"><${Proof} tx=${tx} /></${Card}>
       </div>
     </div>`;

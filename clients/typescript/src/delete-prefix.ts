@@ -1,0 +1,45 @@
+// Deletion of a prefix, as a loop of scans and ordinary deletes.
+
+import { fromHex, textBytes, toHex } from "./bytes.js";
+import { TransportError } from "./errors.js";
+import { rejectUnknownFields } from "./fields.js";
+import type { CheckInput, Text } from "./transaction.js";
+import { MAX_OPS } from "./wire.js";
+import { type Nodes, WRITER_OPTIONS, Writer, type WriterOptions } from "./writer.js";
+
+export interface DeletePrefixOptions extends WriterOptions {
+  /** At least one byte. */
+  prefix: Text;
+  /** Checks for every transaction, such as a lease's guard. */
+  checks?: CheckInput[];
+  /** Gets the number of keys deleted so far, after each transaction. */
+  onProgress?: (deleted: number) => void;
+}
+
+const OPTIONS: (keyof DeletePrefixOptions)[] = [...WRITER_OPTIONS, "prefix", "checks", "onProgress"];
+const MAX_PAGE = 1000;
+
+/**
+ * Deletes the keys with a prefix, and resolves to their number. It is not atomic: each transaction deletes at most 128 keys.
+ * Keys that are created meanwhile, or that a lagging node does not list yet, may remain. Call it again to resume after an error.
+ */
+export async function deletePrefix(nodes: Nodes, options: DeletePrefixOptions): Promise<number> {
+  rejectUnknownFields(options, OPTIONS, "deletePrefix options");
+  const { prefix: given, checks = [], onProgress, ...ofWriter } = options;
+  const prefix = toHex(textBytes(given));
+  if (prefix === "0x") throw new RangeError("prefix: expected at least one byte");
+  const writer = new Writer(nodes, ofWriter);
+  for (let from = {}, deleted = 0; ; ) {
+    const { items, nextCursor } = await writer.ask((client, call) => client.call("state_scan", { prefix, limit: MAX_PAGE, ...from }, call));
+    // A node must not obtain a signature for the deletion of other keys.
+    if (items.some(({ key }) => !key.startsWith(prefix))) throw new TransportError("the node listed a key outside the prefix");
+    for (let start = 0; start < items.length; start += MAX_OPS) {
+      const batch = items.slice(start, start + MAX_OPS);
+      await writer.send(checks, batch.map(({ key }) => ({ op: "delete", key: fromHex(key) })), "applied");
+      deleted += batch.length;
+      onProgress?.(deleted);
+    }
+    if (nextCursor === null) return deleted;
+    from = { cursor: nextCursor };
+  }
+}

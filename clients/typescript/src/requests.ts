@@ -1,0 +1,64 @@
+// Requests with failover between nodes, shared by updates, locks and prefix deletion.
+
+import { fromHex } from "./bytes.js";
+import type { CallOptions, WitanClient } from "./client.js";
+import { TransportError, WitanError } from "./errors.js";
+import type { ScanItem } from "./rpc-types.js";
+import type { Entry } from "./wire.js";
+
+/** The reasons after which a new transaction may succeed. */
+export const CONFLICTS = ["CHECK_FAILED", "CONFLICT", "DEADLINE"];
+const DEFAULT_LIFETIME_MS = 60_000;
+const READ_DEADLINE_MS = 30_000;
+const FIRST_PAUSE_MS = 50;
+const MAX_PAUSE_MS = 2_000;
+
+/** Returns the first success, and rotates `clients` so that later requests start at that node. */
+export async function fromAnyNode<T>(clients: WitanClient[], request: (client: WitanClient) => Promise<T>, deadlineMs = READ_DEADLINE_MS): Promise<T> {
+  const deadline = performance.now() + deadlineMs;
+  for (let round = 0; ; round++) {
+    const errors: unknown[] = [];
+    for (const client of [...clients]) {
+      try {
+        return await request(client);
+      } catch (error) {
+        errors.push(error);
+        clients.push(...clients.splice(0, 1));
+      }
+    }
+    // A dead node must not delay an error on which the others agree.
+    const answers = errors.filter((error) => !(error instanceof TransportError));
+    const mayPass = answers.length === 0 || answers.some((error) => error instanceof WitanError && error.retryable);
+    if (!mayPass || performance.now() >= deadline) throw answers[0] ?? errors[0];
+    await backOff(round);
+  }
+}
+
+/** Half the network's limit leaves room for clock skew in both directions. */
+export async function defaultLifetime(client: WitanClient, options?: CallOptions): Promise<number> {
+  const { genesis } = await client.call("chain_getGenesis", {}, options);
+  return Math.min(DEFAULT_LIFETIME_MS, Math.floor((genesis.parameters?.maxTxLifetimeMs ?? Infinity) / 2));
+}
+
+export async function read(client: WitanClient, keys: string[], strict: boolean, options?: CallOptions): Promise<(Entry | null)[]> {
+  const { items } = await client.call("state_getMany", { keys, strict }, options);
+  if (items.length !== keys.length || items.some((item, index) => item.key !== keys[index])) {
+    throw new TransportError("the response is for other keys");
+  }
+  return items.map((item) => {
+    const expiry = typeof item.expiresAtMs === "number" && { expiresAtMs: BigInt(item.expiresAtMs) };
+    return item.type === null ? null : { value: valueOf(item), version: BigInt(item.version), ...expiry };
+  });
+}
+
+function valueOf({ type, value }: ScanItem): Entry["value"] {
+  if (type === "list" && Array.isArray(value)) return { type, value: value.map((item) => fromHex(item)) };
+  if (type === "bytes" && typeof value === "string") return { type, value: fromHex(value) };
+  if ((type === "counter" || type === "balance") && typeof value === "string") return { type, value: BigInt(value) };
+  throw new TypeError("unknown value type: the node may be newer than this package");
+}
+
+/** Exponential backoff with full jitter. */
+export function backOff(attempt: number): Promise<void> {
+  return new Promise((resume) => setTimeout(resume, Math.random() * Math.min(FIRST_PAUSE_MS * 2 ** attempt, MAX_PAUSE_MS)));
+}

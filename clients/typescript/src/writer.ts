@@ -1,0 +1,91 @@
+// Signing and submission for locks and prefix deletion. Unlike `submit`, a call can be cancelled and bounds each node's time.
+
+import type { Bytes } from "./bytes.js";
+import { type Answer, CLIENT_OPTIONS, type CallOptions, type ClientOptions, WitanClient } from "./client.js";
+import { TransportError, WitanError } from "./errors.js";
+import type { SecretKey } from "./keys.js";
+import { defaultLifetime, fromAnyNode } from "./requests.js";
+import { ERROR_CODES } from "./rpc-types.js";
+import { type CheckInput, type OpInput, sign, transaction } from "./transaction.js";
+import { OutcomeUnknownError, UpdateFailedError } from "./update.js";
+
+export interface WriterOptions extends ClientOptions {
+  /** The chain id. */
+  chain: string | Bytes;
+  signer: SecretKey;
+  /** The time after which a silent node is passed over. Default: 5,000. */
+  timeoutMs?: number;
+  /** Cancels the call. A transaction that was already sent may still commit. */
+  signal?: AbortSignal;
+}
+
+export type Nodes = readonly (string | WitanClient)[];
+
+export const WRITER_OPTIONS: (keyof WriterOptions)[] = [...CLIENT_OPTIONS, "chain", "signer", "signal"];
+const NODE_TIMEOUT_MS = 5_000;
+/** The time for which a submission is still retried after its transaction's lifetime. */
+const GRACE_MS = 10_000;
+const REFUSALS: number[] = [ERROR_CODES.Rejected, ERROR_CODES.BadParameter, ERROR_CODES.Unauthorized];
+
+export function clientsOf(nodes: Nodes, options: ClientOptions): WitanClient[] {
+  if (nodes.length === 0) throw new RangeError("expected at least one node");
+  return nodes.map((node) => (typeof node === "string" ? new WitanClient(node, options) : node));
+}
+
+/** The reason for which an executed transaction had no effect; empty for any other error. */
+export function reasonOf(error: unknown): string {
+  return error instanceof UpdateFailedError ? (error.outcome.result?.reason ?? error.outcome.status) : "";
+}
+
+export class Writer {
+  readonly #clients: WitanClient[];
+  readonly #identity: Pick<WriterOptions, "chain" | "signer">;
+  readonly #call: CallOptions & { timeoutMs: number };
+  #lifetimeMs: number | undefined;
+
+  constructor(nodes: Nodes, { chain, signer, signal, timeoutMs = NODE_TIMEOUT_MS, ...ofClient }: WriterOptions) {
+    this.#clients = clientsOf(nodes, ofClient);
+    this.#identity = { chain, signer };
+    this.#call = { timeoutMs, ...(signal && { signal }) };
+  }
+
+  /** A copy that obeys only the given signal, and waits at most `timeoutMs` for a node. */
+  fork({ timeoutMs = Infinity, ...signal }: CallOptions = {}): Writer {
+    const copy = new Writer(this.#clients, { ...this.#identity, ...signal, timeoutMs: Math.min(timeoutMs, this.#call.timeoutMs) });
+    copy.#lifetimeMs = this.#lifetimeMs;
+    return copy;
+  }
+
+  /** Makes an idempotent request. */
+  ask<T>(request: (client: WitanClient, options: CallOptions) => Promise<T>, deadlineMs?: number): Promise<T> {
+    const attempt = (client: WitanClient) => {
+      this.#call.signal?.throwIfAborted();
+      return request(client, this.#call);
+    };
+    return fromAnyNode(this.#clients, attempt, deadlineMs);
+  }
+
+  /** Commits a transaction. Retries send the same bytes, so it executes at most once. */
+  async send(checks: CheckInput[], ops: OpInput[], wait: "committed" | "applied" = "committed"): Promise<Answer<"tx_submit">> {
+    const { chain, signer } = this.#identity;
+    this.#lifetimeMs ??= await this.ask(defaultLifetime);
+    const signed = sign(transaction({ chain, signer: signer.address, checks, ops, expiresAtMs: Date.now() + this.#lifetimeMs }), signer);
+    let mayBeTaken = false;
+    const submit = async (client: WitanClient, options: CallOptions) => {
+      try {
+        const outcome = await client.call("tx_submit", { tx: signed.tx, wait, timeoutMs: this.#call.timeoutMs }, options);
+        if (outcome?.txId === signed.txId && ["committed", "failed", "aborted", "expired"].includes(outcome.status)) return outcome;
+        throw new TransportError("the node did not report the transaction's final status");
+      } catch (error) {
+        mayBeTaken ||= !(error instanceof WitanError && REFUSALS.includes(error.code));
+        throw error;
+      }
+    };
+    const outcome = await this.ask(submit, this.#lifetimeMs + GRACE_MS).catch((error: unknown) => {
+      this.#call.signal?.throwIfAborted();
+      throw mayBeTaken ? new OutcomeUnknownError(signed, error) : error;
+    });
+    if (outcome.status !== "committed") throw new UpdateFailedError(outcome);
+    return outcome;
+  }
+}
