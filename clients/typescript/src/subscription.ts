@@ -3,7 +3,7 @@
 import { shown } from "./bytes.js";
 import { TransportError, WitanError, isObject } from "./errors.js";
 import { type From, type Position, withPositions } from "./positions.js";
-import type { Methods } from "./rpc-types.js";
+import type { Methods, StateNews } from "./rpc-types.js";
 
 /** What each notification has: its number, 1, 2, 3, ..., and which kind of news it is. */
 interface News {
@@ -26,7 +26,7 @@ interface AccountTransaction {
 }
 
 /** A key as a block left it. */
-interface StateChange {
+interface StateChange extends Pick<StateNews, "expiresAtMs" | "expired" | "previous"> {
   key: string;
   value: string | string[] | null;
   valueType: string | null;
