@@ -9,7 +9,7 @@ mod simulate;
 mod tests;
 
 pub use keys::{groups_of, keys};
-pub use simulate::{PartOutcome, Simulated, TriedPart, put_together, try_part};
+pub use simulate::{PartOutcome, Simulated, TriedPart, put_together, try_part, try_part_under};
 
 use crate::group_state::GroupState;
 use crate::locks::{BEFORE_CLAIMS, Holder, Outcome, Request};

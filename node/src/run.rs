@@ -295,6 +295,7 @@ impl Starting<'_> {
             verifiers: Default::default(),
             validators: validators.collect::<std::collections::BTreeSet<_>>().into(),
             own_groups: adopt::own_groups(&directory, self.keys.node_id()).into(),
+            protocol: directory.roster().protocol.into(),
         }
     }
 

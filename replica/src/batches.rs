@@ -197,7 +197,9 @@ impl Batches {
         let latest = cx.latest_expiry(step.now);
         // No block can include an expired batch, so persisting it would be wasted work.
         let is_live = name.until_ms > cx.ledger.tip().time_ms && name.until_ms <= latest;
-        if !makes_batches(cx) || !is_live || !self.store.accepts(author, &name) {
+        // A member with an older release could not decode the block that names it.
+        let is_premature = transactions.iter().any(|tx| cx.ledger.lacks_protocol(&tx.transaction).is_some());
+        if !makes_batches(cx) || !is_live || is_premature || !self.store.accepts(author, &name) {
             return false;
         }
         for tx in &transactions {

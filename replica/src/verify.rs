@@ -127,6 +127,11 @@ impl VerifiedMessage {
         matches!(&self.content, Content::Transactions(list) if list.iter().any(|tx| tx.transaction.action().is_some()))
     }
 
+    /// Whether the message holds an unbatched transaction that needs a later protocol version than this.
+    pub fn exceeds_protocol(&self, protocol: u32) -> bool {
+        matches!(&self.content, Content::Transactions(list) if list.iter().any(|tx| tx.transaction.protocol() > protocol))
+    }
+
     /// Whether the message is a cross-group envelope.
     pub fn is_envelope(&self) -> bool {
         matches!(&self.content, Content::Plain(message) if matches!(**message, Message::Envelope(_)))

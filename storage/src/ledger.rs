@@ -296,9 +296,10 @@ fn uses_failover(BlockCommit { block, outcome, changes, .. }: &BlockCommit) -> b
 }
 
 /// Whether a release of protocol version 4 would misread a block.
-fn uses_leases(BlockCommit { changes, .. }: &BlockCommit) -> bool {
+fn uses_leases(BlockCommit { block, changes, .. }: &BlockCommit) -> bool {
     let mut records = changes.iter().take_while(|(key, _)| key.is_reserved());
     records.any(|(key, entry)| entry.as_ref().is_some_and(|entry| is_of_leases(key, entry)))
+        || block.payload.transactions().any(|tx| tx.transaction.protocol() >= LEASES_PROTOCOL)
 }
 
 /// Whether an entry shows that protocol version 5 is in use. Its ops can then appear in blocks, receipts and messages. A

@@ -6,6 +6,7 @@ mod tests;
 
 use super::overlay::Overlay;
 use super::{Execution, Executor, MAX_READ_BYTES, Part, StateView, Stop, Stopped, bytes_of, keys};
+use crate::directory::Directory;
 use crate::error::LedgerError;
 use crate::expiry;
 use crate::group_state::GroupState;
@@ -89,8 +90,25 @@ pub fn try_part(
     time_ms: u64,
     signed: &SignedTransaction,
 ) -> Result<TriedPart, LedgerError> {
+    try_part_under(store, (genesis, None), tip, time_ms, signed)
+}
+
+/// Like [`try_part`], with the directory. Only that has the protocol version of an added shard's first epoch.
+///
+/// # Errors
+/// As [`try_part`].
+pub fn try_part_under(
+    store: &dyn Store,
+    (genesis, directory): (&Genesis, Option<&Directory>),
+    tip: &Header,
+    time_ms: u64,
+    signed: &SignedTransaction,
+) -> Result<TriedPart, LedgerError> {
     let (id, transaction) = (signed.id(), &signed.transaction);
     let mut state = restore(store, genesis, tip.group, id, transaction)?;
+    if let Some(directory) = directory {
+        state.found(directory);
+    }
     state.begin_block(tip.height.saturating_add(1), time_ms);
     let locked = blockers(&state, store, id, transaction, time_ms);
     let place = state.place(transaction);

@@ -244,8 +244,8 @@ impl PeerVerifier {
                 .map(|message| Command::Message(Source::Node(from), message, room)),
             NetworkEvent::Gossip { topic, from, token, bytes } => {
                 let message = self.accept_gossip(topic, from, &bytes)?;
-                // A peer with a release of protocol version 1 would ban this node for an action.
-                if !message.has_actions() {
+                // A peer with an older release would ban this node for a transaction that it cannot decode.
+                if !message.has_actions() && !message.exceeds_protocol(*self.senders.protocol.get()) {
                     self.network.pass_on(token);
                 }
                 // Members forward their own group's sealed headers but need not process them.

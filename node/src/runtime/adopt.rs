@@ -27,6 +27,8 @@ pub(crate) struct Senders {
     pub(crate) validators: Live<BTreeSet<NodeId>>,
     /// The groups of which this node is a settled member, so that it needs no gossip of their headers.
     pub(crate) own_groups: Live<BTreeSet<GroupId>>,
+    /// The network's protocol version.
+    pub(crate) protocol: Live<u32>,
 }
 
 /// Passes the directory on to the rest of the node.
@@ -71,6 +73,7 @@ impl Adopter {
         }
         self.senders.validators.set(validators.into_iter().collect::<BTreeSet<_>>());
         self.senders.own_groups.set(own_groups(&directory, self.node));
+        self.senders.protocol.set(directory.roster().protocol);
         let first_new = self.topology.directory.get().next_group();
         self.topology.directory.set(Arc::clone(&directory));
         self.subscribe();

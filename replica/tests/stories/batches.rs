@@ -1,13 +1,13 @@
 //! Dissemination of transactions in batches ahead of proposals.
 
-use crate::cluster::{Cluster, node};
+use crate::cluster::{Cluster, client, node};
 use std::time::Duration;
 use witan_ledger::Store as _;
 use witan_replica::message::BatchContents;
 use witan_replica::{Admission, Event, Message, NoCache, Rejection, Ticket};
 use witan_types::batch::MAX_BATCH_TRANSACTIONS;
 use witan_types::{
-    BatchName, HeldBatch, IdentifiedTransaction, QuorumSignatures, Signature, SignedTransaction,
+    BatchName, HeldBatch, IdentifiedTransaction, Op, QuorumSignatures, Signature, SignedTransaction,
     ValidatorIndex, Wire as _,
 };
 
@@ -113,6 +113,23 @@ fn transactions_that_arrive_close_together_share_a_batch() {
         1,
         "all but the first, which waited for nobody"
     );
+}
+
+#[test]
+fn an_op_of_a_later_protocol_version_is_neither_acknowledged_nor_fit_for_relay() {
+    for is_premature in [false, true] {
+        let (mut cluster, mut list) = with_load();
+        let mut last = cluster.put(COUNT).transaction;
+        last.ops.extend(is_premature.then(|| Op::Renew { key: "key".into(), ttl_ms: 1 }));
+        list.push(last.sign(&client()));
+        let gossip = cluster.judged(1, &Message::Transactions(IdentifiedTransaction::each(list.clone())));
+        assert_eq!((gossip.exceeds_protocol(4), gossip.exceeds_protocol(5)), (is_premature, false));
+        cluster.tell(1, 0, &Message::Batch(IdentifiedTransaction::each(list)));
+        cluster.run(Duration::from_millis(100));
+        let is_held =
+            cluster.nodes[0].sent.iter().any(|message| matches!(message, Message::BatchHeld { .. }));
+        assert_eq!(is_held, !is_premature);
+    }
 }
 
 #[test]

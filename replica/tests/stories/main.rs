@@ -16,6 +16,7 @@ mod fairness;
 mod intake;
 mod leaders;
 mod parameters;
+mod permissions;
 mod proposing;
 mod rerouting;
 mod screening;

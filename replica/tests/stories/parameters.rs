@@ -16,11 +16,9 @@ use witan_types::{
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// Version 2 of the configuration, sealed by three of the root group's four members.
-fn told(cluster: &Cluster, change: impl FnOnce(&mut Parameters)) -> Envelope {
-    let mut parameters = cluster.genesis.parameters.clone();
-    change(&mut parameters);
-    let messages = vec![Message::Configure(ParametersRecord { version: 2, parameters }).encode()];
+/// A message of the root group, sealed by three of its four members.
+fn told(cluster: &Cluster, message: &Message) -> Envelope {
+    let messages = vec![message.encode()];
     let contents = Contents { destination: GROUP, first: 0, consumed: 0, messages };
     let outcome = Outcome {
         chain: cluster.genesis.chain(),
@@ -44,12 +42,18 @@ fn told(cluster: &Cluster, change: impl FnOnce(&mut Parameters)) -> Envelope {
 
 /// Four validators that have received a configuration change.
 fn that_heard(change: impl FnOnce(&mut Parameters)) -> Cluster {
-    let mut cluster = Cluster::running(4, 0);
+    let cluster = Cluster::running(4, 0);
+    let mut parameters = cluster.genesis.parameters.clone();
+    change(&mut parameters);
+    after_root_message(cluster, &Message::Configure(ParametersRecord { version: 2, parameters }))
+}
+
+pub(crate) fn after_root_message(mut cluster: Cluster, message: &Message) -> Cluster {
     let committee = cluster.genesis.committee(GroupId::ROOT).unwrap().under(Scheme::StandIn);
     let nodes = cluster.genesis.members(GroupId::ROOT).into_iter().map(|member| member.node).collect();
     let others = BTreeMap::from([(GroupId::ROOT, OtherGroup { committee, nodes })]);
     cluster.verifier = verifier_among(&cluster.genesis, FaultModel::Byzantine, others);
-    let envelope = Arc::new(told(&cluster, change));
+    let envelope = Arc::new(told(&cluster, message));
     let before = cluster.height(0);
     (0..4).for_each(|place| cluster.step(place, Event::Envelope(Arc::clone(&envelope))));
     cluster.run(Duration::from_millis(100));

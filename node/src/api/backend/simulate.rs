@@ -11,9 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 use witan_ledger::execute::keys;
-use witan_ledger::execute::{PartOutcome, Simulated, TriedPart, groups_of, put_together, try_part};
+use witan_ledger::execute::{PartOutcome, Simulated, TriedPart, groups_of, put_together, try_part_under};
 use witan_ledger::slot_of;
-use witan_ledger::{Entry, Stopped, Store as _};
+use witan_ledger::{Directory, Entry, Stopped, Store as _};
 use witan_replica::learn_together;
 use witan_rpc::encoding::Blob;
 use witan_rpc::server::Trial;
@@ -38,15 +38,20 @@ type PartAt = (GroupId, ReadPoint, TriedPart);
 impl NodeBackend {
     pub(super) async fn simulate_trial(&self, trial: Trial) -> Result<SimulationView, RpcError> {
         let signed = Arc::new(self.check_trial(trial)?);
+        self.require_protocol(&signed.transaction)?;
         let groups: BTreeSet<GroupId> = groups_of(&signed.transaction, |key| self.group_of(key)).collect();
         let stores = groups.into_iter().map(|group| Ok((group, self.store(group)?.clone())));
         let stores: Vec<(GroupId, LedgerStore)> = stores.collect::<Result<_, RpcError>>()?;
         let permit = Arc::clone(&self.trials).acquire_owned().await.map_err(|_| stopping())?;
         let (tried, genesis, clock) = (Arc::clone(&signed), self.genesis.clone(), self.shared.clock.clone());
+        let directory = self.directory();
         let parts = tokio::task::spawn_blocking(move || {
             // Hold the permit until the simulation ends, even if the client disconnects.
             let _permit = permit;
-            stores.iter().map(|(group, store)| try_in(*group, store, &genesis, &tried, &clock)).collect()
+            stores
+                .iter()
+                .map(|(group, store)| try_in(*group, store, (&genesis, &directory), &tried, &clock))
+                .collect()
         });
         let parts: Result<Vec<PartAt>, RpcError> = parts.await.map_err(|_| stopping())?;
         let parts = parts?;
@@ -110,7 +115,7 @@ impl NodeBackend {
 fn try_in(
     group: GroupId,
     store: &LedgerStore,
-    genesis: &Genesis,
+    (genesis, directory): (&Genesis, &Directory),
     signed: &SignedTransaction,
     clock: &Clock,
 ) -> Result<PartAt, RpcError> {
@@ -118,7 +123,7 @@ fn try_in(
     let tip = snapshot.tip().ok_or_else(not_started)?;
     let tip = store.header(tip).ok_or_else(|| RpcError::internal("the latest block has no header"))?;
     let time_ms = clock.wall_ms().max(tip.time_ms.saturating_add(1));
-    let part = try_part(&snapshot, genesis, &tip, time_ms, signed);
+    let part = try_part_under(&snapshot, (genesis, Some(directory)), &tip, time_ms, signed);
     let part = part.map_err(|error| RpcError::internal(error.to_string()))?;
     Ok((group, ReadPoint { group, height: tip.height, block_id: tip.id() }, part))
 }

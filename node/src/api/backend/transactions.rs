@@ -36,6 +36,13 @@ type Admitted = Result<Admission, RpcError>;
 /// Transactions by coordinator, each with its index in the request.
 type ByGroup = BTreeMap<GroupId, Vec<(usize, IdentifiedTransaction)>>;
 
+fn needs_protocol(version: u32) -> RpcError {
+    let detail = format!(
+        "it needs protocol version {version}, which the network does not run or its validators do not all support"
+    );
+    RpcError::rejected(Rejection::NeedsProtocol, detail)
+}
+
 fn not_permitted(root: &witan_storage::LedgerStore) -> RpcError {
     let has_rules = !configuration::write_rules(root).0.is_empty();
     let detail = match (has_rules, configuration::is_restricted(root)) {
@@ -113,6 +120,7 @@ impl NodeBackend {
     ) -> Result<TxStatusView, RpcError> {
         let (group, pooled) = self.route(tx)?;
         if self.remote.has(group) {
+            self.require_protocol(&pooled.transaction)?;
             admission_in(self.dispatch(origin, [(group, pooled.clone())])?.answers().await.pop())?;
             return Ok(Box::pin(self.submit_remote(group, pooled, wait, deadline)).await?.status);
         }
@@ -186,9 +194,10 @@ impl NodeBackend {
         let (mut elsewhere, mut answers) = (ByGroup::new(), BTreeMap::new());
         for (place, (group, pooled)) in transactions.iter().enumerate() {
             match admission_in(here.next()) {
-                Ok(_) if self.remote.has(*group) => {
-                    elsewhere.entry(*group).or_default().push((place, pooled.clone()))
-                }
+                Ok(_) if self.remote.has(*group) => match self.require_protocol(&pooled.transaction) {
+                    Ok(()) => elsewhere.entry(*group).or_default().push((place, pooled.clone())),
+                    Err(error) => answers.extend([(place, Err(error))]),
+                },
                 admitted => answers.extend([(place, admitted)]),
             }
         }
@@ -201,6 +210,14 @@ impl NodeBackend {
         };
         answers.extend(enqueue(elsewhere, submit).await);
         Ok(answers.into_values().collect())
+    }
+
+    /// Rejects ops and checks that the network does not run yet, where no local mempool does. Members with an older
+    /// release would ban this node for forwarding them.
+    pub(super) fn require_protocol(&self, transaction: &witan_types::Transaction) -> Result<(), RpcError> {
+        let needed = transaction.protocol();
+        let is_premature = transaction.action().is_none() && needed > self.directory().roster().protocol;
+        if is_premature { Err(needs_protocol(needed)) } else { Ok(()) }
     }
 
     fn route(&self, pooled: IdentifiedTransaction) -> Result<Routed, RpcError> {
@@ -290,12 +307,7 @@ impl NodeBackend {
                 Rejection::QuotaExceeded,
                 "the signer has used up its quota for this minute",
             )),
-            Admission::NeedsProtocol(version) => Err(RpcError::rejected(
-                Rejection::NeedsProtocol,
-                format!(
-                    "it needs protocol version {version}, which the network does not run or its validators do not all support"
-                ),
-            )),
+            Admission::NeedsProtocol(version) => Err(needs_protocol(version)),
             Admission::MempoolFull | Admission::SignerFull => {
                 Err(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })
             }
