@@ -10,19 +10,19 @@ mod append_only;
 
 use borsh::BorshSerialize;
 use std::path::Path;
-use witan_ledger::configuration::{Certificate, Terms};
+use witan_ledger::configuration::{Certificate, Terms, WriteRule, WriteRules};
 use witan_ledger::moves::{Chunk, Move, MoveMessage, Owners, Report};
 use witan_ledger::shards::{ShardList, ShardMessage};
 use witan_ledger::two_phase::Expiry;
 use witan_ledger::two_phase::{Answer, Decision, Message, Refusal};
-use witan_ledger::{Entry, FailureReason, SlotMap, Value, Version};
+use witan_ledger::{Entry, FailureReason, SlotMap, TransactionOutcome, Value, Version};
 use witan_types::codec::encode;
 use witan_types::genesis::GenesisValidator;
 use witan_types::{
     Account, Action, BlockId, ChangeKind, EngineKind, Epoch, GroupId, Hash, LogId, NodeId, PublicKey,
     Recovery, Signature, Survivor, TxId, ValidatorIndex,
 };
-use witan_types::{Key, SlotAssignment};
+use witan_types::{Check, Key, Op, SlotAssignment};
 
 fn line(name: &str, value: &impl BorshSerialize) -> String {
     let digits: String = encode(value).iter().map(|byte| format!("{byte:02x}")).collect();
@@ -124,6 +124,27 @@ fn protocol_4() -> Vec<String> {
     ]
 }
 
+fn protocol_5() -> Vec<String> {
+    let (key, prefix, account) = (|| Key::from("key"), || b"app/".to_vec(), Account(PublicKey([1; 32])));
+    let answer = Answer::No { refusal: Refusal::CheckFailed(3) };
+    let rules = WriteRules(vec![WriteRule { prefix: prefix(), writers: vec![account] }]);
+    vec![
+        line("check-at-least", &Check::AtLeast { key: key(), bound: -7 }),
+        line("check-at-most", &Check::AtMost { key: key(), bound: 7 }),
+        line("op-put-expiring", &Op::PutExpiring { key: key(), value: b"a".to_vec(), ttl_ms: 5_000 }),
+        line("op-renew", &Op::Renew { key: key(), ttl_ms: 5_000 }),
+        line("op-add-bounded", &Op::AddBounded { key: key(), delta: -1, min: 0, max: 9 }),
+        line("value-expiring", &Value::Expiring { bytes: b"a".to_vec(), expires_at_ms: 8 }),
+        line("failure-out-of-bounds", &FailureReason::OutOfBounds),
+        line("failure-key-absent", &FailureReason::KeyAbsent),
+        line("outcome-check-failed", &TransactionOutcome::CheckFailed { check: 3, aborted: true }),
+        line("vote-check-failed", &Message::Vote { id: TxId(Hash([7; 32])), attempt: 2, answer }),
+        line("action-allow-writer", &Action::AllowWriter { prefix: prefix(), account, allowed: true }),
+        line("action-open-prefix", &Action::OpenPrefix { prefix: prefix() }),
+        line("shard-write-rules", &Message::Shard(ShardMessage::WriteRules(rules))),
+    ]
+}
+
 #[test]
 fn values_failures_votes_and_decisions_keep_their_encoding() {
     let (id, attempt) = (TxId(Hash([7; 32])), 2);
@@ -155,7 +176,8 @@ fn values_failures_votes_and_decisions_keep_their_encoding() {
         line("decision-step-back", &decide(Decision::StepBack)),
     ];
     let lines =
-        [lines.as_slice(), &protocol_2(), &protocol_3(), &protocol_3_shards(), &protocol_4()].concat();
+        [lines.as_slice(), &protocol_2(), &protocol_3(), &protocol_3_shards(), &protocol_4(), &protocol_5()]
+            .concat();
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors.txt");
     append_only::check(&path, &lines.concat(), append_only::Layout::CasePerLine);
 }

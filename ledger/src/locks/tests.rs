@@ -1,6 +1,7 @@
 //! The promises of the lock table.
 
 mod adds;
+mod bounds;
 mod claims;
 mod laws;
 mod model;

@@ -43,7 +43,7 @@ fn number_of(delta: Delta) -> i128 {
 }
 
 /// The sums of all subsets, the empty one among them.
-fn subset_sums(deltas: &[i128]) -> Vec<i128> {
+pub(super) fn subset_sums(deltas: &[i128]) -> Vec<i128> {
     deltas.iter().fold(vec![0], |sums, delta| sums.iter().flat_map(|sum| [*sum, sum + delta]).collect())
 }
 

@@ -78,6 +78,30 @@ fn a_mass_expiry_is_swept_in_bounded_steps_and_unswept_keys_are_absent() {
 }
 
 #[test]
+fn every_block_executes_other_transactions_while_100_000_keys_expire_at_once() {
+    const KEYS: usize = 100_000;
+    let mut network = upgraded();
+    network.checks_restarts = false;
+    let names: Vec<String> = (0..KEYS).map(|number| network.key(1, &format!("k{number}-"))).collect();
+    let (other, expiry_ms) = (network.key(1, "other"), network.now_ms + 60_000);
+    for block in names.chunks(2_000) {
+        let ttl_ms = expiry_ms - network.now_ms - 10;
+        let leases = |keys: &[String]| network.signed(keys.iter().map(|key| lease(key, ttl_ms)).collect());
+        let list = block.chunks(100).map(leases).collect();
+        network.block(1, list);
+    }
+    assert_eq!((network.user_keys(1), network.ledger(1).next_due_ms()), (KEYS, Some(expiry_ms)));
+    network.now_ms = expiry_ms;
+    for _ in 0..KEYS.div_ceil(MAX_SWEPT_KEYS) {
+        let tx = network.signed(vec![put(&other, "v")]);
+        let commit = network.block(1, vec![tx]).commit;
+        assert_eq!(commit.receipts[0].outcome.reason(), None);
+        assert!(commit.changes.iter().filter(|(key, _)| !key.is_reserved()).count() <= MAX_SWEPT_KEYS + 1);
+    }
+    assert_eq!(network.user_keys(1), 1);
+}
+
+#[test]
 fn a_locked_key_outlives_its_ttl_until_the_decision_and_admits_no_new_reader() {
     let mut network = upgraded();
     let (key, other) = (network.key(1, "lease"), network.key(2, "other"));

@@ -33,7 +33,7 @@ pub(super) struct Network {
     /// A group whose block time hardly advances.
     pub(super) slow: Option<u32>,
     pub(super) tamper: fn(&mut MoveMessage),
-    checks_restarts: bool,
+    pub(super) checks_restarts: bool,
 }
 
 fn secret() -> SecretKey {
