@@ -5,7 +5,7 @@ use super::writer::{WriteError, Writer, is_transient, millis, unix_ms};
 use crate::parameter::At;
 use crate::view::StateValue;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use witan_types::{Check, Key, Op};
 
 /// The delay between two looks at a held lock, in milliseconds. It is random so that contenders take turns.
@@ -52,10 +52,9 @@ impl Writer {
         let mut lease = Lease { writer: self.clone(), key, token, ttl, confirmed: sent };
         // One silent node must not use up the TTL.
         lease.writer.node_timeout = self.node_timeout.min(ttl / 4);
-        match sent.elapsed() > ttl / 3 {
-            true => Ok(lease.renew().await.ok().map(|()| lease)),
-            false => Ok(Some(lease)),
-        }
+        let is_held =
+            sent.elapsed() <= ttl / 3 || matches!(timeout(ttl * 2 / 3, lease.renew()).await, Ok(Ok(())));
+        Ok(is_held.then_some(lease))
     }
 
     /// Waits for the lock `name`, also through an outage. Contenders are not served in order.

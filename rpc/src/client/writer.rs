@@ -5,7 +5,7 @@ use crate::error::RpcError;
 use crate::methods::MAX_PAGE;
 use crate::parameter::{At, Wait};
 use crate::server::ScanRange;
-use crate::view::{ScanItem, TransactionState, TxStatusView};
+use crate::view::{ScanItem, TransactionState, TxStatusView, ValueView};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, SystemTime};
@@ -55,12 +55,13 @@ impl WriteError {
 }
 
 pub(super) fn is_transient(error: &ClientError) -> bool {
-    use RpcError::{Internal, MempoolFull, NotReady, RateLimited, ReadAborted, WaitTimeout};
+    use RpcError::{FutureHeight, Internal, MempoolFull, NotReady, RateLimited, ReadAborted, WaitTimeout};
     matches!(error, ClientError::Transport { .. })
         || matches!(
             error.rpc(),
             Some(
-                Internal { .. }
+                FutureHeight { .. }
+                    | Internal { .. }
                     | MempoolFull { .. }
                     | NotReady { .. }
                     | RateLimited { .. }
@@ -202,7 +203,7 @@ impl Writer {
         }
     }
 
-    /// Deletes the keys with a prefix, and returns their number. `progress` gets the number so far after each transaction.
+    /// Deletes the keys with a prefix, except balances, and returns their number. `progress` gets the running total.
     ///
     /// It is not atomic: each transaction deletes at most 128 keys, under `checks`. Keys that are created meanwhile, or
     /// that a lagging node does not list yet, may remain. Call it again to resume after an error.
@@ -221,9 +222,13 @@ impl Writer {
         let (range, mut cursor, mut deleted) = (&ScanRange::prefix(prefix.to_vec()), None, 0);
         loop {
             let from = &cursor;
-            let page = self
+            let mut page = self
                 .ask(|node| async move { node.scan(range, MAX_PAGE, from.clone(), At::Latest).await })
                 .await?;
+            // A faulty node must not get other keys deleted under this signer's grants.
+            page.items.retain(|item| {
+                item.key.starts_with(prefix) && !matches!(item.value, Some(ValueView::Balance(_)))
+            });
             for batch in page.items.chunks(MAX_OPS) {
                 let ops = batch.iter().map(|item| Op::Delete { key: Key(item.key.to_vec()) });
                 self.send_until(checks.to_vec(), ops.collect(), Wait::Applied).await?;

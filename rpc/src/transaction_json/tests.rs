@@ -30,6 +30,8 @@ fn check() -> impl Strategy<Value = Check> {
         (key(), value()).prop_map(|(key, value)| Check::Value { key, value }),
         (key(), any::<u128>()).prop_map(|(key, version)| Check::Version { key, version }),
         (account(), any::<u128>()).prop_map(|(account, at_least)| Check::Balance { account, at_least }),
+        (key(), any::<i128>()).prop_map(|(key, bound)| Check::AtLeast { key, bound }),
+        (key(), any::<i128>()).prop_map(|(key, bound)| Check::AtMost { key, bound }),
     ]
 }
 
@@ -42,6 +44,18 @@ fn op() -> impl Strategy<Value = Op> {
         (account(), any::<u128>()).prop_map(|(to, amount)| Op::Transfer { to, amount }),
         key().prop_map(|key| Op::Get { key }),
         change().prop_map(|change| Op::Approve { change }),
+        (key(), value(), 1..1_u64 << 38).prop_map(|(key, value, ttl_ms)| Op::PutExpiring {
+            key,
+            value,
+            ttl_ms
+        }),
+        (key(), 1..1_u64 << 38).prop_map(|(key, ttl_ms)| Op::Renew { key, ttl_ms }),
+        (key(), any::<i128>(), ..0_i128, 0_i128..).prop_map(|(key, delta, min, max)| Op::AddBounded {
+            key,
+            delta,
+            min,
+            max
+        }),
     ]
 }
 

@@ -70,6 +70,7 @@ impl FakeNode {
                 block_id: block_id(height),
                 time_ms: 1000 + height,
                 encoding: None,
+                expires_at_ms: None,
             }
         };
         let mut heights = (1..=from.next).rev();
@@ -116,7 +117,13 @@ impl FakeNode {
             match op {
                 Op::Put { key, value } => {
                     let value = Some(ValueView::Bytes(value.clone().into()));
-                    writes.push(WriteView { key: key.0.clone().into(), value, group, encoding: None });
+                    writes.push(WriteView {
+                        key: key.0.clone().into(),
+                        value,
+                        group,
+                        encoding: None,
+                        expires_at_ms: None,
+                    });
                 }
                 Op::Delete { key } => {
                     result.reason = Some("LOCKED".into());

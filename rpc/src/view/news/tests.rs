@@ -6,7 +6,17 @@ fn change(value: Option<ValueView>) -> StateNews {
     let at = ReadPoint { group: GroupId(2), height: 7, block_id: BlockId(Hash([1; 32])) };
     let next = Position { group: GroupId(2), height: 7, index: 3 };
     let key = Blob::from(b"k".as_slice());
-    StateNews::Change(StateChange { key, value, version: 1 << 70, encoding: None, at, next })
+    StateNews::Change(StateChange {
+        key,
+        value,
+        version: 1 << 70,
+        encoding: None,
+        at,
+        next,
+        expired: None,
+        expires_at_ms: None,
+        previous: None,
+    })
 }
 
 fn round_trip<T: Serialize + serde::de::DeserializeOwned + PartialEq + std::fmt::Debug>(value: &T) {

@@ -198,11 +198,11 @@ impl Backend for FakeNode {
         if self.undecided {
             std::future::pending::<()>().await;
         }
-        let ScanItem { key, value, version, encoding } = self.item(b"name");
-        let read = ReadView { key, value, version, encoding };
+        let ScanItem { key, value, version, encoding, .. } = self.item(b"name");
+        let read = ReadView { key, value, version, encoding, expires_at_ms: None };
         Ok(TxStatusView {
             status: TransactionState::Committed,
-            result: Some(TransactionResult { reason: None, reads: vec![read] }),
+            result: Some(TransactionResult { reason: None, reads: vec![read], failed_check: None }),
             group: Some(GroupId(1)),
             height: Some(TIP),
             sealed: wait >= Wait::Sealed,
@@ -252,9 +252,9 @@ impl Backend for FakeNode {
     }
 
     async fn state(&self, key: Key, at: At, prove: bool) -> Result<StateValue, RpcError> {
-        let ScanItem { key, value, version, encoding } = self.item(&key.0);
+        let ScanItem { key, value, version, encoding, .. } = self.item(&key.0);
         let proof = prove.then(|| ProofView::new(vec![1, 2, 3]));
-        Ok(StateValue { key, value, version, encoding, at: self.point(at)?, proof })
+        Ok(StateValue { key, value, version, encoding, at: self.point(at)?, proof, expires_at_ms: None })
     }
 
     async fn states(&self, keys: Vec<Key>, at: At) -> Result<ManyValues, RpcError> {

@@ -188,7 +188,13 @@ impl World {
                 }
                 Op::Get { key } => {
                     let value = self.read(&key.0, stale);
-                    reads.push(ReadView { key: key.0.clone().into(), value, version: 0, encoding: None });
+                    reads.push(ReadView {
+                        key: key.0.clone().into(),
+                        value,
+                        version: 0,
+                        encoding: None,
+                        expires_at_ms: None,
+                    });
                     key.clone()
                 }
                 other => panic!("no check does this: {other:?}"),
@@ -198,7 +204,7 @@ impl World {
         let group = groups[0];
         self.extend(group);
         let mut status = TxStatusView::outside_blocks(id, TransactionState::Committed);
-        status.result = Some(TransactionResult { reason: None, reads });
+        status.result = Some(TransactionResult { reason: None, reads, failed_check: None });
         (status.group, status.height, status.applied) = (Some(group), Some(self.height(group)), true);
         self.transactions.insert(id, status.clone());
         status
