@@ -10,6 +10,7 @@ pub(super) use nodes::{Node, Nodes};
 pub(super) use plan::{Plan, describe_action};
 pub(super) use progress::Goal;
 
+use crate::commands::contact::Contact;
 use crate::commands::tx::text;
 use crate::context::Context;
 use crate::error::CliError;
@@ -17,7 +18,7 @@ use approvals::Approval;
 use serde::Serialize;
 use std::time::Duration;
 use witan_rpc::MembershipView;
-use witan_types::action::ACTIONS_PROTOCOL;
+use witan_types::action::{ACTIONS_PROTOCOL, LEASES_PROTOCOL};
 use witan_types::{Action, NEWEST_PROTOCOL};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(300);
@@ -203,6 +204,24 @@ pub(super) async fn upgrade(nodes: &Nodes, timeout: Duration, context: &Context)
         complete(nodes, approve(nodes, &node, plan, &options, context).await?, &options, context).await?;
     }
     Ok(())
+}
+
+/// Raises a local network's protocol version if a transaction needs that. Other networks reject the transaction.
+///
+/// # Errors
+/// As [`run`].
+pub(super) async fn upgrade_local(needed: u32, context: &Context) -> Result<(), CliError> {
+    let Some(network) = context.whole_network().filter(|_| needed >= LEASES_PROTOCOL) else { return Ok(()) };
+    let view = Contact::find(context)?.ask(async |node| node.membership().await).await?;
+    if view.protocol >= needed && view.groups.iter().all(|group| group.settled) {
+        return Ok(());
+    }
+    // Commands that start together, such as the contenders for a lock, wait for the first one's upgrade.
+    let path = network.genesis_path();
+    let _exclusive = std::fs::File::open(&path)
+        .and_then(|file| file.lock().map(|()| file))
+        .map_err(|error| CliError::failed(format!("can't lock {}: {error}", path.display())))?;
+    upgrade(&Nodes::of_local(network, context)?, DEFAULT_TIMEOUT, context).await
 }
 
 async fn approve(

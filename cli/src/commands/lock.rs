@@ -2,6 +2,7 @@
 
 mod job;
 
+use crate::commands::governance;
 use crate::commands::testnet::interrupted;
 use crate::commands::tx::{signer, text};
 use crate::context::Context;
@@ -12,6 +13,7 @@ use std::pin::pin;
 use std::time::Duration;
 use tokio::time::timeout;
 use witan_rpc::client::Lease;
+use witan_types::action::LEASES_PROTOCOL;
 
 const EXAMPLE: &str = "\
 Example:
@@ -61,6 +63,7 @@ fn parse_ttl(argument: &str) -> Result<Duration, String> {
 /// If the lock is not acquired or is lost, or the command fails.
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let key = &args.key;
+    governance::upgrade_local(LEASES_PROTOCOL, context).await?;
     let acquired = timeout(args.timeout.unwrap_or(Duration::MAX), acquire(&args, context)).await;
     let mut lease =
         acquired.map_err(|_| CliError::failed(format!("timed out waiting for the lock {key:?}")))??;

@@ -12,9 +12,9 @@ pub(crate) mod text;
 
 use crate::commands::contact::Contact;
 use crate::commands::epoch_proofs::{EpochProofs, epochs_of};
-use crate::commands::follow;
 use crate::commands::remote::{failed, with_encoding, write_readable};
 use crate::commands::state::{find_account, write_document};
+use crate::commands::{follow, governance};
 use crate::context::Context;
 use crate::error::CliError;
 use approve::Standing;
@@ -272,6 +272,10 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if let What::List(listing) = &args.what {
         return listing.show(args.options.from.as_deref(), context).await;
     }
+    sign_and_submit(&args, context).await
+}
+
+async fn sign_and_submit(args: &Args, context: &Context) -> Result<(), CliError> {
     let key = signer::find(args.options.from.as_deref().unwrap_or(FIRST_ACCOUNT), context)?;
     let contact = Contact::find(context)?;
     let client = contact.node();
@@ -294,6 +298,9 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     args.fill(&mut transaction)?;
     transaction.ops.extend(change.clone().map(|change| Op::Approve { change }));
     transaction.check_form().map_err(CliError::failed)?;
+    if !args.options.dry_run {
+        governance::upgrade_local(transaction.protocol(), context).await?;
+    }
     let signed = transaction.sign(&key);
     if signed.size() > MAX_TRANSACTION_BYTES {
         let size = signed.size();
@@ -310,7 +317,13 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         Some(change) => Some(Standing::of(&change, client).await?),
         None => None,
     };
-    report((status, &signed.transaction.checks), standing, &EpochProofs::default(), &args.options, context)
+    let (checks, hex) = (&signed.transaction.checks, args.options.hex);
+    let is_unnamed = status.result.as_ref().is_some_and(|result| check::is_unnamed_failure(result, checks));
+    let reported = report((status, checks), standing, &EpochProofs::default(), &args.options, context);
+    if is_unnamed && let Some(failing) = dry_run::failing_check(&contact, &signed.transaction, &key).await {
+        context.output.note(&format!("check that fails now: {}", check::show(failing, hex)));
+    }
+    reported
 }
 
 /// Follows a transaction, or an account.

@@ -20,22 +20,22 @@ stories! {
 
 const ACCOUNTS: usize = 40;
 
-async fn json(testnet: &Testnet, line: &str) -> Value {
+pub(crate) async fn json(testnet: &Testnet, line: &str) -> Value {
     testnet.run(&line.split(' ').chain(["--json"]).collect::<Vec<_>>()).await.json()
 }
 
-async fn govern(testnet: &Testnet, line: &str) {
+pub(crate) async fn govern(testnet: &Testnet, line: &str) {
     assert_eq!(json(testnet, line).await["status"], "inForce", "{line}");
 }
 
-async fn refusal(testnet: &Testnet, line: &str) -> String {
+pub(crate) async fn refusal(testnet: &Testnet, line: &str) -> String {
     let said = testnet.run(&line.split(' ').collect::<Vec<_>>()).await;
     assert_eq!(said.code, Some(1), "{said:?}");
     said.stderr
 }
 
 /// Saves a command's document, and verifies it from genesis.
-async fn verify(testnet: &Testnet, line: &str) -> Value {
+pub(crate) async fn verify(testnet: &Testnet, line: &str) -> Value {
     let file = testnet.path("document.json");
     std::fs::write(&file, json(testnet, line).await.to_string()).unwrap();
     run(&["verify", text(&file), "--genesis", text(&testnet.network.genesis_path()), "--json"]).await.json()

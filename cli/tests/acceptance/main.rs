@@ -32,6 +32,7 @@ macro_rules! stories {
 
 mod access;
 mod apart;
+mod applications;
 mod bad_input;
 mod ballots;
 mod bank;

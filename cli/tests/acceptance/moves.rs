@@ -2,7 +2,7 @@
 
 mod engines;
 mod exports;
-mod shards;
+pub(crate) mod shards;
 
 use crate::command::{run, text};
 use crate::network::{DEADLINE, Testnet, put, tell_story, text_of, until};

@@ -98,6 +98,11 @@ fn every_step_of_the_page_on_changes_prints_what_the_page_shows() {
 }
 
 #[test]
+fn every_step_of_the_page_on_leases_prints_what_the_page_shows() {
+    follow(include_str!("../../../docs/applications.md"));
+}
+
+#[test]
 fn every_step_of_the_page_on_resharding_prints_what_the_page_shows() {
     follow(include_str!("../../../docs/resharding.md"));
 }

@@ -74,6 +74,11 @@ pub(super) fn show(check: &Check, hex: bool) -> String {
     format!("{}={condition}", text::show(&check.key().0, hex))
 }
 
+/// Whether one of several checks failed, and the result does not say which, as before protocol version 5.
+pub(super) fn is_unnamed_failure(result: &TransactionResult, checks: &[Check]) -> bool {
+    checks.len() > 1 && result.failed_check.is_none() && result.reason.as_deref() == Some("CHECK_FAILED")
+}
+
 /// A line that names the failed one of a transaction's checks, or only its index if they are not known.
 pub(super) fn describe_failure(result: &TransactionResult, checks: &[Check], hex: bool) -> Option<String> {
     let is_only = checks.len() == 1 && result.reason.as_deref() == Some("CHECK_FAILED");

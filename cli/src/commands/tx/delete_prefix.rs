@@ -2,13 +2,16 @@
 
 use super::{FIRST_ACCOUNT, Options, signer, text};
 use crate::commands::contact::Contact;
+use crate::commands::governance;
 use crate::context::Context;
 use crate::error::CliError;
 use serde_json::json;
 use std::time::{Duration, Instant};
-use witan_rpc::At;
 use witan_rpc::methods::MAX_PAGE;
 use witan_rpc::server::ScanRange;
+use witan_rpc::{At, ValueView};
+use witan_types::Check;
+use witan_types::action::LEASES_PROTOCOL;
 
 pub(super) const EXAMPLE: &str = "\
 Example:
@@ -29,8 +32,11 @@ pub(super) async fn run(prefix: &str, options: &Options, context: &Context) -> R
         let found = count(&ScanRange::prefix(prefix), context).await?;
         context
             .output
-            .result(&json!({ "found": found, "deleted": 0 }), || format!("would delete {found} keys"));
+            .result(&json!({ "found": found, "deleted": 0 }), || format!("would delete {}", keys(found)));
         return Ok(());
+    }
+    if checks.iter().any(|check| matches!(check, Check::AtLeast { .. } | Check::AtMost { .. })) {
+        governance::upgrade_local(LEASES_PROTOCOL, context).await?;
     }
     let writer = signer::writer(options.from.as_deref().unwrap_or(FIRST_ACCOUNT), context).await?;
     let (mut deleted, mut noted) = (0, Instant::now());
@@ -42,12 +48,16 @@ pub(super) async fn run(prefix: &str, options: &Options, context: &Context) -> R
         }
     };
     if let Err(error) = writer.delete_prefix(&prefix, &checks, progress).await {
-        return Err(CliError::failed(format!("stopped after {deleted} keys: {error}")));
+        return Err(CliError::failed(format!("stopped after {}: {error}", keys(deleted))));
     }
     context
         .output
-        .result(&json!({ "found": deleted, "deleted": deleted }), || format!("deleted {deleted} keys"));
+        .result(&json!({ "found": deleted, "deleted": deleted }), || format!("deleted {}", keys(deleted)));
     Ok(())
+}
+
+fn keys(count: usize) -> String {
+    format!("{count} key{}", if count == 1 { "" } else { "s" })
 }
 
 async fn count(range: &ScanRange, context: &Context) -> Result<usize, CliError> {
@@ -55,7 +65,8 @@ async fn count(range: &ScanRange, context: &Context) -> Result<usize, CliError> 
     loop {
         let page =
             contact.ask(async |node| node.scan(range, MAX_PAGE, cursor.clone(), At::Latest).await).await?;
-        (found, cursor) = (found + page.items.len(), page.next_cursor);
+        found += page.items.iter().filter(|item| !matches!(item.value, Some(ValueView::Balance(_)))).count();
+        cursor = page.next_cursor;
         if cursor.is_none() {
             return Ok(found);
         }

@@ -8,7 +8,7 @@ use crate::error::CliError;
 use serde_json::json;
 use witan_rpc::transaction_json::unsigned_to_json;
 use witan_rpc::{SimulatedState, SimulationView};
-use witan_types::{SignedTransaction, Wire as _};
+use witan_types::{Check, Op, SecretKey, SignedTransaction, Transaction, Wire as _};
 
 /// Has the node try a transaction, and prints it with what would become of it.
 ///
@@ -40,6 +40,23 @@ pub(super) async fn show(
         | SimulatedState::Deferred
         | SimulatedState::Repeated => Err(CliError::Exit(1)),
     }
+}
+
+/// Simulates a transaction's checks one by one, and returns the first that fails on the current state.
+pub(super) async fn failing_check<'a>(
+    contact: &Contact,
+    transaction: &'a Transaction,
+    key: &SecretKey,
+) -> Option<&'a Check> {
+    for check in &transaction.checks {
+        let (checks, ops) = (vec![check.clone()], vec![Op::Get { key: check.key().into_owned() }]);
+        let probe = Transaction { checks, ops, ..*transaction }.sign(key);
+        let simulated = contact.ask(async |node| node.simulate(&probe).await).await.ok()?;
+        if simulated.result.reason.as_deref() == Some("CHECK_FAILED") {
+            return Some(check);
+        }
+    }
+    None
 }
 
 /// One line on what would become of it, and one for each read, write and lock.

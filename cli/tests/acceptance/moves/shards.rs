@@ -242,7 +242,7 @@ fn stored_homes_of_protocol_3_open_finish_their_move_and_replay_from_genesis() {
 }
 
 /// Adds one node that replays a fixture from genesis and one that syncs its state.
-pub(super) async fn old_and_new_nodes_have_the_stored_keys(testnet: &mut Testnet) {
+pub(crate) async fn old_and_new_nodes_have_the_stored_keys(testnet: &mut Testnet) {
     json(testnet, "testnet add --sync blocks").await;
     json(testnet, "testnet add --sync snapshot").await;
     testnet.network.refresh().unwrap();

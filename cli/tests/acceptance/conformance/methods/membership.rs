@@ -12,6 +12,7 @@ pub(super) fn cases(_: &World) -> Vec<Case> {
         case("chain_getMembership", json!({}), membership),
         case("chain_getEpochLinks", json!({"from": 1}), json!({"links": []})),
         case("chain_listSigners", json!({"limit": 10}), json!({"restricted": false, "items": []})),
+        case("chain_listWriteRules", json!({"encoding": "utf8"}), json!({"items": []})),
         case("shard_listMoves", json!({}), json!({"mapVersion": 1, "items": []})),
         case("shard_getLoad", json!({"group": 1}), json!({"windowMs": 30_000})),
     ]

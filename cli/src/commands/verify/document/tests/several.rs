@@ -113,6 +113,7 @@ fn slot_document_with(first: &[u8]) -> Value {
         value: Some(value_view(it.entry.value.clone())),
         version: it.entry.version.0,
         encoding: None,
+        expires_at_ms: None,
     };
     let at = ReadPoint { group: GroupId(1), height: 4, block_id: header.header.id() };
     let mut view = SlotView { slot, items: entries.iter().map(item).collect(), at, proof: None };
@@ -171,13 +172,18 @@ fn outcome_document(outcome: TransactionOutcome, consumed: u64) -> Value {
                 version: read.entry.as_ref().map_or(0, |entry| entry.version.0),
                 value: read.entry.map(|entry| value_view(entry.value)),
                 encoding: None,
+                expires_at_ms: None,
             };
             let reads = reads.into_iter().map(read).collect();
-            let result = TransactionResult { reason: None, reads };
+            let result = TransactionResult { reason: None, reads, failed_check: None };
             (TransactionState::Committed, Phase::Committed, Phase::Applied, result)
         }
         _ => {
-            let result = TransactionResult { reason: Some("CHECK_FAILED".into()), reads: Vec::new() };
+            let result = TransactionResult {
+                reason: Some("CHECK_FAILED".into()),
+                reads: Vec::new(),
+                failed_check: None,
+            };
             (TransactionState::Aborted, Phase::Aborted, Phase::Released, result)
         }
     };
@@ -222,7 +228,8 @@ fn foreign_value() -> Value {
     let proof = tree.prove(&key);
     let portable = PortableStateProof { header, key: key.clone(), entry: Some(held), proof };
     let proof = Some(ProofView::new(portable.encode()));
-    let mut view = StateValue { key: key.0.into(), value, version, encoding: None, at, proof };
+    let mut view =
+        StateValue { key: key.0.into(), value, version, encoding: None, at, proof, expires_at_ms: None };
     witan_rpc::Encoded::write_as(&mut view, Encoding::Utf8);
     Value::Object(object(&view).unwrap())
 }
