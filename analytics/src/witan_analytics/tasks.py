@@ -20,8 +20,8 @@ from .job import Job
 
 # The number of pairs after which a map task combines and writes what it holds.
 SPILL_PAIRS = 500_000
-# The number of results that are written, and merged, at one time.
-RESULT_BATCH = 256
+# The size at which a batch of results is written. The merge holds one batch of every partition.
+RESULT_BATCH_BYTES = 16_384
 
 Groups = dict[Any, list[Any]]
 
@@ -94,15 +94,19 @@ def reduce_partition(job: Job, partition: int, inputs: list[Mapped], work: Path)
     reduce, ordered = job.functions().reduce, sorted(groups, key=keys.order)
     descriptor, path = tempfile.mkstemp(prefix="reduce-", dir=work)
     with os.fdopen(descriptor, "wb") as out:
-        for start in range(0, len(ordered), RESULT_BATCH):
-            batch = []
-            for key in ordered[start : start + RESULT_BATCH]:
-                try:
-                    if (value := reduce(key, groups.pop(key))) is not None:
-                        batch.append((keys.order(key), _ENCODER.encode({"key": key, "value": value})))
-                except (Exception, SystemExit) as error:
-                    raise job.failure(f"reduce failed on key {key!r}", error) from None
-            pickle.dump(batch, out, pickle.HIGHEST_PROTOCOL)
+        batch, size = [], 0
+        for key in ordered:
+            try:
+                if (value := reduce(key, groups.pop(key))) is not None:
+                    line = _ENCODER.encode({"key": key, "value": value})
+                    batch.append((keys.order(key), line))
+                    size += len(line)
+            except (Exception, SystemExit) as error:
+                raise job.failure(f"reduce failed on key {key!r}", error) from None
+            if size >= RESULT_BATCH_BYTES:
+                pickle.dump(batch, out, pickle.HIGHEST_PROTOCOL)
+                batch, size = [], 0
+        pickle.dump(batch, out, pickle.HIGHEST_PROTOCOL)
     return path
 
 
