@@ -23,7 +23,8 @@ async def sell(client: AsyncClient, order: str, products: list[str]) -> bool:
             return []
         return [*(Add(key, -count) for key, count in wanted.items()), Put(record.key, json.dumps(products))]
 
-    # All buyers of a product compete for one key, so one may lose many times.
+    # All buyers of a product compete for one key, so one may lose many times. From protocol version 5 on,
+    # `AddBounded(key, -count, min=0)` avoids both the read and these conflicts.
     return await client.update([*wanted, f"order/{order}"], take, attempts=100) is not None
 
 

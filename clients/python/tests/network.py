@@ -54,3 +54,15 @@ class WithNetwork(unittest.TestCase):
             next(key for key in keys if 4096 * shard // self.SHARDS <= slot_of(key) < 4096 * (shard + 1) // self.SHARDS)
             for shard in range(self.SHARDS)
         ]
+
+
+class WithUpgradedNetwork(WithNetwork):
+    """A network at the newest protocol version."""
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        # A slow machine must not abort cross-shard transactions.
+        for operator in range(cls.genesis["operators"]["threshold"]):
+            cls.witan(f"tx approve --set prepareTimeoutMs=60000 --from {operator}")
+        cls.witan("chain upgrade")

@@ -4,7 +4,7 @@ from dataclasses import replace
 import witan
 from vectors import document, lines, secret, vector
 from witan import MalformedError, Put, SignedTransaction, Transaction, Verifier
-from witan.codec import Reader, decode, encode, sha256
+from witan.codec import Reader, codec_of, decode, encode, sha256
 from witan.entry import VALUE
 from witan.governance import ACTION, CHANGE
 from witan.proofs import merkle, wire
@@ -78,6 +78,24 @@ class EncodingTest(unittest.TestCase):
         self.assertEqual(decoded["value-counter"], ("counter", -7))
         self.assertEqual(decoded["action-set-paxos"], ("setEngine", {"group": 4, "engine": "paxos"}))
 
+    def test_the_variants_of_protocol_5_match_the_vectors(self):
+        vectors = dict(map(str.split, lines("ledger/vectors.txt")))
+        check, op = codec_of(witan.Check), codec_of(witan.Op)
+        grant = {"prefix": b"app/", "account": witan.address_of(b"\1" * 32), "allowed": True}
+        for name, codec, value in [
+            ("check-at-least", check, witan.AtLeast("key", -7)),
+            ("check-at-most", check, witan.AtMost("key", 7)),
+            ("op-put-expiring", op, witan.PutExpiring("key", "a", ttl_ms=5000)),
+            ("op-renew", op, witan.Renew("key", ttl_ms=5000)),
+            ("op-add-bounded", op, witan.AddBounded("key", -1, min=0, max=9)),
+            ("value-expiring", VALUE, ("expiring", {"bytes": b"a", "expires_at_ms": 8})),
+            ("outcome-check-failed", wire.RESULT, ("checkFailed", {"check": 3, "aborted": True})),
+            ("action-allow-writer", ACTION, ("allowWriter", grant)),
+            ("action-open-prefix", ACTION, ("openPrefix", {"prefix": b"app/"})),
+        ]:
+            self.assertEqual(codec.write(value).hex(), vectors[name], name)
+            self.assertEqual(codec.read(Reader(bytes.fromhex(vectors[name]))), value, name)
+
     def test_an_invalid_transaction_is_not_signed(self):
         upgrade = witan.Approve(2, ("action", ("upgrade", {"protocol": 2})))
         for ops, message in [
@@ -90,6 +108,11 @@ class EncodingTest(unittest.TestCase):
             ([Put("k", bytes(65536))] * 2, "limit of 131072"),
             ([Put(f"@{secret(12).address}/k", "")], "only its account"),
             ([Put(f"@{KEY.address}/balance", "")], "only transfers"),
+            ([witan.PutExpiring("k", "", 0)], "ttl_ms must be"),
+            ([witan.Renew("k", 3650 * 86_400_000 + 1)], "ttl_ms must be"),
+            ([witan.Renew(f"@{secret(12).address}/k", 1)], "only its account"),
+            ([witan.AddBounded("k", 1, min=1, max=0)], "min above its max"),
+            ([witan.AddBounded("k", 1, max=2**127)], "max: out of range"),
             ([witan.Add("k", 1.5)], "delta: expected int"),
             ([witan.Transfer(KEY.address, -1)], "amount: out of range"),
             ([witan.Transfer(KEY.address[:-6] + "qqqqqq", 1)], "invalid account"),

@@ -2,8 +2,9 @@ import unittest
 from dataclasses import replace
 
 from vectors import document, light, secret
-from witan import MalformedError, ProofError, Verifier
+from witan import Entry, MalformedError, ProofError, Verifier
 from witan.codec import decode, encode, sha256
+from witan.entry import StoredEntry
 from witan.parsing import from_hex, to_hex
 from witan.proofs import merkle, wire
 
@@ -106,6 +107,18 @@ class ProofsTest(unittest.TestCase):
             path = wire.StatePath(wire.Marker(0, state), (bytes(32),) * 13, (), None)
             proof = wire.StateProof(sealed_by(verifier, 7, merkle.state_root(path, b"k", None)), b"k", None, path)
             self.assertEqual(reason(verifier.verify_state, encode(proof), "k"), expected)
+
+    def test_a_proved_entry_is_absent_from_its_expiry_on(self):
+        verifier, marker, siblings = seven_validators("pbft"), wire.Marker(0, "serving"), (bytes(32),) * 13
+        path, slot = wire.StatePath(marker, siblings, (), None), merkle.slot_of("k")
+        # The block's time is 9.
+        for expiry, expected in ((10, Entry(b"k", "bytes", b"v", 7, 10)), (9, Entry(b"k", None, None, 0))):
+            stored = StoredEntry(("expiring", {"bytes": b"v", "expires_at_ms": expiry}), 7)
+            sealed = sealed_by(verifier, 7, merkle.state_root(path, b"k", stored))
+            state = wire.StateProof(sealed, b"k", stored, path)
+            self.assertEqual(verifier.verify_state(encode(state), "k").entry, expected)
+            whole = wire.SlotProof(sealed, slot, (wire.SlotItem(b"k", stored),), marker, siblings)
+            self.assertEqual(verifier.verify_slot(encode(whole), slot).entries, (expected,) if expected.value else ())
 
     def test_each_engine_needs_exactly_its_quorum(self):
         for engine, quorum, trust in [

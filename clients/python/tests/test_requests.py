@@ -52,6 +52,11 @@ class RequestsTest(WithFakes):
             with self.assertRaisesRegex(MalformedError, message):
                 await anext(self.client(node).scan())
 
+    async def test_delete_prefix_signs_nothing_for_a_key_without_the_prefix(self):
+        node = await self.node(state_scan=[{"items": [ITEM]}])
+        with self.assertRaisesRegex(MalformedError, "without the prefix"):
+            await self.client(node).delete_prefix("old/")
+
     async def test_redirects_are_not_followed(self):
         target = await self.node(consensus_subscribe=[[]])
 

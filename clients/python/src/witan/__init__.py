@@ -1,7 +1,7 @@
 """A client for the Witan ledger. The names exported here are its public interface."""
 
 from .address import address_of, public_key_of
-from .blocking import Client, Subscription
+from .blocking import Client, Lease, Subscription
 from .client import AsyncClient
 from .entry import Entry
 from .errors import (
@@ -16,11 +16,15 @@ from .errors import (
     WitanError,
 )
 from .keys import SecretKey, verify_signature
+from .lease import AsyncLease
 from .ops import (
     Absent,
     Add,
+    AddBounded,
     Append,
     Approve,
+    AtLeast,
+    AtMost,
     BalanceAtLeast,
     Check,
     Delete,
@@ -28,6 +32,8 @@ from .ops import (
     Get,
     Op,
     Put,
+    PutExpiring,
+    Renew,
     Transfer,
     ValueIs,
     VersionIs,
@@ -45,10 +51,14 @@ from .transaction import SignedTransaction, Transaction
 __all__ = [
     "Absent",
     "Add",
+    "AddBounded",
     "Append",
     "Approve",
     "AsyncClient",
+    "AsyncLease",
     "AsyncSubscription",
+    "AtLeast",
+    "AtMost",
     "BalanceAtLeast",
     "Change",
     "Check",
@@ -59,6 +69,7 @@ __all__ = [
     "EpochRecord",
     "Exists",
     "Get",
+    "Lease",
     "MalformedError",
     "MissingEpochError",
     "Op",
@@ -67,6 +78,8 @@ __all__ = [
     "Position",
     "ProofError",
     "Put",
+    "PutExpiring",
+    "Renew",
     "RpcError",
     "SecretKey",
     "SignedTransaction",

@@ -1,5 +1,6 @@
 """The blocking client: `AsyncClient` on a background event loop."""
 
+import threading
 import weakref
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial, update_wrapper
@@ -9,6 +10,8 @@ from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 from .client import DEFAULT_RETRY_S, DEFAULT_TIMEOUT_S, AsyncClient
 from .entry import Entry
 from .keys import SecretKey
+from .lease import AsyncLease
+from .locks import DEFAULT_TTL_S
 from .loop_thread import Caller, LoopThread
 from .ops import Op
 from .optimistic import DEFAULT_ATTEMPTS
@@ -54,8 +57,12 @@ class Client:
     get = _blocking(AsyncClient.get)
     get_many = _blocking(AsyncClient.get_many)
     balance = _blocking(AsyncClient.balance)
+    write_rules = _blocking(AsyncClient.write_rules)
+    holder = _blocking(AsyncClient.holder)
     put = _blocking(AsyncClient.put)
+    renew = _blocking(AsyncClient.renew)
     delete = _blocking(AsyncClient.delete)
+    delete_prefix = _blocking(AsyncClient.delete_prefix)
     transact = _blocking(AsyncClient.transact)
     sign = _blocking(AsyncClient.sign)
     submit = _blocking(AsyncClient.submit)
@@ -64,9 +71,9 @@ class Client:
     prove_slot = _blocking(AsyncClient.prove_slot)
     prove_outcome = _blocking(AsyncClient.prove_outcome)
 
-    def scan(self, prefix: str | bytes = b"", *, page_size: int = 100) -> Iterator[Entry]:
+    def scan(self, prefix: str | bytes = b"", *, page_size: int = 100, reverse: bool = False) -> Iterator[Entry]:
         """See `AsyncClient.scan`."""
-        entries = self._inner.scan(prefix, page_size=page_size)
+        entries = self._inner.scan(prefix, page_size=page_size, reverse=reverse)
         while entry := self._loop.run(lambda: anext(entries, None)):
             yield entry
 
@@ -86,11 +93,37 @@ class Client:
 
         return self._loop.run(lambda: self._inner.update(keys, in_caller, attempts=attempts, wait=wait), caller)
 
+    def try_lock(self, name: str | bytes, value: str | bytes = b"", *, ttl: float = DEFAULT_TTL_S) -> "Lease | None":
+        """See `AsyncClient.try_lock`."""
+
+        async def take() -> Lease | None:
+            lease = await self._inner.try_lock(name, value, ttl=ttl)
+            return Lease(self, lease) if lease else None
+
+        return self._loop.run(take)
+
+    def lock(
+        self, name: str | bytes, value: str | bytes = b"", *, ttl: float = DEFAULT_TTL_S, timeout: float | None = None
+    ) -> "Lease":
+        """See `AsyncClient.lock`."""
+
+        async def take() -> Lease:
+            return Lease(self, await self._inner.lock(name, value, ttl=ttl, timeout=timeout))
+
+        return self._loop.run(take)
+
     def watch(
-        self, prefix: str | bytes = b"", *, group: int | None = None, since: Iterable[Position] = ()
+        self,
+        prefix: str | bytes = b"",
+        *,
+        group: int | None = None,
+        since: Iterable[Position] = (),
+        previous: bool = False,
     ) -> "Subscription[Change]":
         """See `AsyncClient.watch`."""
-        return Subscription(self, self._loop.run(lambda: self._inner.watch(prefix, group=group, since=since)))
+        return Subscription(
+            self, self._loop.run(lambda: self._inner.watch(prefix, group=group, since=since, previous=previous))
+        )
 
     def subscribe(
         self, method: str, params: Mapping[str, Any] | None = None, *, since: Iterable[Position] = ()
@@ -99,7 +132,7 @@ class Client:
         return Subscription(self, self._loop.run(lambda: self._inner.subscribe(method, params, since=since)))
 
     def close(self) -> None:
-        """Closes all connections and ends the background thread."""
+        """Closes all connections and ends the background thread. Unreleased leases are lost, and expire."""
         self._loop.stop()
         self._loop.join()
 
@@ -108,6 +141,37 @@ class Client:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+
+class Lease:
+    """The blocking form of `AsyncLease`. The client's background thread creates and renews it."""
+
+    def __init__(self, client: Client, inner: AsyncLease) -> None:
+        self.token, self.guard = inner.token, inner.guard
+        self._client, self._inner = client, inner
+        # Waiting does not use the loop, which another thread may close.
+        self._ended = ended = threading.Event()
+        inner._renewal.add_done_callback(lambda _: ended.set())
+
+    @property
+    def lost(self) -> bool:
+        """See `AsyncLease.lost`."""
+        return self._inner.lost
+
+    def wait_lost(self, timeout: float | None = None) -> bool:
+        """See `AsyncLease.wait_lost`."""
+        return self._ended.wait(timeout) or self.lost
+
+    def release(self) -> bool:
+        """See `AsyncLease.release`."""
+        return self._client._loop.run(self._inner.release)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if not self._client._loop.closed:
+            self._client._loop.run(self._inner.__aexit__)
 
 
 class Subscription(Generic[T]):

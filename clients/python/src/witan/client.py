@@ -10,11 +10,14 @@ from . import optimistic
 from .entry import Entry
 from .errors import MalformedError, ProofError
 from .failover import Cluster
+from .governance import MAX_GRANTS, MAX_PROTECTED_PREFIXES
 from .keys import SecretKey
+from .lease import AsyncLease
 from .limits import MAX_OPS
-from .ops import Check, Delete, Op, Put
+from .locks import DEFAULT_TTL_S, Locks
+from .ops import Check, Delete, Op, Put, PutExpiring, Renew, to_ttl_ms
 from .outcome import Outcome
-from .parsing import from_decimal, items, optional, required, to_bytes, to_hex
+from .parsing import from_decimal, from_hex, items, optional, required, to_bytes, to_hex
 from .positions import Position
 from .proofs.genesis import Genesis, read_genesis
 from .proofs.online import verify_online
@@ -63,9 +66,11 @@ class AsyncClient:
         self._cluster = Cluster([Node(url, token, tls, timeout) for url in urls], retry_for)
         self._key, self._verifier = key, verifier
         self._genesis: Genesis | None = None
+        self._locks = Locks(self, self._cluster)
 
     async def close(self) -> None:
-        """Closes all connections, including those of subscriptions."""
+        """Closes all connections, including those of subscriptions. Unreleased leases are lost, and expire."""
+        await self._locks.close()
         for node in self._cluster.nodes:
             await node.close()
 
@@ -107,33 +112,85 @@ class AsyncClient:
         params = {"account": account, "strict": strict}
         return await self._read("state_account", params, lambda view: from_decimal(required(view, "balance", str)))
 
-    async def scan(self, prefix: str | bytes = b"", *, page_size: int = 100) -> AsyncIterator[Entry]:
-        """Yields the entries with a prefix, shard by shard. Each shard is one plain snapshot, in key order."""
-        params: dict[str, Any] = {"prefix": to_hex(prefix), "limit": page_size}
+    async def write_rules(self) -> dict[bytes, tuple[str, ...]]:
+        """Reads the protected prefixes, and the accounts that may write under each."""
+
+        def parse(result: object) -> dict[bytes, tuple[str, ...]]:
+            return {
+                from_hex(required(rule, "prefix", str)): tuple(map(str, items(rule, "writers", MAX_GRANTS)))
+                for rule in items(result, "items", MAX_PROTECTED_PREFIXES)
+            }
+
+        return await self._read("chain_listWriteRules", {}, parse)
+
+    async def scan(
+        self, prefix: str | bytes = b"", *, page_size: int = 100, reverse: bool = False
+    ) -> AsyncIterator[Entry]:
+        """Yields the entries with a prefix, shard by shard. Each shard is one plain snapshot, in key order.
+
+        `reverse` reverses the order within each shard. Keys with the same hash tag share a shard.
+        """
+        async for page in self._pages(prefix, page_size, reverse=reverse):
+            for entry in page:
+                yield entry
+
+    async def _pages(self, prefix: str | bytes, page_size: int, *, reverse: bool = False) -> AsyncIterator[list[Entry]]:
+        # Older nodes reject parameters that they do not know, even if false.
+        params: dict[str, Any] = {
+            "prefix": to_hex(prefix),
+            "limit": page_size,
+            **({"reverse": True} if reverse else {}),
+        }
 
         def parse(page: object) -> tuple[list[Entry], str | None]:
             cursor = optional(page, "nextCursor", str)
             if cursor is not None and cursor == params.get("cursor"):
                 raise MalformedError("the scan's cursor did not advance")
-            return [Entry.from_json(item) for item in items(page, "items", page_size)], cursor
+            entries = [Entry.from_json(item) for item in items(page, "items", page_size)]
+            # Otherwise a node could make `delete_prefix` sign the removal of any key.
+            if not all(entry.key.startswith(to_bytes(prefix)) for entry in entries):
+                raise MalformedError("the scan returned a key without the prefix")
+            return entries, cursor
 
         empty_pages = 0
         while empty_pages < MAX_EMPTY_PAGES:
             entries, params["cursor"] = await self._read("state_scan", params, parse)
-            for entry in entries:
-                yield entry
+            yield entries
             if params["cursor"] is None:
                 return
             empty_pages = 0 if entries else empty_pages + 1
         raise MalformedError(f"the scan returned {MAX_EMPTY_PAGES} empty pages in a row")
 
-    async def put(self, key: str | bytes, value: str | bytes, *, wait: Wait = "applied") -> Outcome:
-        """Sets a key. Raises like `submit`."""
-        return await self.transact([Put(key, value)], wait=wait)
+    async def put(
+        self, key: str | bytes, value: str | bytes, *, ttl: float | None = None, wait: Wait = "applied"
+    ) -> Outcome:
+        """Sets a key, permanently or for `ttl` seconds. Raises like `submit`."""
+        op = Put(key, value) if ttl is None else PutExpiring(key, value, to_ttl_ms(ttl))
+        return await self.transact([op], wait=wait)
+
+    async def renew(self, key: str | bytes, *, ttl: float, wait: Wait = "applied") -> Outcome:
+        """Gives an expiring key a new lifetime, and keeps its value and version. Raises like `submit`."""
+        return await self.transact([Renew(key, to_ttl_ms(ttl))], wait=wait)
 
     async def delete(self, key: str | bytes, *, wait: Wait = "applied") -> Outcome:
         """Removes a key. Raises like `submit`."""
         return await self.transact([Delete(key)], wait=wait)
+
+    async def delete_prefix(self, prefix: str | bytes, *, checks: Iterable[Check] = ()) -> int:
+        """Removes the keys with a prefix, except balances, and returns their number. Raises like `submit`.
+
+        It is not atomic: each transaction removes at most 128 keys, under `checks`. Keys that are created meanwhile, or
+        that a lagging node does not list yet, may remain. Call it again to resume after an error.
+        """
+        if not to_bytes(prefix):
+            raise ValueError("the prefix must not be empty")
+        checks, deleted = tuple(checks), 0
+        # A page comes from one shard, so its deletes need no cross-shard commit.
+        async for page in self._pages(prefix, MAX_OPS):
+            if ops := [Delete(entry.key) for entry in page if entry.type != "balance"]:
+                await self.transact(ops, checks=checks)
+                deleted += len(ops)
+        return deleted
 
     async def transact(self, ops: Iterable[Op], *, checks: Iterable[Check] = (), wait: Wait = "applied") -> Outcome:
         """Applies the operations atomically if all checks pass. Raises like `submit`."""
@@ -183,11 +240,44 @@ class AsyncClient:
         """
         return await optimistic.update(self, keys, modify, attempts, wait)
 
+    async def try_lock(
+        self, name: str | bytes, value: str | bytes = b"", *, ttl: float = DEFAULT_TTL_S
+    ) -> AsyncLease | None:
+        """Takes the lock at the key `name` if it is free. `value` tells others who holds it. Raises like `submit`.
+
+        A lock that was taken with an unknown outcome, or by a cancelled call, expires after `ttl`.
+        """
+        return await self._locks.try_lock(name, value, ttl)
+
+    async def lock(
+        self, name: str | bytes, value: str | bytes = b"", *, ttl: float = DEFAULT_TTL_S, timeout: float | None = None
+    ) -> AsyncLease:
+        """Like `try_lock`, but waits for the lock, also through an outage. Contenders are not served in order.
+
+        Raises `TimeoutError` after `timeout`, or like `submit` if the network refuses the write.
+        """
+        return await self._locks.lock(name, value, ttl, timeout)
+
+    async def holder(self, name: str | bytes) -> Entry | None:
+        """Reads a lock linearizably: its holder's value, and the fencing token as `version`. None if it is free."""
+        entry = await self.get(name, strict=True)
+        return None if entry.value is None else entry
+
     async def watch(
-        self, prefix: str | bytes = b"", *, group: int | None = None, since: Iterable[Position] = ()
+        self,
+        prefix: str | bytes = b"",
+        *,
+        group: int | None = None,
+        since: Iterable[Position] = (),
+        previous: bool = False,
     ) -> AsyncSubscription[Change]:
-        """Follows the keys with a prefix, from the next block or `since`. A node must host `group`, or all shards."""
+        """Follows the keys with a prefix, from the next block or `since`. A node must host `group`, or all shards.
+
+        With `previous`, each change also has the key's entry before its block.
+        """
         params = {"prefix": to_hex(prefix), **({} if group is None else {"group": group})}
+        if previous:
+            params["previous"] = True
         return await AsyncSubscription(self._cluster, "state_subscribe", params, since, Change.from_json).open()
 
     async def subscribe(

@@ -236,6 +236,7 @@ def sha256(*parts: bytes) -> bytes:
     return hashlib.sha256(b"".join(parts)).digest()
 
 
+U8 = Annotated[int, Int(1)]
 U16 = Annotated[int, Int(2)]
 U32 = Annotated[int, Int(4)]
 U64 = Annotated[int, Int(8)]

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Annotated, Self, TypeVar
 
-from .codec import I128, U128, Blob, Choice, List, Variant, encode, sha256
+from .codec import I128, U64, U128, Blob, Choice, Fields, List, Variant, encode, sha256
 from .errors import MalformedError
 from .limits import MAX_VALUE_BYTES
 from .parsing import from_decimal, from_hex, items, optional, required
@@ -19,6 +19,7 @@ VALUE = Choice(
     counter=I128,
     balance=U128,
     record=Blob(MAX_RECORD_BYTES),
+    expiring=Fields(bytes=Blob(MAX_VALUE_BYTES), expires_at_ms=U64),
 )
 
 
@@ -48,22 +49,35 @@ class StoredEntry:
 
 @dataclass(frozen=True)
 class Entry:
-    """A key's state. `type` is bytes, list, counter or balance. For an absent key, it and `value` are None."""
+    """A key's state. `type` is bytes, list, counter or balance. For an absent key, it and `value` are None.
+
+    Bytes that were put with a TTL have `expires_at_ms`: the block time from which the key is absent.
+    """
 
     key: bytes
     type: str | None
     value: Value | None
     version: int
+    expires_at_ms: int | None = None
 
     @classmethod
     def from_json(cls, view: object, type_field: str = "type") -> Self:
         kind = optional(view, type_field, str)
         key, version = from_hex(required(view, "key", str)), from_decimal(required(view, "version", str))
-        return cls(key, kind, _value_from_json(kind, view), version)
+        return cls(key, kind, _value_from_json(kind, view), version, optional(view, "expiresAtMs", int))
 
     @classmethod
     def from_stored(cls, key: bytes, stored: StoredEntry | None) -> Self:
-        return cls(key, None, None, 0) if stored is None else cls(key, *stored.value, stored.version)
+        if stored is None:
+            return cls(key, None, None, 0)
+        kind, content = stored.value
+        if kind == "expiring":
+            return cls(key, "bytes", content["bytes"], stored.version, content["expires_at_ms"])
+        return cls(key, kind, content, stored.version)
+
+    def has_expired(self, time_ms: float) -> bool:
+        """Whether the key's TTL has ended at this time, in Unix milliseconds."""
+        return self.expires_at_ms is not None and self.expires_at_ms <= time_ms
 
     def as_bytes(self) -> bytes:
         """Returns the bytes, which are empty for an absent key. Raises `TypeError` for another type."""

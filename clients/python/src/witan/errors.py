@@ -1,10 +1,11 @@
 """The package's errors. Invalid arguments raise `TypeError` or `ValueError` instead."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from enum import IntEnum
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
+    from .ops import Check
     from .outcome import Outcome
     from .transaction import SignedTransaction
 
@@ -72,11 +73,19 @@ class MissingEpochError(ProofError):
 
 
 class TransactionFailedError(WitanError):
-    """A transaction failed, was aborted or expired. It had no effect and never will."""
+    """A transaction failed, was aborted or expired. It had no effect and never will.
 
-    def __init__(self, outcome: "Outcome") -> None:
-        super().__init__(f"transaction {outcome.tx_id} had no effect: {outcome.reason or outcome.status}")
+    `check` is the check that failed, or None. Identifying one of several needs protocol version 5.
+    """
+
+    def __init__(self, outcome: "Outcome", checks: Sequence["Check"] = ()) -> None:
+        index = outcome.failed_check
+        where = "" if index is None else f" at checks[{index}]"
+        super().__init__(f"transaction {outcome.tx_id} had no effect: {outcome.reason or outcome.status}{where}")
+        if outcome.reason == "CHECK_FAILED" and len(checks) == 1:
+            index = 0
         self.outcome = outcome
+        self.check = checks[index] if index is not None and index < len(checks) else None
 
 
 class ConflictError(TransactionFailedError):

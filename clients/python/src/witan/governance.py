@@ -4,10 +4,12 @@ from typing import Literal
 
 from .address import Account
 from .codec import BOOL, U16, U32, U64, Blob, Choice, Fields, Hash, List
-from .limits import MAX_GROUPS, MAX_NAME_BYTES, MAX_VALIDATORS, SLOTS
+from .limits import MAX_GROUPS, MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_VALIDATORS, SLOTS
 
 MAX_OPERATORS = 64
 MAX_ACTION_ACCOUNTS = 256
+MAX_PROTECTED_PREFIXES = 256
+MAX_GRANTS = 2048
 
 Engine = Literal["hotstuff", "pbft", "raft", "paxos", "primary-backup"]
 CRASH_FAULT_ENGINES = ("raft", "paxos", "primary-backup")
@@ -50,5 +52,7 @@ ACTION = Choice(
     setRebalancer=Fields(account=Account, maxSlots=U16, intervalSeconds=U32),
     rebalance=Fields(mapVersion=U64, ranges=_RANGES),
     suspect=Fields(group=U32, epoch=U64, view=U64, suspects=PLACES, hasBlock=BOOL),
+    allowWriter=Fields(prefix=Blob(MAX_KEY_BYTES), account=Account, allowed=BOOL),
+    openPrefix=Fields(prefix=Blob(MAX_KEY_BYTES)),
 )
 CHANGE = Choice(parameters=PARAMETERS, operators=OPERATORS, action=ACTION)

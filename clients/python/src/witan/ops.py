@@ -6,8 +6,14 @@ from typing import Annotated, Any
 from .address import Account
 from .codec import I128, U64, U128, Blob
 from .governance import CHANGE
-from .limits import MAX_KEY_BYTES, MAX_VALUE_BYTES
+from .limits import MAX_KEY_BYTES, MAX_TTL_MS, MAX_VALUE_BYTES
 from .parsing import to_bytes
+
+
+def to_ttl_ms(seconds: float) -> int:
+    if not 1 <= seconds * 1000 <= MAX_TTL_MS:
+        raise ValueError(f"a TTL must be 0.001 to {MAX_TTL_MS // 1000} seconds")
+    return round(seconds * 1000)
 
 
 @dataclass(frozen=True)
@@ -73,6 +79,29 @@ class Approve:
 
 
 @dataclass(frozen=True)
+class PutExpiring(_KeyValue):
+    """Sets a key that expires `ttl_ms` after the block that writes it. A later `Put` makes it permanent."""
+
+    ttl_ms: U64
+
+
+@dataclass(frozen=True)
+class Renew(Keyed):
+    """Gives an expiring key a new lifetime, and keeps its value and version. Fails on any other key."""
+
+    ttl_ms: U64
+
+
+@dataclass(frozen=True)
+class AddBounded(Keyed):
+    """Like `Add`, but fails unless min <= result <= max. Unlike a check, it lets other adds share the key."""
+
+    delta: I128
+    min: I128 = -(2**127)
+    max: I128 = 2**127 - 1
+
+
+@dataclass(frozen=True)
 class Absent(Keyed):
     """Passes if the key has no value."""
 
@@ -102,6 +131,20 @@ class BalanceAtLeast:
     amount: U128
 
 
+@dataclass(frozen=True)
+class AtLeast(Keyed):
+    """Passes if the key holds a counter of at least this value. An absent key counts as 0."""
+
+    bound: I128
+
+
+@dataclass(frozen=True)
+class AtMost(Keyed):
+    """Passes if the key holds a counter of at most this value. An absent key counts as 0."""
+
+    bound: I128
+
+
 # A member's position is its tag on the wire.
-Op = Put | Delete | Append | Add | Transfer | Get | Approve
-Check = Absent | Exists | ValueIs | VersionIs | BalanceAtLeast
+Op = Put | Delete | Append | Add | Transfer | Get | Approve | PutExpiring | Renew | AddBounded
+Check = Absent | Exists | ValueIs | VersionIs | BalanceAtLeast | AtLeast | AtMost

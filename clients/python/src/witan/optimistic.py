@@ -8,14 +8,13 @@ from .entry import Entry
 from .errors import ConflictError, TransactionFailedError
 from .failover import back_off
 from .ops import Op, VersionIs
-from .outcome import Outcome
+from .outcome import CONFLICTS, Outcome
 from .submission import Wait
 
 if TYPE_CHECKING:
     from .client import AsyncClient
 
 DEFAULT_ATTEMPTS = 16
-_CONFLICTS = ("CHECK_FAILED", "CONFLICT", "DEADLINE")
 
 Modify = Callable[[list[Entry]], Sequence[Op] | Awaitable[Sequence[Op]]]
 
@@ -44,9 +43,9 @@ async def update(
             except TransactionFailedError as error:
                 # This is the only error after which signing again cannot apply the update twice.
                 failures += 1
-                is_conflict = error.outcome.reason in _CONFLICTS
+                is_conflict = error.outcome.reason in CONFLICTS
                 if is_conflict and failures >= attempts:
-                    raise ConflictError(error.outcome) from None
+                    raise ConflictError(error.outcome, checks) from None
                 if not is_conflict and (strict or failures >= attempts or error.outcome.status == "expired"):
                     raise
             await back_off(failures - 1)

@@ -6,9 +6,11 @@ from typing import Self
 
 from .entry import Entry
 from .errors import MalformedError
-from .limits import MAX_OPS
+from .limits import MAX_CHECKS, MAX_OPS
 from .parsing import items, optional, required
 
+# The reasons that depend on other transactions or on timing, so that a new attempt may succeed.
+CONFLICTS = ("CHECK_FAILED", "CONFLICT", "DEADLINE")
 FINAL = 3
 STAGES = {"unknown": 0, "accepted": 1, "pending": 2} | dict.fromkeys(
     ("committed", "failed", "aborted", "expired"), FINAL
@@ -17,7 +19,10 @@ STAGES = {"unknown": 0, "accepted": 1, "pending": 2} | dict.fromkeys(
 
 @dataclass(frozen=True)
 class Outcome:
-    """`group` and `height` name the deciding block, and `reads` has the results of the `Get` operations."""
+    """`group` and `height` name the deciding block, and `reads` has the results of the `Get` operations.
+
+    `failed_check` is the index of a check that failed. Protocol version 5 records it if there are several checks.
+    """
 
     tx_id: str
     status: str
@@ -27,15 +32,18 @@ class Outcome:
     height: int | None = None
     sealed: bool = False
     applied: bool = False
+    failed_check: int | None = None
 
     @classmethod
     def from_json(cls, view: object, tx_id: str) -> Self:
         status, result = required(view, "status", str), optional(view, "result", dict) or {}
-        reason = optional(result, "reason", str)
+        reason, failed_check = optional(result, "reason", str), optional(result, "failedCheck", int)
         if required(view, "txId", str) != tx_id:
             raise MalformedError("the status is for another transaction")
         if status not in STAGES or not re.fullmatch("[A-Z0-9_]{0,64}", reason or ""):
             raise MalformedError("invalid transaction status")
+        if failed_check is not None and not 0 <= failed_check < MAX_CHECKS:
+            raise MalformedError("the index of the failed check is out of range")
         return cls(
             tx_id=tx_id,
             status=status,
@@ -45,6 +53,7 @@ class Outcome:
             height=optional(view, "height", int),
             sealed=required(view, "sealed", bool),
             applied=required(view, "applied", bool),
+            failed_check=failed_check,
         )
 
     @property

@@ -20,11 +20,15 @@ _NOT_ADMITTED = (Code.REJECTED, Code.BAD_PARAMETER, Code.REQUEST_TOO_LARGE, Code
 
 
 class Submission:
-    def __init__(self, cluster: Cluster, signed: SignedTransaction, wait: Wait) -> None:
+    """With `node_timeout`, it is urgent: it skips the queue of calls, and gives each node only that many seconds."""
+
+    def __init__(
+        self, cluster: Cluster, signed: SignedTransaction, wait: Wait, node_timeout: float | None = None
+    ) -> None:
         if wait not in get_args(Wait):
             raise ValueError(f"wait must be one of {', '.join(get_args(Wait))}")
         self._cluster, self._signed, self._wait = cluster, signed, wait
-        self._tx_id = signed.tx_id
+        self._tx_id, self._node_timeout = signed.tx_id, node_timeout
         self._params = {"tx": to_hex(bytes(signed)), "wait": wait, "timeoutMs": NODE_WAIT_MS}
         self._retry = Retry(cluster.retry_for)
         self._in_doubt = False
@@ -38,12 +42,12 @@ class Submission:
                 raise OutcomeUnknownError(self._signed) from error
             raise
         if outcome.is_final and outcome.status != "committed":
-            raise TransactionFailedError(outcome)
+            raise TransactionFailedError(outcome, self._signed.transaction.checks)
         return outcome
 
     async def _attempt(self, node: Node) -> Outcome:
         try:
-            outcome = Outcome.from_json(await node.call("tx_submit", self._params, NODE_WAIT_MS / 1000), self._tx_id)
+            outcome = Outcome.from_json(await self._send(node), self._tx_id)
         except WitanError as error:
             # Nodes judge expiry by block time and look for a receipt first, so this rejection is final.
             if isinstance(error, RpcError) and (error.code, error.reason) == (Code.REJECTED, "EXPIRED"):
@@ -55,6 +59,11 @@ class Submission:
             return outcome
         self._doubt()
         raise TransportError(f"{node.url}: the transaction is still {outcome.status}")
+
+    async def _send(self, node: Node) -> object:
+        if self._node_timeout is None:
+            return await node.call("tx_submit", self._params, NODE_WAIT_MS / 1000)
+        return await node.call_within("tx_submit", self._params, self._node_timeout)
 
     def _doubt(self) -> None:
         """Extends the retries past the expiry, when any working node can tell the outcome."""

@@ -11,7 +11,7 @@ from .errors import MalformedError, TransportError, WitanError
 from .failover import Cluster, Retry, back_off
 from .limits import MAX_GROUP_IDS
 from .outcome import STAGES
-from .parsing import items, required
+from .parsing import items, optional, required
 from .positions import Position, missing_positions
 from .transport import PING_INTERVAL_S, Node, Stream
 
@@ -22,15 +22,27 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class Change:
-    """A key's entry after a block that changed it."""
+    """A key's entry after a block that changed it. `expired` says that it is gone because its TTL ended.
+
+    `previous`, if requested, is what the key stored before the block, even if that had expired.
+    """
 
     entry: Entry
     group: int
     height: int
+    expired: bool = False
+    previous: Entry | None = None
 
     @classmethod
     def from_json(cls, view: object) -> Self:
-        return cls(Entry.from_json(view, "valueType"), required(view, "group", int), required(view, "height", int))
+        previous = optional(view, "previous", dict)
+        return cls(
+            entry=Entry.from_json(view, "valueType"),
+            group=required(view, "group", int),
+            height=required(view, "height", int),
+            expired=optional(view, "expired", bool) or False,
+            previous=None if previous is None else Entry.from_json(previous),
+        )
 
 
 class AsyncSubscription(Generic[T]):

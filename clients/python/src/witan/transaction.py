@@ -6,8 +6,8 @@ from typing import Annotated, Self
 from .address import Account, public_key_of
 from .codec import U64, Hash, Signature, decode, encode, sha256
 from .keys import SecretKey, domain, verify_signature
-from .limits import MAX_CHECKS, MAX_OPS, MAX_TRANSACTION_BYTES
-from .ops import Approve, Check, Get, Keyed, Op
+from .limits import MAX_CHECKS, MAX_OPS, MAX_TRANSACTION_BYTES, MAX_TTL_MS
+from .ops import AddBounded, Approve, Check, Get, Keyed, Op, PutExpiring, Renew
 from .parsing import to_bytes, to_hex
 
 
@@ -41,6 +41,10 @@ class Transaction:
             raise ValueError("Approve must be the only operation of a transaction without checks")
         if any(isinstance(step, Keyed) and step.key[:1] in (b"", b"\0") for step in steps):
             raise ValueError("a key must not be empty or start with a zero byte")
+        if any(isinstance(op, PutExpiring | Renew) and not 1 <= op.ttl_ms <= MAX_TTL_MS for op in self.ops):
+            raise ValueError(f"ttl_ms must be 1 to {MAX_TTL_MS}")
+        if any(isinstance(op, AddBounded) and op.min > op.max for op in self.ops):
+            raise ValueError("a bounded add has a min above its max")
         own = f"@{self.signer}/".encode()
         for key in (to_bytes(op.key) for op in self.ops if isinstance(op, Keyed) and not isinstance(op, Get)):
             if key.startswith(b"@") and (not key.startswith(own) or key == own + b"balance"):

@@ -46,6 +46,15 @@ class Node:
         async with self._calls:
             return self.result_of(await self.guard(self._post(_request(method, params)), wait))
 
+    async def call_within(self, method: str, params: Mapping[str, Any], limit: float) -> Any:
+        """Calls at once, however many calls are queued, and gives up after at most `limit` seconds."""
+
+        async def post() -> Any:
+            async with asyncio.timeout(limit):
+                return await self._post(_request(method, params))
+
+        return self.result_of(await self.guard(post()))
+
     async def subscribe(self, method: str, params: Mapping[str, Any]) -> "Stream":
         request = _request(method, params)
         connect = self._open_session().ws_connect(

@@ -50,7 +50,7 @@ class VerifiedOutcome:
     """How a transaction ended: `committed`, `failed` or `aborted`.
 
     `block` decided it, and each other shard had applied the decision by its block in `parts`. `transaction` is None if
-    the proof omits it.
+    the proof omits it. `failed_check` is as in `Outcome`.
     """
 
     status: str
@@ -60,6 +60,7 @@ class VerifiedOutcome:
     block: VerifiedBlock
     parts: tuple[VerifiedBlock, ...]
     document: dict[str, Any] = field(repr=False, compare=False)
+    failed_check: int | None = None
 
     @property
     def trust(self) -> Trust:

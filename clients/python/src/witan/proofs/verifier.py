@@ -78,7 +78,7 @@ class Verifier:
         return self._epochs.verify(_decode(wire.SealedHeader, encoded))
 
     def verify_state(self, proof: Proof, key: str | bytes) -> VerifiedEntry:
-        """Verifies a key's value or absence."""
+        """Verifies a key's value or absence. A key that has expired by the block's time is absent."""
         state = self._open(wire.StateProof, proof)
         if state.key != to_bytes(key):
             raise ProofError("ANOTHER_SUBJECT", "the proof is for another key")
@@ -89,10 +89,13 @@ class Verifier:
         block = self._epochs.verify(state.sealed)
         if state.path.marker.state == "frozen":
             raise ProofError("SLOT_FROZEN", "the key's slot is moving to another group")
-        return VerifiedEntry(Entry.from_stored(state.key, state.entry), block, self._document(state, block))
+        entry = Entry.from_stored(state.key, state.entry)
+        if entry.has_expired(block.time_ms):
+            entry = Entry.from_stored(state.key, None)
+        return VerifiedEntry(entry, block, self._document(state, block))
 
     def verify_slot(self, proof: Proof, slot: int) -> VerifiedSlot:
-        """Verifies the complete contents of a slot."""
+        """Verifies the complete contents of a slot, and leaves out the keys that have expired by the block's time."""
         contents = self._open(wire.SlotProof, proof)
         if contents.slot != slot:
             raise ProofError("ANOTHER_SUBJECT", f"the proof is for slot {contents.slot}")
@@ -102,7 +105,8 @@ class Verifier:
         block = self._epochs.verify(contents.sealed)
         if contents.marker.state == "frozen":
             raise ProofError("WHOLE_SLOT_FROZEN", "the slot is moving to another group")
-        entries = tuple(Entry.from_stored(item.key, item.entry) for item in contents.items)
+        stored = (Entry.from_stored(item.key, item.entry) for item in contents.items)
+        entries = tuple(entry for entry in stored if not entry.has_expired(block.time_ms))
         return VerifiedSlot(entries, block, self._document(contents, block))
 
     def verify_outcome(self, proof: Proof, tx_id: str) -> VerifiedOutcome:
@@ -121,7 +125,9 @@ class Verifier:
         pairs = zip(outcome.parts, receipt.participants, strict=True)
         parts = tuple(self._verify_part(part, block.group, each.sequence) for part, each in pairs)
         transaction = outcome.signed.transaction if outcome.signed else None
-        return VerifiedOutcome(*_result_of(receipt), transaction, block, parts, self._document(outcome, block, *parts))
+        failed_check = receipt.result.value["check"] if receipt.result.name == "checkFailed" else None
+        document = self._document(outcome, block, *parts)
+        return VerifiedOutcome(*_result_of(receipt), transaction, block, parts, document, failed_check)
 
     def learn_epoch(self, proof: Proof, *, expected: tuple[int, int] | None = None) -> wire.EpochRecord:
         """Verifies an epoch proof, optionally for an expected (group, epoch), and then accepts that epoch's seals."""
@@ -226,4 +232,6 @@ def _result_of(receipt: wire.Receipt) -> tuple[str, str | None, tuple[Entry, ...
         return status, None, tuple(Entry.from_stored(read.key, read.entry) for read in detail)
     if status == "aborted":
         return status, detail.value if detail.name == "participant" else detail.name, ()
+    if status == "checkFailed":
+        return "aborted" if detail["aborted"] else "failed", "CHECK_FAILED", ()
     return status, detail, ()

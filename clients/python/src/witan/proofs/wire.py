@@ -3,7 +3,24 @@
 from dataclasses import dataclass, replace
 from typing import Annotated, Literal
 
-from ..codec import U16, U32, U64, U128, Blob, Choice, Fields, Hash, List, Signature, Tag, Variant, encode, sha256
+from ..codec import (
+    BOOL,
+    U8,
+    U16,
+    U32,
+    U64,
+    U128,
+    Blob,
+    Choice,
+    Fields,
+    Hash,
+    List,
+    Signature,
+    Tag,
+    Variant,
+    encode,
+    sha256,
+)
 from ..entry import StoredEntry
 from ..governance import Engine
 from ..keys import domain
@@ -28,6 +45,8 @@ FAILURE = Tag(
     "BAD_CHANGE",
     "NOT_PERMITTED",
     "QUOTA_EXCEEDED",
+    "OUT_OF_BOUNDS",
+    "KEY_ABSENT",
 )
 _ABORT = Choice(CONFLICT=Fields(), DEADLINE=Fields(), participant=FAILURE)
 
@@ -126,6 +145,11 @@ class Read:
     entry: StoredEntry | None
 
 
+RESULT = Choice(
+    committed=List(Read, MAX_OPS), failed=FAILURE, aborted=_ABORT, checkFailed=Fields(check=U8, aborted=BOOL)
+)
+
+
 @dataclass(frozen=True)
 class Participant:
     group: U32
@@ -137,7 +161,7 @@ class Receipt:
     tx_id: Hash
     expires_at_ms: U64
     index: U32
-    result: Annotated[Variant, Choice(committed=List(Read, MAX_OPS), failed=FAILURE, aborted=_ABORT)]
+    result: Annotated[Variant, RESULT]
     participants: Annotated[tuple[Participant, ...], MAX_GROUPS]
 
     def digest(self) -> bytes:
