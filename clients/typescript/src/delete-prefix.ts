@@ -33,8 +33,10 @@ export async function deletePrefix(nodes: Nodes, options: DeletePrefixOptions): 
     const { items, nextCursor } = await writer.ask((client, call) => client.call("state_scan", { prefix, limit: MAX_PAGE, ...from }, call));
     // A node must not obtain a signature for the deletion of other keys.
     if (items.some(({ key }) => !key.startsWith(prefix))) throw new TransportError("the node listed a key outside the prefix");
-    for (let start = 0; start < items.length; start += MAX_OPS) {
-      const batch = items.slice(start, start + MAX_OPS);
+    // An account's prefix includes its balance, which only transfers change.
+    const deletable = items.filter(({ type }) => type !== "balance");
+    for (let start = 0; start < deletable.length; start += MAX_OPS) {
+      const batch = deletable.slice(start, start + MAX_OPS);
       await writer.send(checks, batch.map(({ key }) => ({ op: "delete", key: fromHex(key) })), "applied");
       deleted += batch.length;
       onProgress?.(deleted);
