@@ -163,11 +163,15 @@ export type Action = {
   /** The reporter's view. The report is void in any other. */
   view: number;
 } | {
+  /** The account. */
   account: Account;
+  /** False to revoke the grant. */
   allowed: boolean;
+  /** The prefix, in hex. */
   prefix: Hex;
   type: "allowWriter";
 } | {
+  /** The prefix, in hex. */
   prefix: Hex;
   type: "openPrefix";
 };
@@ -862,6 +866,8 @@ export type HistoryItem = {
   blockId: BlockId;
   /** The value's encoding, if it could not be represented in the requested one. */
   encoding?: Encoding | null;
+  /** The block time from which the key is absent, if it has a TTL. */
+  expiresAtMs?: number | null;
   /** The height of the block that changed the key. */
   height: number;
   /** Its time. */
@@ -872,7 +878,6 @@ export type HistoryItem = {
   value: ValueForms | null;
   /** The version; 0 if the key was deleted. */
   version: Decimal;
-  expiresAtMs?: number | null;
 };
 
 /** The versions of a key, newest first: the result of `state_history`. */
@@ -1348,6 +1353,8 @@ export type ReadPoint = {
 export type ReadView = {
   /** The encoding of the key and value, if they could not be represented in the requested one. */
   encoding?: Encoding | null;
+  /** The block time from which the key is absent, if it has a TTL. */
+  expiresAtMs?: number | null;
   /** The key. */
   key: Bytes;
   /** The value's type; null if the key is absent. */
@@ -1356,7 +1363,6 @@ export type ReadView = {
   value: ValueForms | null;
   /** The version of the last write; 0 if the key was absent. */
   version: Decimal;
-  expiresAtMs?: number | null;
 };
 
 /** The permission to move slots without approvals. */
@@ -1397,6 +1403,8 @@ export type RecoveryAccepted = {
 export type ScanItem = {
   /** The encoding of the key and value, if they could not be represented in the requested one. */
   encoding?: Encoding | null;
+  /** The block time from which the key is absent, if it has a TTL. */
+  expiresAtMs?: number | null;
   /** The key. */
   key: Bytes;
   /** The value's type; null if the key is absent. */
@@ -1405,7 +1413,6 @@ export type ScanItem = {
   value: ValueForms | null;
   /** The version of the last write; 0 if the key is absent. */
   version: Decimal;
-  expiresAtMs?: number | null;
 };
 
 /** An ordered range of keys: the result of `state_scan`. */
@@ -1416,7 +1423,7 @@ export type ScanPage = {
   group: GroupId;
   /** The block's height. */
   height: number;
-  /** Keys and their values, in ascending order. */
+  /** Keys and their values, in the requested order. */
   items: ScanItem[];
   /** The cursor for the next page; null on the last page. */
   nextCursor: string | null;
@@ -1616,6 +1623,10 @@ export type StateChange = {
   blockId: BlockId;
   /** The encoding of the key and value, if they could not be represented in the requested one. */
   encoding?: Encoding | null;
+  /** True if the key is gone because its TTL ended. */
+  expired?: boolean | null;
+  /** The block time from which the key is absent, if it has a TTL. */
+  expiresAtMs?: number | null;
   /** The group. */
   group: GroupId;
   /** The block's height. */
@@ -1624,15 +1635,14 @@ export type StateChange = {
   key: Bytes;
   /** The value of `from` that resumes after this event. */
   next: Position;
+  /** What the key stored before the block, even if that had expired; only if requested. */
+  previous?: ScanItem | null;
   /** The new value; null if the block deleted the key. */
   value: ValueForms | null;
   /** The value's type; null if the block deleted the key. */
   valueType: ValueType | null;
   /** The new version; 0 if the block deleted the key. */
   version: Decimal;
-  expiresAtMs?: number | null;
-  expired?: boolean | null;
-  previous?: ScanItem | null;
 };
 
 /** An event of `state_subscribe`. */
@@ -1665,6 +1675,8 @@ export type StateValue = {
   blockId: BlockId;
   /** The encoding of the key and value, if they could not be represented in the requested one. */
   encoding?: Encoding | null;
+  /** The block time from which the key is absent, if it has a TTL. */
+  expiresAtMs?: number | null;
   /** The group. */
   group: GroupId;
   /** The block's height. */
@@ -1679,7 +1691,6 @@ export type StateValue = {
   value: ValueForms | null;
   /** The version of the last write; 0 if the key is absent. */
   version: Decimal;
-  expiresAtMs?: number | null;
 };
 
 /** A member of a recovered group. */
@@ -1726,12 +1737,16 @@ export type TransactionCheck = {
   atLeast: Decimal;
   check: "balance";
 } | {
+  /** The bound, inclusive. */
   bound: SignedDecimal;
   check: "atLeast";
+  /** The key. */
   key: Bytes;
 } | {
+  /** The bound, inclusive. */
   bound: SignedDecimal;
   check: "atMost";
+  /** The key. */
   key: Bytes;
 };
 
@@ -1747,6 +1762,7 @@ export type TransactionOp = {
   /** The key. */
   key: Bytes;
   op: "put";
+  /** The lifetime in milliseconds of block time, at most 3,650 days. */
   ttlMs?: number;
   /** The value. */
   value: Bytes;
@@ -1765,7 +1781,9 @@ export type TransactionOp = {
   delta: SignedDecimal;
   /** The key. */
   key: Bytes;
+  /** The highest permitted result; beyond it the transaction fails with `OUT_OF_BOUNDS`. */
   max?: SignedDecimal;
+  /** The lowest permitted result; beyond it the transaction fails with `OUT_OF_BOUNDS`. */
   min?: SignedDecimal;
   op: "add";
 } | {
@@ -1783,8 +1801,10 @@ export type TransactionOp = {
   change: ChangeView;
   op: "approve";
 } | {
+  /** The key. */
   key: Bytes;
   op: "renew";
+  /** The lifetime in milliseconds of block time, at most 3,650 days. */
   ttlMs: number;
 };
 
@@ -1800,11 +1820,12 @@ export type TransactionPage = {
 
 /** The result of a transaction. */
 export type TransactionResult = {
+  /** With `CHECK_FAILED` and several checks: the index of one that failed, from 0. Needs protocol version 5. */
+  failedCheck?: number | null;
   /** The results of its gets, in order. */
   reads?: ReadView[];
   /** The reason if it failed or was aborted: `CHECK_FAILED`, `INSUFFICIENT_BALANCE`, `CONFLICT`, ... */
   reason?: string | null;
-  failedCheck?: number | null;
 };
 
 /** The stage or outcome of a transaction. */
@@ -1937,10 +1958,28 @@ export type VersionView = {
 /** The stage that a submission waits for. Each stage includes the earlier ones. */
 export type Wait = "accepted" | "committed" | "sealed" | "applied";
 
+/** The result of `chain_listWriteRules`. */
+export type WriteRuleList = {
+  /** The protected prefixes, in ascending order. A key under one or more of them needs a grant on one of those. */
+  items: WriteRuleView[];
+};
+
+/** A protected prefix. */
+export type WriteRuleView = {
+  /** The prefix's encoding, if it could not be represented in the requested one. */
+  encoding?: Encoding | null;
+  /** The prefix. */
+  prefix: Bytes;
+  /** The accounts that may write under it. */
+  writers: TextAccount[];
+};
+
 /** A key that a transaction would change. */
 export type WriteView = {
   /** The encoding of the key and value, if they could not be represented in the requested one. */
   encoding?: Encoding | null;
+  /** The block time from which the key is absent, if it has a TTL. */
+  expiresAtMs?: number | null;
   /** The group that owns it. */
   group: GroupId;
   /** The key. */
@@ -1949,7 +1988,6 @@ export type WriteView = {
   type: ValueType | null;
   /** The value: bytes, a list of bytes, or a decimal string; null if the key is absent. */
   value: ValueForms | null;
-  expiresAtMs?: number | null;
 };
 
 /** Every method: its parameters, by name, and what it answers. */
@@ -2079,6 +2117,14 @@ export interface Methods {
       cursor?: string;
     };
     result: SignerPage;
+  };
+  /** Lists the protected key prefixes, and the accounts that may write under each. */
+  chain_listWriteRules: {
+    params: {
+      /** The encoding of the prefixes. Default: hex. */
+      encoding?: Encoding;
+    };
+    result: WriteRuleList;
   };
   /**
    * Submits a recovery of a root group that has lost its quorum. The certificate carries the operators' signatures, and
@@ -2237,7 +2283,6 @@ export interface Methods {
    */
   state_scan: {
     params: {
-      reverse?: boolean;
       /** The prefix. An alternative to start and end. */
       prefix?: string;
       /** The first key. */
@@ -2252,14 +2297,10 @@ export interface Methods {
       at?: "latest" | "sealed" | number;
       /** The encoding of keys and values. Default: hex. */
       encoding?: Encoding;
+      /** Whether to list each group's keys in descending order. Repeat it with a cursor. */
+      reverse?: boolean;
     };
     result: ScanPage;
-  };
-  chain_listWriteRules: {
-    params: {
-      encoding?: Encoding;
-    };
-    result: WriteRuleList;
   };
   /** Lists a key's versions, newest first: one for each block that changed it. */
   state_history: {
@@ -2483,7 +2524,6 @@ export interface Methods {
   /** Streams changes to the keys with a prefix: one per key and block, with the value after that block. */
   state_subscribe: {
     params: {
-      previous?: boolean;
       /** The key prefix. An empty prefix (0x in hex) selects every key. */
       prefix: string;
       /** One group. Default: all groups of the network, which the node must then host. */
@@ -2492,6 +2532,8 @@ export interface Methods {
       from?: number | Position[];
       /** The encoding of the prefix, keys and values. Default: hex. */
       encoding?: Encoding;
+      /** Whether to include what each key held before the block. */
+      previous?: boolean;
     };
     result: string;
   };
@@ -2542,13 +2584,3 @@ export const ERROR_CODES = {
   WaitTimeout: -32023,
   WebSocketOnly: -32042,
 } as const;
-
-export type WriteRuleList = {
-  items: WriteRuleView[];
-};
-
-export type WriteRuleView = {
-  encoding?: Encoding | null;
-  prefix: Bytes;
-  writers: TextAccount[];
-};

@@ -1,4 +1,4 @@
-// The encodings that protocol versions 2 to 4 add. A real node checks them in reconfiguration.test.ts.
+// The encodings that protocol versions 2 to 5 add. A real node checks them in reconfiguration.test.ts.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -46,7 +46,7 @@ test("an action with a long name, or with a flag that is not a boolean, is not e
 });
 
 test("receipts fail and abort with the new reasons", () => {
-  for (const [tag, reason] of [["09", "NOT_PERMITTED"], ["0a", "QUOTA_EXCEEDED"]]) {
+  for (const [tag, reason] of [["09", "NOT_PERMITTED"], ["0a", "QUOTA_EXCEEDED"], ["0b", "OUT_OF_BOUNDS"], ["0c", "KEY_ABSENT"]]) {
     for (const [prefix, status] of [["01", "failed"], ["0202", "aborted"]]) {
       const bytes = fromHex(`0x${"00".repeat(44)}${prefix}${tag}00000000`);
       const receipt = decode(wire.receipt, bytes, bytes.length);

@@ -37,4 +37,6 @@ export const ACTIONS: [Action, string][] = [
     { type: "suspect", group: 4, epoch: 7n, view: 2n, suspects: [1], hasBlock: true },
     "12 04000000 0700000000000000 0200000000000000 01000000 0100 01",
   ],
+  [{ type: "allowWriter", prefix: Uint8Array.of(0x61, 0x2f), account, allowed: true }, `13 02000000 612f ${AA} 01`],
+  [{ type: "openPrefix", prefix: Uint8Array.of(0x61, 0x2f) }, "14 02000000 612f"],
 ];

@@ -12,6 +12,7 @@ import {
   Verifier,
   addressOf,
   fromHex,
+  slotOf,
   toHex,
   utf8,
 } from "../dist/index.js";
@@ -233,6 +234,25 @@ test("a frozen slot is refused even where the state root covers it", () => {
   const seal = sealed({ ...outcomeOf(judge), stateRoot }, [0, 1, 2]);
   const moved = { ...bytes, proof, header: { header: headerOf(judge), seal } };
   assert.throws(() => judge.verifyState(encode(wire.portableStateProof, moved), bytes.key), /frozen/);
+});
+
+test("a key that is still stored is absent from its expiry on, and its expiry cannot be altered", () => {
+  const judge = network("hotstuff");
+  const { key, proof: { slotSiblings } } = portable("bytes");
+  const [slot, marker] = [slotOf(key), { incarnation: 1, state: "serving" } as const];
+  const proof = { marker, slotSiblings, siblings: [], other: null };
+  for (const left of [-1n, 0n, 1n]) {
+    const plain: wire.Entry = { value: { type: "bytes", value: key }, version: 1n };
+    const entry = { ...plain, expiresAtMs: headerOf(judge).timeMs + left };
+    const stateRoot = rootOfStateProof(proof, key, wire.entryHash(entry)) ?? assert.fail();
+    const header = { header: headerOf(judge), seal: sealed({ ...outcomeOf(judge), stateRoot }, [0, 1, 2]) };
+    const verify = (entry: wire.Entry) => judge.verifyState(encode(wire.portableStateProof, { header, key, entry, proof }), key);
+    assert.deepEqual(verify(entry).entry, left > 0 ? entry : null);
+    const entries = [{ key, entry }];
+    const whole = encode(wire.portableSlotProof, { header, slot, entries, proof: { marker, siblings: slotSiblings } });
+    assert.deepEqual(judge.verifySlot(whole, slot).entries, left > 0 ? entries : []);
+    for (const forged of [plain, { ...plain, expiresAtMs: 0n }]) assert.throws(() => verify(forged), { reason: "WRONG_PATH" });
+  }
 });
 
 // A slot's tree as docs/protocol.md describes it, made here of its leaves.

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { after, afterEach, before, beforeEach, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { SecretKey } from "../../../clients/typescript/dist/index.js";
+import { SecretKey, sign, submit, transaction } from "../../../clients/typescript/dist/index.js";
 import { applied, client, far, first, keyOfEachGroup, keys, launch, signed, until, upApart, upChanging } from "./support.mjs";
 
 const UI = `${first.rpc}/ui`;
@@ -211,7 +211,7 @@ test("the pages follow changes of validators and engines", async (t) => {
   await visit("membership");
   await at("protocol").getByText("1").waitFor();
   await witan("chain", "upgrade");
-  await at("protocol").getByText("4").waitFor();
+  await at("protocol").getByText("5").waitFor();
   await witan("testnet", "add", "--validator");
   await witan("validator", "remove", "n0");
   await witan("chain", "set-engine", "--group", "1", "pbft");
@@ -311,6 +311,57 @@ test("the pages follow a shard that is added, receives slots and retires", async
   await at(`blocks-${group}`).locator(`a[href="#/block/${group}/${height}"]`).first().waitFor();
   assert.deepEqual([await at("group-3").count(), (await node.call("shard_list")).items.length], [0, 2]);
   assert.ok(samples.length > 0 && samples.slice(1).every((ms, index) => ms - samples[index] >= 9900), `load sampled at ${samples}`);
+});
+
+test("expiries, bounds, failed checks and write rules are shown and proved", async (t) => {
+  const { rpc, node, witan, chain, accounts } = await upChanging(t, { name: "leases" });
+  await witan("chain", "upgrade");
+  await context.close();
+  await open({}, { rpc });
+  const signer = new SecretKey(accounts[0].secret);
+  const show = async (checks, ops) => {
+    const { txId } = await submit([rpc], sign(transaction({ chain, signer: signer.address, checks, ops }), signer), { wait: "applied" });
+    await page.goto(`${rpc}/ui#/tx/${txId}`);
+    await at("tx-id").getByText(txId).waitFor();
+    await Promise.all([shown("ops"), at("proof").getByText("verified in this browser").waitFor()]);
+  };
+  const rows = async (id) => (await at(id).locator("tbody tr").allInnerTexts()).map((row) => row.replace(/\s+/g, " ").trim());
+
+  const ops = [
+    { op: "put", key: "lease", value: "mine", ttlMs: 90_000 },
+    { op: "renew", key: "lease", ttlMs: 3_600_000 },
+    { op: "add", key: "stock", delta: 5, min: 0 },
+    { op: "add", key: "seats", delta: 1, min: -100, max: 1000 },
+  ];
+  await show([], ops);
+  assert.deepEqual(await rows("ops"), ["put lease mine TTL 90 s", "renew lease TTL 1 h", "add stock 5 min 0", "add seats 1 min -100, max 1,000"]);
+
+  const checks = [{ check: "atLeast", key: "stock", bound: 5 }, { check: "atMost", key: "stock", bound: 4 }];
+  await show(checks, ops);
+  assert.deepEqual(await rows("checks"), ["atLeast stock 5", "atMost failed stock 4"]);
+  assert.equal(await at("failed-check").innerText(), "index 1");
+  await page.getByText("at the check with index 1").waitFor();
+  await at("ops").scrollIntoViewIfNeeded();
+  await picture("failed-check");
+  await show(checks.slice(1), ops);
+  assert.deepEqual(await rows("checks"), ["atMost failed stock 4"]);
+
+  await at("ops").getByText("lease").first().click();
+  const fact = (id, name) => at(id).locator(`dt:text-is("${name}") + dd`).innerText();
+  const expiry = await fact("key-facts", "Expires");
+  assert.deepEqual([await fact("proved", "Proved value"), await fact("proved", "Proved expiry")], ["mine", expiry]);
+  await at("history").getByText(`until ${expiry}`).waitFor();
+  await picture("expiring-key");
+
+  const prefix = new TextEncoder().encode("app/");
+  for (const [action, words] of [
+    [{ type: "allowWriter", prefix, account: signer.address, allowed: true }, `Let ${signer.address} write the keys under “app/”`],
+    [{ type: "openPrefix", prefix }, "Remove the write rule for the keys under “app/”"],
+  ]) {
+    const { version } = await node.call("chain_getConfiguration");
+    await show([], [{ op: "approve", change: { version: BigInt(version), kind: { kind: "action", action } } }]);
+    await at("ops").getByText(words).waitFor();
+  }
 });
 
 test("what holds up a move or a shard is shown in words", async () => {

@@ -64,7 +64,7 @@ export async function upChanging(test, { name = "changing", lifetimeMs } = {}) {
     const expiry = lifetimeMs && { expiresAtMs: Date.now() + lifetimeMs - 1000 };
     return submit([node.url], sign(transaction({ chain, signer: key.address, ops: [op], ...expiry }), key), { wait: "applied" });
   };
-  return { rpc: node.url, node, witan, apply };
+  return { rpc: node.url, node, witan, apply, chain, accounts };
 }
 
 /** Asks again and again until it is so. */
