@@ -438,7 +438,7 @@ fn a_newer_format_is_refused_before_anything_is_read() {
     let options = rocksdb::Options::default();
     let mut database =
         rocksdb::DB::open_cf(&options, &path, rocksdb::DB::list_cf(&options, &path).unwrap()).unwrap();
-    database.put(b"format", 9_u32.to_be_bytes()).unwrap();
+    database.put(b"format", u32::MAX.to_be_bytes()).unwrap();
     drop(database);
     let error = open(dir.path()).unwrap_err();
     assert!(matches!(&error, StorageError::NewerFormat { dir, .. } if *dir == path), "{error}");

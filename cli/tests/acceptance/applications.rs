@@ -130,6 +130,7 @@ fn a_key_expires_on_an_idle_network_after_a_restart_and_subscribers_are_told() {
         assert_eq!((first["value"].as_str(), first["expiresAtMs"].is_u64()), (Some("alive"), true));
         assert_eq!(verify(testnet, "state get worker --prove").await["verified"], true);
         json(testnet, "testnet restart n0 n1 n2 n3").await;
+        testnet.network.refresh().unwrap();
         testnet.network.wait_ready(DEADLINE).await.unwrap();
         let subscriber = Subscriber::connect(&testnet.network.node("n1").unwrap().rpc).await.unwrap();
         let request = SubscribeChanges {
@@ -165,6 +166,7 @@ fn a_node_forwards_new_ops_to_a_remote_shard_only_after_the_upgrade() {
         json(testnet, "testnet stop n2 n3").await;
         assert!(refusal(testnet, &format!("{put} --wait accepted")).await.contains("protocol version 5"));
         json(testnet, "testnet start n2 n3").await;
+        testnet.network.refresh().unwrap();
         testnet.network.wait_ready(DEADLINE).await.unwrap();
         testnet.put("n0", &key, "permanent").await;
         govern(testnet, "chain upgrade").await;

@@ -187,6 +187,10 @@ impl Writer {
         let mut attempt = 0;
         loop {
             let items = self.ask(|node| async move { node.strict_states(keys).await }).await?.items;
+            if !items.iter().map(|item| item.key.bytes()).eq(keys.iter().map(AsRef::as_ref)) {
+                let why = "it has other keys than the request".into();
+                return Err(ClientError::Answer { method: "state_getMany", why }.into());
+            }
             let ops = change(&items);
             if ops.is_empty() {
                 return Ok(None);

@@ -159,7 +159,7 @@ fn a_refusal_names_the_path_and_what_was_expected_there() {
     assert_eq!(of_op("key", json!(4)), "tx.ops[1].key: expected text, got 4");
     assert_eq!(
         of_op("value", json!("")),
-        "tx.ops[1].value: expected no such field; tx.ops[1] has op, key, delta"
+        "tx.ops[1].value: expected no such field; tx.ops[1] has op, key, delta, min, max"
     );
     assert!(of_op("op", json!("burn")).starts_with(r#"tx.ops[1].op: expected "put", "delete""#));
     assert!(

@@ -44,6 +44,7 @@ fn requests_of_chains() -> Vec<Request> {
         ("chain_getEpochLinks", vec![("from", json!(1))]),
         ("chain_getMembership", vec![]),
         ("chain_listSigners", vec![("limit", json!(1))]),
+        ("chain_listWriteRules", vec![("encoding", json!("utf8"))]),
         ("chain_recover", vec![("certificate", json!("0x0102"))]),
         ("tx_prepare", vec![("unsigned", unsigned.into()), ("encoding", json!("hex"))]),
         (

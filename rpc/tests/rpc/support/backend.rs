@@ -281,6 +281,12 @@ impl Backend for FakeNode {
         })
     }
 
+    async fn write_rules(&self) -> Result<witan_rpc::WriteRuleList, RpcError> {
+        let rule =
+            witan_rpc::WriteRuleView { prefix: b"app/".to_vec().into(), writers: vec![], encoding: None };
+        Ok(witan_rpc::WriteRuleList { items: vec![rule] })
+    }
+
     async fn signers(&self, _: Option<Account>, limit: usize) -> Result<SignerPage, RpcError> {
         let item = SignerView { account: Account(secret().public()), allowed: true, per_minute: None };
         Ok(SignerPage { restricted: true, items: vec![item; limit.min(2)], next_cursor: None })
