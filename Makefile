@@ -11,7 +11,7 @@ CAMPAIGN := $(CARGO) test --locked --workspace --test all \
 
 .PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
-.PHONY: sim-failover sim-moves bench-moves bench-export
+.PHONY: sim-failover sim-moves bench-moves bench-export bench
 
 ## Builds target/release/witan.
 build: install
@@ -139,6 +139,11 @@ ROUNDS ?= 5
 bench-etcd: build
 	$(CARGO) build --release --locked -p witan-testnet --example etcd_load
 	python3 bench/etcd.py --rounds $(ROUNDS)
+
+## The workloads of `witan bench`, in ROUNDS alternating pairs against the released commit, and against etcd if it is installed.
+bench: bench-etcd
+	python3 bench/etcd.py --rounds $(ROUNDS) --clients 1
+	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)") && python3 bench/compare.py "$$old" "$(WITAN)" --rounds $(ROUNDS)
 
 ## Restart, snapshot and state sync times with peak memory, for each number of KEYS. Ten million keys need about 15 GB of disk.
 KEYS ?= 1000000 10000000

@@ -3,6 +3,7 @@
 mod calls;
 mod flood;
 mod rate;
+mod workload;
 
 use crate::commands::testnet::interrupted;
 use crate::commands::tx::text;
@@ -12,6 +13,7 @@ use crate::output::Table;
 use rate::Rate;
 use std::fmt;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 use witan_testnet::bench::{self, AcrossPlan, BenchNode, BenchPlan, BenchReport, EngineRun, Offer, Suite};
@@ -19,6 +21,7 @@ use witan_testnet::load::presign::{MAX_LOAD_KEYS, MIN_LOAD_BYTES};
 use witan_testnet::local::{Network, Spec};
 use witan_types::genesis::UnknownEngine;
 use witan_types::{Committee, EngineKind, PublicKey};
+use workload::Workload;
 
 const EXAMPLE: &str = "\
 Example:
@@ -27,6 +30,7 @@ Example:
   witan bench -e hotstuff,pbft,raft,paxos,primary-backup --tolerate 1
   witan bench --rate 50% --dead 1
   witan bench -n 3 -e raft --clients 256 --value-size 256
+  witan bench --workload hot-keys
   witan bench -s 1,8
   witan bench -s 1,2,4,8 --across 0,10,50,100
   witan bench -n 1 --calls
@@ -80,9 +84,11 @@ impl fmt::Display for Loaded {
 pub(crate) struct Args {
     /// Number of validators
     #[arg(short = 'n', long = "nodes", default_value_t = 4)]
+    #[arg(default_value_ifs = [("workload", "one-client", "3"), ("workload", "many-clients", "3")])]
     nodes: usize,
     /// Consensus engine: hotstuff, pbft, raft, paxos or primary-backup; give several to compare them
     #[arg(short = 'e', long = "engine", default_value = "hotstuff", value_name = "ENGINE")]
+    #[arg(default_value_ifs = [("workload", "one-client", "raft"), ("workload", "many-clients", "raft")])]
     engines: Vec<Engines>,
     /// Give each engine the fewest validators that tolerate this many faults, instead of -n
     #[arg(long, value_name = "FAULTS", conflicts_with_all = ["nodes", "across", "calls", "flood"])]
@@ -92,6 +98,7 @@ pub(crate) struct Args {
     dead: usize,
     /// Number of shards; give several, such as 1,8, to compare them
     #[arg(short = 's', long, value_delimiter = ',', default_values_t = [1], value_name = "COUNT", conflicts_with_all = ["calls", "flood"])]
+    #[arg(default_value_ifs = [("workload", "hot-keys", "1,3")])]
     shards: Vec<u32>,
     /// Measure cross-shard cost, with these percentages of transactions spanning two shards
     #[arg(long, value_delimiter = ',', value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(0..=100))]
@@ -125,15 +132,18 @@ pub(crate) struct Args {
     size: usize,
     /// Size of the value that each transaction writes, instead of --size
     #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(u32).range(0..=MAX_VALUE), conflicts_with = "size")]
+    #[arg(default_value_ifs = [("workload", "large-values", "1024"), ("workload", "one-client", "256"), ("workload", "many-clients", "256")])]
     value_size: Option<u32>,
     /// Preload this many keys and overwrite them [default: 100,000 keys, not preloaded]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=MAX_LOAD_KEYS))]
     keys: Option<u64>,
     /// Open loop: transactions per second, or a percentage of peak throughput
     #[arg(long, value_name = "TX_PER_S|PERCENT", conflicts_with_all = ["across", "calls", "flood", "clients"])]
+    #[arg(default_value_ifs = [("workload", "trickle", "1")])]
     rate: Option<Rate>,
     /// Closed loop: number of clients, each with one request in flight
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=MAX_CLIENTS))]
+    #[arg(default_value_ifs = [("workload", "one-client", "1"), ("workload", "many-clients", "256")])]
     clients: Option<u16>,
     /// Transactions per request, at most 100
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u8).range(1..=100))]
@@ -147,6 +157,12 @@ pub(crate) struct Args {
     /// Keep the network's directory and logs afterwards
     #[arg(long)]
     keep: bool,
+    /// Named load, which sets defaults for other flags [default: compressible puts from 100 signers]
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["across", "calls", "flood", "size"])]
+    workload: Option<Workload>,
+    /// Run the validators from this witan binary, to compare builds under one load generator
+    #[arg(long, value_name = "FILE", value_parser = |path: &str| std::fs::canonicalize(path))]
+    node_binary: Option<PathBuf>,
 }
 
 /// One or more engines of one `-e`.
@@ -164,6 +180,12 @@ impl FromStr for Engines {
 impl Args {
     fn engines(&self) -> Vec<EngineKind> {
         self.engines.iter().flat_map(|engines| engines.0.iter().copied()).collect()
+    }
+
+    /// Each engine with each number of shards.
+    fn loaded(&self) -> Vec<Loaded> {
+        let of_engine = |engine| self.shards.iter().map(move |shards| Loaded { engine, shards: *shards });
+        self.engines().into_iter().flat_map(of_engine).collect()
     }
 
     /// These arguments with the number of validators for an engine.
@@ -214,11 +236,13 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if !args.across.is_empty() {
         return across(&args, context).await;
     }
-    let engines = args.engines();
-    engines.iter().try_for_each(|engine| check_dead(&args.sized_for(*engine), *engine))?;
-    let of_engine = |engine| args.shards.iter().map(move |shards| Loaded { engine, shards: *shards });
+    args.check_workload()?;
+    if args.workload == Some(Workload::HotKeys) {
+        return workload::hot_keys(&args, context).await;
+    }
+    args.engines().into_iter().try_for_each(|engine| check_dead(&args.sized_for(engine), engine))?;
     let mut runs = Vec::new();
-    for loaded in engines.into_iter().flat_map(of_engine) {
+    for loaded in args.loaded() {
         let args = args.sized_for(loaded.engine);
         runs.push(match args.rate {
             Some(rate) => rate::run(&args, loaded, rate, context).await?,
@@ -312,6 +336,9 @@ async fn on_a_network<T>(
     let spec = Spec { dir: context.dir().to_owned(), ..spec };
     // The same engine may be measured twice.
     let mut network = Network::create_anew(&spec).await?;
+    if let Some(binary) = &args.node_binary {
+        network = network.with_binary(binary);
+    }
     let interrupted = interrupted()?;
     let outcome = tokio::select! {
         outcome = measured(&mut network) => outcome,
@@ -361,7 +388,9 @@ async fn on_its_own_network(
             keys: args.keys,
             seed: args.seed,
         };
-        bench::run(&plan, &mut |what| context.output.note(what)).await.map_err(CliError::failed)
+        bench::run_layout(&plan, args.layout(), &mut |what| context.output.note(what))
+            .await
+            .map_err(CliError::failed)
     };
     let spec = Spec {
         shards: loaded.shards,

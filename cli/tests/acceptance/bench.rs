@@ -41,6 +41,16 @@ fn each_engine_gets_the_fewest_validators_that_tolerate_a_fault() {
     });
 }
 
+#[test]
+fn hot_keys_are_transferred_and_read_in_one_shard_and_in_three() {
+    from_nothing(EngineKind::Raft, async |engine| {
+        let runs = bench(engine, &["--workload", "hot-keys", "-n", "1", "--clients", "2"]).await;
+        for (run, shards) in [(&runs[0], 1), (&runs[1], 3)] {
+            assert!(run["shards"] == shards && run["ops_per_s"].as_f64() > Some(0.0), "{run}");
+        }
+    });
+}
+
 async fn bench(engine: EngineKind, arguments: &[&str]) -> Value {
     let folder = tempfile::tempdir().unwrap();
     let engine = engine.to_string();

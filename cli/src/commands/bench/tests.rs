@@ -79,3 +79,18 @@ fn an_open_loop_has_no_clients_and_a_value_has_one_size() {
         assert!(Command::try_parse_from([&["bench"], wrong].concat()).is_err(), "{wrong:?}");
     }
 }
+
+#[test]
+fn a_workload_sets_defaults_that_flags_override() {
+    let many = args(&["--workload", "many-clients", "-n", "5"]);
+    assert_eq!(
+        (many.nodes, many.engines(), many.closed(), many.value_size),
+        (5, vec![EngineKind::Raft], Offer::Clients(256), Some(256))
+    );
+    assert_eq!(args(&["--workload", "hot-keys"]).shards, [1, 3]);
+    assert_eq!(args(&["--workload", "trickle"]).rate, Some(Rate::PerSecond(1)));
+    for (workload, flag) in [("hot-keys", "--dead"), ("trickle", "--clients"), ("one-client", "--rate")] {
+        args(&["--workload", workload]).check_workload().unwrap();
+        args(&["--workload", workload, flag, "1"]).check_workload().unwrap_err();
+    }
+}

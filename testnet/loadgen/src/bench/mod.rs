@@ -8,6 +8,7 @@
 //! The other benchmarks each isolate one cost:
 //!
 //! - [`run_across`] measures the latency and CPU cost of cross-shard transactions.
+//! - [`run_hot_keys`] measures throughput under contention.
 //! - [`run_calls`] measures individual RPC methods against a no-op baseline.
 //! - [`run_flood`] measures the effect of an RPC flood on block intervals.
 //!
@@ -18,6 +19,7 @@ mod calls;
 mod connection;
 mod cross_shard;
 mod flood;
+mod hot_keys;
 mod preload;
 pub mod process;
 mod report;
@@ -31,8 +33,9 @@ pub mod verify_cost;
 pub use calls::{CallsPlan, CallsReport, MethodFigures, no_op, run_calls};
 pub use cross_shard::{AcrossPlan, AcrossReport, Latencies, Times, run_across};
 pub use flood::{FloodPlan, FloodReport, Flooded, flood, run_flood};
+pub use hot_keys::{HotKeysPlan, HotKeysReport, run_hot_keys};
 pub use report::{AfterKill, BenchReport, Offered};
-pub use run::{BenchNode, BenchPlan, Offer, run};
+pub use run::{BenchNode, BenchPlan, Offer, run, run_layout};
 pub use suite::{EngineRun, Suite, WithDead, WithKilled};
 
 use std::time::Duration;

@@ -121,6 +121,18 @@ impl BenchPlan {
 /// # Errors
 /// Fails if a node exits, the presigned load would expire during the run, or nothing commits.
 pub async fn run(plan: &BenchPlan, notify: &mut dyn FnMut(&str)) -> Result<BenchReport, BenchError> {
+    run_layout(plan, Layout::Scattered(plan.keys.unwrap_or(presign::LOAD_KEYS)), notify).await
+}
+
+/// Like [`run()`], with other keys, values or signers. The verification limit is still that of the default load.
+///
+/// # Errors
+/// As [`run()`].
+pub async fn run_layout(
+    plan: &BenchPlan,
+    layout: Layout,
+    notify: &mut dyn FnMut(&str),
+) -> Result<BenchReport, BenchError> {
     let first = plan.nodes.first().ok_or(BenchError::NoNodes)?;
     let clients: Vec<Client> =
         plan.nodes.iter().map(|node| Client::new(&node.rpc)).collect::<Result<_, _>>()?;
@@ -144,8 +156,8 @@ pub async fn run(plan: &BenchPlan, notify: &mut dyn FnMut(&str)) -> Result<Bench
     if let Some(keys) = plan.keys {
         notify(&format!("writing {keys} keys"));
         preload::write(plan, &clients, &genesis, keys).await?;
-        load.layout = Layout::Scattered(keys);
     }
+    load.layout = layout;
     // Stay below the lifetime limit, since block time may lag behind this clock.
     load.expires_at_ms = unix_ms() + millis(lifetime) * 9 / 10;
     notify(&format!("signing {} transactions", load.count));

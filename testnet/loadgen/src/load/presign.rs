@@ -1,6 +1,8 @@
 //! Generation of fixed-size transactions, signed ahead of time.
 
 use super::spread::{GroupKeys, SPREAD_KEY_BYTES};
+use rand::rngs::StdRng;
+use rand::{Rng as _, SeedableRng as _};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::thread;
@@ -56,6 +58,10 @@ pub enum Layout {
     /// Transactions go to the shards round-robin, and the given percentage also write a key on a
     /// second shard.
     Spread(Arc<GroupKeys>, u32),
+    /// Like `Scattered`, with values that do not compress.
+    RandomValues(u64),
+    /// Each transaction has its own signer and key, and a value that does not compress.
+    Fresh,
 }
 
 /// A signed transaction, ready to send.
@@ -74,11 +80,17 @@ impl LoadPlan {
         LoadPlan { chain, seed, first: 0, count, bytes, expires_at_ms, layout: Layout::Scattered(LOAD_KEYS) }
     }
 
-    /// Derives the signing keys from the seed.
-    fn signers(&self) -> Vec<SecretKey> {
-        let seed =
-            |number: usize| sha256(&[b"witan load", &self.seed.to_le_bytes(), &number.to_le_bytes()]).0;
-        (0..LOAD_SIGNERS).map(|number| SecretKey::from_seed(seed(number))).collect()
+    /// Derives a signing key from the seed.
+    fn signer(&self, number: u64) -> SecretKey {
+        SecretKey::from_seed(sha256(&[b"witan load", &self.seed.to_le_bytes(), &number.to_le_bytes()]).0)
+    }
+
+    fn value(&self, filler: [u8; 32], bytes: usize) -> Vec<u8> {
+        let mut value: Vec<u8> = filler.into_iter().cycle().take(bytes).collect();
+        if matches!(self.layout, Layout::RandomValues(_) | Layout::Fresh) {
+            StdRng::from_seed(filler).fill_bytes(&mut value);
+        }
+        value
     }
 
     /// Builds a transaction that puts a unique filler value to pseudo-random keys.
@@ -90,7 +102,7 @@ impl LoadPlan {
         let (each, more) = (value_bytes / keys.len().max(1), value_bytes % keys.len().max(1));
         let put = |(index, key): (usize, Key)| Op::Put {
             key,
-            value: filler.iter().copied().cycle().take(if index == 0 { each + more } else { each }).collect(),
+            value: self.value(filler, if index == 0 { each + more } else { each }),
         };
         Transaction {
             chain: self.chain,
@@ -103,12 +115,13 @@ impl LoadPlan {
     }
 
     fn keys(&self, number: u64) -> Vec<Key> {
+        // Multiplying by an odd constant scatters consecutive numbers over the keys.
+        let scattered = number.wrapping_add(self.seed).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         match &self.layout {
-            Layout::Scattered(keys) => {
-                // Multiplying by an odd constant scatters consecutive numbers over the keys.
-                let scattered = number.wrapping_add(self.seed).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+            Layout::Scattered(keys) | Layout::RandomValues(keys) => {
                 vec![load_key(scattered % (*keys).clamp(1, MAX_LOAD_KEYS))]
             }
+            Layout::Fresh => vec![Key(format!("n/{:08x}", scattered % (1 << 32)).into_bytes())],
             Layout::Spread(keys, share) => {
                 let groups = keys.groups_of(number, *share);
                 groups.into_iter().filter_map(|group| keys.key(group, number).cloned()).collect()
@@ -124,8 +137,10 @@ pub fn load_key(number: u64) -> Key {
 
 /// Signs the plan's transactions in parallel on all cores.
 pub fn presign(plan: &LoadPlan) -> Vec<Prepared> {
-    let signers: Vec<(SecretKey, Account)> =
-        plan.signers().into_iter().map(|key| (key.clone(), Account(key.public()))).collect();
+    let signers: Vec<(SecretKey, Account)> = (0..LOAD_SIGNERS as u64)
+        .map(|number| plan.signer(number))
+        .map(|key| (key.clone(), Account(key.public())))
+        .collect();
     let cores = thread::available_parallelism().map_or(1, NonZeroUsize::get);
     let numbers: Vec<u64> = (plan.first..).take(plan.count).collect();
     thread::scope(|scope| {
@@ -134,6 +149,10 @@ pub fn presign(plan: &LoadPlan) -> Vec<Prepared> {
             .map(|part| {
                 let signers = &signers;
                 let sign = move |number: &u64| {
+                    if matches!(plan.layout, Layout::Fresh) {
+                        let key = plan.signer(*number);
+                        return Some(prepare(&plan.transaction(*number, Account(key.public())).sign(&key)));
+                    }
                     // Choose the signer by sequence number, so that it does not depend on how the
                     // load is split.
                     let index = usize::try_from(number % signers.len().max(1) as u64).ok()?;
@@ -192,6 +211,26 @@ mod tests {
         assert!(
             [0, LOAD_KEYS, MAX_LOAD_KEYS - 1].into_iter().all(|number| load_key(number).0.len() == KEY_BYTES)
         );
+    }
+
+    #[test]
+    fn a_layout_decides_whether_signers_keys_and_values_repeat() {
+        for (layout, expected) in [
+            (Layout::Scattered(7), (100, 7, 300)),
+            (Layout::RandomValues(7), (100, 7, 600)),
+            (Layout::Fresh, (300, 300, 600)),
+        ] {
+            let (mut signers, mut keys, mut chunks) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+            for prepared in presign(&LoadPlan { layout, ..plan(300) }) {
+                let signed = SignedTransaction::decode(&prepared.bytes).unwrap();
+                assert!(prepared.bytes.len() == 256 && signed.verify(Scheme::Ed25519));
+                let [Op::Put { key, value }] = &signed.transaction.ops[..] else { panic!("{signed:?}") };
+                signers.insert(signed.transaction.signer);
+                keys.insert(key.clone());
+                chunks.extend(value.chunks_exact(32).map(<[u8]>::to_vec));
+            }
+            assert_eq!((signers.len(), keys.len(), chunks.len()), expected);
+        }
     }
 
     #[test]

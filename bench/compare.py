@@ -1,0 +1,81 @@
+#!/usr/bin/env python3
+"""Runs the workloads of `witan bench` on two node binaries in alternation. `make bench` runs it.
+
+WITAN generates the load for both. Figures are medians, and ratios are taken within each pair of runs.
+"""
+
+import argparse
+import json
+import statistics
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+# For each row, its flags and the fields of the report that it compares.
+ROWS: dict[str, tuple[str, list[str]]] = {
+    "default": ("", ["tx_per_s", "share_of_limit"]),
+    "new-signers": ("--workload new-signers", ["tx_per_s"]),
+    "large-values": ("--workload large-values", ["tx_per_s"]),
+    "hot-keys-1": ("--workload hot-keys --shards 1", ["ops_per_s"]),
+    "hot-keys-3": ("--workload hot-keys --shards 3", ["ops_per_s"]),
+    "trickle": ("--workload trickle", ["p50_ms"]),
+    "one-client": ("--workload one-client", ["p50_ms"]),
+    "many-clients": ("--workload many-clients", ["tx_per_s"]),
+    "disk": ("--workload large-values --clients 16 --batch 1 --keep", ["ledger_per_byte"]),
+}
+
+
+def measure(witan: str, node: str, row: str, seconds: int) -> dict[str, float]:
+    flags, fields = ROWS[row]
+    # The report does not count the transactions of a warm-up, but the ledger holds them.
+    warm_up = "0s" if row == "disk" else "3s"
+    with tempfile.TemporaryDirectory(prefix=".witan-bench-", dir=".") as folder:
+        command = [witan, "bench", "--json", "--dir", folder, "--node-binary", node, *flags.split()]
+        ran = subprocess.run([*command, "--warm-up", warm_up, "--for", f"{seconds}s"], capture_output=True, text=True)
+        if ran.returncode != 0:
+            sys.exit(f"{row} on {node}: {ran.stderr}")
+        document = json.loads(ran.stdout)
+        report = document[0] if isinstance(document, list) else document
+        if row == "disk":
+            stored = sum(file.stat().st_size for file in Path(folder).glob("*/n0/data/ledger/**/*"))
+            report["ledger_per_byte"] = stored / (report["transactions"] * report["tx_bytes"])
+    for problem in ("failed", "lost", "aborted", "load_ran_out"):
+        if report.get(problem):
+            print(f"{row} on {node}: {problem} = {report[problem]}", file=sys.stderr)
+    return {field: report[field] for field in fields}
+
+
+def compare(args: argparse.Namespace, row: str) -> Iterator[str]:
+    old: list[dict[str, float]] = []
+    new: list[dict[str, float]] = []
+    sides = [(args.baseline, old), (args.witan, new)]
+    for _ in range(args.rounds):
+        for node, runs in sides:
+            runs.append(measure(args.witan, node, row, args.seconds))
+        sides.reverse()
+    for field in ROWS[row][1]:
+        before, after = (statistics.median(run[field] for run in runs) for runs in (old, new))
+        ratios = [ours[field] / theirs[field] for theirs, ours in zip(old, new, strict=True)]
+        spread = f"{statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
+        yield f"{row:<13} {field:<16} {before:>10,.2f} {after:>10,.2f}  {spread}"
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("baseline", metavar="BASELINE", help="the binary to compare with")
+    parser.add_argument("witan", metavar="WITAN", help="the binary under test")
+    parser.add_argument("--rounds", type=int, default=5, help="pairs of runs (5)")
+    parser.add_argument("--for", dest="seconds", type=int, default=10, help="seconds of each measurement (10)")
+    parser.add_argument("--only", nargs="+", choices=ROWS, default=list(ROWS), help="the rows to measure (all)")
+    args = parser.parse_args()
+    if min(args.rounds, args.seconds) < 1:
+        parser.error("--rounds and --for are at least 1")
+    print(f"{'WORKLOAD':<13} {'FIGURE':<16} {'BASELINE':>10} {'WITAN':>10}  RATIO", flush=True)
+    for row in args.only:
+        print(*compare(args, row), sep="\n", flush=True)
+
+
+if __name__ == "__main__":
+    main()
