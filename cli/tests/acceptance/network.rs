@@ -70,6 +70,8 @@ pub(crate) fn in_groups_of_some_nodes(engine: EngineKind, story: impl AsyncFn(&m
         shards: 2,
         group_engines: [(GroupId(2), other)].into(),
         group_nodes: [(GroupId(1), vec![0, 1, 2, 3]), (GroupId(2), vec![2, 3, 4, 5])].into(),
+        // Ten random accounts are all in one group once in 512 runs.
+        accounts: 32,
         permissioned: needs_permission(engine),
         port_base: slot.port_base(),
         ..Spec::default()

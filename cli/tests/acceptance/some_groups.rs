@@ -43,7 +43,7 @@ async fn accounts(testnet: &Testnet) -> [usize; 2] {
         let group = client.shard_of(&balance.0).await.unwrap().group;
         places[group.0 as usize - 1].get_or_insert(place);
     }
-    places.map(|place| place.expect("one of ten accounts is in each group"))
+    places.map(|place| place.expect("each group holds an account"))
 }
 
 /// Waits until a node answers this value for a key.
