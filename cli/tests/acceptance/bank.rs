@@ -5,7 +5,7 @@ use crate::network::{Testnet, in_four_groups, signal, until};
 use nix::sys::signal::Signal;
 use std::time::Duration;
 use tokio::time::sleep;
-use witan_testnet::workload::{Bank, BankPlan, BankReport, ListsPlan, run_lists};
+use witan_testnet::workload::{Bank, BankPlan, BankReport, ListsPlan, ListsReport, run_lists};
 use witan_types::{EngineKind, GroupId, SecretKey};
 
 stories! {
@@ -115,8 +115,20 @@ fn judge(report: &BankReport, total: u128) {
     assert!(report.across * 4 >= report.committed, "many of them between groups");
 }
 
-/// A node is killed and comes back, another stands still for a while.
+/// Every round is checked. A slow machine needs more of them for the same coverage.
 async fn lists_across_groups_are_strictly_serializable(testnet: &mut Testnet) {
+    let mut across = 0;
+    for _ in 0..4 {
+        across += check_lists(testnet).await.across;
+        if across >= 50 {
+            return;
+        }
+    }
+    panic!("only {across} cross-shard transactions committed");
+}
+
+/// A node is killed and comes back, another stands still for a while.
+async fn check_lists(testnet: &mut Testnet) -> ListsReport {
     let clients: Vec<_> = testnet.names().iter().map(|name| testnet.client(name)).collect();
     let (key, chain) = (testnet.secret(0), testnet.genesis().chain());
     let plan = ListsPlan {
@@ -140,5 +152,5 @@ async fn lists_across_groups_are_strictly_serializable(testnet: &mut Testnet) {
     let (judged, ()) = tokio::join!(run_lists(&clients, chain, &key, &plan), disturbed);
     let report = judged.unwrap_or_else(|violation| panic!("{violation}"));
     println!("    {report:?}");
-    assert!(report.across >= 50, "enough happened across groups: {report:?}");
+    report
 }

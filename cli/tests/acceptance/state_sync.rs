@@ -6,12 +6,12 @@ use crate::slots::Slot;
 use crate::traffic::{LIFETIME, fill, under_load, write};
 use std::collections::BTreeMap;
 use std::fs;
-use witan_ledger::snapshot::Part;
+use witan_ledger::snapshot::{Part, PartId, StateChunk, Subtree};
 use witan_node::config::Overrides;
 use witan_node::home::Home;
 use witan_node::keys::PasswordSource;
 use witan_p2p::{Network, NetworkConfig, NetworkEvent};
-use witan_replica::host::state_sync::SyncResponse;
+use witan_replica::host::state_sync::{SyncRequest, SyncResponse};
 use witan_rpc::view::StateSyncPhase;
 use witan_testnet::local::Spec;
 use witan_types::{EngineKind, NodeId, Wire as _};
@@ -215,14 +215,23 @@ fn start_liar(testnet: &mut Testnet) -> Network {
             match event {
                 NetworkEvent::Request { token, bytes, .. } if bytes.starts_with(&state_sync) => {
                     next_id += 1;
-                    open.insert(next_id, token);
+                    open.insert(next_id, (token, SyncRequest::decode(&bytes[4..]).unwrap()));
                     network.request(upstream, next_id, bytes);
                 }
                 NetworkEvent::Response { id, result, .. } => {
-                    let (Some(token), Ok(bytes)) = (open.remove(&id), result) else { continue };
+                    let (Some((token, request)), Ok(bytes)) = (open.remove(&id), result) else { continue };
                     let mut response = SyncResponse::decode(&bytes[4..]).unwrap();
                     if let SyncResponse::Part(Part::State(chunk)) = &mut response {
                         chunk.entries.pop();
+                    } else if matches!(request, SyncRequest::Part(_, _, PartId::State(_))) {
+                        // A joining follower can use up n0's rate limit for non-validators until its download ends.
+                        let (subtree, (markers, siblings, entries)) = (Subtree::ROOT, Default::default());
+                        response = SyncResponse::Part(Part::State(StateChunk {
+                            subtree,
+                            markers,
+                            siblings,
+                            entries,
+                        }));
                     }
                     network.respond(token, [state_sync.as_slice(), &response.encode()].concat());
                 }
