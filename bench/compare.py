@@ -23,6 +23,8 @@ ROWS: dict[str, tuple[str, list[str]]] = {
     "trickle": ("--workload trickle", ["p50_ms"]),
     "one-client": ("--workload one-client", ["p50_ms"]),
     "many-clients": ("--workload many-clients", ["tx_per_s"]),
+    "wan-4": ("--link delay=50ms --target 3s", ["tx_per_s"]),
+    "wan-7": ("--link delay=50ms --target 3s --nodes 7", ["tx_per_s"]),
     "disk": ("--workload large-values --clients 16 --batch 1 --keep", ["ledger_per_byte"]),
 }
 

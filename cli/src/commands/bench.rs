@@ -5,7 +5,7 @@ mod flood;
 mod rate;
 mod workload;
 
-use crate::commands::testnet::interrupted;
+use crate::commands::testnet::{interrupted, with_bad_lines};
 use crate::commands::tx::text;
 use crate::context::Context;
 use crate::error::CliError;
@@ -17,6 +17,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 use witan_testnet::bench::{self, AcrossPlan, BenchNode, BenchPlan, BenchReport, EngineRun, Offer, Suite};
+use witan_testnet::faults::Line;
 use witan_testnet::load::presign::{MAX_LOAD_KEYS, MIN_LOAD_BYTES};
 use witan_testnet::local::{Network, Spec};
 use witan_types::genesis::UnknownEngine;
@@ -48,7 +49,15 @@ first. With --dead, the rate is also offered with those validators down from the
 --calls compares state_get, tx_submit and tx_submitBatch with a no-op method, over HTTP and WebSocket, in five rounds
 of --for each.
 
---flood applies a steady load, with and without RPC traffic far above the rate limit, in three rounds within --for.";
+--flood applies a steady load, with and without RPC traffic far above the rate limit, in three rounds within --for.
+
+Workloads:
+  new-signers   Every put has a new signer, a new key and a random value
+  large-values  Puts of 1 KiB random values
+  hot-keys      16 clients on 6 accounts: 70% transfers with two counters, 30% strict reads; 1 and 3 shards
+  trickle       One put per second
+  one-client    One client puts 256-byte values into three Raft validators
+  many-clients  Like one-client, with 256 clients";
 
 /// How long the network may take to its first block.
 const READY_WITHIN: Duration = Duration::from_secs(60);
@@ -157,9 +166,13 @@ pub(crate) struct Args {
     /// Keep the network's directory and logs afterwards
     #[arg(long)]
     keep: bool,
-    /// Named load, which sets defaults for other flags [default: compressible puts from 100 signers]
+    /// Named load (see below), which sets defaults for other flags [default: compressible puts from 100 signers]
     #[arg(long, value_name = "NAME", conflicts_with_all = ["across", "calls", "flood", "size"])]
+    #[arg(hide_possible_values = true)]
     workload: Option<Workload>,
+    /// Degrade all links between validators, such as delay=50ms,jitter=5ms,loss=1%
+    #[arg(long, value_name = "NAME=VALUE,..")]
+    link: Option<Line>,
     /// Run the validators from this witan binary, to compare builds under one load generator
     #[arg(long, value_name = "FILE", value_parser = |path: &str| std::fs::canonicalize(path))]
     node_binary: Option<PathBuf>,
@@ -271,7 +284,7 @@ async fn across(args: &Args, context: &Context) -> Result<(), CliError> {
                 let spec = Spec { shards: *shards, ..spec(args, engine, &format!("-{shards}")) };
                 let measured = async |network: &mut Network| {
                     let plan = AcrossPlan {
-                        nodes: start(network, args.nodes).await?,
+                        nodes: start(network, args.nodes, args.link).await?,
                         share: *share,
                         transactions: args.transactions,
                         clients: args.clients.map_or(args.nodes, usize::from),
@@ -379,7 +392,7 @@ async fn on_its_own_network(
     context.output.note(&format!("{loaded}: starting {live} of {} validators", args.nodes));
     let measured = async |network: &mut Network| {
         let plan = BenchPlan {
-            nodes: start(network, live).await?,
+            nodes: start(network, live, args.link).await?,
             warm_up: args.warm_up,
             window: args.window,
             offer,
@@ -401,7 +414,7 @@ async fn on_its_own_network(
 }
 
 /// Starts the first `live` validators. The others run only until the first block, and only if a shard needs them for that.
-async fn start(network: &mut Network, live: usize) -> Result<Vec<BenchNode>, CliError> {
+async fn start(network: &mut Network, live: usize, link: Option<Line>) -> Result<Vec<BenchNode>, CliError> {
     let names: Vec<String> = network.node_names().into_iter().take(live).collect();
     if network.description().groups.iter().any(|group| group.engine.has_views()) {
         network.start_all()?;
@@ -413,6 +426,10 @@ async fn start(network: &mut Network, live: usize) -> Result<Vec<BenchNode>, Cli
         names.iter().try_for_each(|name| network.start(name))?;
     }
     network.wait_committed(&names, READY_WITHIN).await?;
+    if let Some(line) = link {
+        let dir = network.folder().parent().unwrap_or(network.folder());
+        with_bad_lines(Network::open(dir, &network.description().name)?, line).await?;
+    }
     let mut nodes = Vec::new();
     for name in names {
         let pid = network.pid(&name);

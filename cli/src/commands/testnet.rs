@@ -11,7 +11,7 @@ mod run;
 mod up;
 mod watch;
 
-pub(super) use up::{group_engine, group_nodes, interrupted};
+pub(super) use up::{group_engine, group_nodes, interrupted, with_bad_lines};
 
 use crate::commands::{governance, validator};
 use crate::context::Context;

@@ -12,19 +12,14 @@ use witan_types::{Hash, SecretKey};
 const HOT_ACCOUNTS: usize = 6;
 const HOT_CLIENTS: usize = 16;
 
+/// `EXAMPLE` describes the variants, because doc comments on them would switch `--help` to its long layout.
 #[derive(clap::ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Workload {
-    /// Every put has a new signer, a new key and a random value
     NewSigners,
-    /// Puts of 1 KiB random values
     LargeValues,
-    /// 16 clients on 6 accounts: 70% transfers with two counters, 30% strict reads; 1 and 3 shards
     HotKeys,
-    /// One put per second
     Trickle,
-    /// One client puts 256-byte values into three Raft validators
     OneClient,
-    /// Like one-client, with 256 clients
     ManyClients,
 }
 
@@ -63,7 +58,7 @@ pub(super) async fn hot_keys(args: &Args, context: &Context) -> Result<(), CliEr
         let args = args.sized_for(engine);
         context.output.note(&format!("{loaded}: starting {} validators", args.nodes));
         let measured = async |network: &mut Network| {
-            let nodes = start(network, args.nodes).await?;
+            let nodes = start(network, args.nodes, args.link).await?;
             let seeds = network.description().accounts.iter().map(|account| account.secret.parse::<Hash>());
             let accounts = seeds.map(|seed| seed.map(|seed| SecretKey::from_seed(seed.0)));
             let plan = HotKeysPlan {

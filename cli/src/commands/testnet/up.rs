@@ -254,7 +254,7 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 }
 
 /// Stages a fault of the lines between all nodes, as `witan testnet fault link` does.
-async fn with_bad_lines(network: Network, line: Line) -> Result<(), CliError> {
+pub(crate) async fn with_bad_lines(network: Network, line: Line) -> Result<(), CliError> {
     let everyone = network.node_names().iter().filter_map(|name| name.parse().ok()).collect();
     let mut stage = Stage::open(network).map_err(CliError::failed)?;
     let fault = Fault::Link { from: everyone, to: Vec::new(), line };
