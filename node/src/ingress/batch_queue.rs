@@ -1,7 +1,7 @@
 //! The batching queue for signature verification, whose cost per signature falls with batch size.
 //!
-//! While the CPU is busy, a reader waits a bounded time for its batch to fill. Once the CPU is idle, it takes the batch
-//! immediately.
+//! While the CPU is busy, a reader waits a bounded time for its batch to fill. Once the CPU is idle, or while items
+//! arrive one at a time, it takes the batch immediately.
 
 use crate::ingress::inbound::fair_order::FairOrder;
 use std::collections::{BTreeMap, VecDeque};
@@ -42,8 +42,8 @@ pub(crate) enum Lane {
 pub(crate) struct BatchQueue<T> {
     waiting: Mutex<Waiting<T>>,
     came: Condvar,
-    /// Held while a reader assembles a batch, so that other readers wait.
-    batcher: Mutex<()>,
+    /// Held while a reader assembles a batch, so that other readers wait. It holds the last batch's number of items.
+    batcher: Mutex<usize>,
     /// Returns an item's weight in transactions.
     weigh: fn(&T) -> usize,
     /// Returns the validator that sent an item, if any.
@@ -115,7 +115,7 @@ impl<T> BatchQueue<T> {
             entrances: 0,
             readers: 0,
         };
-        let (waiting, came, batcher) = (Mutex::new(waiting), Condvar::new(), Mutex::new(()));
+        let (waiting, came, batcher) = (Mutex::new(waiting), Condvar::new(), Mutex::new(0));
         Arc::new(BatchQueue { waiting, came, batcher, weigh, sender, room })
     }
 
@@ -132,8 +132,9 @@ impl<T> BatchQueue<T> {
     }
 
     fn next(&self) -> Option<(Vec<T>, Duration)> {
-        let _turn = self.batcher.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last_items = self.batcher.lock().unwrap_or_else(PoisonError::into_inner);
         let mut waiting = self.lock();
+        let is_lightly_loaded = *last_items <= 1 && waiting.is_empty();
         while waiting.is_empty() {
             if waiting.entrances == 0 {
                 return None;
@@ -145,13 +146,15 @@ impl<T> BatchQueue<T> {
         let mut taken = Taken { things: Vec::new(), since, of_clients: 0, of_validators: 0 };
         loop {
             while taken.weight() < MAX_WEIGHT && waiting.give(&mut taken, self) {}
-            if waiting.entrances == 0 || patience.is_over(taken.weight(), Instant::now()) {
+            if is_lightly_loaded || waiting.entrances == 0 || patience.is_over(taken.weight(), Instant::now())
+            {
                 break;
             }
             drop(waiting);
             patience.sleep_once();
             waiting = self.lock();
         }
+        *last_items = taken.things.len();
         Some((taken.things, taken.since.elapsed()))
     }
 
