@@ -10,7 +10,7 @@ mod expired;
 mod explain;
 mod faults;
 #[cfg(test)]
-mod fixtures;
+pub(crate) mod fixtures;
 mod following;
 mod listing;
 mod locks;

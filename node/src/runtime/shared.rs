@@ -2,6 +2,7 @@
 //!
 //! Readers hold its locks only briefly, so they do not stall the loop.
 
+use super::contention::Contention;
 use crate::chaos::injector::Script;
 use crate::health::progress::Progress;
 use crate::health::traces::Tracer;
@@ -41,6 +42,7 @@ pub(crate) struct Shared {
     pub(crate) script: Arc<Script>,
     /// Absent if tracing is off.
     pub(crate) tracer: Option<Tracer>,
+    pub(crate) contention: Contention,
     started: Instant,
     beat_ms: AtomicU64,
     stopping: AtomicBool,
@@ -83,6 +85,7 @@ impl Shared {
             clock: Clock::default(),
             script: Arc::default(),
             tracer: None,
+            contention: Contention::default(),
             started: Instant::now(),
             beat_ms: AtomicU64::new(0),
             stopping: AtomicBool::new(false),
@@ -198,6 +201,7 @@ impl Shared {
                 self.committed.send_modify(|heights| {
                     heights.insert(group, commit.outcome.height);
                 });
+                self.contention.on_block(commit);
                 let executed = |place| End::Executed(Arc::clone(commit), place);
                 self.wake(commit.receipts.iter().map(|receipt| receipt.id), executed);
             }

@@ -55,7 +55,7 @@ pub(super) fn store(folder: &std::path::Path, blocks: Vec<Vec<(Key, Option<Entry
 }
 
 /// Four validators; the group has the last two of them.
-pub(super) fn genesis() -> Genesis {
+pub(crate) fn genesis() -> Genesis {
     let validator = |place: u8| GenesisValidator {
         name: format!("n{place}"),
         key: PublicKey([place; 32]),

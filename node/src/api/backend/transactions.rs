@@ -16,7 +16,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use witan_ledger::configuration::reading as configuration;
-use witan_ledger::execute::groups_of;
+use witan_ledger::execute::{groups_of, keys};
 use witan_ledger::{Origin, Store as _};
 use witan_replica::Admission;
 use witan_rpc::parameter::Wait;
@@ -325,8 +325,18 @@ impl NodeBackend {
         let id = pooled.id();
         let mut waiter =
             self.shared.wait_for(id).ok_or(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })?;
-        let submitted = self.dispatch(origin, [(group, pooled)])?;
         let mut told = pin!(maybe_done(tokio::time::timeout_at(deadline, waiter.wait())));
+        let is_cross_shard = keys(&pooled.transaction).skip(1).any(|key| self.group_of(&key) != group);
+        let _turn = if is_cross_shard {
+            let turn = self.shared.contention.wait_turn(&pooled, self.shared.clock.wall_ms(), deadline);
+            tokio::select! {
+                turn = Box::pin(turn) => Some(turn),
+                () = told.as_mut() => None,
+            }
+        } else {
+            None
+        };
+        let submitted = self.dispatch(origin, [(group, pooled)])?;
         select(told.as_mut(), pin!(submitted.objection())).await;
         // Check the admission even after a notification: a forgery has the same id as the transaction it copies.
         let status = self.status_after(id, submitted).await?;
