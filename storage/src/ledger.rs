@@ -11,6 +11,7 @@ mod past_state;
 mod prune;
 mod receipts;
 mod rewind;
+mod shared_values;
 mod snapshot;
 mod store;
 
@@ -22,7 +23,9 @@ pub use snapshot::LedgerSnapshot;
 
 use crate::database::Trees;
 use crate::error::StorageError;
-use crate::formats::{EPOCH_LEDGER, FAILOVER_LEDGER, LEASE_LEDGER, MOVE_LEDGER, SNAPSHOT_LEDGER};
+use crate::formats::{
+    EPOCH_LEDGER, FAILOVER_LEDGER, LEASE_LEDGER, MOVE_LEDGER, SHARED_LEDGER, SNAPSHOT_LEDGER,
+};
 use crate::instance::Instance;
 use crate::keys;
 use crate::options::{FailureHandler, Family, Shape};
@@ -53,7 +56,7 @@ pub(crate) const FAMILIES: [Family; 11] = [
     (HEADERS, Shape::Small),
 ];
 
-/// Newest entry of each key, and the undo records of recent blocks' reserved keys.
+/// Newest entry of each key or a reference to it, and the undo records of recent blocks' reserved keys.
 pub(crate) const STATE: &str = "state";
 /// By height: what each block changed, as items: a key, and its new entry unless it is gone, or what came to a list. Reserved keys are left out: nobody
 /// reads what a group remembered once.
@@ -61,7 +64,7 @@ pub(crate) const CHANGES: &str = "changes";
 /// By key and inverted height: which item of the block's changes says what the key held from then on. Below the floor, only
 /// a live key's latest version remains, and the value is its entry itself.
 pub(crate) const HISTORY: &str = "history";
-/// By height, compressed.
+/// By height, compressed, without the large values that are among the changes.
 pub(crate) const BLOCKS: &str = "blocks";
 /// By height, as items: who signed the transaction, in 32 bytes, and its receipt.
 pub(crate) const RECEIPTS: &str = "receipts";
@@ -192,14 +195,19 @@ impl LedgerStore {
         let mut block_bytes = Vec::with_capacity(carried.saturating_add(AROUND_TRANSACTIONS));
         encode_onto(&**block, &mut block_bytes);
         let mut batch = WriteBatch::with_capacity_bytes(block_bytes.len().saturating_mul(BATCH_TO_BLOCK));
-        self.put_changes(&mut batch, height, &commit.changes);
+        let shares_values = self.put_changes(&mut batch, height, &commit.changes);
         self.put_undo(&mut batch, height, &commit.changes)?;
         let has_references = self.put_receipts(&mut batch, commit);
         batch.put_cf(self.instance.family(HEADERS), &at_height, block.header.encode());
-        batch.put_cf(self.instance.family(BLOCKS), &at_height, compress(&block_bytes));
+        batch.put_cf(
+            self.instance.family(BLOCKS),
+            &at_height,
+            shared_values::stored_block(commit, &block_bytes),
+        );
         batch.put_cf(self.instance.family(OUTCOMES), &at_height, commit.outcome.encode());
         batch.put(self.meta_key(TIP), height.to_be_bytes());
-        let format = (uses_leases(commit).then_some(LEASE_LEDGER))
+        let format = (shares_values.then_some(SHARED_LEDGER))
+            .or(uses_leases(commit).then_some(LEASE_LEDGER))
             .or(uses_failover(commit).then_some(FAILOVER_LEDGER))
             .or(uses_moves(commit).then_some(MOVE_LEDGER))
             .or(uses_epochs(commit).then_some(EPOCH_LEDGER))

@@ -20,13 +20,13 @@ fn value(block: u8) -> Vec<u8> {
 }
 
 #[test]
-fn a_value_that_compresses_is_written_whole_for_the_newest_state_alone() {
+fn a_value_that_compresses_is_never_written_whole() {
     let dir = tempfile::tempdir().unwrap();
     let ledger = open(dir.path()).unwrap().ledger(GROUP);
     let (key, held) = (Key::from("key"), Some(entry(0, 1, &[7; VALUE_BYTES])));
     ledger.write_blocks(&[commit_of(GROUP, 0, vec![(key.clone(), held.clone())], 0)], &[]).unwrap();
     let written: usize = files_ending(dir.path(), "log").map(|log| fs::read(log).unwrap().len()).sum();
-    assert!((VALUE_BYTES..VALUE_BYTES * 11 / 10).contains(&written), "{written} bytes");
+    assert!((1..VALUE_BYTES / 10).contains(&written), "{written} bytes");
     assert_eq!(ledger.entry_at(&key, 0), held);
 }
 

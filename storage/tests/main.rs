@@ -12,4 +12,5 @@ mod log;
 mod log_memory;
 mod model;
 mod prune;
+mod shared_values;
 mod snapshots;

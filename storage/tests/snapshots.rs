@@ -13,7 +13,7 @@ use witan_types::{
     QuorumSignatures, Scheme, Seal, SealShare, SecretKey, Transaction, ValidatorIndex, sha256,
 };
 
-const GROUP: GroupId = GroupId(1);
+pub(crate) const GROUP: GroupId = GroupId(1);
 const LIFETIME_MS: u64 = 5_000;
 
 fn key() -> SecretKey {
@@ -43,18 +43,18 @@ fn rules() -> Rules {
     Rules::new(&Directory::first(&genesis()), GROUP, LIFETIME_MS, Scheme::Ed25519).unwrap()
 }
 
-fn open(dir: &Path) -> LedgerDb {
+pub(crate) fn open(dir: &Path) -> LedgerDb {
     let options =
         Options { on_failure: Arc::new(|error| panic!("{error}")), resident_keys: 100, ..Options::default() };
     LedgerDb::open(dir, genesis().chain(), options).unwrap()
 }
 
 /// The tag puts a key in group 1.
-fn own(name: impl std::fmt::Display) -> Key {
+pub(crate) fn own(name: impl std::fmt::Display) -> Key {
     Key(format!("{{b}}{name}").into_bytes())
 }
 
-fn noise(seed: u64, bytes: usize) -> Vec<u8> {
+pub(crate) fn noise(seed: u64, bytes: usize) -> Vec<u8> {
     (0_u32..).flat_map(|n| sha256(&[&seed.to_be_bytes(), &n.to_be_bytes()]).0).take(bytes).collect()
 }
 
@@ -72,7 +72,10 @@ fn workload(height: Height) -> Vec<Vec<Op>> {
     ]
 }
 
-fn execute<S: witan_ledger::Store>(ledger: &mut Ledger<S>, all: Vec<Vec<Op>>) -> (Arc<BlockCommit>, Seal) {
+pub(crate) fn execute<S: witan_ledger::Store>(
+    ledger: &mut Ledger<S>,
+    all: Vec<Vec<Op>>,
+) -> (Arc<BlockCommit>, Seal) {
     let (tip, signer, chain) = (ledger.tip().clone(), Account(key().public()), genesis().chain());
     let (height, time_ms) = (tip.height + 1, tip.time_ms + 1_000);
     let sign = |(salt, ops)| {
@@ -87,13 +90,13 @@ fn execute<S: witan_ledger::Store>(ledger: &mut Ledger<S>, all: Vec<Vec<Op>>) ->
     (commit, Seal { outcome: share.outcome, signatures })
 }
 
-fn ledger(store: &LedgerStore) -> Ledger<LedgerStore> {
+pub(crate) fn ledger(store: &LedgerStore) -> Ledger<LedgerStore> {
     let (ledger, first) = Ledger::open(store.clone(), &genesis(), GROUP).unwrap();
     store.write_blocks(first.as_slice(), &[]).unwrap();
     ledger
 }
 
-fn append(ledger: &mut Ledger<LedgerStore>, all: Vec<Vec<Op>>) -> Arc<BlockCommit> {
+pub(crate) fn append(ledger: &mut Ledger<LedgerStore>, all: Vec<Vec<Op>>) -> Arc<BlockCommit> {
     let (commit, seal) = execute(ledger, all);
     ledger.store().write_blocks(&[Arc::clone(&commit)], &[seal]).unwrap();
     ledger.flushed(commit.outcome.height);
@@ -106,6 +109,10 @@ fn grow(ledger: &mut Ledger<LedgerStore>, tip: Height) {
 
 /// The same chain in memory.
 fn model(tip: Height) -> MemoryStore {
+    model_of(tip, workload)
+}
+
+pub(crate) fn model_of(tip: Height, workload: fn(Height) -> Vec<Vec<Op>>) -> MemoryStore {
     let (mut ledger, first) = Ledger::open(MemoryStore::default(), &genesis(), GROUP).unwrap();
     ledger.store_mut().apply(&first.unwrap());
     for height in 1..=tip {
@@ -136,11 +143,11 @@ fn install(store: &LedgerStore, parts: &[Part], count: usize) {
     }
 }
 
-fn prune(store: &LedgerStore, floor: Height) {
+pub(crate) fn prune(store: &LedgerStore, floor: Height) {
     while store.prune_step(floor, &(0..floor).collect()).unwrap() < floor {}
 }
 
-fn assert_matches(store: &LedgerStore, model: &MemoryStore) {
+pub(crate) fn assert_matches(store: &LedgerStore, model: &MemoryStore) {
     let tip = model.tip().unwrap();
     assert_eq!(ledger(store).tip_outcome(), &model.outcome(tip).unwrap());
     assert_eq!(export(&store.snapshot(), tip), export(model, tip));

@@ -47,9 +47,12 @@ fn verification_names_damage_and_its_repair() {
         fill(testnet, "n0", 20).await;
         let home = home(testnet, "n0");
         let stats = run(&["db", "stats", "--home", text(&home), "--json"]).await.json();
-        for kind in ["state", "history", "blocks"] {
+        // Large values are stored once, in the history.
+        for (kind, expected) in
+            [("state", 1..100_000), ("history", 1_000_000..2_000_000), ("blocks", 1..100_000)]
+        {
             let bytes = |group: usize| stats["groups"][group]["bytes"][kind].as_u64().unwrap();
-            assert!(bytes(1) > 1_000_000 && bytes(0) < 100_000, "{kind}: {stats}");
+            assert!(expected.contains(&bytes(1)) && bytes(0) < 100_000, "{kind}: {stats}");
         }
         assert_eq!(verify(&home).await.json()["groups"].as_array().unwrap().len(), 2);
         testnet.network.stop("n0").await.unwrap();
@@ -285,8 +288,5 @@ async fn overwrite_and_prune(testnet: &mut Testnet) {
     restore(&file, &self::home(testnet, &follower)).await.json();
     let restored = ledger_bytes(&self::home(testnet, &follower));
     println!("    pruned: {sizes:?} bytes; restored: {restored} bytes");
-    assert!(
-        restored > 3_000_000 && sizes.iter().all(|size| *size <= restored * 3 / 2),
-        "{sizes:?}, {restored}"
-    );
+    assert!(restored > 3_000_000 && sizes.iter().all(|size| *size <= restored), "{sizes:?}, {restored}");
 }

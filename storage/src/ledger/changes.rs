@@ -3,6 +3,7 @@
 
 use super::items::Place;
 use super::list_deltas::{Held, Longer};
+use super::shared_values::{EntryReference, shared_bytes};
 use super::{CHANGES, HISTORY, LedgerSnapshot, LedgerStore, STATE};
 use crate::error::StorageError;
 use crate::keys;
@@ -26,12 +27,14 @@ impl Wire for Change {
 }
 
 impl LedgerStore {
+    /// Returns whether the state refers to any of the changes.
     pub(super) fn put_changes(
         &self,
         batch: &mut WriteBatch,
         height: Height,
         changes: &[(Key, Option<Entry>)],
-    ) {
+    ) -> bool {
+        let mut shares_values = false;
         let (state, history) = (self.instance.family(STATE), self.instance.family(HISTORY));
         let (mut items, mut item) = (self.items(CHANGES, height), Vec::new());
         for (key, entry) in changes {
@@ -41,23 +44,28 @@ impl LedgerStore {
             // An option is encoded as what is held: a byte that says whether there is an entry, and the entry.
             encode_onto(entry, &mut item);
             let state_key = keys::state(self.group, key);
+            let encoded = item.get(before_held.saturating_add(1)..).unwrap_or_default();
+            let (size, is_shared) =
+                (encoded.len(), !key.is_reserved() && shared_bytes(entry.as_ref()).is_some());
             match entry {
-                Some(_) => {
-                    let entry = item.get(before_held.saturating_add(1)..).unwrap_or_default();
-                    batch.put_cf(state, state_key, entry);
-                }
-                None => batch.delete_cf(state, state_key),
+                Some(_) if is_shared => shares_values = true,
+                Some(_) => batch.put_cf(state, &state_key, encoded),
+                None => batch.delete_cf(state, &state_key),
             }
             if !key.is_reserved() {
                 if let Some(longer) = entry.as_ref().and_then(|entry| self.what_came(key, entry)) {
                     item.truncate(before_held);
                     encode_onto(&Held::Longer(longer), &mut item);
                 }
-                let place = items.push(batch, &item);
-                batch.put_cf(history, keys::history(self.group, key, height), place.encode());
+                let place = items.push(batch, &item).encode();
+                batch.put_cf(history, keys::history(self.group, key, height), place);
+                if is_shared {
+                    batch.put_cf(state, state_key, EntryReference { height, place, size }.encode());
+                }
             }
         }
         items.finish(batch);
+        shares_values
     }
 
     /// Calls `visit` for every key of users that the block at `height` changed, ascending, with its entry since, none if

@@ -97,7 +97,7 @@ impl<'a> LedgerSnapshot<'a> {
         let instance = &self.store.instance;
         let found = self.snapshot.get_cf(instance.family(STATE), keys::state(self.store.group, key));
         let found = found.map_err(|error| instance.error(&error))?;
-        found.map(|bytes| self.store.decode("entry", &bytes)).transpose()
+        found.map(|bytes| self.decode_entry(key, &bytes)).transpose()
     }
 
     /// Calls `visit` from `from` on until it breaks.
@@ -111,7 +111,8 @@ impl<'a> LedgerSnapshot<'a> {
         iterator.seek(from);
         while let Some((key, value)) = iterator.item() {
             let key = keys::decode_state(key).ok_or_else(|| instance.malformed("state key"))?;
-            if visit(key, self.store.decode("entry", value)?).is_break() {
+            let entry = self.decode_entry(&key, value)?;
+            if visit(key, entry).is_break() {
                 return Ok(());
             }
             iterator.next();
@@ -161,7 +162,7 @@ impl Store for LedgerSnapshot<'_> {
 
     fn block(&self, height: Height) -> Option<Arc<Block>> {
         let stored = self.get(BLOCKS, &keys::at_height(self.store.group, height));
-        let block = stored.and_then(|found| found.map(|bytes| self.store.decode_block(&bytes)).transpose());
+        let block = stored.and_then(|found| found.map(|bytes| self.decode_block(height, &bytes)).transpose());
         self.store.or_report(block).map(Arc::new)
     }
 

@@ -1,6 +1,7 @@
 //! The reads that the pure rooms rest on.
 
-use super::{BLOCKS, FLOOR, LedgerStore, OUTCOMES, SEALED_TIP, SEALS, STATE, TIP, TRANSACTIONS};
+use super::shared_values::EntryReference;
+use super::{FLOOR, LedgerStore, OUTCOMES, SEALED_TIP, SEALS, STATE, TIP, TRANSACTIONS};
 use crate::error::StorageError;
 use crate::keys;
 use std::ops::ControlFlow;
@@ -18,30 +19,15 @@ impl LedgerStore {
         self.or_report(self.read(family, &keys::at_height(self.group, height), what))
     }
 
-    fn read_block(&self, height: Height) -> Result<Option<Block>, StorageError> {
-        let bytes = self.instance.get(BLOCKS, &keys::at_height(self.group, height))?;
-        bytes.map(|bytes| self.decode_block(&bytes)).transpose()
-    }
-
-    pub(super) fn decode_block(&self, stored: &[u8]) -> Result<Block, StorageError> {
-        self.decode("block", &self.decompress(stored)?)
+    fn read_entry(&self, key: &Key) -> Result<Option<Entry>, StorageError> {
+        let stored = self.instance.get(STATE, &keys::state(self.group, key))?;
+        stored.map_or(Ok(None), |stored| self.latest_entry(key, &stored))
     }
 
     fn read_transaction(&self, id: &TxId) -> Result<Option<(Height, Receipt)>, StorageError> {
         // Most lookups miss, and need no snapshot.
         let location = self.instance.get(TRANSACTIONS, &keys::transaction(self.group, id))?;
         location.map_or(Ok(None), |location| self.snapshot().read_transaction(id, &location))
-    }
-
-    fn try_visit_entries(&self, visit: &mut dyn FnMut(Key, Entry)) -> Result<(), StorageError> {
-        let mut iterator = self.instance.iterate(STATE, keys::group_end(self.group));
-        iterator.seek(keys::group_start(self.group));
-        while let Some((key, value)) = iterator.item() {
-            let key = keys::decode_state(key).ok_or_else(|| self.instance.malformed("state key"))?;
-            visit(key, self.decode("entry", value)?);
-            iterator.next();
-        }
-        self.instance.finish(&iterator)
     }
 
     fn try_visit_keys(
@@ -53,7 +39,8 @@ impl LedgerStore {
         iterator.seek(keys::state(self.group, from));
         while let Some((key, entry)) = iterator.item() {
             let key = keys::decode_state(key).ok_or_else(|| self.instance.malformed("state key"))?;
-            if visit(&key, entry.len()).is_break() {
+            let size = EntryReference::decode(entry).map_or(entry.len(), |reference| reference.size);
+            if visit(&key, size).is_break() {
                 return Ok(());
             }
             iterator.next();
@@ -85,11 +72,11 @@ impl Store for LedgerStore {
     }
 
     fn entry(&self, key: &Key) -> Option<Entry> {
-        self.or_report(self.read(STATE, &keys::state(self.group, key), "entry"))
+        self.or_report(self.read_entry(key))
     }
 
     fn visit_entries(&self, visit: &mut dyn FnMut(Key, Entry)) {
-        self.or_report(self.try_visit_entries(visit));
+        self.snapshot().visit_entries(visit);
     }
 
     fn visit_reserved(&self, from: &Key, visit: &mut dyn FnMut(Key, Entry) -> ControlFlow<()>) {
@@ -101,7 +88,7 @@ impl Store for LedgerStore {
     }
 
     fn block(&self, height: Height) -> Option<Arc<Block>> {
-        self.or_report(self.read_block(height)).map(Arc::new)
+        self.snapshot().block(height)
     }
 
     fn block_header(&self, height: Height) -> Option<Header> {
