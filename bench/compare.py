@@ -35,7 +35,8 @@ def measure(witan: str, node: str, row: str, seconds: int) -> dict[str, float]:
     warm_up = "0s" if row == "disk" else "3s"
     with tempfile.TemporaryDirectory(prefix=".witan-bench-", dir=".") as folder:
         command = [witan, "bench", "--json", "--dir", folder, "--node-binary", node, *flags.split()]
-        ran = subprocess.run([*command, "--warm-up", warm_up, "--for", f"{seconds}s"], capture_output=True, text=True)
+        command += ["--warm-up", warm_up, "--for", f"{seconds}s"]
+        ran = subprocess.run(command, capture_output=True, text=True, check=False)
         if ran.returncode != 0:
             sys.exit(f"{row} on {node}: {ran.stderr}")
         document = json.loads(ran.stdout)
