@@ -24,7 +24,7 @@ pub(super) fn shared_bytes(entry: Option<&Entry>) -> Option<&[u8]> {
     }
 }
 
-/// What the state holds in place of a large entry.
+/// A reference from the state to a large entry among the changes.
 #[derive(BorshSerialize, BorshDeserialize)]
 pub(super) struct EntryReference {
     pub(super) height: Height,
