@@ -143,7 +143,8 @@ bench-etcd: build
 ## The workloads of `witan bench`, in ROUNDS alternating pairs against the released commit, and against etcd if it is installed.
 bench: bench-etcd
 	python3 bench/etcd.py --rounds $(ROUNDS) --clients 1
-	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)") && python3 bench/compare.py "$$old" "$(WITAN)" --rounds $(ROUNDS)
+	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)" --optimized) && \
+		python3 bench/compare.py "$$old" "$(WITAN)" --rounds $(ROUNDS)
 
 ## Restart, snapshot and state sync times with peak memory, for each number of KEYS. Ten million keys need about 15 GB of disk.
 KEYS ?= 1000000 10000000

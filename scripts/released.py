@@ -1,12 +1,13 @@
 #!/usr/bin/env python3
 """Builds the `witan` binary of the released commit, once, and prints its path.
 
-    scripts/released.py target
+    scripts/released.py target [--optimized]
 
 The sources come from the git history. They get their own cargo target directory, because cargo identifies a workspace
 crate by its relative path and would confuse the two checkouts. Only the binary is kept.
 """
 
+import argparse
 import fcntl
 import os
 import shutil
@@ -60,25 +61,28 @@ def config(settings: list[str]) -> list[str]:
     return [f"--config={setting}" for setting in settings]
 
 
-def build(binary: Path) -> None:
+def build(binary: Path, optimized: bool) -> None:
     """Compiles the released binary and moves it into place. An interrupted build resumes in the next run."""
     work = binary.parent / "build"
     export(work / "source")
     print(f"compiling witan of {COMMIT}, which takes minutes, once", file=sys.stderr)
     settings = ["profile.release.opt-level=0", "profile.release.codegen-units=16", "profile.release.strip=true"]
     settings += [f"profile.release.package.{name}.opt-level=2" for name in OPTIMIZED]
-    cargo(["build", "--release", "--locked", "-p", "witan", *config(settings)], work / "source", work / "target")
+    overrides = [] if optimized else config(settings)
+    cargo(["build", "--release", "--locked", "-p", "witan", *overrides], work / "source", work / "target")
     (work / "target" / "release" / "witan").rename(binary)
     shutil.rmtree(work)
 
 
 def main() -> None:
-    if len(sys.argv) != 2:
-        sys.exit("usage: scripts/released.py BUILD_FOLDER")
-    binary = Path(sys.argv[1]).resolve() / f"released-{COMMIT}" / "witan"
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("folder", metavar="BUILD_FOLDER", type=Path)
+    parser.add_argument("--optimized", action="store_true", help="use the commit's own release profile, for benchmarks")
+    args = parser.parse_args()
+    binary = args.folder.resolve() / f"released-{COMMIT}" / ("witan-optimized" if args.optimized else "witan")
     with locked(binary.parent):
         if not binary.exists():
-            build(binary)
+            build(binary, args.optimized)
     print(binary)
 
 
