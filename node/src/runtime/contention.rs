@@ -73,12 +73,14 @@ impl Contention {
         };
         let lifetime = Duration::from_millis(tx.transaction.expires_at_ms.saturating_sub(wall_ms));
         let until = now + longest.min(lifetime.min(deadline.saturating_duration_since(now)) / 2);
-        self.update_silently(|undecided| undecided.expire(now));
         if self.undecided.receiver_count() < MAX_WAITING {
             let mut undecided = self.undecided.subscribe();
             for _ in 0..ROUNDS {
                 let before = undecided.borrow().next_number();
-                drop(timeout_at(until, undecided.wait_for(|it| !it.blocks(&access, before))).await);
+                // Expiry notifies no waiter, so the timer covers it.
+                while let Some(end) = wait_end(&mut undecided, &access, before, until) {
+                    drop(timeout_at(end, undecided.changed()).await);
+                }
             }
         }
         let mut is_counted = false;
@@ -92,6 +94,17 @@ impl Contention {
             false
         });
     }
+}
+
+/// The end of the wait for the transactions numbered below `before`, or `None` if it is over.
+fn wait_end(
+    undecided: &mut watch::Receiver<Undecided>,
+    access: &Access,
+    before: u64,
+    until: Instant,
+) -> Option<Instant> {
+    let end = undecided.borrow_and_update().blocked_until(access, before)?.min(until);
+    (end > Instant::now()).then_some(end)
 }
 
 impl Drop for Turn<'_> {

@@ -33,7 +33,7 @@ fn start(contention: &Contention, tx: &IdentifiedTransaction) {
 }
 
 fn blocks(contention: &Contention, tx: &IdentifiedTransaction) -> bool {
-    contention.undecided.borrow().blocks(&Access::of(&tx.transaction), u64::MAX)
+    contention.undecided.borrow().blocked_until(&Access::of(&tx.transaction), u64::MAX).is_some()
 }
 
 #[tokio::test]
@@ -69,6 +69,15 @@ async fn a_stuck_transaction_delays_others_for_a_bounded_time() {
     assert!(began.elapsed() >= Duration::from_millis(20));
     contention.update_silently(|undecided| undecided.expire(began + MAX_AGE));
     assert!(!blocks(&contention, &read));
+}
+
+#[tokio::test]
+async fn a_wait_ends_when_the_transaction_that_blocks_it_expires() {
+    let (contention, read, writer) = (Contention::default(), reader("a"), transaction(vec![add("a")]));
+    let (left, access) = (MAX_WRITE_WAIT / 10, Access::of(&read.transaction));
+    contention.update_silently(|it| assert!(it.insert(Instant::now() + left - MAX_AGE, read.id(), access)));
+    // Timers fire in the order of their deadlines, however slow the machine is.
+    tokio::time::timeout(2 * left, contention.wait_turn(&writer, 0, far())).await.unwrap();
 }
 
 #[test]

@@ -49,13 +49,12 @@ impl Undecided {
         self.next_number
     }
 
-    /// Whether a transaction of the other kind, numbered below `before`, uses one of the keys.
-    pub(super) fn blocks(&self, access: &Access, before: u64) -> bool {
+    /// The expiry of the newest transaction of the other kind that is numbered below `before` and uses one of the keys.
+    pub(super) fn blocked_until(&self, access: &Access, before: u64) -> Option<Instant> {
         let other = !access.is_read_only;
-        access
-            .keys
-            .iter()
-            .any(|key| self.by_key.range((*key, other, 0)..(*key, other, before)).next().is_some())
+        let newest = |key: &u64| self.by_key.range((*key, other, 0)..(*key, other, before)).next_back();
+        let number = access.keys.iter().filter_map(newest).map(|(_, _, number)| number).max()?;
+        self.transactions.get(number).map(|(since, _, _)| *since + MAX_AGE)
     }
 
     /// Returns whether the transaction was added.
