@@ -6,7 +6,7 @@ mod sizes;
 #[cfg(test)]
 mod tests;
 
-pub use budget::{Budget, Fit};
+pub use budget::{Budget, Fit, batch_capacity};
 pub use sizes::EntrySizes;
 
 use crate::execute::{MAX_LOADED_BYTES, MAX_READ_BYTES, MAX_RECEIPT_BYTES, RECEIPT_BYTES};

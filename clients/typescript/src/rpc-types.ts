@@ -1249,7 +1249,7 @@ export type Parameters = {
    * The interval at which an idle group produces an empty block, in milliseconds, aligned to multiples of this value.
    */
   idleIntervalMs: number;
-  /** The maximum total size of a block's transactions, in bytes. */
+  /** The maximum total size of a block's transactions, in bytes. Those in named batches count half. */
   maxBlockBytes: number;
   /** The maximum lead of a block's time over a voter's clock, in milliseconds. */
   maxDriftMs: number;

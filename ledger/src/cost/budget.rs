@@ -8,12 +8,25 @@ use crate::ledger::Ledger;
 use crate::store::Store;
 use crate::two_phase::{PREPARE_BYTES, Place};
 use std::collections::BTreeMap;
-use witan_types::{BatchName, GroupId, IdentifiedTransaction, Key, Op};
+use witan_types::block::MAX_PAYLOAD_BYTES;
+use witan_types::codec::encoded_length;
+use witan_types::genesis::Parameters;
+use witan_types::{BatchName, Envelope, GroupId, IdentifiedTransaction, Key, Op};
 
 /// A transaction that loads more than this goes last in its block. Execution lets the last one exceed the budget by any amount.
 const LAST_LOAD: usize = LOAD_BUDGET / 4;
 /// The most keys that are looked up for transactions which then do not fit. Beyond that, only those that load nothing are tried.
 const MAX_WASTED_LOOKUPS: usize = 32_768;
+
+/// Divisor of a batch's charge against `maxBlockBytes`. A proposal carries only the batch's name (decision 66).
+const BATCH_DISCOUNT: usize = 2;
+/// The maximum size of a block's transactions and envelopes, with a margin for the lengths and tags of their encoding.
+const MAX_CONTENT_BYTES: usize = MAX_PAYLOAD_BYTES - 4 * 1024;
+
+/// The bytes of named batches that fill a block.
+pub fn batch_capacity(parameters: &Parameters) -> u64 {
+    parameters.max_block_bytes.saturating_mul(BATCH_DISCOUNT as u64).min(MAX_CONTENT_BYTES as u64)
+}
 
 /// Whether a transaction or batch goes into the block.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -31,7 +44,10 @@ pub enum Fit {
 /// Use of the budgets.
 #[derive(Clone, Debug, Default)]
 struct Usage {
+    /// Charged against `maxBlockBytes`.
     bytes: usize,
+    /// The size of the block with its batches inlined.
+    payload: usize,
     receipts: usize,
     loaded: usize,
     /// The count and the bytes of prepares, by destination.
@@ -41,6 +57,7 @@ struct Usage {
 impl Usage {
     fn add(&mut self, cost: Cost) {
         self.bytes += cost.bytes;
+        self.payload += cost.bytes;
         self.receipts += cost.receipt;
         self.loaded += cost.loaded;
     }
@@ -57,6 +74,7 @@ impl Usage {
         let has_room =
             |(count, bytes): &(usize, usize)| *count <= MAX_PREPARES / parts && *bytes <= BULK_BYTES / parts;
         self.bytes <= max_bytes / parts
+            && self.payload <= MAX_CONTENT_BYTES / parts
             && self.receipts <= MAX_RECEIPT_BYTES / parts
             && self.loaded <= LOAD_BUDGET / parts
             && self.prepares.values().all(has_room)
@@ -81,6 +99,11 @@ impl<'a, S: Store> Budget<'a, S> {
         let max_bytes = usize::try_from(ledger.parameters().max_block_bytes).unwrap_or(usize::MAX);
         let (used, earlier) = (Usage::default(), Earlier::default());
         Budget { ledger, sizes, max_bytes, used, earlier, has_last: false, wasted_lookups: 0 }
+    }
+
+    /// Charges the block's envelopes, which share its maximum size with the transactions.
+    pub fn charge_envelopes(&mut self, envelopes: &[Envelope]) {
+        self.used.payload += envelopes.iter().map(encoded_length).sum::<usize>();
     }
 
     /// Notes the writes of a transaction that executes earlier, such as one in an ancestor that is not executed yet.
@@ -150,8 +173,9 @@ impl<'a, S: Store> Budget<'a, S> {
         parts: usize,
     ) -> Fit {
         let (mut used, mut loaded) = (self.used.clone(), Vec::new());
-        used.bytes += name.bytes as usize;
-        let is_first = self.used.bytes == 0 && used.bytes <= self.max_bytes;
+        used.bytes += (name.bytes as usize).div_ceil(BATCH_DISCOUNT);
+        used.payload += name.bytes as usize;
+        let is_first = self.used.bytes == 0 && name.bytes as usize <= self.max_bytes;
         if !is_first && !used.is_within(self.max_bytes, parts) {
             return Fit::No;
         }

@@ -8,6 +8,7 @@ use super::BatchStore;
 use crate::context::Context;
 use crate::membership::Membership;
 use std::collections::BTreeSet;
+use witan_ledger::cost::batch_capacity;
 use witan_ledger::{Mempool, Store};
 use witan_types::{Account, IdentifiedTransaction, Lookup};
 
@@ -36,7 +37,7 @@ impl Bypass {
     ) -> Vec<IdentifiedTransaction> {
         let pending = cx.members.own_index().into_iter().flat_map(|me| store.pending_of(me));
         let backlog: u64 = pending.map(|entry| u64::from(entry.name.bytes)).sum();
-        let has_backlog = backlog > BACKLOG_BLOCKS * cx.ledger.parameters().max_block_bytes;
+        let has_backlog = backlog > BACKLOG_BLOCKS * batch_capacity(cx.ledger.parameters());
         let mut signers = if has_backlog { overtaking_signers(mempool, &list) } else { BTreeSet::new() };
         // Further batches from such a signer would overtake its held transactions and keep them held.
         signers.extend(self.held.iter().map(|tx| tx.transaction.signer));

@@ -8,6 +8,7 @@ use crate::relay::Inbox;
 use crate::stretch;
 use std::time::Duration;
 use witan_consensus::engine::Turn;
+use witan_ledger::cost::batch_capacity;
 use witan_ledger::{Ledger, MAX_NAMED_BATCHES, Mempool, Store};
 use witan_types::{BatchName, Hash};
 
@@ -155,7 +156,7 @@ impl<S: Store> Pacing<'_, S> {
     fn is_block_full(&self) -> bool {
         let included = self.undecided.batches();
         let bytes = self.ready_batches(&included).take(MAX_NAMED_BATCHES).map(|name| u64::from(name.bytes));
-        bytes.sum::<u64>() >= self.cx.ledger.parameters().max_block_bytes
+        bytes.sum::<u64>() >= batch_capacity(self.cx.ledger.parameters())
     }
 
     /// The batches outside `included` that a block proposed now could reference, oldest first.

@@ -76,9 +76,15 @@ fn a_batch_is_sent_once_and_blocks_reference_it_by_name() {
 
 #[test]
 fn a_full_block_is_proposed_without_delay() {
-    let mut cluster = Cluster::running(4, 0);
+    // Several blocks of the default size would exceed the mempool's limits.
+    let mut genesis = crate::cluster::genesis(4);
+    genesis.parameters.max_block_bytes = 256 * 1024;
+    let mut cluster = Cluster::of_genesis(genesis, 0);
+    cluster.connect_all();
+    cluster.run(Duration::from_millis(200));
     (0..4).for_each(|place| cluster.step(place, Event::Stretch(8)));
-    let in_a_block = cluster.genesis.parameters.max_block_bytes / cluster.put(0).size() as u64;
+    let in_a_block =
+        witan_ledger::cost::batch_capacity(&cluster.genesis.parameters) / cluster.put(0).size() as u64;
     let list: Vec<SignedTransaction> = (0..in_a_block * 7 / 2).map(|salt| cluster.put(salt)).collect();
     let before = cluster.height(0);
     submit_all(&mut cluster, 1, &list);

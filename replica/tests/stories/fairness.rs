@@ -23,6 +23,8 @@ const BLOCK_MS: u64 = 50;
 fn running(validators: usize, shards: u32) -> Cluster {
     let mut genesis = genesis(validators);
     genesis.parameters.block_time_ms = BLOCK_MS;
+    // The floods below are sized to overrun blocks with 512 KiB of batches.
+    genesis.parameters.max_block_bytes = 256 * 1024;
     genesis.groups.extend((2..=shards).map(|id| GenesisGroup::of_all(GroupId(id), EngineKind::HotStuff)));
     let mut cluster = Cluster::of_genesis(genesis, 0);
     cluster.connect_all();

@@ -22,7 +22,7 @@ pub struct Parameters {
     pub max_tx_lifetime_ms: u64,
     /// The maximum lead of a block's time over a voter's clock, in milliseconds.
     pub max_drift_ms: u64,
-    /// The maximum total size of a block's transactions, in bytes.
+    /// The maximum total size of a block's transactions, in bytes. Those in named batches count half.
     pub max_block_bytes: u64,
     /// The time after which a cross-shard transaction is aborted if a participant has not voted, in milliseconds of the
     /// coordinator's block time.

@@ -39,7 +39,7 @@ pub struct Flood {
 pub enum FloodCost {
     /// A small transaction that reads four values of 63 KiB; a block executes four such transactions.
     LargeReads,
-    /// A transaction that writes a value of 63 KiB; four of them fill a block.
+    /// A transaction that writes a value of 63 KiB; eight of them, in batches, fill a block.
     LargeWrites,
 }
 
