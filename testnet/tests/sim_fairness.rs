@@ -14,7 +14,7 @@ fn is_fair_under(cost: FloodCost, fills_mempool: bool) {
     let settings = EngineKind::ALL.into_iter().flat_map(|engine| floods.map(|flood| (engine, flood)));
     let runs = settings.zip(1..).map(|((engine, flood), seed)| flooded(seed, engine, flood));
     for report in hold_every_promise(runs.collect()) {
-        // Each run has 17 transactions outside the flood, and a block executes four flood transactions.
+        // Each run has 17 transactions outside the flood, and a block executes at least four flood transactions.
         assert!(report.transactions >= 17 + 3 * 4, "the flood makes progress too: {report}");
     }
 }

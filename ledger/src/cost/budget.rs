@@ -9,9 +9,8 @@ use crate::store::Store;
 use crate::two_phase::{PREPARE_BYTES, Place};
 use std::collections::BTreeMap;
 use witan_types::block::MAX_PAYLOAD_BYTES;
-use witan_types::codec::encoded_length;
 use witan_types::genesis::Parameters;
-use witan_types::{BatchName, Envelope, GroupId, IdentifiedTransaction, Key, Op};
+use witan_types::{BatchName, GroupId, IdentifiedTransaction, Key, Op};
 
 /// A transaction that loads more than this goes last in its block. Execution lets the last one exceed the budget by any amount.
 const LAST_LOAD: usize = LOAD_BUDGET / 4;
@@ -20,8 +19,9 @@ const MAX_WASTED_LOOKUPS: usize = 32_768;
 
 /// Divisor of a batch's charge against `maxBlockBytes`. A proposal carries only the batch's name (decision 66).
 const BATCH_DISCOUNT: usize = 2;
-/// The maximum size of a block's transactions and envelopes, with a margin for the lengths and tags of their encoding.
-const MAX_CONTENT_BYTES: usize = MAX_PAYLOAD_BYTES - 4 * 1024;
+/// The maximum size of a block's transactions, equal to the largest `maxBlockBytes`. It leaves room for envelopes, and RPC
+/// response limits depend on it.
+const MAX_CONTENT_BYTES: usize = MAX_PAYLOAD_BYTES / 2;
 
 /// The bytes of named batches that fill a block.
 pub fn batch_capacity(parameters: &Parameters) -> u64 {
@@ -46,7 +46,7 @@ pub enum Fit {
 struct Usage {
     /// Charged against `maxBlockBytes`.
     bytes: usize,
-    /// The size of the block with its batches inlined.
+    /// The size of the transactions, with batches counted in full.
     payload: usize,
     receipts: usize,
     loaded: usize,
@@ -99,11 +99,6 @@ impl<'a, S: Store> Budget<'a, S> {
         let max_bytes = usize::try_from(ledger.parameters().max_block_bytes).unwrap_or(usize::MAX);
         let (used, earlier) = (Usage::default(), Earlier::default());
         Budget { ledger, sizes, max_bytes, used, earlier, has_last: false, wasted_lookups: 0 }
-    }
-
-    /// Charges the block's envelopes, which share its maximum size with the transactions.
-    pub fn charge_envelopes(&mut self, envelopes: &[Envelope]) {
-        self.used.payload += envelopes.iter().map(encoded_length).sum::<usize>();
     }
 
     /// Notes the writes of a transaction that executes earlier, such as one in an ancestor that is not executed yet.

@@ -7,9 +7,7 @@ use crate::slots::SlotMap;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use witan_types::genesis::GenesisGroup;
-use witan_types::{
-    BatchName, Check, Contents, EngineKind, Envelope, GroupId, Key, Op, Seal, Transaction, merkle_list,
-};
+use witan_types::{BatchName, Check, EngineKind, GroupId, Key, Op, Transaction};
 
 const LARGE: usize = 63 * 1024;
 
@@ -120,24 +118,17 @@ fn writes_of_ancestors_that_are_not_executed_count() {
 }
 
 #[test]
-fn named_batches_exceed_max_block_bytes_but_not_what_voters_accept() {
+fn named_batches_count_half_up_to_one_mebibyte() {
     let batch: Vec<_> = vec![known(0, vec![], vec![put("key", &"v".repeat(LARGE))])];
     let name = BatchName::of(&batch);
-    let filled = |max_block_bytes: u64, envelopes: &[Envelope]| {
+    let filled = |kib: u64| {
         let mut genesis = genesis();
-        genesis.parameters.max_block_bytes = max_block_bytes;
+        genesis.parameters.max_block_bytes = kib * 1024;
         let (ledger, mut sizes) = (ledger_holding(&genesis, &[]), EntrySizes::default());
         let mut budget = Budget::new(&ledger, &mut sizes);
-        budget.charge_envelopes(envelopes);
         (0..100).take_while(|_| budget.charge_batch(&name, &batch, 1) == Fit::Yes).count()
     };
-    assert_eq!([256, 512, 1024].map(|kib| filled(kib * 1024, &[])), [8, 16, 32]);
-    let outcome = ledger_holding(&genesis(), &[]).tip_outcome().clone();
-    let contents =
-        Contents { destination: GroupId(1), first: 0, consumed: 0, messages: vec![vec![0; 8 * LARGE]] };
-    let proof = merkle_list::prove(&[contents.leaf()], 0).unwrap();
-    let envelope = Envelope { seal: Seal { outcome, signatures: Default::default() }, contents, proof };
-    assert_eq!(filled(1024 * 1024, &[envelope]), 24);
+    assert_eq!([256, 512, 1024].map(filled), [8, 16, 16]);
 }
 
 fn ops() -> impl Strategy<Value = Vec<Op>> {

@@ -19,7 +19,7 @@ use witan_types::{
 
 /// Per-author quota for stored batches that are not yet in an executed block, in bytes.
 pub(crate) const MAX_AUTHOR_BYTES: usize = 16 * 1024 * 1024;
-/// Maximum batch size in bytes. The smallest allowed block fits two such batches.
+/// Maximum batch size in bytes. The smallest allowed block fits four such batches.
 const MAX_BATCH_BYTES: usize = 128 * 1024;
 /// Shared quota for spent and dissolved batches, in bytes. Batches within it do not count against their
 /// author.

@@ -52,8 +52,6 @@ pub(super) fn draft<S: Store>(
     let ready = store.ready_round_robin(MAX_NAMED_BATCHES, fits).into();
     let mut selection = Selection { ready, selected: Vec::new(), oversized: Vec::new() };
     let mut budget = Budget::new(&cx.ledger, sizes);
-    let envelopes = inbox.envelopes(&cx.ledger, undecided.envelopes());
-    budget.charge_envelopes(&envelopes);
     for block in turn.ancestors.iter().chain(batches.decided()) {
         let batched = block.payload.named().filter_map(|held| store.transactions(&held.name.digest));
         batched.flatten().chain(block.payload.transactions()).for_each(|tx| budget.note_writes(tx));
@@ -68,7 +66,7 @@ pub(super) fn draft<S: Store>(
     selection.fill(&mut budget, 1);
     let inline = (!inline.is_empty()).then_some(Batch::Inline(inline));
     let batches = selection.selected.into_iter().map(Batch::Named).chain(inline).collect();
-    let payload = Payload { batches, envelopes };
+    let payload = Payload { batches, envelopes: inbox.envelopes(&cx.ledger, undecided.envelopes()) };
     let oversized =
         selection.oversized.iter().map(|entry| (entry.name.digest, cx.members.origin(entry.author())));
     (Draft { time_ms, payload }, oversized.collect())

@@ -155,8 +155,10 @@ impl<S: Store> Pacing<'_, S> {
     /// Whether the ready batches outside the turn's ancestors already fill a block.
     fn is_block_full(&self) -> bool {
         let included = self.undecided.batches();
-        let bytes = self.ready_batches(&included).take(MAX_NAMED_BATCHES).map(|name| u64::from(name.bytes));
-        bytes.sum::<u64>() >= batch_capacity(self.cx.ledger.parameters())
+        let names = self.ready_batches(&included).take(MAX_NAMED_BATCHES);
+        let (count, bytes) =
+            names.fold((0, 0), |(count, bytes), name| (count + 1, bytes + u64::from(name.bytes)));
+        count == MAX_NAMED_BATCHES || bytes >= batch_capacity(self.cx.ledger.parameters())
     }
 
     /// The batches outside `included` that a block proposed now could reference, oldest first.

@@ -2,12 +2,12 @@
 
 use crate::cluster::{Cluster, client, node};
 use std::time::Duration;
-use witan_ledger::Store as _;
+use witan_ledger::{MAX_NAMED_BATCHES, Store as _};
 use witan_replica::message::BatchContents;
 use witan_replica::{Admission, Event, Message, NoCache, Rejection, Ticket};
 use witan_types::batch::MAX_BATCH_TRANSACTIONS;
 use witan_types::{
-    BatchName, HeldBatch, IdentifiedTransaction, Op, QuorumSignatures, Signature, SignedTransaction,
+    BatchName, HeldBatch, Holders, IdentifiedTransaction, Op, QuorumSignatures, Signature, SignedTransaction,
     ValidatorIndex, Wire as _,
 };
 
@@ -94,6 +94,27 @@ fn a_full_block_is_proposed_without_delay() {
     assert!(cluster.status(0).mempool_count > 0, "what fills no block waits for more");
     cluster.run(Duration::from_secs(1));
     all_have(&cluster, &list);
+}
+
+#[test]
+fn a_block_with_the_maximum_number_of_batches_is_proposed_without_delay() {
+    let mut cluster = Cluster::running(4, 0);
+    (0..4).for_each(|place| cluster.step(place, Event::Stretch(8)));
+    let tip = cluster.status(0).tip;
+    let holders = Holders { chain: tip.chain, group: tip.group, epoch: tip.epoch };
+    for salt in 0..MAX_NAMED_BATCHES as u64 * 7 / 2 {
+        let batch = vec![IdentifiedTransaction::from(cluster.put(salt))];
+        let name = BatchName::of(&batch);
+        let sign = |at| (ValidatorIndex(at as u16), name.sign(&holders, &crate::cluster::key(at)));
+        let held = HeldBatch { name, held_by: QuorumSignatures::collect((0..3).map(sign)) };
+        for message in [Message::Batch(batch), Message::BatchReady(held)] {
+            (0..4).for_each(|to| cluster.tell((to + 1) % 4, to, &message));
+        }
+    }
+    // A quarter of the minimum block interval.
+    cluster.run(Duration::from_millis(50));
+    let proposals = proposed(&cluster);
+    assert_eq!(proposals.iter().filter(|(named, _)| *named == MAX_NAMED_BATCHES).count(), 3, "{proposals:?}");
 }
 
 #[test]

@@ -79,8 +79,8 @@ fn an_updated_idle_interval_applies_and_survives_a_restart() {
 
 #[test]
 fn a_leader_fills_blocks_to_the_updated_limit_and_peers_accept_them() {
-    // A batch holds two transactions, and a block includes only whole batches, each charged half its size.
-    for (max_block_bytes, expected) in [(256 * 1024, 8), (1024 * 1024, 34)] {
+    // A batch holds two transactions, and a block includes only whole batches. They count half, up to 1 MiB in all.
+    for (max_block_bytes, expected) in [(256 * 1024, 8), (384 * 1024, 12), (1024 * 1024, 16)] {
         let mut cluster = that_heard(|it| it.max_block_bytes = max_block_bytes);
         let (chain, expires_at_ms) = (cluster.genesis.chain(), cluster.now().wall_ms + 60_000);
         let before = cluster.height(0);

@@ -47,7 +47,7 @@ impl Flood {
     fn transactions(self) -> usize {
         match self.cost {
             FloodCost::LargeReads => 3_000,
-            FloodCost::LargeWrites => 300,
+            FloodCost::LargeWrites => 600,
         }
     }
 
