@@ -12,6 +12,8 @@ if ! cat "$pins" "$package/pyproject.toml" | cmp -s - "$venv/installed"; then
     "$venv/bin/pip" install --constraint "$pins" hatchling "$package" >&2
     cat "$pins" "$package/pyproject.toml" >"$venv/installed"
 fi
+# It may hold the wheel of another version.
+rm -rf "$venv/wheel"
 "$venv/bin/pip" wheel --no-deps --no-build-isolation --wheel-dir "$venv/wheel" "$package" >&2
 "$venv/bin/pip" install --no-deps --force-reinstall "$venv"/wheel/*.whl >&2
 echo "$venv"

@@ -17,8 +17,11 @@ place=$(mktemp -d)
 finish() {
     status=$?
     trap - EXIT
-    "$witan" testnet down --dir "$place/.witan" >"$place/down.log" 2>&1 || true
-    [ $status = 0 ] || echo "the clients' tests failed with status $status" >&2
+    # A test file that is killed at its deadline leaves its networks running.
+    for networks in "$place/.witan" "$place"/*/.witan; do
+        "$witan" testnet down --dir "$networks" >"$place/down.log" 2>&1 || true
+    done
+    [ $status = 0 ] || echo "the clients' tests failed with status $status (WITAN_TEST_SEED=${WITAN_TEST_SEED:-0})" >&2
     rm -rf "$place"
     exit $status
 }
@@ -44,9 +47,18 @@ requirements=$root/clients/python/requirements.txt
     fi
 ) 9>"$clients_cache/lock"
 
-"$witan" testnet up -n 4 -s 2 --permissioned --group-engines 2=raft -d --port-base 0 --dir "$place/.witan" >"$place/up.log" 2>&1 || { cat "$place/up.log" >&2; exit 1; }
+(cd "$package" && npm run --silent pretest)
 
-(cd "$package" && WITAN_TESTNET=$place/.witan/local/testnet.json npm test --silent)
+"$witan" testnet up --seed "${WITAN_TEST_SEED:-0}" -n 4 -s 2 --permissioned --group-engines 2=raft -d --port-base 0 --dir "$place/.witan" >"$place/up.log" 2>&1 || { cat "$place/up.log" >&2; exit 1; }
+
+# A busy machine must not abort cross-shard transactions.
+for operator in 0 1; do
+    "$witan" tx approve --set prepareTimeoutMs=60000 --from $operator --dir "$place/.witan" >>"$place/up.log"
+done
+
+# Two files at a time, because those with a network of their own mostly wait.
+TMPDIR=$place WITAN_TESTNET=$place/.witan/local/testnet.json \
+    sh "$root/scripts/node-test.sh" "$package" --test-concurrency=2 "$package"/build/*.test.js
 
 # The examples, as somebody would follow docs/clients.md: the package that npm packs, in a folder beside the network's.
 python3 - "$root/docs/clients.md" "$place" <<'EOF'

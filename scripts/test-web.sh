@@ -17,8 +17,11 @@ place=$(mktemp -d)
 finish() {
     status=$?
     trap - EXIT
-    "$witan" testnet down --dir "$place/net" --name web >"$place/down.log" 2>&1 || true
-    [ $status = 0 ] || echo "the explorer's test failed with status $status" >&2
+    # A test file that is killed at its deadline leaves its networks running.
+    for network in "$place"/net/*/; do
+        "$witan" testnet down --dir "$place/net" --name "$(basename "$network")" >"$place/down.log" 2>&1 || true
+    done
+    [ $status = 0 ] || echo "the explorer's test failed with status $status (WITAN_TEST_SEED=${WITAN_TEST_SEED:-0})" >&2
     rm -rf "$place"
     exit $status
 }
@@ -36,16 +39,16 @@ done
 (cd "$client" && npm run --silent build)
 (cd "$web" && npm run --silent check)
 
-"$witan" testnet up -n 4 -s 2 --port-base 0 --detach --dir "$place/net" --name web >"$place/up.log" 2>&1 || { cat "$place/up.log" >&2; exit 1; }
+"$witan" testnet up --seed "${WITAN_TEST_SEED:-0}" -n 4 -s 2 --port-base 0 --detach --dir "$place/net" --name web >"$place/up.log" 2>&1 || { cat "$place/up.log" >&2; exit 1; }
 # Two operators agree that groups without work make a block each second, so that verdicts need not wait for long.
+# The long prepare timeout keeps a busy machine from aborting cross-shard transactions.
 for operator in 0 1; do
-    "$witan" tx approve --set idleIntervalMs=1000 --from $operator --dir "$place/net" --name web >>"$place/up.log"
+    "$witan" tx approve --set idleIntervalMs=1000 prepareTimeoutMs=60000 --from $operator --dir "$place/net" --name web >>"$place/up.log"
 done
 
 export WITAN_TESTNET="$place/net/web/testnet.json" WITAN_PICTURES="$place/pictures"
 if [ $# = 3 ]; then
     node "$web/soak.mjs" "$3"
 else
-    cd "$web"
-    node --test --test-timeout=450000 --test-reporter=spec --test-concurrency=1 explorer.test.mjs proxy.test.mjs
+    sh "$root/scripts/node-test.sh" "$web" --test-concurrency=1 explorer.test.mjs proxy.test.mjs
 fi

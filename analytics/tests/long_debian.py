@@ -6,11 +6,10 @@ import re
 import signal
 import subprocess
 import sys
-import time
 from collections import Counter, defaultdict
 from pathlib import Path
 
-from support import BIN, DEADLINE_S, ENVIRONMENT, REPOSITORY, WithNetwork
+from support import BIN, DEADLINE_S, ENVIRONMENT, REPOSITORY, WithNetwork, until
 
 MAX_VALUE_BYTES = 65_536
 
@@ -42,13 +41,6 @@ combine = wordcount.combine
 """
 
 
-def until(condition):
-    deadline = time.monotonic() + DEADLINE_S
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
-
-
 class Debian(WithNetwork):
     @classmethod
     def setUpClass(cls):
@@ -61,13 +53,12 @@ class Debian(WithNetwork):
         too_large = [key for key, value in cls.values.items() if len(value.encode()) > MAX_VALUE_BYTES]
         assert cls.witan("import", "packages.jsonl", code=int(bool(too_large)))["rejected"] == len(too_large)
         cls.values = {key: value for key, value in cls.values.items() if key not in too_large}
-        cls.witan("export", "--out", "ledger")
+        cls.export()
         cls.words = {key: re.findall(r"\w+", value.lower()) for key, value in cls.values.items()}
         cls.counts = sorted(Counter(word for words in cls.words.values() for word in words).items())
 
     def start(self, *words):
-        quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
-        process = self.enterContext(subprocess.Popen(words, cwd=self.folder, env=ENVIRONMENT, **quiet))
+        process = self.enterContext(subprocess.Popen(words, cwd=self.folder, env=ENVIRONMENT))
         self.addCleanup(process.kill)
         return process
 
@@ -85,15 +76,17 @@ class Debian(WithNetwork):
 
         file, local = self.folder / "scheduler.json", ["--host", "127.0.0.1", "--dashboard-address", "127.0.0.1:0"]
         self.start(BIN / "dask", "scheduler", *local, "--port", "0", "--no-dashboard", "--scheduler-file", file)
-        until(lambda: file.exists() and file.read_text().endswith("}"))
-        address = json.loads(file.read_text())["address"]
+        text = until(
+            "the scheduler starts", lambda: file.read_text() if file.exists() else "", lambda it: it[-1:] == "}"
+        )
+        address = json.loads(text)["address"]
         options = [*local, "--no-nanny", "--no-dashboard", "--nthreads", "1"]
         workers = {it.pid: it for it in (self.start(BIN / "dask", "worker", address, *options) for _ in range(3))}
         (self.folder / "hanging.py").write_text(HANGING_JOB.format(folder=str(self.folder)))
         arguments = ["run", "hanging.py", "ledger", "--scheduler", address, "--out", "cluster.jsonl"]
         job = self.start(BIN / "witan-analytics", *arguments)
         for phase in ("map", "reduce"):
-            until((self.folder / phase).is_symlink)
+            until(f"a worker hangs in {phase}", lambda: os.listdir(self.folder), lambda names, it=phase: it in names)
             self.assertFalse((self.folder / "cluster.jsonl").exists())
             workers.pop(int(os.readlink(self.folder / phase))).send_signal(signal.SIGKILL)
         self.assertEqual(job.wait(DEADLINE_S), 0)

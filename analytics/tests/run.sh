@@ -1,13 +1,18 @@
 #!/bin/sh
-# Builds the wheel, installs it, and tests it with this binary. Further arguments go to unittest.
+# Builds the wheel, installs it, and tests it with this binary. Further arguments go to pytest.
 #
-#   analytics/tests/run.sh target/release/witan                      the short tests
-#   analytics/tests/run.sh target/release/witan --pattern 'long_*'   the others
+#   analytics/tests/run.sh target/release/witan          the short tests
+#   analytics/tests/run.sh target/release/witan --long   the others
 set -eu
 
 WITAN=$(realpath "$1")
 shift
+files='test_*.py'
+if [ "${1:-}" = --long ]; then
+    files='long_*.py'
+    shift
+fi
 tests=$(dirname "$(realpath "$0")")
 venv=$(sh "$tests/../install.sh")
 export WITAN
-exec "$venv/bin/python" -B -m unittest discover --verbose --start-directory "$tests" "$@"
+exec sh "$tests/../../scripts/pytest.sh" "$venv" -o "python_files=$files" "$tests" "$@"

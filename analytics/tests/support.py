@@ -2,12 +2,16 @@
 
 import hashlib
 import json
+import operator
 import os
 import shutil
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
+import urllib.request
+import zlib
 from pathlib import Path
 
 import pyarrow
@@ -17,6 +21,16 @@ BIN = Path(sys.executable).parent
 REPOSITORY = Path(__file__).resolve().parents[2]
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("WITAN_")}
 DEADLINE_S = 300
+SEED = int(os.environ.get("WITAN_TEST_SEED", "0"))
+
+
+def until(what, observe, holds=bool):
+    """Polls `observe` until its result passes `holds`, and returns that result."""
+    deadline = time.monotonic() + DEADLINE_S
+    while not holds(observed := observe()):
+        assert time.monotonic() < deadline, f"timed out: {what}\nlast observation: {observed}\nWITAN_TEST_SEED={SEED}"
+        time.sleep(0.05)
+    return observed
 
 
 class WithNetwork(unittest.TestCase):
@@ -26,7 +40,8 @@ class WithNetwork(unittest.TestCase):
     def setUpClass(cls):
         cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         cls.addClassCleanup(cls.witan, "testnet", "down")
-        cls.network = cls.witan("testnet", "up", "-d", "-n", "1", "--shards", "4", "--port-base", "0")
+        seed = str(zlib.crc32(f"{SEED} {cls.__name__}".encode()))
+        cls.network = cls.witan("testnet", "up", "-d", "-n", "1", "--shards", "4", "--port-base", "0", "--seed", seed)
 
     @classmethod
     def command(cls, *words, code=0, **options):
@@ -46,6 +61,24 @@ class WithNetwork(unittest.TestCase):
     @classmethod
     def witan(cls, *words, **options):
         return json.loads(cls.command(os.environ["WITAN"], "--json", *words, **options).stdout)
+
+    @classmethod
+    def heights(cls, field):
+        body = json.dumps({"jsonrpc": "2.0", "id": 1, "method": "node_status"}).encode()
+        request = urllib.request.Request(cls.network["nodes"][0]["rpc"], body, {"content-type": "application/json"})
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=DEADLINE_S) as response:
+            return [group[field] for group in json.load(response)["result"]["groups"]]
+
+    @classmethod
+    def export(cls, *flags):
+        """Exports to `ledger` once all blocks so far are sealed, because an export omits the others."""
+        heights = cls.heights("height")
+        until(
+            f"the heights {heights} are sealed",
+            lambda: cls.heights("sealedHeight"),
+            lambda sealed: all(map(operator.ge, sealed, heights)),
+        )
+        return cls.witan("export", "--out", "ledger", *flags)
 
     @classmethod
     def analytics(cls, *words, **options):

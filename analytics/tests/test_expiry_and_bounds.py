@@ -17,7 +17,7 @@ class ExpiryAndBounds(WithNetwork):
             ("add {t}stock 1 --check {t}stock=atLeast:3 --check {t}stock=atMost:2", 1),
         ]:
             self.witan("tx", *line.split(), "--wait", "sealed", code=code)
-        self.witan("export", "--out", "ledger", "--blocks", "..")
+        self.export("--blocks", "..")
 
         state, transactions = (parquet.read_table(self.folder / "ledger" / name) for name in ("state", "transactions"))
         self.assertCountEqual(

@@ -29,9 +29,11 @@ class Ledger(WithNetwork):
         for item in ITEMS:
             cls.witan("tx", "append", "--hex", f"0x{b'list'.hex()}", f"0x{item.hex()}")
         for number, account in enumerate(cls.network["accounts"]):
-            cls.witan("tx", "transfer", "--to", account["address"], "--amount", str(number + 1), "--wait", "sealed")
-        cls.witan("tx", "transfer", "--to", account["address"], "--amount", str(2**128 - 1), "--wait", "sealed", code=1)
-        cls.manifest = cls.witan("export", "--out", "ledger", "--blocks", "..")
+            cls.witan("tx", "transfer", "--to", account["address"], "--amount", str(number + 1), "--wait", "applied")
+        cls.witan(
+            "tx", "transfer", "--to", account["address"], "--amount", str(2**128 - 1), "--wait", "applied", code=1
+        )
+        cls.manifest = cls.export("--blocks", "..")
 
     def refusal(self, export):
         return self.witan("verify", export, code=1)["error"]

@@ -16,8 +16,8 @@ from support import DEADLINE, DEPLOY, ENVIRONMENT, run, until
 FOLDER = Path(sys.argv[1])
 PACKAGE = FOLDER / "package"
 GUIDE = (DEPLOY.parent / "docs/deploying.md").read_text()
-# The part before this heading builds and installs the binary.
-STEPS = GUIDE[GUIDE.index("## Create the keys") :]
+# The rest of the page builds and installs the binary, or needs a container runtime.
+STEPS = GUIDE[GUIDE.index("## Create the keys") : GUIDE.index("## Containers")]
 BLOCKS = dict(re.findall(r"```sh\n# On [a-z ]+: ([A-Za-z ]+)\n(.*?)```", GUIDE, re.DOTALL))
 ADDRESSES = {name: f"192.0.2.{10 + index}" for index, name in enumerate(["v0", "v1", "v2", "v3", "admin", "moved"])}
 UNIT = (PACKAGE / "usr/lib/systemd/system/witan.service").read_text()
@@ -70,6 +70,10 @@ class Host:
             self.node = subprocess.Popen([*self.enter, "sh", "-c", command], env=environment)
             assert {manager.recv(100).strip() for _ in range(2)} == {b"READY=1", b"WATCHDOG=1"}
 
+    def known_addresses(self):
+        book = self.home / "data/addresses"
+        return book.read_text().split() if book.exists() else []
+
     def kill(self):
         self.node.kill()
         self.node.wait()
@@ -101,9 +105,8 @@ def main():
         host.start()
     exports = "".join(line + "\n" for line in BLOCKS["use the network"].splitlines() if line.startswith("export"))
     for host in validators:
-        book = host.home / "data/addresses"
-        until("all addresses are known", lambda book=book: book.exists() and len(book.read_text().split()) == 4)
-    until("v1 has three peers", lambda: "peers: 3" in admin.shell(exports + "witan status"))
+        until("all addresses are known", host.known_addresses, lambda addresses: len(addresses) == 4)
+    until("v1 has three peers", lambda: admin.shell(exports + "witan status"), lambda status: "peers: 3" in status)
     assert "hello" in admin.follow("use the network")
     plain = admin.shell(exports + "witan status --rpc http://v1.example:27001 || echo refused")
     assert plain.endswith("refused\n"), plain
@@ -119,7 +122,8 @@ def main():
     validators[0].start()
     until(
         "the seed reaches v3",
-        lambda: ADDRESSES["moved"] in admin.shell(exports + "witan peers --rpc https://v0.example:27001"),
+        lambda: admin.shell(exports + "witan peers --rpc https://v0.example:27001"),
+        lambda peers: ADDRESSES["moved"] in peers,
     )
     assert followed == BLOCKS.keys() and len(BLOCKS) == STEPS.count("```sh")
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Tests the packages, the deployment guide and the monitoring files with this binary. Further arguments go to unittest.
+# Tests the packages, the deployment guide and the monitoring files with this binary. Further arguments go to pytest.
 #
 #   deploy/tests/run.sh target/release/witan -k alert
 set -eu
@@ -27,11 +27,12 @@ if ! command -v promtool >/dev/null; then
     mkdir -p "$tools"
     (cd "$tools" && apt-get download -qq prometheus && dpkg-deb -x prometheus_*.deb . && rm prometheus_*.deb)
 fi
-requirements=$(dirname "$0")/requirements.txt
+tests=$(dirname "$(realpath "$0")")
+requirements=$tests/requirements.txt
 venv=$(dirname "$tools")/deploy-venv
 if ! cmp -s "$requirements" "$venv/installed"; then
     python3 -m venv --clear "$venv"
     "$venv/bin/pip" install --quiet --disable-pip-version-check -r "$requirements"
     cp "$requirements" "$venv/installed"
 fi
-exec "$venv/bin/python" -B -m unittest discover --verbose --start-directory "$(dirname "$0")" "$@"
+exec sh "$tests/../../scripts/pytest.sh" "$venv" "$tests" "$@"

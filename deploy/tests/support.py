@@ -21,10 +21,11 @@ def run(*command, check=True, timeout=DEADLINE, env=None, **options):
     return ended.stdout
 
 
-def until(what, condition):
+def until(what, observe, holds=bool):
+    """Polls `observe` until its result passes `holds`, and returns that result."""
     deadline = time.monotonic() + DEADLINE
-    while not (result := condition()):
+    while not holds(observed := observe()):
         if time.monotonic() > deadline:
-            raise AssertionError(f"timed out: {what}")
+            raise AssertionError(f"timed out: {what}\nlast observation: {observed}")
         time.sleep(0.2)
-    return result
+    return observed

@@ -10,6 +10,7 @@ import time
 import unittest
 import urllib.parse
 import urllib.request
+from functools import partial
 from pathlib import Path
 
 from support import DEADLINE, DEPLOY, WITAN, run, until
@@ -44,11 +45,11 @@ class ScrapedNetworkTest(unittest.TestCase):
         nodes = json.loads((self.folder / ".witan/local/testnet.json").read_text())["nodes"]
         self.targets = [f"127.0.0.1:{node['ports'][2]}" for node in nodes]
         self.urls = [node["rpc"] for node in nodes]
-        self.start_prometheus()
         self.fired = set()
 
-    def start_prometheus(self):
-        rules = re.sub(r"\[\d+m\]", f"[{WINDOW}s]", re.sub(r"for: \w+", "for: 3s", RULES))
+    def start_prometheus(self, pending):
+        """An alert fires once its condition has held for `pending` seconds."""
+        rules = re.sub(r"\[\d+m\]", f"[{WINDOW}s]", re.sub(r"for: \w+", f"for: {pending}s", RULES))
         (self.folder / "alerts.yml").write_text(rules)
         config = {
             "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
@@ -61,13 +62,14 @@ class ScrapedNetworkTest(unittest.TestCase):
         flags = ["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", f"--web.listen-address={self.address}"]
         server = self.enterContext(subprocess.Popen(["prometheus", "--log.level=error", *flags], cwd=self.folder))
         self.addCleanup(server.kill)
-        until("Prometheus has scraped all nodes", lambda: self.is_listening() and len(self.query("witan_ready")) == 4)
+        until("Prometheus is ready", self.readiness, lambda answer: not isinstance(answer, OSError))
+        until("Prometheus has scraped all nodes", lambda: self.query("witan_ready"), lambda series: len(series) == 4)
 
-    def is_listening(self):
+    def readiness(self):
         try:
             return fetch(f"http://{self.address}/-/ready")
-        except OSError:
-            return False
+        except OSError as error:
+            return error
 
     def witan(self, line, env=SMALL_RESERVE, **options):
         return run(WITAN, *line.split(), cwd=self.folder, env=env, **options)
@@ -79,18 +81,27 @@ class ScrapedNetworkTest(unittest.TestCase):
     def write(self):
         self.witan("tx put key value --wait accepted")
 
+    def fail_a_call(self):
+        self.witan("chain block --at 999999", check=False)
+
+    def plotted(self, target):
+        """Returns a dashboard query's series. Its rates need recent traffic."""
+        self.write()
+        self.fail_a_call()
+        return self.query(target["expr"].replace("$instance", ".+").replace("$__rate_interval", "10s"))
+
     def firing(self):
         self.write()
         return {series["metric"]["alertname"] for series in self.query('ALERTS{alertstate="firing"}')}
 
     def expect(self, *names):
         names = {f"Witan{name}" for name in names}
-        until(f"{names} fire", lambda: names <= self.firing())
+        until(f"{names} fire", self.firing, names.issubset)
         self.fired |= names
 
     def heal(self):
         self.witan("testnet fault heal")
-        until("all alerts end", lambda: not self.firing())
+        until("all alerts end", self.firing, lambda names: not names)
 
     def admin(self, node, method):
         body = json.dumps({"jsonrpc": "2.0", "id": 1, "method": method})
@@ -101,22 +112,29 @@ class ScrapedNetworkTest(unittest.TestCase):
             self.assertIn(b'"result"', admin.makefile("rb").read())
 
     def test_a_healthy_network_is_silent_and_fills_the_dashboard(self):
+        # Longer than the window, as in the real rule, so that one missed vote on a busy machine raises no alert.
+        self.start_prometheus(pending=2 * WINDOW)
         end = time.monotonic() + 3 * WINDOW
         while time.monotonic() < end:
             self.assertEqual(self.firing(), set())
-            self.witan("chain block --at 999999", check=False)
+            self.fail_a_call()
             time.sleep(0.5)
         self.assertEqual(run("promtool", "check", "metrics", input=fetch(f"http://{self.targets[0]}/metrics")), "")
         for panel in json.loads((DEPLOY / "grafana/witan.json").read_text())["panels"]:
             for target in panel["targets"]:
-                series = self.query(target["expr"].replace("$instance", ".+").replace("$__rate_interval", "10s"))
-                self.assertTrue(any(each["value"][1] != "NaN" for each in series), panel["title"])
+                series = until(
+                    f"{panel['title']} has data",
+                    partial(self.plotted, target),
+                    lambda series: any(each["value"][1] != "NaN" for each in series),
+                )
                 self.assertIn(re.search(r"{{(\w+)}}", target["legendFormat"])[1], series[0]["metric"])
 
     def test_each_alert_fires_in_its_fault(self):
+        self.start_prometheus(pending=3)
         self.witan("testnet stop n3")
         self.expect("NodeDown", "ValidatorMissesVotes", "QuorumAtRisk")
-        self.assertEqual(self.query('min(witan_peer_suspicion{validator="n3"})')[0]["value"][1], "99")
+        suspicion = 'min(witan_peer_suspicion{validator="n3"})'
+        until("all peers suspect n3", lambda: self.query(suspicion), lambda series: series[0]["value"][1] == "99")
         self.witan("testnet stop n2")
         self.expect("NotReady", "GroupStalled")
         self.witan("testnet start n2")

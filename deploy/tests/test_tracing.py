@@ -89,7 +89,11 @@ class TracingTest(unittest.TestCase):
         # Large enough to travel in a batch, and small enough not to bypass one.
         tx_id = self.put([f"key{index}" for index in range(8)], "v" * 600, caller)
         names = [*PHASES, "batch"]
-        until("all phases arrive", lambda: all(self.nodes_by_name(tx_id)[name] == NODES for name in names))
+        until(
+            "all phases arrive",
+            lambda: self.nodes_by_name(tx_id),
+            lambda found: found["submit"] and all(found[name] == NODES for name in names),
+        )
 
         self.assertEqual({span.trace_id for _, span in self.receiver.spans}, {tx_id[:16]})
         spans = {span.span_id: (node, span) for node, span in self.receiver.spans}
@@ -113,7 +117,11 @@ class TracingTest(unittest.TestCase):
         self.start_with_receiver(4)
         ids = [self.put([f"key{index}"], wait="sealed") for index in range(80)]
         sampled = [tx_id for tx_id in ids if tx_id[24] < 64]
-        until("the samples arrive", lambda: all(self.nodes_by_name(tx_id)["commit"] == NODES for tx_id in sampled))
+        until(
+            "the samples arrive",
+            lambda: [self.nodes_by_name(tx_id)["commit"] for tx_id in sampled],
+            lambda found: all(nodes == NODES for nodes in found),
+        )
         run(WITAN, "testnet", "down", cwd=self.folder)
         self.assertEqual({span.trace_id for _, span in self.receiver.spans}, {tx_id[:16] for tx_id in sampled})
 
@@ -121,7 +129,9 @@ class TracingTest(unittest.TestCase):
         silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         self.start(silent.getsockname()[1], 1)
         (log,) = self.folder.glob(".witan/local/n0/*.log")
-        until("the outage is logged", lambda: self.put(["key"]) and "dropping spans" in log.read_text())
+        until(
+            "the outage is logged", lambda: self.put(["key"]) and log.read_text(), lambda text: "dropping spans" in text
+        )
         self.put(["key"])
         run(WITAN, "testnet", "down", cwd=self.folder)
         self.assertEqual(log.read_text().count("dropping spans"), 1)

@@ -2,16 +2,29 @@
 
 import json
 import os
+import re
+import shlex
 import subprocess
+import sys
 import tempfile
 import unittest
+import zlib
 from itertools import count
 from pathlib import Path
 
 from witan import Client, SecretKey, Verifier, slot_of
 
 DEADLINE_S = 300
+SEED = int(os.environ.get("WITAN_TEST_SEED", "0"))
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("WITAN_", "PYTHON", "GIT_"))}
+REPOSITORY = Path(__file__).resolve().parents[3]
+
+
+def documented_command(example):
+    """Returns the command line with which docs/clients.md runs an example module."""
+    path = Path(example.__file__).relative_to(REPOSITORY)
+    (arguments,) = re.findall(rf"^python {path}(.*)", (REPOSITORY / "docs/clients.md").read_text(), re.MULTILINE)
+    return [sys.executable, example.__file__, *shlex.split(arguments, comments=True)]
 
 
 class WithNetwork(unittest.TestCase):
@@ -23,7 +36,8 @@ class WithNetwork(unittest.TestCase):
     def setUpClass(cls):
         cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         cls.addClassCleanup(cls.witan, "testnet down")
-        cls.witan(f"testnet up -d --port-base 0 -n {cls.NODES} -s {cls.SHARDS} {cls.FLAGS}")
+        seed = zlib.crc32(f"{SEED} {cls.__name__}".encode())
+        cls.witan(f"testnet up -d --seed {seed} --port-base 0 -n {cls.NODES} -s {cls.SHARDS} {cls.FLAGS}")
         network = json.loads((cls.folder / ".witan/local/testnet.json").read_text())
         cls.genesis = json.loads((cls.folder / ".witan/local/genesis.json").read_text())
         cls.urls = [node["rpc"] for node in network["nodes"]]

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds the wheel and tests it with this node binary. Further arguments go to unittest.
+# Builds the wheel and tests it with this node binary. Further arguments go to pytest.
 #
 #   clients/python/tests/run.sh target/release/witan [-k PATTERN]
 set -eu
@@ -20,8 +20,10 @@ if ! cat "$pins" "$package/pyproject.toml" "$0" | cmp -s - "$venv/installed"; th
     "$venv/bin/pip" install --no-index "$venv"/dependencies/*.whl
     cat "$pins" "$package/pyproject.toml" "$0" >"$venv/installed"
 fi
+# It may hold the wheel of another version.
+rm -rf "$venv/wheel"
 "$venv/bin/pip" wheel --no-deps --no-build-isolation --wheel-dir "$venv/wheel" "$package"
 "$venv/bin/pip" install --no-deps --force-reinstall "$venv"/wheel/*.whl
 
 export WITAN PYTHONPATH="$package/examples"
-exec "$venv/bin/python" -B -m unittest discover --verbose --start-directory "$tests" "$@"
+exec sh "$package/../../scripts/pytest.sh" "$venv" "$tests" "$@"

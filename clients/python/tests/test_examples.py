@@ -1,10 +1,9 @@
 import asyncio
 import json
-import sys
 
 import audit_log
 import inventory
-from network import WithNetwork
+from network import WithNetwork, documented_command
 from witan import AsyncClient, ProofError, SecretKey
 
 
@@ -55,5 +54,5 @@ class ExamplesTest(WithNetwork):
         self.assertRaises(ProofError, audit_log.audit, self.genesis, self.key.address, log)
 
     def test_the_examples_run_as_programs(self):
-        self.assertEqual(self.command(sys.executable, inventory.__file__), "3 of 5 buyers got a lamp\n")
-        self.assertEqual(self.command(sys.executable, audit_log.__file__), "verified: ['ada opened the vault']\n")
+        self.assertEqual(self.command(*documented_command(inventory)), "3 of 5 buyers got a lamp\n")
+        self.assertEqual(self.command(*documented_command(audit_log)), "verified: ['ada opened the vault']\n")

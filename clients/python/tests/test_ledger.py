@@ -52,10 +52,15 @@ class LedgerTest(WithNetwork):
         self.assertRaisesRegex(RpcError, "stict", client.call, "state_get", {"key": "0x6b", "stict": True})
         self.assertRaisesRegex(RpcError, "grop", client.subscribe, "chain_subscribeBlocks", {"grop": 1})
 
+    def test_a_lock_before_the_upgrade_is_refused_and_not_awaited(self):
+        self.assertRaisesRegex(RpcError, "protocol version 5", self.client().lock, "k", timeout=DEADLINE_S)
+
     def test_subscriptions_follow_a_transaction_and_survive_a_timeout(self):
-        client = self.client()
+        # A new account, so that no notification of an earlier test can arrive.
+        key = witan.SecretKey.random()
+        client = self.client(key=key)
         signed = client.sign([Put("followed", "x")])
-        with client.subscribe("tx_subscribe", {"account": self.key.address}) as transactions:
+        with client.subscribe("tx_subscribe", {"account": key.address}) as transactions:
             self.assertRaises(TimeoutError, transactions.next, 0.05)
             client.submit(signed, wait="accepted")
             self.assertEqual(transactions.next(DEADLINE_S)["txId"], signed.tx_id)

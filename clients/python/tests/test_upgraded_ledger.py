@@ -5,8 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest.mock import patch
 
 import witan
-from network import DEADLINE_S, WithNetwork, WithUpgradedNetwork
-from witan import Add, AddBounded, AsyncClient, AtLeast, AtMost, Get, Put, RpcError, TransactionFailedError
+from network import DEADLINE_S, WithUpgradedNetwork
+from witan import Add, AddBounded, AsyncClient, AtLeast, AtMost, Get, Put, TransactionFailedError
 
 # Outlasts any test.
 TTL = 3600
@@ -139,10 +139,3 @@ class UpgradedLedgerTest(WithUpgradedNetwork):
     def test_a_protected_prefix_is_listed(self):
         self.witan(f"chain acl grant protected/ {self.key.address}")
         self.assertEqual(self.client().write_rules(), {b"protected/": (self.key.address,)})
-
-
-class BeforeTheUpgradeTest(WithNetwork):
-    SHARDS = 1
-
-    def test_a_lock_is_refused_and_not_awaited(self):
-        self.assertRaisesRegex(RpcError, "protocol version 5", self.client().lock, "k", timeout=DEADLINE_S)

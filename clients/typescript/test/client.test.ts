@@ -185,8 +185,13 @@ test("a node that refuses what another may have taken does not end a submission"
 });
 
 test("a submission that is given up says whether the transaction may still commit", async (context) => {
+  // The clock moves only with these answers, so each node is asked before the deadline on any machine.
+  context.mock.timers.enable({ apis: ["Date"], now: Date.now() });
   const answering = (code: number, reason: string, data = {}) =>
-    fakeNode(context, (request) => refusal(request, code, reason, data));
+    fakeNode(context, (request) => {
+      context.mock.timers.tick(150);
+      return refusal(request, code, reason, data);
+    });
   const silent = await fakeNode(context, () => "hang up");
   const full = await answering(-32022, "MEMPOOL_FULL", { retryAfterMs: 1 });
   const elsewhere = await answering(-32020, "WRONG_CHAIN");
@@ -225,7 +230,11 @@ test("a refusal shortens the wait for nodes that may have taken the transaction"
 });
 
 test("a submission without a node that answers ends with the last error", async (context) => {
-  const dead = await fakeNode(context, () => "hang up");
+  context.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  const dead = await fakeNode(context, () => {
+    context.mock.timers.tick(150);
+    return "hang up";
+  });
   await assert.rejects(submit([dead.url], signed, { deadlineMs: 300 }), TransportError);
   assert.ok(dead.requests.length > 1);
   await assert.rejects(submit([], signed), /no node/);

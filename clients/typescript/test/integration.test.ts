@@ -24,7 +24,8 @@ import {
 } from "../dist/index.js";
 import { listRoot } from "../dist/merkle.js";
 import * as wire from "../dist/wire.js";
-import { WITHOUT_TESTNET, testnet } from "./support.js";
+import { startNetwork } from "./network.js";
+import { DEADLINE_MS, WITHOUT_TESTNET, refusingUrl, testnet } from "./support.js";
 
 const options = { skip: WITHOUT_TESTNET };
 const unique = (name: string) => `${name}-${toHex(crypto.getRandomValues(new Uint8Array(8)))}`;
@@ -51,7 +52,7 @@ const isProof = (error: unknown, reason: string) => error instanceof ProofError 
 
 /** The proof of how a transaction ended, once every group has sealed what it did. */
 async function provedOutcome(client: WitanClient, txId: string) {
-  for (const end = Date.now() + 30_000; ;) {
+  for (const end = Date.now() + DEADLINE_MS; ;) {
     try {
       return (await client.call("tx_get", { txId, prove: true })).proof ?? assert.fail("no proof");
     } catch (error) {
@@ -117,12 +118,11 @@ test("what is built here is what a node would have signed", options, async () =>
 });
 
 test("a value is written, and read with a proof that holds without any node", options, async () => {
-  const { verifier, urls, clients, signed } = setUp();
+  const { verifier, client: node, signed } = setUp();
   const [name, none] = [unique("written"), unique("never")];
-  const outcome = await submit(urls, signed({ op: "put", key: name, value: "hello" }), { wait: "sealed" });
+  // After a failover, the node that is read could be a block behind.
+  const outcome = await submit([node], signed({ op: "put", key: name, value: "hello" }), { wait: "sealed" });
   assert.deepEqual([outcome.status, outcome.sealed], ["committed", true]);
-  // Another node may be a block behind: the one that answered is not.
-  const node = clients[0] ?? assert.fail();
   const answer = await node.call("state_get", { key: hex(name), at: "sealed", prove: true });
   const proof = answer.proof ?? assert.fail("no proof");
   const proved = verifier.verifyState(proof, name);
@@ -136,10 +136,10 @@ test("a value is written, and read with a proof that holds without any node", op
 });
 
 test("a proof of each group says on whose word it rests", options, async () => {
-  const { network, verifier, client, urls, signed } = setUp();
+  const { network, verifier, client, signed } = setUp();
   for (const { id, engine } of network.groups.filter(({ id }) => id !== 0)) {
     const name = await keyIn(client, "word", id);
-    await submit(urls, signed({ op: "append", key: name, value: "one" }, { op: "append", key: name, value: "two" }), { wait: "sealed" });
+    await submit([client], signed({ op: "append", key: name, value: "one" }, { op: "append", key: name, value: "two" }), { wait: "sealed" });
     const { proof } = await client.call("state_get", { key: hex(name), at: "sealed", prove: true });
     const proved = verifier.verifyState(proof ?? assert.fail(), name);
     assert.deepEqual([proved.group, proved.engine, proved.trust], [id, engine, engine === "raft" ? "members" : "quorum"]);
@@ -148,7 +148,7 @@ test("a proof of each group says on whose word it rests", options, async () => {
   }
 });
 
-test("a transfer across groups ends applied, and whoever is asked tells the same", options, async () => {
+test("a transfer across groups ends applied, and whoever is asked tells the same", options, async (context) => {
   const { clients, urls, key, signed } = setUp();
   const groupOf = async (address: string) =>
     (await clients[0]?.call("shard_forKey", { key: hex(`@${address}/balance`) }))?.group;
@@ -158,7 +158,7 @@ test("a transfer across groups ends applied, and whoever is asked tells the same
     to = SecretKey.random().address;
   }
   const tx = signed({ op: "transfer", to, amount: 17n });
-  const outcome = await submit(["http://127.0.0.1:1", ...urls], tx, { wait: "applied" });
+  const outcome = await submit([await refusingUrl(context), ...urls], tx, { wait: "applied" });
   assert.deepEqual([outcome.status, outcome.applied, outcome.txId], ["committed", true, tx.txId]);
   assert.equal(outcome.phases?.length, 2);
   for (const url of urls) {
@@ -170,11 +170,11 @@ test("a transfer across groups ends applied, and whoever is asked tells the same
 });
 
 test("a slot is proved with every key in it", options, async () => {
-  const { client, verifier, urls, signed } = setUp();
+  const { client, verifier, signed } = setUp();
   const street = unique("street");
   const names = ["1", "2", "3"].map((number) => `{${street}}/${number}`);
-  await submit(urls, signed(...names.map((key): OpInput => ({ op: "put", key, value: key }))), { wait: "sealed" });
   const node = clientOfHost(await client.call("shard_forKey", { key: hex(street) }));
+  await submit([node], signed(...names.map((key): OpInput => ({ op: "put", key, value: key }))), { wait: "sealed" });
   const answer = await node.call("state_getSlot", { key: hex(street), at: "sealed", prove: true });
   const proved = verifier.verifySlot(answer.proof ?? assert.fail(), slotOf(new TextEncoder().encode(street)));
   assert.deepEqual([proved.group, proved.height, proved.blockId], [answer.group, answer.height, answer.blockId]);
@@ -226,65 +226,60 @@ test("who runs a group is proved from genesis, and from a checkpoint without it"
   assert.throws(() => elsewhere.learnEpoch(proof ?? assert.fail()), (error) => isProof(error, "WRONG_CHAIN"));
 });
 
-test("a receipt made here by the rules is the one that validators sealed", options, async () => {
-  const { client: any, verifier, signed } = setUp();
-  const name = unique("receipt");
-  const client = clientOfHost(await any.call("shard_forKey", { key: hex(name) }));
-  // Alone in its block, as nothing else goes on in this network: tried again in the next block if something does.
-  for (let attempt = 0; ; attempt++) {
-    const tx = signed(
-      { op: "put", key: name, value: "v" },
-      { op: "get", key: name },
-      { op: "get", key: `{${name}}none` },
-    );
-    const { group = assert.fail(), height = assert.fail() } = await submit([client], tx, {
-      wait: "sealed",
-    });
-    const at = { group: group ?? assert.fail(), height: height ?? assert.fail() };
-    const block = await client.call("chain_getBlock", { group: at.group, at: at.height });
-    if (block.txCount > 1 && attempt < 5) {
-      continue;
-    }
-    // No slot has moved, and the transaction is the first of its block.
-    const version = BigInt(at.height) << 32n;
-    const receipt: wire.Receipt = {
-      id: fromHex(tx.txId),
-      expiresAtMs: BigInt(tx.expiresAtMs),
-      index: 0,
-      told: [],
-      outcome: {
-        status: "applied",
-        reads: [
-          {
-            key: new TextEncoder().encode(name),
-            entry: { value: { type: "bytes", value: new TextEncoder().encode("v") }, version },
-          },
-          { key: new TextEncoder().encode(`{${name}}none`), entry: null },
-        ],
-      },
-    };
-    assert.equal(toHex(listRoot([wire.receiptHash(receipt)])), block.receiptsRoot);
+test("a receipt made here by the rules is the one that validators sealed", options, async (context) => {
+  // The transaction must be alone in its block, which the shared network cannot guarantee.
+  const { client, genesis, key, build } = await startNetwork(context, { nodes: 2 });
+  const verifier = new Verifier(genesis);
+  const signed = (...ops: OpInput[]) => sign(build(...ops), key);
+  const name = "receipt";
+  const tx = signed(
+    { op: "put", key: name, value: "v" },
+    { op: "get", key: name },
+    { op: "get", key: `{${name}}none` },
+  );
+  const { group = assert.fail(), height = assert.fail() } = await submit([client], tx, {
+    wait: "sealed",
+  });
+  const at = { group: group ?? assert.fail(), height: height ?? assert.fail() };
+  const block = await client.call("chain_getBlock", { group: at.group, at: at.height });
+  // No slot has moved, and the transaction is the first of its block.
+  const version = BigInt(at.height) << 32n;
+  const receipt: wire.Receipt = {
+    id: fromHex(tx.txId),
+    expiresAtMs: BigInt(tx.expiresAtMs),
+    index: 0,
+    told: [],
+    outcome: {
+      status: "applied",
+      reads: [
+        {
+          key: new TextEncoder().encode(name),
+          entry: { value: { type: "bytes", value: new TextEncoder().encode("v") }, version },
+        },
+        { key: new TextEncoder().encode(`{${name}}none`), entry: null },
+      ],
+    },
+  };
+  assert.equal(toHex(listRoot([wire.receiptHash(receipt)])), block.receiptsRoot);
 
-    const { encoded } = await client.call("chain_getSeal", at);
-    assert.equal(verifier.verifySeal(encoded).height, at.height);
-    const header = {
-      chain: fromHex(verifier.chain),
-      group: at.group,
-      epoch: BigInt(block.epoch),
-      height: BigInt(at.height),
-      tag: BigInt(block.tag),
-      parent: fromHex(block.parent),
-      proposer: block.proposer,
-      timeMs: BigInt(block.timeMs),
-      payloadRoot: fromHex(block.payloadRoot),
-    };
-    const sealedHeader = Buffer.concat([encode(wire.header, header), fromHex(encoded)]);
-    assert.equal(verifier.verifySealedHeader(sealedHeader).blockId, block.blockId);
-    const proof = encode(wire.listProof, { index: 0n, length: 1n, siblings: [] });
-    const portable = Buffer.concat([sealedHeader, encode(wire.receipt, receipt), proof]);
-    assert.equal(verifier.verifyReceipt(portable, tx.txId).receipt.outcome.status, "applied");
-    return;
-  }
+  const { encoded } = await client.call("chain_getSeal", at);
+  assert.equal(verifier.verifySeal(encoded).height, at.height);
+  const header = {
+    chain: fromHex(verifier.chain),
+    group: at.group,
+    epoch: BigInt(block.epoch),
+    height: BigInt(at.height),
+    tag: BigInt(block.tag),
+    parent: fromHex(block.parent),
+    proposer: block.proposer,
+    timeMs: BigInt(block.timeMs),
+    payloadRoot: fromHex(block.payloadRoot),
+  };
+  const sealedHeader = Buffer.concat([encode(wire.header, header), fromHex(encoded)]);
+  assert.equal(verifier.verifySealedHeader(sealedHeader).blockId, block.blockId);
+  const proof = encode(wire.listProof, { index: 0n, length: 1n, siblings: [] });
+  const portable = Buffer.concat([sealedHeader, encode(wire.receipt, receipt), proof]);
+  assert.equal(verifier.verifyReceipt(portable, tx.txId).receipt.outcome.status, "applied");
 });
 
 test("what a node refuses, and what executes and fails, are told apart", options, async () => {

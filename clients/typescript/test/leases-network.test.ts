@@ -12,7 +12,7 @@ import { WITHOUT_TESTNET } from "./support.js";
 const ttlMs = 3_600_000;
 
 test("protocol version 5 on a network", { skip: WITHOUT_TESTNET }, async (t) => {
-  const { witan, client, key: signer, chain, fresh } = await startNetwork(t);
+  const { witan, client, key: signer, chain, fresh } = await startNetwork(t, { nodes: 2 });
   const [nodes, account, verifier] = [[client], { chain, signer }, fresh()];
   await assert.rejects(lock(nodes, { ...account, key: "early", ttlMs }), { reason: "NEEDS_PROTOCOL" });
   await witan("chain upgrade");

@@ -2,11 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { type Position, OnlineVerifier, Verifier, slotOf, toHex, transactionId, utf8 } from "../dist/index.js";
 import { ACTIONS } from "./actions.js";
 import { keyIn, startNetwork } from "./network.js";
-import { WITHOUT_TESTNET } from "./support.js";
+import { WITHOUT_TESTNET, until } from "./support.js";
 
 /** A byte array as hex and a bigint as a number, as in the JSON form of a change. */
 const asJson = (value: unknown) =>
@@ -77,11 +76,11 @@ test("proofs verify from genesis after validators and an engine have changed", {
       for (const id of txs as string[]) {
         const { proof } = await client.call("tx_get", { txId: id, prove: true });
         const op = (await online.verifyOutcome(proof ?? assert.fail(), id)).transaction?.transaction.ops[0];
-        assert.ok(op?.op === "approve" && op.change.kind.kind === "action");
-        types.add(op.change.kind.action.type);
+        assert.ok(op?.op === "approve");
+        types.add(op.change.kind.kind === "action" ? op.change.kind.action.type : op.change.kind.kind);
       }
     }
-    assert.deepEqual([...types], ["upgrade", "addValidator", "enrol", "removeValidator", "setEngine"]);
+    assert.deepEqual([...types], ["parameters", "upgrade", "addValidator", "enrol", "removeValidator", "setEngine"]);
   });
 
   await t.test("the node encodes every action as this package does", async () => {
@@ -94,7 +93,7 @@ test("proofs verify from genesis after validators and an engine have changed", {
 });
 
 test("proofs and subscriptions cover a shard that is added and then retired", { skip: WITHOUT_TESTNET }, async (t) => {
-  const { witan, client, genesis, apply, fresh } = await startNetwork(t, "--max-tx-lifetime 10s");
+  const { witan, client, genesis, apply, fresh } = await startNetwork(t, { nodes: 2, movesSlots: true });
   const follow = async (from?: Position[]) => {
     const blocks = await client.subscribe("chain_subscribeBlocks", from === undefined ? {} : { from });
     t.after(() => blocks.close());
@@ -134,7 +133,7 @@ test("proofs and subscriptions cover a shard that is added and then retired", { 
 
   await t.test("once it is retired its proofs still verify, and a new subscription does not replay it", async () => {
     await witan("shard drain 3");
-    while ((await client.call("node_status")).groups.some(({ group }) => group === 3)) await sleep(100);
+    await until("shard 3 is closed", () => client.call("node_status"), ({ groups }) => groups.every(({ group }) => group !== 3));
     assert.equal((await fresh().verifyOutcome(outcome, txId)).group, 3);
     const { height } = await client.call("chain_getBlock", { group: 3, at: "latest" });
     assert.deepEqual((await follow()).positions().at(-1), { group: 3, height: height + 1 });

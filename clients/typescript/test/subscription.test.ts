@@ -11,7 +11,7 @@ import {
   WitanError,
   type WebSocketLike,
 } from "../dist/index.js";
-import { fakeSocket, until } from "./support.js";
+import { fakeSocket, refusingUrl, until } from "./support.js";
 
 const options: ClientOptions = { webSocket: (url) => new WebSocket(url), timeoutMs: 10_000 };
 const answer = (socket: WebSocket, id: unknown, result: unknown) =>
@@ -82,7 +82,7 @@ test("news come one after another, and the end ends the loop and the connection"
   assert.deepEqual(node.requests[0].params, { group: 1, from: [{ group: 1, height: 11 }] });
   assert.deepEqual(await all(subscription), { seqs: [1, 2, 3], error: undefined });
   assert.deepEqual(await subscription.next(), { done: true, value: undefined });
-  await until(() => node.sockets.clients.size === 0, "the connection is closed");
+  await until("the connection is closed", () => node.sockets.clients.size, (open) => open === 0);
 });
 
 test("a reader that waits gets news as they come, and breaking out ends the subscription", async (context) => {
@@ -98,7 +98,7 @@ test("a reader that waits gets news as they come, and breaking out ends the subs
     assert.equal(seq, 2);
     break;
   }
-  await until(() => node.sockets.clients.size === 0, "the connection is closed");
+  await until("the connection is closed", () => node.sockets.clients.size, (open) => open === 0);
 });
 
 test("lagging ends the loop with where to go on", async (context) => {
@@ -188,7 +188,7 @@ test("what reads no chains begins nowhere, and a node that names no groups is no
       new WitanClient(lying.url, options).subscribe("chain_subscribeBlocks", {}),
       (error) => error instanceof TransportError && /node_status|chain_getBlock/.test(error.message),
     );
-    await until(() => lying.sockets.clients.size === 0, "no connection is left");
+    await until("no connection is left", () => lying.sockets.clients.size, (open) => open === 0);
   }
 });
 
@@ -205,7 +205,7 @@ test("a reader that is too slow keeps what waits, and is told where to go on", a
   const news = Array.from({ length: 1100 }, (_, place) => block(place + 1));
   const node = await telling(context, news, () => (told = true));
   const subscription = await node.client.subscribe("chain_subscribeBlocks", { group: 1 });
-  await until(() => told && node.sockets.clients.size === 0, "the client closes the connection");
+  await until("the client closes the connection", () => ({ told, open: node.sockets.clients.size }), (it) => it.told && it.open === 0);
   const { seqs, error } = await all(subscription);
   assert.equal(seqs.length, 1024);
   assert.ok(error instanceof SubscriptionError && error.reason === "LAGGED");
@@ -296,13 +296,13 @@ test("a refused subscription is the node's error, and one without an answer a tr
   });
   const client = new WitanClient(node.url, { ...options, timeoutMs: 50 });
   await assert.rejects(
-    client.subscribe("consensus_subscribe", { group: 9 }),
+    new WitanClient(node.url, options).subscribe("consensus_subscribe", { group: 9 }),
     (error) => error instanceof WitanError && error.reason === "NOT_FOUND",
   );
   await assert.rejects(client.subscribe("consensus_subscribe", { group: 1 }), TransportError);
-  await until(() => node.sockets.clients.size === 0, "no connection is left");
+  await until("no connection is left", () => node.sockets.clients.size, (open) => open === 0);
   await assert.rejects(
-    new WitanClient("http://127.0.0.1:1", options).subscribe("consensus_subscribe", {}),
+    new WitanClient(await refusingUrl(context), options).subscribe("consensus_subscribe", {}),
     TransportError,
   );
 });

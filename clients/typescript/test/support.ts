@@ -1,10 +1,12 @@
 // Fake nodes: what a client meets is decided by each test.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { type IncomingHttpHeaders, type Server, createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, connect } from "node:net";
 import { readFileSync } from "node:fs";
 import type { TestContext } from "node:test";
+import { inspect } from "node:util";
 import { type WebSocket, WebSocketServer } from "ws";
 
 /** What a fake node answers: a status and a body; nothing leaves the request open. */
@@ -67,6 +69,18 @@ export async function fakeSocket(test: TestContext, serve: (socket: WebSocket, r
   return { url, requests, sockets };
 }
 
+/** A URL that refuses connections. Its port is the client end of a connection, so no other test is given it. */
+export async function refusingUrl(test: TestContext): Promise<string> {
+  const server = createServer();
+  const socket = connect(Number(new URL(await listening(server)).port), "127.0.0.1");
+  test.after(() => {
+    socket.destroy();
+    server.close();
+  });
+  await once(socket, "connect");
+  return `http://127.0.0.1:${socket.localPort}`;
+}
+
 async function listening(server: Server): Promise<string> {
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
@@ -86,11 +100,16 @@ export const refusal = (request: Request, code: number, reason: string, data: ob
   },
 });
 
-/** Waits until `holds`, for 10 s at the most. */
-export async function until(holds: () => boolean, what: string): Promise<void> {
-  for (const end = Date.now() + 10_000; !holds();) {
-    assert.ok(Date.now() < end, `waited in vain: ${what}`);
-    await new Promise((resume) => setTimeout(resume, 5));
+/** Long enough for any wait on a busy machine. */
+export const DEADLINE_MS = 90_000;
+
+/** Polls `observe` until its result passes `holds`. A failure shows the last result. */
+export async function until<T>(what: string, observe: () => T | Promise<T>, holds: (observed: T) => boolean): Promise<void> {
+  for (const end = Date.now() + DEADLINE_MS; ;) {
+    const observed = await observe();
+    if (holds(observed)) return;
+    assert.ok(Date.now() < end, `timed out: ${what}\nlast observation: ${inspect(observed, { depth: null })}`);
+    await new Promise((resume) => setTimeout(resume, 50));
   }
 }
 

@@ -5,21 +5,19 @@ import { mkdirSync } from "node:fs";
 import { after, afterEach, before, beforeEach, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { SecretKey, sign, submit, transaction } from "../../../clients/typescript/dist/index.js";
-import { applied, client, far, first, keyOfEachGroup, keys, launch, signed, until, upApart, upChanging } from "./support.mjs";
+import { DEADLINE_MS, applied, client, first, keyOfEachGroup, keys, launch, moreBlocks, signed, until, upApart, upChanging } from "./support.mjs";
 
 const UI = `${first.rpc}/ui`;
 /** Where pictures go if they are asked for; else they go with the network. */
 const KEPT = process.env.WITAN_SCREENSHOTS === "1" ? fileURLToPath(new URL("../../../docs/images/", import.meta.url)) : undefined;
 const TABS = ["overview", "validators", "membership", "slots", "consensus", "network", "faults"];
-/** How long the page may take to show what has happened. */
-const PATIENCE = 30_000;
 
 let browser, context, page, wrong, written;
 
 /** Opens a page of a node that notes everything that must not be. */
 async function open(options = {}, { rpc } = first) {
   context = await browser.newContext({ viewport: { width: 1440, height: 900 }, ...options });
-  context.setDefaultTimeout(PATIENCE);
+  context.setDefaultTimeout(DEADLINE_MS);
   page = await context.newPage();
   await page.exposeBinding("noteViolation", (_source, what) => wrong.push(`policy: ${what}`));
   await page.addInitScript(() => document.addEventListener("securitypolicyviolation", (event) => window.noteViolation(`${event.violatedDirective} ${event.blockedURI}`)));
@@ -114,7 +112,7 @@ test("blocks come by themselves, in every group, and plots are drawn", async () 
     const height = Number((await at(`height-${group}`).textContent()).replace(/\D/g, ""));
     await page.waitForFunction(([id, before]) => Number(document.querySelector(`[data-testid="blocks-${id}"] tbody a`).textContent.replace(/\D/g, "")) > before + 1, [group, height]);
   }
-  assert.equal(await page.locator(".chart canvas").count(), 3);
+  await until("three plots are drawn", () => page.locator(".chart canvas").count(), (count) => count === 3);
   // Twelve rounds of work, each done before the next.
   for (let round = 1; round <= 12; round += 1) {
     const txs = Array.from({ length: round * 4 }, (_, at) => signed(["one", "other"].map((key) => ({ op: "put", key: `work-${round}-${at}-${key}`, value: "done" }))).tx);
@@ -271,17 +269,19 @@ test("the pages follow a shard that is added, receives slots and retires", async
   const { rpc, node, witan, apply } = await upChanging(t, { name: "shards", lifetimeMs: 10_000 });
   await witan("chain", "upgrade");
   const key = (await keyOfEachGroup("fig", { rpc })).get(1);
-  await apply({ op: "put", key, value: "dried" });
   await context.close();
   await open({}, { rpc });
   const visit = (place) => page.goto(`${rpc}/ui#/${place}`);
   const samples = [];
-  page.on("request", (request) => /"shard_getLoad".*"group":2/.test(request.postData() ?? "") && samples.push(Date.now()));
+  // The browser's timestamps, because this process may receive the events late.
+  page.on("requestfinished", (request) => /"shard_getLoad".*"group":2/.test(request.postData() ?? "") && samples.push(request.timing().startTime));
   await visit("");
   await shown("blocks-2");
   await witan("shard", "add");
   await shown("blocks-3");
 
+  // A key counts as hot for only 30 seconds.
+  await apply({ op: "put", key, value: "dried" });
   await visit("slots");
   await rowWith("hot-keys", key, "group 1");
   await at("measure").selectOption("keys");
@@ -314,7 +314,9 @@ test("the pages follow a shard that is added, receives slots and retires", async
 });
 
 test("expiries, bounds, failed checks and write rules are shown and proved", async (t) => {
-  const { rpc, node, witan, chain, accounts } = await upChanging(t, { name: "leases" });
+  const { rpc, node, witan, chain, accounts } = await upChanging(t, { name: "leases", validators: 2 });
+  // A busy machine must not abort cross-shard transactions.
+  for (const operator of ["0", "1"]) await witan("tx", "approve", "--set", "prepareTimeoutMs=60000", "--from", operator);
   await witan("chain", "upgrade");
   await context.close();
   await open({}, { rpc });
@@ -513,10 +515,8 @@ test("a fault is made and healed by button, and the verdict is as expected", asy
   await at("stage-isolate").click();
   await shown("heal");
   assert.equal((await client.call("fault_list")).items.length, 1);
-  const heights = async () => new Map((await far.call("node_status")).groups.map(({ group, height }) => [group, height]));
-  const before = await heights();
   // The others go on, and the page's node learns of nothing: as far as it takes for that to be seen.
-  await until("the others make four blocks in every group", async () => [...(await heights())].every(([group, height]) => height >= before.get(group) + 4));
+  await moreBlocks(4);
   assert.doesNotMatch(await at("expect-isolate").textContent(), /halts/, "theory stays what it was before");
   await picture("fault-staged");
   await at("heal").click();
@@ -536,8 +536,12 @@ test("a verdict can be that it is not as expected", async () => {
     await route.fulfill({ json: { jsonrpc: "2.0", id: request.id, result: staged } });
   });
   await go("faults");
-  await at("isolate-seconds").fill("6");
+  await at("isolate-seconds").fill("120");
   await at("stage-isolate").click();
+  await shown("heal");
+  // The page ignores the blocks of the first 1.5 seconds.
+  await moreBlocks(5);
+  await at("heal").click();
   await page.locator('[data-testid="verdict"]').waitFor();
   assert.equal(await at("verdict").getAttribute("data-verdict"), "bad", await at("findings").textContent());
 });
@@ -585,6 +589,9 @@ test("it is worked by keyboard alone, and remembers its colours", async () => {
 });
 
 test("nobody sees the page, and it asks nothing; somebody looks again, and it goes on", async () => {
+  const pending = new Set();
+  page.on("request", (request) => pending.add(request));
+  for (const event of ["requestfinished", "requestfailed"]) page.on(event, (request) => pending.delete(request));
   await go("");
   await page.getByTestId("live").getByText("live").waitFor();
   const see = (hidden) => page.evaluate((is) => {
@@ -593,13 +600,14 @@ test("nobody sees the page, and it asks nothing; somebody looks again, and it go
   }, hidden);
   await see(true);
   await page.getByTestId("live").getByText("paused").waitFor();
-  await page.waitForLoadState("networkidle");
+  // A poll that has begun still makes its remaining calls.
+  await until("the page's calls end", () => [...pending].map((request) => request.postData()), (calls) => calls.length === 0);
+  await moreBlocks(2);
   const asked = [];
   page.on("request", (request) => asked.push(request.postData()));
-  const height = (await far.call("node_status")).groups[1].height;
-  await until("three more blocks, each a second after the last", async () => (await far.call("node_status")).groups[1].height > height + 3);
+  await moreBlocks(4);
   assert.deepEqual(asked, []);
   await see(false);
   await page.getByTestId("live").getByText("live").waitFor();
-  assert.notEqual(asked.length, 0);
+  await until("the page asks again", () => asked, (calls) => calls.length > 0);
 });

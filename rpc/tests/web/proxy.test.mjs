@@ -5,7 +5,7 @@ import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { first, launch } from "./support.mjs";
+import { DEADLINE_MS, first, launch } from "./support.mjs";
 
 const SCRIPT = fileURLToPath(new URL("../../../scripts/testing/nginx.py", import.meta.url));
 const PICTURES = process.env.WITAN_PICTURES;
@@ -28,6 +28,7 @@ for (const [base, path] of [["/witan/", "ui"], ["/witan/", "ui/"], ["/deep/prefi
   test(`the explorer works at ${base}${path}`, async (t) => {
     const root = proxy.https + base;
     const context = await browser.newContext({ viewport: { width: 1440, height: 900 }, ignoreHTTPSErrors: true });
+    context.setDefaultTimeout(DEADLINE_MS);
     t.after(() => context.close());
     const page = await context.newPage();
     const problems = [];

@@ -1,9 +1,10 @@
 // A browser with the page, and the network behind it.
 
 import { execFile, execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { promisify } from "node:util";
+import { inspect, promisify } from "node:util";
 import { chromium } from "playwright-core";
 import { SecretKey, WitanClient, sign, submit, transaction } from "../../../clients/typescript/dist/index.js";
 
@@ -13,6 +14,11 @@ export const client = new WitanClient(first.rpc);
 export const far = new WitanClient(others[0].rpc);
 export const keys = network.accounts.map(({ secret }) => new SecretKey(secret));
 const isRoot = process.getuid?.() === 0;
+/** Long enough for any wait on a busy machine. */
+export const DEADLINE_MS = 90_000;
+
+/** Gives each network repeatable keys of its own. */
+const seedOf = (name) => String(createHash("sha256").update(`${process.env.WITAN_TEST_SEED ?? 0} ${name}`).digest().readUInt32LE());
 
 /** Debian's Chromium; root has to do without its sandbox. */
 export const launch = (args = []) =>
@@ -46,16 +52,16 @@ export function upApart(test) {
   const testnet = (...words) =>
     execFileSync(`/proc/${first.pid}/exe`, ["testnet", ...words, "--dir", place, "--name", "apart"], { stdio: ["ignore", "ignore", "inherit"] });
   test.after(() => testnet("down"));
-  testnet("up", "-n", "2", "-s", "2", "--group-nodes", "1=n0,2=n1", "--port-base", "0", "--detach");
+  testnet("up", "--seed", seedOf("apart"), "-n", "2", "-s", "2", "--group-nodes", "1=n0,2=n1", "--port-base", "0", "--detach");
   return JSON.parse(readFileSync(`${place}/apart/testnet.json`, "utf8")).nodes;
 }
 
 /** Starts a network whose membership or shards a test may change, until the test ends. Returns its second node, and its CLI. */
-export async function upChanging(test, { name = "changing", lifetimeMs } = {}) {
+export async function upChanging(test, { name = "changing", validators = 4, lifetimeMs } = {}) {
   const place = dirname(dirname(process.env.WITAN_TESTNET));
   const witan = (...words) => promisify(execFile)(`/proc/${first.pid}/exe`, [...words, "--dir", place, "--name", name]);
   test.after(() => witan("testnet", "down"));
-  await witan("testnet", "up", "-s", "2", "--port-base", "0", "--detach", ...(lifetimeMs ? ["--max-tx-lifetime", `${lifetimeMs}ms`] : []));
+  await witan("testnet", "up", "--seed", seedOf(name), "-n", String(validators), "-s", "2", "--port-base", "0", "--detach", ...(lifetimeMs ? ["--max-tx-lifetime", `${lifetimeMs}ms`] : []));
   const { nodes, chain, accounts } = JSON.parse(readFileSync(`${place}/${name}/testnet.json`, "utf8"));
   const node = new WitanClient(nodes[1].rpc);
   /** Applies one op, signed by a development account. */
@@ -67,12 +73,19 @@ export async function upChanging(test, { name = "changing", lifetimeMs } = {}) {
   return { rpc: node.url, node, witan, apply, chain, accounts };
 }
 
-/** Asks again and again until it is so. */
-export async function until(what, ask) {
-  for (const end = Date.now() + 60_000; Date.now() < end; ) {
-    const answer = await ask();
-    if (answer) return answer;
-    await new Promise((resolve) => setTimeout(resolve, 50));
+/** Polls `observe` until its result passes `holds`. A failure shows the last result. */
+export async function until(what, observe, holds) {
+  for (const end = Date.now() + DEADLINE_MS; ; ) {
+    const observed = await observe();
+    if (holds(observed)) return;
+    if (Date.now() > end) throw new Error(`timed out: ${what}\nlast observation: ${inspect(observed, { depth: null })}`);
+    await new Promise((resolve) => setTimeout(resolve, 100));
   }
-  throw new Error(`never: ${what}`);
+}
+
+/** Waits until the second node has this many further blocks in every group. */
+export async function moreBlocks(count) {
+  const heights = async () => (await far.call("node_status")).groups.map(({ height }) => height);
+  const wanted = (await heights()).map((height) => height + count);
+  await until(`the heights reach ${wanted}`, heights, (now) => now.every((height, index) => height >= wanted[index]));
 }
