@@ -1,8 +1,9 @@
 //! Who may call a node, how often, and what its owner alone may do.
 
 use crate::command::{run, text, witan};
-use crate::http::call;
-use crate::network::{DEADLINE, Testnet, on_four_validators, until};
+use crate::http::{call, get};
+use crate::network::{DEADLINE, Testnet, on_four_validators};
+use crate::wait::{satisfying, until};
 use serde_json::{Value, json};
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -113,10 +114,7 @@ async fn the_owner_is_obeyed(testnet: &mut Testnet) {
     assert_eq!(answer.body["result"]["status"], "committed", "{answer:?}");
 
     assert_eq!(ask(&socket, "admin_shutdown", json!([])).await["result"]["stopping"], true);
-    until("the node that was told to has stopped", async || {
-        testnet.network.pid("n3").is_none().then_some(())
-    })
-    .await;
+    testnet.exited("n3").await;
 }
 
 fn signed(testnet: &Testnet) -> String {
@@ -138,9 +136,9 @@ async fn set(testnet: &mut Testnet, node: &str, line: &str, wanted: &str) {
     std::fs::write(&path, changed).unwrap();
     testnet.network.start(node).unwrap();
     let rpc = testnet.network.node(node).unwrap().rpc.clone();
-    let address = rpc.strip_prefix("http://").unwrap().to_owned();
-    until(&format!("{node} listens"), async || {
-        tokio::net::TcpStream::connect(&address).await.ok().map(|_| ())
+    until(&format!("{node} is ready"), async || {
+        tokio::net::TcpStream::connect(rpc.trim_start_matches("http://")).await?;
+        satisfying(get(&rpc, "/readyz").await, |answer| answer.status == 200)
     })
     .await;
 }

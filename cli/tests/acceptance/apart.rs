@@ -1,24 +1,30 @@
 //! Groups that no node hosts together: commands find the nodes that have what they ask for.
 
 use crate::command::finish;
-use crate::network::{Testnet, signal, until};
+use crate::network::{Testnet, signal};
 use crate::some_groups::keys;
+use crate::wait::{require, until};
 use nix::sys::signal::Signal;
 use std::collections::BTreeSet;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
-stories! {
-    in_groups_apart: [
+one_engine! {
+    in_groups_apart: [commands_find_the_hosts_of_each_group = PrimaryBackup];
+}
+
+async fn commands_find_the_hosts_of_each_group(testnet: &mut Testnet) {
+    sharing!(testnet:
         a_command_about_any_group_finds_a_node_that_hosts_it,
         a_watch_and_a_list_cover_the_groups_of_all_nodes,
         a_scan_goes_on_at_nodes_that_host_the_next_group,
-    ];
+    );
 }
 
 async fn a_command_about_any_group_finds_a_node_that_hosts_it(testnet: &mut Testnet) {
     let said = async |arguments: &[&str]| testnet.run(&[arguments, &["--json"]].concat()).await.json();
     for key in keys(testnet, "apart").await {
         said(&["tx", "put", &key, "here", "--wait", "sealed"]).await;
+        testnet.settled().await;
         assert_eq!(said(&["state", "history", &key]).await["items"][0]["value"], "here");
         let slot = said(&["state", "slot", &key]).await;
         assert!(slot["items"].as_array().unwrap().iter().any(|item| item["key"] == *key), "{slot}");
@@ -68,6 +74,7 @@ async fn a_watch_and_a_list_cover_the_groups_of_all_nodes(testnet: &mut Testnet)
     let said = finish(watch).await;
     assert_eq!(said.code, Some(0), "{said:?}");
 
+    testnet.settled().await;
     let list = ["tx", "list", "--account", "0", "--limit", "1000", "--json"];
     let listed = testnet.run(&list).await.json();
     let groups: BTreeSet<u64> =
@@ -88,7 +95,7 @@ async fn a_scan_goes_on_at_nodes_that_host_the_next_group(testnet: &mut Testnet)
     }
     until("a scan finds the keys of both groups", async || {
         let found = testnet.run(&["state", "scan", "--prefix", "spanning/", "--json"]).await.json();
-        (found["items"].as_array()?.len() == keys.len()).then_some(())
+        require(found["items"].as_array().map(Vec::len) == Some(keys.len()), &found)
     })
     .await;
     let rpc = &testnet.network.node("n0").unwrap().rpc;

@@ -4,9 +4,9 @@ mod locks;
 
 use crate::command::{finish, text};
 use crate::epochs::{govern, json, refusal, verify};
-use crate::network::{
-    DEADLINE, Testnet, from_nothing, in_groups_apart, in_three_groups, put, text_of, until,
-};
+use crate::network::{DEADLINE, Testnet, from_nothing, in_groups_apart, in_three_groups, put, text_of};
+use crate::slots::Slot;
+use crate::wait::{require_eq, until};
 use futures::future::join_all;
 use std::collections::BTreeSet;
 use witan_ledger::{first_owner, slot_of};
@@ -14,6 +14,18 @@ use witan_rpc::server::ScanRange;
 use witan_rpc::subscriptions::SubscribeChanges;
 use witan_rpc::{At, Order, ScanItem, StateNews, Subscriber, ValueView, Writer};
 use witan_types::{Account, EngineKind, Key, Op};
+
+/// The last case upgrades the protocol.
+#[test]
+fn updates_scans_and_checks_span_shards() {
+    in_three_groups(EngineKind::Raft, async |testnet| {
+        sharing!(testnet:
+            concurrent_updates_lose_no_write,
+            a_prefix_is_scanned_in_both_orders_and_deleted_in_batches,
+            a_failed_check_is_named_before_and_after_the_upgrade,
+        );
+    });
+}
 
 /// A writer that prefers the node with this index.
 async fn writer(testnet: &Testnet, first: usize) -> Writer {
@@ -71,55 +83,46 @@ fn sixteen_clients_sell_exactly_one_hundred_items_across_shards() {
     });
 }
 
-#[test]
-fn concurrent_updates_lose_no_write() {
-    in_three_groups(EngineKind::Raft, async |testnet| {
-        let keys = [1, 2].map(|shard| key_in(testnet, shard, "tally"));
-        let extend = |items: &[ScanItem]| {
-            let longer = |(key, item): (&String, &ScanItem)| {
-                put(key, &(text_of(item.value.clone()).unwrap_or_default() + "|"))
-            };
-            keys.iter().zip(items).map(longer).collect()
+async fn concurrent_updates_lose_no_write(testnet: &mut Testnet) {
+    let keys = [1, 2].map(|shard| key_in(testnet, shard, "tally"));
+    let extend = |items: &[ScanItem]| {
+        let longer = |(key, item): (&String, &ScanItem)| {
+            put(key, &(text_of(item.value.clone()).unwrap_or_default() + "|"))
         };
-        let update =
-            async |client| writer(testnet, client).await.update(&keys, extend).await.unwrap().unwrap();
-        join_all((0..6).map(update)).await;
-        for item in testnet.client("n0").strict_states(&keys).await.unwrap().items {
-            assert_eq!(text_of(item.value).unwrap(), "||||||");
-        }
-        assert!(writer(testnet, 0).await.update(&keys, |_| vec![]).await.unwrap().is_none());
-    });
+        keys.iter().zip(items).map(longer).collect()
+    };
+    let update = async |client| writer(testnet, client).await.update(&keys, extend).await.unwrap().unwrap();
+    join_all((0..6).map(update)).await;
+    for item in testnet.strict_read("n0", &keys).await.items {
+        assert_eq!(text_of(item.value).unwrap(), "||||||");
+    }
+    assert!(writer(testnet, 0).await.update(&keys, |_| vec![]).await.unwrap().is_none());
 }
 
-#[test]
-fn a_failed_check_is_named_before_and_after_the_upgrade() {
-    in_three_groups(EngineKind::Pbft, async |testnet| {
-        let [here, there] = [1, 2].map(|shard| key_in(testnet, shard, "n"));
-        let put = format!("tx put {here} v --wait sealed --check {here}=absent --check {there}=");
-        let said = failure(testnet, &format!("{put}exists")).await;
-        assert!(said.contains(&format!("check that fails now: {there}=exists")), "{said}");
-        let remote = format!("{put}atLeast:1 --rpc {}", testnet.network.node("n0").unwrap().rpc);
-        for line in [remote, format!("{put}atLeast:1 --dry-run")] {
-            let said = failure(testnet, &line).await;
-            assert!(said.contains("witan chain upgrade"), "{said}");
-        }
-        for flag in ["", " --dry-run"] {
-            let said = failure(testnet, &format!("{put}atLeast:1{flag}")).await;
-            assert!(said.contains(&format!("failed check: {there}=atLeast:1")), "{said}");
-        }
-        let line = format!("{put}atMost:-1 --json");
-        let failed = testnet.run(&line.split(' ').collect::<Vec<_>>()).await.json_after(1);
-        assert_eq!(
-            (&failed["result"]["reason"], &failed["result"]["failedCheck"]),
-            (&"CHECK_FAILED".into(), &1.into())
-        );
-        let file = testnet.path("outcome.json");
-        testnet
-            .run(&["tx", "status", failed["txId"].as_str().unwrap(), "--prove", "--out", text(&file)])
-            .await;
-        assert_eq!(json(testnet, &format!("verify {}", text(&file))).await["verified"], true);
-        json(testnet, &format!("{put}atMost:0")).await;
-    });
+async fn a_failed_check_is_named_before_and_after_the_upgrade(testnet: &mut Testnet) {
+    let [here, there] = [1, 2].map(|shard| key_in(testnet, shard, "n"));
+    let put = format!("tx put {here} v --wait sealed --check {here}=absent --check {there}=");
+    let said = failure(testnet, &format!("{put}exists")).await;
+    assert!(said.contains(&format!("check that fails now: {there}=exists")), "{said}");
+    let remote = format!("{put}atLeast:1 --rpc {}", testnet.network.node("n0").unwrap().rpc);
+    for line in [remote, format!("{put}atLeast:1 --dry-run")] {
+        let said = failure(testnet, &line).await;
+        assert!(said.contains("witan chain upgrade"), "{said}");
+    }
+    for flag in ["", " --dry-run"] {
+        let said = failure(testnet, &format!("{put}atLeast:1{flag}")).await;
+        assert!(said.contains(&format!("failed check: {there}=atLeast:1")), "{said}");
+    }
+    let line = format!("{put}atMost:-1 --json");
+    let failed = testnet.run(&line.split(' ').collect::<Vec<_>>()).await.json_after(1);
+    assert_eq!(
+        (&failed["result"]["reason"], &failed["result"]["failedCheck"]),
+        (&"CHECK_FAILED".into(), &1.into())
+    );
+    let file = testnet.path("outcome.json");
+    testnet.run(&["tx", "status", failed["txId"].as_str().unwrap(), "--prove", "--out", text(&file)]).await;
+    assert_eq!(json(testnet, &format!("verify {}", text(&file))).await["verified"], true);
+    json(testnet, &format!("{put}atMost:0")).await;
 }
 
 #[test]
@@ -132,6 +135,7 @@ fn a_key_expires_on_an_idle_network_after_a_restart_and_subscribers_are_told() {
         json(testnet, "testnet restart n0 n1 n2 n3").await;
         testnet.network.refresh().unwrap();
         testnet.network.wait_ready(DEADLINE).await.unwrap();
+        testnet.settled().await;
         let subscriber = Subscriber::connect(&testnet.network.node("n1").unwrap().rpc).await.unwrap();
         let request = SubscribeChanges {
             prefix: "0x77".into(),
@@ -168,6 +172,7 @@ fn a_node_forwards_new_ops_to_a_remote_shard_only_after_the_upgrade() {
         json(testnet, "testnet start n2 n3").await;
         testnet.network.refresh().unwrap();
         testnet.network.wait_ready(DEADLINE).await.unwrap();
+        testnet.settled().await;
         testnet.put("n0", &key, "permanent").await;
         govern(testnet, "chain upgrade").await;
         json(testnet, &put).await;
@@ -222,46 +227,43 @@ async fn scan(testnet: &Testnet, order: Order) -> Vec<Vec<Vec<u8>>> {
     }
 }
 
-#[test]
-fn a_prefix_is_scanned_in_both_orders_and_deleted_in_batches() {
-    in_three_groups(EngineKind::Raft, async |testnet| {
-        let writer = writer(testnet, 0).await;
-        for batch in 0..5 {
-            writer
-                .send(vec![], (0..100).map(|number| put(&format!("c/{batch}-{number}"), "v")).collect())
-                .await
-                .unwrap();
-        }
-        let own = format!("@{}/", Account(testnet.secret(0).public()));
-        for key in ["c", "c0", &format!("{own}note")] {
-            testnet.put("n0", key, "kept").await;
-        }
-        let is_complete = |shards: &Vec<Vec<Vec<u8>>>| BTreeSet::from_iter(shards.concat()).len() == 500;
-        let mut expected =
-            until("n0 has all keys", async || Some(scan(testnet, Order::Asc).await).filter(is_complete))
-                .await;
-        expected.iter_mut().for_each(|keys| keys.reverse());
-        assert_eq!(scan(testnet, Order::Desc).await, expected);
-        assert!(refusal(testnet, "tx delete-prefix c/ --check c=absent").await.contains("after 0 keys"));
-        assert_eq!(json(testnet, "tx delete-prefix c/ --dry-run").await["found"], 500);
-        assert_eq!(json(testnet, "tx delete-prefix c/").await["deleted"], 500);
-        assert_eq!(json(testnet, "tx delete-prefix c").await["deleted"], 2);
-        assert_eq!(
-            json(testnet, &format!("tx delete-prefix {own}")).await["deleted"],
-            1,
-            "the balance stays"
-        );
-    });
+async fn a_prefix_is_scanned_in_both_orders_and_deleted_in_batches(testnet: &mut Testnet) {
+    let writer = writer(testnet, 0).await;
+    for batch in 0..5 {
+        writer
+            .send(vec![], (0..100).map(|number| put(&format!("c/{batch}-{number}"), "v")).collect())
+            .await
+            .unwrap();
+    }
+    let own = format!("@{}/", Account(testnet.secret(0).public()));
+    for key in ["c", "c0", &format!("{own}note")] {
+        testnet.put("n0", key, "kept").await;
+    }
+
+    let mut expected = until("n0 has all keys", async || {
+        let shards = scan(testnet, Order::Asc).await;
+        require_eq(BTreeSet::from_iter(shards.concat()).len(), 500)?;
+        Ok(shards)
+    })
+    .await;
+    expected.iter_mut().for_each(|keys| keys.reverse());
+    assert_eq!(scan(testnet, Order::Desc).await, expected);
+    assert!(refusal(testnet, "tx delete-prefix c/ --check c=absent").await.contains("after 0 keys"));
+    assert_eq!(json(testnet, "tx delete-prefix c/ --dry-run").await["found"], 500);
+    assert_eq!(json(testnet, "tx delete-prefix c/").await["deleted"], 500);
+    assert_eq!(json(testnet, "tx delete-prefix c").await["deleted"], 2);
+    assert_eq!(json(testnet, &format!("tx delete-prefix {own}")).await["deleted"], 1, "the balance stays");
 }
 
 /// `fixtures/README.md` lists what the stored network went through.
 #[test]
 fn stored_homes_of_protocol_5_open_expire_their_keys_and_replay_from_genesis() {
     from_nothing(EngineKind::HotStuff, async |_| {
+        let slot = Slot::take();
         let mut testnet = Testnet::unpack("protocol-5");
         let proof = testnet.network.folder().join("proof.json");
         assert_eq!(json(&testnet, &format!("verify {}", text(&proof))).await["verified"], true);
-        json(&testnet, "testnet up --detach --port-base 0").await;
+        json(&testnet, &format!("testnet up --detach --port-base {}", slot.port_base())).await;
         crate::moves::shards::old_and_new_nodes_have_the_stored_keys(&mut testnet).await;
         json(&testnet, "tx put lease mine --check lease=absent --check stock=atLeast:2").await;
         assert!(refusal(&testnet, "tx put app/a v").await.contains("no grant"));

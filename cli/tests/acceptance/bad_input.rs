@@ -8,12 +8,16 @@ use witan_rpc::{TransactionState, Wait};
 use witan_testnet::unix_ms;
 use witan_types::{Account, ChainId, Hash, Key, Op, SignedTransaction, Transaction, Wire as _};
 
-stories! {
-    on_four_validators: [
+one_engine! {
+    on_four_validators: [bad_input_gets_its_documented_answer = PrimaryBackup];
+}
+
+async fn bad_input_gets_its_documented_answer(testnet: &mut Testnet) {
+    sharing!(testnet:
         each_transaction_that_is_wrong_is_refused_for_what_is_wrong_with_it,
         an_overdraft_fails_as_a_result_and_a_duplicate_is_the_same_transaction,
         each_request_that_is_wrong_gets_its_json_rpc_error,
-    ];
+    );
 }
 
 const REJECTED: i64 = -32020;
@@ -67,7 +71,11 @@ pub(crate) fn refused(testnet: &Testnet) -> Vec<(&'static str, Value, &'static s
         ("bytes cut short", whole[..whole.len() - 2].into(), "MALFORMED"),
         ("bytes too many", format!("{whole}00").into(), "MALFORMED"),
         ("no bytes at all", "0x".into(), "MALFORMED"),
-        ("random bytes", format!("0x{}", hex::encode(rand::random::<[u8; 32]>())).into(), "MALFORMED"),
+        (
+            "random bytes",
+            format!("0x{}", hex::encode(witan_types::sha256(&[b"noise"]).0)).into(),
+            "MALFORMED",
+        ),
         ("another account's key", hex(&theirs), "FORBIDDEN_KEY"),
         ("a balance by put", hex(&balance), "FORBIDDEN_KEY"),
     ]
@@ -94,7 +102,7 @@ async fn each_transaction_that_is_wrong_is_refused_for_what_is_wrong_with_it(tes
 
     testnet.goes_on("bad transactions").await;
     assert_eq!(testnet.text_at("n2", "bad").await, None, "nothing of them was done");
-    assert_eq!(testnet.text_at("n2", "in bad company").await.as_deref(), Some("and yet"));
+    testnet.reads("n2", "in bad company", "and yet").await;
     assert_eq!(testnet.pids(), before, "no node died of it");
     testnet.same_chain(&testnet.names()).await;
 }

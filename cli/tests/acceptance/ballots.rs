@@ -1,8 +1,9 @@
 //! Multi-Paxos on real processes. `crashes` restarts all members, and `moves::engines` moves slots between Paxos shards.
 
 use crate::load::Load;
-use crate::network::{GROUP, Testnet, put, tell_story, text_of, until};
+use crate::network::{GROUP, Testnet, put, tell_story, text_of};
 use crate::slots::Slot;
+use crate::wait::{Unmet, at_least, require, satisfying, until};
 use std::time::Duration;
 use witan_rpc::{RpcError, Wait};
 use witan_testnet::local::Spec;
@@ -15,10 +16,9 @@ fn among(validators: usize, story: impl AsyncFn(&Testnet, &[String])) {
     let spec = Spec { validators, engine, permissioned: true, port_base, ..Spec::default() };
     tell_story(spec, async |testnet: &mut Testnet| {
         testnet.put("n0", "first", "write").await;
-        let leader =
-            until("a leader", async || testnet.client("n0").consensus(GROUP).await.ok()?.leader).await;
+        let (_, leader) = common_leader(testnet).await;
         let mut names = testnet.names();
-        names.rotate_left(leader.at());
+        names.sort_by_key(|name| *name != leader);
         story(testnet, &names).await;
         testnet.goes_on("the faults").await;
         testnet.same_chain(&names).await;
@@ -34,15 +34,35 @@ async fn ballot(testnet: &Testnet, node: &str) -> u64 {
     testnet.client(node).consensus(GROUP).await.unwrap().view
 }
 
+/// The ballot and the leader that a node follows.
+async fn followed(testnet: &Testnet, node: &str) -> Result<(u64, String), Unmet> {
+    let status = testnet.client(node).consensus(GROUP).await?;
+    let leader = status.leader.ok_or_else(|| format!("{node} has no leader in ballot {}", status.view))?;
+    Ok((status.view, format!("n{}", leader.0)))
+}
+
+/// Asks all members, because one may still name a deposed leader.
+async fn common_leader(testnet: &Testnet) -> (u64, String) {
+    until("all follow one leader", async || {
+        let mut all = Vec::new();
+        for name in testnet.names() {
+            all.push(followed(testnet, &name).await?);
+        }
+        require(all.iter().all(|it| *it == all[0]), &all)?;
+        Ok(all.remove(0))
+    })
+    .await
+}
+
 /// A node publishes its status after it has sent its messages, so a peer may show the effect of a promise first.
 async fn promises_above(testnet: &Testnet, node: &str, before: u64) {
-    until("a higher ballot is promised", async || (ballot(testnet, node).await > before).then_some(())).await;
+    until("a higher ballot is promised", async || at_least(ballot(testnet, node).await, before + 1)).await;
 }
 
 /// Commits some writes through `node`, and checks that it has them.
 async fn commits(testnet: &Testnet, node: &String) {
     let load = Load::start(testnet, std::slice::from_ref(node), 4);
-    until("writes commit", async || (load.committed() >= 40).then_some(())).await;
+    load.commits(40).await;
     let told = load.end().await;
     assert_eq!(told.open.len(), 0);
     testnet.holds(node, &told.committed).await;
@@ -53,23 +73,15 @@ async fn commits(testnet: &Testnet, node: &String) {
 #[test]
 fn duelling_proposers_choose_one_block_for_each_height() {
     among(3, async |testnet, names| {
-        let load = Load::start(testnet, names, 2);
-        let leader = async |node: &str| {
-            Some(format!("n{}", testnet.client(node).consensus(GROUP).await.ok()?.leader?.0))
-        };
+        let load = Load::paced(testnet, names, 2);
         for _ in 0..3 {
-            // After a heal, a member may still name the deposed leader.
-            let (before, old) = until("all follow one leader", async || {
-                let mut followed = Vec::new();
-                for name in names {
-                    followed.push((ballot(testnet, name).await, leader(name).await?));
-                }
-                followed.pop().filter(|last| followed.iter().all(|it| it == last))
-            })
-            .await;
+            let (before, old) = common_leader(testnet).await;
             let others: Vec<&String> = names.iter().filter(|name| **name != old).collect();
             fault(testnet, &format!("partition {old} {},{}", others[0], others[1])).await;
-            let new = until("a rival leads", async || leader(others[0]).await.filter(|it| *it != old)).await;
+            let new = until("a rival leads", async || {
+                satisfying(followed(testnet, others[0]).await?.1, |it| *it != old)
+            })
+            .await;
             let acceptor = others.into_iter().find(|name| **name != new).unwrap();
             promises_above(testnet, acceptor, before).await;
             fault(testnet, &format!("partition {old} {new}")).await;

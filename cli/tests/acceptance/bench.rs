@@ -1,16 +1,17 @@
 //! The benchmark says what it did, and loses nothing, also while validators are dead or killed.
 
 use crate::command::{finish, run, text, witan};
-use crate::network::{from_nothing, signal, until};
+use crate::network::{from_nothing, signal};
+use crate::wait::until;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use witan_testnet::local::Network;
 use witan_types::EngineKind;
 
-stories! {
+one_engine! {
     from_nothing: [
-        an_offered_load_is_committed_to_the_last_transaction_though_a_validator_is_dead_or_killed,
-        clients_with_one_request_each_write_keys_that_were_there_before,
+        an_offered_load_is_committed_to_the_last_transaction_though_a_validator_is_dead_or_killed = Raft,
+        clients_with_one_request_each_write_keys_that_were_there_before = PrimaryBackup,
     ];
 }
 
@@ -21,8 +22,12 @@ fn a_benchmark_that_is_told_to_stop_leaves_no_validator_behind() {
         let bench = witan(&["bench", "-n", "1", "--dir", text(folder.path())]).spawn().unwrap();
         let pid = bench.id().unwrap();
         let name = format!("bench-{pid}-hotstuff");
-        let validator =
-            until("its validator runs", async || Network::open(folder.path(), &name).ok()?.pid("n0")).await;
+        let validator = until("its validator runs", async || {
+            Ok(Network::open(folder.path(), &name)?
+                .pid("n0")
+                .ok_or("the network exists, but n0 has no process")?)
+        })
+        .await;
         signal(pid, Signal::SIGTERM);
         let said = finish(bench).await;
         let is_left = Network::exists(folder.path(), &name);

@@ -2,13 +2,12 @@
 
 use crate::command::{Said, finish};
 use crate::network::{DEADLINE, Testnet, in_three_groups, on_four_validators};
+use crate::wait::{at_least, until};
 use serde_json::Value;
 use std::fs::{OpenOptions, read_to_string};
 use std::io::Write as _;
 use std::process::Stdio;
-use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
-use tokio::time::sleep;
 use witan_types::EngineKind;
 
 /// Three groups, one under each engine.
@@ -28,14 +27,15 @@ async fn a_load_loses_nothing_when_a_node_crashes(testnet: &mut Testnet) {
         ["testnet", "load", "--tps", "60", "--clients", "8", "--for", "4s", "--cross-shard", "30%"];
     let mut command = testnet.command(&arguments);
     command.args(["--seed", "7", "--json", "--report"]).arg(&page);
+    let before = testnet.height("n3").await;
     let load = command.spawn().unwrap();
-    sleep(Duration::from_secs(1)).await;
+    until("the load is under way", async || at_least(testnet.height("n3").await, before + 3)).await;
     testnet.network.kill("n3").await.unwrap();
     let said = finish(load).await;
     assert_eq!(said.code, Some(0), "{said:?}");
     let report = said.json();
     testnet.network.start("n3").unwrap();
-    testnet.network.wait_answering(&["n3".to_owned()], DEADLINE).await.unwrap();
+    testnet.settled().await;
     let applied = report["outcomes"]["applied"].as_u64().unwrap();
     println!("    {}", report["outcomes"]);
     assert_eq!((report["due"].as_u64(), report["lost"].as_u64()), (Some(240), Some(0)), "{report}");
@@ -127,10 +127,13 @@ async fn the_dashboard_tells_a_line_a_look(testnet: &Testnet) {
     let mut command = testnet.command(&["testnet", "status", "--watch", "--json"]);
     let mut watching = command.stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
     let mut lines = BufReader::new(watching.stdout.take().unwrap()).lines();
-    for _ in 0..2 {
+    // A line has no height if no node answered within the dashboard's short timeout.
+    let (mut complete, started) = (0, std::time::Instant::now());
+    while complete < 2 {
         let look: Value = serde_json::from_str(&lines.next_line().await.unwrap().unwrap()).unwrap();
         assert_eq!(look["nodes"].as_array().unwrap().len(), 4, "{look}");
-        assert!(look["groups"][1]["height"].as_u64().unwrap() >= 1, "{look}");
+        assert!(started.elapsed() < DEADLINE, "no height in {look}");
+        complete += usize::from(look["groups"][1]["height"].as_u64() >= Some(1));
     }
     watching.kill().await.unwrap();
 }

@@ -1,6 +1,7 @@
 //! Running commands of the binary as a user would.
 
-use crate::network::{DEADLINE, Testnet, WITAN};
+use crate::network::{DEADLINE, Testnet, binary};
+use crate::slots::Slot;
 use serde_json::Value;
 use std::path::Path;
 use std::process::Stdio;
@@ -30,7 +31,7 @@ impl Said {
 
 /// The binary with these arguments, free of what this shell tells it. It dies with the story.
 pub(crate) fn witan(arguments: &[&str]) -> Command {
-    let mut command = Command::new(WITAN);
+    let mut command = Command::new(binary());
     for name in ["WITAN_RPC", "WITAN_DIR", "WITAN_NAME", "WITAN_HOME"] {
         command.env_remove(name);
     }
@@ -67,6 +68,15 @@ pub(crate) async fn run(arguments: &[&str]) -> Said {
 }
 
 impl Testnet {
+    /// Creates and starts a network with `witan testnet up`. Also returns the command's report.
+    pub(crate) async fn up(slot: &Slot, options: &[&str]) -> (Testnet, Value) {
+        let folder = tempfile::tempdir().unwrap();
+        let (seed, port) = (crate::seed::next().to_string(), slot.port_base().to_string());
+        let up = ["testnet", "up", "-d", "--json", "--seed", &seed, "--port-base", &port];
+        let report = run(&[&up, options, &["--dir", text(folder.path())]].concat()).await.json();
+        (Testnet::open(folder), report)
+    }
+
     /// A command about this network.
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
         let folder = self.network.folder();

@@ -2,16 +2,14 @@
 //! of whom two have to agree.
 
 use crate::command::Said;
-use crate::network::{DEADLINE, Testnet, signal, until};
-use nix::sys::signal::Signal;
+use crate::network::Testnet;
+use crate::wait::{require_eq, satisfying, until};
 use serde_json::Value;
 use witan_rpc::Order;
 use witan_types::GroupId;
 
-stories! {
-    in_three_groups: [
-        two_of_three_operators_change_parameters_and_every_group_goes_by_them,
-    ];
+one_engine! {
+    in_three_groups: [two_of_three_operators_change_parameters_and_every_group_goes_by_them = Pbft];
 }
 
 /// What the operators want.
@@ -44,19 +42,14 @@ async fn two_of_three_operators_change_parameters_and_every_group_goes_by_them(t
     assert_eq!((&two["approval"]["happened"], &two["approval"]["version"]), (&true.into(), &2.into()));
     assert_eq!(configuration(testnet).await, (2, 3_000, None));
     for node in testnet.names() {
-        until(&format!("every group on {node} goes by version 2"), async || {
-            let shards = testnet.client(&node).shards().await.ok()?;
-            (shards.len() == 3 && shards.iter().all(|shard| shard.parameters_version == Some(2)))
-                .then_some(())
-        })
-        .await;
+        has_version_2(testnet, &node).await;
     }
     for group in (0..=3).map(GroupId) {
         until(&format!("group {group} makes a block each two seconds"), async || {
-            let page = testnet.client("n1").blocks(group, None, Order::Desc, 2, None).await.ok()?;
-            let [newest, before] = page.items.as_slice() else { return None };
-            let is_idle = newest.tx_count == 0 && IDLE_MS.contains(&(newest.time_ms - before.time_ms));
-            is_idle.then_some(())
+            let page = testnet.client("n1").blocks(group, None, Order::Desc, 2, None).await?;
+            let [newest, before] = page.items.as_slice() else { return Err("fewer than two blocks".into()) };
+            require_eq(newest.tx_count, 0)?;
+            satisfying(newest.time_ms - before.time_ms, |gap_ms| IDLE_MS.contains(gap_ms))
         })
         .await;
     }
@@ -78,13 +71,17 @@ async fn refusals(testnet: &Testnet) {
 
 /// A node that was killed goes by the newest version when it is back.
 async fn restarts(testnet: &mut Testnet) {
-    signal(testnet.network.pid("n0").unwrap(), Signal::SIGKILL);
-    until("n0 is gone", async || (!testnet.network.is_running("n0")).then_some(())).await;
+    testnet.network.kill("n0").await.unwrap();
     testnet.network.start("n0").unwrap();
-    testnet.network.wait_answering(&["n0".to_owned()], DEADLINE).await.unwrap();
-    let client = testnet.client("n0");
-    let again = until("n0 shows the configuration", async || client.configuration().await.ok()).await;
+    has_version_2(testnet, "n0").await;
+    let again = testnet.client("n0").configuration().await.unwrap();
     assert_eq!((again.version, again.parameters.prepare_timeout_ms), (2, 3_000));
-    let shards = client.shards().await.unwrap();
-    assert!(shards.iter().all(|shard| shard.parameters_version == Some(2)), "{shards:?}");
+}
+
+async fn has_version_2(testnet: &Testnet, node: &str) {
+    until(&format!("every shard on {node} uses version 2"), async || {
+        let shards = testnet.client(node).shards().await?;
+        require_eq(shards.iter().map(|shard| shard.parameters_version).collect::<Vec<_>>(), [Some(2); 3])
+    })
+    .await;
 }

@@ -16,7 +16,7 @@ mod shape;
 mod wire;
 mod world;
 
-use crate::network::{DEADLINE, Testnet, in_two_groups};
+use crate::network::{Testnet, in_two_groups};
 use std::collections::BTreeSet;
 use witan_types::EngineKind;
 use world::World;
@@ -67,7 +67,7 @@ async fn settings(testnet: &mut Testnet, node: &str, section: &str, lines: &str)
     };
     std::fs::write(&path, changed).unwrap();
     testnet.network.start(node).unwrap();
-    testnet.network.wait_answering(&[node.to_owned()], DEADLINE).await.unwrap();
+    testnet.ready(node).await;
 }
 
 /// Codes of the contract's table.

@@ -2,6 +2,7 @@
 
 use crate::command::{Said, finish, text, witan};
 use crate::network::{DEADLINE, Testnet, tell_story};
+use crate::slots::Slot;
 use std::collections::BTreeMap;
 use std::path::Path;
 use witan_testnet::local::Spec;
@@ -14,7 +15,9 @@ async fn run_in(dir: &Path, line: &str) -> Said {
 
 #[test]
 fn a_copy_runs_beside_its_original_and_each_keeps_its_own_ledger() {
-    tell_story(Spec { validators: 1, port_base: 0, ..Spec::default() }, async |original: &mut Testnet| {
+    let slot = Slot::take();
+    let spec = Spec { validators: 1, port_base: slot.port_base(), ..Spec::default() };
+    tell_story(spec, async |original: &mut Testnet| {
         original.put("n0", "note", "original").await;
         let dir = tempfile::tempdir().unwrap();
         // A copy that is taken during writes may be torn.

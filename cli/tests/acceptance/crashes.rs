@@ -3,14 +3,18 @@
 use crate::command::{finish, text, witan};
 use crate::import::{contents, slice};
 use crate::load::Load;
-use crate::network::{DEADLINE, GROUP, Testnet, until};
+use crate::network::{DEADLINE, GROUP, Testnet};
+use crate::wait::{at_least, require, until};
 use std::time::Duration;
 use witan_rpc::{TransactionState, Wait};
 use witan_types::ValidatorIndex;
 
-stories! {
+one_engine! {
+    on_four_validators: [an_import_outlives_the_node_it_talks_to_and_that_node_rejoins = HotStuff];
+}
+
+every_engine! {
     on_four_validators: [
-        an_import_outlives_the_node_it_talks_to_and_that_node_rejoins,
         what_was_committed_outlives_a_power_cut_of_all_nodes_and_nothing_happens_twice,
         validators_killed_in_turn_under_load_cost_the_others_nothing_and_come_back,
         a_validator_whose_consensus_log_is_an_old_copy_does_not_vote,
@@ -32,10 +36,8 @@ async fn an_import_outlives_the_node_it_talks_to_and_that_node_rejoins(testnet: 
     let (file, records) = slice(testnet, RECORDS, 0).await;
     let before = testnet.height("n1").await;
     let mut import = testnet.command(&["import", text(&file), "--json"]).spawn().unwrap();
-    until("the import is under way", async || {
-        (testnet.height("n1").await >= before + BLOCKS_BEFORE).then_some(())
-    })
-    .await;
+    until("the import is under way", async || at_least(testnet.height("n1").await, before + BLOCKS_BEFORE))
+        .await;
     testnet.network.kill("n0").await.unwrap();
     assert_eq!(import.try_wait().unwrap(), None, "the import still runs");
     let counts = finish(import).await.json();
@@ -50,14 +52,15 @@ async fn an_import_outlives_the_node_it_talks_to_and_that_node_rejoins(testnet: 
     assert_eq!(contents(testnet, "n0").await, records, "what the node that was away holds");
 
     let engine = until("the node votes again", async || {
-        let shard = testnet.client("n0").membership().await.ok()?.groups.pop()?;
-        shard.hosted?.voters.contains(&"n0".to_owned()).then_some(shard.engine)
+        let shard = testnet.client("n0").membership().await?.groups.remove(1);
+        require(shard.hosted.as_ref().is_some_and(|it| it.voters.contains(&"n0".to_owned())), &shard)?;
+        Ok(shard.engine)
     })
     .await;
     // With another one down, nothing commits without the one that came back. Under primary-backup, any member seals alone.
     testnet.network.stop("n2").await.unwrap();
     let height = testnet.put("n0", "back", "again").await.height.unwrap();
-    let seal = until("a seal", async || testnet.client("n1").seal(GROUP, height).await.ok()).await;
+    let seal = until("a seal", async || Ok(testnet.client("n1").seal(GROUP, height).await?)).await;
     assert!(engine.has_views() || seal.signers.contains(&ValidatorIndex(0)), "{:?}", seal.signers);
     testnet.network.start("n2").unwrap();
     testnet.network.wait_answering(&["n2".to_owned()], DEADLINE).await.unwrap();
@@ -70,7 +73,7 @@ async fn what_was_committed_outlives_a_power_cut_of_all_nodes_and_nothing_happen
     let mut committed = Vec::new();
     for _ in 0..2 {
         let load = Load::start(testnet, &testnet.names(), CLIENTS);
-        until("the load is under way", async || (load.committed() >= COMMITTED_BEFORE).then_some(())).await;
+        load.commits(COMMITTED_BEFORE).await;
         testnet.network.kill_all().await.unwrap();
         let told = load.end().await;
         committed.extend(told.committed);
@@ -99,17 +102,10 @@ async fn validators_killed_in_turn_under_load_cost_the_others_nothing_and_come_b
     for victim in testnet.names() {
         let others: Vec<String> = testnet.names().into_iter().filter(|name| *name != victim).collect();
         let theirs = Load::start(testnet, std::slice::from_ref(&victim), CLIENTS);
-        let load = Load::start(testnet, &others, CLIENTS);
-        until("all clients are under way", async || {
-            (theirs.committed().min(load.committed()) >= CLIENTS).then_some(())
-        })
-        .await;
+        let load = Load::paced(testnet, &others, CLIENTS);
+        tokio::join!(theirs.commits(CLIENTS), load.commits(CLIENTS));
         testnet.network.kill(&victim).await.unwrap();
-        let at_the_kill = load.committed();
-        until("the others go on", async || {
-            (load.committed() >= at_the_kill + COMMITTED_WITHOUT).then_some(())
-        })
-        .await;
+        load.commits(COMMITTED_WITHOUT).await;
         testnet.network.start(&victim).unwrap();
         testnet.network.wait_answering(std::slice::from_ref(&victim), DEADLINE).await.unwrap();
         let told = load.end().await;
@@ -164,12 +160,11 @@ pub(crate) async fn votes_after_start(testnet: &mut Testnet, expected: bool) {
     testnet.network.start("n3").unwrap();
     testnet.network.wait_answering(&["n3".to_owned()], DEADLINE).await.unwrap();
     let (what, votes) = if expected { ("n3 votes", 4) } else { ("n3 is not voting", 3) };
-    let explanation = until(what, async || {
-        let explanation = testnet.client("n3").explain().await.ok()?;
-        let of_the_puts = explanation.groups.iter().find(|it| it.group == GROUP)?;
-        (explanation.ready && of_the_puts.reached == votes).then_some(explanation)
+    until(what, async || {
+        let explanation = testnet.client("n3").explain().await?;
+        let is_counted = explanation.groups.iter().any(|it| it.group == GROUP && it.reached == votes);
+        let is_told = explanation.findings.iter().any(|it| it.reason == "NOT_VOTING" && it.nodes == ["n3"]);
+        require(explanation.ready && is_counted && (is_told || expected), &explanation)
     })
     .await;
-    let is_told = explanation.findings.iter().any(|it| it.reason == "NOT_VOTING" && it.nodes == ["n3"]);
-    assert!(is_told || expected, "{:?}", explanation.findings);
 }

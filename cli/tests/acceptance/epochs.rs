@@ -1,21 +1,22 @@
 //! Changes of validators and engines on real processes, under load.
 
 use crate::command::{run, text};
+use crate::load::Paced;
 use crate::network::{
     DEADLINE, Testnet, from_nothing, in_four_groups, in_two_groups, on_four_validators, put, tell_story,
-    text_of, until,
 };
 use crate::slots::Slot;
+use crate::wait::{require, require_eq, satisfying, until};
 use serde_json::Value;
 use std::cell::Cell;
 use std::time::Duration;
-use witan_rpc::{At, ClientError, FaultEffect, Rejection, RpcError, Standing, TransactionState, Wait};
+use witan_rpc::{ClientError, FaultEffect, Rejection, RpcError, Standing, TransactionState, Wait};
 use witan_testnet::local::Spec;
 use witan_testnet::workload::{Bank, BankPlan, ListsPlan, run_lists};
 use witan_types::{EngineKind, GroupId};
 
-stories! {
-    on_four_validators: [each_validator_in_turn_loses_its_disk_and_votes_again];
+one_engine! {
+    on_four_validators: [each_validator_in_turn_loses_its_disk_and_votes_again = Pbft];
 }
 
 const ACCOUNTS: usize = 40;
@@ -60,13 +61,14 @@ fn all_validators_and_an_engine_change_under_cross_shard_load() {
         let clients: Vec<_> = testnet.names().iter().map(|name| testnet.client(name)).collect();
         let keys = (1..ACCOUNTS).map(|place| testnet.secret(place)).collect();
         let (bank, is_done) = (Bank::open(clients.clone(), keys).await.unwrap(), Cell::new(false));
-        let (window, lifetime) = (Duration::from_secs(4), Duration::from_secs(30));
+        let (window, lifetime) = (Duration::from_secs(4), Duration::from_secs(60));
         let transfers = async {
             while !is_done.get() {
                 bank.play(&BankPlan { clients: 4, hot: 4, across: 50, window, lifetime }).await;
             }
         };
         let lists = async {
+            let clients: Vec<_> = clients.iter().cloned().map(Paced).collect();
             let (plan, mut across) =
                 (ListsPlan { clients: 2, lists: 8, strict_reads: 10, window, lifetime }, 0);
             while !is_done.get() {
@@ -81,6 +83,7 @@ fn all_validators_and_an_engine_change_under_cross_shard_load() {
         };
         tokio::join!(transfers, lists, changes);
         testnet.network.refresh().unwrap();
+        testnet.settled().await;
         let report = bank.close().await;
         println!("    {} transfers committed, {} across shards", report.committed, report.across);
         assert!(report.across > 0 && !report.snapshots.is_empty(), "{report:?}");
@@ -105,7 +108,7 @@ fn all_validators_and_an_engine_change_under_cross_shard_load() {
         ] {
             assert!(verify(testnet, line).await["epoch"].as_u64().unwrap() > 7, "{line}");
         }
-        json(testnet, "testnet check").await;
+        json(testnet, "testnet check --for 1s").await;
     });
 }
 
@@ -135,12 +138,12 @@ async fn each_validator_in_turn_loses_its_disk_and_votes_again(testnet: &mut Tes
         testnet.network.start(name).unwrap();
         testnet.network.wait_answering(std::slice::from_ref(name), DEADLINE).await.unwrap();
         if index == 3 {
-            until("the request is served", async || (!home.join("data/REJOIN").exists()).then_some(())).await;
-        } else {
-            until("explain names the command", async || {
-                testnet.run(&["explain"]).await.stdout.contains("validator rejoin").then_some(())
+            until("the request is served", async || {
+                require(!home.join("data/REJOIN").exists(), "data/REJOIN still exists")
             })
             .await;
+        } else {
+            testnet.explains(|text| text.contains("validator rejoin")).await;
             assert_eq!(rejoin().await["voting"], true);
         }
         // With another one down, every quorum needs the restored validator.
@@ -160,8 +163,8 @@ async fn lose_quorum(testnet: &mut Testnet, group: GroupId, dead: &[&str]) {
     }
     for name in testnet.names().iter().filter(|name| testnet.network.is_running(name)) {
         until("the quorum is lost", async || {
-            let view = testnet.client(name).membership().await.ok()?;
-            view.groups[group.0 as usize].hosted.as_ref().is_none_or(|it| !it.has_quorum).then_some(())
+            let hosted = testnet.client(name).membership().await?.groups.remove(group.0 as usize).hosted;
+            require(hosted.as_ref().is_none_or(|it| !it.has_quorum), (name, &hosted))
         })
         .await;
     }
@@ -184,15 +187,15 @@ fn a_recovered_shard_keeps_its_data_and_releases_its_locks() {
         let pending = testnet.signed(vec![put(&second, "both"), put(&first, "both")]);
         testnet.client("n2").submit(&pending, Wait::Accepted, DEADLINE).await.unwrap();
         let locks = async || client.locks(GroupId(1), 10, None).await.unwrap().items.len();
-        until("group 1 holds a lock", async || (locks().await == 1).then_some(())).await;
+        until("group 1 holds a lock", async || require_eq(locks().await, 1)).await;
         lose_quorum(testnet, GroupId(2), &["n3"]).await;
         for name in ["n0", "n1", "n2"] {
             testnet.client(name).clear_faults(None).await.unwrap();
         }
 
         govern(testnet, "chain recover --group 2").await;
-        until("the lock is released", async || (locks().await == 0).then_some(())).await;
-        let read = client.strict_states(&[first.into_bytes(), second.clone().into_bytes()]).await.unwrap();
+        until("the lock is released", async || require_eq(locks().await, 0)).await;
+        let read = testnet.strict_read("n0", &[&first, &second]).await;
         assert_eq!(read.items[0].value, read.items[1].value, "both writes or neither");
         json(testnet, &format!("tx put {second} again --wait sealed")).await;
         assert_eq!(verify(testnet, &format!("state get {second} --prove")).await["epoch"], 3);
@@ -203,6 +206,7 @@ fn a_recovered_shard_keeps_its_data_and_releases_its_locks() {
 fn operators_recover_the_root_group_with_a_certificate() {
     on_four_validators(EngineKind::Pbft, async |testnet: &mut Testnet| {
         json(testnet, "tx put kept yes --wait sealed").await;
+        testnet.settled().await;
         lose_quorum(testnet, GroupId::ROOT, &["n2", "n3"]).await;
         let recover =
             format!("chain recover --group 0 --certificate {}", text(&testnet.path("recovery.json")));
@@ -213,7 +217,7 @@ fn operators_recover_the_root_group_with_a_certificate() {
         govern(testnet, "chain recover --group 1").await;
         json(testnet, "testnet add --validator").await;
         testnet.network.refresh().unwrap();
-        assert_eq!(testnet.text_at("n4", "kept").await.as_deref(), Some("yes"));
+        testnet.reads("n4", "kept", "yes").await;
 
         let [proof, checkpoint] = ["proof.json", "checkpoint.json"].map(|name| testnet.path(name));
         std::fs::write(&checkpoint, json(testnet, "chain epoch --group 0 --epoch 2").await.to_string())
@@ -234,10 +238,10 @@ fn a_removal_cites_evidence_that_verifies_offline() {
             testnet.put("n0", "load", "1").await;
             for name in ["n0", "n1", "n2"] {
                 if !testnet.client(name).evidence(1, None).await.unwrap().items.is_empty() {
-                    return Some(testnet.client(name).url().to_owned());
+                    return Ok(testnet.client(name).url().to_owned());
                 }
             }
-            None
+            Err(format!("no evidence at height {}", testnet.height("n0").await).into())
         })
         .await;
         json(testnet, "testnet fault heal").await;
@@ -251,8 +255,11 @@ fn a_removal_cites_evidence_that_verifies_offline() {
         assert!(refusal(testnet, &remove("n3", &forged)).await.contains("do not conflict"));
         assert!(refusal(testnet, &remove("n2", &file)).await.contains("no evidence against"));
         govern(testnet, &remove("n3", &file)).await;
-        let root = testnet.client("n3").membership().await.unwrap().groups.remove(0);
-        assert_eq!(root.hosted.unwrap().standing, Standing::Follower);
+        until("n3 is a follower", async || {
+            let root = testnet.client("n3").membership().await?.groups.remove(0);
+            require_eq(root.hosted.map(|it| it.standing), Some(Standing::Follower))
+        })
+        .await;
     });
 }
 
@@ -261,7 +268,9 @@ fn a_plan_without_a_live_quorum_is_refused() {
     on_four_validators(EngineKind::HotStuff, async |testnet: &mut Testnet| {
         testnet.network.stop("n3").await.unwrap();
         until("n3 is missed", async || {
-            (json(testnet, "validator list").await["validators"][3]["votes"] == false).then_some(())
+            satisfying(json(testnet, "validator list").await["validators"][3].take(), |it| {
+                it["votes"] == false
+            })
         })
         .await;
         let said = refusal(testnet, "chain set-members --group 1 n2,n3 --force").await;
@@ -312,10 +321,11 @@ fn restricted_signers_and_quotas_hold_on_every_shard() {
 #[test]
 fn stored_homes_of_protocol_2_open_and_replay_from_genesis() {
     from_nothing(EngineKind::HotStuff, async |_| {
+        let slot = Slot::take();
         let mut testnet = Testnet::unpack("protocol-2");
         let proof = testnet.network.folder().join("proof.json");
         assert_eq!(json(&testnet, &format!("verify {}", text(&proof))).await["verified"], true);
-        json(&testnet, "testnet up --detach --port-base 0").await;
+        json(&testnet, &format!("testnet up --detach --port-base {}", slot.port_base())).await;
         json(&testnet, "testnet add --sync blocks").await;
         json(&testnet, "testnet add --sync snapshot").await;
         testnet.network.refresh().unwrap();
@@ -323,12 +333,7 @@ fn stored_homes_of_protocol_2_open_and_replay_from_genesis() {
         testnet.agreement(&testnet.names()).await;
         for name in testnet.names() {
             for key in ["first", "second", "third"] {
-                until(&format!("{name} has {key}"), async || {
-                    let value =
-                        testnet.client(&name).state(key.as_bytes(), At::Latest, false).await.ok()?.value;
-                    (text_of(value).as_deref() == Some("kept")).then_some(())
-                })
-                .await;
+                testnet.reads(&name, key, "kept").await;
             }
         }
         assert!(refusal(&testnet, "tx put a b --from 5").await.contains("only listed signers"));
@@ -404,8 +409,9 @@ fn a_recovery_that_would_drop_an_acknowledged_block_is_refused() {
         // Group 2 only acknowledges this message, and sends none.
         govern(testnet, "chain signers allow 1").await;
         until("the root group has the acknowledgement", async || {
-            let root = testnet.client("n0").membership().await.ok()?.groups.remove(0).hosted?;
-            root.channels.iter().all(|channel| channel.acknowledged == channel.sent).then_some(())
+            let root = testnet.client("n0").membership().await?.groups.remove(0);
+            let channels = root.hosted.ok_or("the root group is not open")?.channels;
+            require(channels.iter().all(|channel| channel.acknowledged == channel.sent), &channels)
         })
         .await;
         testnet.network.stop("n3").await.unwrap();

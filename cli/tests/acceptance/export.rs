@@ -1,10 +1,10 @@
 //! `witan export` from nodes and snapshots. `analytics/tests` reads the files with other tools, and doctors them.
 
 use crate::command::{Said, finish, run, text};
-use crate::network::{
-    Testnet, from_nothing, in_groups_apart, in_three_groups, put, signal, tell_story, until,
-};
+use crate::network::{Testnet, from_nothing, in_groups_apart, in_three_groups, put, signal, tell_story};
 use crate::slots::Slot;
+use crate::traffic::{LIFETIME, commit};
+use crate::wait::{at_least, until};
 use nix::sys::signal::Signal;
 use parquet::file::reader::{FileReader as _, SerializedFileReader};
 use parquet::record::Field;
@@ -14,7 +14,7 @@ use std::path::Path;
 use std::time::Duration;
 use witan_rpc::Wait;
 use witan_testnet::local::Spec;
-use witan_types::{EngineKind, Transaction};
+use witan_types::{EngineKind, Op};
 
 /// The rows of a table, with their text columns.
 pub(crate) fn rows(export: &Path, table: &str) -> Vec<BTreeMap<String, String>> {
@@ -51,11 +51,13 @@ fn refusal(said: &Said) -> String {
     said.json_after(1)["error"].as_str().unwrap().to_owned()
 }
 
+fn in_each_shard(value: &str) -> Vec<Op> {
+    ["b", "k", "a"].map(|key| put(key, value)).into()
+}
+
 /// Writes one key of each of three shards, in one transaction.
 async fn write(testnet: &Testnet, value: &str) {
-    let ops = ["b", "k", "a"].map(|key| put(key, value)).into();
-    let expires_at_ms = witan_testnet::unix_ms() + 4_000;
-    let tx = Transaction { expires_at_ms, ..testnet.unsigned(0, ops) }.sign(&testnet.secret(0));
+    let tx = testnet.signed(in_each_shard(value));
     let status = testnet.client("n0").submit(&tx, Wait::Applied, Duration::from_secs(60)).await.unwrap();
     assert_eq!(status.status, witan_rpc::TransactionState::Committed, "{status:?}");
 }
@@ -77,6 +79,7 @@ fn an_export_is_extended_from_a_running_and_a_stopped_node_and_rebuilt_from_its_
         export(testnet, &out, &[]).await.json();
         assert_eq!((values(&out), rows(&out, "transactions").len()), (vec!["2".to_owned(); 3], 2));
         write(testnet, "3").await;
+        testnet.settled().await;
         testnet.network.stop("n0").await.unwrap();
         let last = export(testnet, &out, &["--home", text(&home)]).await.json();
         assert!(blocks(&first).iter().all(|range| blocks(&last).contains(range)), "{last}");
@@ -107,10 +110,7 @@ fn blocks_of_another_history_of_the_same_chain_are_not_appended() {
             testnet.network.start(&name).unwrap();
         }
         for name in testnet.names() {
-            until("the node is ready", async || {
-                testnet.client(&name).health().await.ok().filter(|it| it.ready)
-            })
-            .await;
+            testnet.ready(&name).await;
         }
         for value in ["2", "3", "4"] {
             write(testnet, value).await;
@@ -135,26 +135,22 @@ fn a_node_that_lacks_a_group_is_refused() {
 #[test]
 fn a_pruned_range_and_a_dying_node_leave_no_manifest_and_the_export_resumes() {
     let slot = Slot::take();
-    let spec = Spec {
-        shards: 3,
-        max_tx_lifetime: Some(Duration::from_secs(5)),
-        port_base: slot.port_base(),
-        ..Spec::default()
-    };
+    let spec =
+        Spec { shards: 3, max_tx_lifetime: Some(LIFETIME), port_base: slot.port_base(), ..Spec::default() };
     tell_story(spec, async |testnet: &mut Testnet| {
         let out = testnet.path("export");
         let [pruned, dying, whole] =
             ["n1", "n2", "n3"].map(|name| testnet.network.node(name).unwrap().home.clone());
         until("n1 has pruned block 1 of shard 1", async || {
-            write(testnet, "old").await;
+            commit(testnet, "n0", in_each_shard("old")).await;
             let report =
                 run(&["db", "prune", "--keep-blocks", "1", "--home", text(&pruned), "--json"]).await.json();
-            (report["groups"][1]["oldestHeight"].as_u64() > Some(1)).then_some(())
+            at_least(report["groups"][1]["oldestHeight"].as_u64(), Some(2))
         })
         .await;
         let from = |home| ["--blocks", "..", "--home", text(home)];
         assert!(refusal(&export(testnet, &out, &from(&pruned)).await).contains("block 1 is pruned"));
-        write(testnet, "new").await;
+        commit(testnet, "n0", in_each_shard("new")).await;
 
         let pid = testnet.network.pid("n2").unwrap();
         signal(pid, Signal::SIGSTOP);
@@ -164,8 +160,7 @@ fn a_pruned_range_and_a_dying_node_leave_no_manifest_and_the_export_resumes() {
             .unwrap();
         // The kernel lists each connection that waits for the paused node under the name of its socket.
         until("the export calls the node", async || {
-            (std::fs::read_to_string("/proc/net/unix").unwrap().matches(text(&dying)).count() > 1)
-                .then_some(())
+            at_least(std::fs::read_to_string("/proc/net/unix")?.matches(text(&dying)).count(), 2)
         })
         .await;
         signal(pid, Signal::SIGKILL);

@@ -2,13 +2,14 @@
 //! spare starts without any of shard 1's data.
 
 use crate::command::{run, text};
-use crate::load::Load;
-use crate::network::{DEADLINE, GROUP, Testnet, put, signal, tell, tell_story, text_of, until};
+use crate::load::{Load, Paced};
+use crate::network::{DEADLINE, GROUP, Testnet, put, signal, tell, tell_story, text_of};
 use crate::slots::Slot;
+use crate::wait::{at_least, find, require, require_eq, satisfying, until};
 use nix::sys::signal::Signal;
 use serde_json::Value;
 use std::time::{Duration, Instant};
-use witan_rpc::{RpcError, TransactionState, Wait};
+use witan_rpc::{At, RpcError, TransactionDetail, TransactionState, Wait};
 use witan_testnet::local::Spec;
 use witan_testnet::workload::{ListsPlan, run_lists};
 use witan_types::{EngineKind, GroupId, SignedTransaction};
@@ -38,9 +39,12 @@ fn on_a_pair(story: impl AsyncFn(&mut Testnet)) {
 /// strictly serializable.
 fn under_load(story: impl AsyncFn(&mut Testnet)) {
     on_a_pair(async |testnet: &mut Testnet| {
-        let load = Load::start(testnet, &["n1".into()], 2);
-        let (clients, chain, secret) =
-            (["n1", "n2"].map(|name| testnet.client(name)), testnet.genesis().chain(), testnet.secret(1));
+        let load = Load::paced(testnet, &["n1".into()], 2);
+        let (clients, chain, secret) = (
+            ["n1", "n2"].map(|name| Paced(testnet.client(name))),
+            testnet.genesis().chain(),
+            testnet.secret(1),
+        );
         let is_done = std::cell::Cell::new(false);
         let lists = async {
             let (window, lifetime) = (Duration::from_secs(4), Duration::from_secs(30));
@@ -52,13 +56,21 @@ fn under_load(story: impl AsyncFn(&mut Testnet)) {
             }
         };
         let faults = async {
-            until("the load runs", async || (load.committed() >= 10).then_some(())).await;
+            load.commits(10).await;
             story(testnet).await;
             is_done.set(true);
         };
         tokio::join!(lists, faults);
         let told = load.end().await;
         assert_eq!(told.open.len(), 0, "a client got an error");
+        // A member forwards reads of shard 2 to any of its hosts, which may lag.
+        let height = async |node: &str| {
+            testnet.client(node).block(GroupId(2), At::Latest, TransactionDetail::None).await.unwrap().height
+        };
+        let goal = height("n1").await;
+        for node in ["n0", "n2"] {
+            until(&format!("{node} has all of shard 2"), async || at_least(height(node).await, goal)).await;
+        }
         for member in seats(testnet, 2).await {
             testnet.put(&member, OTHER_KEY, &member).await;
             testnet.holds(&member, &told.committed).await;
@@ -69,31 +81,26 @@ fn under_load(story: impl AsyncFn(&mut Testnet)) {
 /// Waits until `count` running members are in one view, and returns them with the primary first.
 async fn seats(testnet: &Testnet, count: usize) -> Vec<String> {
     until(&format!("the shard has {count} running members"), async || {
-        let members = testnet.client("n1").membership().await.ok()?.groups.into_iter().nth(1)?.members;
-        let asked = members.iter().find(|name| testnet.network.is_running(name))?;
-        let status = testnet.client(asked).consensus(GROUP).await.ok()?;
-        let (primary, mut seated) = (status.leader?, status.view_members?);
+        let members = testnet.client("n1").membership().await?.groups.remove(1).members;
+        let asked = find(members.clone(), |name| testnet.network.is_running(name))?;
+        let status = testnet.client(&asked).consensus(GROUP).await?;
+        let view = status.leader.zip(status.view_members.clone());
+        let (primary, mut seated) = view.ok_or_else(|| format!("{asked} has no view: {status:?}"))?;
         seated.sort_by_key(|index| *index != primary);
-        let names: Vec<String> =
-            seated.iter().map(|index| members.get(index.at()).cloned()).collect::<Option<_>>()?;
+        let names: Vec<String> = seated.iter().filter_map(|index| members.get(index.at()).cloned()).collect();
+        require(seated.len() == count && names.len() == count, (&seated, &members))?;
         for name in &names {
-            let explanation = testnet.client(name).explain().await.ok()?;
-            explanation.groups.iter().find(|it| it.group == GROUP && it.reached == count)?;
+            find(testnet.client(name).explain().await?.groups, |it| {
+                it.group == GROUP && it.reached == count
+            })?;
         }
-        (names.len() == count).then_some(names)
+        Ok(names)
     })
     .await
 }
 
 async fn json(testnet: &Testnet, line: &str) -> Value {
     testnet.run(&line.split(' ').chain(["--json"]).collect::<Vec<_>>()).await.json()
-}
-
-async fn explains(testnet: &Testnet, node: &str, reason: &str) -> witan_rpc::Finding {
-    until(&format!("{node} reports {reason}"), async || {
-        testnet.client(node).explain().await.ok()?.findings.into_iter().find(|it| it.reason == reason)
-    })
-    .await
 }
 
 async fn is_not_acknowledged(testnet: &Testnet, node: &str) -> SignedTransaction {
@@ -129,7 +136,11 @@ fn the_backup_takes_over_from_a_dead_primary() {
         let pair = seats(testnet, 2).await;
         let members = replace(testnet, &pair[0]).await;
         assert!(members.contains(&pair[1]));
-        assert_eq!(testnet.network.description().leader(&testnet.group(&pair[1]).await), Some(&*members[0]));
+        until("the status names the primary", async || {
+            let (primary, status) = (seats(testnet, 2).await.remove(0), testnet.group(&pair[1]).await);
+            require_eq(testnet.network.description().leader(&status), Some(&*primary))
+        })
+        .await;
         let proof = testnet.path("proof.json");
         json(testnet, &format!("state get {KEY} --prove --out {}", text(&proof))).await;
         let said = run(&["verify", text(&proof), "--genesis", text(&testnet.network.genesis_path())]).await;
@@ -145,7 +156,7 @@ fn a_spare_stands_in_for_a_dead_backup_until_it_returns() {
         assert!(replace(testnet, &pair[1]).await.contains(&pair[0]));
         testnet.network.start(&pair[1]).unwrap();
         until("the backup has its seat again", async || {
-            seats(testnet, 2).await.contains(&pair[1]).then_some(())
+            find(seats(testnet, 2).await, |name| *name == pair[1])
         })
         .await;
     });
@@ -175,8 +186,8 @@ fn a_primary_that_restarts_without_its_data_is_replaced_and_then_recruited() {
             if let Ok(read) = client.strict_state(KEY.as_bytes()).await {
                 assert_eq!(text_of(read.value).as_deref(), Some("kept"));
             }
-            let is_later = client.consensus(GROUP).await.ok()?.epoch > epoch;
-            (is_later && seats(testnet, 2).await.contains(&primary)).then_some(())
+            satisfying(client.consensus(GROUP).await?.epoch, |now| *now > epoch)?;
+            find(seats(testnet, 2).await, |name| *name == primary)
         })
         .await;
     });
@@ -191,7 +202,7 @@ fn a_sole_survivor_that_loses_its_disk_and_marker_does_not_start_the_shard_again
         ["data", "signed"].iter().for_each(|folder| std::fs::remove_dir_all(home.join(folder)).unwrap());
         testnet.network.start("n4").unwrap();
         until("n4 knows the later epoch", async || {
-            (testnet.client("n4").membership().await.ok()?.groups[1].epoch.0 > 1).then_some(())
+            at_least(testnet.client("n4").membership().await?.groups[1].epoch.0, 2)
         })
         .await;
         is_not_acknowledged(testnet, "n4").await;
@@ -199,12 +210,15 @@ fn a_sole_survivor_that_loses_its_disk_and_marker_does_not_start_the_shard_again
 
         testnet.network.start(&spare).unwrap();
         let read = until("n4 serves a strict read", async || {
-            testnet.client("n4").strict_state(KEY.as_bytes()).await.ok()
+            Ok(testnet.client("n4").strict_state(KEY.as_bytes()).await?)
         })
         .await;
         assert_eq!(text_of(read.value).as_deref(), Some("n3"));
-        let first = async |node: &str| Some(testnet.client(node).seal(GROUP, 1).await.ok()?.block_id);
-        assert_eq!(until("n4 has block 1", async || first("n4").await).await, first(&spare).await.unwrap());
+        let first = async |node: &str| testnet.client(node).seal(GROUP, 1).await.map(|seal| seal.block_id);
+        assert_eq!(
+            until("n4 has block 1", async || Ok(first("n4").await?)).await,
+            first(&spare).await.unwrap()
+        );
     });
 }
 
@@ -213,8 +227,7 @@ fn the_slow_clock_of_a_dead_member_does_not_prevent_its_removal() {
     on_a_pair(async |testnet: &mut Testnet| {
         json(testnet, "testnet fault clock n4 --behind 30s").await;
         until("n3 has seen the clock", async || {
-            let findings = testnet.client("n3").explain().await.ok()?.findings;
-            findings.iter().any(|it| it.reason.contains("CLOCK")).then_some(())
+            find(testnet.client("n3").explain().await?.findings, |it| it.reason.contains("CLOCK"))
         })
         .await;
         replace(testnet, "n4").await;
@@ -251,7 +264,7 @@ fn a_shard_serves_without_the_view_service_but_fails_over_only_with_it() {
         testnet.put(&pair[1], KEY, "without a root group").await;
         testnet.network.kill(&pair[0]).await.unwrap();
         let late = is_not_acknowledged(testnet, &pair[1]).await;
-        let finding = explains(testnet, &pair[1], "AWAITING_VIEW").await;
+        let finding = testnet.finding(&pair[1], "AWAITING_VIEW").await;
         assert!(finding.fix.starts_with("Restore the root group's quorum"), "{finding:?}");
 
         let recover = ["chain", "recover", "--group", "1", "--force"];
@@ -281,7 +294,7 @@ fn a_shard_without_a_current_replica_stops_and_says_why() {
     on_a_pair(async |testnet: &mut Testnet| {
         assert_eq!(testnet.put("n1", KEY, "kept").await.group, Some(GROUP));
         kill_together(testnet, ["n3", "n4"]).await;
-        let finding = explains(testnet, "n1", "NO_CURRENT_REPLICA").await;
+        let finding = testnet.finding("n1", "NO_CURRENT_REPLICA").await;
         assert_eq!(finding.nodes, ["n3", "n4"]);
         assert!(testnet.client("n1").strict_state(KEY.as_bytes()).await.is_err());
 

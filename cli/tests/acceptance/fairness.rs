@@ -7,7 +7,7 @@ use std::time::Duration;
 use witan_rpc::Wait;
 use witan_types::{Account, Key, Op, SecretKey, SignedTransaction, Transaction, TxId, Wire as _};
 
-stories! { on_four_validators: [expensive_reads_neither_delay_others_nor_fill_blocks] }
+every_engine! { on_four_validators: [expensive_reads_neither_delay_others_nor_fill_blocks] }
 
 /// Four gets of this many bytes fit a transaction, and four such transactions fit a block.
 const LARGE: usize = 63 * 1024;

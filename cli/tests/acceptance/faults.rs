@@ -1,8 +1,9 @@
 //! Faults on real processes, as users stage them: each command tells what theory expects, does it, undoes it, and judges.
 
 use crate::command::Said;
-use crate::network::{DEADLINE, Testnet, needs_permission, tell_story, until};
+use crate::network::{DEADLINE, Testnet, needs_permission, tell_story};
 use crate::slots::Slot;
+use crate::wait::{find, satisfying, until};
 use serde_json::Value;
 use witan_rpc::{FaultEffect, RpcError, TransactionState, Wait};
 use witan_testnet::local::Spec;
@@ -75,13 +76,10 @@ async fn a_quorum_goes_on_without_a_fourth_that_comes_back(testnet: &mut Testnet
 async fn a_liar_changes_nothing_and_is_accused(testnet: &mut Testnet) {
     assert!(moved(&rehearsed(testnet, "byzantine n2 equivocate").await));
     until("n2 is accused", async || {
-        let evidence = testnet.client("n0").evidence(10, None).await.ok()?;
-        evidence.items.iter().any(|item| item.name == "n2").then_some(())
+        find(testnet.client("n0").evidence(10, None).await?.items, |item| item.name == "n2")
     })
     .await;
-    let told = testnet.client("n0").explain().await.unwrap();
-    let accused = told.findings.iter().find(|finding| finding.reason == "ACCUSED").unwrap();
-    assert_eq!(accused.nodes, ["n2"], "{}", told.summary);
+    assert_eq!(testnet.finding("n0", "ACCUSED").await.nodes, ["n2"]);
 }
 
 async fn bad_lines_slow_it_down(testnet: &mut Testnet) {
@@ -153,7 +151,7 @@ async fn what_makes_no_sense_is_refused_and_nothing_is_left(testnet: &mut Testne
 fn a_twin_forks_raft_and_the_fork_is_shown() {
     on(EngineKind::Raft, 3, 1, async |testnet: &mut Testnet| {
         assert_eq!(fault(testnet, "partition n0 n1").await.code, Some(0));
-        let said = fault(testnet, "twin n2 --audience n0 --for 30s --json").await;
+        let said = fault(testnet, "twin n2 --audience n0 --for 15s --json").await;
         assert_eq!(said.code, Some(0), "{said:?}");
         assert!(said.stderr.contains("MAY FORK"), "{said:?}");
         let verdict = said.json();
@@ -186,8 +184,7 @@ fn a_silenced_channel_aborts_what_spans_it_and_nothing_else() {
         let tx = testnet.signed(ops);
         client.submit(&tx, Wait::Accepted, DEADLINE).await.unwrap();
         let ended = until("it is given up", async || {
-            let status = client.transaction(tx.id()).await.ok()?;
-            status.status.is_final().then_some(status)
+            satisfying(client.transaction(tx.id()).await?, |it| it.status.is_final())
         })
         .await;
         assert_eq!(ended.status, TransactionState::Aborted, "{ended:?}");

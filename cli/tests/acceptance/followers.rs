@@ -1,19 +1,25 @@
 //! A node without a vote: it follows, serves and relays.
 
 use crate::command::{run, text, witan};
-use crate::network::{DEADLINE, GROUP, Testnet, put, signal, text_of, until};
+use crate::network::{DEADLINE, GROUP, Testnet, put, signal, text_of};
+use crate::slots::Slot;
+use crate::wait::{require_eq, until};
 use nix::sys::signal::Signal;
 use std::time::Duration;
 use witan_rpc::{At, Client, TransactionState, Wait};
 use witan_types::EngineKind;
 
-stories! {
-    from_nothing: [a_permissioned_network_takes_in_the_followers_that_its_genesis_lists];
+one_engine! {
+    from_nothing: [a_permissioned_network_takes_in_the_followers_that_its_genesis_lists = Raft];
     on_four_validators: [
-        a_follower_joins_late_takes_transactions_and_reports_the_same_sealed_root,
-        a_follower_that_was_away_catches_up,
-        whoever_has_the_genesis_file_can_join_by_hand,
+        a_follower_joins_late_and_catches_up_after_an_absence = Paxos,
+        whoever_has_the_genesis_file_can_join_by_hand = HotStuff,
     ];
+}
+
+async fn a_follower_joins_late_and_catches_up_after_an_absence(testnet: &mut Testnet) {
+    a_follower_joins_late_takes_transactions_and_reports_the_same_sealed_root(testnet).await;
+    a_follower_that_was_away_catches_up(testnet).await;
 }
 
 async fn a_follower_joins_late_takes_transactions_and_reports_the_same_sealed_root(testnet: &mut Testnet) {
@@ -38,6 +44,8 @@ async fn a_follower_joins_late_takes_transactions_and_reports_the_same_sealed_ro
             Wait::Sealed => assert!(status.sealed, "{status:?}"),
             Wait::Committed | Wait::Applied => assert_eq!(status.status, TransactionState::Committed),
         }
+        // Otherwise a write that was only accepted could overwrite a later one.
+        client.submit(&tx, Wait::Committed, DEADLINE).await.unwrap();
     }
     let agreed = testnet.agreement(&nodes).await;
     assert_eq!(testnet.group(&follower).await.sealed_state_root, agreed.sealed_state_root);
@@ -52,9 +60,7 @@ async fn a_follower_joins_late_takes_transactions_and_reports_the_same_sealed_ro
 }
 
 async fn a_follower_that_was_away_catches_up(testnet: &mut Testnet) {
-    let follower = testnet.network.add_follower().unwrap();
-    testnet.network.start(&follower).unwrap();
-    testnet.agreement(&testnet.names()).await;
+    let follower = testnet.names().pop().unwrap();
     testnet.network.kill(&follower).await.unwrap();
     for round in 0..60 {
         testnet.put(&format!("n{}", round % 4), &format!("missed/{round}"), "while it was away").await;
@@ -67,12 +73,8 @@ async fn a_follower_that_was_away_catches_up(testnet: &mut Testnet) {
 }
 
 async fn a_permissioned_network_takes_in_the_followers_that_its_genesis_lists(engine: EngineKind) {
-    let folder = tempfile::tempdir().unwrap();
-    let (dir, name) = (text(folder.path()), engine.to_string());
-    let up =
-        ["testnet", "up", "-d", "-e", &name, "--permissioned", "--port-base", "0", "--dir", dir, "--json"];
-    run(&up).await.json();
-    let mut testnet = Testnet::open(folder);
+    let slot = Slot::take();
+    let (mut testnet, _) = Testnet::up(&slot, &["-e", &engine.to_string(), "--permissioned"]).await;
     testnet.put("n1", "history", "told before it joined").await;
     let wrong = testnet.run(&["testnet", "add", "n7"]).await;
     assert_eq!(wrong.code, Some(2), "{wrong:?}");
@@ -110,15 +112,17 @@ async fn whoever_has_the_genesis_file_can_join_by_hand(testnet: &mut Testnet) {
 
     let peers = testnet.network.description().nodes.iter();
     let peers: Vec<String> = peers.map(|node| format!("{}@{}", node.node_id, node.p2p)).collect();
-    let [p2p, rpc, metrics] = free_addresses();
+    let slot = Slot::take();
+    let base = slot.port_base();
+    let [p2p, rpc, metrics] = [0, 1, 2].map(|offset| format!("127.0.0.1:{}", base + offset));
     let mut node = witan(&["start", "--home", text(&home), "--p2p-listen", &p2p, "--rpc-listen", &rpc])
         .args(["--metrics-listen", &metrics, "--set", &format!("p2p.peers={}", peers.join(","))])
         .spawn()
         .unwrap();
     let client = Client::new(&format!("http://{rpc}")).unwrap();
     until("it has what the validators have", async || {
-        let text = client.state(b"history", At::Sealed, false).await.ok()?.value;
-        (text_of(text)? == "told before it joined").then_some(())
+        let value = client.state(b"history", At::Sealed, false).await?.value;
+        require_eq(text_of(value).as_deref(), Some("told before it joined"))
     })
     .await;
     let tx = testnet.signed(vec![put("by hand", "it works")]);
@@ -126,16 +130,10 @@ async fn whoever_has_the_genesis_file_can_join_by_hand(testnet: &mut Testnet) {
     assert_eq!((status.status, status.sealed), (TransactionState::Committed, true));
     let height = status.height.unwrap();
     let its = client.seal(GROUP, height).await.unwrap();
-    let theirs = until("a seal", async || testnet.client("n0").seal(GROUP, height).await.ok()).await;
+    let theirs = until("a seal", async || Ok(testnet.client("n0").seal(GROUP, height).await?)).await;
     assert_eq!((its.block_id, its.state_root), (theirs.block_id, theirs.state_root));
 
     signal(node.id().unwrap(), Signal::SIGTERM);
     let ended = tokio::time::timeout(DEADLINE, node.wait()).await;
     assert_eq!(ended.expect("it stops").unwrap().code(), Some(0));
-}
-
-/// Addresses of this machine that nothing listens on.
-fn free_addresses() -> [String; 3] {
-    let listeners = [0; 3].map(|_| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
-    listeners.map(|listener| listener.local_addr().unwrap().to_string())
 }

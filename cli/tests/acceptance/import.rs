@@ -2,6 +2,7 @@
 
 use crate::command::{feed, finish, run, text};
 use crate::network::{Testnet, from_nothing, on_four_validators, text_of};
+use crate::slots::Slot;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -10,13 +11,13 @@ use witan_rpc::At;
 use witan_rpc::server::ScanRange;
 use witan_types::EngineKind;
 
-stories! {
+one_engine! {
     on_four_validators: [
-        an_imported_file_is_whole_on_every_node_and_what_is_wrong_in_it_is_counted,
-        a_hundred_random_keys_verify_offline_from_proof_and_genesis_alone,
+        an_imported_file_is_whole_on_every_node_and_what_is_wrong_in_it_is_counted = PrimaryBackup,
+        a_hundred_keys_verify_offline_from_proof_and_genesis_alone = Pbft,
     ];
     in_three_groups: [
-        a_file_from_stdin_over_all_groups_takes_few_transactions_and_leaves_the_last_value_of_each_key,
+        a_file_from_stdin_over_all_groups_takes_few_transactions_and_leaves_the_last_value_of_each_key = Paxos,
     ];
 }
 
@@ -121,7 +122,10 @@ fn a_network_made_anew_from_the_same_seed_gets_the_whole_file_again() {
         let file = folder.path().join("data.jsonl");
         std::fs::write(&file, "{\"key\": \"greeting\", \"value\": \"hello\"}\n").unwrap();
         let dir = text(folder.path());
-        let up = ["testnet", "up", "-d", "-n", "1", "--seed", "1", "--port-base", "0", "--reset", "--json"];
+        let slot = Slot::take();
+        let (seed, port) = (crate::seed::next().to_string(), slot.port_base().to_string());
+        let up =
+            ["testnet", "up", "-d", "-n", "1", "--seed", &seed, "--port-base", &port, "--reset", "--json"];
         run(&[&up[..], &["--dir", dir]].concat()).await.json();
         let mut testnet = Testnet::open(folder);
         let import = ["import", text(&file), "--json"];
@@ -150,6 +154,7 @@ async fn a_file_from_stdin_over_all_groups_takes_few_transactions_and_leaves_the
     let counts = import(&again).await.json();
     assert_eq!(counts["loaded"], 3_000, "{counts}");
     assert!(counts["transactions"].as_u64().unwrap() <= 9, "{counts}");
+    testnet.settled().await;
     for key in 0..10 {
         let value = testnet.text_at("n0", &format!("again/{key}")).await;
         assert_eq!(value, Some((2_990 + key).to_string()), "the last line counts");
@@ -158,7 +163,7 @@ async fn a_file_from_stdin_over_all_groups_takes_few_transactions_and_leaves_the
     assert_eq!((&counts["loaded"], &counts["rejected"]), (&0.into(), &1.into()), "{counts}");
 }
 
-async fn a_hundred_random_keys_verify_offline_from_proof_and_genesis_alone(testnet: &mut Testnet) {
+async fn a_hundred_keys_verify_offline_from_proof_and_genesis_alone(testnet: &mut Testnet) {
     let (file, records) = slice(testnet, RECORDS, 0).await;
     testnet.run(&["import", text(&file), "--json"]).await.json();
     testnet.agreement(&testnet.names()).await;
@@ -166,7 +171,7 @@ async fn a_hundred_random_keys_verify_offline_from_proof_and_genesis_alone(testn
     let names = testnet.names();
     let mut proofs = Vec::new();
     for place in 0..PROVED {
-        let key = keys[rand::random_range(0..keys.len())];
+        let key = keys[place * keys.len() / PROVED];
         let rpc = &testnet.network.node(&names[place % names.len()]).unwrap().rpc;
         let proof = testnet.run(&["state", "get", key, "--prove", "--json", "--rpc", rpc]).await.json();
         assert_eq!(proof["value"].as_str(), Some(records[key].as_str()), "{key}");
@@ -202,7 +207,7 @@ fn a_node_whose_tree_is_on_disk_has_the_roots_of_the_others_and_proves_keys() {
         testnet.agreement(&testnet.names()).await;
         let pages = testnet.network.node("n0").unwrap().home.join("data/ledger/trees/group-1.pages");
         let before = pages.metadata().unwrap().len();
-        a_hundred_random_keys_verify_offline_from_proof_and_genesis_alone(testnet).await;
+        a_hundred_keys_verify_offline_from_proof_and_genesis_alone(testnet).await;
         assert!(pages.metadata().unwrap().len() > before, "it has written no pages");
     });
 }

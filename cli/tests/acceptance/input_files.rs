@@ -2,6 +2,7 @@
 
 use crate::command::{feed, run, text, witan};
 use crate::network::{Testnet, from_nothing, runtime};
+use crate::slots::Slot;
 use serde_json::{Value, json};
 use witan_types::EngineKind;
 
@@ -46,11 +47,8 @@ fn a_dry_run_needs_no_network_and_lists_every_rejection() {
 #[test]
 fn files_from_other_tools_reach_the_ledger_as_written() {
     from_nothing(EngineKind::HotStuff, async |_| {
-        let folder = tempfile::tempdir().unwrap();
-        run(&["testnet", "up", "-d", "-n", "1", "--port-base", "0", "--json", "--dir", text(folder.path())])
-            .await
-            .json();
-        let testnet = Testnet::open(folder);
+        let slot = Slot::take();
+        let (testnet, _) = Testnet::up(&slot, &["-n", "1"]).await;
         imports_store_what_the_file_says(&testnet).await;
         an_import_resumes_without_a_journal_beside_its_file(&testnet).await;
         a_transaction_and_its_proof_are_read_in_any_encoding(&testnet).await;

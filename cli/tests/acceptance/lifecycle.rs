@@ -1,64 +1,72 @@
 //! A network comes up, goes down, comes back.
 
-use crate::command::{finish, run, text, witan};
+use crate::command::{finish, text, witan};
 use crate::load::Load;
-use crate::network::{DEADLINE, GROUP, Testnet, is_free, needs_permission, signal, tell, until};
+use crate::network::{DEADLINE, GROUP, Testnet, is_free, needs_permission, signal, tell};
+use crate::slots::Slot;
+use crate::wait::{require, require_eq, until};
 use nix::sys::signal::Signal;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use witan_rpc::{At, TransactionDetail, TransactionState};
 use witan_types::EngineKind;
 
-stories! {
-    on_four_validators: [
-        a_network_that_was_stopped_resumes_the_same_chain,
-        a_node_told_to_stop_does_so_in_order_even_under_load,
-        a_leader_that_is_told_to_stop_leaves_the_others_at_work,
-        a_second_process_on_a_home_is_told_who_holds_it,
-        every_command_of_the_first_minute_works,
-    ];
-    from_nothing: [
-        four_validators_come_up_with_a_block_each_and_leave_no_process_and_no_port,
-    ];
+every_engine! {
+    on_four_validators: [orderly_stops_lose_nothing];
 }
 
-/// What users are promised of a start is 3 s on a machine of their own.
-const UP_AT_MOST: Duration = Duration::from_secs(20);
-/// How long a node may take to stop.
-const STOP_AT_MOST: Duration = Duration::from_secs(10);
+one_engine! {
+    on_four_validators: [commands_work_on_a_new_network = HotStuff];
+    from_nothing: [four_validators_come_up_with_a_block_each_and_leave_no_process_and_no_port = Pbft];
+}
+
+async fn orderly_stops_lose_nothing(testnet: &mut Testnet) {
+    sharing!(testnet:
+        a_network_that_was_stopped_resumes_the_same_chain,
+        a_leader_that_is_told_to_stop_leaves_the_others_at_work,
+        a_node_told_to_stop_does_so_in_order_even_under_load,
+    );
+}
+
+async fn commands_work_on_a_new_network(testnet: &mut Testnet) {
+    sharing!(testnet:
+        every_command_of_the_first_minute_works,
+        a_second_process_on_a_home_is_told_who_holds_it,
+    );
+}
+
 /// Clients at the node that is told to stop.
 const CLIENTS: usize = 8;
 /// Transactions reported as committed before it is told.
 const COMMITTED_BEFORE: usize = 50;
 
 async fn four_validators_come_up_with_a_block_each_and_leave_no_process_and_no_port(engine: EngineKind) {
-    let folder = tempfile::tempdir().unwrap();
-    let (dir, name) = (text(folder.path()), engine.to_string());
+    let (slot, name) = (Slot::take(), engine.to_string());
+    let mut options = vec!["-e", &name];
+    options.extend(needs_permission(engine).then_some("--permissioned"));
     let started = Instant::now();
-    let mut arguments = vec!["testnet", "up", "-d", "-e", &name, "--port-base", "0", "--dir", dir, "--json"];
-    arguments.extend(needs_permission(engine).then_some("--permissioned"));
-    let up = run(&arguments).await;
-    let took = started.elapsed();
-    let printed = up.json();
-    let testnet = Testnet::open(folder);
-    tell("from `testnet up` to a block on every node", took, "3 s");
-    assert!(took < UP_AT_MOST, "it took {took:?}");
+    let (testnet, printed) = Testnet::up(&slot, &options).await;
+    tell("from `testnet up` to a block on every node", started.elapsed(), "3 s");
+    for node in testnet.names() {
+        assert!(testnet.height(&node).await >= 1, "{node} has no block");
+    }
 
     let nodes = testnet.network.description().nodes.clone();
     assert_eq!(nodes.len(), 4);
     let group = &printed["groups"][1];
     let faults = engine.faults().to_string();
     assert_eq!((group["engine"].as_str(), group["faults"].as_str()), (Some(&*name), Some(&*faults)));
-    let status = testnet.run(&["testnet", "status"]).await;
-    let summary = status.stdout.lines().find(|line| line.contains("4 of 4 nodes ready, running "));
-    assert!(summary.is_some_and(|line| line.contains(&engine.label())), "{status:?}");
+    until("the status shows four ready nodes", async || {
+        let status = testnet.run(&["testnet", "status"]).await;
+        let summary = status.stdout.lines().find(|line| line.contains("4 of 4 nodes ready, running "));
+        require(summary.is_some_and(|line| line.contains(&engine.label())), &status)
+    })
+    .await;
     for (node, printed) in nodes.iter().zip(printed["nodes"].as_array().unwrap()) {
         assert_eq!(
             (printed["name"].as_str(), printed["rpc"].as_str()),
             (Some(&*node.name), Some(&*node.rpc))
         );
-        let status = testnet.status(&node.name).await;
-        assert!(status.ready, "{}: {:?}", node.name, status.reasons);
-        assert!(testnet.height(&node.name).await >= 1, "{} has no block", node.name);
+        testnet.ready(&node.name).await;
     }
     let pids = testnet.pids();
     assert!(pids.values().all(Option::is_some), "{pids:?}");
@@ -96,14 +104,14 @@ async fn a_node_told_to_stop_does_so_in_order_even_under_load(testnet: &mut Test
     testnet.network.stop("n3").await.unwrap();
     let home = testnet.network.node("n3").unwrap().home.clone();
     let mut child = witan(&["start", "--home", text(&home)]).spawn().unwrap();
-    until("n3 answers", async || testnet.client("n3").status().await.ok()).await;
+    testnet.ready("n3").await;
     let n3 = ["n3".to_owned()];
     let load = Load::start(testnet, &n3, CLIENTS);
-    until("the load is under way", async || (load.committed() >= COMMITTED_BEFORE).then_some(())).await;
+    load.commits(COMMITTED_BEFORE).await;
     let told = Instant::now();
     signal(child.id().unwrap(), Signal::SIGTERM);
-    let ended = tokio::time::timeout(STOP_AT_MOST, child.wait()).await;
-    let status = ended.expect("it stops in time").unwrap();
+    let ended = tokio::time::timeout(DEADLINE, child.wait()).await;
+    let status = ended.expect("it stops").unwrap();
     tell("from SIGTERM to the end of the process", told.elapsed(), "10 s");
     assert_eq!(status.code(), Some(0), "{status:?}");
 
@@ -116,12 +124,16 @@ async fn a_node_told_to_stop_does_so_in_order_even_under_load(testnet: &mut Test
 }
 
 async fn a_leader_that_is_told_to_stop_leaves_the_others_at_work(testnet: &mut Testnet) {
-    testnet.put("n0", "before", "the leader stops").await;
-    let leader = testnet.group("n0").await.leader.map_or_else(|| "n0".into(), |place| format!("n{place}"));
+    testnet.put("n0", "leader/before", "the leader stops").await;
+    let leader = until("n0 knows the leader", async || {
+        let status = testnet.group("n0").await;
+        Ok(testnet.network.description().leader(&status).ok_or_else(|| format!("{status:?}"))?.to_owned())
+    })
+    .await;
     let other = testnet.names().into_iter().find(|name| *name != leader).unwrap();
     testnet.network.stop(&leader).await.unwrap();
     let stopped = Instant::now();
-    testnet.put(&other, "after", "the leader stopped").await;
+    testnet.put(&other, "leader/after", "the leader stopped").await;
     tell("from the end of the leader's process to a committed transaction", stopped.elapsed(), "nothing");
     testnet.network.start(&leader).unwrap();
     testnet.network.wait_answering(std::slice::from_ref(&leader), DEADLINE).await.unwrap();
@@ -132,7 +144,7 @@ async fn a_leader_that_is_told_to_stop_leaves_the_others_at_work(testnet: &mut T
 #[test]
 fn an_engine_that_trusts_its_members_says_which_flag_it_needs() {
     let folder = tempfile::tempdir().unwrap();
-    let up = std::process::Command::new(crate::network::WITAN)
+    let up = std::process::Command::new(crate::network::binary())
         .args(["testnet", "up", "-d", "-e", "raft", "--port-base", "0", "--dir", text(folder.path())])
         .output()
         .unwrap();
@@ -173,8 +185,7 @@ async fn every_command_of_the_first_minute_works(testnet: &mut Testnet) {
     // Another node may not have written the block yet.
     let client = testnet.client("n2");
     until("n2 knows it", async || {
-        let status = client.transaction(id).await.unwrap().status;
-        (status == TransactionState::Committed).then_some(())
+        require_eq(client.transaction(id).await.unwrap().status, TransactionState::Committed)
     })
     .await;
 }

@@ -1,7 +1,7 @@
 //! What was and what would be, as users ask for it: lists of transactions, histories of keys, dry runs, evidence.
 
-use crate::network::{Testnet, needs_permission, put, tell_story, until};
-use crate::slots::Slot;
+use crate::network::{Testnet, put};
+use crate::wait::{require_eq, satisfying, until};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,49 +9,34 @@ use witan_rpc::{
     AccountRole, Client, ClientError, ListedTransaction, RpcError, SimulatedState, TransactionDetail,
     TransactionState, Wait,
 };
-use witan_testnet::local::Spec;
-use witan_types::{Account, EngineKind, GroupId, Key, Op, SignedTransaction, TxId};
+use witan_types::{Account, GroupId, Key, Op, SignedTransaction, TxId};
 
 /// How long a client waits for one transaction.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-#[test]
-fn accounts_list_what_they_signed_and_what_pays_them() {
-    in_two_groups(both_sides_list_a_transfer_between_groups);
+one_engine! {
+    in_two_full_groups: [lists_histories_and_dry_runs_match_the_ledger = HotStuff];
 }
 
-#[test]
-fn pages_neither_repeat_nor_skip_while_blocks_are_made() {
-    in_two_groups(pages_stand_still);
-}
-
-#[test]
-fn a_key_tells_what_it_has_held() {
-    in_two_groups(histories_are_told);
-}
-
-#[test]
-fn a_dry_run_says_what_the_run_then_does() {
-    in_two_groups(dry_runs_are_true);
-}
-
-/// Tells a story of four validators in two groups under HotStuff.
-fn in_two_groups(story: impl AsyncFn(&mut Testnet)) {
-    let slot = Slot::take();
-    let engine = EngineKind::HotStuff;
-    let (permissioned, port_base) = (needs_permission(engine), slot.port_base());
-    tell_story(Spec { engine, shards: 2, permissioned, port_base, ..Spec::default() }, story);
+/// The first case counts the transactions of account 0, which later cases also use.
+async fn lists_histories_and_dry_runs_match_the_ledger(testnet: &mut Testnet) {
+    sharing!(testnet:
+        pages_stand_still,
+        both_sides_list_a_transfer_between_groups,
+        histories_are_told,
+        dry_runs_are_true,
+    );
 }
 
 fn account(testnet: &Testnet, place: usize) -> Account {
     Account(testnet.secret(place).public())
 }
 
-/// The development accounts whose balances a group holds.
+/// The development accounts whose balances a group holds, except account 0.
 async fn accounts_of(testnet: &Testnet, group: u32) -> Vec<usize> {
     let client = testnet.client("n0");
     let mut found = Vec::new();
-    for place in 0..testnet.network.description().accounts.len() {
+    for place in 1..testnet.network.description().accounts.len() {
         let key = Key::balance_of(&account(testnet, place));
         if client.shard_of(&key.0).await.unwrap().group == GroupId(group) {
             found.push(place);
@@ -104,8 +89,9 @@ async fn both_sides_list_a_transfer_between_groups(testnet: &mut Testnet) {
         let client = testnet.client(&node);
         for (account, role) in [(from, AccountRole::Signer), (to, AccountRole::Recipient)] {
             let listed = until(&format!("{node} lists both for {role:?}"), async || {
-                let page = client.transactions(Some(account), None, 10, None).await.ok()?;
-                (page.items.len() == 2).then_some(page)
+                satisfying(client.transactions(Some(account), None, 10, None).await?, |page| {
+                    page.items.len() == 2
+                })
             })
             .await;
             assert_eq!(listed.at.iter().map(|at| at.group.0).collect::<Vec<_>>(), [0, 1, 2]);
@@ -177,10 +163,10 @@ async fn pages_stand_still(testnet: &mut Testnet) {
     testnet.network.start(&node).unwrap();
     testnet.network.wait_answering(&[node], crate::network::DEADLINE).await.unwrap();
     until("the lists are there after a restart", async || {
-        let page = testnet.client("n3").transactions(Some(signer), None, 100, None).await.ok()?;
-        (page.items.len() == 18).then_some(())
+        require_eq(testnet.client("n3").transactions(Some(signer), None, 100, None).await?.items.len(), 18)
     })
     .await;
+    testnet.settled().await;
 }
 
 async fn histories_are_told(testnet: &mut Testnet) {
@@ -217,6 +203,7 @@ async fn histories_are_told(testnet: &mut Testnet) {
 async fn dry_runs_are_true(testnet: &mut Testnet) {
     let (one, two) = (key_of(testnet, 1, "dry").await, key_of(testnet, 2, "dry").await);
     testnet.put("n0", &one, "before").await;
+    testnet.settled().await;
     let said = testnet.run(&["tx", "put", &one, "after", "--dry-run"]).await;
     assert_eq!(said.code, Some(0), "{said:?}");
     assert!(said.stdout.starts_with("would be committed"), "{said:?}");

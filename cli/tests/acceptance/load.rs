@@ -1,19 +1,24 @@
 //! Clients that submit one transaction after another and remember what they were told.
 
 use crate::network::{Testnet, put, text_of};
+use crate::wait::{at_least, until};
 use futures::future::join_all;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::task::JoinHandle;
-use witan_rpc::{At, Client, TransactionState, Wait};
+use witan_rpc::{At, Client, ClientError, TransactionState, TxStatusView, ValueView, Wait};
 use witan_testnet::unix_ms;
+use witan_testnet::workload::Reach;
 use witan_types::{SecretKey, SignedTransaction, Transaction, TxId};
 
 /// Questions to a node at once.
 const AT_ONCE: usize = 100;
 /// How long a client waits for one transaction.
 const PATIENCE: Duration = Duration::from_secs(60);
+
+/// The pause between the transactions of a paced client.
+const PAUSE: Duration = Duration::from_millis(100);
 
 /// What clients were told.
 #[derive(Default)]
@@ -34,6 +39,15 @@ pub(crate) struct Load {
 impl Load {
     /// Starts as many clients at each of these nodes.
     pub(crate) fn start(testnet: &Testnet, nodes: &[String], clients_each: usize) -> Load {
+        Load::with_pause(testnet, nodes, clients_each, Duration::ZERO)
+    }
+
+    /// Like [`Load::start`], for a background load that must not saturate the machine.
+    pub(crate) fn paced(testnet: &Testnet, nodes: &[String], clients_each: usize) -> Load {
+        Load::with_pause(testnet, nodes, clients_each, PAUSE)
+    }
+
+    fn with_pause(testnet: &Testnet, nodes: &[String], clients_each: usize, pause: Duration) -> Load {
         let (committed, stop) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicBool::new(false)));
         let mut clients = Vec::new();
         for node in nodes {
@@ -41,15 +55,16 @@ impl Load {
                 let (client, count) = (testnet.client(node), Arc::clone(&committed));
                 let (template, secret) = (testnet.unsigned(0, Vec::new()), testnet.secret(0));
                 let client = Worker { client, template, secret, count, stop: Arc::clone(&stop) };
-                clients.push(tokio::spawn(client.work()));
+                clients.push(tokio::spawn(client.work(pause)));
             }
         }
         Load { committed, stop, clients }
     }
 
-    /// Transactions reported as committed so far.
-    pub(crate) fn committed(&self) -> usize {
-        self.committed.load(Ordering::Relaxed)
+    /// Waits until `count` more transactions are reported as committed.
+    pub(crate) async fn commits(&self, count: usize) {
+        let goal = self.committed.load(Ordering::Relaxed) + count;
+        until("the load commits", async || at_least(self.committed.load(Ordering::Relaxed), goal)).await;
     }
 
     /// Lets each client finish what it is at; what all of them were told.
@@ -74,7 +89,7 @@ struct Worker {
 }
 
 impl Worker {
-    async fn work(self) -> Told {
+    async fn work(self, pause: Duration) -> Told {
         let mut told = Told::default();
         let lifetime_ms = self.template.expires_at_ms - unix_ms();
         while !self.stop.load(Ordering::Relaxed) {
@@ -87,6 +102,7 @@ impl Worker {
                     assert_eq!(status.status, TransactionState::Committed);
                     told.committed.push((tx.id(), salt));
                     self.count.fetch_add(1, Ordering::Relaxed);
+                    tokio::time::sleep(pause).await;
                 }
                 Err(_) => {
                     told.open.push(tx);
@@ -95,6 +111,29 @@ impl Worker {
             }
         }
         told
+    }
+}
+
+/// A client that pauses before each submission, for a list workload in the background.
+pub(crate) struct Paced(pub(crate) Client);
+
+impl Reach for Paced {
+    async fn submit(
+        &self,
+        bytes: Vec<u8>,
+        wait: Wait,
+        within: Duration,
+    ) -> Result<TxStatusView, ClientError> {
+        tokio::time::sleep(PAUSE).await;
+        Reach::submit(&self.0, bytes, wait, within).await
+    }
+
+    async fn transaction(&self, id: TxId) -> Result<TxStatusView, ClientError> {
+        self.0.transaction(id).await
+    }
+
+    async fn strict_read(&self, keys: &[Vec<u8>]) -> Result<Vec<Option<ValueView>>, ClientError> {
+        self.0.strict_read(keys).await
     }
 }
 

@@ -1,34 +1,11 @@
-//! Acceptance: the promises made to users, kept by real processes of the real binary.
+//! Acceptance tests: Witan's documented behaviour, checked on real processes of the binary.
 //!
-//! Every story is told under every engine, as a test of its own: `import::raft::...`. It has a network of its own in a
-//! folder of its own, and few networks run at a time. Stories wait for conditions, with deadlines that only a broken
-//! network misses; the times that users are promised are printed.
+//! Each test has its own network, folder and ports. Tests wait for conditions, with deadlines that only a broken network
+//! misses. They print durations, and do not assert them.
 #![expect(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test that fails may panic")]
 
-/// Makes a test of each story under each engine. A story is an async function: those in `on_four_validators` get a network
-/// that runs, those in `in_three_groups` one of three groups under three engines, the first under the story's, those in
-/// `in_groups_of_some_nodes` six validators that are each in some groups only, those in `in_groups_apart` four of which none is in
-/// both groups, and those in `from_nothing` the engine alone.
-macro_rules! stories {
-    ($($way:ident: [$($story:ident),+ $(,)?]);+ $(;)?) => {
-        // Adding an engine costs one line here.
-        stories!(hotstuff HotStuff $($way: [$($story),+]);+);
-        stories!(pbft Pbft $($way: [$($story),+]);+);
-        stories!(raft Raft $($way: [$($story),+]);+);
-        stories!(paxos Paxos $($way: [$($story),+]);+);
-        stories!(primary_backup PrimaryBackup $($way: [$($story),+]);+);
-    };
-    ($module:ident $engine:ident $($way:ident: [$($story:ident),+]);+) => {
-        mod $module {
-            $($(
-                #[test]
-                fn $story() {
-                    crate::network::$way(witan_types::EngineKind::$engine, super::$story);
-                }
-            )+)+
-        }
-    };
-}
+#[macro_use]
+mod engines;
 
 mod access;
 mod apart;
@@ -39,6 +16,7 @@ mod bank;
 mod bench;
 mod check;
 mod command;
+mod conditions;
 mod configuration;
 mod conformance;
 mod copied_network;
@@ -49,6 +27,7 @@ mod failover;
 mod fairness;
 mod faults;
 mod followers;
+mod guides;
 mod http;
 mod import;
 mod input_files;
@@ -67,6 +46,7 @@ mod pruning;
 mod quorum;
 mod released_homes;
 mod released_surface;
+mod seed;
 mod setup;
 mod shards;
 mod shell;
@@ -80,4 +60,4 @@ mod state_sync;
 mod stranger;
 mod subscriptions;
 mod traffic;
-mod tutorial;
+mod wait;

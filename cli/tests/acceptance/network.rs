@@ -1,10 +1,11 @@
 //! The harness: one network of real processes for one story, torn down whatever happens.
 
 use crate::slots::Slot;
+use crate::wait::{POLL, Unmet, require, until};
 use std::collections::BTreeMap;
 use std::fs::read_to_string;
-use std::net::TcpListener;
 use std::path::PathBuf;
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use witan_rpc::{
@@ -22,11 +23,7 @@ use witan_types::{
 pub(crate) const GROUP: GroupId = GroupId(1);
 /// Long enough for anything here on a busy machine: a test that gets here has failed.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(90);
-/// The binary under test.
-pub(crate) const WITAN: &str = env!("CARGO_BIN_EXE_witan");
 
-/// How often a condition is looked at.
-const POLL: Duration = Duration::from_millis(25);
 /// How long a transaction of these stories may wait for its block.
 const LIFETIME: Duration = Duration::from_secs(100);
 /// How much of a node's log a failed story shows.
@@ -36,6 +33,14 @@ const LOG_LINES: usize = 15;
 pub(crate) struct Testnet {
     pub(crate) network: Network,
     folder: Option<TempDir>,
+}
+
+/// The binary under test: `WITAN_TEST_BINARY`, or the one that cargo built with the tests.
+pub(crate) fn binary() -> &'static str {
+    static PATH: LazyLock<String> = LazyLock::new(|| {
+        std::env::var("WITAN_TEST_BINARY").unwrap_or_else(|_| env!("CARGO_BIN_EXE_witan").into())
+    });
+    &PATH
 }
 
 /// Tells a story of four validators that all have a block.
@@ -107,6 +112,14 @@ pub(crate) fn in_two_groups(engine: EngineKind, second: &[u16], story: impl Asyn
     tell_story(spec, story);
 }
 
+/// Runs a case on four validators that all host two shards.
+pub(crate) fn in_two_full_groups(engine: EngineKind, case: impl AsyncFn(&mut Testnet)) {
+    let slot = Slot::take();
+    let (permissioned, port_base) = (needs_permission(engine), slot.port_base());
+    // Enough accounts for each shard to hold some under any seed.
+    tell_story(Spec { engine, shards: 2, accounts: 32, permissioned, port_base, ..Spec::default() }, case);
+}
+
 /// Tells a story of four validators in four groups that run these engines in turn, with this many funded accounts.
 pub(crate) fn in_four_groups(engines: &[EngineKind], accounts: usize, story: impl AsyncFn(&mut Testnet)) {
     let slot = Slot::take();
@@ -128,6 +141,9 @@ pub(crate) fn tell_story(spec: Spec, story: impl AsyncFn(&mut Testnet)) {
         let mut testnet = Testnet::make(spec);
         testnet.network.start_all().unwrap();
         testnet.network.wait_ready(DEADLINE).await.unwrap();
+        for node in testnet.names() {
+            testnet.ready(&node).await;
+        }
         story(&mut testnet).await;
         testnet.network.down().await.unwrap();
     });
@@ -135,7 +151,6 @@ pub(crate) fn tell_story(spec: Spec, story: impl AsyncFn(&mut Testnet)) {
 
 /// Tells a story that makes its network itself.
 pub(crate) fn from_nothing(engine: EngineKind, story: impl AsyncFn(EngineKind)) {
-    let _slot = Slot::take();
     runtime().block_on(story(engine));
 }
 
@@ -157,14 +172,15 @@ impl Testnet {
     /// The files of a network in a folder of its own, none of which runs.
     pub(crate) fn make(spec: Spec) -> Testnet {
         let folder = tempfile::tempdir().unwrap();
-        let spec = Spec { dir: folder.path().to_owned(), ..spec };
-        let network = Network::create(&spec).unwrap().with_binary(WITAN);
+        let seed = spec.seed.or_else(|| Some(crate::seed::next()));
+        let spec = Spec { dir: folder.path().to_owned(), seed, ..spec };
+        let network = Network::create(&spec).unwrap().with_binary(binary());
         Testnet { network, folder: Some(folder) }
     }
 
     /// A network that a command made in `folder`, under the default name.
     pub(crate) fn open(folder: TempDir) -> Testnet {
-        let network = Network::open(folder.path(), "local").unwrap().with_binary(WITAN);
+        let network = Network::open(folder.path(), "local").unwrap().with_binary(binary());
         Testnet { network, folder: Some(folder) }
     }
 
@@ -241,10 +257,8 @@ impl Testnet {
 
     /// How the user group stands on this node, as soon as that can be said: a node that starts answers before.
     pub(crate) async fn group(&self, node: &str) -> GroupStatus {
-        until(&format!("{node} has opened its group"), async || {
-            group(&self.client(node).status().await.ok()?)
-        })
-        .await
+        until(&format!("{node} has opened its group"), async || group(&self.client(node).status().await?))
+            .await
     }
 
     /// The newest block that this node has executed.
@@ -257,16 +271,17 @@ impl Testnet {
         until("all nodes report the same sealed block", async || {
             let mut reports = Vec::new();
             for node in nodes {
-                reports.push(group(&self.client(node).status().await.ok()?)?);
+                reports.push(group(&self.client(node).status().await?)?);
             }
             let point = |report: &GroupStatus| {
                 let sealed = (report.sealed_height, report.sealed_state_root);
                 (report.height, report.block_id, report.state_root, sealed)
             };
-            let first = reports.first()?;
+            let first = &reports[0];
             let same = reports.iter().all(|report| point(report) == point(first));
-            (same && first.sealed_height == first.height && first.sealed_state_root == first.state_root)
-                .then(|| first.clone())
+            let sealed = first.sealed_height == first.height && first.sealed_state_root == first.state_root;
+            require(same && sealed, nodes.iter().zip(reports.iter().map(point)).collect::<Vec<_>>())?;
+            Ok(first.clone())
         })
         .await
     }
@@ -319,10 +334,7 @@ impl Testnet {
         }
         let last = self.names().pop().unwrap();
         for node in self.names() {
-            until(&format!("{node} has the last write, after {why}"), async || {
-                (self.text_at(&node, &key).await.as_deref() == Some(&last)).then_some(())
-            })
-            .await;
+            self.reads(&node, &key, &last).await;
         }
     }
 
@@ -342,6 +354,7 @@ impl Drop for Testnet {
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.show_logs();
+            println!("seed: {}", crate::seed::setting());
             if let Some(mut folder) = self.folder.take() {
                 folder.disable_cleanup(true);
                 println!("everything is kept in {}", folder.path().display());
@@ -365,8 +378,9 @@ pub(crate) fn signal(pid: u32, signal: nix::sys::signal::Signal) {
 }
 
 /// How the user group stands, if the node has opened it yet.
-fn group(status: &NodeStatus) -> Option<GroupStatus> {
-    status.groups.iter().find(|group| group.group == GROUP).cloned()
+fn group(status: &NodeStatus) -> Result<GroupStatus, Unmet> {
+    let found = status.groups.iter().find(|group| group.group == GROUP);
+    Ok(found.ok_or_else(|| format!("no group {GROUP} in {status:?}"))?.clone())
 }
 
 pub(crate) fn put(key: &str, value: &str) -> Op {
@@ -381,20 +395,11 @@ pub(crate) fn text_of(value: Option<witan_rpc::ValueView>) -> Option<String> {
     }
 }
 
+/// Binds without listening, so that a copy of the socket in a forked child cannot keep a node from the port.
 pub(crate) fn is_free(port: u16) -> bool {
-    TcpListener::bind(("127.0.0.1", port)).is_ok()
-}
-
-/// Waits until `condition` gives something.
-pub(crate) async fn until<T>(what: &str, condition: impl AsyncFn() -> Option<T>) -> T {
-    let started = Instant::now();
-    loop {
-        if let Some(found) = condition().await {
-            return found;
-        }
-        assert!(started.elapsed() < DEADLINE, "not within {DEADLINE:?}: {what}");
-        tokio::time::sleep(POLL).await;
-    }
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.set_reuseaddr(true).unwrap();
+    socket.bind(([127, 0, 0, 1], port).into()).is_ok()
 }
 
 /// Prints a time that users are promised, beside the promise.

@@ -2,6 +2,7 @@
 
 use crate::command::{finish, run, text, witan};
 use crate::network::{DEADLINE, Testnet, runtime, tell_story};
+use crate::slots::Slot;
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use witan_testnet::local::Spec;
@@ -21,7 +22,9 @@ fn ignored_flags_and_variables_get_warnings_without_their_values() {
 
 #[test]
 fn a_node_runs_on_host_names_and_on_mounted_secrets_once_they_are_allowed() {
-    tell_story(Spec { validators: 1, port_base: 0, ..Spec::default() }, async |testnet: &mut Testnet| {
+    let slot = Slot::take();
+    let spec = Spec { validators: 1, port_base: slot.port_base(), ..Spec::default() };
+    tell_story(spec, async |testnet: &mut Testnet| {
         testnet.network.stop("n0").await.unwrap();
         let home = testnet.network.node("n0").unwrap().home.clone();
         let [config, token, key] = ["config.toml", "rpc.token", "keys/node.key"].map(|name| home.join(name));

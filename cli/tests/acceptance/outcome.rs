@@ -1,28 +1,18 @@
 //! The node that a client waits on dies: the same bytes at another node have the one true outcome.
 
 use crate::conformance::keys_of_both_groups as keys;
-use crate::network::{DEADLINE, Testnet, in_two_groups, put, signal, until};
+use crate::network::{DEADLINE, Testnet, put, signal};
+use crate::wait::{satisfying, until};
 use nix::sys::signal::Signal;
 use serde_json::json;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
 use witan_rpc::{At, TransactionState, TxStatusView, ValueView, Wait};
-use witan_types::{Check, EngineKind, Key, Op, SignedTransaction, Wire as _};
+use witan_types::{Check, Key, Op, SignedTransaction, Wire as _};
 
-#[test]
-fn hotstuff() {
-    in_two_groups(EngineKind::HotStuff, &[0, 1, 2, 3], the_same_bytes_elsewhere_have_the_one_true_outcome);
-}
-
-#[test]
-fn pbft() {
-    in_two_groups(EngineKind::Pbft, &[0, 1, 2, 3], the_same_bytes_elsewhere_have_the_one_true_outcome);
-}
-
-#[test]
-fn raft() {
-    in_two_groups(EngineKind::Raft, &[0, 1, 2, 3], the_same_bytes_elsewhere_have_the_one_true_outcome);
+one_engine! {
+    in_two_full_groups: [the_same_bytes_elsewhere_have_the_one_true_outcome = Raft];
 }
 
 /// How long a client waits for one transaction.
@@ -85,7 +75,7 @@ async fn the_same_bytes_elsewhere_have_the_one_true_outcome(testnet: &mut Testne
             rounds.push(Round { tx, outcome, marker });
         }
         testnet.network.start(victim).unwrap();
-        testnet.network.wait_answering(std::slice::from_ref(victim), DEADLINE).await.unwrap();
+        testnet.settled().await;
     }
     for node in &names {
         every_node_tells_the_same(testnet, node, &rounds).await;
@@ -154,7 +144,7 @@ async fn kill_while_clients_wait(
         tokio::time::sleep(delay).await;
     }
     signal(pid, Signal::SIGKILL);
-    until("the node is gone", async || (!testnet.network.is_running(victim)).then_some(())).await;
+    testnet.exited(victim).await;
     let mut told = Vec::new();
     for stream in waiting {
         told.push(what_it_said(stream).await);
@@ -189,8 +179,9 @@ async fn every_node_tells_the_same(testnet: &Testnet, node: &str, rounds: &[Roun
             if marker.ends_with("hopeless") { TransactionState::Failed } else { TransactionState::Committed };
         assert_eq!(outcome.status, expected, "{marker}");
         until(&format!("{node} tells the end of {marker}"), async || {
-            let told = client.transaction(tx.id()).await.ok()?;
-            told.status.is_final().then(|| assert_eq!(point(&told), point(outcome), "{marker} at {node}"))
+            let told = satisfying(client.transaction(tx.id()).await?, |it| it.status.is_final())?;
+            assert_eq!(point(&told), point(outcome), "{marker} at {node}");
+            Ok(())
         })
         .await;
         let again = client.submit(tx, Wait::Committed, PATIENCE).await.unwrap();
@@ -206,9 +197,10 @@ async fn each_was_done_once(testnet: &Testnet, node: &str, lists: &[String; 2], 
         let mut expected: Vec<&str> =
             rounds.iter().map(|round| &*round.marker).filter(|marker| belongs(marker)).collect();
         let items = until(&format!("{node} has all of {list}"), async || {
-            let read = testnet.client(node).state(list.as_bytes(), At::Latest, false).await.ok()?;
-            let Some(ValueView::List(items)) = read.value else { return None };
-            (items.len() >= expected.len()).then_some(items)
+            match testnet.client(node).state(list.as_bytes(), At::Latest, false).await?.value {
+                Some(ValueView::List(items)) if items.len() >= expected.len() => Ok(items),
+                other => Err(format!("{other:?}").into()),
+            }
         })
         .await;
         let mut items: Vec<String> =

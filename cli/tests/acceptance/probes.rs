@@ -1,8 +1,9 @@
 //! Readiness probes on nodes that are up and cannot do all of their work.
 
 use crate::http::{call, get};
-use crate::network::{DEADLINE, Testnet, on_four_validators, tell_story, until};
+use crate::network::{DEADLINE, Testnet, on_four_validators, tell_story};
 use crate::slots::Slot;
+use crate::wait::{require, until};
 use serde_json::{Value, json};
 use witan_rpc::FaultEffect;
 use witan_testnet::local::Spec;
@@ -13,7 +14,8 @@ async fn probe(testnet: &Testnet, node: &str, path: &str, status: u16, field: (&
     let rpc = &testnet.network.node(node).unwrap().rpc;
     until(&format!("{path} of {node} is {status} with {field:?}"), async || {
         let answer = get(rpc, path).await;
-        (answer.status == status && answer.body[field.0] == field.1).then_some(answer.body)
+        require(answer.status == status && answer.body[field.0] == field.1, &answer)?;
+        Ok(answer.body)
     })
     .await
 }
@@ -25,7 +27,7 @@ fn a_validator_without_its_signing_records_serves_clients_and_fails_the_voting_p
         // A validator that starts late may fetch the first blocks without signing anything.
         until("n3 has signed", async || {
             testnet.put("n3", "before", "the loss").await;
-            node.home.join("signed/group-1-epoch-1").exists().then_some(())
+            Ok(node.home.join("signed/group-1-epoch-1").metadata()?)
         })
         .await;
         probe(testnet, "n3", "/readyz/voting", 200, ("voting", json!(true))).await;
@@ -43,10 +45,7 @@ fn a_validator_without_its_signing_records_serves_clients_and_fails_the_voting_p
         let cause = "n3 is not voting: it has lost";
         assert!(strict["details"][0].as_str().unwrap().starts_with(cause), "{strict}");
         assert_eq!(call(&node.rpc, "node_health", json!([])).await.body["result"]["voting"], false);
-        until("`witan explain` gives the cause", async || {
-            testnet.run(&["explain"]).await.stdout.contains(cause).then_some(())
-        })
-        .await;
+        testnet.explains(|text| text.contains(cause)).await;
         testnet.put("n3", "after", "the loss").await;
         probe(testnet, "n0", "/readyz/voting", 200, ("voting", json!(true))).await;
     });
@@ -61,8 +60,7 @@ fn a_node_whose_block_time_expires_every_transaction_is_not_ready() {
         client.set_fault(FaultEffect::Clock { offset_ms: -3_600_000 }, None).await.unwrap();
         let body = probe(testnet, "n0", "/readyz", 503, ("clockRejectsTransactions", json!(true))).await;
         assert!(body["reasons"].as_array().unwrap().contains(&json!("CLOCK_SKEW")), "{body}");
-        let told = testnet.run(&["explain"]).await.stdout;
-        assert!(told.contains("every new transaction is rejected as expired"), "{told}");
+        testnet.explains(|text| text.contains("every new transaction is rejected as expired")).await;
         client.clear_faults(None).await.unwrap();
         probe(testnet, "n0", "/readyz", 200, ("clockRejectsTransactions", Value::Null)).await;
     });

@@ -1,7 +1,8 @@
 //! What nodes prove to those who trust none: fetched by commands, judged offline, and refused once touched.
 
 use crate::command::{run, text};
-use crate::network::{Testnet, in_three_groups, put, until};
+use crate::network::{Testnet, in_three_groups, put};
+use crate::wait::{require, satisfying, until};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -17,6 +18,7 @@ fn everything_a_node_says_can_be_checked_offline_and_nothing_can_be_changed() {
     in_three_groups(EngineKind::HotStuff, async |testnet: &mut Testnet| {
         let spanning = spans_all_groups(testnet, Vec::new()).await;
         keys_of_one_slot(testnet).await;
+        testnet.settled().await;
         let present = fetched(testnet, "present", &["state", "get", "{street}/1", "--prove"]).await;
         let absent = fetched(testnet, "absent", &["state", "get", "{street}/none", "--prove"]).await;
         let slot = fetched(testnet, "slot", &["state", "slot", "{street}", "--prove"]).await;
@@ -80,7 +82,7 @@ async fn keys_of_one_slot(testnet: &Testnet) {
     // Commands ask the first node, which may be a block behind.
     until("n0 has sealed all of them", async || {
         let slot = testnet.run(&["state", "slot", "{street}", "--at", "sealed", "--json"]).await.json();
-        (slot["items"].as_array()?.len() == 3).then_some(())
+        require(slot["items"].as_array().map(Vec::len) == Some(3), &slot)
     })
     .await;
 }
@@ -90,8 +92,7 @@ async fn fetched(testnet: &Testnet, name: &str, arguments: &[&str]) -> PathBuf {
     let file = testnet.path(&format!("{name}.json"));
     let arguments = [arguments, &["--json"]].concat();
     let printed = until(&format!("{name} can be proved"), async || {
-        let said = testnet.run(&arguments).await;
-        (said.code == Some(0)).then_some(said.stdout)
+        Ok(satisfying(testnet.run(&arguments).await, |said| said.code == Some(0))?.stdout)
     })
     .await;
     std::fs::write(&file, printed).unwrap();
@@ -187,7 +188,7 @@ async fn aborted_and_unknown(testnet: &Testnet, genesis: &Path) {
     until("the end of an aborted transaction can be proved", async || {
         let said = testnet.run(&["tx", "status", &id, "--prove", "--out", text(&file)]).await;
         // Exit code 1 says that it was not applied.
-        (said.stdout.contains("aborted: CHECK_FAILED") && file.exists()).then_some(())
+        require(said.stdout.contains("aborted: CHECK_FAILED") && file.exists(), &said)
     })
     .await;
     let proved = verified(&file, genesis).await["statement"].to_string();

@@ -2,15 +2,16 @@
 
 use crate::command::{run, text};
 use crate::http::call;
-use crate::network::{DEADLINE, Testnet, put, tell_story, until};
+use crate::network::{DEADLINE, Testnet, put, tell_story};
 use crate::slots::Slot;
+use crate::traffic::{LIFETIME, commit};
+use crate::wait::{require, until};
 use serde_json::{Value, json};
 use std::io::Write as _;
-use std::time::{Duration, SystemTime};
+use witan_rpc::RpcError;
 use witan_rpc::parameter::Wait;
-use witan_rpc::{RpcError, TransactionState};
 use witan_testnet::local::Spec;
-use witan_types::{EngineKind, GroupId, SignedTransaction, Transaction};
+use witan_types::{EngineKind, GroupId, SignedTransaction};
 
 #[test]
 fn pruned_nodes_keep_their_state_and_restart_under_every_engine() {
@@ -29,8 +30,6 @@ fn pruned_nodes_keep_their_state_and_restart_under_every_engine() {
 /// One key in each of the groups 1 to 3, and another in group 1.
 const KEYS: [&str; 3] = ["b", "k", "a"];
 const OLD_KEY: &str = "c";
-/// Short, because the blocks of one transaction lifetime are never pruned.
-const LIFETIME: Duration = Duration::from_secs(10);
 
 /// n0 is pruned while it runs, n1 while it is stopped, n2 by its configuration, and n3 not at all.
 async fn prune_and_restart(testnet: &mut Testnet) {
@@ -44,7 +43,7 @@ async fn prune_and_restart(testnet: &mut Testnet) {
     until("n2 prunes the first write", async || {
         write(testnet, "n0", &KEYS, "filler").await;
         let answer = call(&rpc(testnet, "n2"), "chain_getBlock", json!({"group": 1, "at": height})).await;
-        (answer.body["error"]["data"]["reason"] == "PRUNED").then_some(())
+        require(answer.body["error"]["data"]["reason"] == "PRUNED", &answer)
     })
     .await;
     testnet.agreement(&testnet.names()).await;
@@ -115,11 +114,6 @@ fn rpc(testnet: &Testnet, node: &str) -> String {
 }
 
 async fn write(testnet: &Testnet, node: &str, keys: &[&str], value: &str) -> (SignedTransaction, u64) {
-    let expiry = SystemTime::UNIX_EPOCH.elapsed().unwrap() + LIFETIME - Duration::from_secs(1);
-    let transaction = testnet.unsigned(0, keys.iter().map(|key| put(key, value)).collect());
-    let signed = Transaction { expires_at_ms: expiry.as_millis().try_into().unwrap(), ..transaction }
-        .sign(&testnet.secret(0));
-    let status = testnet.client(node).submit(&signed, Wait::Applied, DEADLINE).await.unwrap();
-    assert_eq!(status.status, TransactionState::Committed);
+    let (signed, status) = commit(testnet, node, keys.iter().map(|key| put(key, value)).collect()).await;
     (signed, status.height.unwrap())
 }

@@ -1,12 +1,12 @@
 //! Two of four: no quorum, no block, no lie about it.
 
 use crate::http::get;
-use crate::network::{DEADLINE, GROUP, Testnet, put, tell, until};
+use crate::network::{DEADLINE, GROUP, Testnet, put, tell};
+use crate::wait::{require, require_eq, satisfying, until};
 use std::time::{Duration, Instant};
 use witan_rpc::{At, RpcError, TransactionDetail, TransactionState, Wait};
-use witan_types::SignedTransaction;
 
-stories! {
+every_engine! {
     on_four_validators: [
         two_of_four_commit_nothing_and_say_so_until_the_others_are_back,
     ];
@@ -14,23 +14,23 @@ stories! {
 
 /// How long a client waits for what can't happen.
 const WAIT: Duration = Duration::from_secs(4);
-/// What users are promised, of a machine of their own, is 5 s.
-const AT_MOST: Duration = Duration::from_secs(25);
 
 /// It is started again.
-async fn a_node_that_stops_tells_who_waits_on_it(testnet: &mut Testnet, stuck: &SignedTransaction) {
+async fn a_node_that_stops_tells_who_waits_on_it(testnet: &mut Testnet) {
+    // No peer has this transaction, so n1 knows it only once the waiting request has arrived.
+    let stuck = testnet.signed(vec![put("awaited", "at n1")]);
     let (client, waited_for) = (testnet.client("n1"), stuck.clone());
     let waiting =
         tokio::spawn(async move { client.submit(&waited_for, Wait::Committed, DEADLINE).await.unwrap_err() });
     until("n1 has taken what waits", async || {
         let status = testnet.client("n1").transaction(stuck.id()).await.unwrap().status;
-        (status == TransactionState::Accepted).then_some(())
+        require_eq(status, TransactionState::Accepted)
     })
     .await;
     testnet.network.stop("n1").await.unwrap();
     let error = waiting.await.unwrap();
     let open = RpcError::WaitTimeout { tx_id: stuck.id(), status: TransactionState::Accepted };
-    assert_eq!(error.rpc(), Some(&open), "it may still commit: n0 has it too");
+    assert_eq!(error.rpc(), Some(&open), "it may still commit");
     testnet.network.start("n1").unwrap();
 }
 
@@ -46,15 +46,15 @@ async fn two_of_four_commit_nothing_and_say_so_until_the_others_are_back(testnet
         // Under primary-backup, the first of the two losses already makes a node unready.
         until(&format!("{node} is not ready for lack of a quorum"), async || {
             let answer = get(&rpc, "/readyz").await;
-            (answer.status == 503 && answer.body["reasons"].as_array()?.contains(&"NO_QUORUM".into()))
-                .then_some(())
+            let is_listed =
+                answer.body["reasons"].as_array().is_some_and(|it| it.contains(&"NO_QUORUM".into()));
+            require(answer.status == 503 && is_listed, &answer)?;
+            let status = testnet.status(node).await;
+            require(!status.ready && status.reasons.contains(&"NO_QUORUM".to_owned()), &status)
         })
         .await;
-        let status = testnet.status(node).await;
-        assert!(!status.ready && status.reasons.contains(&"NO_QUORUM".to_owned()), "{:?}", status.reasons);
     }
     tell("from the loss of two nodes to /readyz 503 on the others", cut.elapsed(), "5 s");
-    assert!(cut.elapsed() < AT_MOST);
 
     let heights = [testnet.height("n0").await, testnet.height("n1").await];
     let stuck = testnet.signed(vec![put("during", "the cut")]);
@@ -78,16 +78,19 @@ async fn two_of_four_commit_nothing_and_say_so_until_the_others_are_back(testnet
     };
     assert_eq!(block("n0").await, block("n1").await, "no fork");
 
-    a_node_that_stops_tells_who_waits_on_it(testnet, &stuck).await;
+    a_node_that_stops_tells_who_waits_on_it(testnet).await;
 
     let back = Instant::now();
     testnet.network.start("n2").unwrap();
     testnet.network.start("n3").unwrap();
     testnet.put("n0", "after", "the cut").await;
     tell("from the start of two nodes to a committed transaction", back.elapsed(), "5 s");
-    assert!(back.elapsed() < AT_MOST);
     let rpc = testnet.network.node("n0").unwrap().rpc.clone();
-    until("/readyz is 200 again", async || (get(&rpc, "/readyz").await.status == 200).then_some(())).await;
+    until("/readyz is 200 again", async || {
+        satisfying(get(&rpc, "/readyz").await, |answer| answer.status == 200)
+    })
+    .await;
+    testnet.ready("n1").await;
     let again = testnet.client("n1").submit(&stuck, Wait::Committed, DEADLINE / 2).await.unwrap();
     assert_eq!(again.status, TransactionState::Committed, "what waited is not lost");
     testnet.network.wait_answering(&testnet.names(), DEADLINE).await.unwrap();

@@ -1,7 +1,8 @@
 //! The commands that prepare a node, with good and bad input. `deploy/tests` runs them on several hosts.
 
 use crate::command::{Said, finish, witan};
-use crate::network::{Testnet, on_four_validators, until};
+use crate::network::{Testnet, on_four_validators};
+use crate::wait::{require, until};
 use serde_json::{Value, json};
 use std::os::unix::fs::PermissionsExt as _;
 use tempfile::TempDir;
@@ -124,13 +125,16 @@ async fn doctor_reports_every_failed_check() {
 fn status_and_peers_follow_a_paused_validator() {
     on_four_validators(EngineKind::HotStuff, async |testnet: &mut Testnet| {
         let url = testnet.client("n0").url().to_owned();
-        let status = crate::command::run(&["status", "--rpc", &url]).await.stdout;
-        assert!(status.starts_with("n0: ready; validator, voting"), "{status}");
+        until("n0 votes", async || {
+            let status = crate::command::run(&["status", "--rpc", &url]).await;
+            require(status.stdout.starts_with("n0: ready; validator, voting"), &status)
+        })
+        .await;
         testnet.run(&["testnet", "fault", "pause", "n3", "--json"]).await.json();
         until("n3 is suspected", async || {
             let peers = crate::command::run(&["peers", "--rpc", &url, "--json"]).await.json();
             let is_suspected = |it: &Value| it["name"] == "n3" && it["suspicion"].as_u64() >= Some(8);
-            peers["items"].as_array()?.iter().any(is_suspected).then_some(())
+            require(peers["items"].as_array().unwrap().iter().any(is_suspected), &peers)
         })
         .await;
         testnet.run(&["testnet", "fault", "heal", "--json"]).await.json();

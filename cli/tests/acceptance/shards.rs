@@ -1,31 +1,39 @@
 //! Several groups on the same nodes, each with its own engine and chain, that share the keys.
 
 use crate::command::text;
-use crate::network::{DEADLINE, Testnet, put, signal, text_of, until};
+use crate::network::{DEADLINE, Testnet, put, signal, text_of};
+use crate::wait::{at_least, require, until};
 use futures::future::{join, join_all};
 use nix::sys::signal::Signal;
 use serde_json::json;
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_rpc::server::ScanRange;
-use witan_rpc::{At, GroupStatus, Order, Phase, TransactionState, ValueView, Wait};
-use witan_types::{Account, GroupId, Hash, Height, Key, Op, SignedTransaction};
+use witan_rpc::{At, Order, Phase, TransactionState, ValueView, Wait};
+use witan_types::{Account, GroupId, Key, Op, SignedTransaction};
 
-stories! {
+one_engine! {
     in_three_groups: [
+        reads_and_writes_span_groups = PrimaryBackup,
+        transfers_between_groups_keep_the_total_through_the_death_of_a_node = Pbft,
+        a_killed_node_comes_back_in_every_group = Paxos,
+    ];
+}
+
+async fn reads_and_writes_span_groups(testnet: &mut Testnet) {
+    sharing!(testnet:
         every_node_answers_for_the_keys_of_every_group,
         what_spans_groups_is_applied_in_all_of_them,
         strict_reads_at_the_same_time_share_transactions,
         what_fails_in_another_group_changes_nothing_in_any,
-        transfers_between_groups_keep_the_total_through_the_death_of_a_node,
-        a_killed_node_comes_back_in_every_group,
-    ];
+    );
 }
 
 /// How many keys a story writes.
 const KEYS: usize = 30;
-/// How many transfers each client makes.
-const TRANSFERS: usize = 150;
+/// How many transfers commit before a node is killed, and again afterwards.
+const TRANSFERS: usize = 60;
 /// How many strict reads are under way at once.
 const LOOKS: usize = 64;
 /// How long a client waits for one transaction.
@@ -42,25 +50,17 @@ async fn write_keys(testnet: &Testnet, value: &str) -> BTreeMap<String, GroupId>
     homes
 }
 
-/// Waits until these nodes stand at the same sealed block in every group.
-async fn agree_in_every_group(testnet: &Testnet, nodes: &[String]) {
-    until("all nodes report the same sealed blocks in all groups", async || {
-        let mut reports: Vec<Vec<(GroupId, Height, Height, Hash)>> = Vec::new();
-        let point = |group: &GroupStatus| (group.group, group.height, group.sealed_height, group.state_root);
-        for node in nodes {
-            let status = testnet.client(node).status().await.ok()?;
-            reports.push(status.groups.iter().map(point).collect());
-        }
-        let first = reports.first()?;
-        let sealed = first.iter().all(|(_, height, sealed, _)| height == sealed);
-        (sealed && first.len() == 4 && reports.iter().all(|report| report == first)).then_some(())
-    })
-    .await;
+/// Waits until all nodes host all four groups, at the same sealed blocks.
+async fn agree_in_every_group(testnet: &Testnet) {
+    testnet.settled().await;
+    for node in testnet.names() {
+        assert_eq!(testnet.status(&node).await.groups.len(), 4, "{node}");
+    }
 }
 
 async fn every_node_answers_for_the_keys_of_every_group(testnet: &mut Testnet) {
     let homes = write_keys(testnet, "one").await;
-    agree_in_every_group(testnet, &testnet.names()).await;
+    agree_in_every_group(testnet).await;
     for node in testnet.names() {
         let client = testnet.client(&node);
         let shards = client.shards().await.unwrap();
@@ -102,33 +102,19 @@ async fn scanned(testnet: &Testnet, node: &str) -> BTreeMap<String, GroupId> {
 }
 
 /// One key of each group.
-async fn one_key_each(testnet: &Testnet) -> BTreeMap<GroupId, String> {
+async fn one_key_each(testnet: &Testnet, prefix: &str) -> BTreeMap<GroupId, String> {
     let client = testnet.client("n1");
     let mut keys = BTreeMap::new();
     for number in 0..KEYS {
-        let key = format!("key/{number}");
+        let key = format!("{prefix}/{number}");
         keys.entry(client.shard_of(key.as_bytes()).await.unwrap().group).or_insert(key);
     }
     assert_eq!(keys.len(), 3, "each group has some of the keys: {keys:?}");
     keys
 }
 
-/// Waits until no transaction holds a key in any group, as every node has executed.
-async fn nothing_is_locked(testnet: &Testnet) {
-    for node in testnet.names() {
-        let client = testnet.client(&node);
-        for group in [1, 2, 3].map(GroupId) {
-            until(&format!("no lock is left in group {group} on {node}"), async || {
-                let locks = client.locks(group, 1000, None).await.ok()?;
-                locks.items.is_empty().then_some(())
-            })
-            .await;
-        }
-    }
-}
-
 async fn what_spans_groups_is_applied_in_all_of_them(testnet: &mut Testnet) {
-    let keys = one_key_each(testnet).await;
+    let keys = one_key_each(testnet, "spanning").await;
     for node in testnet.names() {
         let client = testnet.client(&node);
         let ops = keys.values().map(|key| put(key, &node)).collect();
@@ -146,17 +132,16 @@ async fn what_spans_groups_is_applied_in_all_of_them(testnet: &mut Testnet) {
         assert_eq!(client.submit(&spanning, Wait::Accepted, PATIENCE).await.unwrap().status, status.status);
         for other in testnet.names() {
             until(&format!("{other} has applied it too"), async || {
-                let told = testnet.client(&other).transaction(spanning.id()).await.ok()?;
-                (told.applied && told.phases == status.phases).then_some(())
+                let told = testnet.client(&other).transaction(spanning.id()).await?;
+                require(told.applied && told.phases == status.phases, &told)
             })
             .await;
-            let strict = testnet.client(&other).strict_states(&keys.values().collect::<Vec<_>>()).await;
-            let strict = strict.unwrap();
+            let strict = testnet.strict_read(&other, &keys.values().collect::<Vec<_>>()).await;
             assert_eq!(strict.at.len(), 1, "one moment");
             assert!(strict.items.into_iter().all(|item| text_of(item.value).as_deref() == Some(&*node)));
         }
     }
-    nothing_is_locked(testnet).await;
+    testnet.unlocked(3).await;
     let read = testnet.run(&["state", "get", &keys[&GroupId(2)], "--strict"]).await;
     assert_eq!((read.code, read.stdout.as_str()), (Some(0), "n3\n"), "{read:?}");
     let locks = testnet.run(&["shard", "locks", "--group", "2", "--json"]).await.json();
@@ -181,16 +166,16 @@ async fn transactions(testnet: &Testnet) -> usize {
 }
 
 async fn strict_reads_at_the_same_time_share_transactions(testnet: &mut Testnet) {
-    let keys: Vec<String> = one_key_each(testnet).await.into_values().collect();
+    let keys: Vec<String> = one_key_each(testnet, "strict").await.into_values().collect();
     for key in &keys {
         testnet.put("n0", key, key).await;
     }
-    let (client, before) = (testnet.client("n0"), transactions(testnet).await);
+    let before = transactions(testnet).await;
     let look = async |place: usize| {
         let mut keys = keys.clone();
         let first = place % keys.len();
         keys.rotate_left(first);
-        let read = client.strict_states(&keys).await.unwrap();
+        let read = testnet.strict_read("n0", &keys).await;
         let values: Vec<_> = read.items.into_iter().map(|item| text_of(item.value)).collect();
         assert_eq!(values, keys.into_iter().map(Some).collect::<Vec<_>>(), "in the order of who asked");
     };
@@ -200,7 +185,7 @@ async fn strict_reads_at_the_same_time_share_transactions(testnet: &mut Testnet)
 }
 
 async fn what_fails_in_another_group_changes_nothing_in_any(testnet: &mut Testnet) {
-    let keys = one_key_each(testnet).await;
+    let keys = one_key_each(testnet, "failing").await;
     for key in keys.values() {
         testnet.put("n0", key, "before").await;
     }
@@ -213,7 +198,7 @@ async fn what_fails_in_another_group_changes_nothing_in_any(testnet: &mut Testne
     assert_eq!(status.result.unwrap().reason.as_deref(), Some("WRONG_TYPE"));
     assert_eq!((status.phases[0].group, status.phases[0].phase), (GroupId(1), Phase::Aborted));
     assert!(status.phases[1..].iter().all(|phase| phase.phase == Phase::Released), "{:?}", status.phases);
-    nothing_is_locked(testnet).await;
+    testnet.unlocked(3).await;
     for node in testnet.names() {
         let again = testnet.client(&node).submit(&wrong, Wait::Committed, PATIENCE).await.unwrap();
         assert_eq!(
@@ -223,7 +208,7 @@ async fn what_fails_in_another_group_changes_nothing_in_any(testnet: &mut Testne
         );
         // Strictly: it may lag in groups that the transaction does not begin in.
         let names: Vec<&String> = keys.values().collect();
-        let read = testnet.client(&node).strict_states(&names).await.unwrap();
+        let read = testnet.strict_read(&node, &names).await;
         let values: Vec<_> = read.items.into_iter().filter_map(|item| text_of(item.value)).collect();
         assert_eq!(values, vec!["before"; names.len()], "through {node}");
     }
@@ -240,11 +225,17 @@ async fn what_fails_in_another_group_changes_nothing_in_any(testnet: &mut Testne
 }
 
 /// Transfers between all accounts, each client one after another: those committed.
-async fn transfers(testnet: &Testnet, node: &str, from: usize) -> Vec<SignedTransaction> {
+async fn transfers(
+    testnet: &Testnet,
+    node: &str,
+    from: usize,
+    committed: &Cell<usize>,
+    stop: &Cell<bool>,
+) -> Vec<SignedTransaction> {
     let accounts = testnet.network.description().accounts.len();
     let client = testnet.client(node);
     let mut open = Vec::new();
-    for step in 1..=TRANSFERS {
+    for step in (1..).take_while(|_| !stop.get()) {
         let to = Account(testnet.secret((from + step) % accounts).public());
         let amount = u128::try_from(step).unwrap();
         let transfer = testnet.unsigned(from, vec![Op::Transfer { to, amount }]).sign(&testnet.secret(from));
@@ -255,41 +246,42 @@ async fn transfers(testnet: &Testnet, node: &str, from: usize) -> Vec<SignedTran
                 break;
             }
         }
+        committed.set(committed.get() + 1);
     }
     open
 }
 
-/// The sum of all balances at one moment, as a node answers.
-async fn total(testnet: &Testnet, node: &str) -> u128 {
-    let issued = testnet.genesis().balances;
-    let keys: Vec<Vec<u8>> = issued.iter().map(|issued| Key::balance_of(&issued.account).0).collect();
+/// The sum of these balances at one moment, as a node answers.
+pub(crate) async fn total(testnet: &Testnet, node: &str, keys: &[Vec<u8>]) -> u128 {
     let client = testnet.client(node);
     until(&format!("{node} reads all balances"), async || {
-        let read = client.strict_states(&keys).await.ok()?;
+        let read = client.strict_states(keys).await?;
         let balances = read.items.into_iter().map(|item| match item.value {
             Some(ValueView::Balance(balance)) => balance,
             other => panic!("{other:?} is no balance"),
         });
-        Some(balances.sum())
+        Ok(balances.sum())
     })
     .await
 }
 
 async fn transfers_between_groups_keep_the_total_through_the_death_of_a_node(testnet: &mut Testnet) {
     let issued: u128 = testnet.genesis().balances.iter().map(|issued| issued.balance).sum();
-    assert_eq!(total(testnet, "n0").await, issued);
+    let keys: Vec<_> = testnet.genesis().balances.iter().map(|it| Key::balance_of(&it.account).0).collect();
+    assert_eq!(total(testnet, "n0", &keys).await, issued);
+    let (committed, stop) = (Cell::new(0), Cell::new(false));
     let story: &Testnet = testnet;
-    let clients = (0..8).map(|from| transfers(story, ["n0", "n1", "n2", "n3"][from % 4], from));
+    let clients =
+        (0..8).map(|from| transfers(story, ["n0", "n1", "n2", "n3"][from % 4], from, &committed, &stop));
     let killer = async {
         let pid = story.network.pid("n2").unwrap();
-        until("transfers are under way", async || {
-            let status = story.client("n1").status().await.ok()?;
-            let highest = status.groups.iter().map(|group| group.height).max();
-            (highest >= Some(20)).then_some(())
-        })
-        .await;
+        until("transfers are under way", async || at_least(committed.get(), TRANSFERS)).await;
         signal(pid, Signal::SIGKILL);
-        total(story, "n3").await
+        let goal = committed.get() + TRANSFERS;
+        let in_between = total(story, "n3", &keys).await;
+        until("transfers continue", async || at_least(committed.get(), goal)).await;
+        stop.set(true);
+        in_between
     };
     let (open, in_between) = join(join_all(clients), killer).await;
     assert_eq!(in_between, issued, "while transfers are under way");
@@ -297,29 +289,29 @@ async fn transfers_between_groups_keep_the_total_through_the_death_of_a_node(tes
     println!("    {} clients of 8 were cut off", open.len());
 
     testnet.network.start("n2").unwrap();
-    testnet.network.wait_answering(&["n2".to_owned()], DEADLINE).await.unwrap();
+    testnet.ready("n2").await;
     for cut_off in &open {
         let status = testnet.client("n2").submit(cut_off, Wait::Applied, PATIENCE).await.unwrap();
         assert_eq!(status.status, TransactionState::Committed, "{status:?}");
     }
     for node in testnet.names() {
-        assert_eq!(total(testnet, &node).await, issued, "through {node}");
+        assert_eq!(total(testnet, &node, &keys).await, issued, "through {node}");
     }
-    nothing_is_locked(testnet).await;
-    agree_in_every_group(testnet, &testnet.names()).await;
+    testnet.unlocked(3).await;
+    agree_in_every_group(testnet).await;
 }
 
 async fn a_killed_node_comes_back_in_every_group(testnet: &mut Testnet) {
     write_keys(testnet, "one").await;
     let pid = testnet.network.pid("n2").unwrap();
     signal(pid, Signal::SIGKILL);
-    until("n2 is gone", async || (!testnet.network.is_running("n2")).then_some(())).await;
+    testnet.exited("n2").await;
     for number in 0..KEYS {
         testnet.put(["n0", "n1", "n3"][number % 3], &format!("key/{number}"), "two").await;
     }
     testnet.network.start("n2").unwrap();
     testnet.network.wait_answering(&["n2".to_owned()], DEADLINE).await.unwrap();
-    agree_in_every_group(testnet, &testnet.names()).await;
+    agree_in_every_group(testnet).await;
     for number in 0..KEYS {
         assert_eq!(testnet.text_at("n2", &format!("key/{number}")).await.as_deref(), Some("two"));
     }

@@ -3,11 +3,13 @@
 use crate::command::{Said, feed, finish, witan};
 use crate::network::Testnet;
 
-stories! {
-    on_four_validators: [
-        a_shell_whose_node_has_stopped_is_served_by_another,
-        ops_are_read_from_stdin,
-    ];
+one_engine! {
+    on_four_validators: [commands_work_in_a_shell = Paxos];
+}
+
+async fn commands_work_in_a_shell(testnet: &mut Testnet) {
+    ops_are_read_from_stdin(testnet).await;
+    a_shell_whose_node_has_stopped_is_served_by_another(testnet).await;
 }
 
 async fn a_shell_whose_node_has_stopped_is_served_by_another(testnet: &mut Testnet) {

@@ -2,8 +2,9 @@
 
 use crate::command::{finish, run, text, witan};
 use crate::http::get;
-use crate::network::{DEADLINE, Testnet, WITAN, signal, until};
+use crate::network::{DEADLINE, Testnet, binary, signal};
 use crate::slots::Slot;
+use crate::wait::{require, satisfying, until};
 use nix::sys::signal::Signal;
 use nix::sys::termios::{LocalFlags, tcgetattr};
 use serde_json::json;
@@ -42,7 +43,7 @@ async fn exit_code(child: &mut Child) -> Option<i32> {
 }
 
 async fn commits(testnet: &Testnet) {
-    until("the node is ready", async || testnet.client("n0").health().await.ok().filter(|it| it.ready)).await;
+    testnet.ready("n0").await;
     testnet.put("n0", "key", "value").await;
 }
 
@@ -83,11 +84,13 @@ fn dropped_log_lines_are_counted_and_reported_when_the_reader_returns() {
             set_log_filter(home, &filter).await;
         }
         let address = testnet.network.node("n0").unwrap().metrics.trim_end_matches("/metrics");
-        let metrics = get(address, "/metrics").await.body;
-        let mut lines = metrics.as_str().unwrap().lines();
-        let dropped = lines.find_map(|line| line.strip_prefix("witan_log_lines_dropped_total ")).unwrap();
-        let dropped: u64 = dropped.parse().unwrap();
-        assert!(dropped > 0);
+        let dropped = until("dropped lines are counted", async || {
+            let metrics = get(address, "/metrics").await.body;
+            let mut lines = metrics.as_str().unwrap().lines();
+            let dropped = lines.find_map(|line| line.strip_prefix("witan_log_lines_dropped_total "));
+            satisfying(dropped.ok_or("the metric is missing")?.parse::<u64>()?, |count| *count > 0)
+        })
+        .await;
 
         reader.set_nonblocking(true).unwrap();
         let mut log = BufReader::new(tokio::net::UnixStream::from_std(reader).unwrap()).lines();
@@ -135,7 +138,7 @@ async fn blocked_in_startup(home: &Path) -> (Child, Sender) {
     assert!(Command::new("mkfifo").arg(&genesis).status().await.unwrap().success());
     let node = witan(&["start", "--home", text(home)]).spawn().unwrap();
     let pipe =
-        until("the node opens its genesis", async || OpenOptions::new().open_sender(&genesis).ok()).await;
+        until("the node opens its genesis", async || Ok(OpenOptions::new().open_sender(&genesis)?)).await;
     (node, pipe)
 }
 
@@ -185,10 +188,11 @@ fn a_signal_at_the_password_prompt_restores_the_terminal() {
             let side = || terminal.slave.try_clone().unwrap();
             let mut start = Command::new("setsid");
             start
-                .args(["--ctty", WITAN, "start", "--home", text(&encrypted)])
+                .args(["--ctty", binary(), "start", "--home", text(&encrypted)])
                 .env_remove("WITAN_KEY_PASSWORD_FILE");
             let mut node = start.stdin(side()).stderr(side()).kill_on_drop(true).spawn().unwrap();
-            until("the prompt turns echo off", async || (!echoes()).then_some(())).await;
+            until("the prompt turns echo off", async || require(!echoes(), "the terminal still echoes"))
+                .await;
             signal(node.id().unwrap(), stop);
             assert_eq!((exit_code(&mut node).await, echoes()), (Some(0), true), "{stop}");
         }

@@ -1,7 +1,8 @@
 //! A validator that lost signing records does not vote, whatever else is moved away or restored.
 
 use crate::crashes::votes_after_start;
-use crate::network::{DEADLINE, Testnet, on_four_validators, until};
+use crate::network::{DEADLINE, Testnet, on_four_validators};
+use crate::wait::{find, until};
 use std::fs;
 use witan_types::EngineKind;
 
@@ -25,7 +26,7 @@ fn a_shortened_log_is_still_known_after_the_ledger_is_moved_away() {
         fs::remove_file(log.join("ORIGINAL")).unwrap();
         fs::remove_dir_all(data.join("ledger")).unwrap();
         testnet.network.start("n3").unwrap();
-        logs(testnet, "consensus records are gone").await;
+        testnet.logs("n3", "consensus records are gone").await;
         observes(testnet).await;
     });
 }
@@ -45,24 +46,22 @@ fn a_key_restored_without_its_markers_does_not_vote() {
         let home = testnet.network.node("n3").unwrap().home.clone();
         ["data", "signed"].iter().for_each(|folder| fs::remove_dir_all(home.join(folder)).unwrap());
         testnet.network.start("n3").unwrap();
-        logs(testnet, "the chain shows that this validator has voted").await;
+        testnet.logs("n3", "the chain shows that this validator has voted").await;
         observes(testnet).await;
         let marker = home.join("signed/group-1-epoch-1");
-        until("the verdict is stored beside the key", async || marker.exists().then_some(())).await;
+        until("the verdict is stored beside the key", async || Ok(marker.metadata()?)).await;
     });
-}
-
-async fn logs(testnet: &Testnet, text: &str) {
-    let path = testnet.network.log_path("n3").unwrap();
-    until(text, async || fs::read_to_string(&path).unwrap().contains(text).then_some(())).await;
 }
 
 /// Checks that n3 follows new blocks without voting.
 async fn observes(testnet: &Testnet) {
-    testnet.network.wait_answering(&["n3".to_owned()], DEADLINE).await.unwrap();
+    testnet.ready("n3").await;
     testnet.put("n3", "followed", "all the same").await;
     testnet.agreement(&testnet.names()).await;
-    let explanation = testnet.client("n3").explain().await.unwrap();
-    let is_told = explanation.findings.iter().any(|it| it.reason == "NOT_VOTING" && it.nodes == ["n3"]);
-    assert!(is_told, "{:?}", explanation.findings);
+    until("n3 reports that it does not vote", async || {
+        find(testnet.client("n3").explain().await?.findings, |it| {
+            it.reason == "NOT_VOTING" && it.nodes == ["n3"]
+        })
+    })
+    .await;
 }

@@ -1,51 +1,42 @@
-//! A few networks at a time, each with ports that no other one takes, even while its nodes are down.
+//! Reserves ports for a network across test processes, even while its nodes are down.
 
 use crate::network::is_free;
-use std::sync::{Condvar, Mutex, PoisonError};
+use std::net::TcpListener;
+use std::ops::Range;
+use std::sync::atomic::{AtomicU16, Ordering};
 
-/// Networks that run at the same time: more would measure each other.
-const NETWORKS: usize = 2;
-/// Where the ports of the first one begin, below those that the system hands to outgoing connections.
-const FIRST: u16 = 20_000;
-/// Ports from which each one chooses.
-const EACH: u16 = 4_000;
-/// Ports that eight nodes need, ten apart.
-const NEEDED: u16 = 80;
+/// Below the ports of `--port-base 0`, of the default network, and of outgoing connections.
+const PORTS: Range<u16> = 10_000..20_000;
+/// Ports for ten nodes, ten apart.
+const PER_NETWORK: u16 = 100;
+/// Ports for four networks, and the one that marks the slot as taken.
+const PER_SLOT: u16 = 4 * PER_NETWORK + 1;
 
-static TAKEN: Mutex<[bool; NETWORKS]> = Mutex::new([false; NETWORKS]);
-static GIVEN_BACK: Condvar = Condvar::new();
-
-/// The right to run a network, until it is dropped.
-pub(crate) struct Slot(usize);
-
-impl Slot {
-    /// Waits for one.
-    pub(crate) fn take() -> Slot {
-        let mut taken = TAKEN.lock().unwrap_or_else(PoisonError::into_inner);
-        loop {
-            if let Some(place) = taken.iter().position(|taken| !taken) {
-                taken[place] = true;
-                return Slot(place);
-            }
-            taken = GIVEN_BACK.wait(taken).unwrap_or_else(PoisonError::into_inner);
-        }
-    }
-
-    /// The first of enough free ports.
-    pub(crate) fn port_base(&self) -> u16 {
-        let first = FIRST + EACH * u16::try_from(self.0).unwrap();
-        loop {
-            let base = rand::random_range(first..first + EACH - NEEDED);
-            if (base..base + NEEDED).all(is_free) {
-                return base;
-            }
-        }
-    }
+/// A range of ports, reserved until this is dropped.
+pub(crate) struct Slot {
+    /// Listens just below the range. Unlike a lock file, it ends with its process and has the ports' scope.
+    marker: TcpListener,
+    next: AtomicU16,
 }
 
-impl Drop for Slot {
-    fn drop(&mut self) {
-        TAKEN.lock().unwrap_or_else(PoisonError::into_inner)[self.0] = false;
-        GIVEN_BACK.notify_one();
+impl Slot {
+    /// Waits for a free range.
+    pub(crate) fn take() -> Slot {
+        loop {
+            let first = PORTS.start + PER_SLOT * rand::random_range(0..(PORTS.end - PORTS.start) / PER_SLOT);
+            if let Ok(marker) = TcpListener::bind(("127.0.0.1", first))
+                && (first + 1..first + PER_SLOT).all(is_free)
+            {
+                return Slot { marker, next: AtomicU16::new(1) };
+            }
+            std::thread::sleep(crate::wait::POLL);
+        }
+    }
+
+    /// Returns the first port of another network.
+    pub(crate) fn port_base(&self) -> u16 {
+        let offset = self.next.fetch_add(PER_NETWORK, Ordering::Relaxed);
+        assert!(offset < PER_SLOT, "the slot has no ports left: take another one");
+        self.marker.local_addr().unwrap().port() + offset
     }
 }

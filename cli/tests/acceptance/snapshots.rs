@@ -1,7 +1,7 @@
 //! Snapshot files and database maintenance, including invalid files, crashes and a full disk.
 
 use crate::command::{Said, finish, run, text, witan};
-use crate::network::{DEADLINE, Testnet, WITAN, tell_story};
+use crate::network::{DEADLINE, Testnet, binary, tell_story};
 use crate::slots::Slot;
 use crate::traffic::{LIFETIME, fill, under_load, write};
 use serde_json::Value;
@@ -117,7 +117,7 @@ fn flip_middle_byte(path: &Path) {
 async fn create_under_load(testnet: &mut Testnet) -> PathBuf {
     fill(testnet, "n0", 20).await;
     let file = testnet.path("running.snapshot");
-    under_load(testnet, "n0", async |testnet| {
+    under_load(testnet, "n0", Duration::from_millis(20), async |testnet| {
         for _ in 0..3 {
             let created = create(&home(testnet, "n0"), &file).await;
             assert_eq!(created["consistent"], true);
@@ -217,7 +217,7 @@ async fn interrupt(arguments: &[&str], check: impl AsyncFn()) {
         let script = format!("trap '' XFSZ; ulimit -f {blocks}; exec \"$@\"");
         let mut limited = tokio::process::Command::new("sh");
         limited
-            .args(["-c", &script, "sh", WITAN])
+            .args(["-c", &script, "sh", binary()])
             .args(arguments)
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());

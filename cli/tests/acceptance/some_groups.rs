@@ -1,18 +1,23 @@
 //! Nodes that are each in some of the groups only: any of them answers for every key.
 
 use crate::command::text;
-use crate::network::{DEADLINE, Testnet, put, signal, text_of, until};
+use crate::network::{Testnet, put, signal, text_of};
+use crate::wait::{require, until};
 use nix::sys::signal::Signal;
 use std::time::Duration;
 use witan_rpc::{At, ManyValues, Phase, TransactionDetail, TransactionState, ValueView, Wait};
 use witan_types::{Account, GroupId, Key, Op};
 
-stories! {
-    in_groups_of_some_nodes: [
+one_engine! {
+    in_groups_of_some_nodes: [any_node_serves_any_key = Raft];
+}
+
+async fn any_node_serves_any_key(testnet: &mut Testnet) {
+    sharing!(testnet:
         every_node_answers_for_every_key_and_takes_every_transaction,
         what_a_node_lacks_it_says_who_has,
         the_death_of_a_member_of_both_groups_keeps_nothing_from_anyone,
-    ];
+    );
 }
 
 /// How long a client waits for one transaction.
@@ -46,21 +51,12 @@ async fn accounts(testnet: &Testnet) -> [usize; 2] {
     places.map(|place| place.expect("each group holds an account"))
 }
 
-/// Waits until a node answers this value for a key.
-async fn reads(testnet: &Testnet, node: &str, key: &str, value: &str) {
-    until(&format!("{node} reads {key} = {value}"), async || {
-        let read = testnet.client(node).state(key.as_bytes(), At::Latest, false).await.ok()?;
-        (text_of(read.value).as_deref() == Some(value)).then_some(())
-    })
-    .await;
-}
-
 /// Puts a key of each group through a node and reads both through all of these.
 async fn puts_and_reads(testnet: &Testnet, node: &str, readers: &[String]) {
     for key in keys(testnet, "plain").await {
         testnet.put(node, &key, node).await;
         for reader in readers {
-            reads(testnet, reader, &key, node).await;
+            testnet.reads(reader, &key, node).await;
         }
     }
 }
@@ -68,7 +64,7 @@ async fn puts_and_reads(testnet: &Testnet, node: &str, readers: &[String]) {
 /// Reads strictly through a node. A busy machine may miss the time that such a read has.
 async fn strictly<K: AsRef<[u8]>>(testnet: &Testnet, node: &str, keys: &[K]) -> ManyValues {
     let keys: Vec<&[u8]> = keys.iter().map(AsRef::as_ref).collect();
-    until(&format!("{node} reads strictly"), async || testnet.client(node).strict_states(&keys).await.ok())
+    until(&format!("{node} reads strictly"), async || Ok(testnet.client(node).strict_states(&keys).await?))
         .await
 }
 
@@ -121,8 +117,8 @@ async fn every_node_answers_for_every_key_and_takes_every_transaction(testnet: &
             let strict = strictly(testnet, &other, &both).await;
             assert!(strict.items.into_iter().all(|item| text_of(item.value).as_deref() == Some(&*node)));
             until(&format!("{other} tells of the end"), async || {
-                let told = testnet.client(&other).transaction(spanning.id()).await.ok()?;
-                (told.status == TransactionState::Committed && told.applied && told.sealed).then_some(())
+                let told = testnet.client(&other).transaction(spanning.id()).await?;
+                require(told.status == TransactionState::Committed && told.applied && told.sealed, &told)
             })
             .await;
         }
@@ -137,9 +133,10 @@ async fn what_a_node_lacks_it_says_who_has(testnet: &mut Testnet) {
     let both = keys(testnet, "proved").await;
     for key in &both {
         testnet.put("n2", key, "for all to check").await;
-        reads(testnet, "n0", key, "for all to check").await;
-        reads(testnet, "n5", key, "for all to check").await;
+        testnet.reads("n0", key, "for all to check").await;
+        testnet.reads("n5", key, "for all to check").await;
     }
+    testnet.settled().await;
     let proofs = [("n0", 1), ("n5", 0)];
     for (node, place) in proofs {
         let client = testnet.client(node);
@@ -163,7 +160,7 @@ async fn what_a_node_lacks_it_says_who_has(testnet: &mut Testnet) {
         let ended = testnet.put("n2", &both[place], "for all to check").await.tx_id;
         until("the node knows how it ended, and who hosts all of it", async || {
             let ended = client.proved_transaction(ended).await.unwrap_err().to_string();
-            ended.contains(&format!("this node does not host group {group};")).then_some(())
+            require(ended.contains(&format!("this node does not host group {group};")), &ended)
         })
         .await;
         let block = client.block(group, At::Latest, TransactionDetail::None).await.unwrap_err().to_string();
@@ -182,7 +179,7 @@ async fn the_death_of_a_member_of_both_groups_keeps_nothing_from_anyone(testnet:
     puts_and_reads(testnet, "n0", &testnet.names()).await;
     let open = keys(testnet, "open").await;
     signal(testnet.network.pid("n3").unwrap(), Signal::SIGKILL);
-    until("n3 is gone", async || (!testnet.network.is_running("n3")).then_some(())).await;
+    testnet.exited("n3").await;
     let left: Vec<String> = testnet.names().into_iter().filter(|name| name != "n3").collect();
     for node in ["n0", "n5"] {
         puts_and_reads(testnet, node, &left).await;
@@ -191,11 +188,11 @@ async fn the_death_of_a_member_of_both_groups_keeps_nothing_from_anyone(testnet:
             // Taken in only; that it was handed over shows in its coming.
             let put = testnet.signed(vec![put(key, node)]);
             testnet.client(node).submit(&put, Wait::Accepted, PATIENCE).await.unwrap();
-            reads(testnet, node, key, node).await;
+            testnet.reads(node, key, node).await;
         }
     }
     testnet.network.start("n3").unwrap();
-    testnet.network.wait_answering(&["n3".to_owned()], DEADLINE).await.unwrap();
+    testnet.ready("n3").await;
     puts_and_reads(testnet, "n3", &testnet.names()).await;
     transfers_both_ways(testnet, "n4").await;
 }

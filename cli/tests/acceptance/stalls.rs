@@ -2,10 +2,12 @@
 //! must say what it is, whom it concerns and what would fix it; and once it is healed, that all is well.
 
 use crate::http::get;
-use crate::network::{DEADLINE, GROUP, Testnet, put, until};
+use crate::network::{DEADLINE, GROUP, Testnet, put};
+use crate::wait::{Unmet, find, require, satisfying, until};
 use std::time::Duration;
 use witan_rpc::{
-    CutDirection, ExplainedGroup, Explanation, FaultEffect, Finding, RpcError, TransactionState, Wait,
+    At, CutDirection, ExplainedGroup, Explanation, FaultEffect, Finding, RpcError, TransactionDetail,
+    TransactionState, Wait,
 };
 use witan_types::GroupId;
 
@@ -49,8 +51,8 @@ fn names_first(text: &str, nodes: &[&str]) -> bool {
     nodes.iter().all(|node| first.contains(node))
 }
 
-async fn explanation(testnet: &Testnet, node: &str) -> Option<Explanation> {
-    testnet.client(node).explain().await.ok()
+async fn explanation(testnet: &Testnet, node: &str) -> Result<Explanation, Unmet> {
+    Ok(testnet.client(node).explain().await?)
 }
 
 /// Waits until a node finds this about these nodes, and checks its words.
@@ -58,8 +60,7 @@ async fn finds(testnet: &Testnet, node: &str, reason: &str, nodes: &[&str]) -> F
     let found = until(&format!("{node} finds {reason} of {nodes:?}"), async || {
         let explanation = explanation(testnet, node).await?;
         assert!(!explanation.summary.is_empty());
-        let mut found = explanation.findings.into_iter();
-        found.find(|finding| finding.reason == reason && finding.nodes == nodes)
+        find(explanation.findings, |finding| finding.reason == reason && finding.nodes == nodes)
     })
     .await;
     assert!(names_first(&found.text, nodes) && !found.fix.is_empty(), "{found:?}");
@@ -69,7 +70,7 @@ async fn finds(testnet: &Testnet, node: &str, reason: &str, nodes: &[&str]) -> F
 /// Waits until a node's paragraph begins with these nodes.
 async fn begins_with(testnet: &Testnet, node: &str, nodes: &[&str]) {
     until(&format!("{node}'s first sentence names {nodes:?}"), async || {
-        names_first(&explanation(testnet, node).await?.summary, nodes).then_some(())
+        satisfying(explanation(testnet, node).await?.summary, |summary| names_first(summary, nodes))
     })
     .await;
 }
@@ -79,9 +80,8 @@ async fn is_not_ready(testnet: &Testnet, node: &str, reason: &str) {
     let rpc = testnet.network.node(node).unwrap().rpc.clone();
     until(&format!("{node} is not ready: {reason}"), async || {
         let answer = get(&rpc, "/readyz").await;
-        let listed = answer.body["reasons"].as_array()?.contains(&reason.into());
-        let details = answer.body["details"].as_array()?.len();
-        (answer.status == 503 && listed && details > 0).then_some(())
+        let listed = answer.body["reasons"].as_array().is_some_and(|it| it.contains(&reason.into()));
+        require(answer.status == 503 && listed && answer.body["details"][0].is_string(), &answer)
     })
     .await;
 }
@@ -90,17 +90,11 @@ async fn is_ready(testnet: &Testnet, node: &str) {
     let rpc = testnet.network.node(node).unwrap().rpc.clone();
     until(&format!("{node} is ready"), async || {
         let answer = get(&rpc, "/readyz").await;
-        (answer.status == 200).then(|| assert_eq!(answer.body["details"], serde_json::json!([])))
+        require(answer.status == 200, &answer)?;
+        assert_eq!(answer.body["details"], serde_json::json!([]));
+        Ok(())
     })
     .await;
-}
-
-/// What `witan explain` says of the whole network.
-async fn told(testnet: &Testnet) -> String {
-    let said = testnet.run(&["explain"]).await;
-    assert_eq!(said.code, Some(0), "{said:?}");
-    println!("    {}", said.stdout.trim());
-    said.stdout
 }
 
 /// Waits until every node is ready, makes progress and finds none of these any more, and the network commits.
@@ -110,7 +104,7 @@ async fn is_well_again(testnet: &Testnet, reasons: &[&str]) {
         until(&format!("{node} is well again"), async || {
             let explanation = explanation(testnet, &node).await?;
             let gone = explanation.findings.iter().all(|finding| !reasons.contains(&finding.reason.as_str()));
-            (gone && explanation.ready && explanation.progressing).then_some(())
+            require(gone && explanation.ready && explanation.progressing, &explanation)
         })
         .await;
     }
@@ -150,20 +144,23 @@ async fn a_dead_leader_is_named_and_costs_a_time_out_only(testnet: &mut Testnet)
                 );
                 assert!(names_first(&explanation.summary, &[&leader]), "{}", explanation.summary);
                 assert!(user_group(&explanation).missing.contains(&leader));
-                Some(())
+                Ok(())
             }
             None => {
                 testnet.put(other, "on", "to the next view").await;
-                None
+                Err(explanation.summary.as_str().into())
             }
         }
     })
     .await;
     is_ready(testnet, other).await;
     testnet.put(other, "without", "the leader").await;
-    let text = told(testnet).await;
-    assert!(text.starts_with(&format!("{leader} is not responding; every group still has")), "{text}");
-    assert!(text.contains(&format!("`witan testnet start {leader} --dir ")), "{text}");
+    testnet
+        .explains(|text| {
+            text.starts_with(&format!("{leader} is not responding; every group still has"))
+                && text.contains(&format!("`witan testnet start {leader} --dir "))
+        })
+        .await;
     testnet.network.start(&leader).unwrap();
     testnet.network.wait_answering(&testnet.names(), DEADLINE).await.unwrap();
     is_well_again(testnet, &["DEAD_LEADER", "VALIDATOR_DOWN"]).await;
@@ -184,13 +181,13 @@ async fn two_dead_of_four_are_named_with_the_command_that_starts_them(testnet: &
         begins_with(testnet, node, &["n2", "n3"]).await;
         assert!(!explanation(testnet, node).await.unwrap().progressing);
     }
-    let text = told(testnet).await;
-    assert!(
-        text.starts_with(
-            "n2 and n3 are not responding, so groups 0 and 1 have only 2 of the 3 votes they need"
-        ),
-        "{text}"
-    );
+    testnet
+        .explains(|text| {
+            text.starts_with(
+                "n2 and n3 are not responding, so groups 0 and 1 have only 2 of the 3 votes they need",
+            )
+        })
+        .await;
     let document = testnet.run(&["explain", "--json"]).await.json();
     let nodes = document["nodes"].as_array().unwrap();
     let answering: Vec<bool> = nodes.iter().map(|node| node["answers"].as_bool().unwrap()).collect();
@@ -210,8 +207,9 @@ async fn two_dead_of_four_are_named_with_the_command_that_starts_them(testnet: &
     );
 
     testnet.network.kill_all().await.unwrap();
-    let text = told(testnet).await;
-    assert!(text.starts_with("n0, n1, n2 and n3: not running. Run `witan testnet up --dir "), "{text}");
+    testnet
+        .explains(|text| text.starts_with("n0, n1, n2 and n3: not running. Run `witan testnet up --dir "))
+        .await;
     let gone = testnet.run(&["explain", "--rpc", &rpc]).await;
     assert_eq!(gone.code, Some(1), "{gone:?}");
     testnet.network.start_all().unwrap();
@@ -232,11 +230,11 @@ async fn a_partition_is_told_on_both_sides(testnet: &mut Testnet) {
         begins_with(testnet, node, &["n3"]).await;
         testnet.put(node, "in the majority", node).await;
     }
-    let text = told(testnet).await;
-    assert!(
-        text.starts_with("n3 responds but can't reach n0, n1 and n2, although those nodes respond too"),
-        "{text}"
-    );
+    testnet
+        .explains(|text| {
+            text.starts_with("n3 responds but can't reach n0, n1 and n2, although those nodes respond too")
+        })
+        .await;
     let staged = testnet.client("n3").faults().await.unwrap();
     assert_eq!((staged.len(), staged[0].id), (1, id));
     let FaultEffect::Network { drop: mut cut, direction } = staged[0].effect.clone() else {
@@ -256,15 +254,18 @@ async fn a_clock_that_is_off_is_told_by_its_node_and_by_the_others(testnet: &mut
     let ahead = FaultEffect::Clock { offset_ms: 60_000 };
     testnet.client("n1").set_fault(ahead, None).await.unwrap();
     is_not_ready(testnet, "n1", "CLOCK_SKEW").await;
-    let own = finds(testnet, "n1", "CLOCK_SKEW", &["n1"]).await;
-    assert!(own.text.contains("ahead of the clocks of n0, n2 and n3") && own.fix.contains("NTP"), "{own:?}");
+    // The finding names more peers as their heartbeats arrive.
+    until("n1 has compared its clock with all others", async || {
+        let own = finds(testnet, "n1", "CLOCK_SKEW", &["n1"]).await;
+        require(own.text.contains("ahead of the clocks of n0, n2 and n3") && own.fix.contains("NTP"), &own)
+    })
+    .await;
     begins_with(testnet, "n1", &["n1"]).await;
     let others = finds(testnet, "n0", "CLOCK_SKEW", &["n1"]).await;
     assert!(others.text.contains("ahead of n0's"), "{others:?}");
     begins_with(testnet, "n0", &["n1"]).await;
     is_ready(testnet, "n0").await;
-    let text = told(testnet).await;
-    assert!(names_first(&text, &["n1"]) && text.contains("clock"), "{text}");
+    testnet.explains(|text| names_first(text, &["n1"]) && text.contains("clock")).await;
     testnet.client("n1").clear_faults(None).await.unwrap();
     is_well_again(testnet, &["CLOCK_SKEW", "FAULT"]).await;
 }
@@ -274,20 +275,22 @@ async fn a_slow_disk_is_told_by_its_node(testnet: &mut Testnet) {
     let found = until("n2 finds that its disk is slow", async || {
         testnet.put("n0", "makes", "n2 sync").await;
         let explanation = explanation(testnet, "n2").await?;
-        explanation.findings.into_iter().find(|finding| finding.reason == "SLOW_DISK")
+        find(explanation.findings, |finding| finding.reason == "SLOW_DISK")
     })
     .await;
     assert_eq!(found.nodes, ["n2"]);
     assert!(found.text.starts_with("n2's disk is slow: ") && found.fix.contains("n2's disk"), "{found:?}");
     begins_with(testnet, "n2", &["n2"]).await;
     is_ready(testnet, "n2").await;
-    let text = told(testnet).await;
-    assert!(names_first(&text, &["n2"]) && text.contains("disk is slow"), "{text}");
+    testnet.explains(|text| names_first(text, &["n2"]) && text.contains("disk is slow")).await;
     testnet.client("n2").clear_faults(None).await.unwrap();
     until("n2's disk is well again", async || {
         testnet.put("n0", "makes", "n2 sync fast").await;
         let explanation = explanation(testnet, "n2").await?;
-        explanation.findings.iter().all(|finding| finding.reason != "SLOW_DISK").then_some(())
+        require(
+            explanation.findings.iter().all(|finding| finding.reason != "SLOW_DISK"),
+            &explanation.findings,
+        )
     })
     .await;
     is_well_again(testnet, &["FAULT"]).await;
@@ -304,7 +307,7 @@ async fn a_node_that_catches_up_says_how_far_it_is(testnet: &mut Testnet) {
     until("the follower is behind and says so", async || {
         testnet.put("n0", "behind its back", "a block more").await;
         let explanation = explanation(testnet, &follower).await?;
-        explanation.findings.iter().any(|finding| finding.reason == "SYNCING").then_some(())
+        find(explanation.findings, |finding| finding.reason == "SYNCING")
     })
     .await;
     is_not_ready(testnet, &follower, "SYNCING").await;
@@ -312,8 +315,7 @@ async fn a_node_that_catches_up_says_how_far_it_is(testnet: &mut Testnet) {
     assert!(found.text.contains("it has sealed block") && found.fix.contains("Wait"), "{found:?}");
     begins_with(testnet, &follower, &[&follower]).await;
     is_ready(testnet, "n0").await;
-    let text = told(testnet).await;
-    assert!(names_first(&text, &[&follower]) && text.contains("is catching up"), "{text}");
+    testnet.explains(|text| names_first(text, &[&follower]) && text.contains("is catching up")).await;
     testnet.client(&follower).clear_faults(None).await.unwrap();
     testnet.agreement(&testnet.names()).await;
     is_well_again(testnet, &["SYNCING", "FAULT"]).await;
@@ -345,8 +347,9 @@ async fn a_node_with_another_genesis_says_so_and_is_named_by_the_others(testnet:
     let theirs = finds(testnet, "n0", "WRONG_GENESIS", &["n3"]).await;
     assert!(theirs.text.contains("127.0.0.1:") && theirs.fix.contains("genesis.json"), "{theirs:?}");
     is_ready(testnet, "n0").await;
-    let text = told(testnet).await;
-    assert!(names_first(&text, &["n3"]) && text.contains("has a different genesis from"), "{text}");
+    testnet
+        .explains(|text| names_first(text, &["n3"]) && text.contains("has a different genesis from"))
+        .await;
 
     testnet.network.stop("n3").await.unwrap();
     std::fs::write(&genesis, right).unwrap();
@@ -392,8 +395,7 @@ async fn a_full_mempool_is_told_with_what_keeps_it_full(testnet: &mut Testnet) {
     assert!(found.text.contains("(4 of 4 transactions,"), "{found:?}");
     assert_eq!(found.fix, "It will drain once group 1 produces blocks again.");
     begins_with(testnet, "n0", &["n2", "n3"]).await;
-    let text = told(testnet).await;
-    assert!(text.contains("n0's mempool for group 1 is full"), "{text}");
+    testnet.explains(|text| text.contains("n0's mempool for group 1 is full")).await;
     for node in ["n2", "n3"] {
         testnet.network.start(node).unwrap();
     }
@@ -433,11 +435,11 @@ async fn a_group_without_a_quorum_is_told_apart_from_one_that_works(testnet: &mu
     testnet.put("n0", &works, "all the same").await;
     let waits = testnet.signed(vec![put(&stopped, "waits")]);
     testnet.client("n2").submit(&waits, Wait::Accepted, PATIENCE).await.unwrap();
-    let text = told(testnet).await;
-    assert!(
-        text.starts_with("n4 and n5 are not responding, so group 2 has only 2 of the 3 votes it needs"),
-        "{text}"
-    );
+    testnet
+        .explains(|text| {
+            text.starts_with("n4 and n5 are not responding, so group 2 has only 2 of the 3 votes it needs")
+        })
+        .await;
     for node in ["n4", "n5"] {
         testnet.network.start(node).unwrap();
     }
@@ -455,10 +457,12 @@ async fn a_locked_key_is_told_with_those_who_keep_it_locked(testnet: &mut Testne
     let client = testnet.client("n2");
     client.submit(&spanning, Wait::Accepted, PATIENCE).await.unwrap();
     until("group 2 has asked", async || {
-        let status = client.transaction(spanning.id()).await.ok()?;
-        (status.status == TransactionState::Pending).then_some(())
+        satisfying(client.transaction(spanning.id()).await?, |it| it.status == TransactionState::Pending)
     })
     .await;
+    // Only a sealed request is relayed, and sealing needs n4 or n5.
+    let asked = client.block(GroupId(2), At::Latest, TransactionDetail::None).await.unwrap().height;
+    until("the request is sealed", async || Ok(client.seal(GroupId(2), asked).await?)).await;
     for node in ["n4", "n5"] {
         testnet.network.kill(node).await.unwrap();
     }
@@ -476,13 +480,14 @@ async fn a_locked_key_is_told_with_those_who_keep_it_locked(testnet: &mut Testne
     }
     is_ready(testnet, "n0").await;
     is_not_ready(testnet, "n2", "GROUP_WITHOUT_QUORUM").await;
-    let text = told(testnet).await;
-    assert!(names_first(&text, &["n4", "n5"]) && text.contains("locked since block"), "{text}");
+    testnet.explains(|text| names_first(text, &["n4", "n5"]) && text.contains("locked since block")).await;
     for node in ["n4", "n5"] {
         testnet.network.start(node).unwrap();
     }
     testnet.network.wait_answering(&testnet.names(), DEADLINE).await.unwrap();
     is_well_again(testnet, &["LOCKED_KEY", "GROUP_WITHOUT_QUORUM"]).await;
-    let locks = testnet.client("n0").locks(GROUP, 10, None).await.unwrap();
-    assert_eq!(locks.items, [], "decided, and free");
+    until("the lock is released", async || {
+        satisfying(testnet.client("n0").locks(GROUP, 10, None).await?.items, Vec::is_empty)
+    })
+    .await;
 }

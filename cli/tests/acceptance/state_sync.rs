@@ -1,11 +1,13 @@
 //! With every peer pruned, a wiped validator and a new follower join from snapshots, whatever some peers do.
 
 use crate::command::{run, text};
-use crate::network::{DEADLINE, Testnet, needs_permission, tell_story, until};
+use crate::network::{DEADLINE, Testnet, needs_permission, tell_story};
 use crate::slots::Slot;
 use crate::traffic::{LIFETIME, fill, under_load, write};
+use crate::wait::{at_least, find, require, until};
 use std::collections::BTreeMap;
 use std::fs;
+use std::time::Duration;
 use witan_ledger::snapshot::{Part, PartId, StateChunk, Subtree};
 use witan_node::config::Overrides;
 use witan_node::home::Home;
@@ -21,14 +23,18 @@ fn hotstuff_nodes_join_a_pruned_network() {
     join_a_pruned_network(EngineKind::HotStuff);
 }
 
-#[test]
-fn pbft_nodes_join_a_pruned_network() {
-    join_a_pruned_network(EngineKind::Pbft);
-}
+mod matrix {
+    use super::{EngineKind, join_a_pruned_network};
 
-#[test]
-fn raft_nodes_join_a_pruned_network() {
-    join_a_pruned_network(EngineKind::Raft);
+    #[test]
+    fn pbft_nodes_join_a_pruned_network() {
+        join_a_pruned_network(EngineKind::Pbft);
+    }
+
+    #[test]
+    fn raft_nodes_join_a_pruned_network() {
+        join_a_pruned_network(EngineKind::Raft);
+    }
 }
 
 #[test]
@@ -51,7 +57,7 @@ fn the_mode_chooses_between_snapshot_and_replay_and_a_replaced_history_is_kept()
         until("n0 prunes past its followers", async || {
             write(testnet, "n0", "later").await;
             let height = testnet.height("n0").await;
-            (height > 60).then_some(())
+            at_least(height, 61)
         })
         .await;
         // A restart drops the export for n2, which holds back pruning.
@@ -64,8 +70,8 @@ fn the_mode_chooses_between_snapshot_and_replay_and_a_replaced_history_is_kept()
         testnet.run(&["testnet", "add", "--sync", "blocks", "--json"]).await.json();
         testnet.network.refresh().unwrap();
         until("n3 explains that it is stuck", async || {
-            let explanation = testnet.client("n3").call(&witan_rpc::methods::Explain {}).await.ok()?;
-            explanation.summary.contains("its peers have pruned the blocks that it needs").then_some(())
+            let summary = testnet.client("n3").explain().await?.summary;
+            require(summary.contains("its peers have pruned the blocks that it needs"), &summary)
         })
         .await;
         testnet.network.start("n1").unwrap();
@@ -104,7 +110,7 @@ fn join_a_pruned_network(engine: EngineKind) {
         }
         let validators = testnet.names();
         let liar = start_liar(testnet);
-        under_load(testnet, "n0", async |testnet| {
+        under_load(testnet, "n0", Duration::from_millis(200), async |testnet| {
             until_all_are_pruned(testnet, &validators).await;
             testnet.network.stop("n3").await.unwrap();
             fs::remove_dir_all(home(testnet, "n3").join("data/ledger")).unwrap();
@@ -122,14 +128,15 @@ fn join_a_pruned_network(engine: EngineKind) {
         for node in ["n3", "n5"] {
             for key in ["a", "b", "bulk/0", "bulk/239"] {
                 until(&format!("{node} has {key}"), async || {
-                    (testnet.text_at(node, key).await == Some(testnet.text_at("n0", key).await?))
-                        .then_some(())
+                    let expected = testnet.text_at("n0", key).await.ok_or("n0 has no value")?;
+                    let found = testnet.text_at(node, key).await.ok_or("no value")?;
+                    require(found == expected, format!("{found:.40} instead of {expected:.40}"))
                 })
                 .await;
             }
             run(&["db", "verify", "--home", text(&home(testnet, node)), "--json"]).await.json();
         }
-        let check = testnet.run(&["testnet", "check", "--json"]).await;
+        let check = testnet.run(&["testnet", "check", "--no-write", "--json"]).await;
         let check: serde_json::Value = serde_json::from_str(&check.stdout).unwrap();
         let findings = check["findings"].as_array().unwrap();
         let agreement = findings.iter().find(|finding| finding["promise"] == "agreement").unwrap();
@@ -140,8 +147,11 @@ fn join_a_pruned_network(engine: EngineKind) {
 async fn until_all_are_pruned(testnet: &Testnet, nodes: &[String]) {
     for node in nodes {
         until(&format!("{node} has pruned both shards"), async || {
-            let status = testnet.client(node).status().await.ok().filter(|status| status.ready)?;
-            status.groups.iter().skip(1).all(|group| group.oldest_height > 1).then_some(())
+            let status = testnet.client(node).status().await?;
+            require(
+                status.ready && status.groups.iter().skip(1).all(|group| group.oldest_height > 1),
+                &status,
+            )
         })
         .await;
     }
@@ -149,43 +159,38 @@ async fn until_all_are_pruned(testnet: &Testnet, nodes: &[String]) {
 
 /// Starts a node. While it downloads, one source is killed, another lies, and the node itself is killed.
 async fn join_despite_faults(testnet: &mut Testnet, node: &str, liar: &Network) {
-    let log = testnet.network.log_path(node).unwrap();
-    let has_logged = |line: &str| fs::read_to_string(&log).unwrap().contains(line);
     testnet.network.start(node).unwrap();
     testnet.network.wait_answering(&[node.into()], DEADLINE).await.unwrap();
     let entry = testnet.network.node(node).unwrap();
     liar.add_peer(format!("{}@{}", entry.node_id, entry.p2p).parse().unwrap()).unwrap();
     until(&format!("{node} downloads from several peers"), async || {
-        let status = testnet.client(node).status().await.ok()?;
-        let progress =
-            status.groups.iter().find_map(|group| group.state_sync.filter(|it| it.bytes > 300_000))?;
+        let status = testnet.client(node).status().await?;
+        let downloads = status.groups.iter().filter_map(|group| group.state_sync).collect();
+        let progress = find(downloads, |it| it.bytes > 300_000)?;
         assert!(!status.ready && status.reasons.contains(&"SYNCING".to_owned()), "{status:?}");
-        (progress.phase == StateSyncPhase::Downloading && progress.sources > 1).then_some(())
+        require(progress.phase == StateSyncPhase::Downloading && progress.sources > 1, progress)
     })
     .await;
     testnet.network.kill("n1").await.unwrap();
-    until("the false chunks are rejected", async || has_logged("rejected a peer's response").then_some(()))
-        .await;
+    testnet.logs(node, "rejected a peer's response").await;
     testnet.network.start("n1").unwrap();
     until(&format!("{node} is in the middle of a download"), async || {
-        let status = testnet.client(node).status().await.ok()?;
-        status
-            .groups
-            .iter()
-            .find_map(|group| group.state_sync.filter(|it| it.keys > 0 && it.keys < it.total_keys / 2))
+        let groups = testnet.client(node).status().await?.groups;
+        find(groups, |group| group.state_sync.is_some_and(|it| it.keys > 0 && it.keys < it.total_keys / 2))
     })
     .await;
     testnet.network.kill(node).await.unwrap();
     testnet.network.start(node).unwrap();
-    tokio::time::timeout(DEADLINE * 2, async {
-        while !testnet.client(node).status().await.is_ok_and(|it| it.ready && it.groups[2].oldest_height > 0)
-        {
-            tokio::time::sleep(std::time::Duration::from_millis(100)).await;
-        }
-    })
-    .await
-    .expect("the node catches up");
-    assert!(has_logged("state sync: resuming"));
+    testnet.logs(node, "state sync: resuming").await;
+    for shard in [1, 2] {
+        until(&format!("{node} has installed shard {shard}"), async || {
+            find(testnet.client(node).status().await?.groups, |it| {
+                it.group.0 == shard && it.oldest_height > 0
+            })
+        })
+        .await;
+    }
+    testnet.ready(node).await;
 }
 
 /// Runs a peer under the identity of a new follower. It relays state sync requests to n0, and alters every chunk.

@@ -1,15 +1,14 @@
 //! Noise on the port where nodes meet.
 
-use crate::network::{Testnet, until};
+use crate::network::Testnet;
+use crate::wait::{satisfying, until};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 
-stories! {
-    on_four_validators: [
-        strangers_that_talk_nonsense_to_nodes_disturb_nobody,
-    ];
+one_engine! {
+    on_four_validators: [strangers_that_talk_nonsense_to_nodes_disturb_nobody = Pbft];
 }
 
 /// Connections of each kind to each node.
@@ -22,7 +21,9 @@ const NOISE: &[u8] = b"\x07/noise\n";
 
 /// What strangers say.
 fn noises() -> Vec<(&'static str, Vec<u8>)> {
-    let random: Vec<u8> = (0..64 * 1024).map(|_| rand::random()).collect();
+    let seed = crate::seed::next().to_le_bytes();
+    let random: Vec<u8> =
+        (0..2048_u32).flat_map(|index| witan_types::sha256(&[&seed, &index.to_le_bytes()]).0).collect();
     let begun = |rest: &[u8]| [MULTISTREAM, NOISE, rest].concat();
     vec![
         ("random bytes", random.clone()),
@@ -69,7 +70,7 @@ async fn strangers_that_talk_nonsense_to_nodes_disturb_nobody(testnet: &mut Test
     assert_eq!(testnet.pids(), before, "no node died of it");
     for node in testnet.names() {
         until(&format!("{node} has its three peers"), async || {
-            (testnet.client(&node).peers().await.unwrap().len() == 3).then_some(())
+            satisfying(testnet.client(&node).peers().await.unwrap(), |peers| peers.len() == 3)
         })
         .await;
     }

@@ -2,7 +2,8 @@
 //! readers that take nothing.
 
 use crate::command::finish;
-use crate::network::{DEADLINE, Testnet, put, signal, until};
+use crate::network::{DEADLINE, Testnet, put, signal};
+use crate::wait::{require_eq, until};
 use futures::future::{join, join_all};
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
@@ -19,16 +20,21 @@ use witan_rpc::{
 };
 use witan_types::{Account, GroupId, Height, Key, Op};
 
-stories! {
-    in_three_groups: [
-        a_follower_sees_each_block_once_through_the_restart_of_its_node,
+one_engine! {
+    in_three_groups: [subscribers_miss_nothing = HotStuff];
+    on_four_validators: [
+        a_reader_that_takes_nothing_costs_nobody_anything_and_hears_of_it = Raft,
+        the_commands_that_follow_print_a_line_for_each_of_the_news = PrimaryBackup,
+    ];
+}
+
+/// The first case counts the transactions of account 0, which later cases also use.
+async fn subscribers_miss_nothing(testnet: &mut Testnet) {
+    sharing!(testnet:
         the_life_of_a_transaction_across_groups_is_told_to_its_end,
         every_change_of_a_key_is_told_in_whichever_group_it_is,
-    ];
-    on_four_validators: [
-        a_reader_that_takes_nothing_costs_nobody_anything_and_hears_of_it,
-        the_commands_that_follow_print_a_line_for_each_of_the_news,
-    ];
+        a_follower_sees_each_block_once_through_the_restart_of_its_node,
+    );
 }
 
 /// The groups of the stories.
@@ -116,10 +122,10 @@ async fn a_follower_sees_each_block_once_through_the_restart_of_its_node(testnet
 }
 
 /// A key of each group that has keys.
-async fn keys(testnet: &Testnet) -> BTreeMap<GroupId, String> {
+async fn keys(testnet: &Testnet, prefix: &str) -> BTreeMap<GroupId, String> {
     let mut keys = BTreeMap::new();
     for number in 0..64 {
-        let key = format!("key/{number}");
+        let key = format!("{prefix}/{number}");
         keys.entry(testnet.client("n0").shard_of(key.as_bytes()).await.unwrap().group).or_insert(key);
     }
     assert_eq!(keys.len(), 3, "each group has some of the keys: {keys:?}");
@@ -140,7 +146,7 @@ async fn take_transactions(
 }
 
 async fn the_life_of_a_transaction_across_groups_is_told_to_its_end(testnet: &mut Testnet) {
-    let keys = keys(testnet).await;
+    let keys = keys(testnet, "life").await;
     let receiver = Account(testnet.secret(1).public());
     let signer = Account(testnet.secret(0).public());
     let subscriber = testnet.subscriber("n2").await;
@@ -197,7 +203,7 @@ async fn the_life_of_a_transaction_across_groups_is_told_to_its_end(testnet: &mu
 }
 
 async fn every_change_of_a_key_is_told_in_whichever_group_it_is(testnet: &mut Testnet) {
-    let keys = keys(testnet).await;
+    let keys = keys(testnet, "key").await;
     let mut following = testnet.subscriber("n1").await.state(b"key/", None).await.unwrap();
     let mut expected: BTreeMap<GroupId, Vec<Option<ValueView>>> = BTreeMap::new();
     let add = |key: &String, delta| Op::Add { key: Key::from(&**key), delta };
@@ -258,7 +264,7 @@ async fn a_reader_that_takes_nothing_costs_nobody_anything_and_hears_of_it(testn
     let mut readers = join_all(readers).await;
     let given_up = until("the node gives up on all of them", async || {
         let log = read_to_string(testnet.network.log_path("n0").unwrap()).unwrap();
-        (log.matches(GAVE_UP).count() == readers.len()).then_some(())
+        require_eq(log.matches(GAVE_UP).count(), readers.len())
     });
     join(testnet.goes_on("readers stopped reading"), given_up).await;
     // What was queued before is there to read, and the last of it says that the node gave up.

@@ -1,11 +1,12 @@
 //! Load for networks with a short transaction lifetime, which lets them prune within a test.
 
 use crate::network::{DEADLINE, Testnet, put};
+use crate::wait::{Unmet, satisfying, until};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 use witan_rpc::parameter::Wait;
-use witan_rpc::{Client, TransactionState};
+use witan_rpc::{Client, TransactionState, TxStatusView};
 use witan_types::{Op, SecretKey, SignedTransaction, Transaction};
 
 pub(crate) const LIFETIME: Duration = Duration::from_secs(5);
@@ -21,18 +22,20 @@ fn across(value: &str) -> Vec<Op> {
     vec![put("a", value), put("b", value)]
 }
 
-async fn commits(client: &Client, transaction: &SignedTransaction) -> bool {
-    let status = client.submit(transaction, Wait::Applied, LIFETIME).await;
-    status.is_ok_and(|status| status.status == TransactionState::Committed)
+async fn submit(client: &Client, transaction: &SignedTransaction) -> Result<TxStatusView, Unmet> {
+    let status = client.submit(transaction, Wait::Applied, LIFETIME).await?;
+    satisfying(status, |it| it.status == TransactionState::Committed)
 }
 
 /// Signs anew until the operations commit, since a view change can outlast the short lifetime.
-async fn commit(testnet: &Testnet, node: &str, ops: Vec<Op>) {
+pub(crate) async fn commit(testnet: &Testnet, node: &str, ops: Vec<Op>) -> (SignedTransaction, TxStatusView) {
     let (client, template, key) = (testnet.client(node), testnet.unsigned(0, Vec::new()), testnet.secret(0));
-    crate::network::until("a transaction commits", async || {
-        commits(&client, &sign(&template, ops.clone(), &key)).await.then_some(())
+    until("a transaction commits", async || {
+        let transaction = sign(&template, ops.clone(), &key);
+        let status = submit(&client, &transaction).await?;
+        Ok((transaction, status))
     })
-    .await;
+    .await
 }
 
 pub(crate) async fn write(testnet: &Testnet, node: &str, value: &str) {
@@ -50,20 +53,24 @@ pub(crate) async fn fill(testnet: &Testnet, node: &str, count: usize) {
     }
 }
 
-/// Runs `story` while cross-shard transactions are submitted to `node` one after another.
-pub(crate) async fn under_load(testnet: &mut Testnet, node: &str, story: impl AsyncFnOnce(&mut Testnet)) {
+/// Runs `story` while cross-shard transactions are submitted to `node` with this pause between them.
+pub(crate) async fn under_load(
+    testnet: &mut Testnet,
+    node: &str,
+    pause: Duration,
+    story: impl AsyncFnOnce(&mut Testnet),
+) {
     let (client, template, key) = (testnet.client(node), testnet.unsigned(1, Vec::new()), testnet.secret(1));
     let is_done = Arc::new(AtomicBool::new(false));
     let stop = Arc::clone(&is_done);
     let load = tokio::spawn(async move {
-        let mut committed = 0;
-        while !stop.load(Ordering::Relaxed) {
-            committed += usize::from(commits(&client, &sign(&template, across("load"), &key)).await);
-            tokio::time::sleep(Duration::from_millis(20)).await;
+        let mut has_committed = false;
+        while !(has_committed && stop.load(Ordering::Relaxed)) {
+            has_committed |= submit(&client, &sign(&template, across("load"), &key)).await.is_ok();
+            tokio::time::sleep(pause).await;
         }
-        committed
     });
     story(testnet).await;
     is_done.store(true, Ordering::Relaxed);
-    assert!(tokio::time::timeout(DEADLINE, load).await.unwrap().unwrap() > 0, "the load never committed");
+    tokio::time::timeout(DEADLINE, load).await.expect("the load commits").unwrap();
 }

@@ -3,7 +3,8 @@
 use super::{failure, key_in};
 use crate::command::{finish, text};
 use crate::epochs::json;
-use crate::network::{Testnet, in_three_groups, signal, tell, until};
+use crate::network::{Testnet, in_three_groups, signal, tell};
+use crate::wait::{at_least, require_eq, satisfying, until};
 use nix::sys::signal::Signal;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,6 +16,7 @@ const TTL_MS: u64 = 8_000;
 const JOB: &str = r#"echo $WITAN_LOCK_TOKEN $PPID $$ >> "$0"; until [ -e "$0.$WITAN_LOCK_TOKEN" ]; do sleep 0.1; done; exit 7"#;
 
 /// A line that [`JOB`] logged.
+#[derive(Debug)]
 struct Holder {
     token: u128,
     pid: u32,
@@ -39,13 +41,19 @@ fn holders(testnet: &Testnet) -> Vec<Holder> {
 }
 
 async fn holder(testnet: &Testnet, turn: usize) -> Holder {
-    until("the lock has its next holder", async || holders(testnet).into_iter().nth(turn)).await
+    until("the lock has its next holder", async || {
+        Ok(satisfying(holders(testnet), |all| all.len() > turn)?.swap_remove(turn))
+    })
+    .await
 }
 
 async fn job_ends(holder: &Holder) {
     // A zombie has no command line.
-    let has_ended = || std::fs::read(format!("/proc/{}/cmdline", holder.job)).unwrap_or_default().is_empty();
-    until("the command is stopped", async || has_ended().then_some(())).await;
+    let path = format!("/proc/{}/cmdline", holder.job);
+    until("the command is stopped", async || {
+        require_eq(std::fs::read_to_string(&path).unwrap_or_default(), "")
+    })
+    .await;
 }
 
 async fn expiry_ms(testnet: &Testnet, key: &str) -> u64 {
@@ -116,7 +124,7 @@ fn a_holder_renews_through_another_node_and_stops_its_command_when_its_key_is_de
         let said = finish(impatient.args(["--", "true"]).spawn().unwrap()).await;
         assert!(said.code == Some(1) && said.stderr.contains("timed out"), "{said:?}");
         until("it outlives its first TTL", async || {
-            (expiry_ms(testnet, &key).await > first_ms + TTL_MS).then_some(())
+            at_least(expiry_ms(testnet, &key).await, first_ms + TTL_MS + 1)
         })
         .await;
         json(testnet, &format!("tx delete {key} --check {key}=version:{}", current.token)).await;

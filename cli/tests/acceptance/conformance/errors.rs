@@ -4,7 +4,8 @@ use super::both::Both;
 use super::shape::differs;
 use super::world::{World, hex, hex_key};
 use crate::bad_input::refused;
-use crate::network::{DEADLINE, Testnet, put, until};
+use crate::network::{DEADLINE, Testnet, put};
+use crate::wait::{require, until};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -168,17 +169,11 @@ pub(crate) async fn while_it_works(testnet: &Testnet, world: &World) -> BTreeSet
 pub(crate) async fn without_quorum(testnet: &mut Testnet, world: &World) -> BTreeSet<i64> {
     // Transactions of earlier steps would take the two places.
     for node in testnet.names() {
-        let is_empty = async || {
-            testnet
-                .client(&node)
-                .mempools(None)
-                .await
-                .ok()?
-                .iter()
-                .all(|it| it.transactions == 0)
-                .then_some(())
-        };
-        until("every mempool is empty", is_empty).await;
+        until(&format!("the mempools of {node} are empty"), async || {
+            let mempools = testnet.client(&node).mempools(None).await?;
+            require(mempools.iter().all(|it| it.transactions == 0), &mempools)
+        })
+        .await;
     }
     for node in ["n0", "n1"] {
         testnet.network.kill(node).await.unwrap();
@@ -218,14 +213,6 @@ pub(crate) async fn without_quorum(testnet: &mut Testnet, world: &World) -> BTre
         witan_rpc::TransactionState::Committed,
         "what timed out, once there is a quorum"
     );
-    until("every node is ready", async || {
-        for node in testnet.names() {
-            if !testnet.client(&node).status().await.ok()?.ready {
-                return None;
-            }
-        }
-        Some(())
-    })
-    .await;
+    testnet.settled().await;
     [timeout, unread, full, lost].into()
 }

@@ -256,8 +256,10 @@ async fn clients(testnet: &Testnet, world: &World, seed: u64) -> Vec<Client> {
 
 /// Sends everything; checks what is written above.
 pub(crate) async fn requests_at_random(testnet: &Testnet, world: &World) {
-    let seed: u64 = setting("WITAN_FUZZ_SEED", rand::random_range(0..1_000_000_000));
     let requests: usize = setting("WITAN_FUZZ_REQUESTS", REQUESTS);
+    // The suite is repeatable, while each campaign explores new requests.
+    let seed = if requests == REQUESTS { crate::seed::next() } else { rand::random() };
+    let seed: u64 = setting("WITAN_FUZZ_SEED", seed % 1_000_000_000);
     println!("    WITAN_FUZZ_SEED={seed} WITAN_FUZZ_REQUESTS={requests}");
     let (before, started) = (testnet.pids(), Instant::now());
     let mut clients = clients(testnet, world, seed).await;

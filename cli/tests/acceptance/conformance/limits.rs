@@ -3,7 +3,8 @@
 use super::both::{Both, in_short};
 use super::wire::{Heard, Http, Socket};
 use super::world::{PATIENCE, hex};
-use crate::network::{Testnet, until};
+use crate::network::Testnet;
+use crate::wait::{POLL, until};
 use serde_json::{Value, json};
 use witan_rpc::{TransactionState, Wait};
 use witan_types::{Key, Op, SignedTransaction};
@@ -130,10 +131,14 @@ async fn connections(rpc: &str) {
         let mut open = Vec::new();
         for _ in 0..3 {
             let mut http = Http::connect(rpc).await;
-            http.post(&call_of(100)).await?;
-            open.push((http, Socket::connect(rpc, "/ws").await.ok()?));
+            let refused = format!("refused after {} pairs", open.len());
+            http.post(&call_of(100)).await.ok_or(&refused)?;
+            open.push((
+                http,
+                Socket::connect(rpc, "/ws").await.map_err(|status| format!("{refused}: {status}"))?,
+            ));
         }
-        Some(open)
+        Ok(open)
     })
     .await;
     assert!(Http::connect(rpc).await.post(&call_of(100)).await.is_none(), "a seventh is closed");
@@ -144,17 +149,16 @@ async fn connections(rpc: &str) {
         assert_eq!(in_short(&socket.text().await), "1 ok", "the others go on");
     }
     open.pop();
-    until("there is room again", async || Http::connect(rpc).await.post(&call_of(100)).await).await;
+    until("there is room again", async || {
+        Ok(Http::connect(rpc).await.post(&call_of(100)).await.ok_or("the connection was closed")?)
+    })
+    .await;
 }
 
 /// As many subscriptions as a connection may have; one more is refused, and one fewer makes room.
 pub(crate) async fn subscriptions(testnet: &Testnet) {
     let rpc = &testnet.network.node("n0").unwrap().rpc;
     let mut socket = Socket::connect(rpc, "/ws").await.unwrap();
-    let known = testnet_has(testnet, "consensus_subscribe").await;
-    if !known {
-        return;
-    }
     let mut first = Value::Null;
     for number in 1..=65 {
         let call =
@@ -175,17 +179,13 @@ pub(crate) async fn subscriptions(testnet: &Testnet) {
         let call =
             json!({"jsonrpc": "2.0", "id": number, "method": "consensus_subscribe", "params": {"group": 1}});
         assert!(socket.send(call.to_string().as_bytes()).await);
-        if answer_to(&mut socket, number).await["error"].is_null() {
+        let answer = answer_to(&mut socket, number).await;
+        if answer["error"].is_null() {
             return;
         }
-        assert!(std::time::Instant::now() < deadline, "the one that ended makes room");
+        assert!(std::time::Instant::now() < deadline, "the one that ended makes room: {answer}");
+        tokio::time::sleep(POLL).await;
     }
-}
-
-async fn testnet_has(testnet: &Testnet, method: &str) -> bool {
-    let rpc = &testnet.network.node("n0").unwrap().rpc;
-    let document = Both::connect(rpc).await.result("rpc.discover", json!({})).await;
-    document.to_string().contains(&format!("\"{method}\""))
 }
 
 /// The answer to a call, news left aside.

@@ -67,19 +67,12 @@ impl World {
         let committed = submit(vec![put(&keys[0], "one"), Op::Get { key: Key::from(&*keys[0]) }]).await;
         submit(vec![add("conformance/count", -7), append("conformance/list"), append("conformance/list")])
             .await;
-        for node in testnet.names() {
-            let client = testnet.client(&node);
-            crate::network::until(&format!("{node} has the last write"), async || {
-                let list = client.state(b"conformance/list", witan_rpc::At::Latest, false).await.ok()?;
-                list.value.map(|_| ())
-            })
-            .await;
-        }
+        testnet.settled().await;
         let [own, other] = [0, 1].map(|place| Account(testnet.secret(place).public()).to_string());
         let chain = testnet.network.description().chain.to_string();
         let fresh = (0..8).map(|number| testnet.signed(vec![put("conformance/fresh", &number.to_string())]));
         let unsigned = json!({"chain": chain, "signer": own, "salt": "18446744073709551615",
-            "expiresAtMs": witan_testnet::unix_ms() + 60_000, "checks": [{"check": "exists", "key": hex_key(&keys[0])}],
+            "expiresAtMs": witan_testnet::unix_ms() + 100_000, "checks": [{"check": "exists", "key": hex_key(&keys[0])}],
             "ops": [{"op": "put", "key": "0x61", "value": "0x"}, {"op": "add", "key": "0x62", "delta": "-5"},
                 {"op": "append", "key": "0x63", "value": "0xff"}, {"op": "delete", "key": "0x64"},
                 {"op": "get", "key": "0x65"}, {"op": "transfer", "to": other, "amount": "1"}]});
