@@ -105,7 +105,8 @@ pub trait Group: Send + Debug {
     }
 }
 
-/// The state machine of one consensus group on one node. `E` is the engine of the group's first epoch.
+/// The state machine of one consensus group on one node. `E` runs the epochs of its kind, and the built-in engines
+/// run all others.
 #[derive(Debug)]
 pub struct Replica<E: Engine, S: Store> {
     engine: Option<Running<E>>,

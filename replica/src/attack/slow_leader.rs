@@ -13,7 +13,8 @@ use std::sync::Arc;
 use witan_consensus::engine::{
     Draft, Engine, EngineStatus, Input, Instance, Outputs, Rejected, Seq, Setup, Tick, Turn, Verified,
 };
-use witan_consensus::with_engine;
+use witan_consensus::hotstuff::HotStuff;
+use witan_consensus::pbft::Pbft;
 use witan_ledger::{LedgerError, Store};
 use witan_types::{Block, Committee, EngineKind, FaultModel, Payload, ValidatorIndex, Wire};
 
@@ -29,9 +30,12 @@ pub fn open_slow_leader<S: Store + Send + 'static>(
     open: Open<'_, S>,
     now: Now,
 ) -> Result<Opened, LedgerError> {
-    match attackable_engine(&open) {
-        Some(kind) => with_engine!(kind, E => open_with::<E, S>(open, now)),
-        None => open_group(open, now),
+    match open.genesis.engine(open.group) {
+        Some(EngineKind::HotStuff) => open_with::<HotStuff, S>(open, now),
+        Some(EngineKind::Pbft) => open_with::<Pbft, S>(open, now),
+        Some(EngineKind::Raft | EngineKind::Paxos | EngineKind::PrimaryBackup) | None => {
+            open_group(open, now)
+        }
     }
 }
 
@@ -44,14 +48,13 @@ pub fn open_slow_member<S: Store + Send + 'static>(
     credentials: Credentials,
     now: Now,
 ) -> Result<Opened, LedgerError> {
-    match attackable_engine(&open) {
-        Some(kind) => with_engine!(kind, E => open_member_with::<Slow<E>, S>(open, credentials, now)),
-        None => open_member(open, credentials, now),
+    match open.genesis.engine(open.group) {
+        Some(EngineKind::HotStuff) => open_member_with::<Slow<HotStuff>, S>(open, credentials, now),
+        Some(EngineKind::Pbft) => open_member_with::<Slow<Pbft>, S>(open, credentials, now),
+        Some(EngineKind::Raft | EngineKind::Paxos | EngineKind::PrimaryBackup) | None => {
+            open_member(open, credentials, now)
+        }
     }
-}
-
-fn attackable_engine<S>(open: &Open<'_, S>) -> Option<EngineKind> {
-    open.genesis.engine(open.group).filter(|engine| !engine.faults().trusts_members())
 }
 
 fn open_with<E: Engine + Send + 'static, S: Store + Send + 'static>(

@@ -73,8 +73,18 @@ pub(crate) struct Launch {
 #[derive(Debug)]
 pub(crate) enum Running<E: Engine> {
     Own(Box<Adapter<E>>),
-    /// With these bounds, only `E` and the store decide a replica's auto traits, which are part of the released API.
-    Other(Box<dyn AnyEngine + Sync + UnwindSafe + RefUnwindSafe>),
+    Other(Erased),
+}
+
+/// With these bounds, only `E` and the store decide a replica's auto traits, which are part of the released API.
+type Erased = Box<dyn AnyEngine + Sync + UnwindSafe + RefUnwindSafe>;
+
+/// Not generic, so that the engines are compiled here once, and not in each crate that opens a replica.
+fn start_erased(kind: EngineKind, launch: Launch) -> (Erased, EngineOutputs) {
+    with_engine!(kind, E => {
+        let (adapter, outputs) = Adapter::start(launch, E::open);
+        (Box::new(adapter), outputs)
+    })
 }
 
 impl<E: Engine + Send> Running<E> {
@@ -87,19 +97,12 @@ impl<E: Engine + Send> Running<E> {
         launch: Launch,
         open: impl FnOnce(Setup, Vec<(Seq, E::Record)>) -> (E, Outputs<E>),
     ) -> (Running<E>, EngineOutputs) {
-        fn other<E: Engine + Send + 'static, Own: Engine>(launch: Launch) -> (Running<Own>, EngineOutputs)
-        where
-            Adapter<E>: Sync + UnwindSafe + RefUnwindSafe,
-        {
-            let (adapter, outputs) = Adapter::start(launch, E::open);
-            (Running::Other(Box::new(adapter)), outputs)
-        }
-        match kind {
-            _ if kind == E::KIND => {
-                let (adapter, outputs) = Adapter::start(launch, open);
-                (Running::Own(Box::new(adapter)), outputs)
-            }
-            _ => with_engine!(kind, Other => other::<Other, E>(launch)),
+        if kind == E::KIND {
+            let (adapter, outputs) = Adapter::start(launch, open);
+            (Running::Own(Box::new(adapter)), outputs)
+        } else {
+            let (engine, outputs) = start_erased(kind, launch);
+            (Running::Other(engine), outputs)
         }
     }
 
@@ -120,10 +123,11 @@ impl<E: Engine + Send> Running<E> {
 
 /// The function that verifies the messages of the engine that [`Running::start`] starts for `kind`.
 pub(crate) fn verify_function<E: Engine>(kind: EngineKind) -> EngineVerify {
-    match kind {
-        _ if kind == E::KIND => verify_engine::<E>,
-        _ => with_engine!(kind, Other => verify_engine::<Other>),
+    #[inline(never)]
+    fn erased(kind: EngineKind) -> EngineVerify {
+        with_engine!(kind, Other => verify_engine::<Other>)
     }
+    if kind == E::KIND { verify_engine::<E> } else { erased(kind) }
 }
 
 /// Translates between the replica's encoded values and an engine's types.

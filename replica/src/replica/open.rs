@@ -14,7 +14,7 @@ use crate::signing::{Credentials, Records, SigningLog};
 use crate::verify::MessageVerifier;
 use std::sync::Arc;
 use witan_consensus::engine::{Engine, Outputs, Seq, Setup};
-use witan_consensus::with_engine;
+use witan_consensus::hotstuff::HotStuff;
 use witan_ledger::configuration::Terms;
 use witan_ledger::{Directory, EpochRecord, Ledger, LedgerError, Limits, Store};
 use witan_types::{Epoch, Genesis, GroupId, Height, Scheme};
@@ -102,13 +102,13 @@ enum Signing {
     AllEpochs(Box<Credentials>, Mutant),
 }
 
-/// Dispatches on the first epoch's engine.
+/// A replica of any type runs every engine, so one instantiation serves all groups.
 fn open_any<S: Store + Send + 'static>(
     open: Open<'_, S>,
     now: Now,
     signing: Signing,
 ) -> Result<Opened, LedgerError> {
-    with_engine!(signing.first_terms(open.genesis, open.group)?.record.engine, E => open_with::<E, S>(open, now, signing))
+    open_with::<HotStuff, S>(open, now, signing)
 }
 
 fn open_with<E: Engine + Send + 'static, S: Store + Send + 'static>(

@@ -6,11 +6,13 @@ use witan_consensus::engine::Engine;
 use witan_consensus::hotstuff::{self, HotStuff};
 use witan_consensus::pbft::{self, Pbft};
 use witan_consensus::raft::{self, Raft};
-use witan_consensus::with_engine;
 use witan_ledger::LedgerError;
 use witan_ledger::two_phase::PlantedFault;
 use witan_replica::{Credentials, Effects, MessageVerifier, Now, Open, Opened, Replica};
 use witan_types::EngineKind;
+
+/// A replica of any type runs every engine.
+type AnyReplica = Replica<HotStuff, SharedStore>;
 
 /// A deliberate bug (mutant) in an engine's rules.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -82,19 +84,9 @@ pub(crate) fn open_member_with_faults(
     open: Open<'_, SharedStore>,
     credentials: Credentials,
     now: Now,
-    faults: Faults,
-) -> Result<Opened, LedgerError> {
-    let first = credentials.directory.epoch(open.group, witan_types::Epoch(1));
-    with_engine!(first.ok_or(LedgerError::UnknownGroup(open.group))?.engine, E => open_member_under::<E>(open, credentials, now, faults))
-}
-
-fn open_member_under<E: Engine + Send + 'static>(
-    open: Open<'_, SharedStore>,
-    credentials: Credentials,
-    now: Now,
     (of_replica, of_ledger): Faults,
 ) -> Result<Opened, LedgerError> {
-    let (replica, verifier, effects) = Replica::<E, _>::open_mutant(open, credentials, now, of_replica)?;
+    let (replica, verifier, effects) = AnyReplica::open_mutant(open, credentials, now, of_replica)?;
     Ok(boxed((of_ledger.into_iter().fold(replica, Replica::planted), verifier, effects)))
 }
 
@@ -105,15 +97,7 @@ enum Mutant {
 }
 
 fn open_planted(open: Open<'_, SharedStore>, now: Now, mistake: Mutant) -> Result<Opened, LedgerError> {
-    with_engine!(open.genesis.engine(open.group).ok_or(LedgerError::UnknownGroup(open.group))?, E => open_under::<E>(open, now, mistake))
-}
-
-fn open_under<E: Engine + Send + 'static>(
-    open: Open<'_, SharedStore>,
-    now: Now,
-    mistake: Mutant,
-) -> Result<Opened, LedgerError> {
-    let (replica, verifier, effects) = Replica::<E, SharedStore>::open(open, now)?;
+    let (replica, verifier, effects) = AnyReplica::open(open, now)?;
     let replica = match mistake {
         Mutant::OfLedger(fault) => replica.planted(fault),
         Mutant::OfReplica(fault) => replica.mistaken(fault),
