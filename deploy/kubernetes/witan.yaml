@@ -62,7 +62,7 @@ spec:
             matchLabels: {app: witan}
       initContainers:
         - name: home
-          image: &image witan:0.1.0
+          image: &image witan:0.1.2
           securityContext: &restricted
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
