@@ -1,37 +1,62 @@
 #!/usr/bin/env python3
-"""Compares the public Rust API of every library crate with the released commit.
+"""Compares the public Rust API of every library crate with a release.
 
-    scripts/api-check.py target
+    scripts/api-check.py target [--release 0.1.0]
 
 cargo-semver-checks compares rustdoc's JSON of the two sides. This script produces that JSON in one cargo run per side,
 caches the released side, and accepts the additions that CONTRIBUTING.md allows. It also compiles
 `compat/released-program` against the released crates, so that nobody can adapt that program to a breaking change.
+Both sides reuse the dependencies that `make lint` has checked in the build folder.
 """
 
-import hashlib
 import json
+import os
 import re
 import shutil
 import subprocess
 import sys
 from pathlib import Path
 
-from released import CHECKOUT, COMMIT, cargo, config, export, locked
+from released import CHECKOUT, RELEASES, argument_parser, cargo, config, export, locked
 from rustdoc_merge import merge
 
 # Must read the JSON format of the workspace's Rust version.
 TOOL_VERSION = "0.51.0"
-CRATES = ["types", "consensus", "ledger", "replica", "light", "storage", "p2p", "rpc", "node", "testnet"]
+CRATES = [
+    "types",
+    "consensus",
+    "ledger",
+    "replica",
+    "light",
+    "input",
+    "storage",
+    "p2p",
+    "rpc",
+    "node",
+    "export",
+    "testnet",
+]
 # The crates inside `testnet/`, whose items `witan-testnet` re-exports.
 TESTNET_PARTS = ["checks", "sim", "localnet", "loadgen"]
+# Within the build folder.
+FOLDER = "api-check"
 PROGRAM = Path("compat/released-program")
 EXTENSIBLE = Path("compat/extensible-structs.txt")
-# JSON output is unstable, hence RUSTC_BOOTSTRAP. The lints need private items to see private fields.
+# The lints need private items to see private fields.
 RUSTDOC = {
-    "RUSTC_BOOTSTRAP": "1",
+    "RUSTDOC": str(CHECKOUT / "scripts/rustdoc-unstable.sh"),
     "RUSTDOCFLAGS": "-Zunstable-options --output-format=json --document-private-items --document-hidden-items "
     "--cap-lints=allow",
 }
+
+
+def tool_on_path() -> Path | None:
+    """Finds an installed cargo-semver-checks. Another version would have other lints."""
+    if tool := shutil.which("cargo-semver-checks"):
+        version = subprocess.run([tool, "--version"], check=False, capture_output=True, text=True)
+        if TOOL_VERSION in version.stdout.split():
+            return Path(tool)
+    return None
 
 
 def install_tool(folder: Path) -> Path:
@@ -48,46 +73,60 @@ def install_tool(folder: Path) -> Path:
 
 
 def parts(workspace: Path) -> list[str]:
-    """Returns the parts of `witan-testnet` that this workspace has. The released one has none."""
+    """Returns the parts of `witan-testnet` that this workspace has. Release 0.1.0 has none."""
     return [part for part in TESTNET_PARTS if (workspace / "testnet" / part).is_dir()]
 
 
-def profile(workspace: Path) -> list[str]:
-    """Returns a profile under which workspaces share dependencies in one target directory, but not their crates.
+def prepare(commit: str, source: Path) -> None:
+    """Exports a release so that it shares this checkout's compiled dependencies, but not its crates."""
+    export(commit, source)
+    manifest = source / "Cargo.toml"
+    profiles = re.compile(r"^\[profile\..*?(?=^\[|\Z)", re.MULTILINE | re.DOTALL)
+    text = profiles.sub("", manifest.read_text()) + "".join(profiles.findall((CHECKOUT / "Cargo.toml").read_text()))
+    # Cargo identifies a workspace crate by its relative path and version, and two commits may have the same version.
+    text = re.sub(r'^version = "(.*)"', rf'version = "\1+{commit}"', text, count=1, flags=re.MULTILINE)
+    if str(PROGRAM) not in text:
+        text = text.replace("members = [", f'members = ["{PROGRAM}", ')
+    manifest.write_text(text)
 
-    Cargo would take one workspace's crates for another's, unless their profiles differ. `codegen-units` makes them
-    differ and has no other effect here.
-    """
-    units = 256 + int.from_bytes(hashlib.sha256(bytes(workspace)).digest()[:3])
-    settings = ['inherits="release"', "opt-level=0", f"codegen-units={units}"]
-    settings += ['package."*".codegen-units=16', "build-override.codegen-units=16"]
-    # Named per crate, since the release profile overrides some of them.
-    settings += [f"package.witan-{crate}.codegen-units={units}" for crate in CRATES + parts(workspace)]
-    return ["--profile=api", *config([f"profile.api.{setting}" for setting in settings])]
+
+def copy_program(commit: str, source: Path) -> None:
+    """Copies this checkout's released program into a release, without the modules and crates of later releases."""
+    program = source / PROGRAM
+    shutil.rmtree(program, ignore_errors=True)
+    shutil.copytree(CHECKOUT / PROGRAM, program, copy_function=shutil.copy)
+    commits = list(RELEASES.values())
+    for later in commits[commits.index(commit) + 1 :]:
+        (program / "src" / f"{later}.rs").write_text("")
+    text = (program / "Cargo.toml").read_text()
+    for crate in CRATES:
+        if not (source / crate).is_dir():
+            text = text.replace(f"witan-{crate}.workspace = true\n", "")
+    # Unlike a library's unit tests, a named test can be selected under `--workspace`.
+    shutil.copy(program / "src/lib.rs", program / "src/test.rs")
+    (program / "Cargo.toml").write_text(f'{text}\n[[test]]\nname = "released_program"\npath = "src/test.rs"\n')
 
 
-def document(workspace: Path, target: Path, output: Path) -> None:
+def on_workspace(arguments: list[str], workspace: Path, build: Path) -> None:
+    """Runs cargo with the features and settings of `make lint`. Only its final outputs get a folder of their own."""
+    arguments = [*arguments, "--workspace", f"--manifest-path={workspace / 'Cargo.toml'}"]
+    # `prepare` changes a release's own entries in its lock file.
+    arguments += ["--locked"] if workspace == CHECKOUT else []
+    shared = {"CARGO_BUILD_BUILD_DIR": os.environ.get("CARGO_BUILD_BUILD_DIR", str(build))}
+    cargo(arguments, CHECKOUT, build / FOLDER, RUSTDOC | shared)
+
+
+def document(workspace: Path, build: Path, output: Path) -> None:
     """Writes rustdoc's JSON of every crate into `output`, which appears as a whole or not at all."""
+    target = build / FOLDER
     shutil.rmtree(target / "doc", ignore_errors=True)
-    packages = [f"--package=witan-{crate}" for crate in CRATES + parts(workspace)]
-    cargo(["doc", "--locked", "--no-deps", "--lib", *packages, *profile(workspace)], workspace, target, RUSTDOC)
+    on_workspace(["doc", "--no-deps", "--lib"], workspace, build)
     if parts(workspace):
         files = [target / "doc" / f"witan_{crate}.json" for crate in ["testnet", *parts(workspace)]]
         facade, *documents = (json.loads(file.read_text()) for file in files)
         files[0].write_text(json.dumps(merge(facade, documents)))
     shutil.rmtree(output, ignore_errors=True)
     (target / "doc").rename(output)
-
-
-def check_program(source: Path, target: Path) -> None:
-    """Compiles this checkout's released program in the released workspace."""
-    shutil.rmtree(source / PROGRAM, ignore_errors=True)
-    shutil.copytree(CHECKOUT / PROGRAM, source / PROGRAM, copy_function=shutil.copy)
-    manifest = source / "Cargo.toml"
-    if str(PROGRAM) not in manifest.read_text():
-        manifest.write_text(manifest.read_text().replace("members = [", f'members = ["{PROGRAM}", '))
-    print(f"{PROGRAM} is frozen and must compile against {COMMIT}; see CONTRIBUTING.md", file=sys.stderr)
-    cargo(["check", "--tests", "--package=witan-released-program", *profile(source)], source, target, RUSTDOC)
 
 
 def findings(tool: Path, baseline: Path, current: Path) -> list[tuple[str, str]]:
@@ -122,40 +161,43 @@ def extensible_structs() -> set[str]:
     return {f"{words[0]} {name}" for words in lines for name in words[1:]}
 
 
-def compare(folder: Path) -> list[str]:
+def compare(commit: str, build: Path) -> list[str]:
     """Returns the changes that break the released API."""
-    tool = install_tool(folder)
+    folder = build / FOLDER
+    tool = tool_on_path() or install_tool(folder)
     rustdoc = subprocess.run(["rustdoc", "--version"], cwd=CHECKOUT, check=True, stdout=subprocess.PIPE, text=True)
-    released = folder / f"{COMMIT}-rust-{rustdoc.stdout.split()[1]}"
-    source, baseline, current, target = released / "source", released / "json", folder / "json", folder / "target"
+    source, baseline = folder / commit / "source", folder / commit / f"json-{rustdoc.stdout.split()[1]}"
+    current = folder / "json"
+    prepare(commit, source)
+    copy_program(commit, source)
     if not baseline.exists():
-        export(source)
-        document(source, target, baseline)
-    check_program(source, target)
-    document(CHECKOUT, target, current)
+        document(source, build, baseline)
+    print(f"{PROGRAM} is frozen and must compile against {commit}; see CONTRIBUTING.md", file=sys.stderr)
+    on_workspace(["check", "--test=released_program"], source, build)
+    document(CHECKOUT, build, current)
     extensible = extensible_structs()
     return [
         f"witan-{crate}: {lint}: {place}"
         for crate in CRATES
+        if (source / crate).is_dir()
         for lint, place in findings(tool, baseline / f"witan_{crate}.json", current / f"witan_{crate}.json")
         if not is_allowed(lint, place, extensible)
     ]
 
 
 def main() -> None:
-    if len(sys.argv) != 2:
-        sys.exit("usage: scripts/api-check.py BUILD_FOLDER")
-    folder = Path(sys.argv[1]).resolve() / "api-check"
-    with locked(folder):
-        breaks = compare(folder)
+    args = argument_parser(__doc__).parse_args()
+    build = args.folder.resolve()
+    with locked(build / FOLDER):
+        breaks = compare(RELEASES[args.release], build)
     if breaks:
         sys.exit(
-            f"error: these changes break programs written against {COMMIT}:\n  "
+            f"error: these changes break programs written against release {args.release}:\n  "
             + "\n  ".join(sorted(set(breaks)))
             + f"\nAdd instead of changing or removing. A struct that programs only read belongs in {EXTENSIBLE}. "
             'See "The released Rust API" in CONTRIBUTING.md.'
         )
-    print(f"the public API of {len(CRATES)} crates is compatible with {COMMIT}")
+    print(f"the public API is compatible with release {args.release}")
 
 
 if __name__ == "__main__":

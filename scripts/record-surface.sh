@@ -21,9 +21,12 @@ WITAN_SURFACE_RECORD=$(mktemp -d)
 export WITAN_SURFACE_RECORD
 trap 'rm -rf "$WITAN_SURFACE_RECORD"' EXIT
 
-cargo test "$@" -p witan --bins --test acceptance released_surface
+cargo test "$@" --workspace --bins --test acceptance released_surface
 . scripts/clients-node.sh
 (cd clients/typescript && npm ci --no-audit --no-fund && npm run pretest && node --test build/released-surface.test.js)
+for package in clients/python analytics; do
+    sh "$package/tests/run.sh" "${CARGO_TARGET_DIR:-target}/debug/witan" -k ReleasedSurface
+done
 
 mkdir "$release"
 cp "$WITAN_SURFACE_RECORD"/* "$release"

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Builds the `witan` binary of the released commit, once, and prints its path.
+"""Builds the `witan` binary of a release, once, and prints its path.
 
-    scripts/released.py target [--optimized]
+    scripts/released.py target [--release 0.1.0] [--optimized]
 
 The sources come from the git history. They get their own cargo target directory, because cargo identifies a workspace
 crate by its relative path and would confuse the two checkouts. Only the binary is kept.
@@ -18,19 +18,28 @@ from contextlib import contextmanager
 from pathlib import Path
 
 CHECKOUT = Path(__file__).resolve().parent.parent
-COMMIT = "e8f7685"
+# The commit of each release, oldest first.
+RELEASES = {"0.1.0": "e8f7685", "0.1.1": "c0e00f1"}
 # The upgrade test puts little load on this binary, so only cryptography and checksums are worth optimizing.
 OPTIMIZED = ["curve25519-dalek", "ed25519-dalek", "ed25519-zebra", "sha2", "ring", "crc32c"]
 
 
-def export(folder: Path) -> None:
+def argument_parser(description: str | None) -> argparse.ArgumentParser:
+    """Returns a parser of the build folder and the release."""
+    parser = argparse.ArgumentParser(description=description, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("folder", metavar="BUILD_FOLDER", type=Path)
+    parser.add_argument("--release", choices=RELEASES, default=list(RELEASES)[-1], help="default: %(default)s")
+    return parser
+
+
+def export(commit: str, folder: Path) -> None:
     """Replaces `folder` with the released sources, set up to link this checkout's compiled RocksDB."""
-    if subprocess.call(["git", "cat-file", "-e", f"{COMMIT}^{{commit}}"], cwd=CHECKOUT, stderr=subprocess.DEVNULL) != 0:
+    if subprocess.call(["git", "cat-file", "-e", f"{commit}^{{commit}}"], cwd=CHECKOUT, stderr=subprocess.DEVNULL) != 0:
         sys.exit(
-            f"error: the released commit {COMMIT} is not in this checkout's git history. "
+            f"error: the released commit {commit} is not in this checkout's git history. "
             "In a shallow clone, run `git fetch --unshallow`. See CONTRIBUTING.md."
         )
-    archive = subprocess.run(["git", "archive", COMMIT], cwd=CHECKOUT, check=True, stdout=subprocess.PIPE).stdout
+    archive = subprocess.run(["git", "archive", commit], cwd=CHECKOUT, check=True, stdout=subprocess.PIPE).stdout
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
@@ -61,11 +70,11 @@ def config(settings: list[str]) -> list[str]:
     return [f"--config={setting}" for setting in settings]
 
 
-def build(binary: Path, optimized: bool) -> None:
+def build(commit: str, binary: Path, optimized: bool) -> None:
     """Compiles the released binary and moves it into place. An interrupted build resumes in the next run."""
     work = binary.parent / "build"
-    export(work / "source")
-    print(f"compiling witan of {COMMIT}, which takes minutes, once", file=sys.stderr)
+    export(commit, work / "source")
+    print(f"compiling witan of {commit}, which takes minutes, once", file=sys.stderr)
     settings = ["profile.release.opt-level=0", "profile.release.codegen-units=16", "profile.release.strip=true"]
     settings += [f"profile.release.package.{name}.opt-level=2" for name in OPTIMIZED]
     overrides = [] if optimized else config(settings)
@@ -75,14 +84,14 @@ def build(binary: Path, optimized: bool) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("folder", metavar="BUILD_FOLDER", type=Path)
+    parser = argument_parser(__doc__)
     parser.add_argument("--optimized", action="store_true", help="use the commit's own release profile, for benchmarks")
     args = parser.parse_args()
-    binary = args.folder.resolve() / f"released-{COMMIT}" / ("witan-optimized" if args.optimized else "witan")
+    commit = RELEASES[args.release]
+    binary = args.folder.resolve() / f"released-{commit}" / ("witan-optimized" if args.optimized else "witan")
     with locked(binary.parent):
         if not binary.exists():
-            build(binary, args.optimized)
+            build(commit, binary, args.optimized)
     print(binary)
 
 

@@ -1,4 +1,4 @@
-"""The binary that benchmarks compare with is built as it was released."""
+"""The Makefile's targets get the binary of the chosen release, and benchmarks get it as it was released."""
 
 import re
 import sys
@@ -10,18 +10,23 @@ from unittest.mock import patch
 import released
 
 
-def record_arguments(arguments, _source, target):
+def record_commit(commit, source):
+    source.mkdir(parents=True)
+    (source / "commit").write_text(commit)
+
+
+def record_arguments(arguments, source, target):
     (target / "release").mkdir(parents=True)
-    (target / "release" / "witan").write_text(" ".join(arguments))
+    (target / "release" / "witan").write_text(" ".join([(source / "commit").read_text(), *arguments]))
 
 
 class Baseline(unittest.TestCase):
-    def cargo_arguments(self, make_target, folder):
-        makefile = (released.CHECKOUT / "Makefile").read_text()
+    def build(self, make_target, folder, release="0.1.1"):
+        makefile = (released.CHECKOUT / "Makefile").read_text().replace("$(FROM)", release)
         flags = re.search(rf'\n{make_target}:.*?released\.py "[^"]*"(.*?)\)', makefile, re.DOTALL)[1].split()
         with (
             patch.object(sys, "argv", ["released.py", folder, *flags]),
-            patch("released.export"),
+            patch("released.export", record_commit),
             patch("released.cargo", record_arguments),
             patch("builtins.print") as printed,
         ):
@@ -30,5 +35,19 @@ class Baseline(unittest.TestCase):
 
     def test_make_bench_does_not_use_the_unoptimized_binary_of_the_upgrade_test(self):
         with tempfile.TemporaryDirectory() as folder:
-            self.assertIn("opt-level=0", self.cargo_arguments("test-upgrade", folder))
-            self.assertNotIn("--config", self.cargo_arguments("bench", folder))
+            self.assertIn("opt-level=0", self.build("test-upgrade", folder))
+            self.assertNotIn("--config", self.build("bench", folder))
+
+    def test_releases_do_not_share_a_cached_binary(self):
+        with tempfile.TemporaryDirectory() as folder:
+            for release, commit in released.RELEASES.items():
+                self.assertIn(commit, self.build("test-upgrade", folder, release))
+
+    def test_make_starts_from_the_newest_release(self):
+        default = re.search(r"\nFROM \?= (.*)", (released.CHECKOUT / "Makefile").read_text())[1]
+        self.assertEqual(default, list(released.RELEASES)[-1])
+
+    def test_every_release_is_recorded(self):
+        for kind in ("data", "surface"):
+            for commit in released.RELEASES.values():
+                self.assertTrue((released.CHECKOUT / "compat" / kind / commit).is_dir(), f"compat/{kind}/{commit}")

@@ -8,7 +8,8 @@ use clap::{Arg, Command};
 const SAMPLES: &str = "0 1 4 100 256 100000 -1 1.5 50% 500ms 20s 2m 1h 1..5 n0 n0,n1 leader leader:2 hotstuff pbft \
     raft hotstuff,pbft 2=raft root=pbft 1=n0+n1 a=b delay=40ms,jitter=5ms,loss=1% latest sealed accepted committed \
     applied mute equivocate delay withhold replay corrupt mislead-sync false-shares twin forget withhold-batches \
-    drawn real 127.0.0.1:27001 0x0101010101010101010101010101010101010101010101010101010101010101";
+    drawn real 127.0.0.1:27001 0x0101010101010101010101010101010101010101010101010101010101010101 \
+    paxos primary-backup 2=paxos slow-leader .. 5.. ..5 ; tab utf-16le windows-1252";
 /// A value that only a parser of free text accepts.
 const FREE_TEXT: &str = "free text!";
 

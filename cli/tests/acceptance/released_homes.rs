@@ -2,6 +2,8 @@
 //!
 //! Every folder there is one release; `compat/data/README.md` describes the layout.
 
+mod applications;
+mod backups;
 mod compare;
 mod files;
 mod fixture;
@@ -10,7 +12,9 @@ mod recovery;
 use crate::network::runtime;
 use crate::slots::Slot;
 use fixture::Fixture;
-use witan_types::EngineKind;
+
+/// The network with one shard per engine, which releases have from 0.1.1 on.
+const ALL_ENGINES: &str = "all-engines";
 
 /// Ends every failure message of this module.
 const ADVICE: &str = "Data written by a release must keep working, and its fixture is never rewritten: \
@@ -18,26 +22,28 @@ const ADVICE: &str = "Data written by a release must keep working, and its fixtu
 
 #[test]
 fn hotstuff_homes_open_recover_and_replay() {
-    check_homes(EngineKind::HotStuff);
+    check_homes("hotstuff");
 }
 
 #[test]
 fn pbft_homes_open_recover_and_replay() {
-    check_homes(EngineKind::Pbft);
+    check_homes("pbft");
 }
 
 #[test]
 fn raft_homes_open_recover_and_replay() {
-    check_homes(EngineKind::Raft);
+    check_homes("raft");
 }
 
-/// Runs the network of `engine` from every release that has one.
-fn check_homes(engine: EngineKind) {
-    let slot = Slot::take();
-    let folders = files::releases().into_iter().map(|release| release.join(engine.to_string()));
-    let folders: Vec<_> = folders.filter(|folder| folder.exists()).collect();
-    assert!(!folders.is_empty(), "compat/data has no {engine} network. {ADVICE}");
-    for folder in folders {
+#[test]
+fn homes_with_all_engines_open_recover_and_replay() {
+    check_homes(ALL_ENGINES);
+}
+
+/// Runs the network of this name from every release that has one.
+fn check_homes(name: &str) {
+    for folder in files::networks(name) {
+        let slot = Slot::take();
         runtime().block_on(async {
             let mut fixture = Fixture::unpack(&folder, slot.port_base());
             compare::proofs(&fixture).await;
@@ -57,12 +63,18 @@ fn check_homes(engine: EngineKind) {
             recovery::import_resumes(&fixture).await;
             recovery::encrypted_key_signs(&fixture).await;
             recovery::all_groups_commit(&fixture).await;
+            if let Some(keys) = &fixture.expected.applications {
+                applications::stored_rules_apply(&fixture, keys).await;
+            }
 
-            let follower = fixture.testnet.network.add_follower().unwrap();
+            let follower = fixture.add_follower();
             fixture.start(std::slice::from_ref(&follower)).await;
+            let with_history = fixture.testnet.names();
+            backups::start_follower_from_snapshot(&mut fixture).await;
             recovery::all_nodes_reach_the_same_roots(&fixture).await;
-            for node in fixture.testnet.names() {
-                compare::answers(&fixture, &node, &fixture.expected.pinned).await;
+            for node in with_history {
+                let history = fixture.expected.truncated.get(&node).unwrap_or(&fixture.expected.pinned);
+                compare::answers(&fixture, &node, history).await;
             }
             fixture.testnet.network.down().await.unwrap();
         });

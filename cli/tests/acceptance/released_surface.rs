@@ -9,7 +9,7 @@ mod facts;
 mod json_output;
 mod metrics;
 
-use crate::network::{Testnet, WITAN, runtime};
+use crate::network::{Testnet, binary, runtime};
 use crate::slots::Slot;
 use json_output::Player;
 use std::path::Path;
@@ -19,7 +19,7 @@ use tokio::process::Command;
 /// A command of the binary under test or, while recording, of `WITAN_SURFACE_BINARY`. It runs in `folder`.
 fn witan(folder: &Path) -> Command {
     let other = std::env::var_os("WITAN_SURFACE_BINARY").filter(|_| facts::is_recording());
-    let mut command = Command::new(other.unwrap_or_else(|| WITAN.into()));
+    let mut command = Command::new(other.unwrap_or_else(|| binary().into()));
     for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("WITAN_")) {
         command.env_remove(name);
     }

@@ -1,7 +1,8 @@
-//! A program written against the Rust API of the released commit e8f7685.
+//! A program written against the Rust API of each release: 0.1.0 at the top, and later additions in a module
+//! named after the release's commit.
 //!
-//! **Do not edit this crate.** If it stops compiling or passing, a change has broken programs that use Witan: restore
-//! the old item and add a new one beside it. See "The released Rust API" in CONTRIBUTING.md.
+//! **Do not edit a released module.** If it stops compiling or passing, a change has broken programs that use Witan:
+//! restore the old item and add a new one beside it. See "The released Rust API" in CONTRIBUTING.md.
 //!
 //! The modules named after crates pin signatures, field types and traits at compile time. `scenario` runs.
 #![cfg(test)]
@@ -46,3 +47,5 @@ mod scenario;
 mod storage;
 mod testnet;
 mod types;
+
+mod c0e00f1;

@@ -10,12 +10,15 @@ use witan_testnet::check::acknowledged::Acknowledged;
 use witan_testnet::local::Network;
 use witan_testnet::rpc::{Client, TransactionState, Wait};
 use witan_testnet::unix_ms;
+use witan_types::action::LEASES_PROTOCOL;
 use witan_types::{Account, ChainId, GroupId, Key, Op, SecretKey, Transaction};
 
 /// Each client's pause between transactions.
 const PAUSE: Duration = Duration::from_millis(250);
 const SUBMIT_TIMEOUT: Duration = Duration::from_secs(10);
 const LIFETIME_MS: u64 = 60_000;
+/// Short enough for keys to expire under every mix of versions.
+const TTL_MS: u64 = 1_000;
 /// Commits that a stage needs of every client. Enough blocks for each member of a group to have led some.
 const COMMITS_PER_CLIENT: usize = 5;
 
@@ -37,12 +40,13 @@ struct Writer {
 
 pub(crate) struct Load {
     chain: ChainId,
+    protocol: u32,
     slots: SlotMap,
     writers: Vec<Writer>,
 }
 
 impl Load {
-    pub(crate) fn new(network: &Network) -> Result<Load, Failure> {
+    pub(crate) fn new(network: &Network, protocol: u32) -> Result<Load, Failure> {
         let genesis = network.genesis()?;
         let mut targets: Vec<Vec<GroupId>> = genesis.user_groups().map(|group| vec![group]).collect();
         targets.push(genesis.user_groups().collect());
@@ -54,7 +58,7 @@ impl Load {
                 writers.push(Writer { node, client, groups, writes, last_problem });
             }
         }
-        Ok(Load { chain: genesis.chain(), slots: SlotMap::first(&genesis), writers })
+        Ok(Load { chain: genesis.chain(), protocol, slots: SlotMap::first(&genesis), writers })
     }
 
     /// Runs until it is dropped, or until a node reports something impossible.
@@ -100,7 +104,7 @@ impl Load {
                 salt: 0,
                 expires_at_ms: unix_ms() + LIFETIME_MS,
                 checks: Vec::new(),
-                ops: keys.iter().map(|key| Op::Put { key: Key(key.clone()), value: key.clone() }).collect(),
+                ops: self.ops(&keys, &writer.groups),
             };
             let (signed, sent) = (transaction.sign(&secret), Instant::now());
             // `Applied` also needs seals, and so a quorum that agrees on the result of execution.
@@ -118,6 +122,19 @@ impl Load {
             };
             writer.last_problem.replace(problem);
         }
+    }
+
+    /// Puts `keys`, and adds the newer ops that the protocol version allows. The seals compare their results.
+    fn ops(&self, keys: &[Vec<u8>], groups: &[GroupId]) -> Vec<Op> {
+        let mut ops: Vec<Op> =
+            keys.iter().map(|key| Op::Put { key: Key(key.clone()), value: key.clone() }).collect();
+        if self.protocol >= LEASES_PROTOCOL {
+            for group in groups {
+                ops.push(Op::PutExpiring { key: Key(self.new_key(*group)), value: vec![1], ttl_ms: TTL_MS });
+                ops.push(Op::AddBounded { key: Key(self.new_key(*group)), delta: 1, min: 0, max: 1 });
+            }
+        }
+        ops
     }
 
     fn new_key(&self, group: GroupId) -> Vec<u8> {

@@ -1,8 +1,9 @@
 //! Rolling upgrade test: starts four validators on one binary and replaces them one by one with another, under load.
-//! It then raises the protocol version and adds a validator.
+//! It then raises the protocol version, if there is a newer one, and adds a validator.
 //!
-//! `make test-upgrade` runs `upgrade OLD NEW`. The network has one group for each released engine. Whenever a node is
-//! stopped, every quorum needs the other three, so commits in that stage prove that the replaced nodes vote.
+//! `make test-upgrade` runs `upgrade OLD NEW`. The network runs the newest protocol version of OLD, and has one group
+//! for each of its engines. Whenever a node is stopped, every quorum needs the other three, so commits in that stage
+//! prove that the replaced nodes vote.
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "the example prints its results")]
 
 mod load;
@@ -16,12 +17,15 @@ use std::time::{Duration, Instant};
 use tokio::process::Command;
 use tokio::signal::unix::{SignalKind, signal};
 use witan_testnet::local::Network;
+use witan_types::FIRST_PROTOCOL;
 
 type Failure = Box<dyn Error>;
 
 const NAME: &str = "upgrade";
-const SHAPE: &str =
-    "--nodes 4 --shards 3 --group-engines 1=hotstuff,2=pbft,3=raft --permissioned --port-base 0";
+const UP: &str = "testnet up --detach --nodes 4 --permissioned --port-base 0";
+/// The groups under release 0.1.0.
+const FIRST_ENGINES: &str = "--shards 3 --group-engines 1=hotstuff,2=pbft,3=raft";
+const ALL_ENGINES: &str = "--shards 5 --group-engines 1=hotstuff,2=pbft,3=raft,4=paxos,5=primary-backup --group-nodes 5=n0+n1+n2+n3";
 /// Timeout for startup and for a stage's commits.
 const DEADLINE: Duration = Duration::from_secs(120);
 
@@ -70,8 +74,10 @@ async fn run() -> Result<(), Failure> {
 }
 
 async fn test(dir: &Path, binaries: &Binaries) -> Result<(), Failure> {
-    let mut network = start(dir, &binaries.old).await?.with_binary(&binaries.new);
-    let load = Load::new(&network)?;
+    let (network, protocol) = start(dir, &binaries.old).await?;
+    println!("the network runs protocol version {protocol}");
+    let mut network = network.with_binary(&binaries.new);
+    let load = Load::new(&network, protocol)?;
     let steps = async {
         replace_all(&mut network, binaries, &load).await?;
         add_validator(dir, &mut network, binaries, &load).await
@@ -88,15 +94,32 @@ async fn test(dir: &Path, binaries: &Binaries) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The old binary writes the genesis and the homes, as it did for every network that is upgraded.
-async fn start(dir: &Path, old: &Path) -> Result<Network, Failure> {
-    let mut up = Command::new(old);
-    up.args(["testnet", "up", "--detach", "--name", NAME]).args(SHAPE.split(' ')).arg("--dir").arg(dir);
-    let output = up.kill_on_drop(true).output().await?;
+/// Runs a command on the network in `dir`.
+async fn witan(binary: &Path, dir: &Path, line: &str) -> Result<(), Failure> {
+    let mut command = Command::new(binary);
+    command.args(line.split(' ')).args(["--name", NAME, "--dir"]).arg(dir);
+    let output = command.kill_on_drop(true).output().await?;
     if !output.status.success() {
-        return Err(format!("`testnet up` of OLD failed: {}", String::from_utf8_lossy(&output.stderr)).into());
+        let error = String::from_utf8_lossy(&output.stderr);
+        return Err(format!("`{} {line}` failed: {error}", binary.display()).into());
     }
-    Ok(Network::open(dir, NAME)?)
+    Ok(())
+}
+
+/// The old binary writes the genesis and the homes, as it did for every network that is upgraded. Also returns the
+/// protocol version.
+async fn start(dir: &Path, old: &Path) -> Result<(Network, u32), Failure> {
+    // Releases 0.1.0 and 0.1.1 report the same version, but only the latter has this command.
+    let help = Command::new(old).args(["chain", "upgrade", "--help"]).output().await?;
+    if !help.status.success() {
+        witan(old, dir, &format!("{UP} {FIRST_ENGINES}")).await?;
+        return Ok((Network::open(dir, NAME)?, FIRST_PROTOCOL));
+    }
+    witan(old, dir, &format!("{UP} {ALL_ENGINES}")).await?;
+    witan(old, dir, "chain upgrade").await?;
+    let network = Network::open(dir, NAME)?;
+    let protocol = network.client("n0")?.membership().await?.protocol;
+    Ok((network, protocol))
 }
 
 async fn replace_all(network: &mut Network, binaries: &Binaries, load: &Load) -> Result<(), Failure> {
@@ -124,12 +147,7 @@ async fn add_validator(
 ) -> Result<(), Failure> {
     let originals = network.node_names();
     for line in ["chain upgrade", "testnet add --validator"] {
-        let mut command = Command::new(&binaries.new);
-        command.args(line.split(' ')).args(["--name", NAME, "--dir"]).arg(dir);
-        let output = command.kill_on_drop(true).output().await?;
-        if !output.status.success() {
-            return Err(format!("`{line}` failed: {}", String::from_utf8_lossy(&output.stderr)).into());
-        }
+        witan(&binaries.new, dir, line).await?;
         let commits = load.wait_for_commits(&originals, Instant::now(), DEADLINE).await?;
         println!("after `{line}`: {commits} commits");
     }

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The first release, whose fixture must always be there.
-const FIRST_RELEASE: &str = "e8f7685";
+/// The releases whose fixtures must always be there.
+const RELEASES: [&str; 2] = ["e8f7685", "c0e00f1"];
 
 fn data() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().join("compat/data")
@@ -20,10 +20,20 @@ fn entries(folder: &Path) -> BTreeSet<PathBuf> {
 }
 
 /// The folder of every release.
-pub(super) fn releases() -> Vec<PathBuf> {
+fn releases() -> Vec<PathBuf> {
     let releases: Vec<_> = entries(&data()).into_iter().filter(|path| path.is_dir()).collect();
-    assert!(releases.contains(&data().join(FIRST_RELEASE)), "compat/data/{FIRST_RELEASE} is gone. {ADVICE}");
+    for commit in RELEASES {
+        assert!(releases.contains(&data().join(commit)), "compat/data/{commit} is gone. {ADVICE}");
+    }
     releases
+}
+
+/// The folder of this network in every release that has it.
+pub(super) fn networks(name: &str) -> Vec<PathBuf> {
+    let folders = releases().into_iter().map(|release| release.join(name));
+    let folders: Vec<_> = folders.filter(|folder| folder.exists()).collect();
+    assert!(!folders.is_empty(), "compat/data has no {name} network. {ADVICE}");
+    folders
 }
 
 /// A path of a fixture as failure messages name it.

@@ -1,9 +1,10 @@
 //! One network of a release, unpacked into a temporary folder and moved to free ports.
 
 use super::{ADVICE, files};
-use crate::command::finish;
+use crate::command::{Said, finish};
 use crate::http;
-use crate::network::{DEADLINE, Testnet, until};
+use crate::network::{DEADLINE, Testnet};
+use crate::wait::{Unmet, require_eq, until};
 use regex::{Captures, Regex};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -31,6 +32,34 @@ pub(super) struct Expected {
     pub(super) latest: Vec<Answer>,
     /// Answers about sealed history, which hold for every node at any time.
     pub(super) pinned: Vec<Answer>,
+    /// Replaces `pinned` for the nodes that were pruned or restored from a snapshot.
+    #[serde(default)]
+    pub(super) truncated: BTreeMap<String, Vec<Answer>>,
+    /// Commands that read the stopped homes, the snapshot and the export, in order.
+    #[serde(default)]
+    pub(super) offline: Vec<Offline>,
+    /// The snapshot's file name. Release 0.1.0 has none.
+    pub(super) snapshot: Option<String>,
+    /// Present from protocol version 5 on.
+    pub(super) applications: Option<Applications>,
+}
+
+/// A command line with its JSON output.
+#[derive(Deserialize)]
+pub(super) struct Offline {
+    pub(super) command: String,
+    pub(super) result: Value,
+}
+
+/// Keys whose behaviour depends on stored records besides their values.
+#[derive(Deserialize)]
+pub(super) struct Applications {
+    /// Keys whose TTL ended after the kill.
+    pub(super) expiring: Vec<String>,
+    /// A key that only development account 1 may write.
+    pub(super) protected: String,
+    /// A counter with the value 2, in a slot that has moved.
+    pub(super) moved: String,
 }
 
 /// An interrupted import.
@@ -97,6 +126,13 @@ impl Fixture {
         format!("{}: {what}\n{ADVICE}", self.label)
     }
 
+    /// Creates a follower that executes every block it lacks, though some peers have pruned theirs.
+    pub(super) fn add_follower(&mut self) -> String {
+        let follower = self.testnet.network.add_follower().unwrap();
+        self.testnet.network.configure(&follower, "[sync]\nmode = \"blocks\"\n").unwrap();
+        follower
+    }
+
     /// Starts these nodes, and waits until each has opened all groups.
     pub(super) async fn start(&mut self, nodes: &[String]) {
         for node in nodes {
@@ -109,14 +145,14 @@ impl Fixture {
         let groups = self.testnet.network.description().groups.len();
         for node in nodes {
             self.until(&format!("{node} opens all groups"), async || {
-                (self.testnet.client(node).status().await.ok()?.groups.len() == groups).then_some(())
+                require_eq(self.testnet.client(node).status().await?.groups.len(), groups)
             })
             .await;
         }
     }
 
     /// Waits for `condition`, and fails at once if a node exits.
-    pub(super) async fn until<T>(&self, what: &str, condition: impl AsyncFn() -> Option<T>) -> T {
+    pub(super) async fn until<T>(&self, what: &str, condition: impl AsyncFn() -> Result<T, Unmet>) -> T {
         until(&self.problem(what), async || {
             self.assert_running();
             condition().await
@@ -146,12 +182,17 @@ impl Fixture {
         self.call(node, "state_get", json!({"key": key, "encoding": "utf8"})).await["value"].take()
     }
 
-    /// Runs a command in the fixture's folder, and returns its JSON output. The command must succeed.
-    pub(super) async fn run(&self, arguments: &[&str]) -> Value {
+    /// Runs a command with `--json` in the fixture's folder.
+    pub(super) async fn attempt(&self, arguments: &[&str]) -> Said {
         let mut command = self.testnet.command(arguments);
         command.arg("--json").current_dir(self.testnet.path(""));
         command.env("WITAN_KEY_PASSWORD_FILE", self.testnet.path("password.txt"));
-        let said = finish(command.spawn().unwrap()).await;
+        finish(command.spawn().unwrap()).await
+    }
+
+    /// Returns the JSON output of a command that must succeed.
+    pub(super) async fn run(&self, arguments: &[&str]) -> Value {
+        let said = self.attempt(arguments).await;
         assert!(said.code == Some(0), "{}", self.problem(format!("witan {}: {said:?}", arguments.join(" "))));
         said.json()
     }

@@ -3,6 +3,7 @@
 use super::compare::difference;
 use super::fixture::{Fixture, Pending};
 use crate::network::put;
+use crate::wait::{require, require_eq};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -51,7 +52,9 @@ pub(super) async fn assert_interrupted(fixture: &Fixture) {
 pub(super) async fn unsealed_block_is_sealed(fixture: &Fixture) {
     let witness = &fixture.expected.witness;
     fixture
-        .until("the unsealed block gets its seal", async || is_sealed(fixture, witness).await.then_some(()))
+        .until("the unsealed block gets its seal", async || {
+            require(is_sealed(fixture, witness).await, &fixture.expected.unsealed)
+        })
         .await;
 }
 
@@ -62,7 +65,8 @@ pub(super) async fn pending_transactions_end_atomically(fixture: &Fixture) {
         for node in fixture.testnet.names() {
             let ended = async || {
                 let status = status(fixture, &node, pending).await;
-                (status["applied"] == true && !holds_lock(fixture, &node, pending).await).then_some(status)
+                require(status["applied"] == true, &status)?;
+                require(!holds_lock(fixture, &node, pending).await, "it holds a lock").map(|()| status)
             };
             let status = fixture.until(&format!("{} ends on {node}", pending.tx_id), ended).await;
             let outcome = outcome.get_or_insert_with(|| status["status"].clone());
@@ -91,7 +95,7 @@ pub(super) async fn import_resumes(fixture: &Fixture) {
     let last: BTreeMap<_, _> =
         records.map(|record| (record["key"].clone(), record["value"].clone())).collect();
     for (key, value) in last {
-        let is_loaded = async || (fixture.value(witness, &key).await == value).then_some(());
+        let is_loaded = async || require_eq(fixture.value(witness, &key).await, value.as_str());
         fixture.until(&format!("the imported key {key} is {value}"), is_loaded).await;
     }
 }
@@ -127,14 +131,13 @@ pub(super) async fn all_nodes_reach_the_same_roots(fixture: &Fixture) {
     let agree = async || {
         let mut tips = Vec::new();
         for node in fixture.testnet.names() {
-            let groups = fixture.testnet.client(&node).status().await.ok()?.groups;
-            let tip = groups.iter().map(|group| {
-                let is_sealed = group.sealed_height == group.height;
-                is_sealed.then_some((group.group, group.height, group.block_id, group.state_root))
-            });
-            tips.push(tip.collect::<Option<Vec<_>>>()?);
+            let groups = fixture.testnet.client(&node).status().await?.groups;
+            require(groups.iter().all(|group| group.sealed_height == group.height), (&node, &groups))?;
+            let tip =
+                groups.iter().map(|group| (group.group, group.height, group.block_id, group.state_root));
+            tips.push(tip.collect::<Vec<_>>());
         }
-        tips.iter().all(|tip| *tip == tips[0]).then_some(())
+        require(tips.iter().all(|tip| *tip == tips[0]), &tips)
     };
     fixture.until("a new follower replays from genesis to the validators' state roots", agree).await;
 }

@@ -12,7 +12,8 @@ const FILE: &str = "config.json";
 /// Sample values, as TOML. Append only.
 const SAMPLES: &str = r#"true 0 4294967295 9223372036854775807 "text" "off" "auto" "all" "500ms" "10s" "2m" "1h"
     "127.0.0.1:27001" "[::1]:27001" "error" "warn" "info" "debug" "trace" "human" "json" [] [1,2] ["a","b"]
-    ["0x5866666666666666666666666666666666666666666666666666666666666666@localhost:27000"]"#;
+    ["0x5866666666666666666666666666666666666666666666666666666666666666@localhost:27000"]
+    "on" "snapshot" "blocks" "30d" "localhost:27001" "http://127.0.0.1:4318" ["10.0.0.0/8","::1"]"#;
 /// An unknown section, so that the node reports the problems of its configuration and never starts.
 const UNKNOWN: &str = "no_such_section";
 

@@ -4,6 +4,7 @@ use super::facts::{self, Facts};
 use super::witan;
 use crate::command::{Said, finish};
 use crate::network::DEADLINE;
+use crate::wait::{satisfying, until};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -37,7 +38,7 @@ pub(super) fn steps() -> Vec<Step> {
             continue;
         }
         let (name, value) = line.trim().split_once(' ').unwrap();
-        let known = ["exit", "file", "keep", "stream", "varies", "written"];
+        let known = ["awaits", "exit", "file", "keep", "stream", "varies", "written"];
         assert!(known.contains(&name), "unknown option in the scenario: {line}");
         steps.last_mut().unwrap().options.push((name.to_owned(), value.to_owned()));
     }
@@ -99,7 +100,7 @@ impl Player {
         let started = std::time::Instant::now();
         let documents = match step.option("stream").next() {
             Some(stimulus) => vec![self.first_line(&step.line, stimulus).await],
-            None => documents_of(step, &finish(self.spawn(&step.line)).await),
+            None => documents_of(step, &self.run(step).await),
         };
         println!("{:>6} ms  witan {}", started.elapsed().as_millis(), step.line);
         let varying: Vec<&str> = step.option("varies").flat_map(|paths| paths.split(' ')).collect();
@@ -121,6 +122,14 @@ impl Player {
             });
             self.variables
                 .insert(name.into(), value.as_str().map_or_else(|| value.to_string(), str::to_owned));
+        }
+    }
+
+    async fn run(&self, step: &Step) -> Said {
+        let once = async || finish(self.spawn(&step.line)).await;
+        match step.option("awaits").next() {
+            Some(what) => until(what, async || satisfying(once().await, |said| said.code == Some(0))).await,
+            None => once().await,
         }
     }
 

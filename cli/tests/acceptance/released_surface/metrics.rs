@@ -2,7 +2,8 @@
 
 use super::endpoints::scrape;
 use super::facts::{self, Facts};
-use crate::network::{Testnet, until};
+use crate::network::Testnet;
+use crate::wait::{require, until};
 use regex::Regex;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -11,6 +12,8 @@ use std::time::{Duration, Instant};
 const PATIENCE: Duration = Duration::from_secs(30);
 /// Time that a recording waits for those.
 const SETTLING: Duration = Duration::from_secs(10);
+/// Served only if the node happened to sample its health before it was ready.
+const OCCASIONAL: &str = "witan_problem";
 
 /// Returns the metrics of n0 once it has executed two blocks.
 pub(super) async fn served(testnet: &Testnet) -> Facts {
@@ -23,13 +26,16 @@ pub(super) async fn served(testnet: &Testnet) -> Facts {
     let regular = released.iter().flat_map(|it| &it.0).filter(|(_, facts)| facts.contains("always served"));
     let started = Instant::now();
     until("the node serves its metrics", async || {
-        let served = of_exposition(&scrape(node).await.body);
-        let is_complete = regular.clone().all(|(name, _)| served.0.contains_key(name));
+        let mut served = of_exposition(&scrape(node).await.body);
+        served.0.remove(OCCASIONAL);
+        let names = regular.clone().map(|(name, _)| name);
+        let missing: Vec<_> = names.filter(|name| !served.0.contains_key(*name)).collect();
         let is_done = match facts::is_recording() {
             true => started.elapsed() > SETTLING,
-            false => is_complete || started.elapsed() > PATIENCE,
+            false => missing.is_empty() || started.elapsed() > PATIENCE,
         };
-        is_done.then_some(served)
+        require(is_done, ("missing", missing))?;
+        Ok(served)
     })
     .await
 }
@@ -57,6 +63,10 @@ fn add_declared(facts: &mut Facts, source: &str) {
     for found in call.captures_iter(source) {
         facts.add(&found[2], found[1].replace("histogram", "summary"));
         label.captures_iter(&found[3]).for_each(|label| facts.add(&found[2], format!("label {}", &label[1])));
+    }
+    // Where a macro takes the name from a list, only the name is known.
+    for found in Regex::new(r#"(?m)^ +"(witan_[a-z0-9_]+)",$"#).unwrap().captures_iter(source) {
+        facts.0.entry(found[1].to_owned()).or_default();
     }
 }
 
