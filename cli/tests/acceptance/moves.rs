@@ -5,8 +5,9 @@ mod exports;
 pub(crate) mod shards;
 
 use crate::command::{run, text};
-use crate::network::{DEADLINE, Testnet, put, tell_story, text_of, until};
+use crate::network::{DEADLINE, Testnet, put, tell_story, text_of};
 use crate::slots::Slot;
+use crate::wait::{require, require_eq, until};
 use serde_json::{Value, json};
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -19,6 +20,8 @@ use witan_types::{EngineKind, GroupId, Key, Op, SignedTransaction, Transaction};
 const ACCOUNTS: usize = 30;
 /// The lifetime of transactions, and so the lead time of moves.
 const LIFETIME: Duration = Duration::from_secs(8);
+/// The lifetime of a transaction whose expiry a move waits for. It outlasts a view change.
+const BRIEF: Duration = Duration::from_secs(6);
 
 /// Tells a story of three shards under three engines, with these members.
 fn in_shards(members: &[&[u16]], story: impl AsyncFn(&mut Testnet)) {
@@ -66,8 +69,8 @@ fn key_in(slots: std::ops::Range<u16>, name: &str) -> String {
 
 async fn reaches(testnet: &Testnet, node: &str, id: u32, stage: MoveState) {
     until(&format!("move {id} is {stage:?} on {node}"), async || {
-        let moves = testnet.client(node).moves().await.ok()?;
-        moves.items.iter().any(|item| item.id == id && item.stage == stage).then_some(())
+        let moves = testnet.client(node).moves().await?;
+        require_eq(moves.items.iter().find(|item| item.id == id).map(|item| item.stage), Some(stage))
     })
     .await;
 }
@@ -78,7 +81,7 @@ fn a_transaction_from_before_a_move_is_found_and_not_repeated_through_any_node()
         let key = key_in(0..100, "counter");
         let add = || vec![Op::Add { key: key.as_str().into(), delta: 1 }];
         json(testnet, "chain upgrade").await;
-        let early = signed(testnet, Duration::from_secs(4), add());
+        let early = signed(testnet, BRIEF, add());
         submit(testnet, "n0", &early).await;
         let during = async {
             reaches(testnet, "n0", 1, MoveState::Waiting).await;
@@ -102,7 +105,7 @@ fn a_transaction_from_before_a_move_is_found_and_not_repeated_through_any_node()
 fn a_node_that_lacks_the_former_owners_blocks_does_not_report_an_executed_transaction_as_expired() {
     in_shards(&[&[4], &[0, 1, 2, 3], &[0]], async |testnet: &mut Testnet| {
         json(testnet, "chain upgrade").await;
-        let write = |value| signed(testnet, Duration::from_secs(4), vec![put(&key_in(0..100, "k"), value)]);
+        let write = |value| signed(testnet, BRIEF, vec![put(&key_in(0..100, "k"), value)]);
         let (executed, unsent) = (write("1"), write("2"));
         let first = submit(testnet, "n4", &executed).await;
         govern(testnet, "shard move --slots 0..99 --to 2").await;
@@ -136,7 +139,7 @@ async fn scan_page(testnet: &Testnet, cursor: &Value) -> (Vec<String>, Value) {
 fn reads_scans_history_subscriptions_proofs_and_backups_follow_moved_keys() {
     in_shards(&[], async |testnet: &mut Testnet| {
         let keys: BTreeSet<String> = (0..60).map(|number| format!("k{number}")).collect();
-        let short = |ops| signed(testnet, Duration::from_secs(3), ops);
+        let short = |ops| signed(testnet, BRIEF, ops);
         submit(testnet, "n0", &short(keys.iter().map(|key| put(key, "1")).collect())).await;
         // It moves to a shard with a lower number, which a scan or subscription reads first.
         let key = keys.iter().find(|key| slot_of(&key.as_str().into()) >= 3_000).unwrap();
@@ -149,6 +152,7 @@ fn reads_scans_history_subscriptions_proofs_and_backups_follow_moved_keys() {
                     let read = testnet.client("n0").state(key.as_bytes(), At::Latest, prove).await.unwrap();
                     assert_eq!(text_of(read.value).unwrap(), "2");
                 }
+                tokio::time::sleep(Duration::from_millis(2)).await;
             }
         };
         let moves = async {
@@ -189,7 +193,7 @@ fn reads_scans_history_subscriptions_proofs_and_backups_follow_moved_keys() {
         json(testnet, "testnet start n1").await;
         let other = keys.iter().rfind(|key| slot_of(&key.as_str().into()) >= 3_000).unwrap();
         until("the restored node serves", async || {
-            testnet.text_at("n1", other).await.filter(|value| value == "1")
+            require_eq(testnet.text_at("n1", other).await.as_deref(), Some("1"))
         })
         .await;
     });
@@ -218,15 +222,15 @@ fn a_subscription_from_before_a_swap_of_slots_delivers_every_change_in_order() {
         let keys = [key_in(0..100, "a"), key_in(2_000..2_100, "b")];
         let write = async |value, lifetime| {
             let ops = keys.iter().map(|key| put(key, value)).collect();
-            submit(testnet, "n0", &signed(testnet, Duration::from_secs(lifetime), ops)).await;
+            submit(testnet, "n0", &signed(testnet, lifetime, ops)).await;
         };
-        write("1", 3).await;
+        write("1", BRIEF).await;
         // Both moves wait for this transaction to expire, so they hand over at the same time.
-        write("2", 6).await;
+        write("2", LIFETIME).await;
         testnet.run(&["shard", "move", "--slots", "0..99", "--to", "2", "--timeout", "1ms"]).await;
         govern(testnet, "shard move --slots 2000..2099 --to 1").await;
         reaches(testnet, "n0", 1, MoveState::Done).await;
-        write("3", 3).await;
+        write("3", BRIEF).await;
         for key in &keys {
             assert_eq!(changes(testnet, key).await, ["1", "2", "3"]);
         }
@@ -247,8 +251,11 @@ fn a_stuck_move_blocks_neither_its_slots_nor_another_move_and_can_be_cancelled()
             let tx = signed(testnet, LIFETIME, vec![put(&key_in(slots, "k"), "v")]);
             assert_eq!(submit(testnet, "n0", &tx).await.group, Some(GroupId(group)));
         }
-        let explanation = testnet.client("n0").explain().await.unwrap();
-        let finding = explanation.findings.iter().find(|it| it.reason == "MOVE_STUCK").unwrap();
+        let finding = until("n0 explains the stuck move", async || {
+            let findings = testnet.client("n0").explain().await?.findings;
+            Ok(findings.iter().find(|it| it.reason == "MOVE_STUCK").ok_or(format!("{findings:?}"))?.clone())
+        })
+        .await;
         assert!(
             finding.text.starts_with("Move 1 from shard 1") && finding.fix.contains("shard cancel 1"),
             "{finding:?}"
@@ -256,8 +263,9 @@ fn a_stuck_move_blocks_neither_its_slots_nor_another_move_and_can_be_cancelled()
         until("the metrics count the stuck move", async || {
             let address = testnet.network.node("n0").unwrap().metrics.trim_end_matches("/metrics");
             let page = crate::http::get(address, "/metrics").await.body;
-            let has = |wanted| page.as_str().unwrap().lines().any(|line| line == wanted);
-            (has("witan_moves_active 1") && has("witan_moves_stuck 1")).then_some(())
+            let lines: Vec<_> =
+                page.as_str().unwrap().lines().filter(|it| it.starts_with("witan_moves")).collect();
+            require(lines.contains(&"witan_moves_active 1") && lines.contains(&"witan_moves_stuck 1"), lines)
         })
         .await;
         assert_eq!(json(testnet, "shard cancel 1").await["status"], "approved");
@@ -271,21 +279,31 @@ fn a_stuck_move_blocks_neither_its_slots_nor_another_move_and_can_be_cancelled()
 fn a_skewed_load_is_balanced_and_a_second_run_moves_nothing() {
     in_shards(&[], async |testnet: &mut Testnet| {
         json(testnet, "chain upgrade").await;
-        let ops = (0..120).map(|number| put(&key_in(0..1_000, &format!("k{number}-")), "v")).collect();
-        submit(testnet, "n0", &signed(testnet, Duration::from_secs(3), ops)).await;
+        let keys: Vec<String> = (0..120).map(|number| key_in(0..1_000, &format!("k{number}-"))).collect();
+        let ops = keys.iter().map(|key| put(key, "v")).collect();
+        submit(testnet, "n0", &signed(testnet, BRIEF, ops)).await;
+        testnet.agreement(&testnet.names()).await;
         let outcome = json(testnet, "shard rebalance --by load --apply").await;
         assert_eq!((&outcome["status"], &outcome["shards"][0]["before"]), (&json!("inForce"), &json!(240)));
-        for by in ["load", "keys"] {
-            let again = json(testnet, &format!("shard rebalance --by {by}")).await;
-            assert_eq!(again["ranges"], json!([]), "{again}");
-        }
-        for group in (1..=3).map(GroupId) {
-            let load = testnet.client("n0").slot_load(group).await.unwrap();
-            let [keys, bytes] = [load.keys, load.bytes].map(|by_slot| by_slot[..1_000].iter().sum::<u64>());
-            assert!(
-                (35..=52).contains(&keys) && (20 * keys..80 * keys).contains(&bytes),
-                "{keys} keys, {bytes} bytes in {group}"
-            );
+        let again = json(testnet, "shard rebalance --by load").await;
+        assert_eq!(again["ranges"], json!([]), "{again}");
+
+        // Balances are keys without load, so an even load does not imply an even number of keys.
+        let written: Vec<Key> = keys.iter().map(|key| key.as_str().into()).collect();
+        let balances: Vec<Key> =
+            testnet.genesis().balances.iter().map(|it| Key::balance_of(&it.account)).collect();
+        for (place, shard) in testnet.client("n0").shards().await.unwrap().iter().enumerate() {
+            let owns = |key: &&Key| shard.slots.iter().any(|it| (it.first..=it.last).contains(&slot_of(key)));
+            let [written, balances] =
+                [&written, &balances].map(|keys| keys.iter().filter(owns).count() as u64);
+            assert!((36..=42).contains(&written), "{written} keys in {}", shard.group);
+            until("the plan counts every key once", async || {
+                let plan = json(testnet, "shard rebalance --by keys").await;
+                require_eq(plan["shards"][place]["before"].as_u64(), Some(written + balances))?;
+                let bytes: u64 = testnet.client("n0").slot_load(shard.group).await?.bytes.iter().sum();
+                require((20..80).contains(&(bytes / (written + balances))), format_args!("{bytes} bytes"))
+            })
+            .await;
         }
     });
 }
@@ -298,7 +316,7 @@ fn a_rebalancer_moves_slots_alone_within_the_approved_limits() {
         assert!(refused.code == Some(1) && refused.stderr.contains("may not move slots"), "{refused:?}");
         govern(testnet, "shard auto allow 7 --max-slots 5 --every 1h").await;
         let ops = (0..60).map(|number| put(&key_in(0..1_000, &format!("k{number}-")), "v")).collect();
-        submit(testnet, "n0", &signed(testnet, Duration::from_secs(3), ops)).await;
+        submit(testnet, "n0", &signed(testnet, BRIEF, ops)).await;
         testnet.agreement(&testnet.names()).await;
         let ranges: Vec<witan_types::SlotAssignment> =
             serde_json::from_value(json(testnet, round).await["ranges"].take()).unwrap();

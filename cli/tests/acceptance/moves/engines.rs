@@ -2,8 +2,9 @@
 
 use super::{LIFETIME, govern, json, reaches};
 use crate::command::text;
-use crate::network::{Testnet, from_nothing, signal, tell_story, until};
+use crate::network::{Testnet, from_nothing, signal, tell_story};
 use crate::slots::Slot;
+use crate::wait::{require, until};
 use nix::sys::signal::Signal;
 use std::cell::Cell;
 use std::time::Duration;
@@ -86,11 +87,13 @@ fn stored_homes_of_protocol_4_open_return_a_seat_and_replay_from_genesis() {
         let mut testnet = Testnet::unpack("protocol-4");
         let proof = testnet.network.folder().join("proof.json");
         assert_eq!(json(&testnet, &format!("verify {}", text(&proof))).await["engine"], "primary-backup");
-        json(&testnet, "testnet up --detach --port-base 0").await;
+        let slot = Slot::take();
+        json(&testnet, &format!("testnet up --detach --port-base {}", slot.port_base())).await;
         testnet.network.refresh().unwrap();
         until("n0 has its seat again", async || {
-            let shard = testnet.client("n1").membership().await.ok()?.groups.into_iter().nth(1)?;
-            (shard.members == ["n0", "n1"] && shard.settled).then_some(())
+            let shard =
+                testnet.client("n1").membership().await?.groups.into_iter().nth(1).ok_or("no shard")?;
+            require(shard.members == ["n0", "n1"] && shard.settled, shard)
         })
         .await;
         super::shards::old_and_new_nodes_have_the_stored_keys(&mut testnet).await;

@@ -1,9 +1,10 @@
 //! Shards that are added and drained on real processes.
 
-use super::{ACCOUNTS, LIFETIME, govern, in_shards, json, key_in, reaches, signed, submit};
+use super::{ACCOUNTS, BRIEF, LIFETIME, govern, in_shards, json, key_in, reaches, signed, submit};
 use crate::command::{run, text};
-use crate::network::{DEADLINE, Testnet, from_nothing, put, signal, tell_story, text_of, until};
+use crate::network::{DEADLINE, Testnet, from_nothing, put, signal, tell_story, text_of};
 use crate::slots::Slot;
+use crate::wait::{require, require_eq, until};
 use nix::sys::signal::Signal;
 use serde_json::Value;
 use std::cell::Cell;
@@ -89,7 +90,8 @@ fn totals_and_histories_hold_from_one_to_four_to_two_shards() {
         tokio::join!(transfers, lists, changes);
         for group in [2, 3].map(GroupId) {
             let is_free = async || {
-                testnet.client("n4").locks(group, 1, None).await.ok()?.items.is_empty().then_some(())
+                let locks = testnet.client("n4").locks(group, 1, None).await?.items;
+                require(locks.is_empty(), locks)
             };
             until("no lock is left", is_free).await;
         }
@@ -120,9 +122,8 @@ fn a_node_that_missed_joins_and_leaves_on_a_lossy_network_catches_up() {
         json(testnet, "testnet add").await;
         testnet.network.refresh().unwrap();
         let follower = testnet.names().pop().unwrap();
-        let write = async |value| {
-            submit(testnet, "n0", &signed(testnet, Duration::from_secs(5), vec![put("key", value)])).await
-        };
+        let write =
+            async |value| submit(testnet, "n0", &signed(testnet, BRIEF, vec![put("key", value)])).await;
         let subscriber = testnet.subscriber(&follower).await;
         let mut changes = subscriber.state(b"key", None).await.unwrap();
         let before = changes.positions();
@@ -143,15 +144,21 @@ fn a_node_that_missed_joins_and_leaves_on_a_lossy_network_catches_up() {
         json(testnet, "testnet start n3").await;
         json(testnet, "testnet stop n2").await;
         until("n3 votes in the new shard", async || {
-            let view = testnet.client("n3").membership().await.ok()?;
-            let hosted = view.groups.last().filter(|it| it.group == GroupId(3))?.hosted.as_ref()?;
-            (hosted.standing == witan_rpc::Standing::Voting).then_some(())
+            let view = testnet.client("n3").membership().await?;
+            let hosted =
+                view.groups.last().filter(|it| it.group == GroupId(3)).and_then(|it| it.hosted.as_ref());
+            require(hosted.is_some_and(|it| it.standing == witan_rpc::Standing::Voting), &view.groups)
         })
         .await;
         write("4").await;
         assert_eq!(values(&mut fresh, 1).await, ["4"]);
-        let running: Vec<u32> = testnet.status("n3").await.groups.iter().map(|it| it.group.0).collect();
-        assert_eq!(running, [0, 3]);
+        until("n3 has closed the drained shards", async || {
+            require_eq(
+                testnet.status("n3").await.groups.iter().map(|it| it.group.0).collect::<Vec<_>>(),
+                [0, 3],
+            )
+        })
+        .await;
     });
 }
 
@@ -159,7 +166,7 @@ fn a_node_that_missed_joins_and_leaves_on_a_lossy_network_catches_up() {
 fn a_drain_serves_arrived_slots_early_deletes_its_data_and_keeps_its_history() {
     in_shards(&[&[0, 1, 2, 3], &[0, 1, 2, 3], &[4]], async |testnet: &mut Testnet| {
         let keys: Vec<String> = (0..20).map(|number| key_in(0..1_365, &format!("k{number}-"))).collect();
-        let tx = signed(testnet, Duration::from_secs(4), keys.iter().map(|key| put(key, "old")).collect());
+        let tx = signed(testnet, BRIEF, keys.iter().map(|key| put(key, "old")).collect());
         let first = submit(testnet, "n0", &tx).await;
         json(testnet, "chain upgrade").await;
         json(testnet, "testnet stop n4").await;
@@ -167,14 +174,14 @@ fn a_drain_serves_arrived_slots_early_deletes_its_data_and_keeps_its_history() {
         reaches(testnet, "n0", 1, MoveState::Done).await;
         let mut owners = Vec::new();
         for key in &keys {
-            let write = signed(testnet, Duration::from_secs(4), vec![put(key, "new")]);
+            let write = signed(testnet, BRIEF, vec![put(key, "new")]);
             owners.push(submit(testnet, "n0", &write).await.group.unwrap().0);
         }
         assert!(owners.contains(&1) && owners.contains(&2), "{owners:?}");
         json(testnet, "testnet start n4").await;
         until("shard 1 is retired", async || {
-            let moves = testnet.client("n0").moves().await.ok()?;
-            (moves.shards.first()?.stage == ShardState::Retired).then_some(())
+            let moves = testnet.client("n0").moves().await?;
+            require(moves.shards.first().is_some_and(|it| it.stage == ShardState::Retired), moves)
         })
         .await;
         json(testnet, "testnet stop n0").await;
@@ -198,9 +205,10 @@ fn a_drain_serves_arrived_slots_early_deletes_its_data_and_keeps_its_history() {
         until("the later node has caught up", async || {
             let client = testnet.client(&late.name);
             for group in [0, 2, 3].map(GroupId) {
-                client.seal(group, 1).await.ok()?;
+                client.seal(group, 1).await?;
             }
-            client.health().await.ok().filter(|it| it.ready)
+            let health = client.health().await?;
+            require(health.ready, health)
         })
         .await;
         let snapshot = testnet.path("snapshot");
@@ -229,7 +237,8 @@ fn stored_homes_of_protocol_3_open_finish_their_move_and_replay_from_genesis() {
         let mut testnet = Testnet::unpack("protocol-3");
         let proof = testnet.network.folder().join("proof.json");
         assert_eq!(json(&testnet, &format!("verify {}", text(&proof))).await["verified"], true);
-        json(&testnet, "testnet up --detach --port-base 0").await;
+        let slot = Slot::take();
+        json(&testnet, &format!("testnet up --detach --port-base {}", slot.port_base())).await;
         testnet.network.refresh().unwrap();
         reaches(&testnet, "n0", 3, MoveState::Done).await;
         old_and_new_nodes_have_the_stored_keys(&mut testnet).await;
@@ -249,8 +258,8 @@ pub(crate) async fn old_and_new_nodes_have_the_stored_keys(testnet: &mut Testnet
     for name in testnet.names() {
         for key in ["first", "second", "third"] {
             until(&format!("{name} has {key}"), async || {
-                let value = testnet.client(&name).state(key.as_bytes(), At::Latest, false).await.ok()?.value;
-                (text_of(value).as_deref() == Some("kept")).then_some(())
+                let value = testnet.client(&name).state(key.as_bytes(), At::Latest, false).await?.value;
+                require_eq(text_of(value).as_deref(), Some("kept"))
             })
             .await;
         }
