@@ -16,6 +16,7 @@ import pathlib
 import subprocess
 import sys
 import tempfile
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 CHECKOUT = pathlib.Path(__file__).resolve().parent.parent
@@ -65,8 +66,12 @@ def build(compiler, source, includes, library):
             subprocess.run([*compiler, *OPTIONS, *includes, "-c", piece, "-o", output], cwd=source, check=True)
             return output
 
+        parts, objects, started = pieces(source), [], time.monotonic()
         with ThreadPoolExecutor(os.cpu_count()) as workers:
-            objects = list(workers.map(compile_piece, enumerate(pieces(source))))
+            for output in workers.map(compile_piece, enumerate(parts)):
+                objects.append(output)
+                elapsed = divmod(round(time.monotonic() - started), 60)
+                print("   RocksDB: %d of %d parts after %d min %d s" % (len(objects), len(parts), *elapsed), flush=True)
         whole = pathlib.Path(folder, library.name)
         subprocess.run(["ar", "crs", whole, *objects], check=True)
         whole.rename(library)

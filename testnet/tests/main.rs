@@ -18,3 +18,7 @@ mod sim_prospect;
 mod sim_pruning;
 mod sim_slow_leader;
 mod sim_window;
+
+/// The binary's allocator. Simulated runs allocate for every message.
+#[global_allocator]
+static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;

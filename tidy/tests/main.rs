@@ -217,7 +217,8 @@ fn the_deployment_guide_names_the_build_flags() {
     let flags = config.lines().filter_map(|line| line.strip_prefix("    ")?.strip_suffix(','));
     let flags: Vec<&str> = flags.map(|quoted| &quoted[1..quoted.len() - 1]).collect();
     assert!(guide.contains(&format!("export RUSTFLAGS='{}'", flags.join(" "))), "{flags:?}");
-    for variable in config.split_once("[env]\n").unwrap().1.lines() {
+    let variables = config.split_once("[env]\n").unwrap().1.lines();
+    for variable in variables.filter(|line| !line.starts_with('#')) {
         assert!(guide.contains(&format!("export {}", variable.replace(" = ", "="))), "{variable}");
     }
 }
