@@ -5,13 +5,14 @@ export CARGO
 export CARGO_TARGET_DIR ?= $(CURDIR)/target
 WITAN := $(CARGO_TARGET_DIR)/release/witan
 RUN_TIER := python3 scripts/testing/run.py
-# Seed campaigns reuse the test tiers' dependencies, and fully optimize the crates in which the simulator spends its time.
-CAMPAIGN := $(CARGO) test --locked --workspace --test all \
-	$(foreach crate,consensus ledger replica sim,$(addprefix --config=profile.dev.package.witan-$(crate).,opt-level=3 codegen-units=1 incremental=false))
+ACCEPTANCE := WITAN_TEST_BINARY="$(abspath $(WITAN))" $(CARGO) test --locked --workspace --test acceptance
+CAMPAIGN := $(CARGO) test --locked --workspace --test sim
+# The release that `test-upgrade`, `api-check` and `bench` start from.
+FROM ?= 0.1.1
 
 .PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
-.PHONY: sim-failover sim-moves bench-moves bench-export bench
+.PHONY: sim-failover sim-moves bench-moves bench-export bench test-engines retest
 
 ## Builds target/release/witan.
 build: install
@@ -31,13 +32,21 @@ testnet: build
 check test test-full: install
 	@$(RUN_TIER) $@ $(SUITES)
 
+## The acceptance tests that the tiers run under one engine, under each of the five.
+test-engines: install
+	@$(RUN_TIER) $@
+
+## Reruns what failed in any tier, with the same settings and seed.
+retest: install
+	@$(RUN_TIER) $@ $(SUITES)
+
 ## Formatting, clippy, rustdoc and the linters of the other languages.
 lint: install
 	@$(RUN_TIER) test format clippy doc scripts
 
-## Every Rust test, in full.
+## The Rust tests of `make test-full`.
 unit: install
-	@$(RUN_TIER) test-full unit doctests models sim acceptance
+	@$(RUN_TIER) test-full unit doctests models sim guides acceptance
 
 ## The clients in other languages, and the examples of docs/clients.md, against a local network.
 clients: install
@@ -54,18 +63,18 @@ web-soak: build
 	@sh scripts/install-chromium.sh
 	sh scripts/test-web.sh "$(WITAN)" soak $(FOR)
 
-## Replaces four nodes of the released commit with this build, one by one, under load. Builds that commit once.
+## Replaces four nodes of release FROM with this build, one by one, under load. Builds that release once.
 test-upgrade: build
 	$(CARGO) build --locked --workspace --example upgrade
-	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)") && "$(CARGO_TARGET_DIR)/debug/examples/upgrade" "$$old" "$(WITAN)"
+	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)" --release $(FROM)) && "$(CARGO_TARGET_DIR)/debug/examples/upgrade" "$$old" "$(WITAN)"
 
 ## Checks `cargo package` and `cargo install --git` on the last commit. Compiles everything twice, and RocksDB the slow way.
 test-install: install
 	sh scripts/test-install.sh "$(CARGO_TARGET_DIR)"
 
-## Compares the public Rust API with the released commit. Installs cargo-semver-checks into the build folder once.
+## Compares the public Rust API with release FROM. Installs cargo-semver-checks into the build folder once.
 api-check: install
-	python3 -B scripts/api-check.py "$(CARGO_TARGET_DIR)"
+	python3 -B scripts/api-check.py "$(CARGO_TARGET_DIR)" --release $(FROM)
 
 ## The simulator at length: FOR is how long in each setting. Fresh seeds for each engine, with 4 and 7 nodes, under faults
 ## alone and, where an engine withstands liars, under attackers too; then four groups of each engine on 4 nodes, and three
@@ -125,14 +134,13 @@ scenarios: build
 
 ## The bank at length, with nothing beside it: transfers among four groups for 60 s while a node is killed and another one
 ## stands still; under one engine, and under three.
-bank: install
-	WITAN_BANK_SECONDS=60 $(CARGO) test --release --locked -p witan --test acceptance a_bank -- --nocapture --test-threads 1
+bank: build
+	WITAN_BANK_SECONDS=60 $(ACCEPTANCE) a_bank -- --nocapture --test-threads 1
 
 ## REQUESTS requests at random against a network of four nodes and two groups (`make test` sends 5,000), over HTTP and WebSocket.
 REQUESTS ?= 100000
-fuzz: install
-	WITAN_FUZZ_REQUESTS=$(REQUESTS) $(CARGO) test --release --locked -p witan --test acceptance \
-		requests_at_random -- --nocapture --test-threads 1
+fuzz: build
+	WITAN_FUZZ_REQUESTS=$(REQUESTS) $(ACCEPTANCE) requests_at_random -- --nocapture --test-threads 1
 
 ## Raft beside etcd, where Debian's etcd-server and etcd-client are installed: ROUNDS of it.
 ROUNDS ?= 5
@@ -140,10 +148,10 @@ bench-etcd: build
 	$(CARGO) build --release --locked -p witan-testnet --example etcd_load
 	python3 bench/etcd.py --rounds $(ROUNDS)
 
-## The workloads of `witan bench`, in ROUNDS alternating pairs against the released commit, and against etcd if it is installed.
+## The workloads of `witan bench`, in ROUNDS alternating pairs against release FROM, and against etcd if it is installed.
 bench: bench-etcd
 	python3 bench/etcd.py --rounds $(ROUNDS) --clients 1
-	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)" --optimized) && \
+	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)" --release $(FROM) --optimized) && \
 		python3 bench/compare.py "$$old" "$(WITAN)" --rounds $(ROUNDS)
 
 ## Restart, snapshot and state sync times with peak memory, for each number of KEYS. Ten million keys need about 15 GB of disk.

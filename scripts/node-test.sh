@@ -1,14 +1,14 @@
 #!/bin/sh
-# Runs `node --test` in a folder, with a deadline. WITAN_JUNIT names a file for a JUnit report.
+# Runs `node --test` in a folder, with a deadline. WITAN_TEST_JUNIT names a file for a JUnit report.
 #
 #   scripts/node-test.sh FOLDER [NODE_ARGUMENT...]
 set -eu
 
 folder=$1
 shift
-if [ -n "${WITAN_JUNIT:-}" ]; then
-    mkdir -p "$(dirname "$WITAN_JUNIT")"
-    set -- --test-reporter=junit --test-reporter-destination="$(realpath "$WITAN_JUNIT")" "$@"
+if [ -n "${WITAN_TEST_JUNIT:-}" ]; then
+    mkdir -p "$(dirname "$WITAN_TEST_JUNIT")"
+    set -- --test-reporter=junit --test-reporter-destination="$(realpath "$WITAN_TEST_JUNIT")" "$@"
 fi
 cd "$folder"
 # Node.js 20 applies the deadline to a whole file.

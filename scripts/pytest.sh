@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs pytest in a virtual environment, with a deadline for each test. WITAN_JUNIT names a file for a JUnit report.
+# Runs pytest in a virtual environment, with a deadline for each test. WITAN_TEST_JUNIT names a file for a JUnit report.
 #
 #   scripts/pytest.sh VENV [PYTEST_ARGUMENT...]
 set -eu
@@ -12,4 +12,4 @@ if ! cmp -s "$0" "$venv/pytest-installed"; then
 fi
 # The deadline exceeds those within the tests, whose failures are more informative.
 exec "$venv/bin/python" -B -P -m pytest --verbose --tb=short --durations=5 --timeout=660 -p no:cacheprovider \
-    ${WITAN_JUNIT:+"--junitxml=$WITAN_JUNIT"} "$@"
+    ${WITAN_TEST_JUNIT:+"--junitxml=$WITAN_TEST_JUNIT"} "$@"

@@ -1,23 +1,45 @@
-"""Times the steps of a tier and prints them, slowest first."""
+"""The results of a run: each suite's and each test's outcome and time."""
 
-import subprocess
-import sys
 import time
-from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
+from xml.etree import ElementTree
 
-# Faster steps are listed only if they fail.
-MIN_LISTED_SECONDS = 2.0
+SLOWEST_TESTS = 10
+
+
+@dataclass(frozen=True)
+class Case:
+    name: str
+    seconds: float
+    passed: bool
 
 
 @dataclass(frozen=True)
 class Step:
+    """A suite, a compilation or an installation."""
+
     name: str
     seconds: float
     passed: bool
-    tests: int
-    background: bool
+    cases: list[Case] = field(default_factory=list)
+
+
+def read_junit(path: Path) -> list[Case]:
+    """Returns the tests that ran. A linter has no report, and a suite that was killed has no complete one."""
+    try:
+        tree = ElementTree.parse(path)
+    except (FileNotFoundError, ElementTree.ParseError):
+        return []
+    return [
+        Case(
+            f"{case.get('classname')} {case.get('name')}",
+            float(case.get("time", 0)),
+            case.find("failure") is None and case.find("error") is None,
+        )
+        for case in tree.iter("testcase")
+        if case.find("skipped") is None
+    ]
 
 
 class Report:
@@ -25,42 +47,27 @@ class Report:
         self._steps: list[Step] = []
         self._started = time.monotonic()
 
-    def step(self, name: str, action: Callable[[], bool], tests: int = 0, background: bool = False) -> None:
-        if not background:
-            print(f"\n== {name}", flush=True)
-        started = time.monotonic()
-        try:
-            passed = action()
-        except (subprocess.CalledProcessError, OSError) as error:
-            print(f"{name}: {error}", flush=True)
-            passed = False
-        self._steps.append(Step(name, time.monotonic() - started, passed, tests, background))
-
-    def commands(self, name: str, commands: list[list[str]], cwd: Path, tests: int, background: bool) -> None:
-        """Runs commands as one step, until one fails. In the background they use idle CPU and print when they end."""
-
-        def passes(command: list[str]) -> bool:
-            if not background:
-                return subprocess.call(command, cwd=cwd) == 0
-            idle = ["nice", "-n", "19", *command]
-            run = subprocess.run(idle, cwd=cwd, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
-            sys.stdout.write(f"\n== {name} (background)\n{run.stdout.decode(errors='replace')}== end of {name}\n")
-            sys.stdout.flush()
-            return run.returncode == 0
-
-        self.step(name, lambda: all(map(passes, commands)), tests, background)
+    def add(self, step: Step) -> None:
+        self._steps.append(step)
+        print(f"== {step.name} {'passed' if step.passed else 'FAILED'} in {step.seconds:.0f} s", flush=True)
 
     def failures(self) -> list[str]:
         return [step.name for step in self._steps if not step.passed]
 
     def summary(self, title: str) -> str:
-        lines = [f"{'SLOWEST STEPS':<32} {'TESTS':>6} {'SECONDS':>8}"]
-        for step in sorted(self._steps, key=lambda step: -step.seconds):
-            if step.seconds >= MIN_LISTED_SECONDS or not step.passed:
-                notes = ("  background" if step.background else "") + ("" if step.passed else "  FAILED")
-                lines.append(f"{step.name:<32} {step.tests or '':>6} {step.seconds:>8.0f}{notes}")
+        cases = sorted((case for step in self._steps for case in step.cases), key=lambda case: -case.seconds)
+        failed = [case for case in cases if not case.passed]
+        lines = []
+        if cases:
+            lines += ["SECONDS  SLOWEST TESTS", *(f"{it.seconds:>7.0f}  {it.name}" for it in cases[:SLOWEST_TESTS]), ""]
+        lines.append("SECONDS  TESTS  STEP")
+        for step in self._steps:
+            note = "" if step.passed else "  FAILED"
+            lines.append(f"{step.seconds:>7.0f}  {len(step.cases) or '':>5}  {step.name}{note}")
+        lines += ["", *(f"FAILED {case.name}" for case in failed)]
+        if cases:
+            lines.append(f"{len(cases) - len(failed)} passed, {len(failed)} failed")
         minutes, seconds = divmod(round(time.monotonic() - self._started), 60)
-        tests = sum(step.tests for step in self._steps)
         verdict = f"FAILED ({', '.join(self.failures())})" if self.failures() else "passed"
-        lines.append(f"{title} {verdict} in {minutes} min {seconds} s, with {tests} Rust tests")
+        lines.append(f"{title} {verdict} in {minutes} min {seconds} s")
         return "\n".join(lines)

@@ -1,152 +1,199 @@
 #!/usr/bin/env python3
-"""Runs a test tier, or some of its suites, and prints the slowest steps. `make` calls this after installing RocksDB."""
+"""Runs a test tier, some of its suites, or the recorded failures. `make` calls this after installing RocksDB."""
 
 import argparse
+import math
 import os
+import shlex
+import signal
+import subprocess
 import sys
+import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+from threading import Event
+from typing import TypeVar, cast
 
-from programs import ACCEPTANCE, CARGO, ROOT, Build, build, targets_without_acceptance
-from report import Report
-from selection import Selection, Tier
+import builds
+import process
+from builds import CARGO, ROOT, TARGET, WORKSPACE, Programs
+from failures import Failures, Job
+from report import Report, Step, read_junit
+from selection import CONFIG, Selection, Tier
 
-CONFIG = Path(__file__).with_name("tiers.toml")
-UNITTEST = [sys.executable, "-m", "unittest", "discover", "--quiet", "--buffer", "--start-directory"]
-INSTALL_NGINX = ["sh", "scripts/install-nginx.sh"]
+REPORTS = ROOT / "target" / "test-reports"
+# The `--test` targets that are compiled only for the suites that need them.
+SEPARATE = ["acceptance", "sim"]
+# More networks would compete for the disk, whatever the number of cores.
+MAX_NETWORKS = 8
+T = TypeVar("T")
 
-# The suites that are not Rust test programs. "{witan}" and the like stand for a binary or an example of the build.
-COMMANDS = {
-    "format": [[CARGO, "fmt", "--all", "--check"]],
-    "clippy": [[CARGO, "clippy", "--locked", "--workspace", "--all-targets", "--", "-D", "warnings"]],
-    "doc": [["env", "RUSTDOCFLAGS=-Dwarnings", CARGO, "doc", "--locked", "--workspace", "--no-deps", "--keep-going"]],
-    "doctests": [[CARGO, "test", "--locked", "--workspace", "--doc", "--quiet"]],
-    "scripts": [
-        ["scripts/lint/run.sh"],
-        [*UNITTEST, "scripts"],
-        [*UNITTEST, "scripts/testing"],
-    ],
-    "clients": [["sh", "scripts/install-clients.sh"], ["sh", "scripts/test-clients.sh", "{witan}", "{hello}"]],
-    "python": [["sh", "scripts/install-clients.sh"], ["sh", "clients/python/tests/run.sh", "{witan}"]],
-    "explorer": [
-        ["sh", "scripts/install-clients.sh"],
-        ["sh", "scripts/install-chromium.sh"],
-        INSTALL_NGINX,
-        ["sh", "scripts/test-web.sh", "{witan}"],
-    ],
-    "analytics": [["sh", "analytics/tests/run.sh", "{witan}"]],
-    "analytics-long": [["sh", "analytics/tests/run.sh", "{witan}", "--pattern", "long_*"]],
-    "deploy": [["sh", "deploy/tests/run.sh", "{witan}"]],
-    "upgrade": [["make", "--no-print-directory", "test-upgrade"]],
-    "api": [["make", "--no-print-directory", "api-check"]],
-}
+
+class MissingPrerequisite(Exception):
+    """A compilation or installation failed, and the report says so."""
+
+
+@dataclass(frozen=True)
+class Prepared:
+    job: Job
+    commands: list[list[str]]
+    env: dict[str, str]
 
 
 class Runner:
-    def __init__(self, selection: Selection, tier: Tier) -> None:
+    def __init__(self, selection: Selection, folder: Path) -> None:
         self.selection = selection
-        self.tier = tier
         self.report = Report()
-        self._builds: dict[str, Build | None] = {}
+        self.failures = Failures(folder)
+        self._folder = folder
+        self._prerequisites: dict[str, object] = {}
+        self._stop = Event()
 
-    def run(self, suites: list[str]) -> None:
-        # Compiling comes first: it needs every core, and cargo's lock.
-        for suite in filter(self._needs_build, suites):
-            self._build("dev")
-            self._build(self._profile(suite))
-        # Tests of real networks mostly wait, so suites that only compute use the idle CPU time.
-        background = [suite for suite in suites if suite in self.tier.background and ACCEPTANCE in suites]
-        pool = ThreadPoolExecutor(max_workers=1)
+    def run(self, tier: Tier, jobs: dict[str, Job]) -> None:
+        for stage in tier.stages_of(jobs):
+            # One after another, because cargo and apt hold locks.
+            lanes = [list(filter(None, (self._prepare(tier, jobs[suite]) for suite in lane))) for lane in stage]
+            with ThreadPoolExecutor(len(lanes)) as pool:
+                try:
+                    list(pool.map(self._run_lane, lanes))
+                except KeyboardInterrupt:
+                    self._stop.set()
+                    raise
+
+    def check_patterns(self) -> None:
+        """Fails the run on a pattern without a test, provided that the run has compiled all test programs."""
+        programs = [each for each in self._prerequisites.values() if isinstance(each, Programs)]
+        if len(programs) > len(SEPARATE):
+            for pattern in self.selection.stale_patterns([test for each in programs for test in each.tests]):
+                self.report.add(Step(f"{CONFIG.name}: no test matches {pattern}", 0, passed=False))
+
+    def _run_lane(self, lane: list[Prepared]) -> None:
+        for prepared in lane:
+            suite = self.selection.suites[prepared.job.suite]
+            log, junit = self._folder / f"{suite.name}.log", self._junit(suite.name)
+            log.unlink(missing_ok=True)
+            junit.unlink(missing_ok=True)
+            print(f"== {suite.name}", flush=True)
+            started = time.monotonic()
+            run = partial(process.run, env=prepared.env, log=log, seconds=60 * suite.minutes, stop=self._stop)
+            try:
+                passed = all(map(run, prepared.commands))
+            except OSError as error:
+                print(f"[{suite.name}] {error}", flush=True)
+                passed = False
+            if self._stop.is_set():
+                return
+            self._finish(prepared.job, Step(suite.name, time.monotonic() - started, passed, read_junit(junit)))
+
+    def _finish(self, job: Job, step: Step) -> None:
+        self.report.add(step)
+        self.failures.record(job, step)
+
+    def _junit(self, suite: str) -> Path:
+        return self._folder / f"{suite}.xml"
+
+    def _prepare(self, tier: Tier, job: Job) -> Prepared | None:
+        """Installs and compiles what a job needs. If that fails, so does the job."""
+        suite = self.selection.suites[job.suite]
+        env = {"WITAN_TEST_SAMPLE": str(tier.sample), "WITAN_TEST_SEED": job.seed}
         try:
-            results = [pool.submit(self._run_suite, suite, True) for suite in background]
-            for suite in suites:
-                if suite not in background:
-                    self._run_suite(suite, False)
-            for result in results:
-                result.result()
-        finally:
-            pool.shutdown(cancel_futures=True)
+            for tool in suite.install:
+                self._once(f"install {tool}", partial(subprocess.check_call, ["sh", f"scripts/install-{tool}.sh"]))
+            if suite.commands:
+                commands = [[self._expand(tier, word) for word in shlex.split(line)] for line in suite.commands]
+                return Prepared(job, commands, env | {"WITAN_TEST_JUNIT": str(self._junit(suite.name))})
+            programs = self._programs(suite.programs)
+            if suite.programs == "acceptance":
+                env["WITAN_TEST_BINARY"] = self._expand(tier, "{witan}")
+        except MissingPrerequisite:
+            self._finish(job, Step(suite.name, 0, passed=False))
+            return None
+        tests = self.selection.select(tier, suite.name, programs.tests)
+        # After a rename, only the whole suite is sure to include the test that failed.
+        if job.tests and set(job.tests) <= set(tests):
+            tests = job.tests
+        cores = len(os.sched_getaffinity(0)) if sys.platform == "linux" else os.cpu_count() or 1
+        threads = math.ceil(suite.jobs_per_core * cores)
+        if suite.programs == "acceptance":
+            threads = min(threads, MAX_NETWORKS)
+        return Prepared(job, [programs.command(tests, threads, self._junit(suite.name))], env)
 
-    def _needs_build(self, suite: str) -> bool:
-        if self.selection.is_rust_suite(suite):
-            return True
-        return any(word.startswith("{") for command in COMMANDS[suite] for word in command)
-
-    def _profile(self, suite: str) -> str:
-        return "release" if suite in self.tier.release else "dev"
-
-    def _run_suite(self, suite: str, background: bool) -> None:
-        paths: dict[str, str] = {}
-        if self._needs_build(suite):
-            dev, built = self._build("dev"), self._build(self._profile(suite))
-            if dev is None or built is None:
-                return
-            if self.selection.is_rust_suite(suite):
-                self._run_programs(suite, built, background)
-                return
-            # Examples come from the dev build in every tier.
-            paths = {f"{{{name}}}": str(path) for name, path in (dev.executables | built.executables).items()}
-        commands = [[paths.get(word, word) for word in command] for command in COMMANDS[suite]]
-        self.report.commands(suite, commands, ROOT, 0, background)
-
-    def _run_programs(self, suite: str, built: Build, background: bool) -> None:
-        selected = partial(self.selection.includes, self.tier, suite)
-        runs = [(each, [test for test in each.tests if selected(each.full_name(test))]) for each in built.programs]
-        runs = [(program, tests) for program, tests in runs if tests]
-        if suite == ACCEPTANCE:
-            self.report.commands("install nginx", [INSTALL_NGINX], ROOT, 0, background)
-        for program, tests in runs:
-            name = suite if len(runs) == 1 else f"{suite}: {program.crate}/{program.target}"
-            command = program.command(tests, self.tier.sample)
-            self.report.commands(name, [command], program.folder, len(tests), background)
-        if not runs:
-            self.report.step(f"{suite}: no test is selected", lambda: False)
-
-    def _build(self, profile: str) -> Build | None:
-        """Compiles a profile on first use. Returns None if that fails, which the report then shows."""
-        if profile not in self._builds:
-            self._builds[profile] = None
-            self.report.step(f"compile ({profile})", partial(self._compile, profile))
-        return self._builds[profile]
-
-    def _compile(self, profile: str) -> bool:
-        if profile == "release":
+    def _expand(self, tier: Tier, word: str) -> str:
+        if word == "{witan}" and tier.release:
             # This package alone leaves out the `planted-faults` feature, so the binary is the one that users run.
-            self._builds[profile] = build(["--release", "-p", "witan", "--test", ACCEPTANCE])
-            return True
-        # Always the whole workspace: another set of packages has other features, and would compile dependencies again.
-        if ACCEPTANCE not in self.tier.suites:
-            self._builds[profile] = build(["--workspace", *targets_without_acceptance()])
-            return True
-        built = self._builds[profile] = build(["--workspace"])
-        tests = [program.full_name(test) for program in built.programs for test in program.tests]
-        stale = self.selection.stale_patterns(tests)
-        for pattern in stale:
-            print(f"{CONFIG.relative_to(ROOT)}: no test matches {pattern}", flush=True)
-        return not stale
+            arguments = ["--locked", "--release", "--package=witan"]
+            return str(self._once("compile release binary", partial(builds.compile_executable, arguments)))
+        if word == "{witan}":
+            self._programs("acceptance")
+            return str(TARGET / "debug" / "witan")
+        if word == "{hello}":
+            arguments = [*WORKSPACE, "--example=hello"]
+            return str(self._once("compile example", partial(builds.compile_executable, arguments)))
+        return {"cargo": CARGO, "python3": sys.executable}.get(word, word)
+
+    def _programs(self, kind: str) -> Programs:
+        def compile_tests() -> Programs:
+            targets = [f"--test={kind}"] if kind in SEPARATE else builds.targets_except(*SEPARATE)
+            return builds.compile_tests(targets, self._folder / "programs" / kind)
+
+        return self._once(f"compile {kind} tests", compile_tests)
+
+    def _once(self, name: str, action: Callable[[], T]) -> T:
+        """Runs a compilation or installation on first use, as a step of the report."""
+        if name not in self._prerequisites:
+            print(f"== {name}", flush=True)
+            started = time.monotonic()
+            try:
+                self._prerequisites[name] = action()
+            except (subprocess.CalledProcessError, OSError) as error:
+                print(f"{name}: {error}", flush=True)
+                self._prerequisites[name] = None
+            self.report.add(Step(name, time.monotonic() - started, self._prerequisites[name] is not None))
+        if self._prerequisites[name] is None:
+            raise MissingPrerequisite
+        return cast(T, self._prerequisites[name])
 
 
 def main() -> int:
-    selection = Selection.load(CONFIG)
+    selection = Selection.parse(CONFIG.read_text())
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("tier", choices=selection.tiers)
-    parser.add_argument("suites", nargs="*", help="suites to run; default: all suites of the tier")
+    parser.add_argument("tier", choices=[*selection.tiers, "retest"])
+    parser.add_argument("suites", nargs="*", help="suites to run; default: all")
     arguments = parser.parse_args()
-    tier = selection.tiers[arguments.tier]
-    for suite in arguments.suites:
-        if suite not in tier.suites:
-            parser.error(f"{tier.name} has no suite {suite!r}; its suites are: {' '.join(tier.suites)}")
-    # A switch left in the shell would make tests overwrite their expectations instead of checking them.
-    for name in [name for name in os.environ if name.startswith("WITAN_WRITE_")]:
+    is_rerun = arguments.tier == "retest"
+    known = list(selection.suites) if is_rerun else selection.tiers[arguments.tier].suites
+    suites = arguments.suites or known
+    for suite in set(suites).difference(known):
+        parser.error(f"{arguments.tier} has no suite {suite!r}; its suites are: {' '.join(known)}")
+    seed = os.environ.get("WITAN_TEST_SEED", "0")
+    if not (seed.isascii() and seed.isdigit() and int(seed) < 2**64):
+        parser.error(f"WITAN_TEST_SEED must be an unsigned 64-bit integer, not {seed!r}")
+    # A switch left in the shell would make tests overwrite their expectations, or change how they are judged.
+    for name in [name for name in os.environ if name.startswith(("WITAN_WRITE_", "WITAN_SURFACE_", "NEXTEST_"))]:
         del os.environ[name]
-    runner = Runner(selection, tier)
-    runner.run(arguments.suites or tier.suites)
-    print("\n" + runner.report.summary(" ".join([tier.name, *arguments.suites])))
+    os.chdir(ROOT)
+
+    runner = Runner(selection, REPORTS)
+    jobs = runner.failures.open() if is_rerun else [Job(arguments.tier, suite, seed) for suite in suites]
+    jobs = [job for job in jobs if job.suite in suites]
+    if not jobs:
+        print("no failure is recorded")
+        return 0
+    for tier in reversed(selection.tiers.values()):
+        runner.run(tier, {job.suite: job for job in jobs if job.tier == tier.name})
+    if not is_rerun:
+        runner.check_patterns()
+    print("\n" + runner.report.summary(" ".join([arguments.tier, *arguments.suites])))
+    advice = "; `make retest` reruns the recorded failures" if runner.failures.open() else ""
+    print(f"logs and the time of each test are in {REPORTS.relative_to(ROOT)}{advice}")
     return 1 if runner.report.failures() else 0
 
 
 if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         sys.exit(main())
     except KeyboardInterrupt:

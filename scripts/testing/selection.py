@@ -1,13 +1,12 @@
-"""Assigns Rust tests to suites and tiers, following `tiers.toml`."""
+"""Reads the suites and tiers of `tiers.toml`, and assigns Rust tests to them."""
 
 import tomllib
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable
+from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-# The suite of every test that no pattern assigns, so that a new test cannot be left out.
-DEFAULT_SUITE = "unit"
+CONFIG = Path(__file__).with_name("tiers.toml")
 
 
 def matches(test: str, patterns: Iterable[str]) -> bool:
@@ -15,47 +14,62 @@ def matches(test: str, patterns: Iterable[str]) -> bool:
 
 
 @dataclass(frozen=True)
-class Tier:
+class Suite:
+    """Either Rust tests or commands. `tiers.toml` describes the fields."""
+
     name: str
-    suites: list[str]
-    # Suites that run on the release build instead of the dev build.
-    release: list[str]
-    # Suites that run at the lowest CPU priority beside the others. They must not depend on real time.
-    background: list[str]
-    # Sweeps over seeds and crash points play one run in this many.
-    sample: int
-    # Patterns of the tests that the tier leaves to a longer one.
+    tests: list[str] = field(default_factory=list)
+    programs: str = "unit"
+    jobs_per_core: float = 1
+    commands: list[str] = field(default_factory=list)
+    install: list[str] = field(default_factory=list)
+    minutes: int = 60
+
+
+@dataclass(frozen=True)
+class Tier:
+    """`tiers.toml` describes the fields."""
+
+    name: str
+    stages: list[list[list[str]]]
     skip: list[str]
+    sample: int = 1
+    release: bool = False
+
+    @property
+    def suites(self) -> list[str]:
+        return [suite for stage in self.stages for lane in stage for suite in lane]
+
+    def stages_of(self, suites: Collection[str]) -> list[list[list[str]]]:
+        """Returns the stages, reduced to these suites."""
+        stages = [[[suite for suite in lane if suite in suites] for lane in stage] for stage in self.stages]
+        return [list(filter(None, stage)) for stage in stages if any(stage)]
 
 
 @dataclass(frozen=True)
 class Selection:
-    # Patterns of the tests of each Rust suite but the default one.
-    suites: dict[str, list[str]]
+    suites: dict[str, Suite]
     tiers: dict[str, Tier]
 
     @staticmethod
-    def load(path: Path) -> "Selection":
-        config = tomllib.loads(path.read_text())
+    def parse(text: str) -> "Selection":
+        config = tomllib.loads(text)
         tiers: dict[str, Tier] = {}
         skip: list[str] = []
         # The file lists tiers from short to long, and a tier also skips what a longer one skips.
         for name, tier in reversed(config["tiers"].items()):
-            skip = skip + tier.get("skip", [])
-            release, background = tier.get("release", []), tier.get("background", [])
-            tiers[name] = Tier(name, tier["suites"], release, background, tier["sample"], skip)
-        return Selection(config["suites"], tiers)
-
-    def is_rust_suite(self, suite: str) -> bool:
-        return suite == DEFAULT_SUITE or suite in self.suites
+            skip = skip + tier.pop("skip", [])
+            tiers[name] = Tier(name, skip=skip, **tier)
+        return Selection({name: Suite(name, **suite) for name, suite in config["suites"].items()}, tiers)
 
     def suite_of(self, test: str) -> str:
-        return next((suite for suite, patterns in self.suites.items() if matches(test, patterns)), DEFAULT_SUITE)
+        return next(suite.name for suite in self.suites.values() if matches(test, suite.tests))
 
-    def includes(self, tier: Tier, suite: str, test: str) -> bool:
-        return self.suite_of(test) == suite and not matches(test, tier.skip)
+    def select(self, tier: Tier, suite: str, tests: Iterable[str]) -> list[str]:
+        return [test for test in tests if self.suite_of(test) == suite and not matches(test, tier.skip)]
 
     def stale_patterns(self, tests: list[str]) -> list[str]:
         """Returns the patterns that match none of the workspace's tests, as after a rename."""
-        patterns = {pattern for tier in self.tiers.values() for pattern in tier.skip}.union(*self.suites.values())
+        patterns = {pattern for tier in self.tiers.values() for pattern in tier.skip}
+        patterns.update(*(suite.tests for suite in self.suites.values()))
         return sorted(pattern for pattern in patterns if not any(fnmatchcase(test, pattern) for test in tests))

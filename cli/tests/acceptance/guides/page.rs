@@ -1,6 +1,7 @@
 //! Reads Markdown pages and finds the code in them.
 
 use std::path::Path;
+use std::sync::LazyLock;
 
 /// The folders whose pages describe the present.
 const FOLDERS: [&str; 6] = ["", "analytics/", "clients/python/", "clients/typescript/", "compat/", "docs/"];
@@ -18,8 +19,10 @@ pub(super) struct Code {
     pub(super) text: String,
 }
 
+/// Found at run time, because checkouts that share a build folder also share this program.
 fn repository() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
+    static PACKAGE: LazyLock<String> = LazyLock::new(|| std::env::var("CARGO_MANIFEST_DIR").unwrap());
+    Path::new(&*PACKAGE).parent().unwrap()
 }
 
 impl Page {

@@ -45,6 +45,8 @@ impl Terminal {
             .args(["bash", "-o", "errexit", "-o", "pipefail", "-c"])
             .arg(self.isolated(command))
             .env_clear()
+            // The tier finds leftover nodes by this variable.
+            .envs(std::env::vars_os().filter(|(name, _)| name == "TEST_SUITE_RUN"))
             .env("PATH", format!("{}:{}", self.programs.path().display(), std::env::var("PATH").unwrap()))
             .current_dir(self.folder.path())
             .stdin(Stdio::null())
