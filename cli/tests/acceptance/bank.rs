@@ -1,6 +1,7 @@
 //! Money and lists across groups, on real processes of which one is killed and one stands still: what all accounts hold
 //! together never changes, and what was read can be explained one transaction after another.
 
+use crate::epochs::json;
 use crate::network::{DEADLINE, Testnet, in_four_groups, signal};
 use crate::shards::total;
 use crate::wait::{at_least, until};
@@ -42,6 +43,12 @@ async fn a_bank(testnet: &mut Testnet) {
     let balances: Vec<Vec<u8>> = keys.iter().map(|key| Key::balance_of(&Account(key.public())).0).collect();
     let (bank, is_done) = (Bank::open(clients, keys).await.unwrap(), Cell::new(false));
     let timed = std::env::var("WITAN_BANK_SECONDS").ok().map(|it| Duration::from_secs(it.parse().unwrap()));
+    if timed.is_none() {
+        // Otherwise the share of aborted transfers would depend on the machine's load.
+        for operator in [0, 1] {
+            json(testnet, &format!("tx approve --set prepareTimeoutMs=60000 --from {operator}")).await;
+        }
+    }
     let plan =
         BankPlan { clients: 16, hot: HOT, across: 50, window: timed.unwrap_or(ROUND), lifetime: LIFETIME };
     let transfers = async {
@@ -63,11 +70,10 @@ async fn a_bank(testnet: &mut Testnet) {
     let report = bank.close().await;
     show(&report, plan.window);
     judge(&report, bank.total());
-    // Deadlines decide these figures, so they hold only while nothing else runs.
+    // This bound holds only while nothing else runs.
     if timed.is_some() {
         let (_, longest) = report.longest_blindness(plan.window);
         assert!(longest <= SEEN_EVERY, "a strict read at least every {SEEN_EVERY:?}, not {longest:?}");
-        assert!(report.committed >= 95 * report.transfers() / 100, "95 of 100 transfers are applied");
     }
 }
 
@@ -120,11 +126,7 @@ fn judge(report: &BankReport, total: u128) {
         assert_eq!(snapshot.total, total, "what all accounts hold together at {:?}", snapshot.at);
     }
     assert_eq!((report.lost, &report.wrong), (0, &vec![]), "no acknowledged transfer is lost");
-    let late = report.aborted.get("DEADLINE").unwrap_or(&0);
-    assert!(
-        report.committed >= 95 * (report.transfers() - late) / 100,
-        "95 of 100 timely transfers are applied"
-    );
+    assert!(report.committed >= 95 * report.transfers() / 100, "95 of 100 transfers are applied");
     assert!(report.across > 0 && report.across * 4 >= report.committed, "many of them between groups");
 }
 

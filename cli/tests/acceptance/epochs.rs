@@ -2,9 +2,7 @@
 
 use crate::command::{run, text};
 use crate::load::Paced;
-use crate::network::{
-    DEADLINE, Testnet, from_nothing, in_four_groups, in_two_groups, on_four_validators, put, tell_story,
-};
+use crate::network::{DEADLINE, Testnet, from_nothing, in_two_groups, on_four_validators, put, tell_story};
 use crate::slots::Slot;
 use crate::wait::{require, require_eq, satisfying, until};
 use serde_json::Value;
@@ -17,6 +15,17 @@ use witan_types::{EngineKind, GroupId};
 
 one_engine! {
     on_four_validators: [each_validator_in_turn_loses_its_disk_and_votes_again = Pbft];
+}
+
+/// Crash-fault engines restart from other records than Byzantine ones.
+mod paxos {
+    #[test]
+    fn each_validator_in_turn_loses_its_disk_and_votes_again() {
+        crate::network::on_four_validators(
+            witan_types::EngineKind::Paxos,
+            super::each_validator_in_turn_loses_its_disk_and_votes_again,
+        );
+    }
 }
 
 const ACCOUNTS: usize = 40;
@@ -57,7 +66,18 @@ async fn change_everything(testnet: &Testnet) {
 
 #[test]
 fn all_validators_and_an_engine_change_under_cross_shard_load() {
-    in_four_groups(&EngineKind::ALL, ACCOUNTS, async |testnet: &mut Testnet| {
+    let slot = Slot::take();
+    let spec = Spec {
+        shards: 4,
+        group_engines: (1..=4).map(GroupId).zip(EngineKind::ALL).collect(),
+        permissioned: true,
+        accounts: ACCOUNTS,
+        // Paces the clients, which would otherwise starve eight nodes.
+        block_time: Duration::from_millis(200),
+        port_base: slot.port_base(),
+        ..Spec::default()
+    };
+    tell_story(spec, async |testnet: &mut Testnet| {
         let clients: Vec<_> = testnet.names().iter().map(|name| testnet.client(name)).collect();
         let keys = (1..ACCOUNTS).map(|place| testnet.secret(place)).collect();
         let (bank, is_done) = (Bank::open(clients.clone(), keys).await.unwrap(), Cell::new(false));

@@ -142,7 +142,10 @@ fn a_pruned_range_and_a_dying_node_leave_no_manifest_and_the_export_resumes() {
         let [pruned, dying, whole] =
             ["n1", "n2", "n3"].map(|name| testnet.network.node(name).unwrap().home.clone());
         until("n1 has pruned block 1 of shard 1", async || {
-            commit(testnet, "n0", in_each_shard("old")).await;
+            // Pruning compacts the database, which costs far more than a write.
+            for _ in 0..10 {
+                commit(testnet, "n0", in_each_shard("old")).await;
+            }
             let report =
                 run(&["db", "prune", "--keep-blocks", "1", "--home", text(&pruned), "--json"]).await.json();
             at_least(report["groups"][1]["oldestHeight"].as_u64(), Some(2))

@@ -1,7 +1,7 @@
 //! Real input: a file of records goes in, every node has it, and anyone can check it offline.
 
 use crate::command::{feed, finish, run, text};
-use crate::network::{Testnet, from_nothing, on_four_validators, text_of};
+use crate::network::{Testnet, from_nothing, text_of};
 use crate::slots::Slot;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use witan_types::EngineKind;
 one_engine! {
     on_four_validators: [
         an_imported_file_is_whole_on_every_node_and_what_is_wrong_in_it_is_counted = PrimaryBackup,
-        a_hundred_keys_verify_offline_from_proof_and_genesis_alone = Pbft,
+        a_node_whose_tree_is_on_disk_has_the_roots_of_the_others_and_proves_keys = Pbft,
     ];
     in_three_groups: [
         a_file_from_stdin_over_all_groups_takes_few_transactions_and_leaves_the_last_value_of_each_key = Paxos,
@@ -196,20 +196,17 @@ async fn a_hundred_keys_verify_offline_from_proof_and_genesis_alone(testnet: &mu
     verify(testnet, &proofs[0], &stranger).await.expect_err("the proof of another network");
 }
 
-#[test]
-fn a_node_whose_tree_is_on_disk_has_the_roots_of_the_others_and_proves_keys() {
-    on_four_validators(EngineKind::HotStuff, async |testnet| {
-        testnet.network.stop("n0").await.unwrap();
-        let config = testnet.network.node("n0").unwrap().home.join("config.toml");
-        let mut config = std::fs::File::options().append(true).open(config).unwrap();
-        writeln!(config, "[storage]\nresident_keys = 0").unwrap();
-        testnet.network.start("n0").unwrap();
-        testnet.agreement(&testnet.names()).await;
-        let pages = testnet.network.node("n0").unwrap().home.join("data/ledger/trees/group-1.pages");
-        let before = pages.metadata().unwrap().len();
-        a_hundred_keys_verify_offline_from_proof_and_genesis_alone(testnet).await;
-        assert!(pages.metadata().unwrap().len() > before, "it has written no pages");
-    });
+async fn a_node_whose_tree_is_on_disk_has_the_roots_of_the_others_and_proves_keys(testnet: &mut Testnet) {
+    testnet.network.stop("n0").await.unwrap();
+    let config = testnet.network.node("n0").unwrap().home.join("config.toml");
+    let mut config = std::fs::File::options().append(true).open(config).unwrap();
+    writeln!(config, "[storage]\nresident_keys = 0").unwrap();
+    testnet.network.start("n0").unwrap();
+    testnet.agreement(&testnet.names()).await;
+    let pages = testnet.network.node("n0").unwrap().home.join("data/ledger/trees/group-1.pages");
+    let before = pages.metadata().unwrap().len();
+    a_hundred_keys_verify_offline_from_proof_and_genesis_alone(testnet).await;
+    assert!(pages.metadata().unwrap().len() > before, "it has written no pages");
 }
 
 /// What `witan verify` says of a document: what it proves, or why it proves nothing.

@@ -12,7 +12,18 @@ use witan_rpc::{At, TransactionState, TxStatusView, ValueView, Wait};
 use witan_types::{Check, Key, Op, SignedTransaction, Wire as _};
 
 one_engine! {
-    in_two_full_groups: [the_same_bytes_elsewhere_have_the_one_true_outcome = Raft];
+    in_two_full_groups: [the_same_bytes_elsewhere_have_the_one_true_outcome = HotStuff];
+}
+
+/// Crash-fault engines restart from other records than Byzantine ones.
+mod paxos {
+    #[test]
+    fn the_same_bytes_elsewhere_have_the_one_true_outcome() {
+        crate::network::in_two_full_groups(
+            witan_types::EngineKind::Paxos,
+            super::the_same_bytes_elsewhere_have_the_one_true_outcome,
+        );
+    }
 }
 
 /// How long a client waits for one transaction.

@@ -10,7 +10,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_rpc::server::ScanRange;
-use witan_rpc::{At, Order, Phase, TransactionState, ValueView, Wait};
+use witan_rpc::{At, Order, Phase, RpcError, TransactionState, ValueView, Wait};
 use witan_types::{Account, GroupId, Key, Op, SignedTransaction};
 
 one_engine! {
@@ -255,7 +255,11 @@ async fn transfers(
 pub(crate) async fn total(testnet: &Testnet, node: &str, keys: &[Vec<u8>]) -> u128 {
     let client = testnet.client(node);
     until(&format!("{node} reads all balances"), async || {
-        let read = client.strict_states(keys).await?;
+        let read = match client.strict_states(keys).await {
+            // The read competes with the transfers for its keys, and may run out of time.
+            Err(error) if error.rpc().is_some_and(RpcError::retryable) => return Err(error.into()),
+            read => read.unwrap(),
+        };
         let balances = read.items.into_iter().map(|item| match item.value {
             Some(ValueView::Balance(balance)) => balance,
             other => panic!("{other:?} is no balance"),

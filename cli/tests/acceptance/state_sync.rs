@@ -23,6 +23,14 @@ fn hotstuff_nodes_join_a_pruned_network() {
     join_a_pruned_network(EngineKind::HotStuff);
 }
 
+/// Crash-fault engines restart from other records than Byzantine ones.
+mod paxos {
+    #[test]
+    fn nodes_join_a_pruned_network() {
+        super::join_a_pruned_network(super::EngineKind::Paxos);
+    }
+}
+
 mod matrix {
     use super::{EngineKind, join_a_pruned_network};
 
@@ -63,6 +71,7 @@ fn the_mode_chooses_between_snapshot_and_replay_and_a_replaced_history_is_kept()
         // A restart drops the export for n2, which holds back pruning.
         testnet.network.restart("n0").await.unwrap();
         tokio::time::sleep(LIFETIME).await;
+        testnet.ready("n0").await;
         write(testnet, "n0", "last").await;
         run(&["db", "prune", "--keep-blocks", "1", "--home", text(&home(testnet, "n0")), "--json"])
             .await

@@ -1,12 +1,12 @@
 //! Load for networks with a short transaction lifetime, which lets them prune within a test.
 
 use crate::network::{DEADLINE, Testnet, put};
-use crate::wait::{Unmet, satisfying, until};
+use crate::wait::{Unmet, until};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 use witan_rpc::parameter::Wait;
-use witan_rpc::{Client, TransactionState, TxStatusView};
+use witan_rpc::{Client, RpcError, TransactionState, TxStatusView};
 use witan_types::{Op, SecretKey, SignedTransaction, Transaction};
 
 pub(crate) const LIFETIME: Duration = Duration::from_secs(5);
@@ -22,9 +22,17 @@ fn across(value: &str) -> Vec<Op> {
     vec![put("a", value), put("b", value)]
 }
 
+/// Fails if the transaction ran out of time, and panics on any other failure.
 async fn submit(client: &Client, transaction: &SignedTransaction) -> Result<TxStatusView, Unmet> {
-    let status = client.submit(transaction, Wait::Applied, LIFETIME).await?;
-    satisfying(status, |it| it.status == TransactionState::Committed)
+    let answer = client.submit(transaction, Wait::Applied, LIFETIME).await;
+    let reason = match &answer {
+        Ok(status) if status.status == TransactionState::Committed => return Ok(status.clone()),
+        Ok(status) if status.status == TransactionState::Expired => Some("EXPIRED"),
+        Ok(status) => status.result.as_ref().and_then(|result| result.reason.as_deref()),
+        Err(error) => error.rpc().map(RpcError::reason),
+    };
+    assert!(matches!(reason, Some("EXPIRED" | "WAIT_TIMEOUT" | "DEADLINE")), "{answer:?}");
+    Err(format!("{answer:?}").into())
 }
 
 /// Signs anew until the operations commit, since a view change can outlast the short lifetime.
@@ -66,7 +74,9 @@ pub(crate) async fn under_load(
     let load = tokio::spawn(async move {
         let mut has_committed = false;
         while !(has_committed && stop.load(Ordering::Relaxed)) {
-            has_committed |= submit(&client, &sign(&template, across("load"), &key)).await.is_ok();
+            // Any failure is possible here, since the caller kills nodes.
+            let answer = client.submit(&sign(&template, across("load"), &key), Wait::Applied, LIFETIME).await;
+            has_committed |= answer.is_ok_and(|status| status.status == TransactionState::Committed);
             tokio::time::sleep(pause).await;
         }
     });
