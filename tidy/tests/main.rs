@@ -41,7 +41,20 @@ const ARROWS: [(&str, &[&str]); 19] = [
     ("tidy", &[]),
     (
         "compat/released-program",
-        &["types", "consensus", "ledger", "replica", "light", "storage", "p2p", "rpc", "node", "testnet"],
+        &[
+            "types",
+            "consensus",
+            "ledger",
+            "replica",
+            "light",
+            "input",
+            "storage",
+            "p2p",
+            "rpc",
+            "node",
+            "export",
+            "testnet",
+        ],
     ),
 ];
 

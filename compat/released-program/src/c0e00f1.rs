@@ -1,6 +1,8 @@
 //! What release 0.1.1 added.
 
 mod consensus;
+mod export;
+mod input;
 mod ledger;
 mod light;
 mod node;
