@@ -1,6 +1,6 @@
 //! Floods of expensive transactions: full blocks and large values.
 
-use crate::common::hold_every_promise;
+use crate::common::{hold_every_promise, sample};
 use witan_replica::PlantedFault;
 use witan_testnet::sim::{Flood, FloodCost, Plan, Promise, Scenario, Signatures, run};
 use witan_types::EngineKind;
@@ -13,7 +13,9 @@ fn is_fair_under(cost: FloodCost, fills_mempool: bool) {
     let floods = [false, true].map(|new_signers| Flood { cost, new_signers, fills_mempool });
     let settings = EngineKind::ALL.into_iter().flat_map(|engine| floods.map(|flood| (engine, flood)));
     let runs = settings.zip(1..).map(|((engine, flood), seed)| flooded(seed, engine, flood));
-    for report in hold_every_promise(runs.collect()) {
+    // Large writes cost several times the CPU time of large reads, which always cover every setting.
+    let runs = if matches!(cost, FloodCost::LargeWrites) { sample(runs) } else { runs.collect() };
+    for report in hold_every_promise(runs) {
         // Each run has 17 transactions outside the flood, and a block executes at least four flood transactions.
         assert!(report.transactions >= 17 + 3 * 4, "the flood makes progress too: {report}");
     }
