@@ -35,18 +35,26 @@ fn every_export_adds_up_to_genesis() {
                 bank.play(&plan).await;
             }
         };
+        let during_moves = Cell::new(0);
         let moves = async {
-            govern(testnet, "shard move --slots 0..1364 --to 2").await;
+            for to in [2, 1, 2, 1, 2].into_iter().take_while(|_| during_moves.get() == 0) {
+                govern(testnet, &format!("shard move --slots 0..1364 --to {to}")).await;
+            }
             govern(testnet, "shard drain 3").await;
             has_moved.set(true);
         };
         let exports = async {
             let supply: u128 = testnet.genesis().balances.iter().map(|it| it.balance).sum();
-            let (mut count, mut during_moves, mut completed) = (0, 0, 0);
+            let (mut count, mut completed) = (0, 0);
             // Whether a cut falls between a decision and its last participant is a matter of chance.
             while count < EXPORTS || !has_moved.get() || (completed == 0 && count < 10 * EXPORTS) {
                 let was_moving = is_moving(testnet).await;
-                let manifest = export(testnet, &out, &["--blocks", ".."]).await.json();
+                // On a busy machine, exporting the blocks too takes longer than a move.
+                let (out, flags): (_, &[&str]) = match during_moves.get() {
+                    0 => (testnet.path(&format!("state-{count}")), &[]),
+                    _ => (out.clone(), &["--blocks", ".."]),
+                };
+                let manifest = export(testnet, &out, flags).await.json();
                 let balances = rows(&out, "state").into_iter().filter(|row| row["type"] == "balance");
                 assert_eq!(
                     balances.map(|row| row["value_text"].parse::<u128>().unwrap()).sum::<u128>(),
@@ -54,9 +62,10 @@ fn every_export_adds_up_to_genesis() {
                     "{manifest}"
                 );
                 count += 1;
-                during_moves += usize::from(was_moving && is_moving(testnet).await);
+                during_moves.set(during_moves.get() + usize::from(was_moving && is_moving(testnet).await));
                 completed += manifest["completedTransactions"].as_u64().unwrap();
             }
+            let during_moves = during_moves.get();
             println!(
                 "    {count} exports, {during_moves} during a move; they completed {completed} transactions"
             );
