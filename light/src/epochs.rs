@@ -1,37 +1,21 @@
 //! Who seals when: the committees of epochs, from genesis or from a checkpoint on.
 
+use crate::checkpoint::Retirements;
 use crate::error::{Bound, LightError};
 use crate::{VerifiedBlock, Verifier};
-use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use witan_ledger::records::Record;
 use witan_ledger::{
     Directory, EpochLink, EpochRecord, Member, PortableEpoch, PortableStateProof, ValidatorRecord, Value,
 };
 use witan_types::{
-    BlockId, ChainId, Committee, EngineKind, Epoch, Genesis, GroupId, Hash, Height, Seal, ValidatorIndex,
-    Wire,
+    BlockId, Committee, EngineKind, Epoch, Genesis, GroupId, Hash, Height, Seal, ValidatorIndex, Wire,
 };
 
 /// The most epochs of all groups together that a verifier keeps. Each one that it learns was proved, so nobody but a network
 /// that lives long comes near.
 pub const MAX_EPOCHS: usize = 65_536;
-
-/// A start to trust other than genesis: an epoch of the root group. Whoever takes it trusts that whoever named it told
-/// the truth, and none of the keys that were good before it.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
-pub struct Checkpoint {
-    /// The network.
-    pub chain: ChainId,
-    /// Which epoch of its root group.
-    pub epoch: Epoch,
-    /// [`EpochRecord::hash`] of its record.
-    pub hash: Hash,
-}
-
-impl Wire for Checkpoint {
-    const MAX_BYTES: usize = 32 + 8 + 32;
-}
 
 /// What is known of an epoch.
 #[derive(Clone, Debug)]
@@ -76,6 +60,12 @@ impl Eras {
         let mut known = self.0.range((GroupId::ROOT, Epoch(0))..=(GroupId::ROOT, Epoch(u64::MAX)));
         let first = known.next().map(|((_, epoch), _)| *epoch)?;
         Some((first, known.next_back().map_or(first, |((_, epoch), _)| *epoch)))
+    }
+
+    /// The last height of the root group's oldest known epoch, if that is known.
+    fn end_of_first_root(&self) -> Option<Height> {
+        let (first, _) = self.root()?;
+        self.0.get(&(GroupId::ROOT, first))?.last.map(|(height, _)| height)
     }
 
     /// Takes in what a record says, which was proved.
@@ -154,24 +144,13 @@ impl Verifier {
             .chain(directory.retired())
             .flat_map(|group| directory.epochs(group))
             .try_for_each(|record| eras.learn(record))?;
-        Ok(Verifier { chain: directory.chain(), eras })
+        Ok(Verifier { chain: directory.chain(), eras, retirements: Retirements::default() })
     }
 
-    /// A verifier that starts at a checkpoint. It trusts no genesis: the epochs of all other groups, the first ones included,
-    /// have to be proved to it ([`Verifier::learn_epoch`]).
-    ///
-    /// # Errors
-    /// If the record is not the one that the checkpoint names, or makes no committee.
-    pub fn from_checkpoint(checkpoint: &Checkpoint, record: &EpochRecord) -> Result<Verifier, LightError> {
-        let (group, epoch, found) = (record.group, record.epoch, record.hash());
-        if (group, epoch, found) != (GroupId::ROOT, checkpoint.epoch, checkpoint.hash) {
-            return Err(LightError::NotTheCheckpoint { group, epoch, found });
-        }
-        // When an epoch closes is no part of the hash, so it is not believed.
-        let opened = EpochRecord { closed: None, ..record.clone() };
-        let mut eras = Eras::default();
-        eras.learn(&opened)?;
-        Ok(Verifier { chain: checkpoint.chain, eras })
+    /// The oldest and the newest known epoch of the root group.
+    pub fn root_epochs(&self) -> RangeInclusive<Epoch> {
+        let (first, newest) = self.eras.root().unwrap_or((Epoch(1), Epoch(1)));
+        first..=newest
     }
 
     /// Goes from the newest epoch of the root group that is known to the next: its last block, sealed by its own validators,
@@ -225,6 +204,8 @@ impl Verifier {
             return Err(LightError::BeforeTheStart(record.epoch));
         }
         self.eras.learn(record)?;
+        let written = portable.record.entry.as_ref().map_or(0, |entry| entry.version.height());
+        self.retirements.observe(record, written, verified.at.height, self.eras.end_of_first_root());
         Ok(verified)
     }
 

@@ -142,6 +142,12 @@ pub enum LightError {
         /// The block.
         height: Height,
     },
+    /// A shard's epoch that the checkpoint retires. A node that lags can return such a proof as its latest.
+    #[error(
+        "epoch {1} of group {0} counts as ended before the checkpoint, so its keys are not trusted: fetch \
+         the proof again, or verify history from genesis or an older checkpoint"
+    )]
+    RetiredEpoch(GroupId, Epoch),
 }
 
 /// What is known of where an epoch begins and ends.

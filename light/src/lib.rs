@@ -9,13 +9,13 @@
 //! - **Genesis** ([`Verifier::new`]) and the validator keys in it. Genesis cannot show when a signature was made, so
 //!   results hold only if **no quorum of the keys of any epoch so far has ever leaked**, even long after those
 //!   validators have left. Old keys could sign a different end to an old epoch (a long-range attack).
-//! - **A checkpoint** ([`Verifier::from_checkpoint`]): an epoch of the root group, obtained from a source that the user
-//!   trusts. Keys of the root group's earlier epochs, including those of genesis, then have no authority. A false
-//!   checkpoint can make the verifier accept anything.
+//! - **A checkpoint** ([`Verifier::from_checkpoint_with`]): an epoch of the root group and the list of the shards' epochs
+//!   that had ended, from a source that the user trusts. The keys of those epochs, and of the root group's earlier ones,
+//!   then have no authority. A false checkpoint can make the verifier accept anything.
 //!
 //! Committees are never taken on a node's word. The seal of each root epoch's last block commits to the next epoch's
 //! record ([`Verifier::learn_root_epoch`]), and the root group's sealed state holds the epoch records of all groups
-//! ([`Verifier::learn_epoch`]).
+//! ([`Verifier::learn_epoch`]). The crate `witan-proofs` fetches both from a node.
 //!
 //! # Limits
 //!
@@ -40,14 +40,17 @@
 //! }
 //! ```
 
+mod checkpoint;
 mod epochs;
 mod error;
 mod proofs;
 
-pub use epochs::{Checkpoint, MAX_EPOCHS, VerifiedEpoch};
+pub use checkpoint::{Checkpoint, Retired};
+pub use epochs::{MAX_EPOCHS, VerifiedEpoch};
 pub use error::{Bound, LightError};
 pub use proofs::{VerifiedOutcome, VerifiedSlot};
 
+use checkpoint::Retirements;
 use epochs::Eras;
 use witan_types::{
     BlockId, ChainId, Epoch, Genesis, GroupId, Header, Height, Key, Seal, SealedBlock, SealedHeader,
@@ -102,6 +105,7 @@ pub struct VerifiedEntry {
 pub struct Verifier {
     chain: ChainId,
     eras: Eras,
+    retirements: Retirements,
 }
 
 impl Verifier {
@@ -111,7 +115,11 @@ impl Verifier {
     /// If the genesis breaks a rule.
     pub fn new(genesis: &Genesis) -> Result<Verifier, LightError> {
         genesis.check()?;
-        Ok(Verifier { chain: genesis.chain(), eras: Eras::of_genesis(genesis)? })
+        Ok(Verifier {
+            chain: genesis.chain(),
+            eras: Eras::of_genesis(genesis)?,
+            retirements: Retirements::default(),
+        })
     }
 
     /// The network it judges for.
@@ -123,12 +131,13 @@ impl Verifier {
     /// of that epoch as far as its bounds are known.
     ///
     /// # Errors
-    /// If it is about another chain or an unknown group or epoch, or is not signed by a quorum.
+    /// If it is about another chain, an unknown group or epoch or a retired one, or is not signed by a quorum.
     pub fn verify_seal(&self, seal: &Seal) -> Result<(), LightError> {
         let (expected, found) = (self.chain, seal.outcome.chain);
         if found != expected {
             return Err(LightError::WrongChain { expected, found });
         }
+        self.check_not_retired(seal.outcome.group, seal.outcome.epoch)?;
         self.eras.verify(seal)
     }
 

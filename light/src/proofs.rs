@@ -25,7 +25,8 @@ pub struct VerifiedSlot {
 pub struct VerifiedOutcome {
     /// The block that it ended in, of the group that coordinated it or alone executed it.
     pub at: VerifiedBlock,
-    /// How it ended there. If it was applied, it was in every group; else in none.
+    /// How it ended there. If it was applied, it was in every group; else in none. A read of a key that it wrote at a
+    /// participant has a provisional version and expiry: do not use them in a check.
     pub receipt: Receipt,
     /// The transaction, with its signer's signature checked, if the proof shows it.
     pub transaction: Option<SignedTransaction>,

@@ -49,7 +49,7 @@ pub use news::{
 pub use node::{GroupStatus, Health, NodeStatus, StateSyncPhase, StateSyncView, VersionView};
 pub use proofs::{
     EPOCH_PROOF_FORMAT, EpochMemberView, EpochView, HexBytes, LightBlockView, OUTCOME_PROOF_FORMAT,
-    SLOT_PROOF_FORMAT, SlotView,
+    RetiredEpochs, SLOT_PROOF_FORMAT, SlotView,
 };
 pub use shard::{KeyShardView, LockMode, LockPage, LockView, ShardList, ShardView, SlotRange};
 pub use state::{

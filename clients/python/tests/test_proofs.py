@@ -59,6 +59,25 @@ class ProofsTest(unittest.TestCase):
 
         self.check_cases("epochs", verify)
 
+    def test_a_checkpoint_rejects_the_same_retired_epochs_as_in_rust(self):
+        vectors = light("retired")
+
+        def verify(_, case):
+            verifier = Verifier.from_checkpoint(vectors["checkpoint"] | case["fields"])
+            self.assertEqual(verifier.lacks_retired_list, "retiredEpochs" not in case["fields"])
+            for name in case["learn"]:
+                verifier.learn_epoch(vectors[name])
+            subject = [case["subject"]] if "subject" in case else []
+            getattr(verifier, f"verify_{case['is']}")(case["proof"], *subject)
+
+        self.check_cases("retired", verify)
+
+    def test_a_malformed_list_of_retired_epochs_is_an_error(self):
+        item = {"group": 1, "through": 1}
+        for retired in ({}, [None], [{"group": 1}], [item | {"group": "1"}], [item | {"through": -1}], [item] * 257):
+            checkpoint = document("checkpoint") | {"retiredEpochs": retired}
+            self.assertEqual(reason(Verifier.from_checkpoint, checkpoint), "MALFORMED")
+
     def test_results_come_from_the_proof_and_not_from_its_document(self):
         verifier = Verifier(document("genesis"))
         for name, parse in {
@@ -74,6 +93,11 @@ class ProofsTest(unittest.TestCase):
         shown = document("outcome-aborted")
         proved = Verifier(document("genesis-of-groups")).verify_outcome(shown, shown["txId"])
         self.assertEqual((proved.status, proved.reason), ("aborted", "CHECK_FAILED"))
+
+    def test_the_reads_of_a_proved_cross_shard_write_are_provisional(self):
+        shown = document("outcome")
+        proved = Verifier(document("genesis-of-groups")).verify_outcome(shown, shown["txId"])
+        self.assertEqual([read.provisional for read in proved.reads], [True])
 
     def test_a_proof_of_something_else_is_rejected(self):
         verifier = Verifier(document("genesis-of-groups"))

@@ -20,6 +20,8 @@ export type ProofReason =
   | "NOT_THE_ROOT"
   | "OUTSIDE_EPOCH"
   | "PAYLOAD_OF_ANOTHER_BLOCK"
+  /** Sealed in a shard's epoch that ended before the checkpoint. If the node lags, fetch the proof again. */
+  | "RETIRED_EPOCH"
   | "ROOT_GROUP"
   /** The node reports a recovery of the root group, which only a new checkpoint can cross. */
   | "ROOT_RECOVERED"

@@ -14,6 +14,7 @@ import { readGenesis } from "./genesis.js";
 import { verifySignature } from "./keys.js";
 import { payloadRoot, rootOfListProof, rootOfReservedProof, rootOfSlot, rootOfStateProof } from "./merkle.js";
 import { MissingEpochError, exact, refuse } from "./proof-error.js";
+import { Retirements } from "./retired.js";
 import { type Text, transactionSigningBytes } from "./transaction.js";
 import {
   type Entry,
@@ -105,7 +106,10 @@ export interface VerifiedReceipt extends VerifiedHeader {
   receipt: Receipt;
 }
 
-/** A proved fact: so the transaction ended, and every group that it touches has heard so. */
+/**
+ * A proved fact: so the transaction ended, and every group that it touches has heard so. A read of a key that it wrote at a
+ * participant has a provisional version and expiry: do not use them in a check.
+ */
 export interface VerifiedOutcome extends VerifiedReceipt {
   /** The transaction, with its signer's signature checked; `null` if the proof does not show it. */
   transaction: SignedTransaction | null;
@@ -130,6 +134,10 @@ export interface Checkpoint {
   hash: string;
   /** The record itself. */
   record: string;
+  /** Each shard's last epoch that had ended. Without this list, the verifier may trust the retired keys of shards. */
+  retiredEpochs?: { group: number; through: number }[] | null;
+  /** The root group's block at which it was taken. It matters only without `retiredEpochs`. */
+  at?: { height: number };
 }
 
 /** The optional fields with which an offline document proves the epochs that sealed it, as `0x` hex. */
@@ -151,6 +159,7 @@ class Start {
   constructor(
     readonly chain: Bytes,
     readonly records: EpochRecord[],
+    readonly retirements: Retirements,
   ) {}
 }
 
@@ -160,11 +169,13 @@ export class Verifier {
   readonly chain: string;
   readonly #chain: Bytes;
   readonly #epochs: Epochs;
+  readonly #retirements: Retirements;
 
   /** From what stands in `genesis.json`, parsed. Throws a `GenesisError`. Take it from somebody you trust, not from a node. */
   constructor(genesis: unknown) {
     const { chain, records } = genesis instanceof Start ? genesis : readGenesis(genesis);
     [this.#chain, this.#epochs, this.chain] = [chain, new Epochs(records), toHex(chain)];
+    this.#retirements = genesis instanceof Start ? genesis.retirements : new Retirements([]);
   }
 
   /**
@@ -172,7 +183,7 @@ export class Verifier {
    * `learnEpoch`. Take the checkpoint from somebody you trust: a false one can have anything believed. Throws a `ProofError` or
    * `MalformedError`.
    */
-  static fromCheckpoint({ chain, epoch, hash, record: encoded }: Checkpoint): Verifier {
+  static fromCheckpoint({ chain, epoch, hash, record: encoded, retiredEpochs, at }: Checkpoint): Verifier {
     const record = decode(epochRecord, bytesOf(encoded, "record"), LIMITS.epochRecord);
     const isNamed = record.group === ROOT_GROUP && record.epoch === BigInt(epoch);
     if (!isNamed || !equal(epochHash(record), fixedBytes(hash, 32, "hash"))) {
@@ -181,8 +192,9 @@ export class Verifier {
         `the record of epoch ${record.epoch} of group ${record.group} does not match the checkpoint`,
       );
     }
+    const retirements = new Retirements(retiredEpochs, at);
     // When an epoch closes is no part of the hash, so it is not believed.
-    return new Verifier(new Start(fixedBytes(chain, 32, "chain"), [{ ...record, closed: null }]));
+    return new Verifier(new Start(fixedBytes(chain, 32, "chain"), [{ ...record, closed: null }], retirements));
   }
 
   /** Checks that a quorum signed a result: `encoded` of chain_getSeal. Throws a `ProofError` or `MalformedError`. */
@@ -254,6 +266,9 @@ export class Verifier {
       refuse("BEFORE_THE_START", `epoch ${epoch} of the root group is older than the trusted starting epoch`);
     }
     this.#epochs.learn(verified.record);
+    const written = BigInt.asUintN(64, (portable.record.entry?.version ?? 0n) >> 32n);
+    const end = this.#epochs.record(ROOT_GROUP, this.#epochs.root.first)?.closed?.height;
+    this.#retirements.observe(verified.record, written, BigInt(verified.at.height), end);
     return verified;
   }
 
@@ -282,6 +297,11 @@ export class Verifier {
     return this.#epochs.record(group, BigInt(epoch));
   }
 
+  /** Whether it started from a checkpoint without `retiredEpochs`, and so may trust the retired keys of shards. */
+  get lacksRetiredList(): boolean {
+    return this.#retirements.isUnlisted;
+  }
+
   /** The oldest and the newest known epoch of the root group. */
   get rootEpochs(): { first: number; newest: number } {
     const { first, newest } = this.#epochs.root;
@@ -307,6 +327,7 @@ export class Verifier {
     if (!equal(outcome.chain, this.#chain)) {
       refuse("WRONG_CHAIN", `the proof is for chain ${toHex(outcome.chain)}, but the trusted chain is ${this.chain}`);
     }
+    this.#retirements.check(outcome.group, outcome.epoch);
     const { engine, signers } = this.#epochs.verify(seal);
     return {
       group: outcome.group,

@@ -63,9 +63,28 @@ test("epochs are judged as the Rust verifier judges them, from genesis and from 
   });
 });
 
+test("a checkpoint rejects the same retired epochs as in Rust", () => {
+  judgeAll("retired", ({ proof, is, subject, fields, learn }, all) => {
+    const verifier = Verifier.fromCheckpoint({ ...all.checkpoint, ...fields });
+    assert.equal(verifier.lacksRetiredList, !("retiredEpochs" in fields));
+    learn.forEach((name: string) => verifier.learnEpoch(all[name]));
+    if (is === "state") verifier.verifyState(proof, subject);
+    else if (is === "slot") verifier.verifySlot(proof, subject);
+    else if (is === "outcome") verifier.verifyOutcome(proof, subject);
+    else verifier.verifySealedHeader(proof);
+  });
+});
+
+test("a malformed list of retired epochs is an error", () => {
+  const item = { group: 1, through: 1 };
+  for (const retiredEpochs of [{}, [null], [{ group: 1 }], [{ ...item, group: "1" }], [{ ...item, through: -1 }], Array(257).fill(item)]) {
+    assert.equal(reasonOf(() => Verifier.fromCheckpoint({ ...document("checkpoint"), retiredEpochs })), "MALFORMED");
+  }
+});
+
 test("every file of the vectors is read by these tests", () => {
   const files = readdirSync(new URL("light/vectors/", ROOT)).sort();
-  assert.deepEqual(files, ["epochs.json", "outcomes.json", "slots.json"]);
+  assert.deepEqual(files, ["epochs.json", "outcomes.json", "retired.json", "slots.json"]);
 });
 
 test("a slot is proved with every key in it, and nothing is proved of another", () => {

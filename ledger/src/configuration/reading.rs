@@ -3,10 +3,12 @@
 
 use super::{Configuration, EpochRecord, ParametersRecord, SignerRecord, WriteRules};
 use crate::records::Record;
+use crate::shards::{ShardRecord, ShardStage};
 use crate::store::Store;
 use crate::value::{Entry, Value};
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
-use witan_types::{Account, Change, Epoch, GroupId, Hash, Wire};
+use witan_types::{Account, Change, Epoch, GroupId, Hash, Height, Wire};
 
 /// What operators may change, as the root group's store holds it.
 pub fn configuration(root: &dyn Store) -> Option<Configuration> {
@@ -84,6 +86,32 @@ pub fn epochs(root: &dyn Store, group: GroupId) -> Vec<EpochRecord> {
         _ => ControlFlow::Break(()),
     });
     found
+}
+
+/// Whether a shard was retired after the root group's block `height`.
+pub fn is_retired(root: &dyn Store, shard: GroupId, height: Height) -> bool {
+    let Some(Entry { value: Value::Record(bytes), version }) = root.entry(&Record::Shard(shard).key()) else {
+        return false;
+    };
+    version.height() <= height && ShardRecord::decode(&bytes).is_ok_and(|it| it.stage == ShardStage::Retired)
+}
+
+/// Each shard's last epoch that had ended by the root group's block `height`. All epochs of a retired shard have ended,
+/// although its last record stays open.
+///
+/// Closing an epoch and retiring a shard are the last writes to their records, so the versions date them without history.
+pub fn retired_epochs(root: &dyn Store, height: Height) -> Vec<(GroupId, Epoch)> {
+    let (mut latest, mut ended) = (BTreeMap::new(), BTreeMap::new());
+    root.visit_reserved(&Record::Epoch(GroupId(1), Epoch(0)).key(), &mut |key, entry| {
+        let Some(Record::Epoch(shard, epoch)) = Record::of(&key) else { return ControlFlow::Break(()) };
+        latest.insert(shard, epoch);
+        if entry.version.height() <= height && epoch_of(&entry).is_some_and(|it| it.closed.is_some()) {
+            ended.insert(shard, epoch);
+        }
+        ControlFlow::Continue(())
+    });
+    ended.extend(latest.into_iter().filter(|(shard, _)| is_retired(root, *shard, height)));
+    ended.into_iter().collect()
 }
 
 /// The record of an epoch in an entry; none if it is another's.

@@ -71,8 +71,13 @@ fn up_to(newest: u16) -> Verifier {
 
 /// What a node answers about an epoch of a group, proved in a block of the root group.
 pub(super) fn portable(root_epoch: u16, height: u64, claimed: &EpochRecord) -> PortableEpoch {
+    written_at(3, root_epoch, height, claimed)
+}
+
+/// The same, for a record that the root group last wrote at the height `written`.
+pub(super) fn written_at(written: u64, root_epoch: u16, height: u64, claimed: &EpochRecord) -> PortableEpoch {
     let key = Record::Epoch(claimed.group, claimed.epoch).key();
-    let entry = Entry { value: Value::Record(claimed.encode()), version: Version::new(0, 3, 0) };
+    let entry = Entry { value: Value::Record(claimed.encode()), version: Version::new(0, written, 0) };
     let slot_map = Record::SlotMap.key();
     let tree = Tree::new(std::iter::empty(), 0)
         .update([(&key, Some(entry.hash())), (&slot_map, Some(hash("slot map")))]);

@@ -12,6 +12,7 @@
 mod append_only;
 mod epochs;
 mod outcomes;
+mod retired;
 mod slots;
 
 use super::*;

@@ -35,5 +35,7 @@ pub fn epoch_view(
         record: record.encode(),
         at,
         proof,
+        retired_epochs: None,
+        drained: false,
     }
 }

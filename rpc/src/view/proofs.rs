@@ -155,6 +155,16 @@ pub struct EpochMemberView {
     pub node_id: NodeId,
 }
 
+/// The epochs of a shard that ended before a checkpoint.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RetiredEpochs {
+    /// The shard.
+    pub group: GroupId,
+    /// The last of these epochs.
+    pub through: Epoch,
+}
+
 /// A group's committee and engine in an epoch: the result of `chain_getEpoch`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -177,7 +187,7 @@ pub struct EpochView {
     pub quorum: usize,
     /// The members, in committee order.
     pub members: Vec<EpochMemberView>,
-    /// Whether the epoch has ended.
+    /// Whether a later epoch has replaced it. A retired shard's last epoch has no successor: see `drained`.
     pub closed: bool,
     /// The height of its last block; null while the epoch is active.
     pub last_height: Option<Height>,
@@ -199,4 +209,11 @@ pub struct EpochView {
     /// The proof, if requested.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub proof: Option<ProofView>,
+    /// For the root group, without `prove`: the shards' epochs that had ended at `at` or, if this epoch is closed, at its
+    /// start. A verifier that takes this result as its checkpoint rejects their seals.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub retired_epochs: Option<Vec<RetiredEpochs>>,
+    /// Without `prove`: true if the shard was drained and is retired, so that all its epochs have ended. Otherwise absent.
+    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
+    pub drained: bool,
 }

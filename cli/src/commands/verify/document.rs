@@ -66,7 +66,16 @@ pub(super) fn read_with_epochs(text: &str, verifier: &mut Verifier) -> Result<Ma
 /// # Errors
 /// Why it proves nothing.
 pub(super) fn verify(text: &str, verifier: &mut Verifier) -> Result<Proved, String> {
-    let document = &read_with_epochs(text, verifier)?;
+    let document = read_with_epochs(text, verifier)?;
+    let mut proved = verify_by_kind(&document, verifier)?;
+    if verifier.lacks_retired_list() && proved.group != GroupId::ROOT {
+        proved.statement += " The checkpoint has no retiredEpochs, so this holds only if no retired keys of a shard have \
+            leaked; take a new one with `witan chain epoch --group 0 --json`.";
+    }
+    Ok(proved)
+}
+
+fn verify_by_kind(document: &Map<String, Value>, verifier: &mut Verifier) -> Result<Proved, String> {
     if document.contains_key("proof") {
         let proof = proof_of(document)?;
         match proof.format.as_str() {

@@ -2,6 +2,7 @@
 
 use super::network::Network;
 use super::{append, items};
+use crate::configuration::reading::retired_epochs;
 use crate::moves::MoveStage;
 use crate::moves::planner::rebalance;
 use crate::shards::{SIGNERS_PER_PAGE, ShardList, ShardStage};
@@ -120,6 +121,31 @@ fn a_drained_shard_retires_only_after_its_decisions_are_consumed() {
     assert!(network.ledger(0).directory().shards().eq([2, 3].map(GroupId)));
     assert_eq!(refusal(&network, &drain(&network, 2, 1)), "shard 1 was drained");
     assert_eq!(refusal(&network, &addition(1)), "the next shard has the number 4");
+}
+
+#[test]
+fn an_epoch_is_retired_once_its_successor_has_opened_or_its_shard_has_left() {
+    let mut network = Network::start();
+    network.enact(addition(4));
+    network.until_settled();
+    network.cut = [(0, 3), (1, 3)].into();
+    network.enact(Action::SetEngine { group: GroupId(3), engine: EngineKind::Pbft });
+    network.enact(drain(&network, 1, 2));
+    network.until(|it| matches!(stage(it, 1), ShardStage::Leaving(_)));
+    let retired = |network: &mut Network, height| -> Vec<(u32, u64)> {
+        network.flush(0);
+        let list = retired_epochs(network.ledger(0).store(), height);
+        list.into_iter().map(|(shard, epoch)| (shard.0, epoch.0)).collect()
+    };
+    let in_flight = network.ledger(0).tip().height;
+    assert_eq!(retired(&mut network, in_flight), [(1, 1), (2, 1), (3, 1)]);
+
+    network.cut.clear();
+    network.until_settled();
+    let settled = network.ledger(0).tip().height;
+    assert_eq!(retired(&mut network, settled), [(1, 2), (2, 1), (3, 2)]);
+    assert_eq!(retired(&mut network, in_flight), [(1, 1), (2, 1), (3, 1)]);
+    assert!(retired(&mut network, 0).is_empty());
 }
 
 #[test]

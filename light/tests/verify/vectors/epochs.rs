@@ -65,7 +65,7 @@ fn from_checkpoint() -> Verifier {
     Verifier::from_checkpoint(&checkpoint(), &with_forged_end(record(0, 3))).unwrap()
 }
 
-fn shown_checkpoint() -> serde_json::Value {
+pub(super) fn shown_checkpoint() -> serde_json::Value {
     let Checkpoint { chain, epoch, hash } = checkpoint();
     let record = format!("0x{}", hex::encode(with_forged_end(record(0, 3)).encode()));
     json!({"chain": chain.to_string(), "epoch": epoch.0, "hash": hash.to_string(), "record": record})

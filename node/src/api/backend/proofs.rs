@@ -19,7 +19,7 @@ use witan_ledger::{
 use witan_rpc::parameter::At;
 use witan_rpc::view::{
     EPOCH_PROOF_FORMAT, EpochLinks, EpochView, HexBytes, LightBlockView, OUTCOME_PROOF_FORMAT, ProofView,
-    ReadPoint, SLOT_PROOF_FORMAT, SlotView, TransactionState, TxStatusView,
+    ReadPoint, RetiredEpochs, SLOT_PROOF_FORMAT, SlotView, TransactionState, TxStatusView,
 };
 use witan_rpc::{NotReady, RpcError};
 use witan_storage::LedgerStore;
@@ -145,7 +145,12 @@ impl NodeBackend {
                 Some(epoch) => configuration::epoch(store, group, epoch),
                 None => configuration::epochs(store, group).pop(),
             };
-            return Ok(epoch_view(self.chain, &found.ok_or_else(missing)?, at, None));
+            let mut view = epoch_view(self.chain, &found.ok_or_else(missing)?, at, None);
+            view.drained = configuration::is_retired(store, group, view.at.height);
+            if group == GroupId::ROOT {
+                view.retired_epochs = Some(self.expensive.run(|| Ok(retired_before(store, &view))).await?);
+            }
+            return Ok(view);
         }
         let newest = || configuration::epochs(store, group).pop().map(|record| record.epoch);
         let key = Record::Epoch(group, epoch.or_else(newest).ok_or_else(missing)?).key();
@@ -222,7 +227,8 @@ impl NodeBackend {
         let bytes = PortableOutcome { transaction, receipt: proved, parts }.encode();
         // Refresh the status, since every participant has applied the decision by now. The heights at which they did
         // are not proved, so omit them.
-        let mut status = self.executed(&id).unwrap_or(status);
+        let mut status =
+            self.executed(&id).ok_or_else(|| RpcError::not_found(format!("transaction {id}")))?;
         for phase in status.phases.iter_mut().skip(1) {
             phase.height = None;
         }
@@ -321,6 +327,19 @@ impl NodeBackend {
         };
         Ok(SlotView { slot, items, at, proof })
     }
+}
+
+/// The shards' epochs that a checkpoint excludes. A past epoch serves to verify history, so it counts from its start.
+fn retired_before(root: &LedgerStore, checkpoint: &EpochView) -> Vec<RetiredEpochs> {
+    let height = if checkpoint.closed {
+        let epochs = configuration::epochs(root, GroupId::ROOT);
+        let previous = epochs.iter().rfind(|record| record.epoch < checkpoint.epoch);
+        previous.and_then(|record| record.closed).map_or(0, |(last, _)| last)
+    } else {
+        checkpoint.at.height
+    };
+    let retired = configuration::retired_epochs(root, height);
+    retired.into_iter().map(|(group, through)| RetiredEpochs { group, through }).collect()
 }
 
 fn too_large(slot: u16) -> RpcError {

@@ -35,5 +35,7 @@ pub(super) fn epoch(group: GroupId, epoch: Option<Epoch>, at: ReadPoint, prove: 
         record: vec![1, 2],
         at,
         proof: prove.then(|| ProofView::of(EPOCH_PROOF_FORMAT, vec![1])),
+        retired_epochs: None,
+        drained: false,
     }
 }

@@ -3,9 +3,12 @@
 use super::{Proved, compare, decode, describe_block, object, proof_of, read};
 use serde_json::{Map, Value};
 use witan_ledger::{EpochLink, EpochRecord, PortableEpoch};
-use witan_light::{Checkpoint, VerifiedBlock, VerifiedEpoch, Verifier};
+use witan_light::{Checkpoint, Retired, VerifiedBlock, VerifiedEpoch, Verifier};
 use witan_node::epoch_view;
-use witan_rpc::{EPOCH_PROOF_FORMAT, Encoding, EpochView, LightBlockView, ProofView, ReadPoint};
+use witan_rpc::{
+    EPOCH_PROOF_FORMAT, Encoding, EpochView, LightBlockView, ProofView, ReadPoint, RetiredEpochs,
+};
+use witan_types::genesis::MAX_GROUP_IDS;
 use witan_types::{ChainId, GroupId, Hash, SealedHeader, Wire as _};
 
 /// A verifier that starts at the epoch of the root group that a document shows. The document is the trust itself: nothing in it
@@ -24,7 +27,23 @@ pub(in super::super) fn checkpoint(text: &str) -> Result<Verifier, String> {
     let record = read_bytes(field("record")?, "record")?;
     let record = EpochRecord::decode(&record).map_err(|error| format!("record: {error}"))?;
     let checkpoint = Checkpoint { chain, epoch, hash };
-    Verifier::from_checkpoint(&checkpoint, &record).map_err(|error| error.to_string())
+    Verifier::from_checkpoint_with(&checkpoint, &record, retired(&document)?)
+        .map_err(|error| error.to_string())
+}
+
+fn retired(checkpoint: &Map<String, Value>) -> Result<Retired, String> {
+    let field = |name: &str| checkpoint.get(name).filter(|value| !value.is_null());
+    let Some(list) = field("retiredEpochs") else {
+        let height =
+            |at: &Value| at.get("height").and_then(Value::as_u64).ok_or("at.height: expected a height");
+        return Ok(Retired::Unlisted(field("at").map(height).transpose()?));
+    };
+    let list: Vec<RetiredEpochs> =
+        serde_json::from_value(list.clone()).map_err(|error| format!("retiredEpochs: {error}"))?;
+    if list.len() > MAX_GROUP_IDS {
+        return Err(format!("retiredEpochs: expected at most {MAX_GROUP_IDS} items"));
+    }
+    Ok(Retired::Listed(list.iter().map(|it| (it.group, it.through)).collect()))
 }
 
 /// Has a verifier take in the epoch that a document proves.
@@ -53,7 +72,8 @@ pub(super) fn verify(
     compare(document, &object(&as_shown(&verified, verifier.chain()))?, &["proof"])?;
     let VerifiedEpoch { at, record } = &verified;
     let committee = record.committee();
-    let until = record.closed.map_or("the epoch was still active then".to_owned(), |(height, id)| {
+    let unless = if record.group == GroupId::ROOT { "" } else { ", unless the shard had been drained" };
+    let until = record.closed.map_or(format!("the epoch was still active then{unless}"), |(height, id)| {
         format!("the epoch ended with block {height} ({id})")
     });
     let statement = format!(

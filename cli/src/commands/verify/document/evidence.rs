@@ -22,6 +22,7 @@ pub(in super::super) fn items(
 
 fn verify_item(item: &EvidenceView, verifier: &Verifier) -> Result<(), String> {
     let EvidenceView { group, epoch, validator, .. } = *item;
+    verifier.check_not_retired(group, epoch).map_err(|error| error.to_string())?;
     let member = verifier.member(group, epoch, validator);
     let member = member
         .ok_or_else(|| format!("epoch {epoch} of group {group} is unknown or has no member {validator}"))?;

@@ -48,6 +48,10 @@ fn describe(outcome: &VerifiedOutcome) -> String {
              validators in epoch {epoch}."
         );
     }
+    let has_reads = matches!(&receipt.outcome, TransactionOutcome::Applied { reads } if !reads.is_empty());
+    if has_reads && !parts.is_empty() {
+        text += " The versions of keys that it wrote at a participant are provisional.";
+    }
     text
 }
 
@@ -93,5 +97,5 @@ fn read_view(read: Read) -> ReadView {
     let version = read.entry.as_ref().map_or(0, |entry| entry.version.0);
     let expires_at_ms = read.entry.as_ref().and_then(|entry| entry.expires_at_ms());
     let value = read.entry.map(|entry| value_view(entry.value));
-    ReadView { key: read.key.0.into(), value, version, expires_at_ms, encoding: None }
+    ReadView { key: read.key.0.into(), value, version, expires_at_ms, encoding: None, provisional: None }
 }

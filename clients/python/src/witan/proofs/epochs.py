@@ -9,6 +9,7 @@ from ..keys import has_small_order, verify_signature
 from ..limits import MAX_VALIDATORS
 from ..parsing import to_hex
 from .results import Trust, VerifiedBlock
+from .retired import Retirements
 from .wire import BlockOutcome, EpochLink, EpochRecord, LastBlock, Seal, SealedHeader
 
 ROOT = 0
@@ -18,8 +19,9 @@ MAX_EPOCHS = 65_536
 class Epochs:
     """Grows only: a record that contradicts a known one is rejected."""
 
-    def __init__(self, chain: bytes, first_root: int, trusted: Iterable[EpochRecord]) -> None:
+    def __init__(self, chain: bytes, first_root: int, trusted: Iterable[EpochRecord], retirements: Retirements) -> None:
         self.chain = chain
+        self.retirements = retirements
         self.first_root = self.newest_root = first_root
         self.known: dict[tuple[int, int], EpochRecord] = {}
         for record in trusted:
@@ -69,6 +71,7 @@ class Epochs:
             raise ProofError("SEAL_OF_ANOTHER_BLOCK", "the seal and the header are for different blocks")
         if header.chain != self.chain:
             raise ProofError("WRONG_CHAIN", f"the proof is for chain {to_hex(header.chain)}")
+        self.retirements.check(group, epoch)
         record = self._record_for(outcome)
         signers = _verify_quorum(record, sealed.seal)
         trust: Trust = "members" if record.engine in CRASH_FAULT_ENGINES else "quorum"

@@ -9,12 +9,14 @@ from typing import Any, Self, TypeVar
 from ..codec import decode, encode
 from ..entry import Entry, StoredEntry
 from ..errors import MalformedError, ProofError
+from ..ops import Get
 from ..parsing import from_hex, items, required, to_bytes, to_hex
 from ..transaction import SignedTransaction
 from . import merkle, wire
 from .epochs import MAX_EPOCHS, ROOT, Epochs
 from .genesis import read_genesis
 from .results import VerifiedBlock, VerifiedEntry, VerifiedOutcome, VerifiedSlot
+from .retired import Retirements
 
 # The largest valid proof, of an epoch with 128 links of 128 members, is just below this.
 MAX_PROOF_BYTES = 4 * 1024 * 1024
@@ -40,17 +42,21 @@ class Verifier:
 
     def __init__(self, genesis: Mapping[str, Any]) -> None:
         parsed = read_genesis(genesis)
-        self._start(Epochs(parsed.chain, 1, parsed.epochs))
+        self._start(Epochs(parsed.chain, 1, parsed.epochs, Retirements()))
 
     @classmethod
     def from_checkpoint(cls, checkpoint: Mapping[str, Any]) -> Self:
-        """Trusts one epoch of the root group instead of genesis: the result of `chain_getEpoch` on a trusted node."""
+        """Trusts one epoch of the root group instead of genesis: the result of `chain_getEpoch` on a trusted node.
+
+        Pass the whole result: without its `retiredEpochs`, the verifier may trust the retired keys of shards.
+        """
         record = _decode(wire.EpochRecord, required(checkpoint, "record", str))
         named = (ROOT, required(checkpoint, "epoch", int), from_hex(checkpoint.get("hash")))
         if (record.group, record.epoch, record.digest()) != named:
             raise ProofError("NOT_THE_CHECKPOINT", "the record does not match the checkpoint")
         verifier = cls.__new__(cls)
-        verifier._start(Epochs(from_hex(checkpoint.get("chain")), record.epoch, [replace(record, closed=None)]))
+        chain, trusted = from_hex(checkpoint.get("chain")), [replace(record, closed=None)]
+        verifier._start(Epochs(chain, record.epoch, trusted, Retirements(checkpoint)))
         return verifier
 
     def _start(self, epochs: Epochs) -> None:
@@ -68,6 +74,11 @@ class Verifier:
     def root_epochs(self) -> range:
         """The known epochs of the root group."""
         return range(self._epochs.first_root, self._epochs.newest_root + 1)
+
+    @property
+    def lacks_retired_list(self) -> bool:
+        """Whether it started from a checkpoint without `retiredEpochs`, and so may trust the retired keys of shards."""
+        return self._epochs.retirements.is_unlisted
 
     def known_epoch(self, group: int, epoch: int) -> wire.EpochRecord | None:
         """Returns an epoch's engine and members, if they are trusted or proved."""
@@ -127,7 +138,11 @@ class Verifier:
         transaction = outcome.signed.transaction if outcome.signed else None
         failed_check = receipt.result.value["check"] if receipt.result.name == "checkFailed" else None
         document = self._document(outcome, block, *parts)
-        return VerifiedOutcome(*_result_of(receipt), transaction, block, parts, document, failed_check)
+        status, reason, reads = _result_of(receipt)
+        if parts and not (transaction and all(isinstance(op, Get) for op in transaction.ops)):
+            # A participant reports its reads before it writes, and the proof does not show which shard holds a key.
+            reads = tuple(replace(read, provisional=read.type is not None) for read in reads)
+        return VerifiedOutcome(status, reason, reads, transaction, block, parts, document, failed_check)
 
     def learn_epoch(self, proof: Proof, *, expected: tuple[int, int] | None = None) -> wire.EpochRecord:
         """Verifies an epoch proof, optionally for an expected (group, epoch), and then accepts that epoch's seals."""
@@ -141,6 +156,9 @@ class Verifier:
         if expected not in (None, (record.group, record.epoch)):
             raise ProofError("ANOTHER_SUBJECT", "the proof is for another epoch")
         self._epochs.learn(record)
+        written = (epoch.state.entry.version >> 32) % 2**64 if epoch.state.entry else 0
+        end = self._epochs.known[ROOT, self._epochs.first_root].closed
+        self._epochs.retirements.observe(record, written, epoch.state.sealed.header.height, end)
         self._epoch_proofs[record.group, record.epoch] = to_hex(encode(replace(epoch, links=())))
         return record
 

@@ -91,6 +91,8 @@ fn epoch_document(record: &EpochRecord, root_epoch: u16, height: Height) -> Valu
         record: record.encode(),
         at,
         proof: None,
+        retired_epochs: None,
+        drained: false,
     };
     let links = (1..root_epoch).map(link).collect();
     let proved = PortableStateProof { header, proof: tree.prove(&key), key, entry: Some(entry) };
@@ -171,6 +173,42 @@ fn from_a_checkpoint_a_group_s_epoch_has_to_be_learned_before_its_blocks_count()
     assert!(old.contains("epoch 1 of group 0 are unknown"), "{old}");
     let no_epoch = learn(&block, &mut verifier).unwrap_err();
     assert!(no_epoch.starts_with("proof"), "{no_epoch}");
+}
+
+fn with_retired(list: Value) -> Result<Verifier, String> {
+    let mut document = checkpoint_document();
+    document.as_object_mut().unwrap().insert("retiredEpochs".into(), list);
+    checkpoint(&document.to_string())
+}
+
+#[test]
+fn a_checkpoint_rejects_the_epochs_that_it_lists_and_one_without_a_list_says_so() {
+    let verdict = |list: Value| {
+        let mut verifier = with_retired(list).unwrap();
+        learn(&epoch_document(&record(1, 1), 3, 25).to_string(), &mut verifier).unwrap();
+        verify(&light_document(1, 1, 7, 0).to_string(), &mut verifier).map(|proved| proved.statement)
+    };
+    assert!(
+        verdict(json!([{"group": 1, "through": 1}])).unwrap_err().contains("ended before the checkpoint")
+    );
+    assert!(!verdict(json!([{"group": 2, "through": 1}])).unwrap().contains("retiredEpochs"));
+    assert!(verdict(Value::Null).unwrap().contains("has no retiredEpochs"));
+}
+
+#[test]
+fn a_checkpoint_without_a_list_rejects_an_epoch_that_was_closed_before_it() {
+    let mut verifier = from_checkpoint();
+    learn(&later_epoch().to_string(), &mut verifier).unwrap();
+    let why = verify(&light_document(1, 2, 29, 0).to_string(), &mut verifier).unwrap_err();
+    assert!(why.contains("ended before the checkpoint"), "{why}");
+}
+
+#[test]
+fn a_malformed_list_of_retired_epochs_is_an_error() {
+    let too_long = Value::Array(vec![json!({"group": 1, "through": 1}); 257]);
+    for list in [json!({}), json!([{"group": 1}]), json!([{"group": 1, "through": -1}]), too_long] {
+        assert!(with_retired(list).unwrap_err().starts_with("retiredEpochs: "));
+    }
 }
 
 #[test]

@@ -173,6 +173,7 @@ fn outcome_document(outcome: TransactionOutcome, consumed: u64) -> Value {
                 value: read.entry.map(|entry| value_view(entry.value)),
                 encoding: None,
                 expires_at_ms: None,
+                provisional: None,
             };
             let reads = reads.into_iter().map(read).collect();
             let result = TransactionResult { reason: None, reads, failed_check: None };
