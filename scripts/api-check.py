@@ -32,6 +32,7 @@ CRATES = [
     "storage",
     "p2p",
     "rpc",
+    "proofs",
     "node",
     "export",
     "testnet",

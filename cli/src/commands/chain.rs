@@ -9,7 +9,7 @@ mod light;
 mod recover;
 
 use crate::commands::contact::Contact;
-use crate::commands::epoch_proofs::{EpochProofs, epochs_of};
+use crate::commands::epoch_proofs::EpochProofs;
 use crate::commands::follow;
 use crate::commands::remote::{failed, with_encoding, write_readable};
 use crate::commands::state::write_document;
@@ -18,7 +18,11 @@ use crate::error::CliError;
 use crate::output::Table;
 use serde_json::Value;
 use std::path::PathBuf;
-use witan_rpc::{At, BlockTransactions, BlockView, Client, Encoding, Order, SealView, TransactionDetail};
+use witan_proofs::{epochs_of, fetch_checkpoint};
+use witan_rpc::{
+    At, BlockTransactions, BlockView, Client, ClientError, Encoding, EpochView, Order, SealView,
+    TransactionDetail,
+};
 use witan_types::{Epoch, GroupId, Height};
 
 const EXAMPLE: &str = "\
@@ -185,7 +189,8 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             finish(&document, light::describe_block(&block), out, context)
         }
         What::Epoch { epoch, prove, out } => {
-            let epoch = contact.ask(async |node| node.epoch(group, epoch.map(Epoch), prove).await).await?;
+            let epoch =
+                contact.ask(async |node| fetch_epoch(node, group, epoch.map(Epoch), prove).await).await?;
             let document = serde_json::to_value(&epoch).map_err(CliError::failed)?;
             let document = provable(document, epochs_of(epoch.proof.as_ref())).await?;
             finish(&document, light::describe_epoch(&epoch), out, context)
@@ -206,6 +211,19 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             let document = provable(document, vec![(group, seal.epoch)]).await?;
             finish(&document, describe_seal(&seal), out, context)
         }
+    }
+}
+
+async fn fetch_epoch(
+    node: &Client,
+    group: GroupId,
+    epoch: Option<Epoch>,
+    prove: bool,
+) -> Result<EpochView, ClientError> {
+    if group == GroupId::ROOT && !prove {
+        fetch_checkpoint(node, epoch).await
+    } else {
+        node.epoch(group, epoch, prove).await
     }
 }
 

@@ -3,44 +3,16 @@
 use crate::commands::remote::failed;
 use crate::error::CliError;
 use serde_json::{Map, Value};
-use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
-use witan_ledger::{EpochLink, PortableEpoch, PortableOutcome, PortableSlotProof, PortableStateProof};
-use witan_light::{LightError, MAX_EPOCHS, Verifier};
-use witan_rpc::{
-    Client, ClientError, EPOCH_PROOF_FORMAT, HexBytes, OUTCOME_PROOF_FORMAT, PROOF_FORMAT, ProofView,
-    RpcError, SLOT_PROOF_FORMAT,
-};
-use witan_types::{Epoch, GroupId, SealedHeader, Wire};
+use witan_ledger::{EpochLink, PortableEpoch};
+use witan_light::{LightError, Verifier};
+use witan_proofs::ProofError;
+use witan_rpc::{Client, HexBytes};
+use witan_types::{Epoch, GroupId, Wire};
 
 /// The document field with the steps between epochs of the root group.
 const LINKS: &str = "epochLinks";
 /// The document field with the proofs of shards' epochs.
 const PROOFS: &str = "epochProofs";
-/// The time for a node's root group to catch up with an epoch that a shard has already entered.
-const LAG_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Returns the epochs whose seals a proof contains.
-pub(super) fn epochs_of(proof: Option<&ProofView>) -> Vec<(GroupId, Epoch)> {
-    let headers = |ProofView { format, bytes, .. }: &ProofView| -> Option<Vec<SealedHeader>> {
-        Some(match format.as_str() {
-            PROOF_FORMAT => vec![PortableStateProof::decode(bytes).ok()?.header],
-            SLOT_PROOF_FORMAT => vec![PortableSlotProof::decode(bytes).ok()?.header],
-            EPOCH_PROOF_FORMAT => vec![PortableEpoch::decode(bytes).ok()?.record.header],
-            OUTCOME_PROOF_FORMAT => {
-                let PortableOutcome { receipt, parts, .. } = PortableOutcome::decode(bytes).ok()?;
-                parts.into_iter().map(|part| part.header).chain([receipt.header]).collect()
-            }
-            _ => return None,
-        })
-    };
-    proof
-        .and_then(headers)
-        .into_iter()
-        .flatten()
-        .map(|sealed| (sealed.header.group, sealed.header.epoch))
-        .collect()
-}
 
 /// Fields to add to a document. There are none while it rests on the epochs of genesis only.
 #[derive(Default)]
@@ -55,25 +27,9 @@ impl EpochProofs {
         client: &Client,
         needed: Vec<(GroupId, Epoch)>,
     ) -> Result<EpochProofs, CliError> {
-        if needed.iter().all(|(_, epoch)| *epoch == Epoch(1)) {
-            // Every genesis has the groups 0 and 1.
-            let last = needed.iter().map(|(group, _)| *group).max().unwrap_or(GroupId::ROOT);
-            if last.0 <= 1 || client.genesis().await.map_err(failed)?.genesis.engine(last).is_some() {
-                return Ok(EpochProofs::default());
-            }
-        }
-        let mut proofs = Vec::new();
-        // First epochs are included for verifiers that start from a checkpoint.
-        for (group, epoch) in BTreeSet::from_iter(needed) {
-            let portable = prove(client, group, epoch).await?;
-            if group != GroupId::ROOT {
-                proofs.push(HexBytes(PortableEpoch { links: Vec::new(), ..portable }.encode()));
-            }
-        }
-        let fields = [(LINKS, links(client).await?), (PROOFS, proofs)];
-        Ok(EpochProofs(
-            fields.into_iter().map(|(name, list)| (name.into(), serde_json::json!(list))).collect(),
-        ))
+        let fetched = witan_proofs::EpochProofs::fetch(client, needed).await.map_err(not_fetched)?;
+        let fields = fetched.into_iter().flat_map(|it| [(LINKS, it.links), (PROOFS, it.proofs)]);
+        Ok(EpochProofs(fields.map(|(name, list)| (name.into(), serde_json::json!(list))).collect()))
     }
 
     /// Adds the fields to a document.
@@ -85,35 +41,11 @@ impl EpochProofs {
     }
 }
 
-async fn prove(client: &Client, group: GroupId, epoch: Epoch) -> Result<PortableEpoch, CliError> {
-    let started = Instant::now();
-    let view = loop {
-        match client.epoch(group, Some(epoch), true).await {
-            Err(ClientError::Rpc(RpcError::NotFound { .. })) if started.elapsed() < LAG_TIMEOUT => {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-            response => break response.map_err(failed)?,
-        }
-    };
-    let proof = view.proof.ok_or_else(|| CliError::failed("the node returned an epoch without its proof"))?;
-    PortableEpoch::decode(&proof.bytes).map_err(CliError::failed)
-}
-
-/// Fetches the links since genesis, or since the latest recovery of the root group.
-async fn links(client: &Client) -> Result<Vec<HexBytes>, CliError> {
-    let (mut links, mut from) = (Vec::new(), Epoch(1));
-    while from.0 <= MAX_EPOCHS as u64 {
-        let page = client.epoch_links(from).await.map_err(failed)?;
-        match page.recovered.filter(|recovered| *recovered > from) {
-            Some(recovered) => (links, from) = (Vec::new(), recovered),
-            None if page.links.is_empty() => return Ok(links),
-            None => {
-                from = Epoch(from.0.saturating_add(page.links.len() as u64));
-                links.extend(page.links);
-            }
-        }
+fn not_fetched(error: ProofError) -> CliError {
+    match error {
+        ProofError::Client(error) => failed(error),
+        other => CliError::failed(other),
     }
-    Err(CliError::failed(LightError::TooManyEpochs))
 }
 
 /// Removes a document's epoch proofs, and teaches them to the verifier.

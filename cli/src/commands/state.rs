@@ -3,7 +3,7 @@
 mod history;
 
 use crate::commands::contact::Contact;
-use crate::commands::epoch_proofs::{EpochProofs, epochs_of};
+use crate::commands::epoch_proofs::EpochProofs;
 use crate::commands::follow;
 use crate::commands::remote::{failed, with_encoding, write_readable};
 use crate::commands::tx::signer;
@@ -12,6 +12,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
 use std::path::{Path, PathBuf};
+use witan_proofs::epochs_of;
 use witan_rpc::server::ScanRange;
 use witan_rpc::{At, Order, ReadPoint, ScanItem, ScanPage, SlotView, StateValue};
 use witan_types::{Account, Height};

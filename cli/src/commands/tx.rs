@@ -11,7 +11,7 @@ pub(super) mod submitting;
 pub(crate) mod text;
 
 use crate::commands::contact::Contact;
-use crate::commands::epoch_proofs::{EpochProofs, epochs_of};
+use crate::commands::epoch_proofs::EpochProofs;
 use crate::commands::remote::{failed, with_encoding, write_readable};
 use crate::commands::state::{find_account, write_document};
 use crate::commands::{follow, governance};
@@ -20,6 +20,7 @@ use crate::error::CliError;
 use approve::Standing;
 use std::path::PathBuf;
 use std::time::Duration;
+use witan_proofs::epochs_of;
 use witan_rpc::{Phase, PhaseView, TransactionState, TxStatusView, Wait};
 use witan_types::transaction::MAX_TRANSACTION_BYTES;
 use witan_types::{Account, Check, Key, Op, Transaction, TxId};
@@ -446,9 +447,12 @@ pub(super) fn describe(status: &TxStatusView, hex: bool) -> String {
     for phase in &status.phases {
         text += &format!("\n  group {}: {}", phase.group, describe_phase(phase));
     }
-    for read in status.result.iter().flat_map(|result| &result.reads) {
+    for (index, read) in (0..).zip(status.result.iter().flat_map(|result| &result.reads)) {
+        let is_listed = status.proof.as_ref().is_some_and(|proof| proof.provisional_reads.contains(&index));
+        let label =
+            if is_listed || read.provisional == Some(true) { "provisional version" } else { "version" };
         let value = read.value.as_ref().map_or("(absent)".to_owned(), |value| text::show_value(value, hex));
-        text += &format!("\n{} = {value}  (version {})", text::show(&read.key, hex), read.version);
+        text += &format!("\n{} = {value}  ({label} {})", text::show(&read.key, hex), read.version);
     }
     text
 }

@@ -8,7 +8,9 @@ use crate::wait::{require, require_eq, satisfying, until};
 use serde_json::Value;
 use std::cell::Cell;
 use std::time::Duration;
-use witan_rpc::{ClientError, FaultEffect, Rejection, RpcError, Standing, TransactionState, Wait};
+use witan_light::{LightError, Verifier};
+use witan_proofs::{OnlineVerifier, ProofError, fetch_checkpoint};
+use witan_rpc::{At, ClientError, FaultEffect, Rejection, RpcError, Standing, TransactionState, Wait};
 use witan_testnet::local::Spec;
 use witan_testnet::workload::{Bank, BankPlan, ListsPlan, run_lists};
 use witan_types::{EngineKind, GroupId};
@@ -132,14 +134,59 @@ fn all_validators_and_an_engine_change_under_cross_shard_load() {
     });
 }
 
+/// Verifies a key at the latest sealed block with the library.
+async fn verify_online(
+    testnet: &Testnet,
+    verifier: &mut OnlineVerifier,
+    key: &str,
+) -> Result<(), ProofError> {
+    let node = testnet.client("n0");
+    let proof = node.state(key.as_bytes(), At::Sealed, true).await?.proof.unwrap();
+    assert!(verifier.verify_state(&node, &proof, key.as_bytes()).await?.entry.is_some());
+    let other = verifier.verify_state(&node, &proof, b"other").await;
+    assert!(matches!(other, Err(ProofError::AnotherSubject(_))), "{other:?}");
+    Ok(())
+}
+
 #[test]
-fn the_only_validator_rotates_its_key() {
+fn after_a_drain_and_a_key_rotation_a_new_checkpoint_trusts_only_the_new_key() {
     let slot = Slot::take();
     let spec = Spec { validators: 1, port_base: slot.port_base(), ..Spec::default() };
     tell_story(spec, async |testnet: &mut Testnet| {
+        let node = testnet.client("n0");
         govern(testnet, "chain upgrade").await;
+        govern(testnet, "shard add --engine hotstuff --members n0").await;
+        govern(testnet, "shard drain 1").await;
+        let replaced =
+            json(testnet, "tx put key old --wait sealed").await["txId"].as_str().unwrap().to_owned();
+        let old_proof = node.state(b"key", At::Sealed, true).await.unwrap().proof.unwrap();
         govern(testnet, "validator rotate-key n0").await;
-        testnet.put("n0", "key", "signed with the new key").await;
+        let id =
+            json(testnet, "tx put key new --wait sealed").await["txId"].as_str().unwrap().parse().unwrap();
+
+        let files = ["new.json", "old.json", "document.json"].map(|name| testnet.path(name));
+        let [new, old, document] = files.each_ref().map(|path| text(path));
+        json(testnet, &format!("chain epoch --group 0 --out {new}")).await;
+        json(testnet, &format!("chain epoch --group 0 --epoch 2 --out {old}")).await;
+        for line in ["chain light --group 1".to_owned(), format!("tx status {replaced} --prove")] {
+            verify(testnet, &line).await;
+            json(testnet, &format!("verify {document} --checkpoint {old}")).await;
+            let why = refusal(testnet, &format!("verify {document} --checkpoint {new}")).await;
+            assert!(why.contains("ended before the checkpoint"), "{line}: {why}");
+        }
+        assert_eq!(json(testnet, "chain epoch --group 1").await["drained"], true);
+
+        let fresh = OnlineVerifier::from_checkpoint(&fetch_checkpoint(&node, None).await.unwrap()).unwrap();
+        let refused = fresh.clone().verify_state(&node, &old_proof, b"key").await;
+        assert!(matches!(refused, Err(ProofError::Invalid(LightError::RetiredEpoch(..)))), "{refused:?}");
+        let slot = node.shard_of(b"key").await.unwrap().slot;
+        let contents = node.slot(slot, At::Sealed, true).await.unwrap().proof.unwrap();
+        let outcome = node.proved_transaction(id).await.unwrap().proof.unwrap();
+        for mut verifier in [fresh, OnlineVerifier::new(Verifier::new(&testnet.genesis()).unwrap())] {
+            assert_eq!(verifier.clone().verify_slot(&node, &contents, slot).await.unwrap().entries.len(), 1);
+            assert_eq!(verifier.clone().verify_outcome(&node, &outcome, id).await.unwrap().receipt.id, id);
+            verify_online(testnet, &mut verifier, "key").await.unwrap();
+        }
     });
 }
 
@@ -245,6 +292,13 @@ fn operators_recover_the_root_group_with_a_certificate() {
         json(testnet, &format!("state get kept --prove --out {}", text(&proof))).await;
         assert!(refusal(testnet, &format!("verify {}", text(&proof))).await.contains("--checkpoint"));
         run(&["verify", text(&proof), "--checkpoint", text(&checkpoint), "--json"]).await.json();
+
+        let mut from_genesis = OnlineVerifier::new(Verifier::new(&testnet.genesis()).unwrap());
+        let refused = verify_online(testnet, &mut from_genesis, "kept").await;
+        assert!(matches!(refused, Err(ProofError::RootRecovered(_))), "{refused:?}");
+        let fresh = fetch_checkpoint(&testnet.client("n0"), None).await.unwrap();
+        testnet.settled().await;
+        verify_online(testnet, &mut OnlineVerifier::from_checkpoint(&fresh).unwrap(), "kept").await.unwrap();
     });
 }
 

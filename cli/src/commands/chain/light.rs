@@ -1,6 +1,7 @@
 //! What people read of light blocks and epochs.
 
 use witan_rpc::{EpochView, LightBlockView};
+use witan_types::GroupId;
 
 pub(super) fn describe_block(block: &LightBlockView) -> String {
     let signers: Vec<String> = block.signers.iter().map(ToString::to_string).collect();
@@ -19,8 +20,14 @@ pub(super) fn describe_block(block: &LightBlockView) -> String {
 }
 
 pub(super) fn describe_epoch(epoch: &EpochView) -> String {
-    let until =
-        epoch.last_height.map_or("is active".to_owned(), |height| format!("ended with block {height}"));
+    let until = match epoch.last_height {
+        Some(height) => format!("ended with block {height}"),
+        None if epoch.drained => "ended when the shard was drained".into(),
+        None if epoch.proof.is_some() && epoch.group != GroupId::ROOT => {
+            "is active, unless the shard was drained".into()
+        }
+        None => "is active".into(),
+    };
     let mut text = format!(
         "epoch {} of group {}: {} ({}), quorum {} of {} members; it {until}\nhash  {}",
         epoch.epoch,
