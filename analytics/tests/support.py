@@ -33,15 +33,12 @@ def until(what, observe, holds=bool):
     return observed
 
 
-class WithNetwork(unittest.TestCase):
-    """Starts one validator with four shards for the tests of a class."""
+class WithFolder(unittest.TestCase):
+    """Runs commands in one temporary folder for the tests of a class."""
 
     @classmethod
     def setUpClass(cls):
         cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        cls.addClassCleanup(cls.witan, "testnet", "down")
-        seed = str(zlib.crc32(f"{SEED} {cls.__name__}".encode()))
-        cls.network = cls.witan("testnet", "up", "-d", "-n", "1", "--shards", "4", "--port-base", "0", "--seed", seed)
 
     @classmethod
     def command(cls, *words, code=0, **options):
@@ -63,6 +60,28 @@ class WithNetwork(unittest.TestCase):
         return json.loads(cls.command(os.environ["WITAN"], "--json", *words, **options).stdout)
 
     @classmethod
+    def analytics(cls, *words, **options):
+        return cls.command(BIN / "witan-analytics", *words, **options)
+
+    def results(self, *words, **options):
+        lines = self.analytics("run", *words, **options).stdout.splitlines()
+        return [(result["key"], result["value"]) for result in map(json.loads, lines)]
+
+    def copy(self, export):
+        return Path(shutil.copytree(self.folder / export, self.folder / self.id()))
+
+
+class WithNetwork(WithFolder):
+    """Starts one validator with four shards for the tests of a class."""
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.addClassCleanup(cls.witan, "testnet", "down")
+        seed = str(zlib.crc32(f"{SEED} {cls.__name__}".encode()))
+        cls.network = cls.witan("testnet", "up", "-d", "-n", "1", "--shards", "4", "--port-base", "0", "--seed", seed)
+
+    @classmethod
     def heights(cls, field):
         body = json.dumps({"jsonrpc": "2.0", "id": 1, "method": "node_status"}).encode()
         request = urllib.request.Request(cls.network["nodes"][0]["rpc"], body, {"content-type": "application/json"})
@@ -80,16 +99,10 @@ class WithNetwork(unittest.TestCase):
         )
         return cls.witan("export", "--out", "ledger", *flags)
 
-    @classmethod
-    def analytics(cls, *words, **options):
-        return cls.command(BIN / "witan-analytics", *words, **options)
 
-    def results(self, *words, **options):
-        lines = self.analytics("run", *words, **options).stdout.splitlines()
-        return [(result["key"], result["value"]) for result in map(json.loads, lines)]
-
-    def copy(self, export):
-        return Path(shutil.copytree(self.folder / export, self.folder / self.id()))
+def unpack(fixture, folder):
+    archive = REPOSITORY / f"cli/tests/acceptance/fixtures/{fixture}.tar.gz"
+    subprocess.run(["tar", "-xzf", archive, "-C", folder], check=True)
 
 
 def doctor(export, table, change):

@@ -1,7 +1,9 @@
 //! The tables and the manifest that follow from a snapshot and block files, all verified from genesis.
 
+use crate::coverage::Coverage;
 use crate::error::ExportError;
 use crate::manifest::{BlockRange, FORMAT, FileEntry, GroupState, Manifest, read_bounded};
+use crate::retired;
 use crate::rows;
 use crate::table::Table;
 use std::collections::BTreeMap;
@@ -18,6 +20,16 @@ const FILE_BYTES: usize = 32 * 1024 * 1024;
 
 /// Receives each table under the name of its file: it writes the file, or compares it.
 pub(crate) type Sink<'a> = &'a mut dyn FnMut(&str, Table) -> Result<FileEntry, ExportError>;
+
+/// A verified block file.
+pub(crate) struct Blocks {
+    pub(crate) tables: [FileEntry; 2],
+    /// The ID of its first block's parent.
+    pub(crate) parent: BlockId,
+    pub(crate) last: BlockId,
+    /// The block in which its shard was told to leave.
+    pub(crate) end: Option<Height>,
+}
 
 /// A verified snapshot of all groups.
 pub(crate) struct Surveyed<'a> {
@@ -59,9 +71,22 @@ impl<'a> Surveyed<'a> {
 
     /// Every group, with its height in the cut unless it is retired.
     pub(crate) fn groups(&self) -> impl Iterator<Item = (GroupId, Option<Height>)> {
-        let retired = self.directory.retired().map(|group| (group, None));
+        let retired = self.retired().map(|group| (group, None));
         let live = self.heads.iter().map(|(group, (seal, _))| (*group, Some(seal.outcome.height)));
         retired.chain(live).collect::<BTreeMap<_, _>>().into_iter()
+    }
+
+    pub(crate) fn retired(&self) -> impl Iterator<Item = GroupId> {
+        self.directory.retired()
+    }
+
+    /// The coverage of every group that the root group's state knows, given the verified blocks and their [`Blocks::end`]s.
+    pub(crate) fn coverage(&self, ranges: &[BlockRange], ends: &BTreeMap<GroupId, Height>) -> Vec<Coverage> {
+        let of_group = |(group, tip): (GroupId, Option<Height>)| {
+            let retired = self.directory.is_retired(group);
+            Coverage::of(group, retired, if retired { ends.get(&group).copied() } else { tip }, ranges)
+        };
+        self.groups().map(of_group).collect()
     }
 
     /// Reads the snapshot again, and derives the state files. Every shard has at least one.
@@ -105,13 +130,13 @@ impl<'a> Surveyed<'a> {
         Ok(files.done)
     }
 
-    /// Verifies a block file, and derives its two tables. Returns them with the IDs of its first block's parent and its last block.
+    /// Verifies a block file, and derives its two tables.
     pub(crate) fn blocks(
         &self,
         path: &Path,
         range: BlockRange,
         sink: Sink<'_>,
-    ) -> Result<([FileEntry; 2], [BlockId; 2]), ExportError> {
+    ) -> Result<Blocks, ExportError> {
         let lifetime_ms = self.genesis.parameters.max_tx_lifetime_ms;
         let rules = Rules::new(&self.directory, range.group, lifetime_ms, Scheme::Ed25519);
         let rules =
@@ -143,10 +168,12 @@ impl<'a> Surveyed<'a> {
             }
         }
         let [of_blocks, of_transactions] = range.tables();
-        Ok((
-            [sink(&of_blocks, blocks)?, sink(&of_transactions, transactions)?],
-            [first.parent, last.block_id],
-        ))
+        Ok(Blocks {
+            tables: [sink(&of_blocks, blocks)?, sink(&of_transactions, transactions)?],
+            parent: first.parent,
+            last: last.block_id,
+            end: retired::end_in(&segment, &self.directory),
+        })
     }
 
     pub(crate) fn manifest(&self, blocks: Vec<BlockRange>, mut files: Vec<FileEntry>) -> Manifest {
@@ -167,7 +194,7 @@ impl<'a> Surveyed<'a> {
             format: FORMAT.into(),
             chain: self.directory.chain().to_string(),
             groups: self.heads.values().filter_map(state).collect(),
-            retired: self.directory.retired().collect(),
+            retired: self.retired().collect(),
             completed_transactions: self.completed,
             blocks,
             files,

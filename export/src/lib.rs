@@ -11,18 +11,22 @@
 //! | `manifest.rs` | the manifest and the names of files |
 //! | `write.rs`, `folder.rs` | fetching from a [`Source`]; staging and publishing |
 //! | `verify.rs` | verification |
+//! | `coverage.rs`, `retired.rs` | how much of each chain is exported; where a retired shard's chain ends |
 
+mod coverage;
 mod derive;
 mod error;
 mod folder;
 pub mod manifest;
+mod retired;
 mod rows;
 mod table;
 mod verify;
 mod write;
 
+pub use coverage::Coverage;
 pub use error::ExportError;
 pub use folder::STAGING;
 pub use manifest::Manifest;
-pub use verify::verify;
+pub use verify::{verify, verify_with_coverage};
 pub use write::{Source, export};

@@ -12,6 +12,8 @@ pub const FORMAT: &str = "witan-export-1";
 /// The name of the manifest. A folder without it holds no complete export.
 pub const MANIFEST: &str = "manifest.json";
 pub(crate) const GENESIS: &str = "genesis.json";
+/// Not a part of the manifest, because released readers reject unknown fields and files there.
+pub(crate) const RETIRED: &str = "retired.json";
 pub(crate) const SNAPSHOT: &str = "proof/state.snapshot";
 /// The folders that hold only files of the manifest.
 pub(crate) const FOLDERS: [&str; 4] = ["state", "blocks", "transactions", "proof"];
@@ -118,9 +120,9 @@ impl Manifest {
         self.files.iter().filter(|file| Path::new(&file.path).starts_with(table)).map(|file| file.rows).sum()
     }
 
-    /// The paths of all files but the manifest.
+    /// The paths of all files that an export may have but the manifest.
     pub(crate) fn paths(&self) -> impl Iterator<Item = String> {
-        let proofs = self.blocks.iter().map(BlockRange::proof).chain([SNAPSHOT.to_owned()]);
+        let proofs = self.blocks.iter().map(BlockRange::proof).chain([SNAPSHOT, RETIRED].map(String::from));
         self.files.iter().map(|file| file.path.clone()).chain(proofs)
     }
 

@@ -1,11 +1,13 @@
 //! Offline verification of an export.
 
-use crate::derive::Surveyed;
+use crate::coverage::Coverage;
+use crate::derive::{Blocks, Surveyed};
 use crate::error::ExportError;
 use crate::folder::list;
 use crate::manifest::{BlockRange, FileEntry, GENESIS, MANIFEST, Manifest, SNAPSHOT, read_bounded};
+use crate::retired;
 use crate::table::Table;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use witan_node::maintenance::Report;
 use witan_types::{BlockId, Genesis};
@@ -14,10 +16,23 @@ use witan_types::{BlockId, Genesis};
 pub(crate) const MAX_FILE_BYTES: u64 = 1024 * 1024 * 1024;
 
 /// Verifies that every row of an export, and its manifest, follow from blocks that the network of `genesis` has sealed.
+/// It may hold any range of each group's blocks, or none: see [`verify_with_coverage`].
 ///
 /// # Errors
 /// With the first file that is missing, extra or different.
 pub fn verify(folder: &Path, genesis: &Genesis, report: Report<'_>) -> Result<Manifest, ExportError> {
+    verify_with_coverage(folder, genesis, report).map(|(manifest, _)| manifest)
+}
+
+/// Like [`verify`], and returns the coverage of every group, including retired shards, in ascending order.
+///
+/// # Errors
+/// As [`verify`].
+pub fn verify_with_coverage(
+    folder: &Path,
+    genesis: &Genesis,
+    report: Report<'_>,
+) -> Result<(Manifest, Vec<Coverage>), ExportError> {
     let claimed = Manifest::read(folder)?;
     let invalid = |why: String| ExportError::file(&folder.join(MANIFEST), why);
     if claimed.chain != genesis.chain().to_string() {
@@ -44,9 +59,11 @@ pub fn verify(folder: &Path, genesis: &Genesis, report: Report<'_>) -> Result<Ma
     let (surveyed, cut) = Surveyed::read(&snapshot, genesis, report)?;
     let mut files = surveyed.state(&snapshot, cut, &mut compare, report)?;
     let mut previous: Option<(BlockRange, BlockId)> = None;
+    let mut ends = BTreeMap::new();
     for range in &claimed.blocks {
         report(&format!("blocks: group {}, from height {}", range.group, range.first));
-        let (tables, [parent, last]) = surveyed.blocks(&folder.join(range.proof()), *range, &mut compare)?;
+        let Blocks { tables, parent, last, end } =
+            surveyed.blocks(&folder.join(range.proof()), *range, &mut compare)?;
         if previous.is_some_and(|(before, id)| {
             before.group > range.group || (before.group == range.group && id != parent)
         }) {
@@ -54,6 +71,9 @@ pub fn verify(folder: &Path, genesis: &Genesis, report: Report<'_>) -> Result<Ma
                 "block {} of group {} does not follow the block before it",
                 range.first, range.group
             )));
+        }
+        if let Some(end) = end {
+            ends.entry(range.group).or_insert(end);
         }
         files.extend(tables);
         previous = Some((*range, last));
@@ -65,7 +85,9 @@ pub fn verify(folder: &Path, genesis: &Genesis, report: Report<'_>) -> Result<Ma
     } else if derived != claimed {
         return Err(invalid("its heights, seals or list of files differ from the sealed data".into()));
     }
-    Ok(derived)
+    let coverage = surveyed.coverage(&derived.blocks, &ends);
+    retired::check_file(folder, &coverage)?;
+    Ok((derived, coverage))
 }
 
 fn genesis_entry(path: &Path, trusted: &Genesis) -> Result<FileEntry, ExportError> {

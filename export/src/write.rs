@@ -1,11 +1,12 @@
 //! Creation of an export, and its update with later state and blocks.
 
-use crate::derive::Surveyed;
+use crate::derive::{Blocks, Surveyed};
 use crate::error::ExportError;
 use crate::folder::Folder;
-use crate::manifest::{BlockRange, FileEntry, GENESIS, Manifest, SNAPSHOT, read_bounded};
+use crate::manifest::{BlockRange, FileEntry, GENESIS, Manifest, RETIRED, SNAPSHOT, read_bounded};
 use crate::table::Table;
 use crate::verify::MAX_FILE_BYTES;
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::path::Path;
 use witan_node::maintenance::Report;
@@ -89,7 +90,7 @@ pub fn export(
         let held = ranges.iter().rfind(|range| range.group == group).copied();
         let added = chains.extend(group, held, wanted.clone(), report)?;
         let next = added.last().map_or(*wanted.start(), |range| range.last + 1);
-        // Only the end of a retired shard's chain is unknown. A node has all of that chain or none.
+        // Only the end of a retired shard's chain is unknown. A node serves it at least to its last handoff, or not at all.
         let is_short = match (tip, held) {
             (Some(_), _) => true,
             (None, Some(held)) if added.is_empty() && !retired.contains(&group) => !chains.has(held)?,
@@ -100,6 +101,7 @@ pub fn export(
         }
         ranges.extend(added);
     }
+    chains.stage_ends(&ranges)?;
     let mut sink = |name: &str, table: Table| stage_table(&folder, name, table);
     ranges.sort();
     files.extend(surveyed.state(&snapshot, cut, &mut sink, report)?);
@@ -173,12 +175,8 @@ impl Chains<'_> {
                 ExportError::Refused(format!("{why}. Was the network reset? Choose another folder"))
             })
         };
-        let last_held = |range: BlockRange| {
-            let mut discard = |name: &str, _| Ok(FileEntry::of(name, 0, &[]));
-            self.surveyed
-                .blocks(&self.out.join(range.proof()), range, &mut discard)
-                .map(|(_, [_, last])| last)
-        };
+        let last_held =
+            |range: BlockRange| self.reread(&self.out.join(range.proof()), range).map(|blocks| blocks.last);
         let mut previous = held.map(last_held).transpose().map_err(other_history)?;
         let (mut added, mut first) = (Vec::new(), *wanted.start());
         while first <= *wanted.end() {
@@ -187,7 +185,8 @@ impl Chains<'_> {
             let path = folder.staged(&range.proof());
             let verified =
                 self.surveyed.blocks(&path, range, &mut |name, table| stage_table(folder, name, table));
-            let (tables, [parent, last]) = verified.inspect_err(|_| drop(std::fs::remove_file(&path)))?;
+            let Blocks { tables, parent, last, .. } =
+                verified.inspect_err(|_| drop(std::fs::remove_file(&path)))?;
             if previous.is_some_and(|id| id != parent) {
                 let why = format!("block {first} of group {group} does not follow the block before it");
                 return Err(other_history(ExportError::Refused(why)));
@@ -197,6 +196,30 @@ impl Chains<'_> {
             (previous, first) = (Some(last), range.last + 1);
         }
         Ok(added)
+    }
+
+    /// Verifies a block file whose tables are already written.
+    fn reread(&self, path: &Path, range: BlockRange) -> Result<Blocks, ExportError> {
+        self.surveyed.blocks(path, range, &mut |name, _| Ok(FileEntry::of(name, 0, &[])))
+    }
+
+    /// Stages the ends of the retired shards' chains, with null for those that `ranges` lack.
+    fn stage_ends(&self, ranges: &[BlockRange]) -> Result<(), ExportError> {
+        let mut ends = BTreeMap::new();
+        for group in self.surveyed.retired() {
+            ends.insert(group.0, None);
+            for range in ranges.iter().rev().filter(|range| range.group == group) {
+                let staged = self.folder.staged(&range.proof());
+                let path = if staged.exists() { staged } else { self.out.join(range.proof()) };
+                if let Some(end) = self.reread(&path, *range)?.end {
+                    ends.insert(group.0, Some(end));
+                    break;
+                }
+            }
+        }
+        let text =
+            serde_json::to_vec(&ends).map_err(|error| ExportError::file(&self.out.join(RETIRED), error))?;
+        self.folder.stage(RETIRED, &text)
     }
 
     /// Whether the source has the last block of a range.

@@ -3,12 +3,14 @@
 import hashlib
 import json
 from collections.abc import Iterator
-from dataclasses import dataclass
+from contextlib import contextmanager
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, BinaryIO
 
 from pyarrow import parquet  # type: ignore[import-untyped]
 
+from .coverage import Coverage
 from .errors import AnalyticsError
 
 Record = dict[str, Any]
@@ -16,6 +18,7 @@ Record = dict[str, Any]
 FORMAT = "witan-export-1"
 PARQUET_TABLES = ("state", "blocks", "transactions")
 TABLES = (*PARQUET_TABLES, "genesis")
+RANGE_FILE = "group-{group:03}-{first:012}-{last:012}.parquet"
 # Rows that are Python objects at one time.
 BATCH_ROWS = 2048
 
@@ -38,28 +41,36 @@ class File:
     def path(self) -> Path:
         return self.folder / self.name
 
-    def check(self) -> None:
+    @contextmanager
+    def _checked(self) -> Iterator[BinaryIO]:
+        """Keeps the file open after hashing it, because a new export may replace it."""
         try:
-            with self.path.open("rb") as file:
-                found = hashlib.file_digest(file, "sha256").hexdigest()
+            file = self.path.open("rb")
         except OSError as error:
             raise AnalyticsError(f"cannot read {self.path}: {error.strerror}") from None
-        if found != self.sha256:
-            raise AnalyticsError(f"{self.path} does not match its hash in the manifest: it was changed or replaced")
+        with file:
+            if hashlib.file_digest(file, "sha256").hexdigest() != self.sha256:
+                raise AnalyticsError(f"{self.path} does not match its hash in the manifest: it was changed or replaced")
+            file.seek(0)
+            yield file
+
+    def check(self) -> None:
+        with self._checked():
+            pass
 
     def records(self) -> Iterator[Record]:
         """Yields its rows, each with its table's name under "table"."""
-        self.check()
-        for row in self._rows():
-            row["table"] = self.table
-            yield row
+        with self._checked() as contents:
+            for row in self._rows(contents):
+                row["table"] = self.table
+                yield row
 
-    def _rows(self) -> Iterator[Record]:
+    def _rows(self, contents: BinaryIO) -> Iterator[Record]:
         if self.table == "genesis":
-            for entry in json.loads(self.path.read_bytes()).get("balances", []):
+            for entry in json.load(contents).get("balances", []):
                 yield {"account": entry["account"], "balance": str(entry["balance"])}
             return
-        with parquet.ParquetFile(self.path) as file:
+        with parquet.ParquetFile(contents, pre_buffer=False) as file:
             for batch in file.iter_batches(BATCH_ROWS, use_threads=False):
                 yield from batch.to_pylist()
 
@@ -69,8 +80,9 @@ class Export:
     """A folder that `witan export` has completed."""
 
     files: tuple[File, ...]
-    # Whether it has every block of every group up to its state.
+    # Whether it has every block of every group up to its state, given `coverage.assumed`.
     has_all_blocks: bool
+    coverage: Coverage = field(default_factory=Coverage)
 
     @staticmethod
     def open(folder: str | Path) -> "Export":
@@ -86,22 +98,18 @@ class Export:
             for file in files:
                 if file.table not in TABLES or ".." in file.name or file.name.count("/") > 1:
                     raise AnalyticsError(f"{path} lists {file.name!r}, which is no file of an export")
-            if sum(file.table == "transactions" for file in files) != len(manifest["blocks"]):
-                raise AnalyticsError(f"{path} does not list one file of transactions for each range of blocks")
-            return Export(files, _has_all_blocks(manifest))
+            if len({file.name for file in files}) < len(files):
+                raise AnalyticsError(f"{path} lists a file twice")
+            ranges = sorted(RANGE_FILE.format_map(it) for it in manifest["blocks"])
+            for table in ("transactions", "blocks"):
+                if sorted(file.path.name for file in files if file.table == table) != ranges:
+                    raise AnalyticsError(f"{path} does not list one file of {table} for each range of blocks")
+            coverage = Coverage.of(root, manifest)
+            return Export(files, not coverage.incomplete, coverage)
         except OSError as error:
             raise AnalyticsError(f"{folder} is not a complete export: cannot read {path}: {error.strerror}") from None
-        except (ValueError, KeyError, TypeError, AttributeError) as error:
+        except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
             raise AnalyticsError(f"{path} is not the manifest of an export: {error!r}") from None
 
     def files_of(self, table: str) -> list[File]:
         return [file for file in self.files if file.table == table]
-
-
-def _has_all_blocks(manifest: Record) -> bool:
-    reached: dict[int, int] = {}
-    for blocks in manifest["blocks"]:
-        if blocks["first"] == reached.get(blocks["group"], 0) + 1:
-            reached[blocks["group"]] = blocks["last"]
-    has_live = all(reached.get(state["group"]) == state["height"] for state in manifest["groups"])
-    return has_live and all(group in reached for group in manifest["retired"])

@@ -9,6 +9,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use serde_json::json;
 use std::path::{Path, PathBuf};
+use witan_export::Coverage;
 use witan_input::Document;
 use witan_light::Verifier;
 use witan_rpc::Client;
@@ -24,13 +25,15 @@ Example:
   witan chain epoch --group 0 --json > checkpoint.json    Fetch a checkpoint once, from a trusted node
   witan chain epoch --group 1 --prove --json > epoch.json
   witan verify proof.json --checkpoint checkpoint.json --epoch epoch.json
+  witan verify ledger --complete                          An export, which must have all blocks
 
 FILE is the output of `state get`, `state slot`, `tx status`, `chain block` or `chain epoch` with --prove --json,
 or of `chain light`, `chain seal` or `chain evidence` with --json. Every field in it is compared with the proof; no node
 is contacted. FILE may also be the folder that `witan export` wrote, whose every row is compared with the sealed data.
 
 Verification from genesis assumes that no epoch has ever had a quorum of its keys compromised. Verification from a
-checkpoint assumes that the checkpoint is authentic, and the same about the keys of its epoch and all later ones.";
+checkpoint assumes that the checkpoint is authentic, and the same about every epoch that it does not exclude. It excludes
+the root group's earlier epochs, and the shards' epochs in its retiredEpochs. Output with --prove lacks that list.";
 
 /// The most bytes a document may have: a block of the largest payload in hex, with what stands around it.
 const MAX_DOCUMENT_BYTES: u64 = 32 * 1024 * 1024;
@@ -50,6 +53,9 @@ pub(crate) struct Args {
     /// Epoch proof to load first: output of `chain epoch --prove --json`; repeatable
     #[arg(long = "epoch", value_name = "FILE")]
     epochs: Vec<PathBuf>,
+    /// Fail unless the export has every block of every group, including retired shards
+    #[arg(long)]
+    complete: bool,
 }
 
 /// Checks and says what was proved.
@@ -59,6 +65,11 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
     if let Some(folder) = export_folder(&args.file) {
         return verify_export(folder, args, context);
+    } else if args.complete {
+        return Err(CliError::Usage(format!(
+            "--complete needs the folder of an export, and {} is not one",
+            args.file.display()
+        )));
     }
     let mut verifier = start(args, context)?;
     for path in &args.epochs {
@@ -77,6 +88,7 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
         "kind": proved.kind,
         "chain": chain,
         "from": if args.checkpoint.is_some() { "checkpoint" } else { "genesis" },
+        "lacksRetiredList": verifier.lacks_retired_list(),
         "group": proved.group,
         "epoch": proved.epoch,
         "engine": engine,
@@ -105,16 +117,43 @@ fn verify_export(folder: &Path, args: &Args, context: &Context) -> Result<(), Cl
         ));
     }
     let genesis = trusted_genesis(args, context)?;
-    let manifest = with_progress(context.output, |report| witan_export::verify(folder, &genesis, report));
-    let manifest = manifest.map_err(|error| CliError::failed(format!("not verified: {error}")))?;
+    let verified =
+        with_progress(context.output, |report| witan_export::verify_with_coverage(folder, &genesis, report));
+    let (manifest, coverage) =
+        verified.map_err(|error| CliError::failed(format!("not verified: {error}")))?;
+    let gaps = gaps(&coverage);
+    let history = match &gaps {
+        None => "every block of every group".to_owned(),
+        Some(gaps) if args.complete => {
+            return Err(CliError::failed(format!(
+                "not verified: the export is incomplete: {gaps}. Export to a new folder with `--blocks ..`, from a node that has all blocks"
+            )));
+        }
+        Some(gaps) => format!("an incomplete history: {gaps}"),
+    };
     let caveats: String = manifest.groups.iter().filter_map(|it| caveat(it.group, it.engine)).collect();
     let statement = format!(
-        "The export's {} match the seals of all groups.{caveats}",
+        "The export's {} match their seals. It has the whole state and {history}.{caveats}",
         super::export::contents(&manifest)
     );
-    let document = json!({ "verified": true, "kind": "export", "chain": manifest.chain, "from": "genesis", "statement": statement });
+    let document = json!({
+        "verified": true,
+        "kind": "export",
+        "chain": manifest.chain,
+        "from": "genesis",
+        "complete": gaps.is_none(),
+        "coverage": coverage,
+        "statement": statement,
+    });
     context.output.result(&document, || format!("verified: {statement} Chain {}.", manifest.chain));
     Ok(())
+}
+
+/// Describes the groups that lack blocks, if there are any.
+fn gaps(coverage: &[Coverage]) -> Option<String> {
+    let gaps: Vec<String> = coverage.iter().filter(|it| !it.complete).map(Coverage::to_string).collect();
+    let has_blocks = coverage.iter().any(|it| it.first.is_some());
+    (!gaps.is_empty()).then(|| if has_blocks { gaps.join("; ") } else { "no group has blocks".into() })
 }
 
 fn trusted_genesis(args: &Args, context: &Context) -> Result<Genesis, CliError> {

@@ -185,7 +185,9 @@ fn a_stored_export_of_format_1_verifies() {
         let tar =
             std::process::Command::new("tar").args(["-xzf", &archive, "-C"]).arg(testnet.path("")).status();
         assert!(tar.unwrap().success());
-        verifies(&testnet, &testnet.path("export")).await;
+        let report =
+            testnet.run(&["verify", text(&testnet.path("export")), "--complete", "--json"]).await.json();
+        assert_eq!(report["complete"], true);
         assert_eq!(values(&testnet.path("export")), ["kept"; 3]);
     });
 }
