@@ -2,6 +2,7 @@
 
 import hashlib
 import sys
+import threading
 import tokenize
 import traceback
 from collections.abc import Callable, Iterable
@@ -15,6 +16,8 @@ from .errors import AnalyticsError
 from .export import TABLES, Record
 
 BUILT_IN = ("wordcount", "inverted-index", "audit")
+# Two threads of a worker would each define the job's classes, and pickle accepts only the last definition.
+_LOADING = threading.RLock()
 
 
 @dataclass(frozen=True)
@@ -49,7 +52,8 @@ class Job:
         return job
 
     def functions(self) -> Functions:
-        return _compile(self)
+        with _LOADING:
+            return _compile(self)
 
     def failure(self, what: str, error: BaseException) -> AnalyticsError:
         """Describes an exception with the last line of the job that it passed."""

@@ -12,7 +12,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, BinaryIO
 
 from . import keys
 from .export import File, Record
@@ -41,8 +41,15 @@ def map_file(job: Job, file: File, partitions: int, work: Path) -> Mapped:
             for offsets, part in zip(mapped.offsets, _split(job, groups, partitions), strict=True):
                 if part:
                     offsets.append(out.tell())
-                    pickle.dump(part, out, pickle.HIGHEST_PROTOCOL)
+                    _dump(job, part, out)
     return mapped
+
+
+def _dump(job: Job, groups: Groups, out: BinaryIO) -> None:
+    try:
+        pickle.dump(groups, out, pickle.HIGHEST_PROTOCOL)
+    except (pickle.PicklingError, AttributeError, TypeError) as error:
+        raise job.failure("a key or value cannot be pickled", error) from None
 
 
 def _mapped_groups(job: Job, file: File) -> Iterator[Groups]:
@@ -84,6 +91,8 @@ def _split(job: Job, groups: Groups, partitions: int) -> list[Groups]:
 
 def reduce_partition(job: Job, partition: int, inputs: list[Mapped], work: Path) -> str:
     """Writes the partition's lines in key order, and returns the file. Values keep the order of their records."""
+    # This loads the job, whose classes unpickling needs. The worker may have run no map task.
+    reduce = job.functions().reduce
     groups: Groups = defaultdict(list)
     for mapped in inputs:
         with open(mapped.path, "rb") as file:
@@ -91,7 +100,7 @@ def reduce_partition(job: Job, partition: int, inputs: list[Mapped], work: Path)
                 file.seek(offset)
                 for key, values in pickle.load(file).items():
                     groups[key].extend(values)
-    reduce, ordered = job.functions().reduce, sorted(groups, key=keys.order)
+    ordered = sorted(groups, key=keys.order)
     descriptor, path = tempfile.mkstemp(prefix="reduce-", dir=work)
     with os.fdopen(descriptor, "wb") as out:
         batch, size = [], 0
