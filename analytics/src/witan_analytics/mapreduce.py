@@ -3,7 +3,6 @@
 import heapq
 import logging
 import math
-import os
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -13,7 +12,7 @@ from typing import Any
 from dask.delayed import delayed
 from distributed import Client, KilledWorker, as_completed
 
-from . import tasks
+from . import cpus, tasks
 from .errors import AnalyticsError
 from .export import Export
 from .job import Job
@@ -67,9 +66,7 @@ def run(
 @contextmanager
 def _connect(scheduler: str | None, files: int) -> Iterator[Any]:
     local = {
-        "n_workers": min(
-            files, len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-        ),
+        "n_workers": min(files, cpus.available()),
         "threads_per_worker": 1,
         "host": "127.0.0.1",
         "dashboard_address": None,
