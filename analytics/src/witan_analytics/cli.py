@@ -1,7 +1,6 @@
 """The `witan-analytics` command."""
 
 import argparse
-import csv
 import json
 import os
 import signal
@@ -12,6 +11,7 @@ from pathlib import Path
 
 from .errors import AnalyticsError
 from .export import Export
+from .formats import write_csv, write_json
 from .job import BUILT_IN, Job
 from .mapreduce import run
 
@@ -71,21 +71,29 @@ class _Audit:
     """Counts the violations in the audit's output. Accounts can be checked only against a complete history."""
 
     def __init__(self, export: Export) -> None:
-        self.checks_accounts = export.has_all_blocks
+        self.coverage = export.coverage
         self.violations = 0
 
     def results(self, lines: Iterable[str]) -> Iterator[str]:
         for line in lines:
             result = json.loads(line)
-            if self.checks_accounts or result["key"][0] != "account":
+            if not self.coverage.incomplete or result["key"][0] != "account":
                 self.violations += not result["value"]["ok"]
                 yield line
 
     def summary(self) -> str:
         verdict = f"audit failed; violations: {self.violations}." if self.violations else "audit passed."
-        if self.checks_accounts:
-            return verdict
-        return f"{verdict} Accounts and repeated IDs were not fully checked: that needs an export with --blocks .."
+        if groups := ", ".join(map(str, self.coverage.incomplete)):
+            return (
+                f"{verdict} Accounts and repeated IDs were not fully checked: that needs an export with --blocks .. "
+                f"(groups that lack blocks: {groups})"
+            )
+        if shards := ", ".join(map(str, self.coverage.assumed)):
+            return (
+                f"{verdict} This assumes that the blocks of retired shards ({shards}) reach their end, "
+                "which `witan verify --complete` checks."
+            )
+        return verdict
 
 
 def _write(lines: Iterable[str], out: Path | None) -> None:
@@ -112,33 +120,20 @@ def _sql(arguments: argparse.Namespace) -> int:
     from .sql import connect
 
     style = "json" if arguments.json else arguments.format or ("table" if sys.stdout.isatty() else "csv")
+    export = Export.open(arguments.folder)
     try:
-        with connect(Export.open(arguments.folder)) as connection:
-            if (result := connection.sql(arguments.query)) is None:
-                return 0
-            if style == "table":
-                print(result)
-                return 0
-            writer = csv.writer(sys.stdout, lineterminator="\n")
-            writer.writerows([result.columns] if style == "csv" else [])
-            for row in result.iter_rows():
-                if style == "csv":
-                    writer.writerow(map(_cell, row))
+        with connect(export) as connection:
+            if (result := connection.sql(arguments.query)) is not None:
+                if style == "table":
+                    print(result)
                 else:
-                    print(json.dumps(dict(zip(result.columns, row, strict=True)), default=_text))
+                    (write_csv if style == "csv" else write_json)(result.columns, result.iter_rows(), sys.stdout)
     except duckdb.Error as error:
         raise AnalyticsError(str(error)) from None
+    # DuckDB opens the files after their hashes were checked.
+    if Export.open(arguments.folder) != export:
+        raise AnalyticsError(f"{arguments.folder} was exported again during the query: discard the result")
     return 0
-
-
-def _text(value: object) -> str:
-    return f"0x{value.hex()}" if isinstance(value, bytes) else str(value)
-
-
-def _cell(value: object) -> str:
-    if isinstance(value, list | dict):
-        return json.dumps(value, default=_text)
-    return "" if value is None else _text(value)
 
 
 def main() -> int:

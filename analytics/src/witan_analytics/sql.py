@@ -1,15 +1,20 @@
 """SQL on DuckDB."""
 
 import glob
+from concurrent.futures import ThreadPoolExecutor
 
 import duckdb
 
-from .export import PARQUET_TABLES, Export
+from . import cpus
+from .export import PARQUET_TABLES, Export, File
 
 
 def connect(export: Export) -> duckdb.DuckDBPyConnection:
-    """Opens a database in memory, with a view for each table that the export has."""
-    connection = duckdb.connect()
+    """Checks the export's file hashes, and opens a database in memory with a view for each table that it has."""
+    threads = cpus.available()
+    with ThreadPoolExecutor(threads) as pool:
+        list(pool.map(File.check, export.files))
+    connection = duckdb.connect(config={"threads": threads})
     for table in PARQUET_TABLES:
         if files := export.files_of(table):
             # DuckDB expands patterns in paths, and reads `name=value` folders as columns.
