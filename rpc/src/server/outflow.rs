@@ -36,6 +36,16 @@ struct Progress {
 }
 
 impl Outflow {
+    pub(super) fn new(subscriptions: usize) -> Outflow {
+        Outflow {
+            written: watch::Sender::new(0),
+            progress: Progress { at: Instant::now(), pinged: 0, answered: 0 }.into(),
+            evicted: CancellationToken::new(),
+            turn: Arc::default(),
+            places: Shares::of_one(subscriptions),
+        }
+    }
+
     /// Takes note of what was written. Waking costs, and on most connections nobody waits for it.
     fn count(&self, bytes: usize) {
         self.written.send_if_modified(|total| {
@@ -114,13 +124,7 @@ impl Patient {
     pub(super) fn new(socket: TcpStream, patience: Duration, subscriptions: usize) -> Patient {
         #[cfg(target_os = "linux")]
         limit_unsent(&socket);
-        let outflow = Outflow {
-            written: watch::Sender::new(0),
-            progress: Progress { at: Instant::now(), pinged: 0, answered: 0 }.into(),
-            evicted: CancellationToken::new(),
-            turn: Arc::default(),
-            places: Shares::of_one(subscriptions),
-        };
+        let outflow = Outflow::new(subscriptions);
         Patient { socket, outflow: Arc::new(outflow), patience, overdue: None, is_cut: false, reader: None }
     }
 

@@ -20,7 +20,8 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
+use tokio_util::task::AbortOnDropHandle;
 use writing::{Unsent, Writing};
 
 /// Replies, and apart from them notifications, that one connection may have waiting to be sent.
@@ -59,7 +60,7 @@ pub(super) fn upgrade(
 async fn serve(front: &Front, requester: &Requester, upgraded: Upgraded) -> io::Result<()> {
     let config = &front.caller.service.config;
     let silence = config.following.cut.max(MIN_SILENCE);
-    let (mut input, output) = tokio::io::split(TokioIo::new(upgraded));
+    let (mut input, mut output) = tokio::io::split(TokioIo::new(upgraded));
     let (replies, queued_replies) = mpsc::channel(QUEUE);
     let (sink, queued_news) = mpsc::channel(QUEUE);
     // Counted by ourselves, with an error like all others: one that is being refused takes a place here too.
@@ -72,27 +73,30 @@ async fn serve(front: &Front, requester: &Requester, upgraded: Upgraded) -> io::
     let unsent = Arc::new(Unsent::default());
     let caller = Caller { told: Some(told), source: requester.source, ..front.caller.clone() };
     let reading = Reading::new(caller, replies, Arc::clone(&unsent), Arc::clone(&front.outflow), silence);
-    let writing = Writing::new(output, queued_replies, queued_news, unsent, Arc::clone(&front.outflow));
-    let writing = writing.run(silence / PINGS_PER_SILENCE);
-    tokio::pin!(writing);
+    let writing = Writing::new(&mut output, queued_replies, queued_news, unsent, Arc::clone(&front.outflow));
+    let mut writing = Box::pin(writing.run(silence / PINGS_PER_SILENCE));
     // One task for both halves: most answers leave in the same turn that read their call.
     let ending = tokio::select! {
         biased;
         ending = reading.run(&mut input, front.stop.clone().shutdown()) => ending?,
         // The writer ends first only on an error.
-        written = &mut writing => return written.map(drop),
+        written = &mut writing => return written.map(drop).map_err(io::Error::other),
     };
     tracing::debug!(?ending, "a WebSocket connection is closing");
-    let close = async {
-        let mut writing = writing.await?;
-        if matches!(ending, Ending::Silent) {
-            front.outflow.evict();
-            writing.send_remaining_news().await?;
+    let (deadline, is_silent) = (Instant::now() + CLOSE_TIME, matches!(ending, Ending::Silent));
+    let last_messages = async move {
+        let writing = writing.await?;
+        if !is_silent {
+            return Ok(());
         }
-        writing.close(ending.frame()).await
+        front.outflow.evict();
+        writing.send_remaining_news().await
     };
     // Closing a socket with unread input resets the connection, which may discard the close frame.
-    let drain = async { tokio::io::copy(&mut input, &mut tokio::io::sink()).await };
-    let (closed, _) = timeout(CLOSE_TIME, futures::future::join(close, drain)).await?;
-    closed
+    let drain = AbortOnDropHandle::new(tokio::spawn(async move {
+        tokio::io::copy(&mut input, &mut tokio::io::sink()).await
+    }));
+    timeout_at(deadline, last_messages).await?.map_err(io::Error::other)?;
+    timeout_at(deadline, ending.close(&mut output)).await??;
+    timeout_at(deadline, drain).await??.map(drop)
 }

@@ -1,9 +1,11 @@
 //! Why a WebSocket connection is closed, and the close code that says so (RFC 6455, 7.4.1).
 
 use std::io;
+use tokio::io::{AsyncWrite, AsyncWriteExt as _};
+use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::error::{Error, ProtocolError};
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
-use tokio_tungstenite::tungstenite::protocol::frame::{CloseFrame, Frame};
+use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 
 /// The reason for closing a connection that can still be written to.
 #[derive(Debug)]
@@ -36,16 +38,25 @@ impl Ending {
         }
     }
 
-    /// The close frame to send.
-    pub(super) fn frame(self) -> Frame {
+    /// Sends the close frame and ends the output. This takes `tungstenite`, because `soketto` always sends code 1000.
+    pub(super) async fn close(self, mut output: impl AsyncWrite + Unpin) -> io::Result<()> {
+        let socket = tokio::io::join(tokio::io::empty(), &mut output);
+        let config = WebSocketConfig::default().read_buffer_size(0);
+        let mut stream = WebSocketStream::from_raw_socket(socket, Role::Server, Some(config)).await;
+        stream.close(self.frame()).await.map_err(io::Error::other)?;
+        drop(stream);
+        output.shutdown().await
+    }
+
+    fn frame(self) -> Option<CloseFrame> {
         let (code, reason) = match self {
-            Ending::ClosedByClient(frame) => return Frame::close(frame),
+            Ending::ClosedByClient(frame) => return frame,
             Ending::Stopping => (CloseCode::Away, "the node is stopping"),
             Ending::Silent => (CloseCode::Policy, "pings were not answered in time"),
             Ending::ProtocolViolation => (CloseCode::Protocol, "a frame violates RFC 6455"),
             Ending::InvalidUtf8 => (CloseCode::Invalid, "text is not UTF-8"),
             Ending::TooLarge => (CloseCode::Size, "a message exceeds rpc.max_body_bytes"),
         };
-        Frame::close(Some(CloseFrame { code, reason: reason.into() }))
+        Some(CloseFrame { code, reason: reason.into() })
     }
 }

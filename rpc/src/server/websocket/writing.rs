@@ -1,22 +1,24 @@
 //! The writing half of a WebSocket connection.
 //!
-//! Payloads go to the socket from their own buffers. The library's writer would copy each one into a buffer that never shrinks,
-//! so every idle connection could hold `rpc.max_response_bytes` outside `rpc.max_pending_bytes`.
+//! `soketto` writes the frames, straight from each large payload. `tungstenite` would copy them into a buffer that never
+//! shrinks, so every idle connection could hold `rpc.max_response_bytes` outside `rpc.max_pending_bytes`.
 
 use crate::server::answer::Answer;
 use crate::server::outflow::Outflow;
-use hyper::body::Buf as _;
 use serde_json::value::RawValue;
+use soketto::connection::{Builder, Error, Mode, Sender};
+use soketto::data::ByteSlice125;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
-use tokio::io::{AsyncWrite, AsyncWriteExt as _};
+use tokio::io::{AsyncWrite, BufWriter, Empty, Join};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
-use tokio_tungstenite::tungstenite::protocol::frame::coding::{Control, Data, OpCode};
-use tokio_tungstenite::tungstenite::protocol::frame::{Frame, FrameHeader};
+use tokio_util::compat::{Compat, TokioAsyncWriteCompatExt as _};
 
+/// A message up to this size shares one write with its header and ping. It is the size of a TLS record.
+const WRITE_BUFFER: usize = 16 * 1024;
 /// Bytes of answers that may wait to be sent on one connection; no more calls are read meanwhile.
 const MAX_UNSENT: usize = 1024 * 1024;
 /// A ping follows this many bytes of notifications. Its pong shows that the client has read that far, which TCP reveals only
@@ -58,7 +60,7 @@ impl Unsent {
 
 /// The half that writes.
 pub(super) struct Writing<W> {
-    output: W,
+    sender: Sender<Compat<Join<Empty, BufWriter<W>>>>,
     replies: mpsc::Receiver<Reply>,
     news: mpsc::Receiver<Box<RawValue>>,
     unsent: Arc<Unsent>,
@@ -75,32 +77,32 @@ impl<W: AsyncWrite + Unpin> Writing<W> {
         unsent: Arc<Unsent>,
         outflow: Arc<Outflow>,
     ) -> Writing<W> {
-        Writing { output, replies, news, unsent, outflow, unpinged: 0 }
+        let output = tokio::io::join(tokio::io::empty(), BufWriter::with_capacity(WRITE_BUFFER, output));
+        let (sender, _) = Builder::new(output.compat_write(), Mode::Server).finish();
+        Writing { sender, replies, news, unsent, outflow, unpinged: 0 }
     }
 
     /// Sends replies, notifications and pings until there can be no more replies.
     ///
     /// # Errors
     /// If the connection is lost.
-    pub(super) async fn run(mut self, ping_interval: Duration) -> io::Result<Self> {
+    pub(super) async fn run(mut self, ping_interval: Duration) -> Result<Self, Error> {
         let mut pings = interval_at(Instant::now() + ping_interval, ping_interval);
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
                 reply = self.replies.recv() => match reply {
                     Some(Reply::Answer(answer)) => {
-                        self.send(OpCode::Data(Data::Text), answer.as_ref(), &[]).await?;
+                        self.sender.send_text(answer.text()).await?;
                         self.unsent.remove(&answer);
                     }
-                    Some(Reply::Pong(payload)) => self.send(OpCode::Control(Control::Pong), &payload, &[]).await?,
+                    Some(Reply::Pong(payload)) => self.sender.send_pong(control(&payload)?).await?,
                     None => return Ok(self),
                 },
-                Some(news) = self.news.recv() => self.notify(news.get().as_bytes()).await?,
-                _ = pings.tick() => {
-                    let ping = self.ping()?;
-                    self.output.write_all(&ping).await?;
-                }
+                Some(news) = self.news.recv() => self.notify(news.get()).await?,
+                _ = pings.tick() => self.ping().await?,
             }
+            self.sender.flush().await?;
         }
     }
 
@@ -108,46 +110,33 @@ impl<W: AsyncWrite + Unpin> Writing<W> {
     ///
     /// # Errors
     /// If the connection is lost.
-    pub(super) async fn send_remaining_news(&mut self) -> io::Result<()> {
+    pub(super) async fn send_remaining_news(mut self) -> Result<(), Error> {
         while let Some(news) = self.news.recv().await {
-            self.send(OpCode::Data(Data::Text), news.get().as_bytes(), &[]).await?;
+            self.sender.send_text(news.get()).await?;
+            self.sender.flush().await?;
         }
         Ok(())
     }
 
-    /// Sends the close frame and ends the output.
-    ///
-    /// # Errors
-    /// If the connection is lost.
-    pub(super) async fn close(mut self, frame: Frame) -> io::Result<()> {
-        self.output.write_all(&encode(frame)?).await?;
-        self.output.shutdown().await
-    }
-
-    async fn notify(&mut self, news: &[u8]) -> io::Result<()> {
+    async fn notify(&mut self, news: &str) -> Result<(), Error> {
+        self.sender.send_text(news).await?;
         self.unpinged = self.unpinged.saturating_add(news.len());
-        let mut ping = Vec::new();
         if self.unpinged >= NEWS_BYTES_PER_PING {
-            (ping, self.unpinged) = (self.ping()?, 0);
+            self.unpinged = 0;
+            self.ping().await?;
         }
-        self.send(OpCode::Data(Data::Text), news, &ping).await
+        Ok(())
     }
 
-    fn ping(&self) -> io::Result<Vec<u8>> {
-        encode(Frame::ping(self.outflow.next_ping().to_vec()))
-    }
-
-    /// Writes one frame and the encoded frames of `trailer`, in one system call if the socket has room.
-    async fn send(&mut self, opcode: OpCode, payload: &[u8], trailer: &[u8]) -> io::Result<()> {
-        let mut head = Vec::new();
-        let header = FrameHeader { opcode, ..FrameHeader::default() };
-        header.format(payload.len() as u64, &mut head).map_err(io::Error::other)?;
-        self.output.write_all_buf(&mut head.as_slice().chain(payload).chain(trailer)).await
+    async fn ping(&mut self) -> Result<(), Error> {
+        let number = self.outflow.next_ping();
+        self.sender.send_ping(control(&number)?).await
     }
 }
 
-fn encode(frame: Frame) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    frame.format(&mut bytes).map_err(io::Error::other)?;
-    Ok(bytes)
+fn control(payload: &[u8]) -> io::Result<ByteSlice125<'_>> {
+    ByteSlice125::try_from(payload).map_err(io::Error::other)
 }
+
+#[cfg(test)]
+mod tests;
