@@ -49,11 +49,14 @@ pub(crate) struct Topology {
     pub(crate) directory: Live<Directory>,
     /// The hosted groups, and the retired shards whose history this node serves.
     pub(crate) hosted: Live<BTreeSet<GroupId>>,
+    /// The shards that this node is about to host.
+    pub(crate) opening: Live<BTreeSet<GroupId>>,
 }
 
 impl Topology {
     pub(crate) fn new(directory: Directory, hosted: impl IntoIterator<Item = GroupId>) -> Topology {
-        Topology { directory: directory.into(), hosted: hosted.into_iter().collect::<BTreeSet<_>>().into() }
+        let hosted: BTreeSet<GroupId> = hosted.into_iter().collect();
+        Topology { directory: directory.into(), hosted: hosted.into(), opening: Live::default() }
     }
 
     pub(crate) fn hosts(&self, group: GroupId) -> bool {

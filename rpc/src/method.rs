@@ -129,7 +129,7 @@ impl<'a> Arguments<'a> {
     ///
     /// # Errors
     /// For a parameter too many, an unknown name, or one given twice.
-    pub fn split(json: Option<&'a str>, names: &'static [&'static str]) -> Result<Arguments<'a>, RpcError> {
+    pub fn split(json: Option<&'a str>, names: &[&'static str]) -> Result<Arguments<'a>, RpcError> {
         let shape = || RpcError::parameter("params", "an object or an array of distinct parameters");
         let given = match json {
             None => Given::ByPosition(Vec::new()),

@@ -33,7 +33,7 @@ pub use admin::{AdminBackend, start_admin};
 pub use auth::{Token, TokenError};
 pub use backend::{Backend, BlockSlice, FaultWanted, LockNext, LockSlice, ScanNext, ScanRange, ScanSlice};
 pub use config::{FollowingConfig, RpcConfig, RpcStartError};
-pub use followed::{ChangedKey, Followed, Heights, NewsSlice};
+pub use followed::{ChangedKey, Departure, Followed, Heights, NewsSlice, ShardHistory};
 pub use listen::{RpcServer, start, start_behind_proxies, start_with_tls};
 pub use listing::{
     EvidenceFrom, EvidenceSlice, HistoryFrom, HistoryOwner, HistorySlice, ListFrom, TransactionSlice, Trial,

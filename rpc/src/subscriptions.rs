@@ -1,5 +1,7 @@
 //! The table of all subscriptions, which are served over WebSocket alone.
 
+pub(crate) mod progress;
+
 use crate::encoding::Encoding;
 use crate::example;
 use crate::method::{Method as _, request};
@@ -47,7 +49,9 @@ macro_rules! subscriptions {
 
         /// Every subscription, in the order of the table.
         pub fn describe_all(generator: &mut SchemaGenerator) -> Vec<SubscriptionDescription> {
-            vec![$(<$request as Subscription>::describe_news(generator)),*]
+            let mut all = vec![$(<$request as Subscription>::describe_news(generator)),*];
+            all.iter_mut().for_each(|subscription| progress::describe(subscription, generator));
+            all
         }
 
         /// The names of every subscription, of its start and its end, in the order of the table.
@@ -73,7 +77,7 @@ subscriptions! {
         txs "txs": Option<TransactionDetail>,
         /// The encoding of keys and values in full transactions. Default: hex.
         encoding "encoding": Option<Encoding>,
-    } -> view::BlockNews, ["block"], "seq, type, the result of chain_getBlock, and next: the position after the block.",
+    } -> view::BlockNews, ["block", "progress"], "seq, type, the result of chain_getBlock, and next: the position after the block.",
         {"group": 1};
 
     /// Streams the status of one transaction until it finishes, or the transactions that an account signs or is paid
@@ -89,7 +93,7 @@ subscriptions! {
         since "from": Option<Since>,
         /// The encoding of keys and values in the transaction's reads. Default: hex.
         encoding "encoding": Option<Encoding>,
-    } -> view::TransactionNews, ["status", "tx"], "seq and type. With txId: the result of tx_get, on each change until the transaction is final, sealed and applied. With account: txId, status, reason, signer, group, height, blockId and next, once per transaction, at the block that decided it.",
+    } -> view::TransactionNews, ["status", "tx", "progress"], "seq and type. With txId: the result of tx_get, on each change until the transaction is final, sealed and applied. With account: txId, status, reason, signer, group, height, blockId and next, once per transaction, at the block that decided it.",
         {"txId": example::tx_id().to_string()};
 
     /// Streams changes to the keys with a prefix: one per key and block, with the value after that block.
@@ -104,7 +108,7 @@ subscriptions! {
         encoding "encoding": Option<Encoding>,
         /// Whether to include what each key held before the block.
         previous "previous": Option<bool>,
-    } -> view::StateNews, ["change"], "seq, type, key, value (null if deleted), valueType, version, group, height, blockId and next; expiresAtMs, expired and previous where they apply.",
+    } -> view::StateNews, ["change", "progress"], "seq, type, key, value (null if deleted), valueType, version, group, height, blockId and next; expiresAtMs, expired and previous where they apply.",
         {"prefix": "greet", "encoding": "utf8"};
 
     /// Streams changes of the consensus status. The status is sampled periodically, so short-lived states may be

@@ -5,7 +5,6 @@ use crate::context::Context;
 use crate::error::CliError;
 use witan_rpc::{Client, ClientError, ClientOptions, RpcError};
 use witan_testnet::local::{Network, command};
-use witan_types::GroupId;
 
 /// A node, and those that may answer in its place.
 pub(crate) struct Contact {
@@ -30,10 +29,9 @@ impl Contact {
         &self.node
     }
 
-    /// All groups of the network, if its other nodes may be asked.
-    pub(crate) fn groups(&self) -> Vec<GroupId> {
-        let groups = self.network.iter().flat_map(|network| &network.description().groups);
-        groups.map(|group| GroupId(group.id)).collect()
+    /// Whether other nodes of the network may be asked.
+    pub(crate) fn has_others(&self) -> bool {
+        self.network.is_some()
     }
 
     /// Asks the node and, where it does not host what the question is about, one that does.

@@ -6,7 +6,7 @@ use crate::commands::tx::text;
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Output;
-use futures::stream::{Stream, StreamExt as _, select_all, try_unfold};
+use futures::stream::{self, Stream, StreamExt as _, TryStreamExt as _, try_unfold};
 use serde::Serialize;
 use serde_json::Value;
 use std::time::Duration;
@@ -16,36 +16,82 @@ use witan_rpc::parameter::IdText;
 use witan_rpc::subscriptions::{SubscribeBlocks, SubscribeChanges, SubscribeTransactions};
 use witan_rpc::view::FollowedBlock;
 use witan_rpc::{
-    AccountTransaction, BlockNews, Client, ClientError, Encoded, RpcError, Since, StateChange, StateNews,
-    TransactionNews, TransactionState, TxStatusView,
+    AccountTransaction, BlockNews, Client, ClientError, Encoded, RpcError, ShardState, Since, StateChange,
+    StateNews, TransactionNews, TransactionState, TxStatusView,
 };
 use witan_types::{Account, GroupId, Height, TxId};
 
 /// How long to wait before a node that is away is tried again.
 const PAUSE: Duration = Duration::from_millis(500);
+const METHOD_NOT_FOUND: i32 = -32601;
 
 /// A line for people, and the same as JSON.
 type Line = (String, Value);
 
-/// Follows at the node that the command line means. Where no node hosts all that is asked for, each group is followed at one that
-/// hosts it.
+/// Subscribes at the node that the command line means. If no node hosts all groups, there is one subscription for each,
+/// and another for every shard that is added later. `request` takes the group and the start.
 async fn open<S: Follow>(
     group: Option<GroupId>,
-    request: impl Fn(Option<GroupId>) -> S,
+    request: impl Fn(Option<GroupId>, Option<Since>) -> S + Copy,
     context: &Context,
-) -> Result<Vec<Following<S>>, CliError> {
+) -> Result<impl Stream<Item = Result<Following<S>, CliError>>, CliError> {
     let contact = Contact::find(context)?;
-    let follow = async |node: &Client, group| node.subscriber().await?.follow(request(group)).await;
-    let groups = contact.groups();
-    match contact.answer(async |node| follow(node, group).await).await {
-        Err(ClientError::Rpc(RpcError::NotHosted { .. })) if group.is_none() && !groups.is_empty() => {}
-        opened => return Ok(vec![opened.map_err(|error| contact.failed(error))?]),
+    match subscribe(&contact, || request(group, None)).await {
+        Err(ClientError::Rpc(RpcError::NotHosted { .. })) if group.is_none() && contact.has_others() => {}
+        opened => return Ok(stream::iter([opened.map_err(|error| contact.failed(error))]).left_stream()),
     }
-    let mut opened = Vec::with_capacity(groups.len());
-    for group in groups {
-        opened.push(contact.ask(async |node| follow(node, Some(group)).await).await?);
+    // In this order, a shard that is added between the two calls is not missed.
+    let first_new = next_group(contact.node()).await.map_err(failed)?;
+    let shards = contact.node().shards().await.map_err(failed)?;
+    let mut opened = Vec::new();
+    for group in shards.iter().map(|it| it.group).filter(|it| *it < first_new).chain([GroupId::ROOT]) {
+        let following = subscribe(&contact, || request(Some(group), None)).await;
+        opened.push(following.map_err(|error| contact.failed(error))?);
     }
-    Ok(opened)
+    let added = try_unfold((contact, first_new), move |(contact, group)| async move {
+        let following = once_added(&contact, group, || request(Some(group), Some(Since::Height(1)))).await;
+        following.map(|following| Some((following, (contact, GroupId(group.0.saturating_add(1))))))
+    });
+    Ok(stream::iter(opened).map(Ok).chain(added).right_stream())
+}
+
+async fn subscribe<S: Follow>(
+    contact: &Contact,
+    request: impl Fn() -> S,
+) -> Result<Following<S>, ClientError> {
+    contact.answer(async |node| node.subscriber().await?.follow(request()).await).await
+}
+
+/// The ID of the next shard to be added.
+async fn next_group(node: &Client) -> Result<GroupId, ClientError> {
+    match node.moves().await {
+        // The first release cannot add shards.
+        Err(ClientError::Other(error)) if error.code == METHOD_NOT_FOUND => {
+            Ok(GroupId(node.shards().await?.last().map_or(0, |it| it.group.0).saturating_add(1)))
+        }
+        moves => Ok(moves?.next_group),
+    }
+}
+
+/// Waits until a shard exists, and subscribes to it.
+async fn once_added<S: Follow>(
+    contact: &Contact,
+    group: GroupId,
+    request: impl Fn() -> S,
+) -> Result<Following<S>, CliError> {
+    loop {
+        tokio::time::sleep(PAUSE).await;
+        let Some(moves) = contact.node().moves().await.ok().filter(|it| group < it.next_group) else {
+            continue;
+        };
+        let is_retired = moves.shards.iter().any(|it| it.group == group && it.stage == ShardState::Retired);
+        match subscribe(contact, &request).await {
+            // Its hosts are down, or have not heard of it yet.
+            Err(ClientError::Rpc(RpcError::NotHosted { .. } | RpcError::NotFound { .. })) if !is_retired => {}
+            Err(error) if is_away(&error) => {}
+            opened => return opened.map_err(|error| contact.failed(error)),
+        }
+    }
 }
 
 /// The blocks of a group, from a height or the next one on.
@@ -54,7 +100,7 @@ async fn open<S: Follow>(
 /// If the node refuses, or is not there at the start.
 pub(crate) async fn blocks(group: GroupId, from: Option<Height>, context: &Context) -> Result<(), CliError> {
     let since = from.map(Since::Height);
-    let blocks = |group| SubscribeBlocks { group, since: since.clone(), txs: None, encoding: None };
+    let blocks = |group, _| SubscribeBlocks { group, since: since.clone(), txs: None, encoding: None };
     follow(open(Some(group), blocks, context).await?, context, |news| {
         let BlockNews::Block(FollowedBlock { block, .. }) = &news;
         let text = format!(
@@ -71,8 +117,8 @@ pub(crate) async fn blocks(group: GroupId, from: Option<Height>, context: &Conte
 /// # Errors
 /// If it did not commit, or the node refuses, or is not there at the start.
 pub(crate) async fn transaction(id: TxId, hex: bool, context: &Context) -> Result<(), CliError> {
-    let (tx_id, account, since, encoding) = (Some(IdText(id)), None, None, None);
-    let steps = |group| SubscribeTransactions { tx_id, account, group, since: since.clone(), encoding };
+    let (tx_id, account, encoding) = (Some(IdText(id)), None, None);
+    let steps = |group, since| SubscribeTransactions { tx_id, account, group, since, encoding };
     let following = open(None, steps, context).await?;
     let mut newest = TransactionState::Unknown;
     follow(following, context, |news| {
@@ -94,9 +140,8 @@ pub(crate) async fn transaction(id: TxId, hex: bool, context: &Context) -> Resul
 /// # Errors
 /// If the node refuses, or is not there at the start.
 pub(crate) async fn account(account: Account, hex: bool, context: &Context) -> Result<(), CliError> {
-    let (tx_id, account, since, encoding) = (None, Some(IdText(account)), None, None);
-    let transactions =
-        |group| SubscribeTransactions { tx_id, account, group, since: since.clone(), encoding };
+    let (tx_id, account, encoding) = (None, Some(IdText(account)), None);
+    let transactions = |group, since| SubscribeTransactions { tx_id, account, group, since, encoding };
     follow(open(None, transactions, context).await?, context, |news| transaction_line(news, hex)).await
 }
 
@@ -145,11 +190,11 @@ pub(crate) async fn state(
     context: &Context,
 ) -> Result<(), CliError> {
     let prefix = format!("0x{}", hex::encode(prefix));
-    let changes = |group| SubscribeChanges {
+    let changes = |group, since| SubscribeChanges {
         prefix: prefix.clone(),
         previous: previous.then_some(true),
         group,
-        since: None,
+        since,
         encoding: None,
     };
     follow(open(None, changes, context).await?, context, |mut news| {
@@ -174,7 +219,7 @@ fn written<T: Encoded + Serialize>(news: &mut T, hex: bool) -> Result<Value, Cli
 /// Prints news until they end, the user has seen enough, or nobody reads what is printed. A node that goes away is tried
 /// until it is back.
 async fn follow<S: Follow>(
-    followings: Vec<Following<S>>,
+    followings: impl Stream<Item = Result<Following<S>, CliError>>,
     context: &Context,
     mut line: impl FnMut(S::News) -> Result<Line, CliError>,
 ) -> Result<(), CliError> {
@@ -182,8 +227,8 @@ async fn follow<S: Follow>(
     let interrupted = signal(SignalKind::interrupt());
     let mut interrupted = interrupted
         .map_err(|error| CliError::failed(format!("can't install the Ctrl-C handler: {error}")))?;
-    let mut all =
-        select_all(followings.into_iter().map(|following| Box::pin(news(following, context.output))));
+    let streams = Box::pin(followings).map_ok(|following| Box::pin(news(following, context.output)));
+    let mut all = streams.try_flatten_unordered(None);
     loop {
         let next = tokio::select! {
             _ = interrupted.recv() => return Ok(()),

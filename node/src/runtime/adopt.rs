@@ -75,17 +75,20 @@ impl Adopter {
         self.senders.own_groups.set(own_groups(&directory, self.node));
         self.senders.protocol.set(directory.roster().protocol);
         let first_new = self.topology.directory.get().next_group();
-        self.topology.directory.set(Arc::clone(&directory));
-        self.subscribe();
         let is_wanted = |group: &GroupId| {
             directory.hosts(*group).contains(&self.node)
                 || (*group >= first_new && groups::follows(&directory, Some(self.node), &self.follow, *group))
         };
-        for group in directory.shards().filter(is_wanted) {
-            if self.claimed.insert(group) {
-                tracing::info!(group = group.0, "this node joins the group, and starts to host it");
-                self.run(GroupTask::Host(group));
-            }
+        let joined: Vec<GroupId> =
+            directory.shards().filter(|group| is_wanted(group) && !self.claimed.contains(group)).collect();
+        // Before the directory, so that no reader takes these shards for those of other nodes.
+        self.topology.opening.update(|opening| opening.extend(&joined));
+        self.topology.directory.set(directory);
+        self.subscribe();
+        for group in joined {
+            self.claimed.insert(group);
+            tracing::info!(group = group.0, "this node joins the group, and starts to host it");
+            self.run(GroupTask::Host(group));
         }
     }
 
@@ -104,6 +107,7 @@ impl Adopter {
     pub(super) fn on_opened(&self, group: GroupId) {
         if !self.topology.hosts(group) {
             self.topology.hosted.update(|hosted| hosted.extend([group]));
+            self.topology.opening.update(|opening| opening.retain(|it| *it != group));
             self.subscribe();
         }
     }

@@ -7,19 +7,26 @@ use crate::method::Method;
 use crate::methods::{GetBlock, GetNodeStatus};
 use crate::parameter::{At, IdText, Since, TransactionDetail};
 use crate::subscription::Subscription;
+use crate::subscriptions::progress::{PROGRESS, Progress};
 use crate::subscriptions::{
     SubscribeBlocks, SubscribeChanges, SubscribeConsensus, SubscribeState, SubscribeTransactions,
 };
-use crate::view::{BlockNews, ConsensusNews, Last, Notification, Position, StateNews, Told, TransactionNews};
+use crate::view::{
+    BlockNews, ConsensusNews, Last, Notification, Position, ShardState, StateNews, Told, TransactionNews,
+};
 use jsonrpsee::core::client::{
     ClientT as _, Subscription as Stream, SubscriptionClientT as _, SubscriptionCloseReason,
 };
+use jsonrpsee::core::traits::ToRpcParams;
 use jsonrpsee_ws_client::WsClient;
+use serde::{Deserialize, Serialize};
+use serde_json::value::{RawValue, to_raw_value};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Slot;
 use std::fmt;
 use std::sync::Arc;
 use tokio::sync::Mutex;
+use witan_types::genesis::MAX_GROUP_IDS;
 use witan_types::{Account, GroupId, TxId};
 
 /// A client of one node's subscriptions. Clones share its connection, and connect again when it is lost.
@@ -223,7 +230,7 @@ impl Subscriber {
         Ok(self.call(&crate::methods::GetGenesis {}).await?.groups.len().try_into().ok().map(GroupId))
     }
 
-    /// Adds the ends of the retired shards on this node, which it would otherwise replay.
+    /// Adds the ends of the added shards that have retired, which their former hosts would otherwise replay.
     async fn skip_retired(&self, positions: &mut BTreeMap<GroupId, Position>) -> Answer<()> {
         let shards = match self.call(&crate::methods::ListMoves {}).await {
             Err(ClientError::Rpc(RpcError::Unsupported { .. })) => Vec::new(),
@@ -240,12 +247,33 @@ impl Subscriber {
             shards.iter().map(|it| it.group).filter(|it| !positions.contains_key(it)).collect();
         let Some(first_added) = self.first_added(&stopped).await? else { return Ok(()) };
         for group in stopped.into_iter().filter(|group| *group >= first_added) {
-            match self.next_block(group).await {
-                Err(ClientError::Rpc(RpcError::NotHosted { .. })) => {}
-                end => drop(positions.insert(group, end?)),
+            if shards.iter().any(|it| it.group == group && it.stage == ShardState::Retired) {
+                positions.insert(group, Position { group, height: 0, index: 0 }.ended());
+            } else {
+                positions.extend(self.next_block_if_hosted(group).await?.map(|next| (group, next)));
             }
         }
         Ok(())
+    }
+
+    async fn next_block_if_hosted(&self, group: GroupId) -> Answer<Option<Position>> {
+        match self.next_block(group).await {
+            Err(ClientError::Rpc(RpcError::NotHosted { .. })) => Ok(None),
+            next => next.map(Some),
+        }
+    }
+
+    /// Translates positions for a node of an earlier release, which knows no ends.
+    async fn without_ends(&self, positions: Vec<Position>) -> Answer<Vec<Position>> {
+        let mut plain = Vec::with_capacity(positions.len());
+        for position in positions {
+            if !position.is_end() {
+                plain.push(position);
+            } else if let Some(next) = self.next_block_if_hosted(position.group).await? {
+                plain.push(Position { height: next.height.max(position.height), ..next });
+            }
+        }
+        Ok(plain)
     }
 
     /// Follows the blocks of one group or of all groups of the node. `since` is the first block not seen yet.
@@ -301,12 +329,34 @@ impl Subscriber {
     }
 }
 
+/// A request, with the parameter that asks for progress notifications.
+#[derive(Serialize)]
+struct Request<'a, S> {
+    #[serde(flatten)]
+    request: &'a S,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    progress: bool,
+}
+
+impl<S: Serialize> ToRpcParams for Request<'_, S> {
+    fn to_rpc_params(self) -> Result<Option<Box<RawValue>>, serde_json::Error> {
+        to_raw_value(&self).map(Some)
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Item<T> {
+    Event(T),
+    Progress(Progress),
+}
+
 /// A subscription, with the place where it stands.
 pub struct Following<S: Subscription> {
     subscriber: Subscriber,
     request: S,
     positions: BTreeMap<GroupId, Position>,
-    stream: Option<Stream<Notification<S::News>>>,
+    stream: Option<Stream<Notification<Item<S::News>>>>,
     /// The number of the newest notification of `stream`.
     seq: u64,
     is_over: bool,
@@ -357,12 +407,13 @@ impl<S: Follow> Following<S> {
         }
     }
 
-    /// Where it stands in each chain: what `since` takes to go on after the news given so far.
+    /// Where it stands in each chain: what `since` takes to go on after the news given so far. While
+    /// [`Following::next`] waits, the positions also advance over blocks without events.
     pub fn positions(&self) -> Vec<Position> {
         self.positions.values().copied().collect()
     }
 
-    fn take(&mut self, notification: Notification<S::News>) -> Answer<Option<S::News>> {
+    fn take(&mut self, notification: Notification<Item<S::News>>) -> Answer<Option<S::News>> {
         let Notification { seq, told } = notification;
         if seq != self.seq.saturating_add(1) {
             // A full buffer drops notifications, and takes later ones until the unsubscription is through.
@@ -375,7 +426,11 @@ impl<S: Follow> Following<S> {
         }
         self.seq = seq;
         match told {
-            Told::News(news) => {
+            Told::News(Item::Progress(Progress::Progress { positions })) => {
+                self.advance(positions);
+                Ok(None)
+            }
+            Told::News(Item::Event(news)) => {
                 if let Some(position) = S::position(&news) {
                     self.positions.insert(position.group, position);
                 }
@@ -385,20 +440,44 @@ impl<S: Follow> Following<S> {
                 self.stream = None;
                 match last {
                     Last::End => self.is_over = true,
-                    Last::Lagged { .. } => {}
-                    Last::Error { error, .. } => return Err(error.into()),
+                    Last::Lagged { resume_from, .. } => self.advance(resume_from),
+                    Last::Error { error, resume_from } => {
+                        self.advance(resume_from);
+                        return Err(error.into());
+                    }
                 }
                 Ok(None)
             }
         }
     }
 
+    /// Adopts the node's positions. Ends stay, because a node of an earlier release does not repeat them.
+    fn advance(&mut self, positions: Vec<Position>) {
+        for position in positions.into_iter().filter(|it| (it.group.0 as usize) < MAX_GROUP_IDS) {
+            if !self.positions.get(&position.group).is_some_and(Position::is_end) {
+                self.positions.insert(position.group, position);
+            }
+        }
+    }
+
     async fn subscribe(&mut self) -> Answer<()> {
+        let (positions, has_positions) = (self.positions(), self.request.chains().is_some());
+        match self.subscribe_from(positions.clone(), has_positions).await {
+            Err(ClientError::Rpc(RpcError::BadParameter { parameter, .. })) if parameter == PROGRESS => {
+                let positions = self.subscriber.without_ends(positions).await?;
+                self.subscribe_from(positions, false).await
+            }
+            subscribed => subscribed,
+        }
+    }
+
+    async fn subscribe_from(&mut self, positions: Vec<Position>, progress: bool) -> Answer<()> {
         if let Some((_, since)) = self.request.chains() {
-            *since = Some(Since::Positions(self.positions.values().copied().collect()));
+            *since = Some(Since::Positions(positions));
         }
         let socket = self.subscriber.socket().await?;
-        let stream = socket.subscribe(S::NAME, Named(&self.request), S::UNSUBSCRIBE).await;
+        let stream =
+            socket.subscribe(S::NAME, Request { request: &self.request, progress }, S::UNSUBSCRIBE).await;
         let endpoint = &self.subscriber.connector.endpoint;
         self.stream = Some(stream.map_err(|error| failure::of_call(error, S::NAME, endpoint))?);
         self.seq = 0;

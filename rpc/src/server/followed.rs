@@ -1,7 +1,7 @@
 //! What the node must be able to do for its users' subscriptions: say how far its chains are, and read them block by block.
 
 use crate::error::RpcError;
-use crate::view::{AccountTransaction, ReadPoint, ScanItem, TxStatusView};
+use crate::view::{AccountTransaction, Position, ReadPoint, ScanItem, TxStatusView};
 use std::collections::BTreeMap;
 use tokio::sync::watch;
 use witan_types::{Account, GroupId, Height, TxId};
@@ -78,7 +78,7 @@ pub trait Followed: Send + Sync + 'static {
     fn changed_keys(
         &self,
         prefix: &[u8],
-        from: crate::view::Position,
+        from: Position,
         with_previous: bool,
     ) -> Result<NewsSlice<ChangedKey>, RpcError> {
         if with_previous {
@@ -99,6 +99,81 @@ pub trait Followed: Send + Sync + 'static {
     fn precursors(&self, _group: GroupId, _height: Height) -> Vec<(GroupId, Height)> {
         Vec::new()
     }
+
+    /// Every shard that this node knows, hosted or not, in ascending order.
+    fn shard_histories(&self) -> Vec<ShardHistory> {
+        let shards =
+            self.heads(None).unwrap_or_default().into_iter().filter(|(group, _)| *group != GroupId::ROOT);
+        shards.map(|(group, tip)| ShardHistory::running(group, self.is_added(group), tip)).collect()
+    }
+
+    /// If a group held no slots in the block at `height`: the next block that may change a key.
+    fn next_with_slots(&self, _group: GroupId, _height: Height) -> Option<Height> {
+        None
+    }
+
+    /// The height up to which a group's blocks are sealed.
+    fn sealed_height(&self, _group: GroupId) -> Height {
+        Height::MAX
+    }
+
+    /// If a recovery has discarded this block: the first height that it discarded.
+    fn discarded_from(&self, _block: ReadPoint) -> Option<Height> {
+        None
+    }
+}
+
+/// What a node knows of a shard, which decides whether a subscription can do without its blocks.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ShardHistory {
+    /// The shard.
+    pub group: GroupId,
+    /// Whether it was added after genesis.
+    pub is_added: bool,
+    /// Whether it is retired. If it is hosted too, `tip` covers all its departures.
+    pub is_retired: bool,
+    /// Its newest block on this node, or why the node cannot read it.
+    pub tip: Result<Height, RpcError>,
+    /// For each of its recoveries: the last block that was kept, and the root group's block that recorded it.
+    pub recoveries: Vec<(Height, Height)>,
+    /// The completed moves of its slots to other shards, by ascending ID.
+    pub departures: Vec<Departure>,
+}
+
+impl ShardHistory {
+    pub(super) fn running(group: GroupId, is_added: bool, tip: Height) -> ShardHistory {
+        ShardHistory {
+            group,
+            is_added,
+            is_retired: false,
+            tip: Ok(tip),
+            recoveries: Vec::new(),
+            departures: Vec::new(),
+        }
+    }
+
+    /// Whether `position` is beyond the kept blocks of a recovery that the position `root` has not reached.
+    pub(super) fn is_past_unseen_recovery(&self, position: Position, root: Position) -> bool {
+        self.recoveries.iter().any(|(kept, recorded_at)| {
+            root.height <= *recorded_at && (position.height, position.index) > (kept.saturating_add(1), 0)
+        })
+    }
+
+    /// For a shard without slots: whether it ever had any.
+    pub(super) fn had_slots(&self) -> bool {
+        !self.departures.is_empty()
+    }
+}
+
+/// A completed move of slots out of a shard.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Departure {
+    /// The shard that received them.
+    pub target: GroupId,
+    /// The target's block after which it held them, if this node has executed it.
+    pub arrived_at: Option<Height>,
+    /// The source's block that froze them, once this node's replica of the source has handed them off.
+    pub frozen_at: Option<Height>,
 }
 
 /// A key that a block changed.

@@ -3,7 +3,9 @@
 
 mod chain;
 mod consensus;
+mod cursors;
 mod outlet;
+mod pages;
 mod transaction;
 
 use super::dispatch::Asked;
@@ -13,6 +15,7 @@ use super::shares::{Full, Share};
 use crate::error::RpcError;
 use crate::method::{Arguments, Method as _};
 use crate::subscription::Subscription;
+use crate::subscriptions::progress::PROGRESS;
 use crate::subscriptions::{self, for_every_subscription};
 use crate::view::Position;
 use chain::Chains;
@@ -29,7 +32,7 @@ use transaction::Waiting;
 /// A subscription whose parameters are read and right.
 enum Job {
     /// It reads chains block by block.
-    Chains(Chains),
+    Chains(Box<Chains>),
     /// It waits for a transaction.
     Transaction(Waiting),
     /// It looks at consensus.
@@ -51,11 +54,15 @@ enum End {
 
 /// A subscription that the server can open.
 trait Open: Subscription {
-    /// Judges its parameters.
+    /// Judges its parameters. `progress` asks for progress notifications.
     ///
     /// # Errors
     /// If they are wrong, or the node has not what is asked for.
-    fn open(self, service: &Arc<Service>) -> impl Future<Output = Result<Job, RpcError>> + Send;
+    fn open(
+        self,
+        service: &Arc<Service>,
+        progress: bool,
+    ) -> impl Future<Output = Result<Job, RpcError>> + Send;
 }
 
 impl Job {
@@ -135,7 +142,10 @@ async fn open<S: Open>(
     service: &Arc<Service>,
     extensions: &Extensions,
 ) -> Result<Opened, RpcError> {
-    let request = S::read(&Arguments::split(params.as_str(), S::NAMES)?)?;
+    let has_positions = S::NAMES.contains(&"from");
+    let names: Vec<&str> = S::NAMES.iter().copied().chain(has_positions.then_some(PROGRESS)).collect();
+    let arguments = Arguments::split(params.as_str(), &names)?;
+    let (request, progress) = (S::read(&arguments)?, arguments.take::<Option<bool>>(PROGRESS)? == Some(true));
     let asked = extensions.get::<Asked>().cloned();
     let Asked { source, outflow } =
         asked.ok_or_else(|| RpcError::internal("the subscription request has no connection context"))?;
@@ -143,7 +153,7 @@ async fn open<S: Open>(
         outflow.places.take(source, 1).map_err(|full| too_many(full, RpcError::CONNECTION))?;
     let of_node = service.places.take(source, 1).map_err(|full| too_many(full, RpcError::NODE))?;
     let places = [of_connection, of_node];
-    Ok(Opened { job: request.open(service).await?, outflow, places })
+    Ok(Opened { job: request.open(service, progress).await?, outflow, places })
 }
 
 /// One subscription from its request to its end.

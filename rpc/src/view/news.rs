@@ -61,9 +61,21 @@ pub struct Position {
     pub group: GroupId,
     /// The first block whose events have not all been sent.
     pub height: Height,
-    /// The number of that block's events already sent.
+    /// The number of that block's events already sent. Values from 2147483648 are markers that the node defines;
+    /// 4294967295 is the end of a retired shard.
     #[serde(skip_serializing_if = "is_zero", default)]
     pub index: u32,
+}
+
+impl Position {
+    /// Whether the group is a retired shard whose events have all been sent.
+    pub fn is_end(&self) -> bool {
+        self.index == u32::MAX
+    }
+
+    pub(crate) fn ended(self) -> Position {
+        Position { index: u32::MAX, ..self }
+    }
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks for a reference")]

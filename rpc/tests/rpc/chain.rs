@@ -3,7 +3,7 @@
 use crate::support::{FakeNode, TIP, put, secret};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tokio::sync::watch;
 use witan_rpc::server::{Followed, Heights, NewsSlice};
 use witan_rpc::*;
@@ -24,6 +24,12 @@ pub struct FakeChain {
     pub sealed: watch::Sender<Heights>,
     pub statuses: Mutex<BTreeMap<TxId, TxStatusView>>,
     pub view: AtomicU64,
+    /// The oldest block whose changes are kept.
+    pub floor: AtomicU64,
+    /// The first block that a recovery has replaced, until a subscription has learned of it.
+    pub replaced: Mutex<Option<Height>>,
+    /// Whether the transactions concern every account.
+    pub pays_all: AtomicBool,
 }
 
 impl Default for FakeChain {
@@ -33,6 +39,9 @@ impl Default for FakeChain {
             sealed: watch::Sender::new(Heights::new()),
             statuses: Mutex::default(),
             view: AtomicU64::new(40),
+            floor: AtomicU64::new(0),
+            pays_all: AtomicBool::new(false),
+            replaced: Mutex::default(),
         }
     }
 }
@@ -84,6 +93,14 @@ impl Followed for FakeNode {
         self.chain.sealed.subscribe()
     }
 
+    fn sealed_height(&self, group: GroupId) -> Height {
+        self.chain.sealed.borrow().get(&group).copied().unwrap_or(self.chain.tip())
+    }
+
+    fn discarded_from(&self, block: ReadPoint) -> Option<Height> {
+        self.chain.replaced.lock().unwrap().take_if(|first| *first <= block.height)
+    }
+
     fn traced(&self, id: &TxId) -> Option<TxStatusView> {
         self.chain.statuses.lock().unwrap().get(id).cloned()
     }
@@ -97,7 +114,11 @@ impl Followed for FakeNode {
     ) -> Result<NewsSlice<AccountTransaction>, RpcError> {
         let at = self.point(At::Height(height))?;
         let signer = Account(secret().public());
-        let mine = if *account == signer { decided_at(height) } else { Vec::new() };
+        let mine = if *account == signer || self.chain.pays_all.load(Ordering::Relaxed) {
+            decided_at(height)
+        } else {
+            Vec::new()
+        };
         let item = |tx_id| AccountTransaction {
             tx_id,
             status: TransactionState::Failed,
@@ -120,6 +141,10 @@ impl Followed for FakeNode {
         skip: u32,
     ) -> Result<NewsSlice<ScanItem>, RpcError> {
         let at = self.point(At::Height(height))?;
+        let oldest_height = self.chain.floor.load(Ordering::Relaxed);
+        if height < oldest_height {
+            return Err(RpcError::Pruned { oldest_height });
+        }
         let number = i128::from(height);
         let counters = (1..KEYS).map(|key| (format!("key/{key}"), Some(ValueView::Counter(number))));
         let bytes = |bytes: Vec<u8>| Some(ValueView::Bytes(bytes.into()));

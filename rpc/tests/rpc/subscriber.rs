@@ -43,6 +43,15 @@ impl Script {
         }
     }
 
+    /// Answers the next call with a `result` or an `error`, and returns its parameters.
+    async fn answer(&mut self, field: &str, value: Value) -> Value {
+        let mut message = Vec::new();
+        self.receiver.receive_data(&mut message).await.unwrap();
+        let mut request: Value = serde_json::from_slice(&message).unwrap();
+        self.send(json!({"jsonrpc": "2.0", "id": request["id"], field: value})).await;
+        request["params"].take()
+    }
+
     async fn notify(&mut self, id: &str, seq: u64, height: Height) {
         let result = json!({
             "seq": seq, "type": "change", "key": "0x61", "value": "0x62", "valueType": "bytes", "version": "1",
@@ -99,4 +108,23 @@ async fn a_notification_that_overflows_the_buffer_is_fetched_again() {
         let from = script.subscription("again").await;
         script.notify("again", 1, from).await;
     });
+}
+
+#[tokio::test]
+async fn a_released_node_is_asked_again_without_progress_and_ends() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("ws://{}", listener.local_addr().unwrap());
+    let (subscriber, mut script) = tokio::join!(Subscriber::connect(&url), Script::accept(&listener));
+    let from =
+        [(1, 0), (2, u32::MAX)].map(|(group, index)| Position { group: GroupId(group), height: 5, index });
+    let (subscriber, since) = (subscriber.unwrap(), Some(Since::Positions(from.to_vec())));
+    let (blocks, asked) = tokio::join!(subscriber.blocks(Some(GroupId(1)), since), async {
+        let unknown = ErrorView::from(RpcError::parameter("progress", "no such parameter"));
+        assert_eq!(script.answer("error", json!(unknown)).await["progress"], true);
+        let elsewhere = ErrorView::from(RpcError::NotHosted { group: GroupId(2), nodes: Vec::new() });
+        script.answer("error", json!(elsewhere)).await;
+        script.answer("result", json!("id")).await
+    });
+    assert_eq!(asked, json!({"group": 1, "from": [from[0]]}));
+    assert_eq!(blocks.unwrap().positions(), from);
 }

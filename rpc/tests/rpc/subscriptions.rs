@@ -326,7 +326,7 @@ async fn a_wrong_request_is_refused_like_any_other() {
             "chain_subscribeBlocks",
             json!({"to": 3}),
             "to",
-            "no such parameter; the method takes group, from, txs, encoding",
+            "no such parameter; the method takes group, from, txs, encoding, progress",
         ),
         ("tx_subscribe", json!({}), "txId", one_of_them),
         ("tx_subscribe", json!({"txId": id, "account": account}), "txId", one_of_them),
@@ -446,4 +446,60 @@ async fn an_id_too_long_to_wait_beside_news_starts_nothing() {
         let answer = socket.next().await.unwrap();
         assert_eq!((&answer["id"], answer["error"]["data"]["reason"].as_str()), (&json!(id), reason));
     }
+}
+
+fn before(height: Height) -> Vec<Position> {
+    vec![Position { group: GroupId(1), height, index: 0 }]
+}
+
+#[tokio::test]
+async fn a_quiet_subscription_resumes_after_pruning_and_one_that_was_away_does_not() {
+    let network = devnet().await;
+    let subscriber = Subscriber::connect(network.client.url()).await.unwrap();
+    let resume = async |from| subscriber.state(b"quiet/", Some(Since::Positions(from))).await;
+    let mut changes = resume(before(TIP)).await.unwrap();
+    let released = connect(&network).await;
+    let mut unasked = subscribe(&released, "state_subscribe", json!({"prefix": "0x71"})).await;
+    network.node.chain.grow_to(TIP + 50);
+    let advanced = async {
+        while changes.positions() != before(TIP + 51) {
+            tokio::time::timeout(Duration::from_millis(10), changes.next()).await.unwrap_err();
+        }
+    };
+    tokio::time::timeout(DEADLINE, advanced).await.unwrap();
+    assert!(is_quiet(&released, &mut unasked).await, "progress is sent only on request");
+    network.node.chain.floor.store(TIP + 40, Ordering::Relaxed);
+    resume(changes.positions()).await.unwrap();
+    assert!(matches!(resume(before(TIP)).await, Err(ClientError::Rpc(RpcError::Pruned { .. }))));
+}
+
+#[tokio::test]
+async fn progress_passes_only_sealed_blocks_and_so_survives_a_recovery() {
+    let network = devnet().await;
+    let (client, chain) = (connect(&network).await, &network.node.chain);
+    chain.sealed.send_replace([(GroupId(1), TIP - 2)].into());
+    let quiet = Account(witan_types::SecretKey::from_seed([1; 32]).public()).to_string();
+    let params = json!({"account": quiet, "from": before(TIP - 3), "progress": true});
+    let mut news = subscribe(&client, "tx_subscribe", params).await;
+    let progress = |seq: u64, height| json!({"seq": seq, "type": "progress", "positions": before(height)});
+    assert_eq!(next(&mut news).await, progress(1, TIP - 3));
+    assert_eq!(next(&mut news).await, progress(2, TIP - 1));
+    chain.pays_all.store(true, Ordering::Relaxed);
+    *chain.replaced.lock().unwrap() = Some(TIP - 1);
+    chain.sealed.send_replace([(GroupId(1), TIP - 1)].into());
+    assert_eq!(next(&mut news).await["height"], TIP - 1);
+}
+
+#[tokio::test]
+async fn a_recovery_that_discards_a_delivered_block_is_an_error_and_its_replacement_follows() {
+    let network = devnet().await;
+    let subscriber = Subscriber::connect(network.client.url()).await.unwrap();
+    let mut blocks = subscriber.blocks(Some(GroupId(1)), Some(Since::Height(TIP))).await.unwrap();
+    let mut height =
+        async || blocks.next().await.map(|news| news.map(|BlockNews::Block(it)| it.block.height));
+    assert_eq!(height().await.unwrap(), Some(TIP));
+    *network.node.chain.replaced.lock().unwrap() = Some(TIP);
+    network.node.chain.grow_to(TIP + 1);
+    assert!(height().await.unwrap_err().to_string().contains("a recovery discarded"));
+    assert_eq!(height().await.unwrap(), Some(TIP));
 }

@@ -6,6 +6,7 @@ use futures::executor::block_on;
 use std::cell::RefCell;
 use std::path::Path;
 use witan_testnet::local::Spec;
+use witan_types::GroupId;
 
 /// Two groups of two validators each.
 fn split(dir: &Path, running: &[&str]) -> Network {

@@ -9,8 +9,9 @@ use nix::sys::signal::Signal;
 use serde_json::Value;
 use std::cell::Cell;
 use std::time::Duration;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
 use witan_rpc::subscriptions::SubscribeState;
-use witan_rpc::{At, Following, MoveState, ShardState, Since, StateNews};
+use witan_rpc::{At, ClientError, Following, MoveState, Position, RpcError, ShardState, Since, StateNews};
 use witan_testnet::local::Spec;
 use witan_testnet::workload::{Bank, BankPlan, ListsPlan, run_lists};
 use witan_types::{EngineKind, GroupId, Op};
@@ -217,6 +218,65 @@ fn a_drain_serves_arrived_slots_early_deletes_its_data_and_keeps_its_history() {
             .json();
         let refused = testnet.run(&["shard", "move", "--slots", "0", "--to", "1"]).await;
         assert!(refused.stderr.contains("shard 1 was drained"), "{refused:?}");
+    });
+}
+
+/// Two shards, each with one of two validators.
+fn in_shards_apart(story: impl AsyncFn(&mut Testnet)) {
+    let slot = Slot::take();
+    let spec = Spec {
+        validators: 2,
+        shards: 2,
+        group_nodes: [(GroupId(1), vec![0]), (GroupId(2), vec![1])].into(),
+        max_tx_lifetime: Some(BRIEF),
+        port_base: slot.port_base(),
+        ..Spec::default()
+    };
+    tell_story(spec, story);
+}
+
+#[test]
+fn subscriptions_cover_an_added_shard_and_resume_without_a_drained_one_unless_they_missed_its_end() {
+    in_shards_apart(async |testnet: &mut Testnet| {
+        let key = key_in(4_000..4_096, "key");
+        let write = async |value: &str| json(testnet, &format!("tx put {key} {value}")).await;
+        let mut watch = testnet.command(&["state", "watch", "key"]).spawn().unwrap();
+        let mut lines = BufReader::new(watch.stdout.take().unwrap()).lines();
+        json(testnet, "chain upgrade").await;
+        // The command does not announce that it has subscribed.
+        while tokio::time::timeout(Duration::from_millis(100), lines.next_line()).await.is_err() {
+            write("old").await;
+        }
+        let (host, other) = (testnet.subscriber("n1").await, testnet.subscriber("n0").await);
+        let request =
+            SubscribeState { prefix: "0x6b".into(), group: Some(GroupId(2)), since: None, encoding: None };
+        let mut changes = host.follow(request).await.unwrap();
+        let stale = changes.positions();
+        let mut samples = other.consensus(None).await.unwrap();
+        govern(testnet, "shard add --members n0").await;
+        govern(testnet, "shard drain 2").await;
+        assert_eq!(write("new").await["group"], 3);
+        let seen = async {
+            while !lines.next_line().await.unwrap().unwrap().contains("= new") {}
+            while json!(samples.next().await.unwrap())["group"] != 3 {}
+            while !changes.positions().iter().any(Position::is_end) {
+                tokio::time::timeout(Duration::from_millis(10), changes.next())
+                    .await
+                    .ok()
+                    .transpose()
+                    .unwrap();
+            }
+        };
+        tokio::time::timeout(DEADLINE, seen).await.unwrap();
+        watch.kill().await.unwrap();
+
+        let resume = async |from| other.state(b"key", Some(Since::Positions(from))).await;
+        assert_eq!(values(&mut resume(changes.positions()).await.unwrap(), 1).await, ["new"]);
+        let refused = resume(stale).await.unwrap_err();
+        assert!(
+            matches!(refused, ClientError::Rpc(RpcError::NotHosted { group: GroupId(2), .. })),
+            "{refused}"
+        );
     });
 }
 

@@ -5,14 +5,15 @@ use super::state::{has_expired, scan_item, size_of_value};
 use super::{NodeBackend, not_started};
 use std::ops::ControlFlow;
 use tokio::sync::watch;
-use witan_ledger::Store as _;
 use witan_ledger::moves::{Move, Role, Transfer};
-use witan_rpc::RpcError;
+use witan_ledger::records::Record;
+use witan_ledger::{Directory, Store as _};
 use witan_rpc::parameter::At;
-use witan_rpc::server::{ChangedKey, Followed, Heights, NewsSlice};
-use witan_rpc::view::{AccountTransaction, Position, ScanItem, TxStatusView};
+use witan_rpc::server::{ChangedKey, Departure, Followed, Heights, NewsSlice, ShardHistory};
+use witan_rpc::view::{AccountTransaction, Position, ReadPoint, ScanItem, TxStatusView};
+use witan_rpc::{NotReady, RpcError};
 use witan_storage::LedgerStore;
-use witan_types::{Account, GroupId, Height, TxId};
+use witan_types::{Account, Epoch, GroupId, Height, TxId};
 
 /// The maximum number of items in a slice of a block's notifications.
 const SLICE_ITEMS: usize = 1_000;
@@ -24,7 +25,7 @@ impl Followed for NodeBackend {
         let head =
             |group: GroupId, store: &LedgerStore| store.tip().map(|tip| (group, tip)).ok_or_else(not_started);
         match group {
-            Some(group) => Ok([head(group, self.store(group)?)?].into()),
+            Some(group) => Ok([head(group, self.followed_store(group)?)?].into()),
             None => self.stores.iter().map(|(group, store)| head(*group, store)).collect(),
         }
     }
@@ -35,7 +36,7 @@ impl Followed for NodeBackend {
             directory.slots().ranges_of(*group).next().is_some()
                 || directory.active_moves().any(|it| it.plan.target == *group)
         };
-        self.remote.groups().find(has_keys).map_or(Ok(()), |group| Err(self.remote.not_hosted(group)))
+        self.remote.groups().filter(has_keys).try_for_each(|group| self.followed_store(group).map(drop))
     }
 
     fn is_added(&self, group: GroupId) -> bool {
@@ -149,6 +150,80 @@ impl Followed for NodeBackend {
         };
         let gains = tenure.handoffs().filter(|it| it.plan.target == group && it.height < height);
         gains.map(|it| (it.plan.source, last_change(&it.plan))).collect()
+    }
+
+    fn shard_histories(&self) -> Vec<ShardHistory> {
+        let directory = self.directory();
+        let mut shards: Vec<GroupId> = directory.shards().chain(directory.retired()).collect();
+        shards.sort_unstable();
+        shards.into_iter().map(|group| self.shard_history(&directory, group)).collect()
+    }
+
+    fn next_with_slots(&self, group: GroupId, height: Height) -> Option<Height> {
+        let view = self.shared.view(group)?;
+        // After a snapshot is installed, the store is briefly ahead of the view and its tenure.
+        let next = self.stores.get(&group)?.tip()?.min(view.status.tip.height).saturating_add(1);
+        let first = match view.proofs.tenure() {
+            None if group == GroupId::ROOT || self.is_added(group) => next,
+            Some(tenure) if tenure.held_at(height.saturating_sub(1)).ranges().is_empty() => {
+                let later = tenure.handoffs().filter(|it| it.height >= height);
+                later.map(|it| it.height.saturating_add(1)).fold(next, Height::min)
+            }
+            _ => return None,
+        };
+        (first > height).then_some(first)
+    }
+
+    fn sealed_height(&self, group: GroupId) -> Height {
+        self.stores.get(&group).map_or(0, |store| store.sealed_tip())
+    }
+
+    fn discarded_from(&self, ReadPoint { group, height, block_id }: ReadPoint) -> Option<Height> {
+        let directory = self.directory();
+        let bases = directory.recoveries(group, Epoch(0)).map(|it| it.certificate.recovery.height);
+        let base = bases.filter(|base| *base < height).max()?;
+        let store = self.stores.get(&group).filter(|_| !self.shared.is_installing())?;
+        let is_gone = store.tip()? < height || store.outcome(height)?.block_id != block_id;
+        is_gone.then_some(base.saturating_add(1))
+    }
+}
+
+impl NodeBackend {
+    /// Like `store`, with a retryable error for a shard that this node is about to host.
+    fn followed_store(&self, group: GroupId) -> Result<&LedgerStore, RpcError> {
+        // Read first, because a shard is hosted before it stops opening.
+        let is_opening = self.stores.topology.opening.get().contains(&group);
+        match self.store(group) {
+            Err(_) if is_opening && !self.directory().is_retired(group) => Err(RpcError::NotReady {
+                reason: NotReady::Syncing,
+                detail: format!("the node is opening shard {group}"),
+            }),
+            store => store,
+        }
+    }
+
+    fn shard_history(&self, directory: &Directory, group: GroupId) -> ShardHistory {
+        let tip = self.followed_store(group).map(|store| store.tip().unwrap_or(0));
+        let tenure = self.tenure(group);
+        let (mut departures, mut is_whole) = (Vec::new(), true);
+        for record in directory.moves().filter(|it| it.plan.source == group && it.stage.has_moved()) {
+            let (id, target) = (record.plan.id, record.plan.target);
+            let arrived_at = self.tenure(target).and_then(|it| it.handoff(id).map(|it| it.height));
+            let handoff = tenure.as_ref().and_then(|it| it.handoff(id));
+            departures.push(Departure { target, arrived_at, frozen_at: handoff.and_then(|it| it.frozen_at) });
+            is_whole &= handoff.is_some_and(|it| tip.as_ref().is_ok_and(|tip| it.height <= *tip));
+        }
+        // An incomplete ledger is about to be flushed or closed, and its tip is not the shard's end.
+        let is_retired = directory.is_retired(group) && (is_whole || tip.is_err());
+        let recoveries = directory.recoveries(group, Epoch(0)).map(|record| {
+            let recovery = &record.certificate.recovery;
+            let key = Record::Recovery(group, recovery.epoch).key();
+            let entry = self.stores.get(&GroupId::ROOT).and_then(|root| root.entry(&key));
+            // The directory may be ahead of the flushed blocks.
+            (recovery.height, entry.map_or(Height::MAX, |entry| entry.version.height()))
+        });
+        let recoveries = recoveries.collect();
+        ShardHistory { group, is_added: self.is_added(group), is_retired, tip, recoveries, departures }
     }
 }
 

@@ -15,13 +15,15 @@ pub(super) struct Looks {
     service: Arc<Service>,
     /// How it stood in each group at the look before.
     seen: BTreeMap<GroupId, Option<ConsensusStatusView>>,
+    /// Whether it covers the hosted groups, which change as shards are added and retired.
+    covers_all: bool,
 }
 
 impl Open for SubscribeConsensus {
-    async fn open(self, service: &Arc<Service>) -> Result<Job, RpcError> {
+    async fn open(self, service: &Arc<Service>, _progress: bool) -> Result<Job, RpcError> {
         let groups = service.backend.heads(self.group)?;
         let seen = groups.into_keys().map(|group| (group, None)).collect();
-        Ok(Job::Consensus(Looks { service: Arc::clone(service), seen }))
+        Ok(Job::Consensus(Looks { service: Arc::clone(service), seen, covers_all: self.group.is_none() }))
     }
 }
 
@@ -35,8 +37,18 @@ impl Looks {
                 () = outlet.gone() => return Err(End::Gone),
                 _ = ticks.tick() => {}
             }
+            if self.covers_all {
+                for group in self.service.backend.committed().borrow().keys() {
+                    self.seen.entry(*group).or_default();
+                }
+            }
             for (group, seen) in &mut self.seen {
-                let now = self.service.backend.consensus(*group).await.map_err(End::Failed)?;
+                let now = match self.service.backend.consensus(*group).await {
+                    Err(RpcError::NotHosted { .. } | RpcError::NotFound { .. }) if self.covers_all => {
+                        continue;
+                    }
+                    now => now.map_err(End::Failed)?,
+                };
                 outlet.begin_turn().await?;
                 for news in ConsensusNews::since(seen.as_ref(), &now) {
                     outlet.send(&news).await?;

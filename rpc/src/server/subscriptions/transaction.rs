@@ -1,6 +1,7 @@
 //! Subscriptions to one transaction, or to those of an account.
 
-use super::chain::{Chains, Reading};
+use super::chain::Chains;
+use super::pages::Reading;
 use super::{End, Job, Open, Outlet};
 use crate::encoding::Encoding;
 use crate::error::RpcError;
@@ -30,11 +31,11 @@ pub(super) struct Waiting {
 }
 
 impl Open for SubscribeTransactions {
-    async fn open(self, service: &Arc<Service>) -> Result<Job, RpcError> {
+    async fn open(self, service: &Arc<Service>, progress: bool) -> Result<Job, RpcError> {
         match (self.tx_id, self.account) {
             (None, Some(account)) => {
                 let reading = Reading::Account(account.0);
-                Chains::open(service, reading, self.group, self.since, self.encoding).await
+                Chains::open(service, reading, (self.group, self.since), self.encoding, progress).await
             }
             (Some(_), None) if self.group.is_some() => Err(RpcError::parameter(
                 "group",
