@@ -2,8 +2,12 @@ import asyncio
 from contextlib import suppress
 from unittest.mock import patch
 
+from aiohttp import web
+
 from fakes import DEADLINE_S, SILENCE, WithFakes
 from witan import Position, RpcError
+
+END = 2**32 - 1
 
 
 def change(index, **fields):
@@ -16,6 +20,10 @@ def change(index, **fields):
         **entry,
         **fields,
     }
+
+
+def progress(*positions):
+    return {"type": "progress", "positions": [vars(each) for each in positions]}
 
 
 def starts(node):
@@ -47,6 +55,41 @@ class SubscriptionsTest(WithFakes):
         async with await self.client(node).watch() as changes:
             await self.values(changes, 1)
         self.assertEqual(starts(node)[1], [(0, 8, 0), (1, 5, 0)])
+
+    async def test_positions_advance_without_a_reader_but_never_past_an_unread_event(self):
+        quiet, ended = [Position(0, 9), Position(1, 5)], [Position(0, 12), Position(1, 7, END)]
+        node = await self.streaming([progress(*quiet), change(1), progress(*ended), SILENCE])
+        async with await self.client(node).watch() as changes, asyncio.timeout(DEADLINE_S):
+            self.assertIs(node.requests["state_subscribe"][0].get("progress"), True)
+
+            async def positions_after(known):
+                for _ in iter(lambda: changes.positions()[0] == known, False):
+                    await asyncio.sleep(0.001)
+                return changes.positions()
+
+            self.assertEqual(await positions_after(Position(0, 5)), quiet)
+            self.assertEqual(await self.values(changes, 1), [1])
+            self.assertEqual(await positions_after(quiet[0]), ended)
+
+    async def test_a_released_node_is_asked_again_without_progress_and_ends(self):
+        elsewhere = {"jsonrpc": "2.0", "id": 1, "error": {"code": -32030, "message": "", "data": {"nodes": []}}}
+        node = await self.streaming({"code": -32602, "message": "", "data": {"parameter": "progress"}}, [change(1)])
+        node.scripts["chain_getBlock"] = [{"height": 8}, web.json_response(elsewhere)]
+        ends = [Position(2, 3, END), Position(3, 0, END)]
+        async with await self.client(node).watch(since=[Position(0, 1), Position(1, 5), *ends]) as changes:
+            self.assertEqual(await self.values(changes, 1), [1])
+            self.assertEqual(changes.positions()[2:], ends)
+        self.assertNotIn("progress", node.requests["state_subscribe"][1])
+        self.assertEqual(starts(node)[1], [(0, 1, 0), (1, 5, 0), (2, 9, 0)])
+
+    async def test_discarded_events_are_an_error_before_their_replacements(self):
+        error = {"code": -32030, "message": "discarded", "data": {"what": "block 5, which a recovery discarded,"}}
+        last = {"type": "error", "error": error, "resumeFrom": [{"group": 1, "height": 5}]}
+        node = await self.streaming([change(1), last], [change(1), change(2)])
+        async with await self.client(node, retry_for=0).watch() as changes:
+            with self.assertRaisesRegex(RpcError, "discarded"):
+                await self.values(changes, 2)
+            self.assertEqual(await self.values(changes, 2), [1, 2])
 
     async def test_a_retired_shard_is_not_replayed(self):
         async with await self.client(await self.streaming([], changed_shards=[2])).watch() as changes:

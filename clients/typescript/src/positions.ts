@@ -7,6 +7,8 @@ import { ERROR_CODES } from "./rpc-types.js";
 import { MAX_GROUPS, MAX_GROUP_IDS } from "./wire.js";
 
 const METHOD_NOT_FOUND = -32601;
+/** The index that marks a retired shard whose events have all been delivered. */
+const END = 2 ** 32 - 1;
 
 /** A place in a chain: what comes next there. `index` news of that block were told already. */
 export interface Position {
@@ -46,6 +48,40 @@ export async function withPositions(name: string, params: unknown, call: Call): 
     positions.push(...(await retiredEnds(covered, call)));
   }
   return { ...params, from: positions };
+}
+
+export const isEnd = (position: Position | undefined): boolean => position?.index === END;
+
+/** Whether a node sent a valid list of positions. */
+export function arePositions(value: unknown): value is Position[] {
+  const isPosition = (one: unknown) =>
+    isObject(one) && isPlace(one["group"]) && one["group"] < MAX_GROUP_IDS && isPlace(one["height"]) && isPlace(one["index"] ?? 0);
+  return Array.isArray(value) && value.length <= MAX_GROUP_IDS && value.every(isPosition);
+}
+
+/** Subscribes with progress notifications. A node of an earlier release knows neither these nor ends, and is asked again. */
+export async function withProgress<T>(params: unknown, subscribe: (params: unknown) => Promise<T>, call: Call): Promise<T> {
+  if (!isObject(params) || !Array.isArray(params["from"])) {
+    return subscribe(params);
+  }
+  try {
+    return await subscribe({ ...params, progress: true });
+  } catch (error) {
+    if (!(error instanceof WitanError && error.data["parameter"] === "progress")) throw error;
+  }
+  const from: Position[] = [];
+  for (const position of params["from"] as Position[]) {
+    if (!isEnd(position)) {
+      from.push(position);
+      continue;
+    }
+    try {
+      from.push({ group: position.group, height: Math.max(position.height, await nextHeight(position.group, call)) });
+    } catch (error) {
+      if (!(error instanceof WitanError && "nodes" in error.data)) throw error;
+    }
+  }
+  return subscribe({ ...params, from });
 }
 
 const isPlace = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
@@ -88,7 +124,9 @@ async function retiredEnds(running: number[], call: Call): Promise<Position[]> {
   const ends: Position[] = [];
   for (const group of await addedAmong(stopped, call)) {
     const height = await nextHeight(group, call).catch(ignoring(ERROR_CODES.NotHosted));
-    if (height !== undefined) {
+    if (shards.some((one: unknown) => isObject(one) && one["group"] === group && one["stage"] === "retired")) {
+      ends.push({ group, height: height ?? 0, index: END });
+    } else if (height !== undefined) {
       ends.push({ group, height });
     }
   }

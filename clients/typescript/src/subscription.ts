@@ -2,7 +2,7 @@
 
 import { shown } from "./bytes.js";
 import { TransportError, WitanError, isObject } from "./errors.js";
-import { type From, type Position, withPositions } from "./positions.js";
+import { type From, type Position, arePositions, isEnd, withPositions, withProgress } from "./positions.js";
 import type { Methods, StateNews } from "./rpc-types.js";
 
 /** What each notification has: its number, 1, 2, 3, ..., and which kind of news it is. */
@@ -108,6 +108,10 @@ export class Subscription<N> implements AsyncIterableIterator<N> {
   readonly #places = new Map<number, Position>();
   #reader: { resolve: (result: IteratorResult<N>) => void; reject: (error: Error) => void } | undefined;
   #seq = 0;
+  /** Events are numbered apart from progress notifications, which the reader never sees. */
+  #events = 0;
+  /** The positions that apply once a waiting event has been read. */
+  readonly #progressAfter = new Map<N, Position[]>();
   #end: (() => Error | undefined) | undefined;
   readonly #release: () => void;
 
@@ -156,6 +160,7 @@ export class Subscription<N> implements AsyncIterableIterator<N> {
   /** Ends the subscription. News that wait are dropped. */
   close(): void {
     this.#waiting.length = 0;
+    this.#progressAfter.clear();
     this.stop(() => undefined);
   }
 
@@ -171,7 +176,34 @@ export class Subscription<N> implements AsyncIterableIterator<N> {
       this.stop(() => undefined);
     } else if (told["lagged"] === true || told["type"] === "error") {
       this.#last(told);
-    } else if (this.#reader !== undefined) {
+    } else if (told["type"] === "progress") {
+      this.#progress(told["positions"]);
+    } else {
+      this.#events += 1;
+      this.#deliver({ ...told, seq: this.#events });
+    }
+  }
+
+  #progress(positions: unknown): void {
+    const unread = this.#waiting.at(-1);
+    if (!arePositions(positions)) {
+      this.fail("GAP", `expected positions, got ${shown(positions)}`);
+    } else if (unread === undefined) {
+      this.#advance(positions);
+    } else {
+      this.#progressAfter.set(unread, positions);
+    }
+  }
+
+  /** Ends stay, because a node of an earlier release does not repeat them. */
+  #advance(positions: Position[]): void {
+    for (const position of positions.filter(({ group }) => !isEnd(this.#places.get(group)))) {
+      this.#places.set(position.group, position);
+    }
+  }
+
+  #deliver(told: unknown): void {
+    if (this.#reader !== undefined) {
       const { resolve } = this.#reader;
       this.#reader = undefined;
       this.#read(told as N);
@@ -186,7 +218,13 @@ export class Subscription<N> implements AsyncIterableIterator<N> {
   /** What the node says when it ends a subscription early. */
   #last({ error, resumeFrom }: Record<string, unknown>): void {
     const told = error === undefined ? undefined : WitanError.from(error);
-    const places = Array.isArray(resumeFrom) ? (resumeFrom as Position[]) : undefined;
+    const ends = this.positions().filter(isEnd);
+    const places = arePositions(resumeFrom)
+      ? [...resumeFrom.filter(({ group }) => !isEnd(this.#places.get(group))), ...ends]
+      : undefined;
+    if (places !== undefined) {
+      this.#progress(places);
+    }
     this.fail(told?.reason ?? "LAGGED", told?.message ?? "the node ended the subscription because the client read too slowly", places);
   }
 
@@ -214,6 +252,8 @@ export class Subscription<N> implements AsyncIterableIterator<N> {
     if (next !== undefined) {
       this.#places.set(next.group, next);
     }
+    this.#advance(this.#progressAfter.get(news) ?? []);
+    this.#progressAfter.delete(news);
   }
 }
 
@@ -266,15 +306,15 @@ export class SubscriptionSocket {
     this.#asking += 1;
     try {
       await this.#opened;
-      const placed = await withPositions(name, params, (method, asked) =>
-        this.#ask(method, asked, (answer) => answer),
-      );
+      const call = (method: string, asked: object) => this.#ask(method, asked, (answer) => answer);
+      const placed = await withPositions(name, params, call);
       // Notifications may follow at once, so the subscription is there before anyone hears of it.
-      return await this.#ask(name, placed, (id) => {
+      const start = (id: unknown) => {
         const subscription = new Subscription<N>(placed, () => this.#release(id, name));
         this.#running.set(id, subscription);
         return subscription;
-      });
+      };
+      return await withProgress(placed, (asked) => this.#ask(name, asked, start), call);
     } finally {
       clearTimeout(timer);
       this.#asking -= 1;

@@ -79,7 +79,7 @@ async function all(subscription: AsyncIterable<{ seq: number }>): Promise<{ seqs
 test("news come one after another, and the end ends the loop and the connection", async (context) => {
   const node = await telling(context, [block(1), block(2), block(3), { seq: 4, type: "end" }]);
   const subscription = await node.client.subscribe("chain_subscribeBlocks", { group: 1, from: 11 });
-  assert.deepEqual(node.requests[0].params, { group: 1, from: [{ group: 1, height: 11 }] });
+  assert.deepEqual(node.requests[0].params, { group: 1, from: [{ group: 1, height: 11 }], progress: true });
   assert.deepEqual(await all(subscription), { seqs: [1, 2, 3], error: undefined });
   assert.deepEqual(await subscription.next(), { done: true, value: undefined });
   await until("the connection is closed", () => node.sockets.clients.size, (open) => open === 0);
@@ -132,7 +132,7 @@ test("a lost connection ends the loop after the news that arrived, with where to
   ];
   const subscription = await node.client.subscribe("chain_subscribeBlocks", { from });
   const asked = [...from, { group: 0, height: 5 }, { group: 2, height: 21 }];
-  assert.deepEqual(node.requests.at(-1).params, { from: asked });
+  assert.deepEqual(node.requests.at(-1).params, { from: asked, progress: true });
   assert.deepEqual(subscription.positions(), asked);
   const { seqs, error } = await all(subscription);
   assert.deepEqual(seqs, [1, 2]);
@@ -159,7 +159,7 @@ test("a group that had told nothing when the connection was lost goes on where i
     const reached = [others[0], { group: 1, height: 12 }, others[1], others[2]];
     assert.deepEqual(error.resumeFrom, reached, name);
     await node.client.subscribe(name, { ...params, from: error.resumeFrom });
-    assert.deepEqual(node.requests.at(-1).params, { ...params, from: reached });
+    assert.deepEqual(node.requests.at(-1).params, { ...params, from: reached, progress: true });
   }
 });
 
@@ -190,6 +190,39 @@ test("what reads no chains begins nowhere, and a node that names no groups is no
     );
     await until("no connection is left", () => lying.sockets.clients.size, (open) => open === 0);
   }
+});
+
+const END = 2 ** 32 - 1;
+
+test("progress is hidden from the reader, and never moves positions past an unread event", async (context) => {
+  const [quiet, ended] = [[{ group: 1, height: 12 }], [{ group: 1, height: 40, index: END }]];
+  const news = [{ seq: 1, type: "progress", positions: quiet }, block(2), { seq: 3, type: "progress", positions: ended }];
+  const node = await telling(context, news, (socket) => socket.close());
+  const subscription = await node.client.subscribe("state_subscribe", { prefix: "0x", group: 1, from: 3 });
+  await until("the connection is closed", () => node.sockets.clients.size, (open) => open === 0);
+  assert.deepEqual(subscription.positions(), quiet);
+  const { seqs, error } = await all(subscription);
+  assert.ok(error instanceof SubscriptionError);
+  assert.deepEqual([seqs, error.resumeFrom], [[1], ended]);
+});
+
+test("a released node is asked again without progress and ends", async (context) => {
+  const running = [0, 1, 2].map((group) => ({ group, height: 5 }));
+  const node = await fakeSocket(context, (socket, request) => {
+    const { id, params } = request;
+    const refuse = (code: number, data: object) => socket.send(JSON.stringify({ jsonrpc: "2.0", id, error: { code, data } }));
+    if (params.progress !== undefined) return refuse(-32602, { parameter: "progress" });
+    if (params.group === 4) return refuse(-32030, { nodes: [] });
+    if (tellsOfItself(socket, request)) return;
+    answer(socket, id, "abc");
+    tell(socket, "abc", { seq: 1, type: "lagged", lagged: true, resumeFrom: params.from });
+  });
+  const from = [...running, ...[3, 4].map((group) => ({ group, height: 7, index: END }))];
+  const { error } = await all(await new WitanClient(node.url, options).subscribe("chain_subscribeBlocks", { from }));
+  const asked = node.requests.filter(({ method }) => method === "chain_subscribeBlocks");
+  assert.deepEqual(asked.at(-1).params, { from: [...running, { group: 3, height: 31 }] });
+  assert.ok(error instanceof SubscriptionError);
+  assert.deepEqual(error.resumeFrom, from);
 });
 
 test("a gap in the numbers is an error, not news", async (context) => {

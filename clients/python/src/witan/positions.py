@@ -1,6 +1,6 @@
 """Subscription cursors (docs/following.md, Resuming)."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from typing import Self
 
@@ -8,6 +8,9 @@ from .errors import Code, MalformedError, RpcError
 from .limits import MAX_GROUP_IDS, MAX_GROUPS
 from .parsing import items, optional, required
 from .transport import Node
+
+# The index that marks a retired shard whose events have all been delivered.
+_END = 2**32 - 1
 
 
 @dataclass(frozen=True, order=True)
@@ -40,6 +43,22 @@ async def missing_positions(node: Node, group: int | None, known: Collection[int
     return [Position(each, 1) if each >= first_added else await _next_block(node, each) for each in missing]
 
 
+async def without_ends(node: Node, positions: Iterable[Position]) -> list[Position]:
+    """Translates positions for a node of an earlier release, which knows no ends."""
+    plain = []
+    for position in positions:
+        if position.index != _END:
+            plain.append(position)
+        elif following := await _next_block_if_hosted(node, position.group):
+            plain.append(max(following, Position(position.group, position.height)))
+    return plain
+
+
+def later(one: Position, other: Position) -> Position:
+    """An end counts as the latest position, whatever its height."""
+    return max(one, other, key=lambda position: (position.index == _END, position))
+
+
 def _groups_in(view: object, name: str) -> set[int]:
     return {required(each, "group", int) for each in items(view, name, MAX_GROUP_IDS)}
 
@@ -49,6 +68,15 @@ async def _next_block(node: Node, group: int) -> Position:
     return Position(group, required(block, "height", int) + 1)
 
 
+async def _next_block_if_hosted(node: Node, group: int) -> Position | None:
+    try:
+        return await _next_block(node, group)
+    except RpcError as error:
+        if error.code != Code.NOT_FOUND or "nodes" not in error.data:
+            raise
+        return None
+
+
 async def _first_added(node: Node) -> int:
     return len(items(await node.call("chain_getGenesis", {}), "groups", MAX_GROUPS))
 
@@ -56,17 +84,18 @@ async def _first_added(node: Node) -> int:
 async def _retired_ends(node: Node, hosted: set[int]) -> list[Position]:
     """Without a position, the node would replay an added shard that has since retired."""
     try:
-        stopped = _groups_in(await node.call("shard_listMoves", {}), "shards") - hosted
+        shards = items(await node.call("shard_listMoves", {}), "shards", MAX_GROUP_IDS)
     except RpcError as error:
         if error.code != Code.METHOD_NOT_FOUND:
             raise
         return []
+    stages = {required(each, "group", int): optional(each, "stage", str) for each in shards}
+    stopped = stages.keys() - hosted
     first_added = await _first_added(node) if stopped else 0
     ends = []
     for group in (each for each in stopped if each >= first_added):
-        try:
-            ends.append(await _next_block(node, group))
-        except RpcError as error:
-            if error.code != Code.NOT_FOUND:
-                raise
+        if stages[group] == "retired":
+            ends.append(Position(group, 0, _END))
+        elif following := await _next_block_if_hosted(node, group):
+            ends.append(following)
     return ends

@@ -7,12 +7,12 @@ from dataclasses import asdict, dataclass
 from typing import Any, Generic, Self, TypeVar
 
 from .entry import Entry
-from .errors import MalformedError, TransportError, WitanError
+from .errors import Code, MalformedError, RpcError, TransportError, WitanError
 from .failover import Cluster, Retry, back_off
 from .limits import MAX_GROUP_IDS
 from .outcome import STAGES
 from .parsing import items, optional, required
-from .positions import Position, missing_positions
+from .positions import Position, later, missing_positions, without_ends
 from .transport import PING_INTERVAL_S, Node, Stream
 
 _METHODS = ("chain_subscribeBlocks", "state_subscribe", "tx_subscribe", "consensus_subscribe")
@@ -71,16 +71,21 @@ class AsyncSubscription(Generic[T]):
         self._failed: Node | None = None
         self._delivered: list[Position] = []
         self._pending: asyncio.Task[T] | None = None
+        self._ahead: asyncio.Task[dict[str, Any]] | None = None
         self._reading = asyncio.Lock()
         self._closed = False
 
     def positions(self) -> list[Position]:
-        """Returns the cursors after the events read so far. Pass them as `since` to continue after a restart."""
+        """Returns the cursors after the events read so far. Pass them as `since` to continue after a restart.
+
+        They also advance over blocks without events, up to the next unread event.
+        """
         return sorted(self._delivered)
 
     async def open(self) -> Self:
         self._stream = await self._cluster.run(self._connect)
         self._delivered = list(self._positions.values())
+        self._read_ahead()
         return self
 
     async def next(self, timeout: float | None = None) -> T:
@@ -95,6 +100,7 @@ class AsyncSubscription(Generic[T]):
             if self._closed:
                 raise StopAsyncIteration
             self._delivered = list(self._positions.values())
+            self._read_ahead()
             return read.result()
 
     async def close(self) -> None:
@@ -124,9 +130,11 @@ class AsyncSubscription(Generic[T]):
             stream, started = self._stream, time.monotonic()
             try:
                 return await self._next_from(stream)
-            except WitanError:
+            except WitanError as error:
                 self._failed = stream.node
                 await self._disconnect()
+                if self._breaks_history(error):
+                    raise
                 # Connections that fail at once count as one outage, or a broken node would be retried forever.
                 if failures == 0 or time.monotonic() - started > PING_INTERVAL_S:
                     retry, failures = self._new_retry(), 0
@@ -140,20 +148,43 @@ class AsyncSubscription(Generic[T]):
     def _new_retry(self) -> Retry:
         return Retry(self._cluster.retry_for, wait_for_unreachable=True)
 
+    def _breaks_history(self, error: WitanError) -> bool:
+        """Whether a recovery has discarded delivered events, which resuming would hide."""
+        return isinstance(error, RpcError) and "a recovery discarded" in str(error.data.get("what"))
+
+    def _read_ahead(self) -> None:
+        """Keeps the positions current while the application does not read."""
+        if self._has_cursors and self._stream and not self._ahead:
+            self._ahead = asyncio.create_task(self._skip_progress(self._stream))
+            self._ahead.add_done_callback(_mark_error_as_seen)
+
+    async def _skip_progress(self, stream: Stream) -> dict[str, Any]:
+        """Returns the next other notification. It runs only while no event awaits delivery."""
+        while (event := await stream.notification()).get("type") == "progress":
+            self._adopt(event, "positions")
+            self._delivered = list(self._positions.values())
+        return event
+
+    def _adopt(self, event: dict[str, Any], field: str, *, rewind: bool = False) -> None:
+        for position in map(Position.from_json, items(event, field, MAX_GROUP_IDS)):
+            known = self._positions.get(position.group, position)
+            self._positions[position.group] = position if rewind else later(position, known)
+
     async def _next_from(self, stream: Stream) -> T:
         while True:
-            event = await stream.notification()
+            ahead, self._ahead = self._ahead, None
+            event = await (ahead or self._skip_progress(stream))
             kind = required(event, "type", str)
             if kind == "end" and self._follows_status:
                 self._closed = True
                 await self._disconnect()
                 raise StopAsyncIteration
-            if kind in ("end", "lagged", "error"):
-                # These skip blocks without events, which may be pruned by now.
-                for position in map(Position.from_json, items(event, "resumeFrom", MAX_GROUP_IDS)):
-                    self._positions[position.group] = max(position, self._positions.get(position.group, position))
-                if kind == "error":
-                    raise stream.node.error_of(event.get("error"))
+            if kind == "error":
+                error = stream.node.error_of(event.get("error"))
+                self._adopt(event, "resumeFrom", rewind=self._breaks_history(error))
+                raise error
+            if kind in ("end", "lagged"):
+                self._adopt(event, "resumeFrom")
                 raise TransportError(f"{stream.node.url}: the node ended the subscription ({kind})")
             # Parsing comes first, so that another node resends a malformed event.
             parsed = self._parse(event)
@@ -180,12 +211,24 @@ class AsyncSubscription(Generic[T]):
             return await node.subscribe(self._method, self._params)
         positions = await missing_positions(node, self._params.get("group"), self._positions)
         positions += self._positions.values()
-        stream = await node.subscribe(self._method, {**self._params, "from": [asdict(each) for each in positions]})
+        try:
+            stream = await self._subscribe(node, positions, progress=True)
+        except RpcError as error:
+            if error.code != Code.BAD_PARAMETER or error.data.get("parameter") != "progress":
+                raise
+            stream = await self._subscribe(node, await without_ends(node, positions))
         self._positions = {position.group: position for position in positions}
         return stream
 
+    async def _subscribe(self, node: Node, positions: list[Position], **options: bool) -> Stream:
+        start = [asdict(each) for each in positions]
+        return await node.subscribe(self._method, {**self._params, "from": start, **options})
+
     async def _disconnect(self) -> None:
         stream, self._stream = self._stream, None
+        ahead, self._ahead = self._ahead, None
+        if ahead:
+            ahead.cancel()
         if stream:
             await stream.close()
 
