@@ -12,6 +12,9 @@ use serde_json::{Value, json};
 use std::fmt::Display;
 use witan_types::{CodecError, GroupId, Height, TransactionError, TxId};
 
+/// Ends the detail of a rejection that is not final. Released clients show the detail, and ignore new fields.
+const MAY_STILL_COMMIT: &str = "; it has reached other nodes, so it may still commit";
+
 /// Why a transaction is refused before any block saw it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Rejection {
@@ -314,6 +317,33 @@ impl RpcError {
         RpcError::Rejected { reason, detail: detail.into() }
     }
 
+    /// Marks a rejection as not final, because another node may have kept the transaction. Other errors are unchanged.
+    #[must_use]
+    pub fn after_forwarding(self) -> RpcError {
+        match self {
+            RpcError::Rejected { reason, detail } if !detail.ends_with(MAY_STILL_COMMIT) => {
+                RpcError::rejected(reason, detail + MAY_STILL_COMMIT)
+            }
+            other => other,
+        }
+    }
+
+    /// Whether a submission that failed with this error had no effect and never will. Only `EXPIRED` also covers other
+    /// submissions of the same transaction.
+    pub fn rules_out_commit(&self) -> bool {
+        match self {
+            RpcError::Rejected { detail, .. } => !detail.ends_with(MAY_STILL_COMMIT),
+            RpcError::WaitTimeout { status, .. } => {
+                status.is_final() && *status != TransactionState::Committed
+            }
+            RpcError::BadParameter { .. }
+            | RpcError::MempoolFull { .. }
+            | RpcError::RateLimited { .. }
+            | RpcError::Unauthorized => true,
+            _ => false,
+        }
+    }
+
     /// Something that is not there.
     pub fn not_found(what: impl Into<String>) -> RpcError {
         RpcError::NotFound { what: what.into() }
@@ -395,6 +425,9 @@ impl RpcError {
     pub fn hint(&self) -> &'static str {
         match self {
             RpcError::BadParameter { .. } => "rpc.discover lists every method with its parameters",
+            RpcError::Rejected { .. } if !self.rules_out_commit() => {
+                "submit the same bytes again, and sign a replacement only once they are reported as expired"
+            }
             RpcError::Rejected { reason, .. } => reason.hint(),
             RpcError::MempoolFull { .. } => "submit the same bytes again after retryAfterMs",
             RpcError::WaitTimeout { .. } => "call tx_get, or submit the same bytes again",
@@ -437,6 +470,9 @@ impl RpcError {
                 Some(found) => json!({"parameter": parameter, "expected": expected, "found": found}),
                 None => json!({"parameter": parameter, "expected": expected}),
             },
+            RpcError::Rejected { detail, .. } if !self.rules_out_commit() => {
+                json!({ "detail": detail, "mayStillCommit": true })
+            }
             RpcError::Rejected { detail, .. }
             | RpcError::NotReady { detail, .. }
             | RpcError::Internal { detail } => {

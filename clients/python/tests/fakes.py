@@ -17,8 +17,8 @@ SILENCE = object()
 GENESIS = document("genesis") | {"parameters": {"maxTxLifetimeMs": 20_000}}
 
 
-def error(code, reason, retryable=False):
-    body = {"code": code, "message": reason, "data": {"reason": reason, "retryable": retryable}}
+def error(code, reason, retryable=False, **data):
+    body = {"code": code, "message": reason, "data": {"reason": reason, "retryable": retryable, **data}}
     return lambda _: web.json_response({"jsonrpc": "2.0", "id": 1, "error": body})
 
 
@@ -63,6 +63,9 @@ class FakeNode:
         stream = web.WebSocketResponse()
         await stream.prepare(request)
         events = self.reply(await stream.receive_json())
+        if isinstance(events, dict):  # The error that refuses the subscription.
+            await stream.send_json({"jsonrpc": "2.0", "id": 1, "error": events})
+            return stream
         await stream.send_json({"jsonrpc": "2.0", "id": 1, "result": "s"})
         for seq, event in enumerate(events, 1):
             if event is SILENCE:

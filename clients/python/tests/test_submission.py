@@ -27,6 +27,18 @@ class SubmissionTest(WithFakes):
         with self.assertRaisesRegex(RpcError, "NOT_PERMITTED"):
             await self.client(node, self.dead_url()).put("k", "v")
 
+    async def test_a_forwarded_rejection_or_a_pruned_receipt_leaves_the_outcome_unknown(self):
+        for answer in (error(-32020, "QUOTA_EXCEEDED", mayStillCommit=True), error(-32031, "PRUNED")):
+            with self.assertRaises(OutcomeUnknownError):
+                await self.client(await self.node(tx_submit=[answer])).put("k", "v")
+
+    async def test_a_provisional_read_is_flagged(self):
+        read = {"key": "0x6b", "type": "bytes", "value": "0x76", "version": "7"}
+        result = {"result": {"reads": [read, read | {"provisional": True}]}}
+        node = await self.node(tx_submit=[lambda params: status("committed")(params) | result])
+        outcome = await self.client(node).put("k", "v")
+        self.assertEqual([entry.provisional for entry in outcome.reads], [False, True])
+
     async def test_only_a_node_can_confirm_an_expiry(self):
         client = self.client(await self.node(tx_submit=[HANG_UP]), retry_for=0)
         signed = await client.sign([Put("k", "v")], lifetime=0.01)

@@ -11,7 +11,7 @@ export interface SubmitOptions extends ClientOptions {
   wait?: "accepted" | "committed" | "sealed" | "applied";
   /** How long one node is waited for before the next one is asked, in milliseconds; 10,000 if absent. */
   waitMs?: number;
-  /** How long to go on, in milliseconds; until a minute after the transaction expired if absent. */
+  /** How long to go on, in milliseconds; until a minute after the later of now and the expiry if absent. */
   deadlineMs?: number;
   /** How keys and values of reads are written; hex if absent. */
   encoding?: "hex" | "utf8" | "base64";
@@ -25,8 +25,8 @@ const AFTER_EXPIRY_MS = 60_000;
 const FIRST_PAUSE_MS = 100;
 const LONGEST_PAUSE_MS = 2_000;
 
-/** Refusals by a node's own clock, chain or configuration: another node may have taken the same bytes. All others hold for every node. */
-const REFUSED_BY_ONE = ["EXPIRY_TOO_FAR", "WRONG_CHAIN", "NOT_PERMITTED", "QUOTA_EXCEEDED", "NEEDS_PROTOCOL"];
+/** Refusals that hold for every node. Any other may stem from one node's clock, configuration or release. */
+const REFUSED_BY_ALL = ["EXPIRED", "BAD_SIGNATURE"];
 /** How long the other nodes are still asked when one refused so what another may have taken. */
 const AFTER_REFUSAL_MS = 30_000;
 /** Who answers so took nothing. Not so `NotReady`: a node that stops says that of what it took, too. */
@@ -37,11 +37,16 @@ function isRefusal({ code, data }: WitanError): boolean {
   return code === ERROR_CODES.Rejected || code === ERROR_CODES.BadParameter || data["status"] === "expired";
 }
 
+/** Whether a refusal also covers earlier attempts. */
+function isFinal({ reason, data }: WitanError): boolean {
+  return REFUSED_BY_ALL.includes(reason) || data["status"] === "expired";
+}
+
 /**
  * Submits the same bytes to one node after another until one tells how the transaction ended. That is safe: bytes are executed
  * once at most, however often they arrive, and every node answers the same outcome.
  *
- * Throws a `WitanError` if no node took the transaction, or if it can't happen any more. Throws a `TransportError` if the time is
+ * Throws a `WitanError` if no node took it in this call, or if it can't happen any more. Throws a `TransportError` if the time is
  * over and it may still commit: whoever signs it anew then may pay twice, and whoever submits the same bytes again does not.
  */
 export async function submit(
@@ -53,9 +58,11 @@ export async function submit(
   rejectUnknownFields(options, SUBMIT_OPTIONS, "submit options");
   const { wait = "committed", waitMs = DEFAULT_WAIT_MS, encoding = "hex", deadlineMs, ...ofClient } = options;
   const clients = nodes.map((node) => (typeof node === "string" ? new WitanClient(node, ofClient) : node));
-  let until = deadlineMs === undefined ? signed.expiresAtMs + AFTER_EXPIRY_MS : Date.now() + deadlineMs;
+  let until = deadlineMs === undefined ? Math.max(signed.expiresAtMs, Date.now()) + AFTER_EXPIRY_MS : Date.now() + deadlineMs;
   let last: Error = new TypeError("there is no node to submit to");
   let mayBeTaken = false;
+  // The nodes that would repeat an answer that leaves the outcome open.
+  const exhausted = new Set<WitanClient>();
   for (let round = 0; clients.length > 0; round++) {
     let pause = Math.min(FIRST_PAUSE_MS * 2 ** round, LONGEST_PAUSE_MS);
     for (const client of clients) {
@@ -70,10 +77,14 @@ export async function submit(
           mayBeTaken = true;
         } else if (!(error instanceof WitanError)) {
           throw error;
+        } else if (error.reason === "PRUNED" || error.data["mayStillCommit"] === true) {
+          mayBeTaken = true;
+          exhausted.add(client);
+          if (clients.every((other) => exhausted.has(other))) throw undecided(signed, error);
         } else if (!isRefusal(error)) {
           mayBeTaken ||= !NOT_TAKEN.includes(error.code);
           pause = Math.max(pause, Math.min(Number(error.data["retryAfterMs"] ?? 0), LONGEST_PAUSE_MS));
-        } else if (mayBeTaken && REFUSED_BY_ONE.includes(error.reason)) {
+        } else if (mayBeTaken && !isFinal(error)) {
           until = Math.min(until, Date.now() + AFTER_REFUSAL_MS);
         } else {
           throw error;

@@ -204,11 +204,21 @@ test("a submission that is given up says whether the transaction may still commi
   await ends([full, elsewhere], refused("WRONG_CHAIN"));
   await ends([silent, expired], refused("EXPIRED"));
   await ends([full], refused("MEMPOOL_FULL"));
-  for (const reason of ["NOT_PERMITTED", "QUOTA_EXCEEDED", "NEEDS_PROTOCOL"]) {
+  await ends([await answering(-32020, "QUOTA_EXCEEDED", { mayStillCommit: true }), elsewhere], isOpen);
+  for (const reason of ["NOT_PERMITTED", "QUOTA_EXCEEDED", "NEEDS_PROTOCOL", "MALFORMED"]) {
     const refusing = await answering(-32020, reason);
     await ends([silent, refusing], isOpen);
     await ends([refusing], refused(reason));
   }
+});
+
+test("a resubmission long after the expiry finds the receipt, or ends open once every node has pruned it", async (context) => {
+  const old = { ...signed, expiresAtMs: Date.now() - 3_600_000 };
+  const pruned = await fakeNode(context, (request) => refusal(request, -32031, "PRUNED"));
+  const archive = await fakeNode(context, (request) => result(request, committed));
+  assert.equal((await submit([pruned.url, archive.url], old)).status, "committed");
+  await assert.rejects(submit([pruned.url], old), TransportError);
+  assert.equal(pruned.requests.length, 2);
 });
 
 test("the error for a malformed secret does not show it", () => {

@@ -60,3 +60,16 @@ fn an_error_of_another_kind_stays_unread() {
     let unknown = ErrorObjectOwned::owned(-32601, "Method not found", None::<()>);
     assert_eq!(RpcError::from_view(&ErrorView::from(&unknown)), None);
 }
+
+#[test]
+fn a_rejection_after_forwarding_stays_open_on_its_way_to_a_client() {
+    let rejection = RpcError::rejected(Rejection::ExpiryTooFar, "why");
+    assert!(rejection.rules_out_commit());
+    let view = ErrorView::from(rejection.after_forwarding());
+    assert_eq!(
+        (&view.data["reason"], &view.data["mayStillCommit"]),
+        (&json!("EXPIRY_TOO_FAR"), &json!(true))
+    );
+    assert!(!view.hint().unwrap().contains("sign again"));
+    assert!(!RpcError::from_view(&view).unwrap().rules_out_commit());
+}

@@ -103,7 +103,12 @@ impl Network for Pool {
 async fn submit(client: &Client, transactions: &[&[u8]]) -> Result<Vec<Answer>, String> {
     match client.submit_batch(transactions.iter().map(|bytes| bytes.to_vec()).collect()).await {
         Ok(items) if items.len() == transactions.len() => {
-            Ok(items.into_iter().map(|item| item.map_or_else(refusal, |_| Answer::Taken)).collect())
+            if let Some(why) = items.iter().find_map(|item| obstacle(item.as_ref().err()?.rpc()?)) {
+                return Err(why);
+            }
+            let taken =
+                |(_, state)| if state == TransactionState::Expired { Answer::Expired } else { Answer::Taken };
+            Ok(items.into_iter().map(|item| item.map_or_else(refusal, taken)).collect())
         }
         Ok(items) => {
             Err(format!("the node returned {} results for {} transactions", items.len(), transactions.len()))
@@ -115,6 +120,17 @@ async fn submit(client: &Client, transactions: &[&[u8]]) -> Result<Vec<Answer>, 
     }
 }
 
+/// Why this node cannot settle a transaction. Like silence, it leads to the next node and finally stops the import.
+fn obstacle(error: &RpcError) -> Option<String> {
+    let advice = match error {
+        RpcError::Pruned { .. } => "use a node with more history",
+        RpcError::Rejected { reason: Rejection::ExpiryTooFar, .. } => "check this machine's clock",
+        RpcError::NotReady { .. } => return Some(error.to_string()),
+        _ => return None,
+    };
+    Some(format!("{error}; {advice}, or start over with --again"))
+}
+
 /// What a refused transaction means for an import.
 fn refusal(error: ClientError) -> Answer {
     let text = error.to_string();
@@ -123,12 +139,12 @@ fn refusal(error: ClientError) -> Answer {
             RpcError::MempoolFull { retry_after_ms } | RpcError::RateLimited { retry_after_ms },
         ) => Answer::Later(retry_after_ms),
         ClientError::Rpc(RpcError::Rejected { reason, .. }) => match reason {
-            // A clock that is far from the network's makes a transaction that expires too far ahead: a new one may do.
-            Rejection::Expired | Rejection::ExpiryTooFar => Answer::Expired,
+            Rejection::Expired => Answer::Expired,
             Rejection::TooLarge | Rejection::Malformed | Rejection::ForbiddenKey => {
                 Answer::Refused(reason.name().to_owned())
             }
-            Rejection::QuotaExceeded => Answer::Later(NOT_READY_MS),
+            // A node with another clock may hold it, and would execute it after a replacement.
+            Rejection::ExpiryTooFar | Rejection::QuotaExceeded => Answer::Later(NOT_READY_MS),
             Rejection::BadSignature
             | Rejection::WrongChain
             | Rejection::NotPermitted
@@ -152,5 +168,20 @@ fn fate(status: TxStatusView) -> Fate {
             let reason = status.result.and_then(|result| result.reason);
             Fate::Failed(reason.unwrap_or_else(|| status.status.name().to_uppercase()))
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_expired_transaction_is_signed_again() {
+        let answer = |error| refusal(ClientError::Rpc(error));
+        assert_eq!(answer(RpcError::rejected(Rejection::Expired, "")), Answer::Expired);
+        assert_eq!(answer(RpcError::rejected(Rejection::ExpiryTooFar, "")), Answer::Later(NOT_READY_MS));
+        assert!(obstacle(&RpcError::Pruned { oldest_height: 9 }).is_some());
+        assert!(obstacle(&RpcError::rejected(Rejection::ExpiryTooFar, "")).is_some());
+        assert_eq!(obstacle(&RpcError::rejected(Rejection::QuotaExceeded, "")), None);
     }
 }

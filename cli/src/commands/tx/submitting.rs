@@ -12,6 +12,8 @@ use witan_types::SignedTransaction;
 const PATIENCE: Duration = Duration::from_secs(3);
 /// How long the node may take to say why.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// The protocol errors of a request that was malformed, unknown or too large.
+const NOT_DISPATCHED: [i32; 5] = [-32700, -32600, -32601, -32602, -32007];
 
 /// Submits a transaction and waits for a step of its life, for `timeout` at most.
 ///
@@ -49,6 +51,15 @@ async fn obstacle(client: &Client) -> Option<String> {
     explanation.findings.into_iter().next().map(|finding| finding.text)
 }
 
+/// Whether a transaction may have committed, or still may, after its only submission failed with this error.
+fn may_take_effect(error: &ClientError) -> bool {
+    match error {
+        ClientError::Rpc(error) => !error.rules_out_commit(),
+        ClientError::Other(view) => !NOT_DISPATCHED.contains(&view.code),
+        ClientError::Transport { .. } | ClientError::Answer { .. } => true,
+    }
+}
+
 /// A transaction that did not get as far as was waited for.
 struct Unfinished<'a> {
     error: ClientError,
@@ -64,15 +75,8 @@ impl<'a> Unfinished<'a> {
         Unfinished { error, signed, obstacle }
     }
 
-    /// Whether it may still commit.
     fn is_open(&self) -> bool {
-        match &self.error {
-            // It is decided, and the wait was for more.
-            ClientError::Rpc(RpcError::WaitTimeout { status, .. }) => !status.is_final(),
-            ClientError::Transport { .. } | ClientError::Answer { .. } => true,
-            ClientError::Other(view) => view.was_done(),
-            ClientError::Rpc(_) => false,
-        }
+        may_take_effect(&self.error)
     }
 
     fn report(&self, context: &Context) -> CliError {
@@ -104,7 +108,7 @@ impl<'a> Unfinished<'a> {
             TransactionState::Accepted if self.signed.transaction.expires_at_ms < unix_ms() => {
                 " It has expired, so it can commit only in a block created before its expiry."
             }
-            _ if self.is_open() => " It may still commit.",
+            _ if !status.is_final() => " It may still commit.",
             _ => "",
         };
         format!(
@@ -114,5 +118,30 @@ impl<'a> Unfinished<'a> {
             context.command(&format!("tx status {id}")),
             context.command("explain")
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use witan_rpc::{NotReady, Rejection};
+    use witan_types::TxId;
+
+    #[test]
+    fn only_an_error_that_rules_out_a_commit_is_reported_as_final() {
+        let timeout = |status| RpcError::WaitTimeout { tx_id: TxId::default(), status };
+        let rejection = RpcError::rejected(Rejection::QuotaExceeded, "");
+        for (error, is_open) in [
+            (RpcError::NotReady { reason: NotReady::Syncing, detail: "the node is stopping".into() }, true),
+            (RpcError::Pruned { oldest_height: 9 }, true),
+            (RpcError::internal(""), true),
+            (timeout(TransactionState::Committed), true),
+            (rejection.clone().after_forwarding(), true),
+            (rejection, false),
+            (timeout(TransactionState::Failed), false),
+            (RpcError::MempoolFull { retry_after_ms: 1 }, false),
+        ] {
+            assert_eq!(may_take_effect(&ClientError::Rpc(error.clone())), is_open, "{error}");
+        }
     }
 }

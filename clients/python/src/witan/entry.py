@@ -1,6 +1,6 @@
 """Stored values. A new type of value needs a variant in `VALUE` and a case in `_value_from_json`."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Annotated, Self, TypeVar
 
 from .codec import I128, U64, U128, Blob, Choice, Fields, List, Variant, encode, sha256
@@ -52,6 +52,7 @@ class Entry:
     """A key's state. `type` is bytes, list, counter or balance. For an absent key, it and `value` are None.
 
     Bytes that were put with a TTL have `expires_at_ms`: the block time from which the key is absent.
+    If a read in an outcome is `provisional`, that time and `version` are unconfirmed: do not use them in a check.
     """
 
     key: bytes
@@ -59,12 +60,14 @@ class Entry:
     value: Value | None
     version: int
     expires_at_ms: int | None = None
+    provisional: bool = field(default=False, compare=False)
 
     @classmethod
     def from_json(cls, view: object, type_field: str = "type") -> Self:
         kind = optional(view, type_field, str)
         key, version = from_hex(required(view, "key", str)), from_decimal(required(view, "version", str))
-        return cls(key, kind, _value_from_json(kind, view), version, optional(view, "expiresAtMs", int))
+        expires_at_ms, provisional = optional(view, "expiresAtMs", int), bool(optional(view, "provisional", bool))
+        return cls(key, kind, _value_from_json(kind, view), version, expires_at_ms, provisional)
 
     @classmethod
     def from_stored(cls, key: bytes, stored: StoredEntry | None) -> Self:

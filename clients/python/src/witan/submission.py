@@ -1,6 +1,7 @@
 """Submits the same bytes until a node reports their outcome."""
 
 import time
+from math import inf
 from typing import Literal, get_args
 
 from .errors import Code, OutcomeUnknownError, RpcError, TransactionFailedError, TransportError, WitanError
@@ -31,9 +32,11 @@ class Submission:
         self._tx_id, self._node_timeout = signed.tx_id, node_timeout
         self._params = {"tx": to_hex(bytes(signed)), "wait": wait, "timeoutMs": NODE_WAIT_MS}
         self._retry = Retry(cluster.retry_for)
-        self._in_doubt = False
+        self._in_doubt, self._first_timeout = False, inf
 
-    async def run(self) -> Outcome:
+    async def run(self, first_timeout: float = inf) -> Outcome:
+        """`first_timeout` is a further limit for the first request of an urgent submission."""
+        self._first_timeout = first_timeout
         try:
             outcome = await self._cluster.run(self._attempt, self._retry)
         except WitanError as error:
@@ -49,7 +52,7 @@ class Submission:
         try:
             outcome = Outcome.from_json(await self._send(node), self._tx_id)
         except WitanError as error:
-            # Nodes judge expiry by block time and look for a receipt first, so this rejection is final.
+            # A node says so only with evidence that the transaction never ran, so this covers earlier attempts too.
             if isinstance(error, RpcError) and (error.code, error.reason) == (Code.REJECTED, "EXPIRED"):
                 return Outcome(self._tx_id, "expired")
             if _may_be_admitted(error):
@@ -63,7 +66,8 @@ class Submission:
     async def _send(self, node: Node) -> object:
         if self._node_timeout is None:
             return await node.call("tx_submit", self._params, NODE_WAIT_MS / 1000)
-        return await node.call_within("tx_submit", self._params, self._node_timeout)
+        limit, self._first_timeout = min(self._node_timeout, self._first_timeout), inf
+        return await node.call_within("tx_submit", self._params, limit)
 
     def _doubt(self) -> None:
         """Extends the retries past the expiry, when any working node can tell the outcome."""
@@ -77,5 +81,5 @@ class Submission:
 
 def _may_be_admitted(error: WitanError) -> bool:
     if isinstance(error, RpcError):
-        return error.code not in _NOT_ADMITTED
+        return error.code not in _NOT_ADMITTED or error.data.get("mayStillCommit") is True
     return error.sent if isinstance(error, TransportError) else True

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep, timeout};
 use witan_rpc::methods::SubmitTransaction;
 use witan_rpc::parameter::TxInput;
 use witan_rpc::{
-    At, Client, ClientError, RpcError, Subscriber, TransactionState, TxStatusView, ValueView, Wait,
+    At, Client, ClientError, Rejection, RpcError, Subscriber, TransactionState, TxStatusView, ValueView, Wait,
 };
 use witan_types::{GroupId, Height, SignedTransaction, TxId, Wire as _};
 
@@ -164,7 +164,7 @@ enum Failure {
     NotTaken { reason: String, detail: String, pause: Duration },
     /// The node may have accepted the transaction.
     Unclear,
-    /// The transaction is invalid, so every node would reject it.
+    /// The node rejected the transaction, and did not pass it on.
     Rejected { reason: String, detail: String },
 }
 
@@ -201,7 +201,7 @@ pub async fn see_bytes_through<R: Reach>(nodes: &[R], id: TxId, bytes: &[u8], pa
                 sleep(pause.clamp(PAUSE, MAX_BACKOFF)).await;
             }
             Err(Failure::Rejected { reason, detail }) => {
-                let fate = confirm_rejection(nodes, id, reason, detail).await;
+                let fate = confirm_rejection(nodes, id, may_be_taken, reason, detail).await;
                 return Journey { fate, told_by, moves };
             }
         }
@@ -218,21 +218,27 @@ fn outcome(answer: Answer<TxStatusView>) -> Result<Box<TxStatusView>, Failure> {
         Err(error) => error,
     };
     let detail = error.to_string();
-    let Some(known) = error.rpc() else { return Err(Failure::Unclear) };
+    let Some(known) = error.rpc().filter(|it| it.rules_out_commit()) else { return Err(Failure::Unclear) };
     let reason = known.reason().to_owned();
     Err(match (known, retry_after(&error)) {
         (RpcError::Rejected { .. }, _) => Failure::Rejected { reason, detail },
         (_, Some(pause)) => Failure::NotTaken { reason, detail, pause },
-        (RpcError::NotReady { .. }, _) => Failure::NotTaken { reason, detail, pause: PAUSE },
         _ => Failure::Unclear,
     })
 }
 
 /// Looks up a rejected transaction, since an earlier attempt may have executed before a retry was
 /// rejected as expired.
-async fn confirm_rejection<R: Reach>(nodes: &[R], id: TxId, reason: String, detail: String) -> Fate {
+async fn confirm_rejection<R: Reach>(
+    nodes: &[R],
+    id: TxId,
+    may_be_taken: bool,
+    reason: String,
+    detail: String,
+) -> Fate {
     match look_up(nodes, id).await {
         Some((_, status)) if status.status.is_final() => Fate::Ended(Box::new(status)),
+        _ if may_be_taken && reason != Rejection::Expired.name() => Fate::Unknown,
         _ => Fate::Refused { reason, detail },
     }
 }
