@@ -40,6 +40,7 @@
 //! assert_eq!(slot_of(&Key::from("user:{42}:name")), slot_of(&Key::from("cart:{42}")));
 //! ```
 
+pub mod absence;
 mod channels;
 pub mod clock;
 pub mod configuration;

@@ -415,6 +415,12 @@ impl Mempool {
         expired
     }
 
+    /// The transactions that [`Mempool::expire`] would remove.
+    pub fn expiring(&self, block_time_ms: u64) -> impl Iterator<Item = &IdentifiedTransaction> {
+        let due = self.by_expiry.iter().take_while(move |(expires_at_ms, _)| *expires_at_ms < block_time_ms);
+        due.filter_map(|(_, arrival)| self.by_arrival.get(arrival)).map(|waiting| &waiting.known)
+    }
+
     /// The transactions that wait, oldest first.
     pub fn iter(&self) -> impl Iterator<Item = &IdentifiedTransaction> {
         self.by_arrival.values().map(|waiting| &waiting.known)

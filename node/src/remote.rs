@@ -4,12 +4,14 @@
 //! outcomes are accepted only with a proof against a sealed block. Claims that cannot be proved need matching answers
 //! from f + 1 members; anything else is only a hint.
 
+mod evidence;
 pub(crate) mod message;
 pub(crate) mod outbox;
 mod queries;
 mod responses;
 
 pub(crate) use queries::{IncomingQuery, PendingQueries};
+pub(crate) use responses::Forwarded;
 
 use crate::os::clock::Clock;
 use crate::topology::Topology;
@@ -34,7 +36,7 @@ use witan_replica::Admission;
 use witan_rpc::{NotReady, RpcError};
 use witan_types::action::MOVES_PROTOCOL;
 use witan_types::{
-    BlockId, Epoch, Genesis, GroupId, Height, IdentifiedTransaction, Key, NodeId, TxId, Wire as _,
+    BlockId, Epoch, FaultModel, Genesis, GroupId, Height, IdentifiedTransaction, Key, NodeId, TxId, Wire as _,
 };
 
 /// The timeout before trying the next member.
@@ -245,43 +247,41 @@ impl RemoteGroups {
         }
     }
 
-    /// Stores transactions in the outbox and forwards them to members in turn. They stay there for retries unless f + 1
-    /// members reject them. Those that expire too far in the future are rejected without being stored.
-    pub(crate) async fn submit(&self, group: GroupId, list: Vec<IdentifiedTransaction>) -> Vec<Admission> {
+    /// Stores transactions in the outbox and forwards them to members in turn. They stay there for retries unless they
+    /// are reported as refused. Those that expire too far in the future are rejected without being stored.
+    pub(crate) async fn submit(&self, group: GroupId, list: Vec<IdentifiedTransaction>) -> Vec<Forwarded> {
         let (now, latest) = (self.started.elapsed(), self.clock.wall_ms().saturating_add(self.longest_ms));
+        let unsent = |admission| Forwarded { admission, may_commit: false };
         let keep = |pooled: &IdentifiedTransaction| {
             if pooled.transaction.expires_at_ms > latest {
-                return (Admission::ExpiryTooFar(latest), false);
+                return unsent(Admission::ExpiryTooFar(latest));
             }
             match lock(&self.kept).keep(now, group, pooled.clone()) {
-                Ok(is_new) => (Admission::Pending, is_new),
-                Err(Refusal::SignerFull) => (Admission::SignerFull, false),
-                Err(Refusal::Full | Refusal::Duplicate) => (Admission::MempoolFull, false),
+                Ok(_) => Forwarded::PENDING,
+                Err(Refusal::SignerFull) => unsent(Admission::SignerFull),
+                Err(Refusal::Full | Refusal::Duplicate) => unsent(Admission::MempoolFull),
             }
         };
-        let (mut admissions, new): (Vec<Admission>, Vec<bool>) = list.iter().map(keep).unzip();
-        let kept = list.iter().zip(new).zip(&mut admissions);
-        let mut kept: Vec<_> = kept.filter(|(_, admission)| **admission == Admission::Pending).collect();
+        let mut results: Vec<Forwarded> = list.iter().map(keep).collect();
+        let mut kept: Vec<_> =
+            list.iter().zip(&mut results).filter(|(_, result)| result.may_commit).collect();
         while !kept.is_empty() {
-            let rest = kept.split_off(fitting(kept.iter().map(|((pooled, _), _)| pooled.size())));
-            let part: Vec<IdentifiedTransaction> =
-                kept.iter().map(|((pooled, _), _)| (*pooled).clone()).collect();
+            let rest = kept.split_off(fitting(kept.iter().map(|(pooled, _)| pooled.size())));
+            let part: Vec<IdentifiedTransaction> = kept.iter().map(|(pooled, _)| (*pooled).clone()).collect();
             let heard = self.enqueue(group, &part).await;
-            for (((pooled, is_new), admission), heard) in kept.into_iter().zip(heard) {
-                *admission = heard;
-                // Keep a resubmitted transaction, because its earlier submission may still be in progress.
-                if is_refusal(admission) && is_new {
-                    lock(&self.kept).end(&pooled.id());
-                }
+            for ((_, result), heard) in kept.into_iter().zip(heard) {
+                *result = heard;
             }
             kept = rest;
         }
-        admissions
+        results
     }
 
-    /// Offers transactions to members until each is admitted by one or rejected by f + 1. Unresolved ones are reported
-    /// as pending.
-    async fn enqueue(&self, group: GroupId, part: &[IdentifiedTransaction]) -> Vec<Admission> {
+    /// Offers transactions to members until each is admitted by one or refused by f + 1.
+    async fn enqueue(&self, group: GroupId, part: &[IdentifiedTransaction]) -> Vec<Forwarded> {
+        let directory = self.topology.directory.get();
+        let is_bft =
+            directory.group(group).is_none_or(|entry| entry.committee.faults() == FaultModel::Byzantine);
         let enough = self.enough(group);
         let mut heard: Vec<Responses> = part.iter().map(|_| Responses::default()).collect();
         for node in self.in_turn(group) {
@@ -290,12 +290,23 @@ impl RemoteGroups {
             if asked.is_empty() {
                 break;
             }
-            let mut said = self.offer(node, group, &asked).await;
+            let said = self.offer(node, group, &asked).await;
             for (heard, pooled) in heard.iter_mut().zip(part) {
-                heard.add(said.remove(&pooled.id()));
+                if heard.settled(enough).is_none() {
+                    heard.add(said.get(&pooled.id()).cloned());
+                }
             }
         }
-        heard.into_iter().map(|heard| heard.settled(enough).unwrap_or(Admission::Pending)).collect()
+        // One lock covers the decision and the removal, so that no retry starts in between.
+        let mut kept = lock(&self.kept);
+        let conclude = |(heard, pooled): (&Responses, &IdentifiedTransaction)| {
+            let result = heard.conclude(enough, is_bft, kept.is_offered_once(&pooled.id()));
+            if is_refusal(&result.admission) {
+                kept.end(&pooled.id());
+            }
+            result
+        };
+        heard.iter().zip(part).map(conclude).collect()
     }
 
     /// Submits transactions to one member and returns its admission results.
@@ -376,7 +387,7 @@ impl RemoteGroups {
                     break;
                 }
                 TxStatus::Expired => {
-                    expired += 1;
+                    expired += usize::from(self.can_witness_expiry(node));
                     if expired >= self.enough(group) {
                         return RemoteStatus::Expired;
                     }
@@ -392,31 +403,6 @@ impl RemoteGroups {
             }
         }
         best
-    }
-
-    /// Looks up a receipt at a former owner of a slot. A lagging member does not know it, so only a quorum can deny it:
-    /// that includes a member that sealed the handover. For a retired shard, whose hosts may leave, f + 1 suffice.
-    pub(crate) async fn past_receipt(
-        &self,
-        group: GroupId,
-        id: TxId,
-    ) -> Result<Option<PortableReceipt>, RpcError> {
-        let directory = self.topology.directory.get();
-        let quorum = directory.group(group).map_or(usize::MAX, |entry| entry.committee.quorum());
-        let mut denials = 0;
-        for node in self.in_turn(group) {
-            match self.ask(node, group, QueryKind::Transaction(id)).await {
-                Some(Answer::Stands(TxStatus::Ended(proved))) => {
-                    if self.proves(node, group, &id, &proved) {
-                        return Ok(Some(proved));
-                    }
-                }
-                Some(Answer::Stands(TxStatus::Unknown | TxStatus::Expired)) => denials += 1,
-                Some(_) | None => {}
-            }
-        }
-        let needed = if directory.is_retired(group) { self.enough(group) } else { quorum };
-        if denials >= needed { Ok(None) } else { Err(self.unreachable(group)) }
     }
 
     /// Verifies that a receipt belongs to the transaction and to a sealed block of the group. If not, reports the
@@ -524,7 +510,12 @@ impl RemoteGroups {
                 self.report_forgery(node, group, proofs.iter().map(|proof| proof.header.header.epoch));
                 return Err(None);
             };
-            if height < at_least {
+            // Retired keys can seal any state. An honest member that sends such a proof lags, so it is not reported.
+            let directory = self.topology.directory.get();
+            let has_ended = |proof: &PortableStateProof| {
+                directory.epoch(group, proof.header.header.epoch).is_some_and(|it| it.record.closed.is_some())
+            };
+            if height < at_least || (at.is_none() && proofs.iter().any(has_ended)) {
                 return Err(Some(RpcError::FutureHeight { height }));
             }
             left = left.get(proofs.len()..).unwrap_or_default();

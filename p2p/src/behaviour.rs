@@ -97,6 +97,8 @@ pub(crate) struct Members {
 /// A second name of the request protocol, by which a node announces that it understands state sync requests. The first
 /// release penalizes the sender of a request that it does not know.
 pub(crate) const STATE_SYNC: &str = "state-sync";
+/// Like [`STATE_SYNC`], for the requests that confirm a transaction's expiry and versions.
+pub(crate) const OUTCOMES: &str = "outcomes";
 pub(crate) const KADEMLIA: &str = "kad";
 /// With a number appended, it announces support for that protocol version.
 pub(crate) const VERSION: &str = "version/";
@@ -206,6 +208,7 @@ fn behaviour(
     let protocols = [
         (stream_protocol(chain, "request")?, ProtocolSupport::Full),
         (stream_protocol(chain, STATE_SYNC)?, ProtocolSupport::Inbound),
+        (stream_protocol(chain, OUTCOMES)?, ProtocolSupport::Inbound),
         (stream_protocol(chain, &format!("{VERSION}{NEWEST_PROTOCOL}"))?, ProtocolSupport::Inbound),
     ];
     Ok(Behaviour {

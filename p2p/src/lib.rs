@@ -332,6 +332,8 @@ pub struct PeerInfo {
     pub version: String,
     /// Whether it has announced that it understands state sync requests.
     pub state_sync: bool,
+    /// Whether it has announced that it can confirm a transaction's expiry and versions.
+    pub outcomes: bool,
     /// The newest protocol version that it supports, once it has identified itself.
     pub protocol: Option<u32>,
     /// Frames that wait to be written to it.

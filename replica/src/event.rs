@@ -236,8 +236,11 @@ pub enum Notice {
     Committed(Arc<BlockCommit>),
     /// A block was sealed, so its results are provable.
     Sealed(Box<SealedHeader>),
-    /// These transactions expired and left the mempool.
+    /// These transactions expired in the mempool, and no group has executed them or ever will.
     Expired(Vec<TxId>),
+    /// These transactions expired here during a slot move. Only a [search](witan_ledger::absence) can tell whether
+    /// another group executes them.
+    Dropped(Vec<witan_ledger::absence::Subject>),
 }
 
 /// A prefix of the consensus log that is safe to delete, and the sealed height that supersedes it.

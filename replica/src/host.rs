@@ -232,7 +232,7 @@ impl<R> Host<R> {
             for (tx, admission) in list.into_iter().zip(admissions) {
                 match admission {
                     Admission::Pending | Admission::Started | Admission::Final(_) => {}
-                    Admission::Expired => expired.push(tx.id()),
+                    Admission::Expired => expired.push((&tx).into()),
                     // Its client was told that it is pending, so it stays until it expires.
                     _ => {
                         self.rerouting.keep(tx);
@@ -240,7 +240,7 @@ impl<R> Host<R> {
                 }
             }
             self.actions
-                .extend((!expired.is_empty()).then_some((id, Action::Notify(Notice::Expired(expired)))));
+                .extend((!expired.is_empty()).then_some((id, Action::Notify(Notice::Dropped(expired)))));
         }
     }
 

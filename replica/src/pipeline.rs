@@ -482,6 +482,9 @@ impl<S: Store> Pipeline<S> {
         self.batches.on_executed(&self.cx, step, &mut self.pool);
         self.sealing.executed(header.clone(), outcome.clone());
         step.effects.misrouted.extend(changes.misrouted);
+        if !changes.dropped.is_empty() {
+            step.effects.notices.push(crate::event::Notice::Dropped(changes.dropped));
+        }
         self.writes.write_block(step, executed.commit, changes.expired);
         outcome
     }

@@ -8,6 +8,7 @@ use crate::event::{Admission, Recipient, Source, Ticket};
 use forward::Forwarder;
 use parking::UnlockedKeys;
 use std::collections::BTreeSet;
+use witan_ledger::absence::Subject;
 use witan_ledger::cost::EntrySizes;
 use witan_ledger::{Executed, FailureReason, Ledger, Limits, Mempool, Origin, Refusal, Stopped, Store};
 use witan_types::action::ACTIONS_PROTOCOL;
@@ -34,7 +35,10 @@ pub(crate) enum Offer {
 
 /// The changes that an executed block made to the pool.
 pub(crate) struct PoolChanges {
+    /// The expired transactions that no other group can execute either.
     pub(crate) expired: Vec<TxId>,
+    /// The other expired transactions.
+    pub(crate) dropped: Vec<Subject>,
     /// The estimated receipt bytes of the expensive transactions that the block executed.
     pub(crate) expensive_bytes: usize,
     /// Whether parked transactions became eligible again.
@@ -234,9 +238,12 @@ impl Pool {
         self.keep_deferred(cx, &commit.block, &executed.deferred);
         let misrouted = self.take_misrouted(&cx.ledger, executed);
         let has_unparked = self.unlocked.park(&cx.ledger, &mut self.mempool, &mut self.sizes, executed);
-        let expired = self.mempool.expire(commit.block.header.time_ms);
-        expired.iter().for_each(|id| self.forwarder.forget(id));
-        PoolChanges { expired, expensive_bytes, has_unparked, misrouted }
+        let time_ms = commit.block.header.time_ms;
+        let expiring = self.mempool.expiring(time_ms).map(Subject::from);
+        let (expired, dropped): (Vec<_>, _) = expiring.partition(|it| it.expires_everywhere(&cx.ledger));
+        let expired = expired.iter().map(|it| it.id).collect();
+        self.mempool.expire(time_ms).iter().for_each(|id| self.forwarder.forget(id));
+        PoolChanges { expired, dropped, expensive_bytes, has_unparked, misrouted }
     }
 
     /// The transactions that this node is responsible for.

@@ -11,7 +11,7 @@ use std::io::Write as _;
 use witan_rpc::RpcError;
 use witan_rpc::parameter::Wait;
 use witan_testnet::local::Spec;
-use witan_types::{EngineKind, GroupId, SignedTransaction};
+use witan_types::{EngineKind, GroupId, SignedTransaction, Transaction, Wire as _};
 
 #[test]
 fn pruned_nodes_keep_their_state_and_restart_under_every_engine() {
@@ -25,6 +25,44 @@ fn pruned_nodes_keep_their_state_and_restart_under_every_engine() {
         ..Spec::default()
     };
     tell_story(spec, prune_and_restart);
+}
+
+#[test]
+fn a_node_without_the_shard_reports_expiry_only_while_the_shard_has_the_evidence() {
+    let slot = Slot::take();
+    let spec = Spec {
+        validators: 2,
+        shards: 2,
+        group_nodes: [(GroupId(1), vec![0]), (GroupId(2), vec![1])].into(),
+        max_tx_lifetime: Some(LIFETIME),
+        port_base: slot.port_base(),
+        ..Spec::default()
+    };
+    tell_story(spec, async |testnet: &mut Testnet| {
+        let (old, height) = write(testnet, "n1", &["b"], "old").await;
+        let home = testnet.network.node("n0").unwrap().home.clone();
+        until("n0 prunes the write", async || {
+            for _ in 0..8 {
+                write(testnet, "n0", &["b"], "filler").await;
+            }
+            let report =
+                run(&["db", "prune", "--keep-blocks", "1", "--home", text(&home), "--json"]).await.json();
+            require(report["groups"][1]["oldestHeight"].as_u64() > Some(height), &report)
+        })
+        .await;
+        let unsent = Transaction { expires_at_ms: witan_testnet::unix_ms(), ..old.transaction.clone() }
+            .sign(&testnet.secret(0));
+        write(testnet, "n0", &["b"], "filler").await;
+        for node in ["n0", "n1"] {
+            for (tx, reason) in [(&old, "PRUNED"), (&unsent, "EXPIRED")] {
+                let error = testnet.client(node).submit(tx, Wait::Committed, DEADLINE).await.unwrap_err();
+                assert_eq!(error.rpc().map(RpcError::reason), Some(reason), "{node}");
+            }
+            let batch = testnet.client(node).submit_batch(vec![old.encode(), unsent.encode()]).await.unwrap();
+            let expired = batch[1].as_ref().unwrap_err().rpc().map(RpcError::reason);
+            assert_eq!(expired, Some("EXPIRED"), "{node}: a pruned transaction does not fail its batch");
+        }
+    });
 }
 
 /// One key in each of the groups 1 to 3, and another in group 1.

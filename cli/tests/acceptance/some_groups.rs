@@ -15,6 +15,7 @@ one_engine! {
 async fn any_node_serves_any_key(testnet: &mut Testnet) {
     sharing!(testnet:
         every_node_answers_for_every_key_and_takes_every_transaction,
+        a_receipt_has_the_final_version_of_a_write_or_flags_it,
         what_a_node_lacks_it_says_who_has,
         the_death_of_a_member_of_both_groups_keeps_nothing_from_anyone,
     );
@@ -195,4 +196,23 @@ async fn the_death_of_a_member_of_both_groups_keeps_nothing_from_anyone(testnet:
     testnet.ready("n3").await;
     puts_and_reads(testnet, "n3", &testnet.names()).await;
     transfers_both_ways(testnet, "n4").await;
+}
+
+async fn a_receipt_has_the_final_version_of_a_write_or_flags_it(testnet: &mut Testnet) {
+    let keys = keys(testnet, "version").await;
+    let get = |key: &String| Op::Get { key: key.as_str().into() };
+    let ops: Vec<Op> = keys.iter().flat_map(|key| [get(key), put(key, "v"), get(key)]).collect();
+    let mut before = [0, 0];
+    for node in testnet.names() {
+        let (client, tx) = (testnet.client(&node), testnet.signed(ops.clone()));
+        let early = client.submit(&tx, Wait::Committed, PATIENCE).await.unwrap().result.unwrap().reads;
+        let applied = client.submit(&tx, Wait::Applied, PATIENCE).await.unwrap().result.unwrap().reads;
+        let stored = strictly(testnet, &node, &keys).await.items;
+        let expected = [before[0], stored[0].version, before[1], stored[1].version];
+        let told: Vec<_> = applied.iter().map(|read| (read.version, read.provisional)).collect();
+        assert_eq!(told, expected.map(|version| (version, None)), "{node}");
+        assert_eq!(early[..3], applied[..3], "{node}");
+        assert!(early[3] == applied[3] || early[3].provisional == Some(true), "{node}: {early:?}");
+        before = [stored[0].version, stored[1].version];
+    }
 }

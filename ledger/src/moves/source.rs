@@ -63,7 +63,7 @@ pub struct Sender {
     /// Whether the target has acknowledged nothing since a drain timed out with chunks in flight.
     pub is_target_silent: bool,
     /// The last expiry of the transactions that ended before the move, whose slots are not on record.
-    horizon_ms: u64,
+    pub(crate) horizon_ms: u64,
 }
 
 impl Sender {

@@ -1,5 +1,6 @@
 //! Moves among ledgers alone. Blocks are made one at a time and envelopes are carried by hand, so no seal is signed.
 
+mod absence;
 mod cuts;
 mod leases;
 mod network;

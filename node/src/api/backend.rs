@@ -19,6 +19,7 @@ mod moves;
 mod network;
 mod ownership;
 mod proofs;
+mod provisional;
 mod remote_groups;
 mod scan;
 mod shards;
@@ -353,7 +354,7 @@ impl Backend for NodeBackend {
     }
 
     async fn proved_transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
-        self.unless_installing(self.prove_transaction(id).await)
+        self.unless_installing(self.prove_transaction(id).await.map(|status| self.flag_in_proof(status)))
     }
 
     async fn state(&self, key: Key, at: At, prove: bool) -> Result<StateValue, RpcError> {

@@ -10,10 +10,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, mpsc};
+use witan_ledger::absence::{Finding, Search, Subject};
 use witan_ledger::records::reading::{self, Step};
 use witan_ledger::{PortableReceipt, PortableStateProof, Receipt, SentDecision, Store as _};
 use witan_p2p::{Misbehaviour, Network};
 use witan_replica::{Admission, Origin, learn_together};
+use witan_rpc::RpcError;
 use witan_types::codec::encode;
 use witan_types::{
     GroupId, Height, IdentifiedTransaction, Key, NodeId, Scheme, SealedHeader, TxId, Wire as _, merkle_list,
@@ -87,7 +89,22 @@ impl NodeBackend {
             }
             QueryKind::Part { coordinator, id, decision } => self.part_of(group, coordinator, &id, decision),
             QueryKind::State { keys, at, at_least } => self.prove_state(group, &keys, at, at_least),
+            QueryKind::Search(search) => self.answer_search(group, &search).await,
+            QueryKind::Stamps(id, reads) => {
+                let stamps = self.expensive.run(|| Ok(self.final_stamps(group, &id, &reads))).await;
+                stamps.map_or(Answer::Busy, Answer::Stamps)
+            }
         }
+    }
+
+    async fn answer_search(&self, group: GroupId, search: &Search) -> Answer {
+        let finding = self.search_here(group, search);
+        if finding == Finding::Recorded
+            && let Some(ended @ TxStatus::Ended(_)) = self.tx_status(group, search.id).await
+        {
+            return Answer::Stands(ended);
+        }
+        Answer::Finding(finding)
     }
 
     /// Verifies and admits forwarded transactions. The peer should have verified them, so an invalid one counts as its
@@ -106,14 +123,16 @@ impl NodeBackend {
             self.network.report(from, Misbehaviour::Forged);
             return Answer::Busy;
         };
-        // The slot's new owner may have executed it, and the peer may not know of the move.
+        // Released nodes pass `Expired` on to their clients without a search.
         let confirm = |(admission, tx)| match admission {
-            Admission::Expired if self.lacks_slot(group, tx) => Admission::Elsewhere,
+            Admission::Expired if !self.never_ran(Subject::from(tx)) => Admission::Elsewhere,
             other => other,
         };
         match self.admit_to(Origin::Peer(from), group, good.clone()).await {
             Ok(admissions) => Answer::Admitted(admissions.into_iter().zip(&good).map(confirm).collect()),
-            Err(_) => Answer::Admitted(vec![Admission::MempoolFull; count]),
+            Err(RpcError::MempoolFull { .. }) => Answer::Admitted(vec![Admission::MempoolFull; count]),
+            // A stopping node may have passed them on.
+            Err(_) => Answer::Busy,
         }
     }
 
@@ -129,7 +148,8 @@ impl NodeBackend {
         Some(match self.expensive.run(traced).await.ok()? {
             Some(standing) => standing,
             None if pending => TxStatus::Accepted,
-            None if self.shared.has_expired(&id) && self.replicas_agree_on(|_| true) => TxStatus::Expired,
+            None if self.shared.has_expired(&id) => TxStatus::Expired,
+            None if self.shared.dropped(&id).is_some_and(|it| self.never_ran(it)) => TxStatus::Expired,
             None => TxStatus::Unknown,
         })
     }

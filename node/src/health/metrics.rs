@@ -99,6 +99,9 @@ impl Meter {
             Notice::Expired(ids) => {
                 counter!("witan_transactions_expired_total").increment(ids.len() as u64);
             }
+            Notice::Dropped(list) => {
+                counter!("witan_transactions_expired_total").increment(list.len() as u64);
+            }
         }
     }
 

@@ -4,9 +4,11 @@
 //! hint or needs f + 1 matching answers.
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use witan_ledger::{PortableReceipt, PortableStateProof, SentDecision};
+use witan_ledger::absence::{Finding, Search};
+use witan_ledger::{Entry, PortableReceipt, PortableStateProof, SentDecision, Version};
 use witan_replica::Admission;
 use witan_types::codec::bounded;
+use witan_types::transaction::MAX_OPS;
 use witan_types::{GroupId, Height, IdentifiedTransaction, Key, TxId, Wire};
 
 /// The maximum number of transactions in a request.
@@ -53,6 +55,23 @@ pub(crate) enum QueryKind {
         /// The minimum acceptable latest height: the highest that the requester has seen proved.
         at_least: Height,
     },
+    /// Searches the ledger for a transaction that may have expired.
+    Search(Search),
+    /// Asks for the final stamps of a committed transaction's reads, given those in its receipt.
+    Stamps(TxId, #[borsh(deserialize_with = "bounded::<MAX_OPS, _, _>")] Vec<(Key, Stamp)>),
+}
+
+/// The parts of an entry that depend on the block that wrote it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
+pub(crate) struct Stamp {
+    pub(crate) version: Version,
+    pub(crate) expires_at_ms: Option<u64>,
+}
+
+impl From<Entry> for Stamp {
+    fn from(entry: Entry) -> Stamp {
+        Stamp { version: entry.version, expires_at_ms: entry.expires_at_ms() }
+    }
 }
 
 /// A member's response.
@@ -78,6 +97,10 @@ pub(crate) enum Answer {
     Future(Height),
     /// The member cannot serve the request now.
     Busy,
+    /// The result of a search that found no sealed receipt.
+    Finding(Finding),
+    /// The final stamp of each read that the member can confirm, in request order.
+    Stamps(#[borsh(deserialize_with = "bounded::<MAX_OPS, _, _>")] Vec<Option<Stamp>>),
 }
 
 /// A transaction's status at a member of its coordinator.

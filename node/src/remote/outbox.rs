@@ -29,8 +29,10 @@ struct Waiting {
     group: GroupId,
     /// The next submission time, on the node's monotonic clock.
     due: Duration,
-    /// The members that reported it final or rejected it permanently.
+    /// The members that reported it final, expired or moved.
     ended: BTreeSet<NodeId>,
+    /// Whether a retry or a second request has taken it up.
+    is_repeated: bool,
 }
 
 impl Outbox {
@@ -54,16 +56,19 @@ impl Outbox {
         match self.pool.admit(pooled, Origin::Local, cost) {
             Ok(()) => {
                 let due = now.saturating_add(RETRY_DELAY);
-                self.waiting.insert(id, Waiting { group, due, ended: BTreeSet::new() });
+                self.waiting.insert(id, Waiting { group, due, ended: BTreeSet::new(), is_repeated: false });
                 Ok(true)
             }
-            Err(Refusal::Duplicate) => Ok(false),
+            Err(Refusal::Duplicate) => {
+                self.waiting.entry(id).and_modify(|waiting| waiting.is_repeated = true);
+                Ok(false)
+            }
             Err(refusal) => Err(refusal),
         }
     }
 
-    /// Records a member's admission result. The transaction is removed once `enough` members report it final or
-    /// permanently rejected; fewer could all be Byzantine.
+    /// Records a member's admission result. The transaction is removed once `enough` members report it final,
+    /// expired or moved; fewer could all be Byzantine.
     pub(crate) fn heard(
         &mut self,
         now: Duration,
@@ -74,13 +79,7 @@ impl Outbox {
     ) {
         let Some(waiting) = self.waiting.get_mut(id) else { return };
         match admission {
-            Admission::Final(_)
-            | Admission::Expired
-            | Admission::ExpiryTooFar(_)
-            | Admission::Elsewhere
-            | Admission::NotPermitted
-            | Admission::QuotaExceeded
-            | Admission::NeedsProtocol(_) => {
+            Admission::Final(_) | Admission::Expired | Admission::Elsewhere => {
                 waiting.ended.insert(member);
                 waiting.due = now.saturating_add(RETRY_DELAY);
                 if waiting.ended.len() >= enough {
@@ -88,8 +87,18 @@ impl Outbox {
                 }
             }
             Admission::Pending | Admission::Started => waiting.due = now.saturating_add(FORWARD_AGAIN),
-            Admission::MempoolFull | Admission::SignerFull => waiting.due = now.saturating_add(RETRY_DELAY),
+            Admission::MempoolFull
+            | Admission::SignerFull
+            | Admission::ExpiryTooFar(_)
+            | Admission::NotPermitted
+            | Admission::QuotaExceeded
+            | Admission::NeedsProtocol(_) => waiting.due = now.saturating_add(RETRY_DELAY),
         }
+    }
+
+    /// Whether a transaction is stored, and only the request that stored it has offered it to members.
+    pub(crate) fn is_offered_once(&self, id: &TxId) -> bool {
+        self.waiting.get(id).is_some_and(|waiting| !waiting.is_repeated)
     }
 
     /// Removes a transaction that is proved final or was rejected.
@@ -114,6 +123,7 @@ impl Outbox {
             if list.len() < MAX_FORWARDED && (list.is_empty() || *bytes + pooled.size() <= FORWARDED_BYTES) {
                 *bytes += pooled.size();
                 list.push(pooled.clone());
+                waiting.is_repeated = true;
                 waiting.due = now.saturating_add(RETRY_DELAY);
             }
         }

@@ -1,8 +1,10 @@
 //! Queries to a remote group with Byzantine members. A response needs a proof, or enough members that agree.
 
+use super::message::Stamp;
 use super::*;
 use std::net::SocketAddr;
 use tokio::runtime::{Builder, Runtime};
+use witan_ledger::absence::{Finding, Search};
 use witan_ledger::{
     Entry, Participant, Receipt, SLOTS, SentDecision, TransactionOutcome, Tree, Value, Version, first_slots,
 };
@@ -114,7 +116,7 @@ impl Stage {
                 }
             }
         });
-        while own.peers().len() < usize::from(MEMBERS) {
+        while own.peers().iter().filter(|peer| peer.protocol.is_some()).count() < usize::from(MEMBERS) {
             std::thread::yield_now();
         }
         Stage { runtime, elsewhere: Arc::new(elsewhere.unwrap()) }
@@ -193,6 +195,10 @@ fn receipt(id: TxId) -> PortableReceipt {
     PortableReceipt { header, receipt, proof: merkle_list::prove(&hashes, 0).unwrap() }
 }
 
+fn stamp(height: Height) -> Stamp {
+    Stamp { version: Version::new(0, height, 0), expires_at_ms: None }
+}
+
 fn honest(what: &QueryKind) -> Answer {
     match what {
         QueryKind::State { keys: asked, at, .. } => {
@@ -200,7 +206,10 @@ fn honest(what: &QueryKind) -> Answer {
             // Each response has one key, so the client must request the rest.
             Answer::State(all.into_iter().filter(|proof| asked.contains(&proof.key)).take(1).collect())
         }
-        QueryKind::Transaction(id) => Answer::Stands(TxStatus::Ended(receipt(*id))),
+        QueryKind::Transaction(id) | QueryKind::Search(Search { id, .. }) => {
+            Answer::Stands(TxStatus::Ended(receipt(*id)))
+        }
+        QueryKind::Stamps(_, reads) => Answer::Stamps(vec![Some(stamp(5)); reads.len()]),
         QueryKind::Part { .. } => Answer::Part { heard: true, step: PartStep::Applied(Some(5)) },
         QueryKind::Submit(list) => Answer::Admitted(vec![Admission::Pending; list.len()]),
     }
@@ -311,27 +320,60 @@ fn a_transaction_stays_queued_until_more_members_reject_it_than_may_be_faulty() 
     let pooled = IdentifiedTransaction::from(transaction);
     let submit = |stage: &Stage| {
         let admissions = stage.runtime.block_on(stage.elsewhere.submit(GROUP, vec![pooled.clone()]));
-        (admissions, stage.elsewhere.keeps(&pooled.id()))
+        assert!(admissions[0].may_commit, "a Byzantine member may keep it");
+        (vec![admissions[0].admission.clone()], stage.elsewhere.keeps(&pooled.id()))
     };
     let refuses = |_: &QueryKind| Answer::Admitted(vec![Admission::Expired]);
     let busy = |_: &QueryKind| Answer::Busy;
     assert_eq!(submit(&Stage::new([refuses; 4])), (vec![Admission::Expired], None));
     assert_eq!(submit(&Stage::new([refuses, busy, honest, honest])), (vec![Admission::Pending], Some(GROUP)));
     assert_eq!(submit(&Stage::new([busy; 4])), (vec![Admission::Pending], Some(GROUP)), "nobody took it yet");
+
+    let over_quota = |_: &QueryKind| Answer::Admitted(vec![Admission::QuotaExceeded]);
+    assert_eq!(submit(&Stage::new([over_quota; 4])), (vec![Admission::QuotaExceeded], None));
+    let half_silent = Stage::new([busy, over_quota, busy, over_quota]);
+    assert_eq!(submit(&half_silent), (vec![Admission::Pending], Some(GROUP)));
 }
 
 #[test]
-fn lagging_members_of_a_former_owner_cannot_deny_a_receipt() {
-    let (behind, busy): (Says, Says) = (|_| Answer::Stands(TxStatus::Unknown), |_| Answer::Busy);
-    let is_found = |stage: &Stage| {
-        stage
-            .runtime
-            .block_on(stage.elsewhere.past_receipt(GROUP, id()))
-            .map(|receipt| receipt.is_some())
-            .ok()
+fn pruned_lagging_and_lying_members_cannot_deny_a_receipt() {
+    let absent: Says = |_| Answer::Finding(Finding::Absent);
+    let pruned: Says = |_| Answer::Finding(Finding::Pruned(9));
+    let unknown: Says = |_| Answer::Stands(TxStatus::Unknown);
+    let search = |members: [Says; 4]| {
+        let search = Search { id: id(), expires_at_ms: 1, latest_move: 0, left_in: None };
+        let stage = Stage::new(members);
+        let (findings, receipt) = stage.runtime.block_on(stage.elsewhere.search(GROUP, search));
+        receipt.map_or(findings.agreed(), |_| Finding::Recorded)
     };
-    let one_current = Stage::new([behind, behind, behind, honest]);
-    assert!((0..MEMBERS).all(|_| is_found(&one_current) == Some(true)));
-    assert_eq!(is_found(&Stage::new([behind, behind, busy, busy])), None);
-    assert_eq!(is_found(&Stage::new([behind, behind, behind, busy])), Some(false));
+    assert_eq!(search([absent, pruned, pruned, honest]), Finding::Recorded);
+    assert_eq!(search([absent, pruned, pruned, pruned]), Finding::Pruned(9));
+    assert_eq!(search([absent, unknown, unknown, unknown]), Finding::Inconclusive);
+    assert_eq!(search([absent, pruned, pruned, absent]), Finding::Absent);
+}
+
+#[test]
+fn a_final_version_needs_more_members_than_may_be_faulty() {
+    let (lying, behind): (Says, Says) =
+        (|_| Answer::Stamps(vec![Some(stamp(6)); 3]), |_| Answer::Stamps(vec![None]));
+    let stamps = |members: [Says; 4]| {
+        let (stage, reads) = (Stage::new(members), [(keys()[0].clone(), stamp(4))]);
+        stage.runtime.block_on(stage.elsewhere.stamps(GROUP, id(), &reads))
+    };
+    assert_eq!(stamps([lying, behind, behind, honest]), [None]);
+    assert_eq!(stamps([lying, behind, honest, honest]), [Some(stamp(5))]);
+}
+
+#[test]
+fn an_epoch_that_has_ended_proves_history_but_not_the_latest_state() {
+    let stage = Stage::new([honest; 4]);
+    let mut record = witan_ledger::EpochRecord::first(&genesis(), GROUP).unwrap();
+    record.closed = Some((9, BlockId(Hash([1; 32]))));
+    let key = witan_ledger::records::Record::Epoch(GROUP, Epoch(1)).key();
+    let closed = Entry { value: Value::Record(record.encode()), version: Version::new(0, 1, 0) };
+    stage.elsewhere.topology.directory.update(|directory| directory.learn(&key, &closed));
+    let member = genesis().validators[0].node;
+    let latest = stage.runtime.block_on(stage.elsewhere.read_from(member, GROUP, &keys(), None));
+    assert!(matches!(latest, Err(Some(RpcError::FutureHeight { height: 7 }))));
+    reads_true(&stage.read(Some(5)).unwrap(), 5);
 }

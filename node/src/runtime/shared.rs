@@ -7,12 +7,13 @@ use crate::chaos::injector::Script;
 use crate::health::progress::Progress;
 use crate::health::traces::Tracer;
 use crate::os::clock::Clock;
-use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 use tokio::sync::{oneshot, watch};
 use witan_consensus::engine::Tick;
+use witan_ledger::absence::Subject;
 use witan_ledger::{BlockCommit, ProofWindow};
 use witan_replica::host::state_sync::{SyncPhase, SyncProgress};
 use witan_replica::{GroupStatus, Notice, Now};
@@ -70,7 +71,8 @@ pub(crate) enum End {
 
 #[derive(Debug, Default)]
 struct Expired {
-    ids: HashSet<TxId>,
+    /// Those that still need a search have their subject.
+    ids: HashMap<TxId, Option<Subject>>,
     order: VecDeque<TxId>,
 }
 
@@ -209,9 +211,10 @@ impl Shared {
                 heights.insert(group, sealed.header.height);
             }),
             Notice::Expired(ids) => {
-                lock(&self.expired).remember(ids);
+                lock(&self.expired).remember(ids.iter().map(|id| (*id, None)));
                 self.wake(ids.iter().copied(), |_| End::Expired);
             }
+            Notice::Dropped(list) => lock(&self.expired).remember(list.iter().map(|it| (it.id, Some(*it)))),
         }
     }
 
@@ -257,9 +260,19 @@ impl Shared {
         }
     }
 
-    /// Whether the transaction recently expired on this node.
+    /// Records that a search has shown that an awaited transaction never ran.
+    pub(crate) fn remember_expired(&self, id: TxId) {
+        lock(&self.expired).remember([(id, None)]);
+    }
+
+    /// Whether the transaction recently expired on this node, with evidence that it never ran.
     pub(crate) fn has_expired(&self, id: &TxId) -> bool {
-        lock(&self.expired).ids.contains(id)
+        lock(&self.expired).ids.get(id) == Some(&None)
+    }
+
+    /// A transaction that recently expired on this node without such evidence.
+    pub(crate) fn dropped(&self, id: &TxId) -> Option<Subject> {
+        lock(&self.expired).ids.get(id).copied().flatten()
     }
 
     /// Returns a group's latest block flushed since startup. The disk may briefly be ahead of it.
@@ -301,10 +314,10 @@ impl Drop for Waiter {
 }
 
 impl Expired {
-    fn remember(&mut self, ids: &[TxId]) {
-        for id in ids {
-            if self.ids.insert(*id) {
-                self.order.push_back(*id);
+    fn remember(&mut self, list: impl IntoIterator<Item = (TxId, Option<Subject>)>) {
+        for (id, subject) in list {
+            if self.ids.insert(id, subject).is_none() {
+                self.order.push_back(id);
             }
         }
         while self.order.len() > MAX_EXPIRED {

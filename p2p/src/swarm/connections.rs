@@ -138,6 +138,7 @@ impl Driver {
             rtt: None,
             version: String::new(),
             state_sync: false,
+            outcomes: false,
             protocol: None,
             since: SystemTime::now(),
             detector: Detector::new(PING_INTERVAL, std::time::Instant::now()),

@@ -2,7 +2,9 @@
 
 use super::{Driver, Peer};
 use crate::address::{node_of, peer_of};
-use crate::behaviour::{STATE_SYNC, VERSION, chain_in, chain_name, protocol_name, topic_name, topics};
+use crate::behaviour::{
+    OUTCOMES, STATE_SYNC, VERSION, chain_in, chain_name, protocol_name, topic_name, topics,
+};
 use crate::codec::Request;
 use crate::gossip_limits::MAX_PAYLOAD_BYTES_SENT;
 use crate::score::Misbehaviour;
@@ -216,14 +218,16 @@ impl Driver {
         self.discover_through(node, &info);
         let printable = info.agent_version.chars().filter(|char| !char.is_control());
         let version = printable.take(MAX_VERSION_CHARS).collect();
-        let state_sync = protocol_name(self.chain, STATE_SYNC);
-        let state_sync = info.protocols.iter().any(|protocol| protocol.as_ref() == state_sync);
+        let [state_sync, outcomes] = [STATE_SYNC, OUTCOMES]
+            .map(|name| protocol_name(self.chain, name))
+            .map(|name| info.protocols.iter().any(|protocol| protocol.as_ref() == name));
         let prefix = protocol_name(self.chain, VERSION);
         let announced =
             info.protocols.iter().filter_map(|name| name.as_ref().strip_prefix(&prefix)?.parse().ok());
         let protocol = Some(announced.max().unwrap_or(witan_types::FIRST_PROTOCOL));
         self.shared.peers.change(node, |peer| {
-            (peer.version, peer.state_sync, peer.protocol) = (version, state_sync, protocol)
+            (peer.version, peer.protocol) = (version, protocol);
+            (peer.state_sync, peer.outcomes) = (state_sync, outcomes);
         });
     }
 

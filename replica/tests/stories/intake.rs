@@ -46,7 +46,7 @@ fn a_transaction_stays_known_until_its_block_is_reported() {
     assert_eq!(cluster.submit(0, &transaction), Admission::Pending);
     let tells = |notice: &Notice| match notice {
         Notice::Committed(commit) => commit.receipts.iter().any(|receipt| receipt.id == transaction.id()),
-        Notice::Sealed(_) | Notice::Expired(_) => false,
+        Notice::Sealed(_) | Notice::Expired(_) | Notice::Dropped(_) => false,
     };
     for _ in 0..10_000 {
         if cluster.nodes[0].notices.iter().any(tells) {

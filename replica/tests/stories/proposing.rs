@@ -126,7 +126,7 @@ fn clients_are_notified_of_a_block_only_after_it_is_written() {
     let transaction = cluster.execute(0, 1);
     let told = cluster.nodes[3].notices.iter().any(|notice| match notice {
         Notice::Committed(commit) => commit.receipts.iter().any(|receipt| receipt.id == transaction.id()),
-        Notice::Sealed(_) | Notice::Expired(_) => false,
+        Notice::Sealed(_) | Notice::Expired(_) | Notice::Dropped(_) => false,
     });
     assert!(told);
     let late = cluster.put(2);

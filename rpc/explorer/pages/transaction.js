@@ -188,7 +188,7 @@ function Details({ tx, seen }) {
       <${Card} title="Signed contents">${found.error ? html`<${Failure} error=${found.error} />` : found.loading ? html`<p class="empty loading">Loading…</p>` : html`<${Contents} found=${taken} tx=${tx} />`}</${Card}>
       <div>
         ${tx.result?.reads?.length > 0 && html`<${Card} title="Read results"><${Table} head=${["Key", "Value", "Version"]}
-          rows=${tx.result.reads.map((read) => [html`<${KeyName} hex=${read.key} />`, html`<${Value} ...${read} /><${Expiry} ...${read} />`, html`<span class="num">${decimal(read.version)}</span>`])} /></${Card}>`}
+          rows=${tx.result.reads.map((read) => [html`<${KeyName} hex=${read.key} />`, html`<${Value} ...${read} /><${Expiry} ...${read} />`, html`<span class="num">${decimal(read.version)}${read.provisional && " (provisional)"}</span>`])} /></${Card}>`}
         <${Card} title="Proof"><${Proof} tx=${tx} /></${Card}>
       </div>
     </div>`;

@@ -180,6 +180,10 @@ pub struct ProofView {
     /// The encoding of the keys and values that accompany the proof.
     #[serde(default)]
     pub encoding: Encoding,
+    /// For an outcome, the indexes of the provisional reads. They are shown as sealed, so their `version` and
+    /// `expiresAtMs` must not be used in a check. This list is not proved.
+    #[serde(skip_serializing_if = "Vec::is_empty", default)]
+    pub provisional_reads: Vec<u32>,
 }
 
 impl ProofView {
@@ -190,7 +194,12 @@ impl ProofView {
 
     /// A proof in another format.
     pub fn of(format: &str, bytes: Vec<u8>) -> ProofView {
-        ProofView { format: format.into(), bytes, encoding: Encoding::default() }
+        ProofView {
+            format: format.into(),
+            bytes,
+            encoding: Encoding::default(),
+            provisional_reads: Vec::new(),
+        }
     }
 }
 

@@ -166,6 +166,10 @@ pub struct ReadView {
     /// The block time from which the key is absent, if it has a TTL.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub expires_at_ms: Option<u64>,
+    /// True if `version` and `expiresAtMs` are unconfirmed, and must not be used in a check. A participant of a
+    /// cross-shard transaction assigns them to the keys that it writes only when it applies the commit.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub provisional: Option<bool>,
 }
 
 /// The phase of a cross-shard transaction in one group.

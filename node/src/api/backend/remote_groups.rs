@@ -3,9 +3,9 @@
 use super::NodeBackend;
 use super::state::{proved_entry, state_value};
 use super::status::{Executed, Parts};
-use super::transactions::{accepted, too_late};
+use super::transactions::accepted;
 use crate::remote::message::PartStep;
-use crate::remote::{RemoteRead, RemoteStatus};
+use crate::remote::{Forwarded, RemoteRead, RemoteStatus};
 use futures::future::join_all;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -69,14 +69,9 @@ impl NodeBackend {
         let id = pooled.id();
         let submitted = tokio::time::timeout_at(deadline, self.remote.submit(group, vec![pooled])).await;
         // On a timeout the transaction stays in the outbox, which retries until a member responds.
-        let admission =
-            submitted.ok().and_then(|mut admissions| admissions.pop()).unwrap_or(Admission::Pending);
+        let result = submitted.ok().and_then(|mut results| results.pop()).unwrap_or(Forwarded::PENDING);
+        let admission = self.forwarded(id, result)?;
         let is_final = matches!(admission, Admission::Final(_));
-        if matches!(admission, Admission::Expired) {
-            // Members may have an earlier outcome; return it, as `tx_get` would.
-            let known = self.find_remote(group, id).await.ok().flatten();
-            return known.filter(|found| found.status.status.is_final()).ok_or_else(too_late);
-        }
         let status = self.admitted(id, admission)?;
         match wait {
             Wait::Accepted if !is_final => Ok(Found::outside_blocks(status)),

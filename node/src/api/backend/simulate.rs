@@ -2,7 +2,7 @@
 
 use super::state::value_view;
 use super::status::ended;
-use super::transactions::{refused, too_late};
+use super::transactions::refused;
 use super::{NodeBackend, not_started, stopping};
 use crate::os::clock::Clock;
 use crate::remote::slot_moving;
@@ -143,7 +143,10 @@ fn outcome_view(simulated: Simulated) -> Result<(SimulatedState, TransactionResu
         Simulated::Waits(_, Stopped::Moving) => Err(slot_moving()),
         Simulated::Waits(..) => Ok((SimulatedState::Deferred, because("NO_ROOM"))),
         Simulated::Repeated => Ok((SimulatedState::Repeated, TransactionResult::default())),
-        Simulated::Expired => Err(too_late()),
+        Simulated::Expired => Err(RpcError::rejected(
+            Rejection::Expired,
+            "it expires before the next block; only tx_submit can tell whether it has already run",
+        )),
         Simulated::ExpiryTooFar(latest) => Err(RpcError::rejected(
             Rejection::ExpiryTooFar,
             format!("expiresAtMs may be at most {latest} now (maxTxLifetimeMs of genesis)"),

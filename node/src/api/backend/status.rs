@@ -27,7 +27,9 @@ impl NodeBackend {
     /// Returns the status of a transaction that is recorded in a local block.
     pub(super) fn traced(&self, id: &TxId) -> Option<TxStatusView> {
         // Check the receipt again: the transaction may be decided between the first two lookups.
-        self.executed(id).or_else(|| self.pending(id)).or_else(|| self.executed(id))
+        let mut status = self.executed(id).or_else(|| self.pending(id)).or_else(|| self.executed(id))?;
+        self.confirm_reads_here(&mut status);
+        Some(status)
     }
 
     /// Returns the status of an executed transaction from its receipt.
@@ -62,7 +64,8 @@ impl NodeBackend {
             // A shard retires only without locks, so it has applied every commit.
             .all(|it| self.has_applied_decision(*group, it, parts) || self.directory().is_retired(it.group));
         let phases = self.phases_of(*group, *height, receipt, parts);
-        let (status, result) = ended(receipt.outcome.clone());
+        let (status, mut result) = ended(receipt.outcome.clone());
+        self.flag_provisional(&mut result.reads, executed);
         let (result, group, height, sealed) = (Some(result), Some(*group), Some(*height), *sealed);
         TxStatusView {
             tx_id: receipt.id,
@@ -182,5 +185,6 @@ fn read_view(read: Read) -> ReadView {
         expires_at_ms: read.entry.and_then(|entry| entry.expires_at_ms()),
         key: Blob::from(read.key.0),
         encoding: None,
+        provisional: None,
     }
 }

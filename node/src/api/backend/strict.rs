@@ -182,7 +182,7 @@ fn reads_of(found: Found) -> Result<ManyValues, RpcError> {
         .block_id
         .ok_or_else(|| RpcError::internal("the block that decided the strict read is missing"))?;
     let at = ReadPoint { group: decided.0, height: decided.1, block_id };
-    let item = |ReadView { key, value, version, encoding, expires_at_ms }| ScanItem {
+    let item = |ReadView { key, value, version, encoding, expires_at_ms, .. }| ScanItem {
         key,
         value,
         version,

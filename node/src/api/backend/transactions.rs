@@ -1,10 +1,11 @@
 //! Transaction submission, waiting and lookup.
 
-use super::expired::is_expired;
+use super::expired::outcome_unknown;
+use super::provisional::confirm_unwritten;
 use super::remote_groups::Found;
 use super::{NodeBackend, RETRY_AFTER_MS, stopping};
 use crate::health::traces;
-use crate::remote::slot_moving;
+use crate::remote::{Forwarded, slot_moving};
 use crate::runtime::Command;
 use crate::runtime::shared::End;
 use crate::runtime::submission::{Answer, Refused, Routed, Submission, Submitted};
@@ -64,7 +65,26 @@ impl NodeBackend {
     ) -> Result<TxStatusView, RpcError> {
         let tx = IdentifiedTransaction::from(tx);
         let span = self.begin_span(&tx);
-        let result = self.submit_until(origin, tx, wait, Instant::now() + timeout).await;
+        let left =
+            Duration::from_millis(tx.transaction.expires_at_ms.saturating_sub(self.shared.clock.wall_ms()));
+        let expiry = async {
+            if left < timeout {
+                Box::pin(self.outlast(&tx, wait)).await
+            } else {
+                std::future::pending().await
+            }
+        };
+        let mut result = tokio::select! {
+            biased;
+            result = self.submit_until(origin, &tx, wait, Instant::now() + timeout) => result,
+            result = expiry => result,
+        };
+        if let Ok(status) = &mut result
+            && !status.phases.is_empty()
+        {
+            confirm_unwritten(status, &tx.transaction);
+            Box::pin(self.confirm_reads(status)).await;
+        }
         span.into_iter().for_each(|span| span.finish(&result));
         result
     }
@@ -78,12 +98,13 @@ impl NodeBackend {
     async fn submit_until(
         &self,
         origin: Origin,
-        tx: IdentifiedTransaction,
+        tx: &IdentifiedTransaction,
         wait: Wait,
         deadline: Instant,
     ) -> Result<TxStatusView, RpcError> {
+        let mut is_retry = false;
         loop {
-            let (id, copy, map_version) = (tx.id(), tx.clone(), self.directory().map_version());
+            let (id, copy) = (tx.id(), tx.clone());
             // If all groups are hosted, the waiter hears of the transaction wherever it ends.
             let result = if wait == Wait::Accepted || self.remote.groups().next().is_none() {
                 self.submit_to_owner(origin, copy, wait, deadline).await
@@ -96,14 +117,21 @@ impl NodeBackend {
                 };
                 Box::pin(self.following_moves(id, wait, direct)).await.map(|found| found.status)
             };
-            let doubt = match result {
-                _ if is_expired(&result) => match Box::pin(self.other_outcome(&tx, map_version)).await {
-                    Err(error @ RpcError::NotReady { .. }) => error,
-                    outcome => return outcome.transpose().unwrap_or(result),
-                },
-                Err(error) if error == slot_moving() => error,
-                result => return result,
+            if result.is_ok() {
+                return result;
+            }
+            let doubt = match self.confirm_refusal(tx, result).await {
+                Ok(it) if wait.is_over(it.status, it.sealed, it.applied) => return Ok(it),
+                Ok(it) => RpcError::WaitTimeout { tx_id: id, status: it.status },
+                Err(error) if error == slot_moving() || error == outcome_unknown() => error,
+                // A member may hold it from an earlier round.
+                Err(RpcError::MempoolFull { .. }) if is_retry => {
+                    RpcError::WaitTimeout { tx_id: id, status: TransactionState::Unknown }
+                }
+                Err(error) if is_retry && error != too_late() => return Err(error.after_forwarding()),
+                Err(error) => return Err(error),
             };
+            is_retry = true;
             if Instant::now() + RESUBMIT_INTERVAL >= deadline || self.shared.is_stopping() {
                 return Err(doubt);
             }
@@ -148,19 +176,20 @@ impl NodeBackend {
         let spans = txs.iter().enumerate().filter_map(|(place, tx)| Some((place, self.begin_span(tx)?)));
         let spans: Vec<_> = spans.collect();
         let answered = async {
-            let map_version = self.directory().map_version();
             let routed = txs.into_iter().map(|pooled| self.route(pooled));
             let routed: Vec<Routed> = routed.collect::<Result<_, _>>()?;
             let admissions = self.admit(origin, &routed).await?;
-            let mut results = Vec::with_capacity(count);
+            let (mut results, mut refusals) = (Vec::with_capacity(count), Vec::new());
             for ((_, pooled), admitted) in routed.iter().zip(admissions) {
-                let result = admitted.and_then(|admission| self.admitted(pooled.id(), admission));
-                results.push(if is_expired(&result) {
-                    Box::pin(self.other_outcome(pooled, map_version)).await.transpose().unwrap_or(result)
-                } else {
-                    result
-                });
+                results.push(admitted.and_then(|admission| self.admitted(pooled.id(), admission)));
             }
+            for ((_, pooled), result) in routed.iter().zip(&mut results) {
+                if result.is_err() {
+                    refusals
+                        .push(async move { *result = self.confirm_refusal(pooled, result.clone()).await });
+                }
+            }
+            join_all(refusals).await;
             Ok(results)
         };
         let results = answered.await.unwrap_or_else(|error| vec![Err(error); count]);
@@ -202,11 +231,12 @@ impl NodeBackend {
             }
         }
         let submit = |group: GroupId, list: Vec<IdentifiedTransaction>| async move {
-            let count = list.len();
+            let ids: Vec<TxId> = list.iter().map(IdentifiedTransaction::id).collect();
             // The outbox retries them, so the client need not wait for unresponsive members.
             let submit = self.remote.submit(group, list);
-            let admitted = tokio::time::timeout(SUBMIT_TIMEOUT, submit).await.unwrap_or_default();
-            Ok(admitted.into_iter().chain(std::iter::repeat(Admission::Pending)).take(count).collect())
+            let results = tokio::time::timeout(SUBMIT_TIMEOUT, submit).await.unwrap_or_default();
+            let results = results.into_iter().chain(std::iter::repeat(Forwarded::PENDING));
+            ids.into_iter().zip(results).map(|(id, result)| self.forwarded(id, result)).collect()
         };
         answers.extend(enqueue(elsewhere, submit).await);
         Ok(answers.into_values().collect())
@@ -238,36 +268,7 @@ impl NodeBackend {
     /// Returns the group of a transaction's first key, which admits it and coordinates it if it is cross-shard.
     pub(super) fn coordinator_of(&self, pooled: &IdentifiedTransaction) -> Result<GroupId, RpcError> {
         let group = groups_of(&pooled.transaction, |key| self.group_of(key)).next();
-        let group = group.ok_or_else(|| RpcError::internal("the transaction touches no group"))?;
-        if pooled.transaction.expires_at_ms <= self.shared.clock.wall_ms() {
-            self.former_owners(pooled)
-                .into_iter()
-                .try_for_each(|former| self.require_known_outcome(former, pooled))?;
-        }
-        self.require_known_outcome(group, pooled).map(|()| group)
-    }
-
-    /// Fails for an expired transaction that a pruned block may have executed. Rejecting it as expired would make its
-    /// client sign it again, and so execute it twice.
-    pub(super) fn require_known_outcome(
-        &self,
-        group: GroupId,
-        tx: &IdentifiedTransaction,
-    ) -> Result<(), RpcError> {
-        let expires_ms = tx.transaction.expires_at_ms;
-        let Some(store) = self.stores.get(&group).filter(|_| expires_ms <= self.shared.clock.wall_ms())
-        else {
-            return Ok(());
-        };
-        let oldest_height = store.floor();
-        let earliest_ms = expires_ms.saturating_sub(self.genesis.parameters.max_tx_lifetime_ms);
-        let may_be_pruned = oldest_height > 0
-            && store.header(store.oldest_receipts()).is_none_or(|oldest| earliest_ms <= oldest.time_ms);
-        if may_be_pruned && self.traced(&tx.id()).is_none() {
-            Err(RpcError::Pruned { oldest_height })
-        } else {
-            Ok(())
-        }
+        group.ok_or_else(|| RpcError::internal("the transaction touches no group"))
     }
 
     /// Passes verified transactions to the event loop. A full command queue is reported as a full mempool.
@@ -290,6 +291,15 @@ impl NodeBackend {
         }
     }
 
+    /// Returns a remote group's admission result, or its rejection if that is not final.
+    pub(super) fn forwarded(&self, id: TxId, Forwarded { admission, may_commit }: Forwarded) -> Admitted {
+        if may_commit && admission != Admission::Expired {
+            self.admitted(id, admission.clone()).map_err(RpcError::after_forwarding)?;
+        }
+        Ok(admission)
+    }
+
+    /// Converts an admission result. An error must pass [`NodeBackend::confirm_refusal`] before a signer sees it.
     pub(super) fn admitted(&self, id: TxId, admission: Admission) -> Result<TxStatusView, RpcError> {
         match admission {
             Admission::Pending => Ok(accepted(id)),
@@ -411,6 +421,12 @@ impl NodeBackend {
     }
 
     pub(super) async fn read_transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
+        let mut status = self.look_up(id).await?;
+        self.confirm_reads(&mut status).await;
+        Ok(status)
+    }
+
+    async fn look_up(&self, id: TxId) -> Result<TxStatusView, RpcError> {
         if let Some(status) = self.traced_everywhere(&id).await {
             return Ok(status);
         }
@@ -421,8 +437,11 @@ impl NodeBackend {
         }
         match (pending, self.shared.has_expired(&id)) {
             (true, _) => Ok(accepted(id)),
-            (false, true) => Ok(self.status_of_expired(id).await),
-            (false, false) => self.query_remote(id).await,
+            (false, true) => Ok(TxStatusView::outside_blocks(id, TransactionState::Expired)),
+            (false, false) => match self.shared.dropped(&id) {
+                Some(subject) => Ok(Box::pin(self.status_of_dropped(subject)).await),
+                None => self.query_remote(id).await,
+            },
         }
     }
 
@@ -441,16 +460,13 @@ async fn enqueue<F>(
     admit: impl Fn(GroupId, Vec<IdentifiedTransaction>) -> F,
 ) -> impl Iterator<Item = (usize, Admitted)>
 where
-    F: Future<Output = Result<Vec<Admission>, RpcError>>,
+    F: Future<Output = Vec<Admitted>>,
 {
     let answers = by_group.into_iter().map(|(group, list)| {
         let (places, list): (Vec<usize>, Vec<IdentifiedTransaction>) = list.into_iter().unzip();
         let admitted = admit(group, list);
         async move {
-            let answers: Vec<Admitted> = match admitted.await {
-                Ok(admissions) => admissions.into_iter().map(Ok).collect(),
-                Err(error) => vec![Err(error); places.len()],
-            };
+            let answers = admitted.await;
             // Missing results mean that the group stopped before it answered.
             let answers = answers.into_iter().chain(std::iter::repeat_with(|| Err(stopping())));
             places.into_iter().zip(answers).collect::<Vec<_>>()

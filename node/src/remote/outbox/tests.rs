@@ -91,3 +91,13 @@ fn mempool_limits_apply_and_a_duplicate_is_not_an_error() {
     assert_eq!(kept.keep(secs(0), GROUP, pooled(1, 1)), Ok(false));
     assert_eq!(kept.keep(secs(0), GROUP, pooled(2, 1)), Err(Refusal::Full));
 }
+
+#[test]
+fn a_retry_or_a_resubmission_counts_as_another_offer() {
+    let one = pooled(1, 1);
+    let (mut retried, mut resubmitted) = (holding(&one), holding(&one));
+    assert!(retried.is_offered_once(&one.id()));
+    due(&mut retried, secs(1));
+    resubmitted.keep(secs(0), GROUP, one.clone()).unwrap();
+    assert!(!retried.is_offered_once(&one.id()) && !resubmitted.is_offered_once(&one.id()));
+}

@@ -199,7 +199,7 @@ impl Backend for FakeNode {
             std::future::pending::<()>().await;
         }
         let ScanItem { key, value, version, encoding, .. } = self.item(b"name");
-        let read = ReadView { key, value, version, encoding, expires_at_ms: None };
+        let read = ReadView { key, value, version, encoding, expires_at_ms: None, provisional: None };
         Ok(TxStatusView {
             status: TransactionState::Committed,
             result: Some(TransactionResult { reason: None, reads: vec![read], failed_check: None }),

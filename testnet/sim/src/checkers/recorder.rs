@@ -23,6 +23,8 @@ pub(crate) struct Recorder {
     pub(crate) snapshots_read: usize,
     /// The outcome of each cross-shard transaction that was reported to a client.
     ended: BTreeMap<TxId, TransactionOutcome>,
+    /// Whether each reported transaction was executed or has expired.
+    has_run: BTreeMap<TxId, bool>,
 }
 
 impl Recorder {
@@ -65,6 +67,7 @@ impl Recorder {
     /// Records a transaction's outcome, and checks conservation if it is a balance snapshot. The first node to report
     /// an outcome sets the completion time, since a reported outcome is durable.
     pub(crate) fn complete(&mut self, now_us: u64, issued: u128, receipt: &Receipt) -> CheckResult {
+        self.report(receipt.id, true)?;
         if !receipt.participants.is_empty() {
             self.ended.entry(receipt.id).or_insert_with(|| receipt.outcome.clone());
         }
@@ -95,6 +98,13 @@ impl Recorder {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Checks that no transaction is reported both as executed and as expired, by any node or group.
+    pub(crate) fn report(&mut self, id: TxId, has_run: bool) -> CheckResult {
+        ensure(Promise::Durability, *self.has_run.entry(id).or_insert(has_run) == has_run, || {
+            format!("transaction {id} was reported as expired, and also executed")
+        })
     }
 
     /// Counts cross-shard transactions by outcome.

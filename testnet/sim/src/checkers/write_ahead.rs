@@ -84,7 +84,7 @@ impl WriteAhead {
         let (what, height, on_disk) = match notice {
             Notice::Committed(commit) => ("block", commit.outcome.height, store.tip()),
             Notice::Sealed(sealed) => ("seal", sealed.header.height, Some(store.sealed_tip())),
-            Notice::Expired(_) => return Ok(()),
+            Notice::Expired(_) | Notice::Dropped(_) => return Ok(()),
         };
         ensure(Promise::WriteAhead, on_disk >= Some(height), || {
             format!("node {node} announced {what} {height}, but its ledger is at {on_disk:?}")

@@ -400,7 +400,8 @@ impl World {
         let ascends = match notice {
             Notice::Committed(commit) => hosted.order.notifies_committed(commit.outcome.height),
             Notice::Sealed(sealed) => hosted.order.notifies_sealed(sealed.header.height),
-            Notice::Expired(_) => Ok(()),
+            Notice::Expired(ids) => ids.iter().try_for_each(|id| self.recorder.report(*id, false)),
+            Notice::Dropped(_) => Ok(()),
         };
         self.record_group_result(group, durable.and(ascends));
         if let Notice::Committed(commit) = notice {

@@ -27,11 +27,10 @@ async fn each_transaction_of_a_batch_gets_the_result_from_its_own_group() {
     }
     let is_full = RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS };
     let answers = enqueue(by_group, |group, list| {
-        let answers: Vec<Admission> = list.iter().map(|_| Admission::Pending).collect();
         ready(match group {
-            _ if group == full => Err(is_full.clone()),
-            _ if group == short => Ok(vec![Admission::Started]),
-            _ => Ok(answers),
+            _ if group == full => vec![Err(is_full.clone()); list.len()],
+            _ if group == short => vec![Ok(Admission::Started)],
+            _ => vec![Ok(Admission::Pending); list.len()],
         })
     });
     let answers: BTreeMap<usize, Admitted> = answers.await.collect();

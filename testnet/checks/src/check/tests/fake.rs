@@ -194,6 +194,7 @@ impl World {
                         version: 0,
                         encoding: None,
                         expires_at_ms: None,
+                        provisional: None,
                     });
                     key.clone()
                 }
