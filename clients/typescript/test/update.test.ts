@@ -54,7 +54,7 @@ test("declining or throwing counts only on a strict read", async (t) => {
 });
 
 test("nothing is signed again while the outcome is unknown", async (t) => {
-  for (const script of [["hang up", "rejected A_FUTURE_REASON"], ["pending"]]) {
+  for (const script of [["hang up", "rejected BAD_SIGNATURE"], ["pending"]]) {
     const { nodes, submitted } = await staleNode(t, ...script);
     const error = await update(nodes, options, write).catch((thrown: unknown) => thrown);
     assert.ok(error instanceof OutcomeUnknownError);
@@ -62,10 +62,12 @@ test("nothing is signed again while the outcome is unknown", async (t) => {
   }
 });
 
-test("a quota rejection after a lost response is retried with the same bytes", async (t) => {
-  const { nodes, submitted } = await staleNode(t, "hang up", "rejected QUOTA_EXCEEDED");
-  assert.equal((await update(nodes, options, write))?.status, "committed");
-  assert.deepEqual([submitted.length, new Set(submitted).size], [3, 1]);
+test("a rejection after a lost response is retried with the same bytes", async (t) => {
+  for (const reason of ["QUOTA_EXCEEDED", "A_FUTURE_REASON"]) {
+    const { nodes, submitted } = await staleNode(t, "hang up", `rejected ${reason}`);
+    assert.equal((await update(nodes, options, write))?.status, "committed");
+    assert.deepEqual([submitted.length, new Set(submitted).size], [3, 1]);
+  }
 });
 
 test("a dead node is tried once", async (t) => {
