@@ -7,12 +7,14 @@ WITAN := $(CARGO_TARGET_DIR)/release/witan
 RUN_TIER := python3 scripts/testing/run.py
 ACCEPTANCE := WITAN_TEST_BINARY="$(abspath $(WITAN))" $(CARGO) test --locked --workspace --test acceptance
 CAMPAIGN := $(CARGO) test --locked --workspace --test sim
+# Selecting an example enables the features of the tests, so that their build of the dependencies is reused.
+SAME_FEATURES := --example hello
 # The release that `test-upgrade`, `api-check` and `bench` start from.
 FROM ?= 0.1.1
 
 .PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
-.PHONY: sim-failover sim-moves bench-moves bench-export bench test-engines retest
+.PHONY: sim-failover sim-moves bench-moves bench-export bench test-engines retest lifecycle
 
 ## Builds target/release/witan.
 build: install
@@ -67,6 +69,12 @@ web-soak: build
 test-upgrade: build
 	$(CARGO) build --locked --workspace --example upgrade
 	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)" --release $(FROM)) && "$(CARGO_TARGET_DIR)/debug/examples/upgrade" "$$old" "$(WITAN)"
+
+## Ages a network under faults for at least FOR, and judges what its clients were told: see docs/lifecycle.md.
+SEED ?= $(WITAN_TEST_SEED)
+lifecycle: build
+	$(CARGO) build --locked --workspace --bin lifecycle $(SAME_FEATURES)
+	sh scripts/lifecycle.sh "$(CARGO_TARGET_DIR)/debug/lifecycle" "$(WITAN)" --for $(FOR) $(if $(SEED),--seed $(SEED))
 
 ## Checks `cargo package` and `cargo install --git` on the last commit. Compiles everything twice, and RocksDB the slow way.
 test-install: install

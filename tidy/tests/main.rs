@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Each crate with the crates of this workspace that it may depend on, for its tests too.
-const ARROWS: [(&str, &[&str]); 19] = [
+const ARROWS: [(&str, &[&str]); 21] = [
     ("types", &[]),
     ("consensus", &["types"]),
     ("ledger", &["types"]),
@@ -27,17 +27,19 @@ const ARROWS: [(&str, &[&str]); 19] = [
     ("storage", &["types", "ledger"]),
     ("p2p", &["types"]),
     ("rpc", &["types"]),
+    ("proofs", &["types", "ledger", "light", "rpc"]),
     ("node", &["types", "consensus", "ledger", "replica", "light", "input", "storage", "p2p", "rpc"]),
     ("export", &["types", "ledger", "node"]),
     ("testnet/checks", &["types", "ledger", "replica", "light", "rpc"]),
     ("testnet/sim", &["types", "consensus", "ledger", "replica", "light", "checks"]),
     ("testnet/loadgen", &["types", "ledger", "rpc", "checks"]),
     ("testnet/localnet", &["types", "ledger", "replica", "input", "rpc", "checks", "sim", "loadgen"]),
+    ("testnet/lifecycle", &["types", "ledger", "light", "rpc", "proofs", "checks", "localnet"]),
     (
         "testnet",
         &["types", "consensus", "ledger", "replica", "light", "rpc", "checks", "sim", "loadgen", "localnet"],
     ),
-    ("cli", &["types", "ledger", "light", "input", "rpc", "node", "export", "testnet"]),
+    ("cli", &["types", "ledger", "light", "input", "rpc", "proofs", "node", "export", "testnet"]),
     ("tidy", &[]),
     (
         "compat/released-program",

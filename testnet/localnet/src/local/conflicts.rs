@@ -42,7 +42,8 @@ pub(super) fn require_own_peers(folder: &Path, description: &Description) -> Res
 /// transactions elsewhere.
 pub(super) fn require_own_rpc(node: &NodeEntry) -> Result<(), LocalError> {
     let [_, port, _] = node.ports;
-    if ["127.0.0.1", "localhost"].iter().any(|host| node.rpc == format!("http://{host}:{port}")) {
+    let address = ["http://", "https://"].iter().find_map(|scheme| node.rpc.strip_prefix(scheme));
+    if ["127.0.0.1", "localhost"].iter().any(|host| address == Some(format!("{host}:{port}").as_str())) {
         return Ok(());
     }
     Err(LocalError::Unable(format!(

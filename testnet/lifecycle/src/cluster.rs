@@ -1,0 +1,236 @@
+//! The network under test: five validators in different shards, and a follower. All prune and serve TLS.
+
+use crate::Fallible;
+use std::cell::RefCell;
+use std::fs::File;
+use std::io::Write as _;
+use std::net::{Ipv4Addr, TcpListener};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+use tokio::process::Command;
+use witan_localnet::local::{DEFAULT_NAME, Network, Spec};
+use witan_rpc::{Client, MembershipView, Order, ShardState, ShardView, Standing, ValidatorState};
+use witan_types::{EngineKind, GroupId};
+
+pub(crate) const MAX_TX_LIFETIME: Duration = Duration::from_secs(10);
+/// The time for anything that must happen eventually.
+pub(crate) const DEADLINE: Duration = Duration::from_secs(180);
+pub(crate) const POLL: Duration = Duration::from_millis(500);
+/// A validator and the follower. They host every shard, as a subscription needs, and are never replaced.
+pub(crate) const FULL_NODES: [&str; 2] = ["n0", "n5"];
+/// The development account that has a quota, so that some submissions are rejected.
+pub(crate) const THROTTLED_ACCOUNT: usize = 4;
+/// Blocks of ports, below those that other local networks pick. A stopped node's ports thus stay free.
+const PORTS: std::ops::Range<u16> = 10_000..20_000;
+const PORTS_PER_RUN: usize = 1000;
+
+#[derive(Clone)]
+pub(crate) struct Node {
+    pub(crate) name: String,
+    pub(crate) client: Client,
+}
+
+impl Node {
+    pub(crate) fn is_full(&self) -> bool {
+        FULL_NODES.contains(&self.name.as_str())
+    }
+
+    /// The block time since which this node has every block of its groups, or 0 if it has pruned none.
+    pub(crate) async fn kept_since_us(&self) -> Fallible<u64> {
+        let mut since_ms = 0;
+        for status in self.client.status().await?.groups {
+            let page = self.client.blocks(status.group, None, Order::Asc, 1, None).await?;
+            let oldest = page.items.first().ok_or("the group has no block")?;
+            since_ms = since_ms.max(if oldest.height > 1 { oldest.time_ms } else { 0 });
+        }
+        Ok(since_ms * 1000)
+    }
+}
+
+/// The configuration while no change is in progress.
+pub(crate) struct Layout {
+    pub(crate) members: MembershipView,
+    pub(crate) shards: Vec<ShardView>,
+}
+
+pub(crate) struct Cluster {
+    folder: PathBuf,
+    binary: PathBuf,
+    /// The nodes that applications know, whether they are up or not.
+    nodes: RefCell<Vec<Node>>,
+    _port_reservation: TcpListener,
+}
+
+impl Cluster {
+    pub(crate) fn create(folder: &Path, binary: &Path, seed: u64) -> Fallible<Cluster> {
+        let reserve = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok();
+        let reservation = PORTS.step_by(PORTS_PER_RUN).find_map(reserve).ok_or("too many runs at once")?;
+        let without = |shard: u16| (GroupId(shard.into()), (0..5).filter(|node| *node != shard).collect());
+        let mut network = Network::create(&Spec {
+            dir: folder.into(),
+            validators: 5,
+            shards: 3,
+            group_engines: [(GroupId(2), EngineKind::Pbft), (GroupId(3), EngineKind::Raft)].into(),
+            group_nodes: (1..=3).map(without).collect(),
+            seed: Some(seed),
+            port_base: reservation.local_addr()?.port() + 10,
+            max_tx_lifetime: Some(MAX_TX_LIFETIME),
+            permissioned: true,
+            ..Spec::default()
+        })?;
+        network.add_follower()?;
+        let (folder, binary) = (folder.into(), binary.into());
+        Ok(Cluster { folder, binary, nodes: RefCell::default(), _port_reservation: reservation })
+    }
+
+    pub(crate) async fn launch(&self) -> Fallible {
+        for name in self.network()?.node_names() {
+            self.commission(&name).await?;
+            self.publish(&name)?;
+        }
+        self.settle().await?;
+        self.witan("chain upgrade").await?;
+        self.witan(&format!("chain signers quota {THROTTLED_ACCOUNT} 2")).await
+    }
+
+    /// Reads the network's files anew, because commands change them.
+    pub(crate) fn network(&self) -> Fallible<Network> {
+        Ok(Network::open(&self.folder, DEFAULT_NAME)?.with_binary(&self.binary))
+    }
+
+    pub(crate) fn nodes(&self) -> Vec<Node> {
+        self.nodes.borrow().clone()
+    }
+
+    /// Configures a new node, and starts it.
+    pub(crate) async fn commission(&self, name: &str) -> Fallible {
+        let path = self.network()?.description_path();
+        let mut description = self.network()?.description().clone();
+        for node in &mut description.nodes {
+            (node.rpc, node.ws) = (node.rpc.replace("http:", "https:"), node.ws.replace("ws:", "wss:"));
+        }
+        std::fs::write(path, serde_json::to_string_pretty(&description)?)?;
+        let tls = "rpc.tls=../../certificate.pem rpc.tls_key=../../key.pem";
+        let history = if FULL_NODES.contains(&name) {
+            "node.follow=all storage.keep_for=30s"
+        } else {
+            "storage.keep_blocks=1"
+        };
+        self.witan(&format!("config set --home {name} {tls} {history}")).await?;
+        self.start(name).await
+    }
+
+    /// Tells the applications about a node.
+    pub(crate) fn publish(&self, name: &str) -> Fallible {
+        let client = Client::with_timeout(&self.network()?.node(name)?.rpc, Duration::from_secs(10))?;
+        self.nodes.borrow_mut().push(Node { name: name.into(), client });
+        Ok(())
+    }
+
+    pub(crate) async fn decommission(&self, name: &str) -> Fallible {
+        self.nodes.borrow_mut().retain(|node| node.name != name);
+        self.wipe(name).await
+    }
+
+    pub(crate) async fn start(&self, name: &str) -> Fallible {
+        let mut network = self.network()?;
+        network.start(name)?;
+        Ok(network.wait_answering(&[name.into()], DEADLINE).await?)
+    }
+
+    pub(crate) async fn stop(&self, name: &str) -> Fallible {
+        self.require_running()?;
+        Ok(self.network()?.stop(name).await?)
+    }
+
+    /// Stops a node and deletes its data.
+    pub(crate) async fn wipe(&self, name: &str) -> Fallible {
+        self.stop(name).await?;
+        Ok(std::fs::remove_dir_all(self.path(name).join("data"))?)
+    }
+
+    /// Resolves a path as commands do. A node's name is the path of its home.
+    pub(crate) fn path(&self, relative: &str) -> PathBuf {
+        self.folder.join(DEFAULT_NAME).join(relative)
+    }
+
+    /// Runs a command, with its output in `operator.log`.
+    pub(crate) async fn witan(&self, line: &str) -> Fallible {
+        let mut log = File::options().create(true).append(true).open(self.folder.join("operator.log"))?;
+        writeln!(log, "{} $ witan {line}", humantime::format_rfc3339_millis(std::time::SystemTime::now()))?;
+        let mut command = Command::new(&self.binary);
+        command.args(line.split(' ')).current_dir(self.path("")).env("WITAN_DIR", &self.folder);
+        command.stdout(log.try_clone()?).stderr(log).kill_on_drop(true);
+        match tokio::time::timeout(DEADLINE, command.status()).await.ok().transpose()? {
+            Some(status) if status.success() => Ok(()),
+            _ => Err(format!("`witan {line}` did not succeed: see operator.log").into()),
+        }
+    }
+
+    /// Fails if a node has exited by itself. Call it before anything that would restart the node.
+    pub(crate) fn require_running(&self) -> Fallible {
+        let network = self.network()?;
+        match self.nodes().iter().find(|node| !network.is_running(&node.name)) {
+            Some(Node { name, .. }) => {
+                Err(format!("{name} has exited: see {DEFAULT_NAME}/{name}/node.log").into())
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Waits until every node has caught up and applied every change.
+    pub(crate) async fn settle(&self) -> Fallible<Layout> {
+        let started = Instant::now();
+        loop {
+            self.require_running()?;
+            match self.settled().await {
+                Ok(layout) => return Ok(layout),
+                Err(why) if started.elapsed() > DEADLINE => {
+                    self.witan("explain").await.ok();
+                    self.witan("validator list").await.ok();
+                    return Err(format!("the network does not settle: {why}").into());
+                }
+                Err(_) => tokio::time::sleep(POLL).await,
+            }
+        }
+    }
+
+    async fn settled(&self) -> Fallible<Layout> {
+        let mut agreed: Option<Layout> = None;
+        for node in self.nodes() {
+            let layout = self.settled_on(&node).await.map_err(|why| format!("{}: {why}", node.name))?;
+            if agreed.is_some_and(|other| other.members.version != layout.members.version) {
+                return Err(format!("{} has another configuration", node.name).into());
+            }
+            agreed = Some(layout);
+        }
+        Ok(agreed.ok_or("there are no nodes")?)
+    }
+
+    async fn settled_on(&self, Node { name, client }: &Node) -> Fallible<Layout> {
+        let (members, moves) = (client.membership().await?, client.moves().await?);
+        if members.groups.iter().flat_map(|group| &group.hosted).any(|it| it.standing == Standing::Lost) {
+            self.witan(&format!("validator rejoin --home {name}")).await?;
+        }
+        for group in &members.groups {
+            let standing = if group.members.contains(name) { Standing::Voting } else { Standing::Follower };
+            let is_current = group.hosted.iter().all(|it| it.is_current && it.standing == standing);
+            // A primary-backup shard must have recruited a backup before the next disk is lost.
+            if !group.settled || !is_current || group.members.len() < 2 {
+                return Err(format!("group {} is not ready: {group:?}", group.group).into());
+            }
+        }
+        if let Some(entry) =
+            members.validators.iter().find(|it| it.state != ValidatorState::Active || !it.votes)
+        {
+            return Err(format!("{} is not an active voter", entry.validator.name).into());
+        }
+        if let Some(open) = moves.items.iter().find(|it| !it.stage.is_final()) {
+            return Err(format!("a move is in progress: {open:?}").into());
+        }
+        if let Some(open) = moves.shards.iter().find(|it| it.stage != ShardState::Retired) {
+            return Err(format!("a shard is changing: {open:?}").into());
+        }
+        Ok(Layout { members, shards: client.shards().await? })
+    }
+}

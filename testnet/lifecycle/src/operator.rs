@@ -1,0 +1,213 @@
+//! The operator: changes the network with the commands of the manual, mostly during a fault.
+
+use crate::Fallible;
+use crate::cluster::{Cluster, FULL_NODES, Layout, MAX_TX_LIFETIME};
+use crate::nemesis::Nemesis;
+use crate::run::{Deck, Run, pick};
+use rand::RngExt as _;
+use rand::rngs::StdRng;
+use std::time::Duration;
+use witan_checks::slot_map;
+use witan_ledger::SLOTS;
+use witan_types::{EngineKind, GroupId, Hash};
+
+/// The time within which a fault starts, so that it can meet an epoch change or a slot handover.
+const EPOCH_CHANGE: Duration = Duration::from_secs(1);
+const HANDOVER: Duration = MAX_TX_LIFETIME.saturating_add(Duration::from_secs(5));
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Action {
+    SwapEngine,
+    SetMembers,
+    AddShard,
+    MoveSlots,
+    DrainShard,
+    RotateValidatorKey,
+    RotateNodeKey,
+    ReplaceValidator,
+    RestoreSnapshot,
+    LoseDisk,
+    LoadBurst,
+}
+
+pub(crate) const ACTIONS: [Action; 11] = [
+    Action::SwapEngine,
+    Action::SetMembers,
+    Action::AddShard,
+    Action::MoveSlots,
+    Action::DrainShard,
+    Action::RotateValidatorKey,
+    Action::RotateNodeKey,
+    Action::ReplaceValidator,
+    Action::RestoreSnapshot,
+    Action::LoseDisk,
+    Action::LoadBurst,
+];
+
+pub(crate) struct Operator<'a> {
+    run: &'a Run<'a>,
+    cluster: &'a Cluster,
+    nemesis: Nemesis<'a>,
+    rng: StdRng,
+    actions: Deck<Action>,
+}
+
+impl<'a> Operator<'a> {
+    pub(crate) fn new(run: &'a Run<'a>, nemesis: Nemesis<'a>) -> Operator<'a> {
+        Operator {
+            run,
+            cluster: run.cluster,
+            nemesis,
+            rng: run.rng("operator"),
+            actions: Deck::new(&ACTIONS),
+        }
+    }
+
+    /// Performs the next action, and waits until the network has settled.
+    pub(crate) async fn act(&mut self) -> Fallible {
+        let layout = self.cluster.settle().await?;
+        let (action, began_us) = (self.actions.draw(&mut self.rng)?, self.run.history.now_us());
+        let shard = pick(&layout.shards, &mut self.rng)?.group;
+        let mut others: Vec<&str> = layout.members.validators.iter().map(|it| &*it.validator.name).collect();
+        let validator = pick(others.iter().copied().filter(|it| !FULL_NODES.contains(it)), &mut self.rng)?;
+        others.retain(|name| *name != validator);
+        let detail = match action {
+            Action::SwapEngine => self.swap_engine(&layout).await,
+            Action::SetMembers => self.set_members(&layout, shard).await,
+            Action::AddShard => {
+                let engine = pick(EngineKind::ALL, &mut self.rng)?;
+                let line = format!("shard add --engine {engine} --members {}", others.join(","));
+                self.govern(line, EPOCH_CHANGE, |now| now.shards.len() > layout.shards.len()).await
+            }
+            Action::MoveSlots => self.move_slots(&layout).await,
+            Action::DrainShard => self.drain(&layout).await,
+            Action::RotateValidatorKey => self.rotate_validator_key(validator).await,
+            Action::RotateNodeKey => self.rotate_node_key(validator).await,
+            Action::ReplaceValidator => self.replace(validator).await,
+            Action::RestoreSnapshot => self.restore().await,
+            Action::LoseDisk => self.lose_disk(validator).await,
+            Action::LoadBurst => {
+                let line = "testnet load --tps 20 --for 3s";
+                self.cluster.witan(line).await.map(|()| line.into())
+            }
+        };
+        let detail = detail.map_err(|error| format!("{action:?}: {error}"))?;
+        self.cluster.settle().await.map_err(|error| format!("after {action:?} ({detail}): {error}"))?;
+        self.run.history.step(format!("{action:?}"), detail, began_us)
+    }
+
+    /// Runs a command during a fault. If that keeps it from taking effect, it must succeed on the healed network.
+    async fn govern(
+        &mut self,
+        line: String,
+        within: Duration,
+        is_done: impl Fn(&Layout) -> bool,
+    ) -> Fallible<String> {
+        let (result, healed) = tokio::join!(self.cluster.witan(&line), self.nemesis.strike(within));
+        healed?;
+        if result.is_err() {
+            // Its approval may still be in a mempool.
+            tokio::time::sleep(MAX_TX_LIFETIME).await;
+            if !is_done(&self.cluster.settle().await?) {
+                self.cluster.witan(&line).await?;
+            }
+        }
+        if !is_done(&self.cluster.settle().await?) {
+            return Err(format!("`witan {line}` succeeded without effect").into());
+        }
+        Ok(line)
+    }
+
+    async fn swap_engine(&mut self, layout: &Layout) -> Fallible<String> {
+        let old = pick(&layout.members.groups, &mut self.rng)?;
+        let fits = |engine: &EngineKind| {
+            *engine != old.engine && !(engine.has_views() && old.group == GroupId::ROOT)
+        };
+        let engine = pick(EngineKind::ALL.into_iter().filter(fits), &mut self.rng)?;
+        let is_done =
+            |now: &Layout| now.members.groups.iter().any(|it| (it.group, it.engine) == (old.group, engine));
+        self.govern(format!("chain set-engine --group {} {engine}", old.group), EPOCH_CHANGE, is_done).await
+    }
+
+    async fn set_members(&mut self, layout: &Layout, shard: GroupId) -> Fallible<String> {
+        let validators = &layout.members.validators;
+        let leaver = pick(validators.iter().filter(|it| it.groups.contains(&shard)), &mut self.rng)?.place;
+        let members: Vec<&str> =
+            validators.iter().filter(|it| it.place != leaver).map(|it| &*it.validator.name).collect();
+        let line = format!("chain set-members --group {shard} {} --force", members.join(","));
+        // The members prove nothing, because a primary-backup shard replaces failed ones by itself.
+        self.govern(line, EPOCH_CHANGE, |now| now.members.version > layout.members.version).await
+    }
+
+    async fn move_slots(&mut self, layout: &Layout) -> Fallible<String> {
+        let first = self.rng.random_range(0..SLOTS - SLOTS / 3);
+        let owner = |layout: &Layout| slot_map(&layout.shards).owner_of_slot(first);
+        let to = pick(layout.shards.iter().filter(|it| it.group != owner(layout)), &mut self.rng)?.group;
+        let line = format!("shard move --slots {first}..{} --to {to}", first + SLOTS / 3);
+        self.govern(line, HANDOVER, |now| owner(now) == to).await
+    }
+
+    /// Afterwards the follower syncs anew, so that subscriptions also resume on a node that never had the shard.
+    async fn drain(&mut self, layout: &Layout) -> Fallible<String> {
+        let shard = pick(layout.shards.iter().filter(|it| !it.slots.is_empty()), &mut self.rng)?.group;
+        let is_done = |now: &Layout| now.shards.len() < layout.shards.len();
+        let line = self.govern(format!("shard drain {shard}"), HANDOVER, is_done).await?;
+        let [_, follower] = FULL_NODES;
+        self.cluster.wipe(follower).await?;
+        self.cluster.start(follower).await?;
+        Ok(line)
+    }
+
+    async fn rotate_validator_key(&mut self, name: &str) -> Fallible<String> {
+        let (cluster, next) = (self.cluster, format!("{name}/keys/validator-next.key"));
+        cluster.witan(&format!("keys new --plain --out {next}")).await?;
+        let file: serde_json::Value = serde_json::from_slice(&std::fs::read(cluster.path(&next))?)?;
+        let key: Hash = file.get("public").and_then(|it| it.as_str()).ok_or("no public key")?.parse()?;
+        cluster.network()?.mark_newcomer(name)?;
+        cluster.stop(name).await?;
+        cluster.start(name).await?;
+        cluster.settle().await?;
+        let is_done = |now: &Layout| now.members.validators.iter().any(|it| it.validator.key.0 == key.0);
+        self.govern(format!("validator rotate-key {name} --key {key}"), EPOCH_CHANGE, is_done).await?;
+        std::fs::rename(cluster.path(&next), cluster.path(name).join("keys/validator.key"))?;
+        Ok(name.into())
+    }
+
+    async fn rotate_node_key(&self, name: &str) -> Fallible<String> {
+        self.cluster.stop(name).await?;
+        self.cluster.witan(&format!("validator rotate-key {name} --node-key")).await?;
+        self.cluster.start(name).await?;
+        Ok(name.into())
+    }
+
+    async fn replace(&mut self, old: &str) -> Fallible<String> {
+        let new = self.cluster.network()?.add_candidate()?;
+        self.cluster.commission(&new).await?;
+        let is_done = |now: &Layout| now.members.validators.iter().any(|it| it.validator.name == new);
+        let line = self.govern(format!("validator replace {old} {new}"), EPOCH_CHANGE, is_done).await?;
+        self.cluster.publish(&new)?;
+        self.cluster.decommission(old).await?;
+        Ok(line)
+    }
+
+    /// Restores a snapshot that is one fault old.
+    async fn restore(&mut self) -> Fallible<String> {
+        let cluster = self.cluster;
+        let (source, target) = (pick(FULL_NODES, &mut self.rng)?, pick(cluster.nodes(), &mut self.rng)?.name);
+        cluster.witan(&format!("snapshot create --home {source} --out backup.snapshot")).await?;
+        self.nemesis.strike(Duration::ZERO).await?;
+        cluster.settle().await?;
+        cluster.stop(&target).await?;
+        cluster.witan(&format!("snapshot restore backup.snapshot --home {target}")).await?;
+        std::fs::remove_dir_all(cluster.path(&target).join("data/ledger/replaced"))?;
+        cluster.start(&target).await?;
+        Ok(format!("{target} from {source}"))
+    }
+
+    async fn lose_disk(&self, name: &str) -> Fallible<String> {
+        self.cluster.wipe(name).await?;
+        self.cluster.start(name).await?;
+        self.cluster.witan(&format!("validator rejoin --home {name}")).await?;
+        Ok(name.into())
+    }
+}

@@ -1,0 +1,200 @@
+//! What applications are asked and what they reply, as JSON lines on their standard streams.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use witan_rpc::{Wait, text};
+use witan_types::{Check, Key, Op};
+
+/// The prefix of all keys.
+pub(crate) const PREFIX: &str = "app/";
+/// The only key that is not a list.
+pub(crate) const LOCK: &str = "app/lock";
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct RequestLine {
+    pub(crate) id: u64,
+    /// URLs in failover order. A call without failover uses the first.
+    pub(crate) nodes: Vec<String>,
+    pub(crate) request: Request,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct ReplyLine {
+    pub(crate) id: u64,
+    pub(crate) reply: Reply,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(tag = "op", rename_all = "camelCase", rename_all_fields = "camelCase")]
+pub(crate) enum Request {
+    /// Signs and submits a transaction.
+    Write {
+        plan: Plan,
+    },
+    /// Submits a signed transaction, perhaps not for the first time.
+    Submit {
+        plan: Plan,
+        signed: Signed,
+        wait: Wait,
+    },
+    Status {
+        plan: Plan,
+        tx_id: String,
+    },
+    Read {
+        keys: Vec<String>,
+        strict: bool,
+    },
+    /// Fetches a proof, and verifies it from genesis.
+    Prove {
+        key: String,
+    },
+    ProveOutcome {
+        plan: Plan,
+        tx_id: String,
+    },
+    /// Verifies a state proof offline. `defect` is for the judge.
+    Verify {
+        key: String,
+        proof: String,
+        epoch_proof: String,
+        checkpoint: Value,
+        defect: Option<Defect>,
+    },
+    /// An application has at most one lease, to which `Hold` and `Release` refer.
+    Lock {
+        key: String,
+        ttl_ms: u64,
+        wait_ms: u64,
+    },
+    /// Waits, and then reports whether the lease is still held.
+    Hold {
+        wait_ms: u64,
+    },
+    Release,
+    /// Collects changes for a while. With `open`, it first replaces the prefix's subscription with one from `positions`.
+    Follow {
+        prefix: String,
+        open: bool,
+        positions: Option<Value>,
+        wait_ms: u64,
+    },
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(tag = "is", rename_all = "camelCase")]
+pub(crate) enum Reply {
+    Outcome {
+        status: Status,
+        reason: Option<String>,
+        reads: Vec<Entry>,
+    },
+    Entries {
+        entries: Vec<Entry>,
+    },
+    /// The verifier rejected a proof.
+    Invalid {
+        reason: String,
+    },
+    Lease {
+        token: Version,
+        text: String,
+    },
+    Held {
+        held: bool,
+    },
+    Changes {
+        changes: Vec<Change>,
+        positions: Option<Value>,
+        error: Option<Failure>,
+    },
+    /// The call failed, and claims nothing.
+    Error(Failure),
+}
+
+/// A transaction: it appends its unique `item` to some lists, and then reads some.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Plan {
+    pub(crate) item: u64,
+    pub(crate) appends: Vec<String>,
+    pub(crate) gets: Vec<String>,
+    pub(crate) guard: Option<Guard>,
+}
+
+impl Plan {
+    pub(crate) fn checks(&self) -> Vec<Check> {
+        let check = |guard: &Guard| Check::Version { key: key_of(&guard.key), version: guard.version.0 };
+        self.guard.iter().map(check).collect()
+    }
+
+    pub(crate) fn ops(&self) -> Vec<Op> {
+        let item = self.item.to_string().into_bytes();
+        let appends = self.appends.iter().map(|key| Op::Append { key: key_of(key), item: item.clone() });
+        appends.chain(self.gets.iter().map(|key| Op::Get { key: key_of(key) })).collect()
+    }
+}
+
+fn key_of(text: &str) -> Key {
+    Key(text.as_bytes().to_vec())
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Guard {
+    pub(crate) key: String,
+    pub(crate) version: Version,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub(crate) struct Version(#[serde(with = "text")] pub(crate) u128);
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Signed {
+    pub(crate) tx_id: String,
+    pub(crate) tx: String,
+    pub(crate) expires_at_ms: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Status {
+    Committed,
+    #[serde(alias = "aborted")]
+    Failed,
+    Expired,
+    /// This submission had no effect. Others may have.
+    Rejected,
+    #[serde(alias = "accepted", alias = "pending")]
+    Unknown,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Entry {
+    pub(crate) key: String,
+    /// Empty unless the key holds a list.
+    pub(crate) items: Vec<u64>,
+    /// `None` if it was flagged as provisional.
+    pub(crate) version: Option<Version>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Change {
+    pub(crate) entry: Entry,
+    pub(crate) previous: Entry,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Failure {
+    /// The node's reason, if the error came from a node.
+    pub(crate) reason: Option<String>,
+    pub(crate) message: String,
+}
+
+/// Why a verifier must reject a proof.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Defect {
+    Altered,
+    /// Its epoch ended before the checkpoint.
+    Retired,
+}

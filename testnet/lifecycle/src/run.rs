@@ -1,0 +1,169 @@
+//! The course of a run: start, age, read the final state, and judge.
+
+use crate::application::Application;
+use crate::cluster::{Cluster, DEADLINE, MAX_TX_LIFETIME, POLL};
+use crate::history::{CLIENTS, Event, Recorder};
+use crate::nemesis::Nemesis;
+use crate::operator::Operator;
+use crate::workload::Workloads;
+use crate::{Fallible, judge};
+use futures::future::try_join_all;
+use rand::SeedableRng as _;
+use rand::rngs::StdRng;
+use rand::seq::{IteratorRandom as _, SliceRandom as _};
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+use tokio::process::Command;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::time::sleep;
+
+/// Bounds the history, and the ports of replaced validators.
+const MAX_DURATION: Duration = Duration::from_secs(2 * 3600);
+/// A run that has covered too little goes on until it is this old.
+const COVERAGE_DEADLINE: Duration = Duration::from_secs(15 * 60);
+/// Only faults happen at first, because serving a state sync suspends pruning.
+const WARM_UP: Duration = Duration::from_secs(45);
+
+#[derive(clap::Args)]
+pub(crate) struct Options {
+    /// The node binary, as an absolute path
+    witan: PathBuf,
+    /// The folder with the certificate and the applications, as an absolute path
+    folder: PathBuf,
+    /// The least duration, up to 2h; a run also lasts until it has covered everything
+    #[arg(long = "for", default_value = "0s", value_parser = humantime::parse_duration)]
+    duration: Duration,
+    /// Selects the actions, faults and requests, but not their timing [default: random]
+    #[arg(long)]
+    seed: Option<u64>,
+}
+
+pub(crate) struct Run<'a> {
+    pub(crate) cluster: &'a Cluster,
+    pub(crate) history: &'a Recorder,
+    pub(crate) applications: Vec<Application<'a>>,
+    seed: u64,
+}
+
+pub(crate) async fn run(options: &Options) -> Fallible {
+    if options.duration > MAX_DURATION {
+        return Err("a run lasts at most 2h".into());
+    }
+    let seed = options.seed.unwrap_or_else(|| rand::random::<u32>().into());
+    println!("seed {seed}, in {}", options.folder.display());
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let (mut terminate, mut hangup) = (signal(SignalKind::terminate())?, signal(SignalKind::hangup())?);
+    let history = Recorder::create(&options.folder.join("history.jsonl"))?;
+    let cluster = Cluster::create(&options.folder, &options.witan, seed)?;
+    let applications = spawn_applications(options, &cluster, &history)?;
+    let run = Run { cluster: &cluster, history: &history, applications, seed };
+    let result = tokio::select! {
+        result = Box::pin(run.play(options.duration)) => result,
+        result = try_join_all(run.applications.iter().map(Application::receive)) => result.map(drop),
+        _ = interrupt.recv() => Err("interrupted".into()),
+        _ = terminate.recv() => Err("terminated".into()),
+        _ = hangup.recv() => Err("hung up".into()),
+    };
+    cluster.network()?.kill_all().await?;
+    run.record_abort(result)?;
+    history.inspect(crate::report).map_err(|error| format!("{error} with SEED={seed}").into())
+}
+
+fn spawn_applications<'a>(
+    options: &Options,
+    cluster: &Cluster,
+    history: &'a Recorder,
+) -> Fallible<Vec<Application<'a>>> {
+    let network = cluster.network()?;
+    let programs = [
+        (std::env::current_exe()?, "application"),
+        ("python3".into(), "application.py"),
+        ("node".into(), "application.mjs"),
+    ];
+    let accounts = network.description().accounts.iter().rev();
+    let mut applications = Vec::new();
+    for ((name, (program, argument)), account) in CLIENTS.into_iter().zip(programs).zip(accounts) {
+        let mut command = Command::new(program);
+        command.current_dir(&options.folder).arg(argument).arg(network.genesis_path()).arg(&account.secret);
+        applications.push(Application::spawn(name, &mut command, &options.folder, history)?);
+    }
+    Ok(applications)
+}
+
+impl Run<'_> {
+    /// Each task has its own generator, so that its choices do not depend on the others' timing.
+    pub(crate) fn rng(&self, task: &str) -> StdRng {
+        StdRng::from_seed(witan_types::sha256(&[&self.seed.to_le_bytes(), task.as_bytes()]).0)
+    }
+
+    async fn play(&self, duration: Duration) -> Fallible {
+        self.cluster.launch().await?;
+        let workloads = Workloads::new(self)?;
+        let operate = async {
+            // What was answered until a failure is still worth judging.
+            let result = self.age(duration).await;
+            workloads.stop();
+            self.record_abort(result)
+        };
+        let course = async {
+            tokio::try_join!(operate, workloads.run())?;
+            sleep(MAX_TX_LIFETIME).await;
+            self.history.record(Event::Final(workloads.read_all().await?))?;
+            let started = Instant::now();
+            while self.history.inspect(judge::has_lagging_mirror) && started.elapsed() < DEADLINE {
+                sleep(POLL * 10).await;
+            }
+            self.cluster.require_running()?;
+            self.cluster.witan("testnet check --no-write").await
+        };
+        tokio::select! {
+            result = course => result,
+            result = workloads.mirror() => result,
+        }
+    }
+
+    async fn age(&self, duration: Duration) -> Fallible {
+        let mut nemesis = Nemesis::new(self);
+        for _ in 0..3 {
+            tokio::join!(nemesis.strike(WARM_UP / 6), sleep(WARM_UP / 3)).0?;
+        }
+        let (mut operator, history) = (Operator::new(self, nemesis), self.history);
+        while history.elapsed() < duration
+            || (history.elapsed() < COVERAGE_DEADLINE && !history.inspect(judge::coverage::gaps).is_empty())
+        {
+            operator.act().await?;
+        }
+        Ok(())
+    }
+
+    fn record_abort(&self, result: Fallible) -> Fallible {
+        result.or_else(|error| {
+            println!("stopping: {error}");
+            self.history.record(Event::Abort(error.to_string()))
+        })
+    }
+}
+
+pub(crate) fn pick<T>(choices: impl IntoIterator<Item = T>, rng: &mut StdRng) -> Fallible<T> {
+    Ok(choices.into_iter().choose(rng).ok_or("there is nothing to choose from")?)
+}
+
+/// Deals every card once, in random order, before it repeats any.
+pub(crate) struct Deck<T: 'static> {
+    all: &'static [T],
+    left: Vec<T>,
+}
+
+impl<T: Copy> Deck<T> {
+    pub(crate) fn new(all: &'static [T]) -> Deck<T> {
+        Deck { all, left: Vec::new() }
+    }
+
+    pub(crate) fn draw(&mut self, rng: &mut StdRng) -> Fallible<T> {
+        if self.left.is_empty() {
+            self.left = self.all.to_vec();
+            self.left.shuffle(rng);
+        }
+        Ok(self.left.pop().ok_or("the deck is empty")?)
+    }
+}
