@@ -19,6 +19,7 @@ export type { Engine } from "./epochs.js";
 export { GenesisError } from "./genesis.js";
 export { SecretKey, verifySignature } from "./keys.js";
 export { type Lease, LeaseLostError } from "./lease.js";
+export { ClockSkewError } from "./lock-attempt.js";
 export { type Holder, type LockOptions, holder, lock, tryLock } from "./lock.js";
 export { slotOf } from "./merkle.js";
 export { OnlineVerifier, type OnlineVerifierOptions } from "./online.js";

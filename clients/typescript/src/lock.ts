@@ -4,12 +4,14 @@ import { type Bytes, textBytes, toHex } from "./bytes.js";
 import { CLIENT_OPTIONS, type ClientOptions } from "./client.js";
 import { TransportError, WitanError } from "./errors.js";
 import { rejectUnknownFields } from "./fields.js";
-import { type Lease, RenewingLease } from "./lease.js";
-import { CONFLICTS, fromAnyNode, read } from "./requests.js";
+import type { Lease } from "./lease.js";
+import { type Attempt, ClockSkewError, acquire, isExpired } from "./lock-attempt.js";
+import { fromAnyNode, read } from "./requests.js";
+import { sleep, until } from "./timer.js";
 import type { Text } from "./transaction.js";
 import { OutcomeUnknownError } from "./update.js";
 import { MAX_TTL_MS } from "./wire.js";
-import { type Nodes, WRITER_OPTIONS, Writer, type WriterOptions, clientsOf, reasonOf } from "./writer.js";
+import { type Nodes, WRITER_OPTIONS, Writer, type WriterOptions, clientsOf } from "./writer.js";
 
 export interface LockOptions extends WriterOptions {
   key: Text;
@@ -17,6 +19,11 @@ export interface LockOptions extends WriterOptions {
   value?: Text;
   /** The time after which the lock of a dead holder is free. It should cover several commits. */
   ttlMs: number;
+  /**
+   * The time after which `lock` rejects with a `TimeoutError`, and `tryLock` resolves to `null`. Default: no limit. There is at
+   * least one attempt, and the one in progress is finished. A silent network delays that by a few seconds.
+   */
+  waitMs?: number;
 }
 
 /** Who holds a lock. */
@@ -28,16 +35,17 @@ export interface Holder {
   expiresAtMs?: bigint;
 }
 
-type Claim = Required<Pick<LockOptions, "key" | "value" | "ttlMs">>;
-
-const OPTIONS: (keyof LockOptions)[] = [...WRITER_OPTIONS, "key", "value", "ttlMs"];
+const OPTIONS: (keyof LockOptions)[] = [...WRITER_OPTIONS, "key", "value", "ttlMs", "waitMs"];
 const POLL_MS = 50;
 /** Lets contenders take turns. */
 const POLL_JITTER_MS = 200;
+/** Block time can lag briefly after an outage, so a waiter tries again before it blames the clocks. */
+const SKEW_RETRIES = 2;
+const SKEW_DELAY_MS = 1_000;
 
-/** Takes a lock, or resolves to `null` if it is held or contended. A lock that was taken despite an error expires by itself. */
+/** Takes a lock, or resolves to `null` if it is held or contended. A failed or aborted call gives back whatever it took. */
 export async function tryLock(nodes: Nodes, options: LockOptions): Promise<Lease | null> {
-  return acquire(...prepare(nodes, options));
+  return acquire(prepare(nodes, options));
 }
 
 /**
@@ -46,16 +54,21 @@ export async function tryLock(nodes: Nodes, options: LockOptions): Promise<Lease
  * For an election, each candidate passes its address as `value`, and others call `holder`.
  */
 export async function lock(nodes: Nodes, options: LockOptions): Promise<Lease> {
-  const [writer, claim] = prepare(nodes, options);
-  for (let isFirst = true; ; isFirst = false) {
+  const attempt = prepare(nodes, options);
+  for (let skewed = 0; ; ) {
     try {
-      const lease = isFirst || (await looksFree(writer, claim.key)) ? await acquire(writer, claim) : null;
+      const lease = await acquire(attempt);
       if (lease !== null) return lease;
+      skewed = 0;
     } catch (error) {
-      options.signal?.throwIfAborted();
-      if (!isTransient(error)) throw error;
+      attempt.signal?.throwIfAborted();
+      if (error instanceof ClockSkewError && ++skewed <= SKEW_RETRIES && performance.now() + SKEW_DELAY_MS < attempt.deadline) {
+        await sleep(SKEW_DELAY_MS, attempt.signal);
+      } else if (!isTransient(error)) throw error;
     }
-    await new Promise((resume) => setTimeout(resume, POLL_MS + Math.random() * POLL_JITTER_MS));
+    const writer = await until(attempt.deadline, attempt.signal, (signal) => untilFree(attempt, signal));
+    if (writer === null) throw new DOMException("timed out waiting for the lock", "TimeoutError");
+    attempt.writer = writer;
   }
 }
 
@@ -69,42 +82,35 @@ export async function holder(nodes: Nodes, key: Text, options: ClientOptions = {
   return { value: value.value, token: version, ...expiry };
 }
 
-function prepare(nodes: Nodes, options: LockOptions): [Writer, Claim] {
+function prepare(nodes: Nodes, options: LockOptions): Attempt {
   rejectUnknownFields(options, OPTIONS, "lock options");
-  const { key, value = "", ttlMs, ...ofWriter } = options;
+  const { key, value = "", ttlMs, waitMs = Infinity, signal, ...ofWriter } = options;
   if (!Number.isInteger(ttlMs) || ttlMs < 1 || ttlMs > MAX_TTL_MS) {
     throw new RangeError(`ttlMs: expected an integer from 1 to ${MAX_TTL_MS}`);
   }
-  return [new Writer(nodes, ofWriter), { key, value, ttlMs }];
+  if (typeof waitMs !== "number" || !(waitMs >= 0)) throw new RangeError("waitMs: expected a number of at least 0");
+  return { writer: new Writer(nodes, ofWriter), key, value, ttlMs, signal, deadline: performance.now() + waitMs };
 }
 
-async function acquire(writer: Writer, { key, value, ttlMs }: Claim): Promise<Lease | null> {
-  try {
-    const sent = performance.now();
-    const { result } = await writer.send([{ check: "absent", key }], [{ op: "put", key, value, ttlMs }, { op: "get", key }]);
-    const version = result?.reads?.[0]?.version;
-    if (version === undefined) throw new TransportError("the response lacks the lock's version");
-    const lease = new RenewingLease(writer, key, ttlMs, BigInt(version));
-    // After a slow commit, too little of the TTL is known to remain.
-    lease.keepAlive(performance.now() - sent > ttlMs / 3 ? await lease.renew(writer) : sent);
-    return lease.signal.aborted ? null : lease;
-  } catch (error) {
-    if ([...CONFLICTS, "expired"].includes(reasonOf(error))) return null;
-    throw error;
+/** Polls with plain reads, which cost no block. Resolves to a writer that prefers the node that responded. */
+async function untilFree(attempt: Attempt, signal: AbortSignal): Promise<Writer> {
+  const writer = attempt.writer.fork({ signal });
+  for (;;) {
+    await sleep(POLL_MS + Math.random() * POLL_JITTER_MS, signal);
+    try {
+      const [entry] = await writer.ask((client, options) => read(client, [toHex(textBytes(attempt.key))], false, options));
+      // A node that is cut off shows a lease for ever, so its expiry counts too.
+      if (!entry || (entry.expiresAtMs ?? Infinity) <= Date.now()) return writer.fork();
+    } catch (error) {
+      if (!isTransient(error)) throw error;
+    }
   }
-}
-
-/** A plain read costs no block. A node that is cut off shows a lease for ever, so its expiry counts too. */
-async function looksFree(writer: Writer, key: Text): Promise<boolean> {
-  const [entry] = await writer.ask((client, options) => read(client, [toHex(textBytes(key))], false, options));
-  return !entry || (entry.expiresAtMs ?? Infinity) <= Date.now();
 }
 
 function isTransient(error: unknown): boolean {
   if (error instanceof OutcomeUnknownError) {
     // A transaction expires during a long outage. If it is refused as expired at once, the local clock is wrong.
-    const { cause } = error;
-    return isTransient(cause) || (cause instanceof WitanError && (cause.reason === "EXPIRED" || cause.data["status"] === "expired"));
+    return isTransient(error.cause) || isExpired(error);
   }
   return error instanceof TransportError || (error instanceof WitanError && error.retryable);
 }

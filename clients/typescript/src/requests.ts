@@ -9,6 +9,7 @@ import type { Entry } from "./wire.js";
 /** The reasons after which a new transaction may succeed. */
 export const CONFLICTS = ["CHECK_FAILED", "CONFLICT", "DEADLINE"];
 const DEFAULT_LIFETIME_MS = 60_000;
+const DEFAULT_MAX_LIFETIME_MS = 120_000;
 const READ_DEADLINE_MS = 30_000;
 const FIRST_PAUSE_MS = 50;
 const MAX_PAUSE_MS = 2_000;
@@ -34,10 +35,21 @@ export async function fromAnyNode<T>(clients: WitanClient[], request: (client: W
   }
 }
 
-/** Half the network's limit leaves room for clock skew in both directions. */
-export async function defaultLifetime(client: WitanClient, options?: CallOptions): Promise<number> {
+/** How far ahead a transaction's expiry is by default, and may be at most. */
+export interface Lifetimes {
+  defaultMs: number;
+  maxMs: number;
+}
+
+export async function lifetimes(client: WitanClient, options?: CallOptions): Promise<Lifetimes> {
   const { genesis } = await client.call("chain_getGenesis", {}, options);
-  return Math.min(DEFAULT_LIFETIME_MS, Math.floor((genesis.parameters?.maxTxLifetimeMs ?? Infinity) / 2));
+  const maxMs = genesis.parameters?.maxTxLifetimeMs ?? DEFAULT_MAX_LIFETIME_MS;
+  // Half the network's limit leaves room for clock skew in both directions.
+  return { defaultMs: Math.min(DEFAULT_LIFETIME_MS, Math.floor(maxMs / 2)), maxMs };
+}
+
+export async function defaultLifetime(client: WitanClient, options?: CallOptions): Promise<number> {
+  return (await lifetimes(client, options)).defaultMs;
 }
 
 export async function read(client: WitanClient, keys: string[], strict: boolean, options?: CallOptions): Promise<(Entry | null)[]> {

@@ -4,7 +4,7 @@ import type { Bytes } from "./bytes.js";
 import { type Answer, CLIENT_OPTIONS, type CallOptions, type ClientOptions, WitanClient } from "./client.js";
 import { TransportError, WitanError } from "./errors.js";
 import type { SecretKey } from "./keys.js";
-import { defaultLifetime, fromAnyNode } from "./requests.js";
+import { type Lifetimes, fromAnyNode, lifetimes } from "./requests.js";
 import { ERROR_CODES } from "./rpc-types.js";
 import { type CheckInput, type OpInput, sign, transaction } from "./transaction.js";
 import { OutcomeUnknownError, UpdateFailedError } from "./update.js";
@@ -17,6 +17,12 @@ export interface WriterOptions extends ClientOptions {
   timeoutMs?: number;
   /** Cancels the call. A transaction that was already sent may still commit. */
   signal?: AbortSignal;
+}
+
+export interface Timing {
+  expiresAtMs?: number;
+  /** A further limit for the first node that the transaction goes to. */
+  firstTimeoutMs?: number;
 }
 
 export type Nodes = readonly (string | WitanClient)[];
@@ -41,7 +47,7 @@ export class Writer {
   readonly #clients: WitanClient[];
   readonly #identity: Pick<WriterOptions, "chain" | "signer">;
   readonly #call: CallOptions & { timeoutMs: number };
-  #lifetimeMs: number | undefined;
+  #lifetimes: Lifetimes | undefined;
 
   constructor(nodes: Nodes, { chain, signer, signal, timeoutMs = NODE_TIMEOUT_MS, ...ofClient }: WriterOptions) {
     this.#clients = clientsOf(nodes, ofClient);
@@ -52,7 +58,7 @@ export class Writer {
   /** A copy that obeys only the given signal, and waits at most `timeoutMs` for a node. */
   fork({ timeoutMs = Infinity, ...signal }: CallOptions = {}): Writer {
     const copy = new Writer(this.#clients, { ...this.#identity, ...signal, timeoutMs: Math.min(timeoutMs, this.#call.timeoutMs) });
-    copy.#lifetimeMs = this.#lifetimeMs;
+    copy.#lifetimes = this.#lifetimes;
     return copy;
   }
 
@@ -65,23 +71,30 @@ export class Writer {
     return fromAnyNode(this.#clients, attempt, deadlineMs);
   }
 
+  async lifetimes(): Promise<Lifetimes> {
+    return (this.#lifetimes ??= await this.ask(lifetimes));
+  }
+
   /** Commits a transaction. Retries send the same bytes, so it executes at most once. */
-  async send(checks: CheckInput[], ops: OpInput[], wait: "committed" | "applied" = "committed"): Promise<Answer<"tx_submit">> {
+  async send(checks: CheckInput[], ops: OpInput[], wait: "committed" | "applied" = "committed", { expiresAtMs, firstTimeoutMs = Infinity }: Timing = {}): Promise<Answer<"tx_submit">> {
     const { chain, signer } = this.#identity;
-    this.#lifetimeMs ??= await this.ask(defaultLifetime);
-    const signed = sign(transaction({ chain, signer: signer.address, checks, ops, expiresAtMs: Date.now() + this.#lifetimeMs }), signer);
+    const { defaultMs } = await this.lifetimes();
+    expiresAtMs ??= Date.now() + defaultMs;
+    const signed = sign(transaction({ chain, signer: signer.address, checks, ops, expiresAtMs }), signer);
     let mayBeTaken = false;
     const submit = async (client: WitanClient, options: CallOptions) => {
+      const timeoutMs = Math.min(this.#call.timeoutMs, firstTimeoutMs);
+      firstTimeoutMs = Infinity;
       try {
-        const outcome = await client.call("tx_submit", { tx: signed.tx, wait, timeoutMs: this.#call.timeoutMs }, options);
+        const outcome = await client.call("tx_submit", { tx: signed.tx, wait, timeoutMs }, { ...options, timeoutMs });
         if (outcome?.txId === signed.txId && ["committed", "failed", "aborted", "expired"].includes(outcome.status)) return outcome;
         throw new TransportError("the node did not report the transaction's final status");
       } catch (error) {
-        mayBeTaken ||= !(error instanceof WitanError && REFUSALS.includes(error.code));
+        mayBeTaken ||= !(error instanceof WitanError && REFUSALS.includes(error.code) && error.data["mayStillCommit"] !== true);
         throw error;
       }
     };
-    const outcome = await this.ask(submit, this.#lifetimeMs + GRACE_MS).catch((error: unknown) => {
+    const outcome = await this.ask(submit, defaultMs + GRACE_MS).catch((error: unknown) => {
       this.#call.signal?.throwIfAborted();
       throw mayBeTaken ? new OutcomeUnknownError(signed, error) : error;
     });

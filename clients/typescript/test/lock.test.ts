@@ -23,6 +23,11 @@ function simulateTime(t: TestContext) {
   };
 }
 
+function ttlOf(tx: string): number {
+  const [op] = decodeSigned(tx).transaction.ops;
+  return op && "ttlMs" in op ? Number(op.ttlMs) : 0;
+}
+
 /** A node whose `mode` is `down`, `silent`, or the status and reason of submissions. It always lists the key as held. */
 function scriptedNode(mode = "committed") {
   const fetch: typeof globalThis.fetch = async (_, request) => {
@@ -37,9 +42,13 @@ function scriptedNode(mode = "committed") {
     if (node.mode === "silent") return new Promise((_, reject) => request?.signal?.addEventListener("abort", reject));
     const [status, reason] = node.mode.split(" ");
     if (status === "rejected") return Response.json({ id, error: { code: ERROR_CODES.Rejected, data: { reason } } });
-    return answer({ txId: transactionId(decodeSigned(params.tx).transaction), status, result: { reason, reads: [{ version: "7" }] } });
+    const { transaction } = decodeSigned(params.tx);
+    const reads = [{ version: "7", expiresAtMs: Date.now() - node.lagMs + ttlOf(params.tx) }];
+    if (node.delayMs > 0) await new Promise((resume) => setTimeout(resume, node.delayMs));
+    const isExpired = node.lagMs < 0 && transaction.expiresAtMs < Date.now() - node.lagMs;
+    return answer({ txId: transactionId(transaction), status: isExpired ? "expired" : status, result: { reason, reads } });
   };
-  const node = Object.assign(new WitanClient("http://node.invalid", { fetch }), { mode, sent: [] as string[] });
+  const node = Object.assign(new WitanClient("http://node.invalid", { fetch }), { mode, lagMs: 0, delayMs: 0, sent: [] as string[] });
   return node;
 }
 
@@ -84,8 +93,8 @@ test("a lease survives a silent node", async (t) => {
 
 test("a slow acquisition is confirmed by a renewal", async (t) => {
   const [advance, node] = [simulateTime(t), scriptedNode()];
-  const taken = tryLock([scriptedNode("silent"), node], options);
-  await advance(5_100);
+  const taken = tryLock([scriptedNode("silent"), node], { ...options, ttlMs: 1_500, waitMs: 0 });
+  await advance(1_100);
   assert.equal((await taken)?.signal.aborted, false);
   assert.deepEqual(steps(node), ["absent put", "version renew"]);
 });
@@ -114,6 +123,60 @@ test("a signal ends the wait", async (t) => {
   }
 });
 
+test("an aborted attempt gives back what it took", async (t) => {
+  const advance = simulateTime(t);
+  for (const [abortAt, extension] of [[250, []], [750, ["version renew"]]] as const) {
+    const [node, wait] = [Object.assign(scriptedNode(), { delayMs: 500 }), new AbortController()];
+    const ended = assert.rejects(lock([node], { ...options, ttlMs: 600_000, signal: wait.signal }), { name: "AbortError" });
+    await advance(abortAt);
+    wait.abort();
+    await advance(2_000);
+    await ended;
+    assert.deepEqual(steps(node), ["absent put", ...extension, "version delete"]);
+  }
+});
+
+test("a wait of zero takes only a free lock, and leaves at most a short claim", async (t) => {
+  const [advance, once] = [simulateTime(t), { ...options, ttlMs: 600_000, waitMs: 0 }];
+  assert.equal((await lock([scriptedNode()], once)).tokenText, `${"0".repeat(38)}7`);
+  await assert.rejects(lock([scriptedNode("failed CHECK_FAILED")], once), { name: "TimeoutError" });
+  const node = scriptedNode("silent");
+  await Promise.all([assert.rejects(lock([node], once), { name: "TimeoutError" }), advance(3_100)]);
+  assert.deepEqual([...new Set(node.sent)].map((tx) => [ttlOf(tx), Number(decodeSigned(tx).transaction.expiresAtMs)]), [[3_000, 3_000]]);
+});
+
+test("a backdated renewal ends the lease before its expiry", async (t) => {
+  const [advance, node] = [simulateTime(t), scriptedNode()];
+  const { signal } = await lock([node], options);
+  node.lagMs = 900;
+  await advance(1_100);
+  node.mode = "silent";
+  await advance(1_600);
+  assert.equal(signal.aborted, false);
+  await advance(150);
+  assert.ok(signal.reason instanceof LeaseLostError);
+});
+
+test("no block before the last write may include a renewal", async (t) => {
+  const [advance, node] = [simulateTime(t), scriptedNode()];
+  await lock([node], options);
+  await advance(2_100);
+  assert.deepEqual(node.sent.slice(1).map((tx) => Number(decodeSigned(tx).transaction.expiresAtMs) - 120_000), [0, 1_000]);
+});
+
+test("a lasting lag of over half the TTL is an error", async (t) => {
+  const [advance, node] = [simulateTime(t), Object.assign(scriptedNode(), { lagMs: 1_600 })];
+  await Promise.all([assert.rejects(lock([node], options), { name: "ClockSkewError" }), advance(7_000)]);
+  assert.deepEqual(steps(node), Array(3).fill(["absent put", "version renew", "version delete"]).flat());
+});
+
+test("a postdated lease is renewed, but withheld until it begins", async (t) => {
+  const [advance, node] = [simulateTime(t), Object.assign(scriptedNode(), { lagMs: -8_000 })];
+  const taken = lock([node], options).then(({ signal }) => [Date.now(), signal.aborted]);
+  await advance(9_000);
+  assert.deepEqual(await taken, [8_000, false]);
+});
+
 test("a refusal ends the wait, also beside a dead node", async (t) => {
   simulateTime(t);
   const refusing = scriptedNode("rejected NOT_PERMITTED");
@@ -127,6 +190,7 @@ test("nothing is sent for invalid options, or for a listed key outside the prefi
   const node = scriptedNode();
   await assert.rejects(lock([], options), RangeError);
   await assert.rejects(lock([node], { ...options, ttlMs: 0 }), RangeError);
+  await assert.rejects(lock([node], { ...options, waitMs: NaN }), RangeError);
   await assert.rejects(lock([node], { ...options, ttl: 1 } as never), /unknown field "ttl"/);
   await assert.rejects(deletePrefix([node], { ...account, prefix: "" }), RangeError);
   await assert.rejects(deletePrefix([node], { ...account, prefix: "a", check: [] } as never), /unknown field "check"/);

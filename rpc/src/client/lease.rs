@@ -1,15 +1,19 @@
-//! Locks and leader election. A lease is an expiring key, and that key's version is its fencing token.
+//! A held lock. A lease is an expiring key, and that key's version is its fencing token.
+//!
+//! The leases of one key are disjoint in block time, and each holder acts only while its own clock is inside its lease.
+//! See docs/applications.md, "Clocks".
+
+mod acquire;
+mod term;
 
 use super::ClientError;
-use super::writer::{WriteError, Writer, is_transient, millis, unix_ms};
-use crate::parameter::At;
-use crate::view::StateValue;
+use super::writer::{WriteError, Writer, millis, unix_ms};
+use crate::parameter::Wait;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
+use term::Term;
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use witan_types::{Check, Key, Op};
 
-/// The delay between two looks at a held lock, in milliseconds. It is random so that contenders take turns.
-const POLL_MS: std::ops::Range<u64> = 50..250;
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// A held lock. It expires unless [`Lease::keep_alive`] is being polled.
@@ -21,88 +25,41 @@ pub struct Lease {
     key: Key,
     token: u128,
     ttl: Duration,
-    /// When the last confirmed write was sent, which precedes the block from which its TTL counts.
-    confirmed: Instant,
+    term: Term,
 }
 
 impl Writer {
-    /// Takes the lock `name` if it is free. `value` tells others who holds it.
-    ///
-    /// # Errors
-    /// As [`Writer::send`]. A lock that was taken with an unknown outcome expires by itself.
-    pub async fn try_lock(
+    /// Commits an op that gives the checked key this TTL. Returns the key's version and the resulting term.
+    async fn write_lease(
         &self,
-        name: &[u8],
-        value: &[u8],
+        check: Check,
+        op: Op,
         ttl: Duration,
-    ) -> Result<Option<Lease>, WriteError> {
-        let (key, sent) = (Key(name.to_vec()), Instant::now());
-        let put = Op::PutExpiring { key: key.clone(), value: value.to_vec(), ttl_ms: millis(ttl) };
-        let status = match self
-            .send(vec![Check::Absent { key: key.clone() }], vec![put, Op::Get { key: key.clone() }])
-            .await
-        {
-            Err(error) if error.is_conflict() => return Ok(None),
-            result => result?,
-        };
-        let Some(token) = status.result.and_then(|result| Some(result.reads.first()?.version)) else {
-            let error = ClientError::Answer { method: "tx_submit", why: "it lacks the read".into() };
+        expires_at_ms: u64,
+    ) -> Result<(u128, Term), WriteError> {
+        let (key, sent, sent_ms) = (check.key().into_owned(), Instant::now(), unix_ms());
+        let status =
+            self.send_until(vec![check], vec![op, Op::Get { key }], Wait::Committed, expires_at_ms).await?;
+        // A guard with version 0 would pass exactly when the lock is free.
+        let read =
+            status.result.as_ref().and_then(|result| result.reads.first()).filter(|read| read.version > 0);
+        let Some((version, Some(end_ms))) = read.map(|read| (read.version, read.expires_at_ms)) else {
+            let error = ClientError::Answer { method: "tx_submit", why: "it lacks the lock's entry".into() };
             return Err(WriteError::Unknown(status.tx_id, error));
         };
-        let mut lease = Lease { writer: self.clone(), key, token, ttl, confirmed: sent };
-        // One silent node must not use up the TTL.
-        lease.writer.node_timeout = self.node_timeout.min(ttl / 4);
-        let is_held =
-            sent.elapsed() <= ttl / 3 || matches!(timeout(ttl * 2 / 3, lease.renew()).await, Ok(Ok(())));
-        Ok(is_held.then_some(lease))
-    }
-
-    /// Waits for the lock `name`, also through an outage. Contenders are not served in order.
-    ///
-    /// For an election, each candidate calls this with its address as `value`, and others call [`Writer::holder`].
-    ///
-    /// # Errors
-    /// If the network refuses the write, for example for lack of permission.
-    pub async fn lock(&self, name: &[u8], value: &[u8], ttl: Duration) -> Result<Lease, WriteError> {
-        loop {
-            match self.try_lock(name, value, ttl).await {
-                Ok(Some(lease)) => return Ok(lease),
-                Ok(None) | Err(WriteError::Unknown(..)) => self.until_free(name).await?,
-                Err(error) => return Err(error),
-            }
-        }
-    }
-
-    /// Polls with plain reads, which cost no block. A node that is cut off shows a lease for ever, so its expiry counts too.
-    async fn until_free(&self, name: &[u8]) -> Result<(), ClientError> {
-        loop {
-            sleep(Duration::from_millis(rand::random_range(POLL_MS))).await;
-            match self.ask(|node| async move { node.state(name, At::Latest, false).await }).await {
-                Ok(held)
-                    if held.value.is_none() || held.expires_at_ms.is_some_and(|at_ms| at_ms <= unix_ms()) =>
-                {
-                    return Ok(());
-                }
-                Err(error) if !is_transient(&error) => return Err(error),
-                _ => {}
-            }
-        }
-    }
-
-    /// Reads a lock linearizably: its holder's value, and the fencing token as its version. `None` if it is free.
-    ///
-    /// # Errors
-    /// If no node serves the read.
-    pub async fn holder(&self, name: &[u8]) -> Result<Option<StateValue>, ClientError> {
-        let read = self.ask(|node| async move { node.strict_state(name).await }).await?;
-        Ok(Some(read).filter(|read| read.value.is_some()))
+        Ok((version, Term { sent, sent_ms, block_ms: end_ms.saturating_sub(millis(ttl)), ttl }))
     }
 }
 
 impl Lease {
-    /// The fencing token. Each later holder of this lock gets a higher one.
+    /// The fencing token. Each later holder of this lock gets a higher one. It can need all 128 bits.
     pub fn token(&self) -> u128 {
         self.token
+    }
+
+    /// The fencing token as 39 decimal digits with leading zeros, which sort as text.
+    pub fn token_text(&self) -> String {
+        format!("{:039}", self.token)
     }
 
     /// A check that passes only while this lease lasts.
@@ -110,21 +67,41 @@ impl Lease {
         Check::Version { key: self.key.clone(), version: self.token }
     }
 
-    async fn renew(&mut self) -> Result<(), WriteError> {
-        let (sent, renew) = (Instant::now(), Op::Renew { key: self.key.clone(), ttl_ms: millis(self.ttl) });
-        self.writer.send(vec![self.guard()], vec![renew]).await?;
-        self.confirmed = sent;
+    /// The time from which another client may hold the lock, unless this lease is renewed. It includes no margin.
+    pub fn valid_until(&self) -> std::time::Instant {
+        self.term.end().into_std()
+    }
+
+    async fn renew(&mut self, expires_at_ms: u64) -> Result<(), WriteError> {
+        let renew = Op::Renew { key: self.key.clone(), ttl_ms: millis(self.ttl) };
+        (_, self.term) = self.writer.write_lease(self.guard(), renew, self.ttl, expires_at_ms).await?;
         Ok(())
     }
 
-    /// Renews the lease three times per TTL, and returns once it is lost: when its key is gone or replaced, or when no
-    /// renewal was confirmed for nine tenths of the TTL. Race it against the guarded work with `tokio::select!`.
+    /// Renews the lease three times per TTL, and returns once it is lost: when its key is gone or replaced, or a tenth of
+    /// the TTL before [`Lease::valid_until`]. Race it against the guarded work with `tokio::select!`.
     pub async fn keep_alive(&mut self) {
+        self.keep_alive_with(|_| {}).await;
+    }
+
+    /// Like [`Lease::keep_alive`], and calls `renewed` after each renewal.
+    pub async fn keep_alive_with(&mut self, mut renewed: impl FnMut(&Lease)) {
         loop {
-            sleep_until(self.confirmed + self.ttl / 3).await;
-            match timeout_at(self.confirmed + self.ttl * 9 / 10, self.renew()).await {
-                Ok(Ok(())) => {}
-                Ok(Err(error)) if error.reason() != Some("CHECK_FAILED") => sleep(RETRY_DELAY).await,
+            sleep_until(self.term.renew_at().min(self.term.lost_at())).await;
+            if Instant::now() >= self.term.lost_at() {
+                return;
+            }
+            // No block older than the last write's may include this expiry. After a move to a shard whose time lags, a
+            // renewal would otherwise shorten the lease.
+            let floor_ms = self.term.block_ms.saturating_add(self.writer.max_lifetime_ms);
+            let expires_at_ms = floor_ms.max(self.writer.default_expiry_ms());
+            match timeout_at(self.term.lost_at(), self.renew(expires_at_ms)).await {
+                Ok(Ok(())) => renewed(self),
+                Ok(Err(error)) if error.reason() != Some("CHECK_FAILED") => {
+                    // A node with a slow clock refuses the expiry.
+                    self.writer.rotate();
+                    sleep(RETRY_DELAY).await;
+                }
                 _ => return,
             }
         }

@@ -36,6 +36,11 @@ pub enum WriteError {
     /// The outcome is unknown. Look it up before signing the same change again.
     #[error("transaction {0} may have committed: {1}")]
     Unknown(TxId, ClientError),
+    /// A lock was given back, because block time is behind this clock by this much, over half of its TTL.
+    #[error(
+        "block time is {0:?} behind this clock, over half of the lock's TTL; synchronize the clocks or raise the TTL"
+    )]
+    ClockSkew(Duration),
 }
 
 fn reason_of(status: &TxStatusView) -> &str {
@@ -88,8 +93,14 @@ pub struct Writer {
     current: Arc<AtomicUsize>,
     key: SecretKey,
     chain: ChainId,
-    lifetime: Duration,
+    pub(super) lifetime: Duration,
+    /// The network's `maxTxLifetimeMs`.
+    pub(super) max_lifetime_ms: u64,
     pub(super) node_timeout: Duration,
+    /// A further limit for the first node that a request goes to.
+    pub(super) first_timeout: Duration,
+    /// Has a receiver for each lock attempt that is neither complete nor undone.
+    pub(super) attempts: tokio::sync::watch::Sender<()>,
 }
 
 impl Writer {
@@ -105,12 +116,21 @@ impl Writer {
             key,
             chain: ChainId::default(),
             lifetime: Duration::ZERO,
+            max_lifetime_ms: 0,
             node_timeout: NODE_TIMEOUT,
+            first_timeout: NODE_TIMEOUT,
+            attempts: tokio::sync::watch::Sender::new(()),
         };
         let genesis = writer.ask(|node| async move { node.genesis().await }).await?;
+        let max_lifetime_ms = genesis.genesis.parameters.max_tx_lifetime_ms;
         // Half leaves room for a clock that is ahead of the network's.
-        let lifetime = LIFETIME.min(Duration::from_millis(genesis.genesis.parameters.max_tx_lifetime_ms / 2));
-        Ok(Writer { chain: genesis.chain, lifetime, ..writer })
+        let lifetime = LIFETIME.min(Duration::from_millis(max_lifetime_ms / 2));
+        Ok(Writer { chain: genesis.chain, lifetime, max_lifetime_ms, ..writer })
+    }
+
+    /// Starts later requests at the next node.
+    pub(super) fn rotate(&self) {
+        self.current.fetch_add(1, Ordering::Relaxed);
     }
 
     /// Makes an idempotent request, and moves on to the next node after a transient error.
@@ -122,13 +142,16 @@ impl Writer {
             (Instant::now() + self.lifetime + GRACE, self.current.load(Ordering::Relaxed));
         for (asked, (index, node)) in (1..).zip(self.nodes.iter().enumerate().cycle().skip(first)) {
             self.current.store(index, Ordering::Relaxed);
-            let error = match timeout(self.node_timeout, request(node.clone())).await {
+            let limit =
+                if asked == 1 { self.first_timeout.min(self.node_timeout) } else { self.node_timeout };
+            let error = match timeout(limit, request(node.clone())).await {
                 Ok(Ok(answer)) => return Ok(answer),
                 Ok(Err(error)) => error,
                 Err(_) => node.http.connector.endpoint.error("the request timed out".to_owned()),
             };
             let has_other_host =
-                matches!(error.rpc(), Some(RpcError::NotHosted { .. })) && asked < self.nodes.len();
+                matches!(error.rpc(), Some(RpcError::NotHosted { .. } | RpcError::Pruned { .. }))
+                    && asked < self.nodes.len();
             if !(is_transient(&error) || has_other_host) || Instant::now() >= deadline {
                 return Err(error);
             }
@@ -142,17 +165,21 @@ impl Writer {
     /// # Errors
     /// If it had no effect, or its outcome is unknown.
     pub async fn send(&self, checks: Vec<Check>, ops: Vec<Op>) -> Result<TxStatusView, WriteError> {
-        self.send_until(checks, ops, Wait::Committed).await
+        self.send_until(checks, ops, Wait::Committed, self.default_expiry_ms()).await
     }
 
-    async fn send_until(
+    pub(super) fn default_expiry_ms(&self) -> u64 {
+        unix_ms().saturating_add(millis(self.lifetime))
+    }
+
+    pub(super) async fn send_until(
         &self,
         checks: Vec<Check>,
         ops: Vec<Op>,
         wait: Wait,
+        expires_at_ms: u64,
     ) -> Result<TxStatusView, WriteError> {
-        let (signer, expires_at_ms) =
-            (Account(self.key.public()), unix_ms().saturating_add(millis(self.lifetime)));
+        let signer = Account(self.key.public());
         let transaction =
             Transaction { chain: self.chain, signer, salt: rand::random(), expires_at_ms, checks, ops };
         transaction.check_form().map_err(|error| ClientError::Rpc(error.into()))?;
@@ -163,13 +190,15 @@ impl Writer {
         };
         match self.ask(submit).await {
             Ok(status) if status.status == TransactionState::Committed => Ok(status),
-            Ok(status) => Err(WriteError::NotApplied(status.into())),
+            Ok(status) if status.status.is_final() => Err(WriteError::NotApplied(status.into())),
+            Ok(TxStatusView { status, .. }) => {
+                let tx_id = signed.id();
+                Err(WriteError::Unknown(tx_id, ClientError::Rpc(RpcError::WaitTimeout { tx_id, status })))
+            }
             // A later refusal says nothing of what an earlier attempt did.
-            Err(
-                error @ ClientError::Rpc(
-                    RpcError::Rejected { .. } | RpcError::BadParameter { .. } | RpcError::Unauthorized,
-                ),
-            ) if attempts == 1 => Err(error.into()),
+            Err(error) if attempts == 1 && error.rpc().is_some_and(RpcError::rules_out_commit) => {
+                Err(error.into())
+            }
             Err(error) => Err(WriteError::Unknown(signed.id(), error)),
         }
     }
@@ -235,7 +264,8 @@ impl Writer {
             });
             for batch in page.items.chunks(MAX_OPS) {
                 let ops = batch.iter().map(|item| Op::Delete { key: Key(item.key.to_vec()) });
-                self.send_until(checks.to_vec(), ops.collect(), Wait::Applied).await?;
+                self.send_until(checks.to_vec(), ops.collect(), Wait::Applied, self.default_expiry_ms())
+                    .await?;
                 deleted += batch.len();
                 progress(deleted);
             }

@@ -5,6 +5,7 @@ from .blocking import Client, Lease, Subscription
 from .client import AsyncClient
 from .entry import Entry
 from .errors import (
+    ClockSkewError,
     ConflictError,
     MalformedError,
     MissingEpochError,
@@ -63,6 +64,7 @@ __all__ = [
     "Change",
     "Check",
     "Client",
+    "ClockSkewError",
     "ConflictError",
     "Delete",
     "Entry",

@@ -3,9 +3,10 @@
 import threading
 import weakref
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import partial, update_wrapper
 from ssl import SSLContext
-from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, cast
 
 from .client import DEFAULT_RETRY_S, DEFAULT_TIMEOUT_S, AsyncClient
 from .entry import Entry
@@ -95,22 +96,33 @@ class Client:
 
     def try_lock(self, name: str | bytes, value: str | bytes = b"", *, ttl: float = DEFAULT_TTL_S) -> "Lease | None":
         """See `AsyncClient.try_lock`."""
-
-        async def take() -> Lease | None:
-            lease = await self._inner.try_lock(name, value, ttl=ttl)
-            return Lease(self, lease) if lease else None
-
-        return self._loop.run(take)
+        return self._take(lambda: self._inner.try_lock(name, value, ttl=ttl))
 
     def lock(
         self, name: str | bytes, value: str | bytes = b"", *, ttl: float = DEFAULT_TTL_S, timeout: float | None = None
     ) -> "Lease":
         """See `AsyncClient.lock`."""
+        return cast(Lease, self._take(lambda: self._inner.lock(name, value, ttl=ttl, timeout=timeout)))
 
-        async def take() -> Lease:
-            return Lease(self, await self._inner.lock(name, value, ttl=ttl, timeout=timeout))
+    def _take(self, start: Callable[[], Awaitable[AsyncLease | None]]) -> "Lease | None":
+        taken: AsyncLease | None = None
 
-        return self._loop.run(take)
+        async def take() -> Lease | None:
+            nonlocal taken
+            taken = await start()
+            return Lease(self, taken) if taken else None
+
+        async def undo() -> None:
+            if taken:
+                await taken.__aexit__()
+
+        try:
+            return self._loop.run(take)
+        except BaseException:
+            # An interrupt just after the acquisition would leave a lease that renews itself forever.
+            with suppress(RuntimeError):
+                self._loop.run(undo)
+            raise
 
     def watch(
         self,
@@ -147,7 +159,7 @@ class Lease:
     """The blocking form of `AsyncLease`. The client's background thread creates and renews it."""
 
     def __init__(self, client: Client, inner: AsyncLease) -> None:
-        self.token, self.guard = inner.token, inner.guard
+        self.token, self.token_text, self.guard = inner.token, inner.token_text, inner.guard
         self._client, self._inner = client, inner
         # Waiting does not use the loop, which another thread may close.
         self._ended = ended = threading.Event()

@@ -1,6 +1,5 @@
 """The asynchronous client, which the blocking one wraps."""
 
-import secrets
 import time
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from ssl import SSLContext
@@ -23,14 +22,14 @@ from .proofs.genesis import Genesis, read_genesis
 from .proofs.online import verify_online
 from .proofs.results import VerifiedEntry, VerifiedOutcome, VerifiedSlot
 from .proofs.verifier import Proof, Verifier
+from .signer import Signer
 from .submission import NODE_WAIT_MS, Submission, Wait
 from .subscription import AsyncSubscription, Change
-from .transaction import SignedTransaction, Transaction
+from .transaction import SignedTransaction
 from .transport import Node
 
 DEFAULT_TIMEOUT_S = 15.0
 DEFAULT_RETRY_S = 30.0
-DEFAULT_LIFETIME_MS = 60_000
 MAX_EMPTY_PAGES = 10_000
 # Repeating these elsewhere would act on another node, or hide that the first attempt took effect.
 _SENT_ONCE = ("admin_", "fault_", "tx_submit", "chain_recover")
@@ -200,18 +199,18 @@ class AsyncClient:
         self, ops: Iterable[Op], *, checks: Iterable[Check] = (), lifetime: float | None = None
     ) -> SignedTransaction:
         """Signs a transaction. By default it expires in a minute, or in half of `maxTxLifetimeMs` if that is less."""
+        signer = await self._signer()
+        lifetime_ms, limit_ms = signer.lifetime_ms if lifetime is None else lifetime * 1000, signer.max_lifetime_ms
+        if not 0 < lifetime_ms <= limit_ms:
+            raise ValueError(f"the lifetime must be positive, and at most {limit_ms / 1000} s on this network")
+        return signer.sign(checks, ops, time.time() * 1000 + lifetime_ms)
+
+    async def _signer(self) -> Signer:
         if self._key is None:
             raise ValueError("signing needs a client with a key")
         if self._genesis is None:
             self._genesis = await self._read("chain_getGenesis", {}, self._parse_genesis)
-        limit_ms = self._genesis.max_tx_lifetime_ms
-        # Half the limit leaves room for clock skew in both directions.
-        lifetime_ms = min(DEFAULT_LIFETIME_MS, limit_ms // 2) if lifetime is None else lifetime * 1000
-        if not 0 < lifetime_ms <= limit_ms:
-            raise ValueError(f"the lifetime must be positive, and at most {limit_ms / 1000} s on this network")
-        salt, expiry = secrets.randbits(64), int(time.time() * 1000 + lifetime_ms)
-        transaction = Transaction(self._genesis.chain, self._key.address, salt, expiry, tuple(checks), tuple(ops))
-        return transaction.sign(self._key)
+        return Signer(self._key, self._genesis)
 
     async def submit(self, signed: SignedTransaction, *, wait: Wait = "applied") -> Outcome:
         """Sends the same bytes to one node after another until the transaction reaches the stage `wait`.
@@ -245,7 +244,7 @@ class AsyncClient:
     ) -> AsyncLease | None:
         """Takes the lock at the key `name` if it is free. `value` tells others who holds it. Raises like `submit`.
 
-        A lock that was taken with an unknown outcome, or by a cancelled call, expires after `ttl`.
+        Raises `ClockSkewError` if block time lags by over half of `ttl`. A cancelled call gives back whatever it took.
         """
         return await self._locks.try_lock(name, value, ttl)
 
@@ -254,7 +253,8 @@ class AsyncClient:
     ) -> AsyncLease:
         """Like `try_lock`, but waits for the lock, also through an outage. Contenders are not served in order.
 
-        Raises `TimeoutError` after `timeout`, or like `submit` if the network refuses the write.
+        Raises `TimeoutError` after `timeout`, or like `try_lock` if the network refuses the write. It makes at least
+        one attempt, and finishes the one in progress. A silent network delays that by a few seconds.
         """
         return await self._locks.lock(name, value, ttl, timeout)
 
@@ -307,7 +307,12 @@ class AsyncClient:
 
         async def request(node: Node) -> T:
             document = {"proof": required(await node.call(method, {**params, "prove": True}), "proof", dict)}
-            return await verify_online(node, verifier, lambda: verify(verifier, document, subject))
+            try:
+                return await verify_online(node, verifier, lambda: verify(verifier, document, subject))
+            except ProofError as error:
+                # A node's latest state catches up with the checkpoint, but a receipt stays in its epoch.
+                error.retryable |= error.reason == "RETIRED_EPOCH" and method != "tx_get"
+                raise
 
         return await self._cluster.run(request)
 

@@ -92,6 +92,10 @@ class ConflictError(TransactionFailedError):
     """An update used all its attempts. `outcome` is that of the last one."""
 
 
+class ClockSkewError(WitanError):
+    """A lock was given back, because block time is behind this clock by more than half of its TTL."""
+
+
 class OutcomeUnknownError(WitanError):
     """A transaction may have committed, or may still commit. Signing a replacement could apply it twice."""
 

@@ -1,43 +1,18 @@
 """Holding a lock. A lease is an expiring key, and that key's version is its fencing token."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from time import monotonic
 from typing import Self
 
-from .errors import TransactionFailedError, WitanError
-from .ops import Check, Delete, Op, Renew, VersionIs, to_ttl_ms
-from .outcome import Outcome
+from .errors import WitanError
+from .lock_key import NODE_TIMEOUT_S, LockKey, Term, is_check_failure
+from .ops import VersionIs
 
-# Fractions of the TTL. The last tenth is a margin for clock drift, and for the holder to stop.
 RENEW_AFTER = 1 / 3
-LOST_AFTER = 0.9
-NODE_TIMEOUT_S = 5.0
+# The last tenth of the TTL is for clock skew, and for the holder to stop.
+_MARGIN = 0.1
 _RETRY_DELAY_S = 0.05
-
-# Commits operations under a check, with a timeout for each node.
-Send = Callable[[Check, list[Op], float], Awaitable[Outcome]]
-
-
-async def renew(send: Send, guard: VersionIs, ttl: float, deadline: float) -> float | None:
-    """Returns when the confirmed renewal was sent, or None if the lease is gone or `deadline` has passed."""
-    while (sent := monotonic()) < deadline:
-        try:
-            async with asyncio.timeout(deadline - sent):
-                # One silent node must not use up the TTL.
-                await send(guard, [Renew(guard.key, to_ttl_ms(ttl))], min(NODE_TIMEOUT_S, ttl / 4))
-            # After a pause, the response may be handled before the timeout.
-            return sent if monotonic() < deadline else None
-        except (WitanError, TimeoutError) as error:
-            if _is_gone(error):
-                return None
-        await asyncio.sleep(_RETRY_DELAY_S)
-    return None
-
-
-def _is_gone(error: Exception) -> bool:
-    return isinstance(error, TransactionFailedError) and error.outcome.reason == "CHECK_FAILED"
 
 
 class AsyncLease:
@@ -45,19 +20,19 @@ class AsyncLease:
 
     A paused holder can lose it without noticing. Pass `guard`, a check that passes only while the lease lasts, with
     every write. Give other systems `token`: each later holder of this lock gets a higher one.
+    It has up to 128 bits. `token_text` pads it to 39 digits, which sort as text.
     """
 
-    def __init__(self, send: Send, guard: VersionIs, ttl: float, confirmed: float) -> None:
-        self.token, self.guard = guard.version, guard
-        self._send, self._ttl = send, ttl
-        # When the last confirmed write was sent, which precedes the block from which its TTL counts.
-        self._confirmed = confirmed
+    def __init__(self, key: LockKey, term: Term) -> None:
+        self.token, self.guard = term.token, VersionIs(key.name, term.token)
+        self.token_text = f"{term.token:039d}"
+        self._key, self._term, self._ttl = key, term, term.ttl
         self._lost = self._closed = False
         self._renewal = asyncio.create_task(self._keep_alive())
 
     @property
     def lost(self) -> bool:
-        """True once a renewal found the key gone or replaced, or none was confirmed for nine tenths of the TTL.
+        """True once a renewal found the key gone or replaced, or only a tenth of the TTL is known to remain.
 
         It is also true after `release` and once the client is closed, and it never becomes false again.
         """
@@ -74,13 +49,7 @@ class AsyncLease:
     async def release(self) -> bool:
         """Frees the lock, and returns whether this lease still held it. After an error, the lock expires by itself."""
         await self._close()
-        try:
-            await self._send(self.guard, [Delete(self.guard.key)], NODE_TIMEOUT_S)
-        except TransactionFailedError as error:
-            if _is_gone(error):
-                return False
-            raise
-        return True
+        return await self._key.delete(self.token)
 
     async def __aenter__(self) -> Self:
         return self
@@ -98,12 +67,23 @@ class AsyncLease:
         await self.wait_lost()
 
     def _deadline(self) -> float:
-        return self._confirmed + self._ttl * LOST_AFTER
+        return self._term.end - self._ttl * _MARGIN
 
     async def _keep_alive(self) -> None:
-        while not self.lost:
-            await asyncio.sleep(self._confirmed + self._ttl * RENEW_AFTER - monotonic())
-            confirmed = await renew(self._send, self.guard, self._ttl, self._deadline())
-            if confirmed is None:
+        while True:
+            await asyncio.sleep(min(self._term.sent + self._term.length * RENEW_AFTER, self._deadline()) - monotonic())
+            if monotonic() >= self._deadline():
                 return
-            self._confirmed = confirmed
+            try:
+                async with asyncio.timeout(self._deadline() - monotonic()):
+                    # One silent node must not use up the TTL.
+                    term = await self._key.renew(self._term, min(NODE_TIMEOUT_S, self._ttl / 4))
+            except (WitanError, TimeoutError) as error:
+                if is_check_failure(error):
+                    return
+                await asyncio.sleep(_RETRY_DELAY_S)
+            else:
+                # After a pause, the response may be handled before the timeout.
+                if self.lost:
+                    return
+                self._term = term
