@@ -21,6 +21,9 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
     let words: Vec<OsString> = std::env::args_os().collect();
+    if words.get(1).is_some_and(|word| word == commands::lock::watchdog::FLAG) {
+        return ExitCode::from(report(Output::new(false), commands::lock::watchdog::run()));
+    }
     let code = match commands::Cli::read(words.iter().cloned()) {
         Ok(cli) => {
             let is_node = matches!(cli.command, commands::Command::Start(_));

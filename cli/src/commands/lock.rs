@@ -1,18 +1,23 @@
 //! `witan lock`: runs a command while it holds a lease.
 
 mod job;
+mod processes;
+mod relay;
+mod signals;
+mod supervisor;
+pub(crate) mod watchdog;
 
 use crate::commands::governance;
-use crate::commands::testnet::interrupted;
 use crate::commands::tx::{signer, text};
 use crate::context::Context;
 use crate::error::CliError;
-use job::Job;
+use signals::Signals;
 use std::ffi::OsString;
 use std::pin::pin;
+use std::process::Command;
 use std::time::Duration;
-use tokio::time::timeout;
-use witan_rpc::client::Lease;
+use tokio::time::{sleep, timeout};
+use witan_rpc::{Lease, Writer};
 use witan_types::action::LEASES_PROTOCOL;
 
 const EXAMPLE: &str = "\
@@ -22,12 +27,19 @@ Example:
       sh -c 'witan tx put report done --check \"$WITAN_LOCK_KEY=version:$WITAN_LOCK_TOKEN\"'
 
 The command gets the lock's key in WITAN_LOCK_KEY, and in WITAN_LOCK_TOKEN a fencing token that is higher for each
-later holder. A paused holder can lose the lock unnoticed, so guard writes with the token.
+later holder. It has up to 128 bits; WITAN_LOCK_TOKEN_TEXT pads it to 39 digits, which sort as text. A paused holder
+can lose the lock unnoticed, so guard writes with the token.
 
-Exits with the command's code. If the lock is lost, the command gets SIGTERM, then SIGKILL after a tenth of the TTL,
-and the exit code is 1.";
+Signals are forwarded. Processes that the command leaves behind are stopped before the lock is released.
+
+Exits with the command's code. If the lock is lost, the command and its descendants get SIGTERM, then SIGKILL after a
+tenth of the TTL, and the exit code is 1.";
 
 const MIN_TTL: Duration = Duration::from_secs(1);
+/// The time to connect under a shorter `--timeout`. It suffices to pass over one silent node.
+const MIN_CONNECT_TIME: Duration = Duration::from_secs(6);
+/// The time that a release still gets after a signal.
+const RELEASE_TIME: Duration = Duration::from_secs(3);
 
 /// Run a command while holding a lock.
 #[derive(clap::Args, Debug)]
@@ -39,7 +51,7 @@ pub(crate) struct Args {
     /// Time until the lock of a dead holder is free; at least 1s
     #[arg(long, default_value = "10s", value_parser = parse_ttl, value_name = "TIME")]
     ttl: Duration,
-    /// Give up if the lock is not acquired within this time [default: wait for ever]
+    /// Give up if the lock is not acquired within this time; 0s tries once [default: wait for ever]
     #[arg(long, value_parser = text::duration, value_name = "TIME")]
     timeout: Option<Duration>,
     /// Value that identifies this holder to readers of the key [default: the process ID]
@@ -62,53 +74,82 @@ fn parse_ttl(argument: &str) -> Result<Duration, String> {
 /// # Errors
 /// If the lock is not acquired or is lost, or the command fails.
 pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
+    if let Some(code) = relay::run_if_needed().await.map_err(supervisor::failed)? {
+        return exit_with(code);
+    }
     let key = &args.key;
+    let (program, arguments) =
+        args.command.split_first().ok_or_else(|| CliError::Usage("no command was given".into()))?;
     governance::upgrade_local(LEASES_PROTOCOL, context).await?;
-    let acquired = timeout(args.timeout.unwrap_or(Duration::MAX), acquire(&args, context)).await;
-    let mut lease =
-        acquired.map_err(|_| CliError::failed(format!("timed out waiting for the lock {key:?}")))??;
-    let (token, ended) = (lease.token(), supervise(&args, &mut lease, context).await);
-    let is_lost = match timeout(args.ttl, lease.release()).await {
-        Ok(Ok(was_held)) => !was_held,
-        _ => {
-            context.output.note(&format!("The lock {key:?} could not be released. It expires by itself."));
-            false
-        }
-    };
-    let lost = || CliError::failed(format!("lost the lock {key:?} while the command ran"));
-    let code = ended?.filter(|_| !is_lost).ok_or_else(lost)?;
+    let timed_out = || CliError::failed(format!("timed out waiting for the lock {key:?}"));
+    let limit = args.timeout.unwrap_or(Duration::MAX);
+    let deadline = sleep(limit);
+    let writer = timeout(limit.max(MIN_CONNECT_TIME), signer::writer(&args.from, context)).await;
+    let writer = writer.map_err(|_| timed_out())??;
+    let mut signals = Signals::listen().map_err(CliError::failed)?;
+    let mut lease = acquire(&args, &writer, deadline, &mut signals, context).await?.ok_or_else(timed_out)?;
+    let (token, token_text) = (lease.token().to_string(), lease.token_text());
+    let mut command = Command::new(program);
+    command.args(arguments).env_remove(relay::VARIABLE).env("WITAN_LOCK_KEY", key);
+    command.env("WITAN_LOCK_TOKEN", &token).env("WITAN_LOCK_TOKEN_TEXT", &token_text);
     if context.output.is_json() {
-        let document = serde_json::json!({ "key": key, "token": token.to_string(), "exitCode": code });
+        command.stdout(std::io::stderr());
+    }
+    let ended = supervisor::run(command, &mut lease, args.ttl, &mut signals, context.output).await;
+    let was_held = release(lease, args.ttl, &mut signals).await;
+    if was_held.is_none() {
+        context.output.note(&format!("The lock {key:?} could not be released. It expires by itself."));
+    }
+    let lost = || CliError::failed(format!("lost the lock {key:?} while the command ran"));
+    let code = ended?.filter(|_| was_held != Some(false)).ok_or_else(lost)?;
+    if context.output.is_json() {
+        let document =
+            serde_json::json!({ "key": key, "token": token, "tokenText": token_text, "exitCode": code });
         context.output.result(&document, String::new);
     }
+    exit_with(code)
+}
+
+fn exit_with(code: u8) -> Result<(), CliError> {
     if code == 0 { Ok(()) } else { Err(CliError::Exit(code)) }
 }
 
-async fn acquire(args: &Args, context: &Context) -> Result<Lease, CliError> {
-    let writer = signer::writer(&args.from, context).await?;
+/// Waits for the lock until `deadline`. A signal ends the process, once the attempt in progress is undone.
+async fn acquire(
+    args: &Args,
+    writer: &Writer,
+    deadline: impl Future<Output = ()>,
+    signals: &mut Signals,
+    context: &Context,
+) -> Result<Option<Lease>, CliError> {
     let value = args.value.clone().unwrap_or_else(|| format!("pid {}", std::process::id()));
-    let mut lock = pin!(writer.lock(args.key.as_bytes(), value.as_bytes(), args.ttl));
-    if let Ok(result) = timeout(Duration::from_secs(1), &mut lock).await {
-        return result.map_err(CliError::failed);
+    let lock = async {
+        let mut lock = pin!(writer.lock_until(args.key.as_bytes(), value.as_bytes(), args.ttl, deadline));
+        if let Ok(result) = timeout(Duration::from_secs(1), &mut lock).await {
+            return result;
+        }
+        context.output.note(&format!("Waiting for the lock {:?}.", args.key));
+        lock.await
+    };
+    let signal = tokio::select! {
+        biased;
+        received = signals.next() => received.signal,
+        result = lock => return result.map_err(CliError::failed),
+    };
+    tokio::select! {
+        _ = timeout(RELEASE_TIME, writer.locks_settled()) => {}
+        _ = signals.next() => {}
     }
-    context.output.note(&format!("Waiting for the lock {:?}.", args.key));
-    lock.await.map_err(CliError::failed)
+    signal_hook::low_level::emulate_default_handler(signal as i32).map_err(CliError::failed)?;
+    Err(CliError::failed("interrupted"))
 }
 
-/// Returns the command's exit code, or `None` if it was stopped because the lease was lost.
-async fn supervise(args: &Args, lease: &mut Lease, context: &Context) -> Result<Option<u8>, CliError> {
-    let variables = [("WITAN_LOCK_KEY", args.key.clone()), ("WITAN_LOCK_TOKEN", lease.token().to_string())];
-    let (mut lost, mut signal) = (pin!(lease.keep_alive()), pin!(interrupted()?));
-    let mut job = Job::start(&args.command, variables, context.output.is_json())?;
-    loop {
-        tokio::select! {
-            code = job.wait() => return code.map(Some),
-            () = &mut lost => return job.stop(args.ttl / 10).await.map(|()| None),
-            // The lock is kept while the command shuts down.
-            () = &mut signal => {
-                job.terminate();
-                signal.set(interrupted()?);
-            }
-        }
-    }
+/// Returns whether the lease still held the lock, or `None` if that is unknown.
+async fn release(lease: Lease, limit: Duration, signals: &mut Signals) -> Option<bool> {
+    let mut release = pin!(timeout(limit, lease.release()));
+    let result = tokio::select! {
+        result = &mut release => result,
+        _ = signals.next() => timeout(RELEASE_TIME, release).await.ok()?,
+    };
+    result.ok()?.ok()
 }

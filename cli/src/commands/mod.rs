@@ -19,7 +19,7 @@ mod ignored;
 pub(crate) mod import;
 pub(crate) mod init;
 pub(crate) mod keys;
-mod lock;
+pub(crate) mod lock;
 mod maintenance;
 pub(crate) mod man;
 mod remote;

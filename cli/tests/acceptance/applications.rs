@@ -1,5 +1,7 @@
 //! What protocol version 5 offers applications, on real processes: expiring keys, bounds, permissions and locks.
 
+#[cfg(target_os = "linux")]
+mod lock_jobs;
 mod locks;
 
 use crate::command::{finish, text};
