@@ -447,8 +447,12 @@ export type EpochView = {
   at: ReadPoint;
   /** The chain id. */
   chain: ChainId;
-  /** Whether the epoch has ended. */
+  /** Whether a later epoch has replaced it. A retired shard's last epoch has no successor: see `drained`. */
   closed: boolean;
+  /**
+   * Without `prove`: true if the shard was drained and is retired, so that all its epochs have ended. Otherwise absent.
+   */
+  drained?: boolean;
   /** Its engine. */
   engine: EngineKind;
   /** The epoch, starting at 1. */
@@ -476,6 +480,11 @@ export type EpochView = {
   quorum: number;
   /** The record in its wire format, for offline verification. */
   record: Hex;
+  /**
+   * For the root group, without `prove`: the shards' epochs that had ended at `at` or, if this epoch is closed, at its
+   * start. A verifier that takes this result as its checkpoint rejects their seals.
+   */
+  retiredEpochs?: RetiredEpochs[] | null;
 };
 
 /** The JSON-RPC error object. */
@@ -1314,7 +1323,10 @@ export type Position = {
   group: GroupId;
   /** The first block whose events have not all been sent. */
   height: number;
-  /** The number of that block's events already sent. */
+  /**
+   * The number of that block's events already sent. Values from 2147483648 are markers that the node defines;
+   * 4294967295 is the end of a retired shard.
+   */
   index?: number;
 };
 
@@ -1326,6 +1338,13 @@ export type PreparedView = {
   txId: TxId;
 };
 
+/** The subscription's positions after all earlier notifications. */
+export type Progress = {
+  /** The value of `from` that resumes here. */
+  positions: Position[];
+  type: "progress";
+};
+
 /** A proof that can be verified offline with only the genesis file. */
 export type ProofView = {
   /** The proof. */
@@ -1334,6 +1353,11 @@ export type ProofView = {
   encoding: Encoding;
   /** The format of the bytes. */
   format: string;
+  /**
+   * For an outcome, the indexes of the provisional reads. They are shown as sealed, so their `version` and
+   * `expiresAtMs` must not be used in a check. This list is not proved.
+   */
+  provisionalReads?: number[];
 };
 
 /** An ed25519 public key. */
@@ -1357,6 +1381,11 @@ export type ReadView = {
   expiresAtMs?: number | null;
   /** The key. */
   key: Bytes;
+  /**
+   * True if `version` and `expiresAtMs` are unconfirmed, and must not be used in a check. A participant of a
+   * cross-shard transaction assigns them to the keys that it writes only when it applies the commit.
+   */
+  provisional?: boolean | null;
   /** The value's type; null if the key is absent. */
   type: ValueType | null;
   /** The value: bytes, a list of bytes, or a decimal string; null if the key is absent. */
@@ -1397,6 +1426,14 @@ export type Recovery = {
 export type RecoveryAccepted = {
   /** The epoch of the root group that the node now enters. */
   epoch: Epoch;
+};
+
+/** The epochs of a shard that ended before a checkpoint. */
+export type RetiredEpochs = {
+  /** The shard. */
+  group: GroupId;
+  /** The last of these epochs. */
+  through: Epoch;
 };
 
 /** One key with its value, in a list. */
@@ -2484,6 +2521,8 @@ export interface Methods {
       txs?: "none" | "ids" | "full" | boolean;
       /** The encoding of keys and values in full transactions. Default: hex. */
       encoding?: Encoding;
+      /** Whether to send progress notifications, whose positions advance without events. */
+      progress?: boolean;
     };
     result: string;
   };
@@ -2510,6 +2549,8 @@ export interface Methods {
       from?: number | Position[];
       /** The encoding of keys and values in the transaction's reads. Default: hex. */
       encoding?: Encoding;
+      /** Whether to send progress notifications, whose positions advance without events. */
+      progress?: boolean;
     };
     result: string;
   };
@@ -2534,6 +2575,8 @@ export interface Methods {
       encoding?: Encoding;
       /** Whether to include what each key held before the block. */
       previous?: boolean;
+      /** Whether to send progress notifications, whose positions advance without events. */
+      progress?: boolean;
     };
     result: string;
   };
