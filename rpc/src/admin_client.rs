@@ -16,7 +16,8 @@ const MAX_RESPONSE_BYTES: usize = 16 * 1024 * 1024;
 /// rewrite the whole ledger.
 ///
 /// # Errors
-/// If the socket cannot be reached, the connection ends, or the node responds with an error.
+/// If the socket cannot be reached, the connection ends, or the node responds with an error. One that the node marks as
+/// retryable has the kind [`io::ErrorKind::ResourceBusy`].
 pub async fn call_admin(path: &Path, method: &str, params: Value) -> io::Result<Value> {
     let aborted = |error| io::Error::new(io::ErrorKind::ConnectionAborted, error);
     let stream = TokioIo::new(UnixStream::connect(path).await?);
@@ -31,6 +32,8 @@ pub async fn call_admin(path: &Path, method: &str, params: Value) -> io::Result<
     let mut response: Value = serde_json::from_slice(&body.to_bytes())?;
     response.get_mut("result").map(Value::take).ok_or_else(|| {
         let message = response.pointer("/error/message").and_then(Value::as_str);
-        io::Error::other(message.unwrap_or("the response has no result"))
+        let is_retryable = response.pointer("/error/data/retryable") == Some(&Value::Bool(true));
+        let kind = if is_retryable { io::ErrorKind::ResourceBusy } else { io::ErrorKind::Other };
+        io::Error::new(kind, message.unwrap_or("the response has no result"))
     })
 }

@@ -34,14 +34,15 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
         )));
     }
     let (started, mut noted) = (Instant::now(), Instant::now());
-    let Some(mut view) = request(&home).await? else { return defer(&home, context) };
+    let may_wait = || started.elapsed() < args.timeout;
+    let Some(mut view) = request(&home, may_wait).await? else { return defer(&home, context) };
     while let Some(obstacle) = obstacle(&view) {
         if needs_upgrade(&view) {
             let network = local_network(&home)
                 .ok_or_else(|| governance::needs_upgrade(&view, "witan chain upgrade --from KEY"))?;
             governance::upgrade(&Nodes::of_local(network, context)?, args.timeout, context).await?;
         }
-        if started.elapsed() >= args.timeout {
+        if !may_wait() {
             return Err(CliError::failed(format!(
                 "the validator does not vote after {} s: {obstacle}; run `witan explain`",
                 args.timeout.as_secs()
@@ -52,7 +53,9 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
             context.output.note(&format!("Still waiting: {obstacle}."));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
-        view = request(&home).await?.ok_or_else(|| CliError::failed("the node has stopped: see its log"))?;
+        view = request(&home, may_wait)
+            .await?
+            .ok_or_else(|| CliError::failed("the node has stopped: see its log"))?;
     }
     context.output.result(&json!({ "voting": true, "membership": view }), || {
         "The validator votes in all of its groups.".into()
@@ -61,8 +64,17 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
 }
 
 /// Asks the node to rejoin, which is idempotent. Returns `None` if it is not running.
-async fn request(home: &Home) -> Result<Option<MembershipView>, CliError> {
-    match witan_rpc::call_admin(&home.admin_socket(), "admin_rejoin", json!({})).await {
+async fn request(home: &Home, may_wait: impl Fn() -> bool) -> Result<Option<MembershipView>, CliError> {
+    let response = loop {
+        match witan_rpc::call_admin(&home.admin_socket(), "admin_rejoin", json!({})).await {
+            // After a lost disk, the node is often installing a snapshot.
+            Err(error) if error.kind() == ErrorKind::ResourceBusy && may_wait() => {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+            response => break response,
+        }
+    };
+    match response {
         Ok(view) => serde_json::from_value(view).map(Some).map_err(CliError::failed),
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::ConnectionRefused) => Ok(None),
         Err(error) => Err(CliError::failed(format!("{}: {error}", home.admin_socket().display()))),
@@ -114,4 +126,33 @@ fn local_network(home: &Home) -> Option<Network> {
     let root = std::fs::canonicalize(home.root()).ok()?;
     let folder = root.parent()?;
     Network::open(folder.parent()?, folder.file_name()?.to_str()?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+    #[tokio::test]
+    async fn a_request_outlasts_the_installation_of_a_snapshot() {
+        let folder = tempfile::tempdir().unwrap();
+        let home = Home::new(folder.path());
+        std::fs::create_dir_all(home.data_path()).unwrap();
+        let listener = tokio::net::UnixListener::bind(home.admin_socket()).unwrap();
+        tokio::spawn(async move {
+            for (message, retryable) in [("installing", true), ("installing", true), ("final", false)] {
+                let (mut stream, _) = listener.accept().await.unwrap();
+                stream.read_u8().await.unwrap();
+                let body =
+                    json!({"error": {"message": message, "data": {"retryable": retryable}}}).to_string();
+                let response = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+                stream.write_all(response.as_bytes()).await.unwrap();
+                stream.read_to_end(&mut Vec::new()).await.unwrap();
+            }
+        });
+        for (may_wait, expected) in [(false, "installing"), (true, "final")] {
+            let error = request(&home, || may_wait).await.unwrap_err().to_string();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
 }
