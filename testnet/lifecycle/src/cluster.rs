@@ -178,7 +178,7 @@ impl Cluster {
         }
     }
 
-    /// Waits until every node has caught up and applied every change.
+    /// Waits until every node has caught up and applied every change. A validator that has lost its vote rejoins.
     pub(crate) async fn settle(&self) -> Fallible<Layout> {
         let started = Instant::now();
         loop {

@@ -207,7 +207,6 @@ impl<'a> Operator<'a> {
     async fn lose_disk(&self, name: &str) -> Fallible<String> {
         self.cluster.wipe(name).await?;
         self.cluster.start(name).await?;
-        self.cluster.witan(&format!("validator rejoin --home {name}")).await?;
         Ok(name.into())
     }
 }
