@@ -297,7 +297,12 @@ fn operators_recover_the_root_group_with_a_certificate() {
         let refused = verify_online(testnet, &mut from_genesis, "kept").await;
         assert!(matches!(refused, Err(ProofError::RootRecovered(_))), "{refused:?}");
         let fresh = fetch_checkpoint(&testnet.client("n0"), None).await.unwrap();
-        testnet.settled().await;
+        until("n0 has sealed a block in the shard's latest epoch", async || {
+            let node = testnet.client("n0");
+            let sealed = node.light_block(GroupId(1), At::Sealed).await?.epoch;
+            require_eq(sealed, node.epoch(GroupId(1), None, false).await?.epoch)
+        })
+        .await;
         verify_online(testnet, &mut OnlineVerifier::from_checkpoint(&fresh).unwrap(), "kept").await.unwrap();
     });
 }
