@@ -1,6 +1,7 @@
 //! The network under test: five validators in different shards, and a follower. All prune and serve TLS.
 
 use crate::Fallible;
+use futures::future::join_all;
 use std::cell::RefCell;
 use std::fs::File;
 use std::io::Write as _;
@@ -197,8 +198,11 @@ impl Cluster {
 
     async fn settled(&self) -> Fallible<Layout> {
         let mut agreed: Option<Layout> = None;
-        for node in self.nodes() {
-            let layout = self.settled_on(&node).await.map_err(|why| format!("{}: {why}", node.name))?;
+        let nodes = self.nodes();
+        // All are asked, because the others wait for one that must rejoin.
+        let layouts = join_all(nodes.iter().map(|node| self.settled_on(node))).await;
+        for (node, layout) in nodes.iter().zip(layouts) {
+            let layout = layout.map_err(|why| format!("{}: {why}", node.name))?;
             if agreed.is_some_and(|other| other.members.version != layout.members.version) {
                 return Err(format!("{} has another configuration", node.name).into());
             }
