@@ -188,7 +188,7 @@ pub(super) fn view_of(status: &witan_replica::GroupStatus) -> (u64, Option<Valid
     status.view.map(|view| (view.number, Some(view.primary))).or(own).unwrap_or((0, None))
 }
 
-fn is_syncing(view: &View) -> bool {
+pub(super) fn is_syncing(view: &View) -> bool {
     view.status.sealed_elsewhere > view.status.sealed.saturating_add(SYNCING_BLOCKS)
 }
 

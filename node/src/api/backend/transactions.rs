@@ -1,6 +1,7 @@
 //! Transaction submission, waiting and lookup.
 
 use super::expired::outcome_unknown;
+use super::network::is_syncing;
 use super::provisional::confirm_unwritten;
 use super::remote_groups::Found;
 use super::{NodeBackend, RETRY_AFTER_MS, stopping};
@@ -22,7 +23,7 @@ use witan_ledger::{Origin, Store as _};
 use witan_replica::Admission;
 use witan_rpc::parameter::Wait;
 use witan_rpc::view::{TransactionState, TxStatusView};
-use witan_rpc::{Rejection, RpcError};
+use witan_rpc::{NotReady, Rejection, RpcError};
 use witan_types::Op;
 use witan_types::{GroupId, Height, IdentifiedTransaction, SignedTransaction, TxId};
 
@@ -247,7 +248,21 @@ impl NodeBackend {
     pub(super) fn require_protocol(&self, transaction: &witan_types::Transaction) -> Result<(), RpcError> {
         let needed = transaction.protocol();
         let is_premature = transaction.action().is_none() && needed > self.directory().roster().protocol;
-        if is_premature { Err(needs_protocol(needed)) } else { Ok(()) }
+        if is_premature { Err(self.unless_behind(needs_protocol(needed))) } else { Ok(()) }
+    }
+
+    /// Withholds a rejection that rests on the network's configuration while this node's copy of it may be outdated.
+    fn unless_behind(&self, rejection: RpcError) -> RpcError {
+        // An empty replica cannot tell how far behind it is until it hears from its group.
+        let views = self.shared.views();
+        if views
+            .iter()
+            .any(|view| is_syncing(view) || (view.status.tip.height == 0 && !view.status.has_quorum))
+        {
+            let detail = "the node is catching up, and can't tell whether the network admits the transaction";
+            return RpcError::NotReady { reason: NotReady::Syncing, detail: detail.into() };
+        }
+        rejection
     }
 
     fn route(&self, pooled: IdentifiedTransaction) -> Result<Routed, RpcError> {
@@ -259,7 +274,7 @@ impl NodeBackend {
             let root = self.store(GroupId::ROOT)?;
             if configuration::is_restricted(root) && !configuration::signer(root, transaction.signer).allowed
             {
-                return Err(not_permitted(root));
+                return Err(self.unless_behind(not_permitted(root)));
             }
         }
         Ok((self.coordinator_of(&pooled)?, pooled))
@@ -312,12 +327,12 @@ impl NodeBackend {
             )),
             // The shard and this node's root group are on different sides of a move.
             Admission::Elsewhere => Err(slot_moving()),
-            Admission::NotPermitted => Err(not_permitted(self.store(GroupId::ROOT)?)),
+            Admission::NotPermitted => Err(self.unless_behind(not_permitted(self.store(GroupId::ROOT)?))),
             Admission::QuotaExceeded => Err(RpcError::rejected(
                 Rejection::QuotaExceeded,
                 "the signer has used up its quota for this minute",
             )),
-            Admission::NeedsProtocol(version) => Err(needs_protocol(version)),
+            Admission::NeedsProtocol(version) => Err(self.unless_behind(needs_protocol(version))),
             Admission::MempoolFull | Admission::SignerFull => {
                 Err(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })
             }
