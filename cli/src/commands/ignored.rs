@@ -55,8 +55,18 @@ const ALTERNATIVES: [(&str, &str, &str); 9] = [
     ("keys new", "dir", "--out"),
 ];
 /// Variables that `witan testnet env` and `witan lock` export for other programs, without the prefix.
-const EXPORTED_VARIABLES: [&str; 7] =
-    ["ACCOUNT", "CHAIN", "GENESIS", "LOCK_KEY", "LOCK_TOKEN", "SECRET", "WS"];
+const EXPORTED_VARIABLES: [&str; 10] = [
+    "ACCOUNT",
+    "CHAIN",
+    "GENESIS",
+    "LOCK_JOB_*",
+    "LOCK_KEY",
+    "LOCK_RELAY",
+    "LOCK_TOKEN",
+    "LOCK_TOKEN_TEXT",
+    "SECRET",
+    "WS",
+];
 /// Variables of this project's scripts and tests, without the prefix.
 const DEVELOPMENT_VARIABLES: [&str; 11] = [
     "BANK_SECONDS",

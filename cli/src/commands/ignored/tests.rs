@@ -88,6 +88,9 @@ fn known_empty_and_foreign_variables_get_no_warning() {
     for name in ["WITAN_RPC", "WITAN_HOME", "WITAN_RPC__LISTEN", "WITAN_WS", "WITAN_TEST_SAMPLE", "OTHER"] {
         assert_eq!(of_variable(name, "1"), [""; 0], "{name}");
     }
+    for name in ["WITAN_LOCK_JOB_0A1B", "WITAN_LOCK_RELAY", "WITAN_LOCK_TOKEN_TEXT"] {
+        assert_eq!(of_variable(name, "1"), [""; 0], "{name}");
+    }
     assert_eq!(of_variable("WITAN_RPC_LISTEN", ""), [""; 0]);
 }
 
