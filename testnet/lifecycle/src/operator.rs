@@ -87,7 +87,8 @@ impl<'a> Operator<'a> {
             Action::RestoreSnapshot => self.restore().await,
             Action::LoseDisk => self.lose_disk(validator).await,
             Action::LoadBurst => {
-                let line = "testnet load --tps 20 --for 3s";
+                // It verifies its own commits. By the final check they are pruned.
+                let line = "testnet load --tps 20 --for 3s --acknowledged load.jsonl";
                 self.cluster.witan(line).await.map(|()| line.into())
             }
         };

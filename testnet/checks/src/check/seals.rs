@@ -47,7 +47,9 @@ pub(super) async fn check<S: Source>(
             continue;
         };
         let newest = sealed.saturating_sub(MAX_SEALS).saturating_add(1);
-        let first = from.unwrap_or(1).max(newest);
+        // Each seal below the oldest kept block would cost a failed request to every host.
+        let kept = chains.get(&group).and_then(|chain| chain.keys().next()).copied().unwrap_or(1);
+        let first = from.unwrap_or(1).max(newest).max(kept);
         if first > 1 {
             finding.add_gap(format!("seals below {first} of group {group}: later seals cover those blocks"));
         }
