@@ -128,10 +128,9 @@ fn an_epoch_is_retired_once_its_successor_has_opened_or_its_shard_has_left() {
     let mut network = Network::start();
     network.enact(addition(4));
     network.until_settled();
-    network.cut = [(0, 3), (1, 3)].into();
-    network.enact(Action::SetEngine { group: GroupId(3), engine: EngineKind::Pbft });
     network.enact(drain(&network, 1, 2));
     network.until(|it| matches!(stage(it, 1), ShardStage::Leaving(_)));
+    network.enact(Action::SetEngine { group: GroupId(3), engine: EngineKind::Pbft });
     let retired = |network: &mut Network, height| -> Vec<(u32, u64)> {
         network.flush(0);
         let list = retired_epochs(network.ledger(0).store(), height);
