@@ -139,7 +139,6 @@ fn an_epoch_is_retired_once_its_successor_has_opened_or_its_shard_has_left() {
     let in_flight = network.ledger(0).tip().height;
     assert_eq!(retired(&mut network, in_flight), [(1, 1), (2, 1), (3, 1)]);
 
-    network.cut.clear();
     network.until_settled();
     let settled = network.ledger(0).tip().height;
     assert_eq!(retired(&mut network, settled), [(1, 2), (2, 1), (3, 2)]);
