@@ -1,6 +1,6 @@
 //! The benchmark says what it did, and loses nothing, also while validators are dead or killed.
 
-use crate::command::{finish, run, text, witan};
+use crate::command::{finish, finish_after, text, witan};
 use crate::network::{from_nothing, signal};
 use crate::wait::until;
 use nix::sys::signal::Signal;
@@ -60,7 +60,9 @@ async fn bench(engine: EngineKind, arguments: &[&str]) -> Value {
     let folder = tempfile::tempdir().unwrap();
     let engine = engine.to_string();
     let around = ["bench", "-e", &engine, "--warm-up", "500ms", "--for", "2s", "--json"];
-    run(&[&around, arguments, &["--dir", text(folder.path())]].concat()).await.json()
+    let child = witan(&around).args(arguments).args(["--dir", text(folder.path())]).spawn().unwrap();
+    // These benchmarks compare up to three networks.
+    finish_after(3, child).await.json()
 }
 
 async fn an_offered_load_is_committed_to_the_last_transaction_though_a_validator_is_dead_or_killed(

@@ -46,7 +46,12 @@ pub(crate) fn witan(arguments: &[&str]) -> Command {
 
 /// Waits for the end of a command.
 pub(crate) async fn finish(child: Child) -> Said {
-    let ended = tokio::time::timeout(DEADLINE, child.wait_with_output()).await;
+    finish_after(1, child).await
+}
+
+/// Waits for the end of a command that runs several networks in turn, allowing one deadline for each.
+pub(crate) async fn finish_after(networks: u32, child: Child) -> Said {
+    let ended = tokio::time::timeout(DEADLINE * networks, child.wait_with_output()).await;
     let output = ended.expect("the command ends").unwrap();
     let text = |bytes| String::from_utf8(bytes).unwrap();
     Said { code: output.status.code(), stdout: text(output.stdout), stderr: text(output.stderr) }
