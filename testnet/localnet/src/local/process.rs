@@ -16,8 +16,8 @@ use std::time::{Duration, Instant};
 pub const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// The polling interval while waiting for a process to exit.
 const STOP_POLL: Duration = Duration::from_millis(20);
-/// The time allowed for a killed process to exit.
-const KILL_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time allowed for a killed process to exit. On a busy machine, its low-priority threads can take many seconds.
+const KILL_TIMEOUT: Duration = Duration::from_secs(60);
 /// The maximum number of file descriptors examined per process. A node opens its log and data lock
 /// early.
 const MAX_EXAMINED_FILES: usize = 256;
