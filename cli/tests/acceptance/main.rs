@@ -58,6 +58,7 @@ mod some_groups;
 mod stalls;
 mod state_sync;
 mod stranger;
+mod submissions;
 mod subscriptions;
 mod traffic;
 mod wait;

@@ -58,6 +58,8 @@ fn a_node_without_the_shard_reports_expiry_only_while_the_shard_has_the_evidence
                 let error = testnet.client(node).submit(tx, Wait::Committed, DEADLINE).await.unwrap_err();
                 assert_eq!(error.rpc().map(RpcError::reason), Some(reason), "{node}");
             }
+        }
+        for node in ["n0", "n1"] {
             let batch = testnet.client(node).submit_batch(vec![old.encode(), unsent.encode()]).await.unwrap();
             let expired = batch[1].as_ref().unwrap_err().rpc().map(RpcError::reason);
             assert_eq!(expired, Some("EXPIRED"), "{node}: a pruned transaction does not fail its batch");

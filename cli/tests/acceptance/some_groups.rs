@@ -16,6 +16,7 @@ async fn any_node_serves_any_key(testnet: &mut Testnet) {
     sharing!(testnet:
         every_node_answers_for_every_key_and_takes_every_transaction,
         a_receipt_has_the_final_version_of_a_write_or_flags_it,
+        a_proof_lists_the_reads_whose_sealed_version_never_existed,
         what_a_node_lacks_it_says_who_has,
         the_death_of_a_member_of_both_groups_keeps_nothing_from_anyone,
     );
@@ -215,4 +216,20 @@ async fn a_receipt_has_the_final_version_of_a_write_or_flags_it(testnet: &mut Te
         assert!(early[3] == applied[3] || early[3].provisional == Some(true), "{node}: {early:?}");
         before = [stored[0].version, stored[1].version];
     }
+}
+
+async fn a_proof_lists_the_reads_whose_sealed_version_never_existed(testnet: &mut Testnet) {
+    let keys = keys(testnet, "proved").await;
+    let ops = keys.iter().flat_map(|key| [put(key, "v"), Op::Get { key: key.as_str().into() }]).collect();
+    let client = testnet.client("n2");
+    let id = client.submit(&testnet.signed(ops), Wait::Applied, PATIENCE).await.unwrap().tx_id;
+    let (result, proof) = until("the outcome is proved", async || {
+        let status = client.proved_transaction(id).await?;
+        Ok(status.result.zip(status.proof).ok_or("no proof")?)
+    })
+    .await;
+    let stored = strictly(testnet, "n2", &keys).await.items;
+    assert_eq!(result.reads[0].version, stored[0].version);
+    assert_ne!(result.reads[1].version, stored[1].version);
+    assert_eq!(proof.provisional_reads, [1]);
 }

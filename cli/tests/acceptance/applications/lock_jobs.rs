@@ -39,6 +39,28 @@ fn a_lock_covers_every_process_of_its_job_and_nothing_else() {
     });
 }
 
+#[test]
+fn a_command_that_timed_out_in_an_outage_does_not_keep_the_lock() {
+    let slot = Slot::take();
+    tell_story(Spec { validators: 2, port_base: slot.port_base(), ..Spec::default() }, async |testnet| {
+        json(testnet, "chain upgrade").await;
+        let rpc = testnet.network.node("n0").unwrap().rpc.clone();
+        until("n0 admits a TTL", async || {
+            let said = testnet.run(&["tx", "put", "before", "v", "--ttl", "1h", "--rpc", &rpc]).await;
+            require(said.code == Some(0), said)
+        })
+        .await;
+        testnet.network.stop("n1").await.unwrap();
+        let mut lock = testnet.command(&["lock", "late", "--ttl", "1h", "--timeout", "2s", "--rpc", &rpc]);
+        let said = finish(lock.args(["--", "true"]).spawn().unwrap()).await;
+        assert!(said.stderr.contains("timed out"), "{said:?}");
+        testnet.network.start("n1").unwrap();
+        testnet.put("n0", "after", "v").await;
+        let held = testnet.client("n0").state(b"late", At::Latest, false).await.unwrap();
+        assert!(held.expires_at_ms < Some(unix_ms() + 60_000), "more than a short claim: {held:?}");
+    });
+}
+
 /// Runs a script under the lock `name`, in a folder of that name. `wrapper` executes `witan`.
 fn job(testnet: &Testnet, wrapper: &[&str], name: &str, ttl: &str, script: &str) -> Command {
     std::fs::create_dir(testnet.path(name)).unwrap();
@@ -163,6 +185,8 @@ async fn a_holder_stays_inside_its_lease_by_its_own_clock(testnet: &Testnet) {
     let refused = writer.try_lock(b"short", b"", Duration::from_secs(3)).await;
     assert!(matches!(refused, Err(witan_rpc::WriteError::ClockSkew(_))), "{refused:?}");
     assert_eq!(writer.holder(b"short").await.unwrap(), None);
+    let said = finish(job(testnet, &[], "skewed", "3s", "echo ran").spawn().unwrap()).await;
+    assert!(said.stdout.is_empty() && said.stderr.contains("synchronize the clocks"), "{said:?}");
 
     client.clear_faults(None).await.unwrap();
     json(testnet, "testnet fault clock n0 --ahead 500ms").await;
