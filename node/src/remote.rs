@@ -66,8 +66,8 @@ pub(crate) struct RemoteGroups {
     /// The maximum distance from the local clock to a transaction's expiry.
     longest_ms: u64,
     kept: Mutex<Outbox>,
-    /// The highest proved height of each group.
-    newest: Mutex<BTreeMap<GroupId, Height>>,
+    /// The highest proved height of each group, after that many recoveries.
+    newest: Mutex<BTreeMap<GroupId, (usize, Height)>>,
 }
 
 /// Proved values at one sealed block, in request order.
@@ -422,9 +422,20 @@ impl RemoteGroups {
 
     /// Records a proved sealed height.
     fn is_sealed(&self, group: GroupId, height: Height) {
+        let proved = (self.recovery_count(group), height);
         let mut newest = lock(&self.newest);
         let known = newest.entry(group).or_default();
-        *known = height.max(*known);
+        *known = proved.max(*known);
+    }
+
+    /// The height below which a read would go back in time. A recovery resets it, because it may discard sealed blocks.
+    fn read_floor(&self, group: GroupId) -> Height {
+        let (recoveries, height) = lock(&self.newest).get(&group).copied().unwrap_or_default();
+        if recoveries == self.recovery_count(group) { height } else { 0 }
+    }
+
+    fn recovery_count(&self, group: GroupId) -> usize {
+        self.topology.directory.get().recoveries(group, Epoch(0)).count()
     }
 
     /// Queries a participant's progress. The flag is true once f + 1 members report that the decision is applied; the
@@ -489,7 +500,7 @@ impl RemoteGroups {
         keys: &[Key],
         at: Option<Height>,
     ) -> Result<RemoteRead, Option<RpcError>> {
-        let at_least = lock(&self.newest).get(&group).copied().filter(|_| at.is_none()).unwrap_or(0);
+        let at_least = if at.is_none() { self.read_floor(group) } else { 0 };
         let mut read: Option<RemoteRead> = None;
         let mut left = keys;
         while !left.is_empty() {

@@ -270,6 +270,46 @@ fn a_recovered_shard_keeps_its_data_and_releases_its_locks() {
 }
 
 #[test]
+fn a_node_reads_a_remote_shard_after_a_recovery_has_shortened_its_chain() {
+    let slot = Slot::take();
+    let spec = Spec {
+        engine: EngineKind::Raft,
+        validators: 5,
+        shards: 2,
+        group_nodes: [(GroupId(1), vec![0, 1, 2]), (GroupId(2), vec![0, 3, 4])].into(),
+        permissioned: true,
+        port_base: slot.port_base(),
+        ..Spec::default()
+    };
+    tell_story(spec, async |testnet: &mut Testnet| {
+        let mut key = "key".to_owned();
+        while testnet.client("n0").shard_of(key.as_bytes()).await.unwrap().group != GroupId(1) {
+            key.push('x');
+        }
+        govern(testnet, "chain upgrade").await;
+        json(testnet, &format!("tx put {key} kept --wait sealed --rpc {}", testnet.client("n0").url())).await;
+        testnet.network.stop("n0").await.unwrap();
+        // More blocks than the idle shard adds before the deadline.
+        for number in 0..30 {
+            testnet.put("n1", &key, &format!("lost{number}")).await;
+        }
+        testnet.reads("n3", &key, "lost29").await;
+        lose_quorum(testnet, GroupId(1), &["n1", "n2"]).await;
+        testnet.network.start("n0").unwrap();
+        for name in ["n0", "n3", "n4"] {
+            until("the root group has a quorum, and shard 1 has none", async || {
+                let groups = testnet.client(name).membership().await?.groups;
+                let quorums = groups[..2].iter().map(|it| it.hosted.as_ref().is_some_and(|it| it.has_quorum));
+                require_eq(quorums.collect::<Vec<_>>(), [true, false])
+            })
+            .await;
+        }
+        govern(testnet, "chain recover --group 1").await;
+        testnet.reads("n3", &key, "kept").await;
+    });
+}
+
+#[test]
 fn operators_recover_the_root_group_with_a_certificate() {
     on_four_validators(EngineKind::Pbft, async |testnet: &mut Testnet| {
         json(testnet, "tx put kept yes --wait sealed").await;
