@@ -17,21 +17,25 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Each crate with the crates of this workspace that it may depend on, for its tests too.
-const ARROWS: [(&str, &[&str]); 21] = [
+const ARROWS: [(&str, &[&str]); 22] = [
     ("types", &[]),
     ("consensus", &["types"]),
     ("ledger", &["types"]),
     ("replica", &["types", "consensus", "ledger"]),
     ("light", &["types", "ledger"]),
+    ("planner", &["types", "ledger", "replica"]),
     ("input", &[]),
     ("storage", &["types", "ledger"]),
     ("p2p", &["types"]),
     ("rpc", &["types"]),
     ("proofs", &["types", "ledger", "light", "rpc"]),
-    ("node", &["types", "consensus", "ledger", "replica", "light", "input", "storage", "p2p", "rpc"]),
+    (
+        "node",
+        &["types", "consensus", "ledger", "replica", "light", "planner", "input", "storage", "p2p", "rpc"],
+    ),
     ("export", &["types", "ledger", "node"]),
     ("testnet/checks", &["types", "ledger", "replica", "light", "rpc"]),
-    ("testnet/sim", &["types", "consensus", "ledger", "replica", "light", "checks"]),
+    ("testnet/sim", &["types", "consensus", "ledger", "replica", "light", "planner", "checks"]),
     ("testnet/loadgen", &["types", "ledger", "rpc", "checks"]),
     ("testnet/localnet", &["types", "ledger", "replica", "input", "rpc", "checks", "sim", "loadgen"]),
     ("testnet/lifecycle", &["types", "ledger", "light", "rpc", "proofs", "checks", "localnet"]),
@@ -39,7 +43,7 @@ const ARROWS: [(&str, &[&str]); 21] = [
         "testnet",
         &["types", "consensus", "ledger", "replica", "light", "rpc", "checks", "sim", "loadgen", "localnet"],
     ),
-    ("cli", &["types", "ledger", "light", "input", "rpc", "proofs", "node", "export", "testnet"]),
+    ("cli", &["types", "ledger", "light", "planner", "input", "rpc", "proofs", "node", "export", "testnet"]),
     ("tidy", &[]),
     (
         "compat/released-program",
@@ -64,7 +68,7 @@ const ARROWS: [(&str, &[&str]); 21] = [
 const TEST_ARROWS: [(&str, &str); 3] = [("cli", "p2p"), ("cli", "replica"), ("cli", "storage")];
 
 /// Crates whose outputs follow from their inputs alone.
-const PURE: [&str; 5] = ["types", "consensus", "ledger", "replica", "light"];
+const PURE: [&str; 6] = ["types", "consensus", "ledger", "replica", "light", "planner"];
 
 /// What a pure crate may depend on neither itself nor through another crate.
 const WORLDLY: [&str; 3] = ["tokio", "libp2p", "rocksdb"];

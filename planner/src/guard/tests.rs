@@ -1,0 +1,147 @@
+use super::*;
+use crate::fixture::{Network, ONE, ROOT, identity, replace, rotate_key, set_members};
+use witan_types::{Hash, ValidatorIndex};
+
+fn check(network: &Network, action: &Action, force: bool) -> Result<Review, Refusal> {
+    review(&network.0[0], &network.0, action, force)
+}
+
+/// The group that an action leaves without a quorum, even with `--force`.
+fn halted(network: &Network, action: &Action) -> Option<GroupId> {
+    match check(network, action, true) {
+        Ok(_) => None,
+        Err(Refusal::NoQuorum { group, .. }) => Some(group),
+        Err(other) => panic!("{other}"),
+    }
+}
+
+fn rotate_node(number: u8) -> Action {
+    replace(number.into(), GenesisValidator { node: identity(9).node, ..identity(number) })
+}
+
+fn add(number: u8) -> Action {
+    Action::AddValidator { validator: identity(number), shards: vec![ONE] }
+}
+
+fn remove(place: u16) -> Action {
+    Action::RemoveValidator { place: ValidatorIndex(place), evidence: Hash::default() }
+}
+
+#[test]
+fn a_new_node_key_counts_as_a_member_that_is_down() {
+    assert_eq!(check(&Network::four(), &rotate_node(2), false).unwrap().pauses, []);
+    let network = Network::four().without("n3");
+    assert_eq!(halted(&network, &rotate_node(2)), Some(ROOT));
+    let renamed = GenesisValidator { key: identity(2).key, ..identity(9) };
+    assert_eq!(halted(&network, &replace(2, renamed)), Some(ROOT));
+    assert_eq!(halted(&network, &rotate_node(3)), None, "it is down anyway");
+}
+
+#[test]
+fn a_second_node_key_waits_for_the_first_restart() {
+    assert_eq!(
+        halted(
+            &Network::four().pending(&rotate_node(3)),
+            &replace(2, GenesisValidator { node: identity(8).node, ..identity(2) })
+        ),
+        Some(ROOT)
+    );
+}
+
+#[test]
+fn a_group_that_tolerates_no_fault_pauses_only_by_force() {
+    let network = Network::four().pending(&set_members(ONE, &[0, 1]));
+    assert_eq!(
+        check(&network, &rotate_node(1), false),
+        Err(Refusal::Pauses { group: ONE, name: "n1".into() })
+    );
+    assert_eq!(check(&network, &rotate_node(1), true).unwrap().pauses, [ONE]);
+}
+
+#[test]
+fn a_new_validator_key_needs_no_spare_member_because_it_enrols_first() {
+    let network = Network::four().without("n3");
+    for action in [rotate_key(2), replace(2, identity(9)), add(4)] {
+        assert_eq!(halted(&network, &action), None, "{action:?}");
+    }
+}
+
+#[test]
+fn a_member_that_lost_one_shards_log_is_down_in_that_shard() {
+    let mut network = Network::four();
+    network.replicas(ONE).for_each(|it| it.voters.truncate(3));
+    network.replica(3, ONE).standing = Standing::Lost;
+    assert_eq!(halted(&network, &rotate_node(2)), Some(ONE));
+    network.0.truncate(1);
+    assert_eq!(halted(&network, &set_members(ONE, &[2, 3])), Some(ONE), "according to a peer");
+    assert_eq!(halted(&network, &set_members(ONE, &[1, 2])), None);
+}
+
+#[test]
+fn a_new_engine_needs_a_quorum_without_the_absent_joiners() {
+    let network = Network::new(5, EngineKind::Raft).without("n3").without("n4").pending(&add(5));
+    assert_eq!(halted(&network, &Action::SetEngine { group: ONE, engine: EngineKind::Pbft }), Some(ONE));
+    assert_eq!(halted(&network, &Action::SetEngine { group: ONE, engine: EngineKind::Paxos }), None);
+}
+
+#[test]
+fn a_joiner_that_enrolled_and_stopped_is_down() {
+    let mut network = Network::four().without("n3").pending(&add(4)).pending(&add(5));
+    assert_eq!(halted(&network, &remove(5)), None);
+    network.latest(ROOT).for_each(|it| it.awaited = vec!["n5".into()]);
+    assert_eq!(halted(&network, &remove(5)), Some(ROOT));
+}
+
+#[test]
+fn a_lower_fault_tolerance_needs_force() {
+    let network = Network::four();
+    assert_eq!(
+        check(&network, &remove(0), false),
+        Err(Refusal::LowersTolerance { group: ROOT, from: 1, to: 0 })
+    );
+    assert_eq!(check(&network, &remove(0), true).unwrap().groups[0].after.members, ["n1", "n2", "n3"]);
+    assert!(matches!(check(&network, &remove(7), true), Err(Refusal::Invalid(_))));
+}
+
+#[test]
+fn a_new_shard_needs_founders_that_vote_with_the_listed_keys() {
+    let shard =
+        |engine| Action::AddShard { group: GroupId(3), engine, places: (0..4).map(ValidatorIndex).collect() };
+    let network = Network::four().without("n3");
+    assert_eq!(halted(&network, &shard(EngineKind::Pbft)), None);
+    assert_eq!(halted(&network, &shard(EngineKind::PrimaryBackup)), Some(GroupId(3)));
+    assert_eq!(halted(&network.pending(&rotate_key(0)), &shard(EngineKind::Pbft)), Some(GroupId(3)));
+}
+
+#[test]
+fn an_upgrade_needs_the_support_of_connected_validators() {
+    let (mut network, upgrade) = (Network::four().at_protocol(5), Action::Upgrade { protocol: 6 });
+    network.0[0].validators[3].supported_protocol = Some(5);
+    assert_eq!(
+        check(&network, &upgrade, true),
+        Err(Refusal::Unsupported { protocol: 6, nodes: "n3".into() })
+    );
+    assert!(check(&network.without("n3"), &upgrade, false).unwrap().notes[0].ends_with("unknown: n3."));
+}
+
+#[test]
+fn a_leaver_that_is_also_a_follower_is_pointed_out() {
+    let network = Network::four().pending(&Action::AllowFollower { node: identity(0).node, allowed: true });
+    assert!(check(&network, &remove(0), true).unwrap().notes[0].contains("followers revoke"));
+    assert!(check(&network, &remove(1), true).unwrap().notes.is_empty());
+}
+
+#[test]
+fn a_cancellation_restores_the_roster() {
+    for (action, name) in
+        [(rotate_key(1), "n1"), (replace(1, identity(9)), "n1"), (replace(1, identity(9)), "n9")]
+    {
+        let network = Network::four().without("n3").pending(&action);
+        let cancel = cancel_replacement(&network.0[0], name).unwrap();
+        assert_eq!(check(&network, &cancel, false).unwrap().roster, Network::four().0[0].roster);
+    }
+    let network = Network::four().pending(&remove(1)).pending(&add(4));
+    for name in ["n0", "n1", "n4", "n7"] {
+        assert!(cancel_replacement(&network.0[0], name).is_err(), "{name}");
+    }
+}

@@ -1,0 +1,165 @@
+//! The members of a recovered group: validators that run, with the keys that they hold.
+
+use super::Request;
+use super::survey::Group;
+use crate::{Refusal, Report, ValidatorReport};
+use witan_ledger::directory::Validator;
+use witan_types::genesis::GenesisValidator;
+use witan_types::{GroupId, Hash, PublicKey, Survivor};
+
+/// Why a node may take a validator's seat, from the strongest reason to the weakest.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Claim {
+    /// The operators name it.
+    Replacement,
+    /// It has both keys that the roster lists.
+    Planned,
+    /// It has both keys from before a pending change.
+    Former,
+    /// It has the validator key. Its node key was rotated in a lost block.
+    ValidatorKey,
+    /// It has the node key. Its validator key was rotated in a lost block.
+    NodeKey,
+}
+
+/// Chooses the members, with a note on each identity that differs from the roster.
+pub(super) fn choose(group: &Group<'_>, request: &Request) -> Result<(Vec<Survivor>, Vec<String>), Refusal> {
+    let mut seats = seats(group, request)?;
+    let mut notes = Vec::new();
+    if !request.members.is_empty() {
+        seats.retain(|(_, seat)| request.members.contains(&seat.validator.name));
+    } else if group.id == GroupId::ROOT {
+        let keyed = group.hosts.iter().filter(|host| host.replica.log.is_some()).map(|host| host.report);
+        for report in keyed.filter(|it| seats.iter().all(|(_, seat)| seat.validator.node != it.node)) {
+            notes.push(format!("{} gets no seat. If it replaces a validator, pass --replace.", report.name));
+        }
+    }
+    if let Some(name) =
+        request.members.iter().find(|name| seats.iter().all(|(_, it)| it.validator.name != **name))
+    {
+        return Err(Refusal::AbsentMember { group: group.id, name: name.clone() });
+    } else if seats.is_empty() {
+        return Err(Refusal::NoMembers(group.id));
+    }
+    notes.extend(seats.iter().filter_map(|(claim, seat)| describe(*claim, &seat.validator)));
+    Ok((seats.into_iter().map(|(_, seat)| seat).collect(), notes))
+}
+
+/// The names of the possible members that the roster wants in a shard. Other validators may only follow it.
+pub(super) fn planned(group: &Group<'_>, request: &Request) -> Result<Vec<String>, Refusal> {
+    let (roster, seats) = (&group.survey.reference.roster, seats(group, request)?.into_iter());
+    let planned = seats.filter(|(_, seat)| roster.members(group.id).any(|member| member.place == seat.place));
+    Ok(planned.map(|(_, seat)| seat.validator.name).collect())
+}
+
+/// Gives each place to its strongest claim, and each node and key at most one place.
+fn seats(group: &Group<'_>, request: &Request) -> Result<Vec<(Claim, Survivor)>, Refusal> {
+    check_replacements(group, request)?;
+    let reference = group.survey.reference;
+    let mut claims = Vec::new();
+    for entry in &reference.validators {
+        let Validator { place, name, .. } = &entry.validator;
+        let is_removed = reference.roster.validators.iter().all(|member| member.place != *place);
+        if is_removed && !(group.id == GroupId::ROOT && request.members.contains(name)) {
+            continue;
+        }
+        for host in &group.hosts {
+            if let Some(((claim, key), log)) = claim(group, request, entry, host.report).zip(host.replica.log)
+            {
+                let validator = GenesisValidator { name: name.clone(), key, node: host.report.node };
+                claims.push((claim, Survivor { place: *place, validator, log }));
+            }
+        }
+    }
+    claims.sort_by_key(|(claim, _)| *claim);
+    let mut seats: Vec<(Claim, Survivor)> = Vec::new();
+    for (claim, new) in claims {
+        let collides = |old: &Survivor| {
+            old.place == new.place
+                || old.validator.node == new.validator.node
+                || old.validator.key == new.validator.key
+        };
+        if !seats.iter().any(|(_, old)| collides(old)) {
+            seats.push((claim, new));
+        }
+    }
+    seats.sort_by_key(|(_, seat)| seat.place);
+    Ok(seats)
+}
+
+/// A node's claim to a validator's seat, with the key that it would sign with.
+fn claim(
+    group: &Group<'_>,
+    request: &Request,
+    entry: &ValidatorReport,
+    node: &Report,
+) -> Option<(Claim, PublicKey)> {
+    let (reference, listed) = (group.survey.reference, &entry.validator);
+    let replacement = request.replacements.iter().find(|new| new.name == listed.name);
+    if let Some(new) = replacement {
+        let is_applied = (new.key, new.node) == (listed.key, listed.node) && reference.is_planned(listed);
+        let claim = if is_applied { Claim::Planned } else { Claim::Replacement };
+        return (new.node == node.node).then_some((claim, new.key));
+    }
+    let has_key = match &node.keys {
+        Some(keys) => keys.contains(&listed.key),
+        // An older release does not say. During a rotation, only the key that has a seat is certain.
+        None => {
+            let own = reference.validators.iter().filter(|it| it.validator.node == node.node);
+            own.min_by_key(|it| !it.groups.contains(&GroupId::ROOT)).is_some_and(|it| it == entry)
+        }
+    };
+    match (has_key, listed.node == node.node) {
+        (true, true) if reference.is_planned(listed) => Some((Claim::Planned, listed.key)),
+        (true, true) => Some((Claim::Former, listed.key)),
+        // A running root group has lost no rotation, so keys that it does not list are retired or unapproved.
+        _ if group.id != GroupId::ROOT => None,
+        (true, false) => Some((Claim::ValidatorKey, listed.key)),
+        (false, true) => Some((Claim::NodeKey, *node.keys.as_ref()?.first()?)),
+        (false, false) => None,
+    }
+}
+
+fn check_replacements(group: &Group<'_>, request: &Request) -> Result<(), Refusal> {
+    let survey = group.survey;
+    for (index, new) in request.replacements.iter().enumerate() {
+        let name = &new.name;
+        if survey.reference.roster.validators.iter().all(|member| Validator::from(member).name != *name) {
+            return Err(Refusal::Invalid(format!("there is no validator {name:?} to replace")));
+        }
+        let mut earlier = request.replacements.iter().take(index);
+        let mut others =
+            survey.reference.roster.validators.iter().map(Validator::from).filter(|it| it.name != *name);
+        if earlier.any(|it| it.name == *name || it.key == new.key || it.node == new.node)
+            || others.any(|it| it.key == new.key || it.node == new.node)
+        {
+            return Err(Refusal::Invalid(format!(
+                "{name} needs exactly one replacement, with keys of its own"
+            )));
+        }
+        let holds =
+            |it: &Report| it.node == new.node && it.keys.as_ref().is_none_or(|keys| keys.contains(&new.key));
+        if !survey.reports.iter().any(holds) {
+            return Err(Refusal::AbsentReplacement(name.clone()));
+        }
+    }
+    Ok(())
+}
+
+fn describe(claim: Claim, GenesisValidator { name, key, node }: &GenesisValidator) -> Option<String> {
+    let key = Hash(key.0);
+    let unlisted = "which the ledger does not list. Confirm it with its owner.";
+    match claim {
+        Claim::Planned => None,
+        Claim::Replacement => Some(format!("{name} is replaced by key {key}, node {node}.")),
+        Claim::Former => {
+            Some(format!("{name} keeps key {key}, node {node}. Its pending change is cancelled."))
+        }
+        Claim::ValidatorKey => {
+            Some(format!("{name} is seated with the node key that it holds, {node}, {unlisted}"))
+        }
+        Claim::NodeKey => {
+            Some(format!("{name} is seated with the validator key that it holds, {key}, {unlisted}"))
+        }
+    }
+}
