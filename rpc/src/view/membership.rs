@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use witan_types::genesis::GenesisValidator;
 use witan_types::{
-    Account, BlockId, EngineKind, Epoch, GroupId, Height, LogId, NodeId, Operators, ValidatorIndex,
+    Account, BlockId, EngineKind, Epoch, GroupId, Hash, Height, LogId, NodeId, Operators, ValidatorIndex,
 };
 
 /// The validators and each group's epoch: the result of `chain_getMembership`.
@@ -34,6 +34,13 @@ pub struct MembershipView {
     #[serde(with = "text")]
     #[schemars(with = "NodeId")]
     pub node_id: NodeId,
+    /// The public validator keys that it holds: two during a rotation. Releases before protocol version 6 omit this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<Vec<Hash>>")]
+    pub keys: Option<Vec<crate::parameter::IdText<Hash>>>,
+    /// The later of its clock and the root group's block time, in Unix milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub now_ms: Option<u64>,
     /// Where the read stands in the root group.
     #[serde(flatten)]
     pub at: ReadPoint,
@@ -91,6 +98,21 @@ pub struct GroupMembership {
     pub settled: bool,
     /// The joiners that have not caught up yet. The members change once there are none.
     pub awaited: Vec<String>,
+    /// That epoch's generation, or 0 if no recovery has started one.
+    #[serde(default)]
+    pub generation: u32,
+    /// The lowest generation that a recovery of the group may start.
+    #[serde(default)]
+    pub min_generation: u32,
+    /// The height of the block that the epoch follows, if a recovery imposed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovered_at: Option<Height>,
+    /// The gaps that recoveries left in its epoch numbers: the epochs before and after each, in ascending order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub epoch_gaps: Vec<Vec<Epoch>>,
+    /// The validators that a primary-backup shard may recruit, if operators have limited them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spares: Option<Vec<String>>,
     /// This node's replica, if it hosts the group.
     pub hosted: Option<HostedGroup>,
 }
@@ -123,6 +145,21 @@ pub struct HostedGroup {
     pub unsealed_transactions: usize,
     /// The channels to and from other groups that have carried messages.
     pub channels: Vec<ChannelView>,
+    /// The engine that the replica runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub engine: Option<EngineKind>,
+    /// The epoch of the latest sealed block.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sealed_epoch: Option<Epoch>,
+    /// The highest epoch that this node's log or signing marker names. A restored ledger may be behind it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub highest_epoch: Option<Epoch>,
+    /// The highest generation that the replica knows, including that of a recovery without a block.
+    #[serde(default)]
+    pub highest_generation: u32,
+    /// Whether it has sealed blocks that a recovery discarded.
+    #[serde(default)]
+    pub abandoned: bool,
 }
 
 /// A node's part in a group.
@@ -194,6 +231,12 @@ pub struct EpochLinks {
     pub links: Vec<HexBytes>,
     /// The recovered epoch that follows the last step, if any. No step leads to it: a verifier needs a new checkpoint.
     pub recovered: Option<Epoch>,
+    /// The encoded record of that recovery, with the operators' signatures.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<HexBytes>,
+    /// The encoded sealed header of the last block that it kept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery_base: Option<HexBytes>,
 }
 
 /// The result of `chain_recover`.

@@ -263,7 +263,12 @@ impl Backend for FakeNode {
     }
 
     async fn epoch_links(&self, from: Epoch) -> Result<EpochLinks, RpcError> {
-        Ok(EpochLinks { links: Vec::new(), recovered: Some(Epoch(from.0.saturating_add(1))) })
+        Ok(EpochLinks {
+            links: Vec::new(),
+            recovered: Some(Epoch(from.0.saturating_add(1))),
+            recovery: None,
+            recovery_base: None,
+        })
     }
 
     async fn membership(&self) -> Result<MembershipView, RpcError> {
@@ -276,6 +281,8 @@ impl Backend for FakeNode {
             groups: Vec::new(),
             restricted_signers: false,
             roster: HexBytes(Vec::new()),
+            keys: Some(Vec::new()),
+            now_ms: None,
             node_id: NodeId(Hash::ZERO),
             at: self.point(At::Latest)?,
         })
