@@ -7,6 +7,7 @@ mod configuration;
 mod evidence;
 mod light;
 mod recover;
+mod spares;
 
 use crate::commands::contact::Contact;
 use crate::commands::epoch_proofs::EpochProofs;

@@ -4,11 +4,12 @@ pub(super) mod approvals;
 mod nodes;
 mod plan;
 mod progress;
+mod reports;
 
 pub(super) use approvals::signers;
 pub(super) use nodes::{Node, Nodes};
 pub(super) use plan::{Plan, describe_action};
-pub(super) use progress::Goal;
+pub(super) use progress::{Goal, Waiting};
 
 use crate::commands::contact::Contact;
 use crate::commands::tx::text;
@@ -33,7 +34,7 @@ pub(super) struct Options {
     /// Only print the plan
     #[arg(long)]
     pub(super) dry_run: bool,
-    /// Accept a plan that lowers a group's fault tolerance, or a recovery that cannot be fully checked
+    /// Accept a plan that lowers a group's fault tolerance or pauses it, or a recovery that cannot be fully checked
     #[arg(long)]
     pub(super) force: bool,
     /// Time to wait for a local network to apply the change
@@ -149,8 +150,8 @@ pub(super) async fn propose(
     options: &Options,
     context: &Context,
 ) -> Result<(Report, Option<Goal>), CliError> {
-    let mut node = nodes.best(context).await?;
-    let mut plan = Plan::new(&node.view, action.clone(), options.force)?;
+    let (mut node, mut others) = nodes.best_and_others(context).await?;
+    let mut plan = Plan::new(&node, &others, action.clone(), options.force)?;
     if node.view.protocol < action.protocol() && plan.changes {
         if !nodes.is_local() || options.from.is_some() {
             return Err(needs_version(
@@ -163,8 +164,8 @@ pub(super) async fn propose(
             plan.notes.push(format!("The network is first upgraded to protocol version {NEWEST_PROTOCOL}."));
         } else {
             upgrade(nodes, options.timeout, context).await?;
-            node = nodes.best(context).await?;
-            plan = Plan::new(&node.view, action, options.force)?;
+            (node, others) = nodes.best_and_others(context).await?;
+            plan = Plan::new(&node, &others, action, options.force)?;
         }
     }
     plan.notes.extend(notes);
@@ -197,7 +198,7 @@ fn needs_version(needed: u32, view: &MembershipView, command: &str) -> CliError 
 /// As [`run`].
 pub(super) async fn upgrade(nodes: &Nodes, timeout: Duration, context: &Context) -> Result<(), CliError> {
     let node = nodes.best(context).await?;
-    let plan = Plan::new(&node.view, Action::Upgrade { protocol: NEWEST_PROTOCOL }, false)?;
+    let plan = Plan::new(&node, &[], Action::Upgrade { protocol: NEWEST_PROTOCOL }, false)?;
     if plan.changes {
         context.output.note(&format!("Upgrading the network to protocol version {NEWEST_PROTOCOL} first."));
         let options = Options { timeout, ..Options::default() };
@@ -224,7 +225,11 @@ pub(super) async fn upgrade_local(needed: u32, context: &Context) -> Result<(), 
     upgrade(&Nodes::of_local(network, context)?, DEFAULT_TIMEOUT, context).await
 }
 
-async fn approve(
+/// Submits this command's approvals of a plan. The goal is present if the change then has enough.
+///
+/// # Errors
+/// If an approval fails.
+pub(super) async fn approve(
     nodes: &Nodes,
     node: &Node,
     plan: Plan,

@@ -36,7 +36,8 @@ const REFUSED_FLAGS: &[(&[&str], &[&str])] = &[(&["testnet"], &["rpc"]), (&["sta
 /// The subcommands that use every flag, unlike their parent.
 const USE_ALL_FLAGS: [&str; 2] = ["testnet load", "testnet check"];
 /// Pairs of flags of a command: the first makes the second unnecessary.
-const OVERRIDDEN_FLAGS: [(&str, &str, &[&str]); 4] = [
+const OVERRIDDEN_FLAGS: [(&str, &str, &[&str]); 5] = [
+    ("chain recover", "all", &["group"]),
     ("import", "dry-run", &["rpc", "rpc-ca", "rpc-token"]),
     ("verify", "genesis", &["dir", "name"]),
     ("verify", "checkpoint", &["dir", "name"]),

@@ -94,6 +94,9 @@ enum What {
         /// On a local network, generate a new node key instead of a new validator key
         #[arg(long, conflicts_with_all = ["key", "node"])]
         node_key: bool,
+        /// Cancel its pending rotation or replacement, and keep its current keys
+        #[arg(long, conflicts_with_all = ["key", "node", "node_key"])]
+        cancel: bool,
         #[command(flatten)]
         options: Options,
     },
@@ -192,7 +195,14 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             let action = Action::ReplaceValidator { place: entry.place, validator };
             retire(&Nodes::find(context)?, entry, action, &options, context).await
         }
-        What::RotateKey { name, keys: Keys { key: None, node: None }, node_key, options } => {
+        What::RotateKey { name, cancel: true, options, .. } => {
+            let nodes = Nodes::find(context)?;
+            let report = nodes.best(context).await?.report()?;
+            let action = witan_planner::cancel_replacement(&report, &name).map_err(CliError::failed)?;
+            governance::enact(&nodes, action, &options, context).await?.print(context);
+            Ok(())
+        }
+        What::RotateKey { name, keys: Keys { key: None, node: None }, node_key, options, .. } => {
             local::rotate(&name, node_key, &options, context).await
         }
         What::RotateKey { name, keys, options, .. } => {

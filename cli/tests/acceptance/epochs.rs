@@ -265,7 +265,8 @@ fn a_recovered_shard_keeps_its_data_and_releases_its_locks() {
         let read = testnet.strict_read("n0", &[&first, &second]).await;
         assert_eq!(read.items[0].value, read.items[1].value, "both writes or neither");
         json(testnet, &format!("tx put {second} again --wait sealed")).await;
-        assert_eq!(verify(testnet, &format!("state get {second} --prove")).await["epoch"], 3);
+        let epoch = client.epoch(GroupId(2), None, false).await.unwrap().epoch;
+        assert_eq!(verify(testnet, &format!("state get {second} --prove")).await["epoch"], epoch.0);
     });
 }
 
@@ -306,6 +307,9 @@ fn a_node_reads_a_remote_shard_after_a_recovery_has_shortened_its_chain() {
         }
         govern(testnet, "chain recover --group 1").await;
         testnet.reads("n3", &key, "kept").await;
+        // A former member drops the sealed blocks that the recovery discarded.
+        testnet.network.start("n1").unwrap();
+        testnet.reads("n1", &key, "kept").await;
     });
 }
 

@@ -1,6 +1,6 @@
 //! The commands of `witan chain` that operators approve.
 
-use super::{access, acl, recover};
+use super::{access, acl, recover, spares};
 use crate::commands::governance::{self, Options};
 use crate::commands::validator;
 use crate::context::Context;
@@ -32,7 +32,10 @@ pub(super) enum What {
         #[command(flatten)]
         options: Options,
     },
-    /// Restart a group that has lost its quorum for good; may lose unsealed blocks
+    /// Show or limit the validators that a primary-backup shard may recruit
+    #[command(after_help = spares::EXAMPLE)]
+    Spares(spares::Args),
+    /// Restart one or all groups that have lost their quorum for good; may lose unsealed blocks
     #[command(after_help = recover::EXAMPLE)]
     Recover(recover::Args),
     /// List and change the accounts that may sign, and their quotas
@@ -65,6 +68,7 @@ pub(super) async fn run(what: What, group: GroupId, context: &Context) -> Result
             };
             governance::run(&options, context, action).await
         }
+        What::Spares(args) => spares::run(args, group, context).await,
         What::Recover(args) => recover::run(args, group, context).await,
         What::Acl(what) => acl::run(what, context).await,
         What::Signers(what) => access::signers(what, context).await,

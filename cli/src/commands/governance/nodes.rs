@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use futures::future::join_all;
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use witan_rpc::{Client, ClientError, GroupMembership, HostedGroup, MembershipView, Standing, redact_url};
 use witan_testnet::local::Network;
 use witan_types::GroupId;
@@ -35,31 +35,11 @@ impl Node {
         self.group(group)?.hosted.as_ref()
     }
 
-    /// The name under which the roster lists this node. With `--rpc`, `name` is a URL.
-    pub(in crate::commands) fn validator_name(&self) -> &str {
-        let entry = self.view.validators.iter().find(|entry| entry.validator.node == self.view.node_id);
-        entry.map_or(&self.name, |entry| &entry.validator.name)
+    /// Orders nodes by how new their configuration is. A recovery may have discarded higher versions.
+    pub(super) fn progress(&self) -> (bool, Option<u32>, u64) {
+        let is_kept = self.hosted(GroupId::ROOT).is_none_or(|root| !root.abandoned);
+        (is_kept, self.group(GroupId::ROOT).map(|root| root.generation), self.view.version)
     }
-}
-
-/// Whether the replicas of one group, by node name, agree on its voters and its quorum.
-///
-/// A peer counts as a voter from its connection until its first heartbeat. A node without a vote repeats the quorum that its
-/// peers last reported, so it keeps that error for another heartbeat.
-fn replicas_agree(replicas: &[(&str, &HostedGroup)]) -> bool {
-    let counts = |replica: &HostedGroup, name: &str| replica.voters.iter().any(|voter| voter == name);
-    let voter_has_quorum = replicas.iter().any(|(name, replica)| counts(replica, name) && replica.has_quorum);
-    replicas.iter().filter(|(name, replica)| !counts(replica, name)).all(|(name, non_voter)| {
-        (voter_has_quorum || !non_voter.has_quorum) && replicas.iter().all(|(_, other)| !counts(other, name))
-    })
-}
-
-fn nodes_agree(nodes: &[Node]) -> bool {
-    nodes.iter().flat_map(|node| &node.view.groups).all(|entry| {
-        let replicas =
-            nodes.iter().filter_map(|node| Some((node.validator_name(), node.hosted(entry.group)?)));
-        replicas_agree(&replicas.collect::<Vec<_>>())
-    })
 }
 
 impl Nodes {
@@ -117,22 +97,9 @@ impl Nodes {
         self.ask().await.into_iter().flatten().collect()
     }
 
-    /// Like [`Nodes::all`], but first waits a limited time until the nodes agree on each group's voters and quorum.
-    pub(in crate::commands) async fn all_agreeing(&self) -> Vec<Node> {
-        let started = Instant::now();
-        loop {
-            let all = self.all().await;
-            if nodes_agree(&all) || started.elapsed() >= RESPONSE_TIMEOUT {
-                return all;
-            }
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    }
-
-    /// Returns the names of the nodes that are not among `responding`.
-    pub(in crate::commands) fn silent(&self, responding: &[Node]) -> Vec<&str> {
-        let names = self.clients.iter().map(|(name, _)| name.as_str());
-        names.filter(|name| responding.iter().all(|node| node.name != *name)).collect()
+    /// Returns the names of all nodes, whether or not they respond.
+    pub(in crate::commands) fn names(&self) -> impl Iterator<Item = &String> {
+        self.clients.iter().map(|(name, _)| name)
     }
 
     /// Returns the node with the newest configuration, preferring a voter that reaches a quorum.
@@ -140,15 +107,28 @@ impl Nodes {
     /// # Errors
     /// If no node responds.
     pub(in crate::commands) async fn best(&self, context: &Context) -> Result<Node, CliError> {
+        Ok(self.best_and_others(context).await?.0)
+    }
+
+    /// Returns [`Nodes::best`], and the other nodes that respond.
+    ///
+    /// # Errors
+    /// If no node responds.
+    pub(in crate::commands) async fn best_and_others(
+        &self,
+        context: &Context,
+    ) -> Result<(Node, Vec<Node>), CliError> {
         let rank = |node: &Node| {
             let root = node.hosted(GroupId::ROOT);
             let standing =
                 root.map(|root| (root.has_quorum, root.standing == Standing::Voting, root.voters.len()));
-            (node.view.version, standing, node.view.at.height)
+            (node.progress(), standing, node.view.at.height)
         };
-        let best = self.ask().await.into_iter().max_by_key(|answer| answer.as_ref().ok().map(rank));
+        let mut answers = self.ask().await;
+        answers.sort_by_key(|answer| answer.as_ref().ok().map(rank));
         let silent = || format!("no node responds: run `{}`", context.command("explain"));
-        best.ok_or_else(|| CliError::failed(silent()))?.map_err(failed)
+        let best = answers.pop().ok_or_else(|| CliError::failed(silent()))?.map_err(failed)?;
+        Ok((best, answers.into_iter().flatten().collect()))
     }
 
     /// Returns the groups for which no running member of a local network reaches a quorum.
@@ -158,42 +138,5 @@ impl Nodes {
         groups
             .filter(|group| !nodes.iter().filter_map(|node| node.hosted(*group)).any(|it| it.has_quorum))
             .collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use witan_types::{BlockId, Epoch};
-
-    fn replica(voters: &[&str], has_quorum: bool) -> HostedGroup {
-        HostedGroup {
-            epoch: Epoch(1),
-            standing: Standing::default(),
-            log: None,
-            voters: voters.iter().map(ToString::to_string).collect(),
-            has_quorum,
-            is_current: true,
-            height: 1,
-            sealed_height: 1,
-            sealed_block_id: BlockId::default(),
-            unsealed_transactions: 0,
-            channels: Vec::new(),
-        }
-    }
-
-    #[test]
-    fn a_quorum_that_only_non_voters_report_is_a_disagreement() {
-        let hearsay = ("n1", &replica(&["n0"], true));
-        assert!(!replicas_agree(&[("n0", &replica(&["n0"], false)), hearsay]));
-        assert!(replicas_agree(&[("n0", &replica(&["n0", "n2", "n3"], true)), hearsay]));
-        assert!(!replicas_agree(&[("n0", &replica(&[], true)), ("n1", &replica(&[], true))]));
-    }
-
-    #[test]
-    fn counting_a_node_that_does_not_vote_is_a_disagreement() {
-        let lost = ("n1", &replica(&["n0"], false));
-        assert!(!replicas_agree(&[("n0", &replica(&["n0", "n1"], false)), lost]));
-        assert!(replicas_agree(&[("n0", &replica(&["n0"], false)), lost]));
     }
 }

@@ -1,18 +1,15 @@
-//! The effect of an action on each group, and the checks that keep it from stalling or weakening one.
+//! The plan that a governance command shows to operators.
 
+use super::Node;
 use crate::context::Context;
 use crate::error::CliError;
 use serde::Serialize;
 use std::collections::BTreeMap;
-use witan_ledger::Member;
-use witan_ledger::configuration::{GroupPlan, Roster};
-use witan_ledger::directory::Validator;
-use witan_rpc::{MembershipView, ValidatorEntry, ValidatorState};
+use witan_ledger::configuration::Roster;
+use witan_planner::{GroupChange, Review};
+use witan_rpc::{ValidatorEntry, ValidatorState};
 use witan_types::genesis::GenesisValidator;
-use witan_types::{
-    Action, Change, ChangeKind, Committee, EngineKind, FIRST_PROTOCOL, GroupId, Hash, SlotAssignment,
-    ValidatorIndex, Wire as _,
-};
+use witan_types::{Action, Change, ChangeKind, GroupId, Hash, SlotAssignment, ValidatorIndex};
 
 /// A change, with what it does to each group.
 #[derive(Debug, Serialize)]
@@ -32,59 +29,27 @@ pub(in crate::commands) struct Plan {
     pub(super) changes: bool,
     #[serde(skip)]
     pub(super) roster: Roster,
-}
-
-#[derive(Debug, Serialize)]
-pub(super) struct GroupChange {
-    pub(super) group: GroupId,
-    before: Shape,
-    after: Shape,
-}
-
-/// A group's engine and members.
-#[derive(PartialEq, Debug, Serialize)]
-struct Shape {
-    engine: EngineKind,
-    members: Vec<String>,
-    quorum: usize,
-    /// The number of faulty members that it survives.
-    tolerates: usize,
-}
-
-impl Shape {
-    fn of(roster: &Roster, group: GroupId, engine: EngineKind) -> Shape {
-        let keys = roster.members(group).map(|member| member.validator.key).collect();
-        let committee = Committee::new(keys, engine.faults());
-        let members = roster.members(group).map(name).collect();
-        Shape { engine, members, quorum: committee.quorum(), tolerates: committee.max_faulty() }
-    }
-
-    fn describe(&self) -> String {
-        let faults = if self.engine.faults().trusts_members() { "crashed" } else { "Byzantine" };
-        format!("{} on {}; tolerates {} {faults}", self.engine, self.members.join(" "), self.tolerates)
-    }
-}
-
-fn name(member: &Member) -> String {
-    Validator::from(member).name
+    /// The groups that halt until a member restarts with its new node key.
+    #[serde(skip)]
+    pub(in crate::commands) pauses: Vec<GroupId>,
 }
 
 impl Plan {
-    /// Plans an action. `force` accepts a lower fault tolerance.
+    /// Plans an action on the configuration of `node`, with the checks of [`witan_planner::review`].
     ///
     /// # Errors
     /// If the action is invalid or unsafe.
     pub(in crate::commands) fn new(
-        view: &MembershipView,
+        node: &Node,
+        others: &[Node],
         action: Action,
         force: bool,
     ) -> Result<Plan, CliError> {
-        let before = Roster::decode(&view.roster.0)
-            .map_err(|error| CliError::failed(format!("cannot decode the node's roster: {error}")))?;
-        let roster = match action {
-            Action::Upgrade { protocol } if protocol == before.protocol => before.clone(),
-            _ => before.after(&action).map_err(CliError::failed)?,
-        };
+        let (view, reference) = (&node.view, node.report()?);
+        let others = others.iter().map(Node::report).collect::<Result<Vec<_>, _>>()?;
+        let Review { roster, groups, notes, pauses } =
+            witan_planner::review(&reference, &others, &action, force).map_err(CliError::failed)?;
+        let before = reference.roster;
         let changes = match action {
             Action::RestrictSigners { restricted } => restricted != view.restricted_signers,
             Action::AllowSigners { .. }
@@ -92,6 +57,8 @@ impl Plan {
             | Action::AllowWriter { .. }
             | Action::OpenPrefix { .. }
             | Action::Recover { .. }
+            | Action::StartGeneration { .. }
+            | Action::SetSpares { .. }
             | Action::CancelMove { .. }
             | Action::DrainShard { .. }
             | Action::SetRebalancer { .. } => true,
@@ -99,113 +66,23 @@ impl Plan {
             Action::AllowFollower { node, allowed } => before.followers.contains(&node) != allowed,
             _ => roster != before,
         };
-        let change = |(old, new): (&GroupPlan, &GroupPlan)| {
-            let group = old.group;
-            let is_same = old.engine == new.engine && before.members(group).eq(roster.members(group));
-            let (before, after) =
-                (Shape::of(&before, group, old.engine), Shape::of(&roster, group, new.engine));
-            (!is_same).then_some(GroupChange { group, before, after })
-        };
         let version = view.version.saturating_add(1);
-        let mut plan = Plan {
+        Ok(Plan {
             summary: describe_action(&action, &view.validators),
             hash: Change { version, kind: ChangeKind::Action(action.clone()) }.hash().to_string(),
             required_approvals: view.authority.threshold.into(),
-            groups: before.groups.iter().zip(&roster.groups).filter_map(change).collect(),
-            notes: Vec::new(),
+            groups,
+            notes,
             action,
             version,
             changes,
             roster,
-        };
-        match plan.action {
-            Action::Upgrade { protocol } if changes => plan.check_support(view, protocol)?,
-            // The operators state who survives.
-            Action::Recover { .. } => {}
-            Action::AddShard { group, engine, .. } => plan.check_new_shard(view, group, engine)?,
-            _ => plan.check_groups(view, force)?,
-        }
-        Ok(plan)
+            pauses,
+        })
     }
 
     pub(in crate::commands) fn change(&self) -> Change {
         Change { version: self.version, kind: ChangeKind::Action(self.action.clone()) }
-    }
-
-    fn check_support(&mut self, view: &MembershipView, protocol: u32) -> Result<(), CliError> {
-        let names = |is_meant: &dyn Fn(&ValidatorEntry) -> bool| {
-            let meant = view.validators.iter().filter(|entry| is_meant(entry));
-            meant.map(|entry| entry.validator.name.as_str()).collect::<Vec<_>>().join(", ")
-        };
-        let old = names(&|it| it.connected && it.supported_protocol.unwrap_or(FIRST_PROTOCOL) < protocol);
-        if !old.is_empty() {
-            return Err(CliError::failed(format!(
-                "protocol version {protocol} is not supported by {old}: install a release that supports it there first"
-            )));
-        }
-        let unknown = names(&|it| !it.connected);
-        if !unknown.is_empty() {
-            self.notes.push(format!("Not connected, so their release is unknown: {unknown}."));
-        }
-        self.notes.push(format!(
-            "Nodes and verifiers need a release that supports version {protocol} from then on. There is no way back."
-        ));
-        Ok(())
-    }
-
-    fn check_new_shard(
-        &mut self,
-        view: &MembershipView,
-        group: GroupId,
-        engine: EngineKind,
-    ) -> Result<(), CliError> {
-        let shape = Shape::of(&self.roster, group, engine);
-        let votes = |member: &&Member| {
-            view.validators.iter().any(|it| it.validator.key == member.validator.key && it.votes)
-        };
-        let live = self.roster.members(group).filter(votes).count();
-        // A primary-backup shard makes its first block with all members.
-        let needed = if engine.has_views() { shape.members.len() } else { shape.quorum };
-        if live < needed {
-            return Err(CliError::failed(format!(
-                "refused: shard {group} would need {needed} voting members and have {live}. Start the others first"
-            )));
-        }
-        self.notes.push(format!("It runs {}.", shape.describe()));
-        Ok(())
-    }
-
-    fn check_groups(&mut self, view: &MembershipView, force: bool) -> Result<(), CliError> {
-        for GroupChange { group, before, after } in &self.groups {
-            // A joiner takes its seat only once it runs, so it counts as live.
-            let is_down = |member: &&Member| {
-                let mut seated = view.validators.iter().filter(|it| it.groups.contains(group));
-                seated.any(|it| it.validator.key == member.validator.key && !it.votes)
-            };
-            let down: Vec<String> = self.roster.members(*group).filter(is_down).map(name).collect();
-            let live = after.members.len().saturating_sub(down.len());
-            if live < after.quorum {
-                return Err(CliError::failed(format!(
-                    "refused: group {group} would need {} voting members and have {live}; not voting: {}. \
-                     Start or remove those first",
-                    after.quorum,
-                    down.join(", ")
-                )));
-            }
-            if after.engine.faults().trusts_members() && !before.engine.faults().trusts_members() {
-                self.notes.push(format!(
-                    "One Byzantine member could then corrupt group {group} and forge its proofs."
-                ));
-            }
-            if after.engine == before.engine && after.tolerates < before.tolerates && !force {
-                return Err(CliError::failed(format!(
-                    "refused: this lowers the fault tolerance of group {group} from {} to {}. Add a validator first, \
-                     or pass --force",
-                    before.tolerates, after.tolerates
-                )));
-            }
-        }
-        Ok(())
     }
 
     /// Prints the plan for people. With `--json` it is part of the result.
@@ -223,12 +100,7 @@ impl Plan {
             let Some(GroupChange { before, after, .. }) = changes.first() else { continue };
             let ids: Vec<String> = changes.iter().map(|change| change.group.to_string()).collect();
             let noun = if ids.len() == 1 { "group" } else { "groups" };
-            text += &format!(
-                "  {noun} {}\n    now   {}\n    then  {}\n",
-                ids.join(", "),
-                before.describe(),
-                after.describe()
-            );
+            text += &format!("  {noun} {}\n    now   {before}\n    then  {after}\n", ids.join(", "));
         }
         self.notes.iter().for_each(|note| text += &format!("  {note}\n"));
         text + &format!("  Change {}; approvals required: {}.", self.hash, self.required_approvals)
@@ -242,9 +114,7 @@ pub(in crate::commands) fn describe_action(action: &Action, validators: &[Valida
         let entry = entries.min_by_key(|entry| entry.state == ValidatorState::Leaving);
         entry.map_or_else(|| format!("#{place}"), |entry| entry.validator.name.clone())
     };
-    let identity = |it: &GenesisValidator| {
-        format!("{} (key {}, node {})", it.name.escape_debug(), Hash(it.key.0), it.node)
-    };
+    let names = |places: &[ValidatorIndex]| places.iter().map(name).collect::<Vec<_>>().join(" ");
     match action {
         Action::Upgrade { protocol } => format!("raise the protocol version to {protocol}"),
         Action::AddValidator { validator, .. } => format!("add validator {}", identity(validator)),
@@ -258,13 +128,11 @@ pub(in crate::commands) fn describe_action(action: &Action, validators: &[Valida
             format!("give the seats of validator {} to {}", name(place), identity(validator))
         }
         Action::SetMembers { group, places } => {
-            format!(
-                "set the members of group {group} to {}",
-                places.iter().map(name).collect::<Vec<_>>().join(" ")
-            )
+            format!("set the members of group {group} to {}", names(places))
         }
+        Action::SetSpares { group, limited, places } => describe_spares(*group, *limited, &names(places)),
         Action::SetEngine { group, engine } => format!("set the engine of group {group} to {engine}"),
-        Action::Recover { recovery } => format!(
+        Action::Recover { recovery } | Action::StartGeneration { recovery, .. } => format!(
             "recover group {} from block {} ({}), as epoch {}",
             recovery.group, recovery.height, recovery.block_id, recovery.epoch
         ),
@@ -300,6 +168,18 @@ pub(in crate::commands) fn describe_action(action: &Action, validators: &[Valida
         Action::SetRebalancer { account, max_slots, interval_seconds } => {
             format!("let {account} move up to {max_slots} slots every {interval_seconds} s")
         }
+    }
+}
+
+fn identity(it: &GenesisValidator) -> String {
+    format!("{} (key {}, node {})", it.name.escape_debug(), Hash(it.key.0), it.node)
+}
+
+fn describe_spares(group: GroupId, limited: bool, names: &str) -> String {
+    match (limited, names) {
+        (false, _) => format!("let group {group} recruit any validator"),
+        (true, "") => format!("let group {group} recruit no spares"),
+        (true, names) => format!("limit the spares of group {group} to {names}"),
     }
 }
 

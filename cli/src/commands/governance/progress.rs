@@ -6,10 +6,34 @@ use crate::error::CliError;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 use witan_rpc::{GroupMembership, HostedGroup, MembershipView, Standing};
-use witan_types::{Action, Epoch, GroupId, Height};
+use witan_types::{Epoch, GroupId, Height};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const NOTE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Paces a polling loop, and now and then tells the user what it waits for.
+pub(in crate::commands) struct Waiting {
+    started: Instant,
+    noted: Instant,
+}
+
+impl Waiting {
+    pub(in crate::commands) fn start() -> Waiting {
+        Waiting { started: Instant::now(), noted: Instant::now() }
+    }
+
+    pub(in crate::commands) fn exceeds(&self, timeout: Duration) -> bool {
+        self.started.elapsed() >= timeout
+    }
+
+    pub(in crate::commands) async fn pause(&mut self, obstacle: &str, context: &Context) {
+        if self.noted.elapsed() >= NOTE_INTERVAL {
+            self.noted = Instant::now();
+            context.output.note(&format!("Still waiting: {obstacle}."));
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
 
 /// The state that every running node has to reach.
 pub(in crate::commands) struct Goal {
@@ -32,8 +56,8 @@ impl Goal {
         view: &MembershipView,
         stalled: &BTreeSet<GroupId>,
     ) -> Goal {
-        let (groups, skipped): (Vec<GroupId>, Vec<GroupId>) = match &plan.action {
-            Action::Recover { recovery } => (vec![recovery.group], Vec::new()),
+        let (groups, skipped): (Vec<GroupId>, Vec<GroupId>) = match plan.action.recovery() {
+            Some((recovery, _)) => (vec![recovery.group], Vec::new()),
             _ if plan.groups.is_empty() => {
                 view.groups.iter().map(|it| it.group).partition(|it| !stalled.contains(it))
             }
@@ -41,9 +65,9 @@ impl Goal {
         };
         let is_permissioned = plan.roster.permissioned;
         // A recovery of the root group may drop blocks that had raised the version.
-        let (version, epoch) = match &plan.action {
-            Action::Recover { recovery } => (0, Some(recovery.epoch)),
-            _ => (plan.version, None),
+        let (version, epoch) = match plan.action.recovery() {
+            Some((recovery, _)) => (0, Some(recovery.epoch)),
+            None => (plan.version, None),
         };
         Goal { version, epoch, height, groups, is_permissioned, skipped }
     }
@@ -73,9 +97,9 @@ impl Goal {
     /// Whether a node still hears from the network.
     fn admits(&self, newest: &MembershipView, node: &Node) -> bool {
         let id = node.view.node_id;
-        !self.is_permissioned
-            || newest.validators.iter().any(|entry| entry.validator.node == id)
-            || newest.followers.iter().any(|follower| follower.0 == id)
+        let is_listed = newest.validators.iter().any(|entry| entry.validator.node == id)
+            || newest.followers.iter().any(|follower| follower.0 == id);
+        (is_listed || !self.is_permissioned) && node.hosted(GroupId::ROOT).is_none_or(|root| !root.abandoned)
     }
 }
 
@@ -101,14 +125,19 @@ pub(super) async fn wait(
     timeout: Duration,
     context: &Context,
 ) -> Result<Vec<String>, CliError> {
-    let (started, mut noted) = (Instant::now(), Instant::now());
+    let mut waiting = Waiting::start();
     loop {
         let running = nodes.all().await;
-        let newest = running.iter().map(|node| &node.view).max_by_key(|view| (view.version, view.at.height));
-        let newest = newest.ok_or_else(|| context.none_runs())?;
-        let mut admitted = running.iter().filter(|node| goal.admits(newest, node));
-        let obstacle = admitted.find_map(|node| goal.obstacle(node, &running));
-        let is_late = started.elapsed() >= timeout;
+        let best = running.iter().max_by_key(|node| (node.progress(), node.view.at.height));
+        let best = best.ok_or_else(|| context.none_runs())?;
+        let newest = &best.view;
+        let mut admitted = running.iter().filter(|node| goal.admits(newest, node)).peekable();
+        let obstacle = match admitted.peek() {
+            Some(_) => admitted.find_map(|node| goal.obstacle(node, &running)),
+            // A recovery may replace every node key that the ledger lists.
+            None => goal.obstacle(best, &running),
+        };
+        let is_late = waiting.exceeds(timeout);
         if let Some(mut network) = nodes.local.clone().filter(|_| obstacle.is_none() || is_late) {
             network.record_members(newest)?;
         }
@@ -124,10 +153,6 @@ pub(super) async fn wait(
                 context.command("explain")
             )));
         }
-        if noted.elapsed() >= NOTE_INTERVAL {
-            noted = Instant::now();
-            context.output.note(&format!("Still waiting: {obstacle}."));
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
+        waiting.pause(&obstacle, context).await;
     }
 }

@@ -1,18 +1,17 @@
 //! The steps on a validator's own machine, which commands perform themselves for the nodes of a local network.
 
 use super::find;
-use crate::commands::governance::{self, Nodes, Options, Plan, Report, Status};
+use crate::commands::governance::{self, Node, Nodes, Options, Plan, Report, Status, Waiting};
 use crate::context::Context;
 use crate::error::CliError;
 use std::path::Path;
 use std::time::Duration;
-use witan_ledger::configuration::Roster;
 use witan_node::home::Home;
 use witan_node::keys::{self, Access};
-use witan_rpc::ValidatorEntry;
+use witan_rpc::{Standing, ValidatorEntry};
 use witan_testnet::local::Network;
 use witan_types::genesis::GenesisValidator;
-use witan_types::{Action, Hash, NodeId, PublicKey, Wire as _};
+use witan_types::{Action, Hash, NodeId, PublicKey};
 
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -80,10 +79,10 @@ pub(super) async fn keep_as_follower(
     if !nodes.is_local() || options.from.is_some() || options.dry_run || is_convicted {
         return Ok(());
     }
-    let view = nodes.best(context).await?.view;
+    let (node, others) = nodes.best_and_others(context).await?;
     // A refused plan must change nothing.
-    Plan::new(&view, action.clone(), options.force)?;
-    if Roster::decode(&view.roster.0).is_ok_and(|roster| roster.permissioned) {
+    Plan::new(&node, &others, action.clone(), options.force)?;
+    if node.report()?.roster.permissioned {
         let allow = Action::AllowFollower { node: leaver.validator.node, allowed: true };
         governance::enact(nodes, allow, options, context).await?;
     }
@@ -154,10 +153,29 @@ async fn rotate_node_key(
     let secret = keys::generate();
     let validator = GenesisValidator { node: NodeId(Hash(secret.public().0)), ..old.clone() };
     let (nodes, action) = (Nodes::find(context)?, Action::ReplaceValidator { place: *place, validator });
+    // This command ends the pause of a small group itself.
+    let options = &Options { force: true, ..options.clone() };
     let (report, goal) = governance::propose(&nodes, (action, Vec::new()), options, context).await?;
     if goal.is_some() {
         network.replace_node_key(&old.name, &secret)?;
+        await_handover(&nodes, &report.plan, options.timeout, context).await;
         restart_if_running(network, &old.name).await?;
     }
     governance::complete(&nodes, (report, goal), options, context).await
+}
+
+/// Waits until the groups that need the old node key have ended their epochs.
+async fn await_handover(nodes: &Nodes, plan: &Plan, timeout: Duration, context: &Context) {
+    let has_entered = |node: &Node| {
+        let paused = plan.pauses.iter().filter_map(|group| node.group(*group));
+        let mut hosted = paused.filter_map(|latest| Some((latest, latest.hosted.as_ref()?)));
+        hosted.all(|(latest, own)| {
+            own.standing != Standing::Voting
+                || (node.view.version >= plan.version && own.epoch == latest.epoch)
+        })
+    };
+    let mut waiting = Waiting::start();
+    while !plan.pauses.is_empty() && !waiting.exceeds(timeout) && !nodes.all().await.iter().all(has_entered) {
+        waiting.pause("a group still needs the old node key", context).await;
+    }
 }

@@ -1,0 +1,108 @@
+//! `witan chain recover --all`. It stores no progress: the nodes' reports say what is left.
+
+use super::{Session, Survey};
+use crate::commands::governance::{self, Report, Status, Waiting};
+use crate::error::CliError;
+use serde::Serialize;
+use witan_planner::{Step, recover_all, stalled_groups};
+use witan_types::{Action, GroupId};
+
+#[derive(Serialize)]
+struct Outcome {
+    status: Status,
+    /// The changes that this run has signed, or the first one of a dry run.
+    steps: Vec<Report>,
+    /// The groups that still lack a quorum.
+    remaining: Vec<GroupId>,
+}
+
+impl Outcome {
+    fn describe(&self, session: &Session<'_>) -> String {
+        let remaining: Vec<String> = self.remaining.iter().map(ToString::to_string).collect();
+        let remaining = format!("Groups to recover: {}.", remaining.join(", "));
+        match (self.status, self.steps.last().map(|last| last.describe(session.context))) {
+            (Status::Planned, Some(last)) => format!("{remaining}\n{last}"),
+            (Status::Pending, Some(last)) => {
+                format!(
+                    "{last}\n{remaining} Each needs its own approvals: run this command again, or pass --wait."
+                )
+            }
+            _ => "Every group has a quorum.".into(),
+        }
+    }
+}
+
+pub(super) async fn run(session: &Session<'_>) -> Result<(), CliError> {
+    let (mut steps, mut waiting) = (Vec::new(), Waiting::start());
+    let (status, survey) = loop {
+        let survey = session.survey().await?;
+        let step =
+            recover_all(&survey.reports, &survey.request).map_err(|refusal| session.refused(&refusal))?;
+        if let Some(reason) = obstacle(&step, &steps, survey.best.view.version) {
+            session.pause(&mut waiting, &reason).await?;
+            continue;
+        } else if step == Step::Done {
+            break (if steps.is_empty() { Status::Unchanged } else { Status::InForce }, survey);
+        }
+        let Some(report) = take(session, &survey, step).await? else { continue };
+        let (status, text) = (report.status, report.describe(session.context));
+        steps.push(report);
+        if status == Status::Planned || (status == Status::Pending && !session.args.wait) {
+            break (status, survey);
+        } else if status == Status::Pending {
+            session.context.output.note(&text);
+        }
+        waiting = Waiting::start();
+    };
+    let is_done = matches!(status, Status::Unchanged | Status::InForce) && !session.args.options.dry_run;
+    if let Some(mut network) = session.nodes.local.clone().filter(|_| is_done) {
+        // An interrupted run may not have got this far.
+        network.record_members(&survey.best.view)?;
+    }
+    let outcome = Outcome { status, steps, remaining: stalled_groups(&survey.reports) };
+    session.context.output.result(&outcome, || outcome.describe(session));
+    Ok(())
+}
+
+/// Why a step must not be taken now, after those that this run has `signed`.
+fn obstacle(step: &Step, signed: &[Report], version: u64) -> Option<String> {
+    let pending = signed.last().filter(|last| last.status == Status::Pending && last.plan.version > version);
+    let pending = pending.map(|last| &last.plan.action);
+    let is_signed = match step {
+        Step::Done => false,
+        Step::Wait(reason) => return Some(reason.clone()),
+        Step::Upgrade => matches!(pending, Some(Action::Upgrade { .. })),
+        Step::Recover(planned) => {
+            let group = planned.recovery.group;
+            let concerns = |it: &&Report| it.plan.action.recovery().is_some_and(|(it, _)| it.group == group);
+            match signed.iter().rfind(concerns).map(|earlier| earlier.status) {
+                // A second recovery could race with the first, and is the operator's decision.
+                Some(Status::Approved | Status::InForce) => {
+                    return Some(format!("group {group} has no quorum yet"));
+                }
+                // Another operator may be submitting the certificate.
+                Some(_) if group == GroupId::ROOT => true,
+                _ => pending == Some(&planned.action),
+            }
+        }
+    };
+    is_signed.then(|| "another operator has to approve".into())
+}
+
+/// Signs a step, or only shows it in a dry run. Returns `None` if it is done and there is nothing to report.
+async fn take(session: &Session<'_>, survey: &Survey, step: Step) -> Result<Option<Report>, CliError> {
+    let (nodes, options, context) = (&session.nodes, &session.args.options, session.context);
+    let approved = match step {
+        Step::Recover(planned) if options.dry_run => {
+            return Ok(Some(Report::new(Status::Planned, session.show(survey, &planned)?)));
+        }
+        Step::Recover(planned) => session.approve(survey, *planned).await,
+        _ => return session.upgrade().await,
+    };
+    match approved {
+        Ok(approved) => governance::complete(nodes, approved, options, context).await.map(Some),
+        // Other operators have completed the step in the meantime.
+        Err(_) if nodes.best(context).await?.view.version > survey.best.view.version => Ok(None),
+        Err(error) => Err(error),
+    }
+}

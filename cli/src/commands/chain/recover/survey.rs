@@ -1,0 +1,69 @@
+//! Collection of the planner's input: the nodes' reports, and what other operators have signed.
+
+use super::Session;
+use crate::commands::governance::{Node, Waiting};
+use crate::commands::remote::failed;
+use crate::error::CliError;
+use std::time::Duration;
+use witan_planner::{RecoveryPlan, Report, Request};
+use witan_types::{Action, GroupId};
+
+/// The longest wait for all nodes to respond, and to agree on each group's voters and quorum.
+const SETTLING_TIME: Duration = Duration::from_secs(5);
+
+pub(super) struct Survey {
+    /// The node with the newest configuration.
+    pub(super) best: Node,
+    others: Vec<Node>,
+    pub(super) reports: Vec<Report>,
+    pub(super) request: Request,
+}
+
+impl Survey {
+    pub(super) fn nodes(&self) -> impl Iterator<Item = &Node> {
+        self.others.iter().chain([&self.best])
+    }
+
+    /// The node whose configuration a recovery changes. That of the root group drops any newer one.
+    pub(super) fn basis(&self, planned: &RecoveryPlan) -> &Node {
+        let holder = self.nodes().find(|node| node.view.node_id == planned.holder);
+        holder.filter(|_| planned.recovery.group == GroupId::ROOT).unwrap_or(&self.best)
+    }
+}
+
+impl Session<'_> {
+    pub(super) async fn survey(&self) -> Result<Survey, CliError> {
+        let mut waiting = Waiting::start();
+        let is_steady = |it: &Survey| it.request.silent.is_empty() && witan_planner::is_settled(&it.reports);
+        let mut survey = loop {
+            // A node does not respond while it rewinds its ledger for the previous step.
+            let survey = self.ask().await;
+            if survey.as_ref().is_ok_and(is_steady) || waiting.exceeds(SETTLING_TIME) {
+                break survey?;
+            }
+            waiting.pause("the nodes are starting", self.context).await;
+        };
+        survey.request.proposed = if witan_planner::stalled_groups(&survey.reports).contains(&GroupId::ROOT) {
+            let earlier = self.earlier_certificate()?;
+            earlier.map(|it| Action::recover(it.certificate.recovery, it.generation)).into_iter().collect()
+        } else {
+            let pending = survey.best.client.configuration().await.map_err(failed)?.action_approvals;
+            pending.into_iter().filter_map(|approval| approval.change.action).collect()
+        };
+        Ok(survey)
+    }
+
+    async fn ask(&self) -> Result<Survey, CliError> {
+        let (best, others) = self.nodes.best_and_others(self.context).await?;
+        let reports = others.iter().chain([&best]).map(Node::report).collect::<Result<Vec<_>, _>>()?;
+        let silent = self.nodes.names().filter(|name| reports.iter().all(|report| report.name != **name));
+        let is_upgradable = reports.iter().all(Report::supports_generations);
+        let request = Request {
+            now_ms: witan_testnet::unix_ms(),
+            silent: silent.cloned().collect(),
+            upgrade: self.request.upgrade || (self.signs_for_all() && is_upgradable),
+            ..self.request.clone()
+        };
+        Ok(Survey { best, others, reports, request })
+    }
+}

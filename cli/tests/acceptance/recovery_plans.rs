@@ -1,0 +1,88 @@
+//! Plans that depend on the keys that real nodes hold, and their approval by separate operators.
+
+use crate::command::{run, text};
+use crate::epochs::{govern, json, refusal};
+use crate::network::{DEADLINE, Testnet, on_four_validators, tell_story};
+use crate::slots::Slot;
+use crate::wait::{require_eq, until};
+use witan_testnet::local::Spec;
+use witan_types::{EngineKind, Hash, SecretKey};
+
+#[test]
+fn no_plan_relies_on_a_key_that_nobody_runs_with() {
+    on_four_validators(EngineKind::HotStuff, async |testnet: &mut Testnet| {
+        govern(testnet, "chain upgrade").await;
+        let (unused, node) = (Hash(SecretKey::from_seed([9; 32]).public().0), testnet.client("n0"));
+        testnet.network.stop("n3").await.unwrap();
+        until("n3 is missed", async || require_eq(node.membership().await?.validators[3].votes, false)).await;
+        let rotate = format!("validator rotate-key n0 --rpc {}", node.url());
+        let said = refusal(testnet, &format!("{rotate} --node {unused} --from 0 --force")).await;
+        assert!(said.contains("would need 3 voting members and have 2"), "{said}");
+
+        let key = format!("--key {unused}");
+        for (option, identities) in [(key.as_str(), 5), ("--cancel", 4), (key.as_str(), 5)] {
+            for operator in [0, 1] {
+                json(testnet, &format!("{rotate} {option} --from {operator}")).await;
+            }
+            assert_eq!(node.membership().await.unwrap().validators.len(), identities, "{option}");
+        }
+        testnet.network.stop("n2").await.unwrap();
+        until("the quorum is lost", async || {
+            require_eq(
+                json(testnet, "chain recover --all --dry-run").await["remaining"].to_string(),
+                "[0,1]".to_owned(),
+            )
+        })
+        .await;
+        govern(testnet, "chain recover --all").await;
+        testnet.put("n0", "key", "value").await;
+    });
+}
+
+#[test]
+fn separate_operators_recover_every_group_and_replace_a_lost_validator() {
+    let slot = Slot::take();
+    let spec = Spec { validators: 2, shards: 2, port_base: slot.port_base(), ..Spec::default() };
+    tell_story(spec, async |testnet: &mut Testnet| {
+        let [snapshot, certificate, identity] =
+            ["backup", "recovery.json", "identity.json"].map(|it| testnet.path(it));
+        let names = ["n0".to_owned(), testnet.network.add_candidate().unwrap()];
+        let homes = names.each_ref().map(|name| testnet.network.node(name).unwrap().home.clone());
+        json(testnet, "tx put key saved --wait sealed").await;
+        run(&["snapshot", "create", "--home", text(&homes[0]), "--out", text(&snapshot), "--json"])
+            .await
+            .json();
+        testnet.network.kill_all().await.unwrap();
+        std::fs::remove_dir_all(homes[0].join("data")).unwrap();
+        for (name, home) in names.iter().zip(&homes) {
+            run(&["snapshot", "restore", text(&snapshot), "--home", text(home), "--json"]).await.json();
+            testnet.network.start(name).unwrap();
+        }
+        testnet.network.wait_answering(&names, DEADLINE).await.unwrap();
+        let [old, new] = names.each_ref().map(|name| testnet.client(name));
+        let view = new.membership().await.unwrap();
+        let keys = serde_json::json!({"name": "new", "key": view.keys.unwrap()[0], "node": view.node_id.to_string()});
+        std::fs::write(&identity, keys.to_string()).unwrap();
+
+        let (nodes, files) = ([old.url(), new.url()].join(","), [text(&identity), text(&certificate)]);
+        let line = format!(
+            "chain recover --all --upgrade --rpc {nodes} --replace n1={} --certificate {}",
+            files[0], files[1]
+        );
+        let recover = async |options: &str| json(testnet, &format!("{line} {options}")).await;
+        assert_eq!(recover("--from 0").await["remaining"], serde_json::json!([0, 1, 2]));
+        assert_eq!(recover("--from 1").await["remaining"], serde_json::json!([1, 2]));
+        let (first, second) = tokio::join!(recover("--from 0 --wait"), recover("--from 1 --wait"));
+        assert_eq!([&first["status"], &second["status"]], ["inForce"; 2]);
+        assert_eq!(recover("--from 0").await["status"], "unchanged");
+
+        let groups = old.membership().await.unwrap().groups;
+        assert!(groups[0].generation > 0);
+        assert!(
+            groups.iter().all(|it| it.generation == groups[0].generation && it.members == ["n0", "n1"]),
+            "{groups:?}"
+        );
+        testnet.reads(&names[1], "key", "saved").await;
+        testnet.put("n0", "key", "again").await;
+    });
+}
