@@ -5,6 +5,7 @@
 
 mod blocks;
 mod create;
+mod cut;
 mod restore;
 mod stats;
 mod verify;
@@ -40,6 +41,8 @@ pub type Report<'a> = &'a dyn Fn(&str);
 pub(crate) struct Ledgers {
     pub(crate) db: LedgerDb,
     pub(crate) directory: Live<Directory>,
+    /// The directory at genesis.
+    first: Arc<Directory>,
     tx_lifetime_ms: u64,
     /// The free space that temporary files must leave. It is twice the node's limit, so that they never make it stop.
     pub(crate) reserve_bytes: u64,
@@ -55,7 +58,8 @@ impl Ledgers {
     ) -> Ledgers {
         let (tx_lifetime_ms, reserve_bytes) =
             (genesis.parameters.max_tx_lifetime_ms, config.storage.min_free_bytes.saturating_mul(2));
-        Ledgers { db, directory, tx_lifetime_ms, reserve_bytes, is_cancelled: Arc::default() }
+        let first = Arc::new(Directory::first(genesis));
+        Ledgers { db, directory, first, tx_lifetime_ms, reserve_bytes, is_cancelled: Arc::default() }
     }
 
     /// Opens a stopped node's ledger, without its consensus log.
@@ -74,7 +78,11 @@ impl Ledgers {
     }
 
     pub(crate) fn rules(&self, group: GroupId) -> Result<Rules, NodeError> {
-        let rules = Rules::new(&self.directory.get(), group, self.tx_lifetime_ms, Scheme::Ed25519);
+        self.rules_in(&self.directory.get(), group)
+    }
+
+    fn rules_in(&self, directory: &Directory, group: GroupId) -> Result<Rules, NodeError> {
+        let rules = Rules::new(directory, group, self.tx_lifetime_ms, Scheme::Ed25519);
         Ok(rules.ok_or(witan_ledger::LedgerError::UnknownGroup(group))?)
     }
 

@@ -1,5 +1,7 @@
 //! `witan snapshot`: creation, verification and restoration of snapshot files.
 
+mod network;
+
 use super::genesis;
 use super::maintenance::{HomeArg, on_node, size, with_progress};
 use crate::context::Context;
@@ -32,13 +34,18 @@ enum Command {
         out: PathBuf,
     },
     /// Check a snapshot against the seals of a network's validators, without a node
-    #[command(after_help = "Example:\n  witan snapshot verify backup.snapshot --genesis genesis.json")]
+    #[command(
+        after_help = "Example:\n  witan snapshot verify backup.snapshot --genesis genesis.json --network"
+    )]
     Verify {
         /// Snapshot file
         file: PathBuf,
         /// Genesis file of the network, from a source that you trust
         #[arg(long, value_name = "FILE")]
         genesis: PathBuf,
+        /// Fail unless the whole network can be recovered from this file, and list the keys that it takes
+        #[arg(long)]
+        network: bool,
     },
     /// Verify a snapshot, and make it the ledger of a stopped node
     ///
@@ -62,15 +69,18 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             let report = on_node(&home, output, work, ("admin_snapshotTo", json!({ "path": path }))).await?;
             if report.consistent == Some(false) {
                 output.note(
-                    "warning: one group has consumed messages that another has not sent at its height, because this \
-                     node is behind in the latter. The snapshot can be restored, but sums across groups may be off.",
+                    "warning: one group depends on blocks of another that this node does not have yet. The snapshot \
+                     can restore a node, but not the whole network, and sums across groups may be off.",
                 );
             }
             let summary = format!("Wrote {} ({}).", out.display(), size(report.bytes));
             (report, summary)
         }
-        Command::Verify { file, genesis } => {
+        Command::Verify { file, genesis, network } => {
             let genesis = genesis::read(&genesis, output)?.genesis;
+            if network {
+                return network::verify(&file, &genesis, output);
+            }
             let report = with_progress(output, |report| verify_snapshot(&file, &genesis, report))?;
             (
                 report,

@@ -38,6 +38,9 @@ pub enum CutError {
     /// A decided transaction cannot be applied, which only a Byzantine quorum can cause.
     #[error("a committed transaction cannot be applied to key {0:?}")]
     Part(Key),
+    /// A recovery in the root group's state has discarded a shard's block.
+    #[error("a recovery has discarded the block of group {0} that it holds")]
+    Discarded(GroupId),
 }
 
 /// A first pass over the states of all groups, which collects their markers and cross-shard records.
@@ -132,6 +135,11 @@ impl Survey {
             }
             _ => {}
         }
+    }
+
+    /// The number of transactions that hold locks at a participant.
+    pub(super) fn prepared_count(&self) -> usize {
+        self.prepared.keys().map(|(_, id)| id).collect::<BTreeSet<_>>().len()
     }
 
     /// Ends the pass. `directory` is that of the root group's surveyed state.

@@ -1,23 +1,18 @@
 //! Creation of a snapshot file from one consistent view of the database.
 
+use super::cut::{Cut, Views, settled_views};
 use super::{Failures, Ledgers, Report};
 use crate::error::NodeError;
 use crate::home::Home;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
-use witan_ledger::Store as _;
-use witan_ledger::snapshot::{
-    STATE_WINDOW, SnapshotError, SnapshotVerifier, acknowledged_count, channel_counts,
-};
+use witan_ledger::snapshot::{Rules, SnapshotError, SnapshotVerifier};
 use witan_storage::snapshot_file::{FileError, Manifest, SnapshotReader, SnapshotWriter, write_atomically};
 use witan_storage::{LedgerSnapshot, LedgerStore, require_space};
 use witan_types::{GroupId, Height};
 
-/// The number of views tried for one whose sealed tips are consistent, and (`VIEW_INTERVAL`) the time between them.
-const VIEWS: usize = 25;
-const VIEW_INTERVAL: Duration = Duration::from_millis(20);
+/// The number of searches for a consistent cut. One below the sealed tips may need history that was just pruned.
+const MAX_ATTEMPTS: usize = 3;
 
 /// A description of a snapshot file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -72,9 +67,6 @@ pub fn create_snapshot(home: &Home, out: &Path, report: Report<'_>) -> Result<Sn
     ledgers.create_snapshot(&ledgers.db.groups()?, out, report)
 }
 
-type Views<'a> = BTreeMap<GroupId, LedgerSnapshot<'a>>;
-type Cut = BTreeMap<GroupId, Height>;
-
 impl Ledgers {
     /// Writes a snapshot, and records its time for `witan doctor`.
     pub(crate) fn create_snapshot(
@@ -112,26 +104,43 @@ impl Ledgers {
         }
         let failures = Failures::default();
         let db = failures.watch(&self.db);
-        // A retired shard has no state, and a node may have only part of its chain.
-        let directory = self.directory.get();
-        let stores: Vec<LedgerStore> =
-            groups.iter().filter(|it| !directory.is_retired(**it)).map(|it| db.ledger(*it)).collect();
-        let views = settled_views(&stores);
-        let tips = sealed_tips(&views);
-        if tips.is_empty() || tips.values().any(|height| *height == 0) {
-            return Err(refuse("the node does not have a sealed block of every group yet".into()));
-        }
-        // An earlier cut may need history that is already pruned. The sealed tips can still be restored.
-        let cut = consistent_cut(&views, tips.clone());
-        let first = cut.as_ref().map(|cut| self.write(&views, cut, out, report));
-        let consistent = first.as_ref().is_some_and(|first| first.is_ok() || cut.as_ref() == Some(&tips));
-        let result = first.filter(|_| consistent).unwrap_or_else(|| self.write(&views, &tips, out, report));
+        let stores: Vec<LedgerStore> = groups.iter().map(|it| db.ledger(*it)).collect();
+        let result = self.write_best_cut(&stores, out, report);
         if let Some(failure) = failures.take().pop().filter(|_| result.is_err()) {
             return Err(failure.into());
         }
-        let (bytes, groups) = result?;
-        let (path, chain) = (out.to_owned(), self.directory.get().chain().to_string());
-        Ok(SnapshotReport { path, bytes, chain, groups, consistent: Some(consistent), previous_ledger: None })
+        result
+    }
+
+    /// Writes a consistent cut if there is one, and otherwise the sealed tips, which still restore a single node.
+    fn write_best_cut(
+        &self,
+        stores: &[LedgerStore],
+        out: &Path,
+        report: Report<'_>,
+    ) -> Result<SnapshotReport, NodeError> {
+        let mut attempts = 1;
+        loop {
+            let views = settled_views(stores, &self.directory.get());
+            let tips = Cut::at_tips(&views, &self.first).filter(|cut| cut.heights.values().all(|it| *it > 0));
+            let tips = tips.ok_or_else(|| NodeError::CreateSnapshot {
+                path: out.to_owned(),
+                why: "the node does not have a recent sealed block of every group yet".into(),
+            })?;
+            if let Some(cut) = tips.clone().lowered(&views, &self.first) {
+                match self.write(&views, &cut, out, report) {
+                    Err(NodeError::CreateSnapshot { .. }) if cut.heights != tips.heights => {}
+                    written => return written,
+                }
+            }
+            if attempts == MAX_ATTEMPTS {
+                return Ok(SnapshotReport {
+                    consistent: Some(false),
+                    ..self.write(&views, &tips, out, report)?
+                });
+            }
+            attempts += 1;
+        }
     }
 
     fn write(
@@ -140,28 +149,32 @@ impl Ledgers {
         cut: &Cut,
         out: &Path,
         report: Report<'_>,
-    ) -> Result<(u64, Vec<SnapshotGroup>), NodeError> {
+    ) -> Result<SnapshotReport, NodeError> {
         let manifest =
-            Manifest { chain: self.directory.get().chain(), groups: cut.clone().into_iter().collect() };
+            Manifest { chain: cut.directory.chain(), groups: cut.heights.clone().into_iter().collect() };
         let mut groups = Vec::new();
         let bytes = write_atomically(out, &manifest, |writer| {
-            for ((group, view), height) in views.iter().zip(cut.values()) {
-                groups.push(self.write_group(writer, *group, (view, *height), out, report)?);
+            for (group, view) in views {
+                let Some(height) = cut.heights.get(group) else { continue };
+                let rules = self.rules_in(&cut.directory, *group)?;
+                groups.push(self.write_group(writer, rules, (view, *height), out, report)?);
             }
             Ok::<(), NodeError>(())
         })?;
-        Ok((bytes, groups))
+        let (path, chain) = (out.to_owned(), manifest.chain.to_string());
+        Ok(SnapshotReport { path, bytes, chain, groups, consistent: Some(true), previous_ledger: None })
     }
 
     /// Appends one group. Each part is verified first, so that a damaged ledger cannot produce a useless backup.
     fn write_group(
         &self,
         writer: &mut SnapshotWriter,
-        group: GroupId,
+        rules: Rules,
         state: (&LedgerSnapshot<'_>, Height),
         out: &Path,
         report: Report<'_>,
     ) -> Result<SnapshotGroup, NodeError> {
+        let group = rules.group();
         let refuse = |error: SnapshotError| {
             let advice = match error {
                 SnapshotError::Aborted(_) => "",
@@ -169,8 +182,9 @@ impl Ledgers {
             };
             NodeError::CreateSnapshot { path: out.to_owned(), why: format!("group {group}: {error}{advice}") }
         };
-        let rules = self.rules(group)?;
         let export = self.export(state, &rules, folder_of(out), report).map_err(refuse)?;
+        // A reader knows only genesis, and learns the root group's later epochs from the links.
+        let rules = if group == GroupId::ROOT { self.rules_in(&self.first, group)? } else { rules };
         let mut verifier = SnapshotVerifier::new(rules, export.head()).map_err(refuse)?;
         for id in export.ids() {
             self.require_running().map_err(refuse)?;
@@ -197,51 +211,4 @@ fn is_empty(path: &Path) -> bool {
 
 fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
-}
-
-/// Returns a view of all groups at one moment, if possible one in which the sealed tips are a consistent cut.
-fn settled_views(stores: &[LedgerStore]) -> Views<'_> {
-    let take = || {
-        let first = stores.first().map(LedgerStore::snapshot);
-        stores
-            .iter()
-            .filter_map(|store| Some((store.group(), first.as_ref()?.of(store))))
-            .collect::<Views<'_>>()
-    };
-    for _ in 1..VIEWS {
-        let views = take();
-        if ahead_of_a_sender(&views, &sealed_tips(&views)).is_none() {
-            return views;
-        }
-        std::thread::sleep(VIEW_INTERVAL);
-    }
-    take()
-}
-
-fn sealed_tips(views: &Views<'_>) -> Cut {
-    views.iter().map(|(group, view)| (*group, view.sealed_tip())).collect()
-}
-
-/// Lowers heights until no group has consumed more than its sender has sent. `None` if the kept states do not suffice.
-fn consistent_cut(views: &Views<'_>, mut cut: Cut) -> Option<Cut> {
-    while let Some(group) = ahead_of_a_sender(views, &cut) {
-        let (view, height) = (views.get(&group)?, cut.get_mut(&group)?);
-        let oldest = view.tip()?.saturating_sub(STATE_WINDOW).max(view.floor()).max(1);
-        *height = height.checked_sub(1).filter(|height| *height >= oldest)?;
-    }
-    Some(cut)
-}
-
-/// Returns a group that has consumed a message, or an acknowledgement, which its sender has not sent at this cut.
-fn ahead_of_a_sender(views: &Views<'_>, cut: &Cut) -> Option<GroupId> {
-    let mut counts = BTreeMap::new();
-    for ((group, view), height) in views.iter().zip(cut.values()) {
-        let records = view.records_at(*height);
-        let of = |other: GroupId| (channel_counts(&records, other), acknowledged_count(&records, other));
-        counts.extend(cut.keys().map(|other| ((*group, *other), of(*other))));
-    }
-    counts.iter().find_map(|((group, other), ((_, consumed), acknowledged))| {
-        let ((sent_there, consumed_there), _) = counts.get(&(*other, *group))?;
-        (consumed > sent_there || acknowledged > consumed_there).then_some(*group)
-    })
 }

@@ -1,5 +1,7 @@
 //! Cuts across shards at different moments of cross-shard transactions and moves.
 
+mod recoverable;
+
 use super::network::Network;
 use crate::directory::Directory;
 use crate::export::{CutError, Row, Survey};
@@ -44,19 +46,20 @@ fn history() -> (Vec<Moment>, Arc<Directory>) {
     (moments, Arc::clone(network.ledger(0).directory()))
 }
 
+fn markers(group: GroupId, entries: &[(Key, Entry)], directory: &Directory) -> Vec<Option<SlotMarker>> {
+    let first = |slot| {
+        (directory.first_slots().owner_of_slot(slot) == group)
+            .then_some(SlotMarker { incarnation: 0, state: SlotState::Serving })
+    };
+    let stored = entries.iter().find_map(|(key, entry)| Markers::of_entry(key, entry));
+    stored.map_or_else(|| (0..SLOTS).map(first).collect(), |it| it.by_slot())
+}
+
 /// The rows of the cut through one state of each group, and the number of transactions that it completed.
 fn cut(states: &[&Vec<(Key, Entry)>], directory: &Directory) -> Result<(Vec<Row>, usize), CutError> {
     let (mut survey, groups) = (Survey::default(), || (0..).map(GroupId).zip(states));
     for (group, entries) in groups() {
-        let first = |slot| {
-            (directory.first_slots().owner_of_slot(slot) == group)
-                .then_some(SlotMarker { incarnation: 0, state: SlotState::Serving })
-        };
-        let stored = entries.iter().find_map(|(key, entry)| Markers::of_entry(key, entry));
-        survey.add_markers(
-            group,
-            (0..SLOTS).zip(stored.map_or_else(|| (0..SLOTS).map(first).collect(), |it| it.by_slot())),
-        );
+        survey.add_markers(group, (0..SLOTS).zip(markers(group, entries, directory)));
         entries.iter().for_each(|(key, entry)| survey.add_entry(group, key, entry));
     }
     let (mut cut, mut rows) = (survey.finish(directory)?, Vec::new());
