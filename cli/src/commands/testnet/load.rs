@@ -11,7 +11,8 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use witan_rpc::{TrustRoots, redact_url};
-use witan_testnet::check::acknowledged::{self, Acknowledged};
+use witan_testnet::check::Node;
+use witan_testnet::check::acknowledged::{self, Acknowledged, Generations};
 use witan_testnet::faults::percent;
 use witan_testnet::load::page::{About, page};
 use witan_testnet::load::presign::MIN_SPREAD_BYTES;
@@ -112,12 +113,20 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         plan.seed
     ));
     let screen = Screen::new(output, &plan);
-    let driven = load(&plan, roots, &whole.genesis, &screen).await;
+    let client = context.client_options()?;
+    let nodes: Vec<Node> = whole
+        .nodes
+        .iter()
+        .filter_map(|node| Node::with_options(&node.name, &node.rpc, &client).ok())
+        .collect();
+    let generations = async { Ok(acknowledged::current_generations(&nodes).await) };
+    let driven = tokio::try_join!(generations, load(&plan, roots, &whole.genesis, &screen));
     screen.bar.finish_and_clear();
-    let Driven { report, acknowledged: entries } = driven?;
+    let (generations, Driven { report, acknowledged: entries }) = driven?;
     // First of all: what took so long is told whatever becomes of the files.
     output.result(&report, || shown(&report, output));
-    let written = write_files(args.report.as_deref(), &report, journal, &whole.genesis, &entries);
+    let written =
+        write_files(args.report.as_deref(), &report, journal, &whole.genesis, &entries, &generations);
     match (&written, &args.report) {
         (Err(error), _) => output.note(&format!("error: {error}")),
         (Ok(()), Some(path)) => output.note(&format!("report: {}", path.display())),
@@ -142,8 +151,10 @@ fn write_files(
     journal: Option<&Path>,
     genesis: &Genesis,
     entries: &[Acknowledged],
+    generations: &Generations,
 ) -> Result<(), CliError> {
-    let noted = journal.map_or(Ok(()), |path| acknowledged::append(path, genesis.chain(), entries));
+    let noted =
+        journal.map_or(Ok(()), |path| acknowledged::append_in(path, genesis.chain(), entries, generations));
     // One that fails keeps nothing from the other.
     let shown = page.map_or(Ok(()), |path| write_page(path, report));
     noted.map_err(CliError::failed).and(shown)

@@ -109,8 +109,12 @@ impl NodeBackend {
         let recovered =
             directory.recoveries(GroupId::ROOT, from).next().map(|it| it.certificate.recovery.epoch);
         let epochs: Vec<&EpochRecord> =
-            directory.epochs(GroupId::ROOT).filter(|it| it.epoch >= from).take(MAX_LINKS + 1).collect();
+            directory.epochs_from(GroupId::ROOT, from).map(|it| &it.record).take(MAX_LINKS + 1).collect();
         let mut links = Vec::new();
+        // A recovery may have skipped the number `from`.
+        if epochs.first().map(|it| it.epoch) == recovered {
+            return Ok((links, recovered));
+        }
         for (over, next) in epochs.iter().zip(epochs.iter().skip(1)) {
             if Some(next.epoch) == recovered {
                 return Ok((links, recovered));
@@ -125,7 +129,13 @@ impl NodeBackend {
 
     pub(super) fn read_epoch_links(&self, from: Epoch) -> Result<EpochLinks, RpcError> {
         let (links, recovered) = self.links_from(from)?;
-        Ok(EpochLinks { links: links.iter().map(|link| HexBytes(link.encode())).collect(), recovered })
+        let links = links.iter().map(|link| HexBytes(link.encode())).collect();
+        let imposed = recovered.and_then(|epoch| self.directory().imposed(GroupId::ROOT, epoch));
+        let base =
+            imposed.as_ref().and_then(|it| self.sealed_header(GroupId::ROOT, it.recovery().height).ok());
+        let (recovery, recovery_base) =
+            (imposed.map(|it| HexBytes(it.encode())), base.map(|it| HexBytes(it.encode())));
+        Ok(EpochLinks { links, recovered, recovery, recovery_base })
     }
 
     pub(super) async fn read_epoch(
@@ -143,7 +153,7 @@ impl NodeBackend {
             let at = self.point(GroupId::ROOT, At::Latest)?;
             let found = match epoch {
                 Some(epoch) => configuration::epoch(store, group, epoch),
-                None => configuration::epochs(store, group).pop(),
+                None => configuration::latest_epoch(store, &self.directory(), group),
             };
             let mut view = epoch_view(self.chain, &found.ok_or_else(missing)?, at, None);
             view.drained = configuration::is_retired(store, group, view.at.height);
@@ -152,7 +162,8 @@ impl NodeBackend {
             }
             return Ok(view);
         }
-        let newest = || configuration::epochs(store, group).pop().map(|record| record.epoch);
+        let newest =
+            || configuration::latest_epoch(store, &self.directory(), group).map(|record| record.epoch);
         let key = Record::Epoch(group, epoch.or_else(newest).ok_or_else(missing)?).key();
         let proved = self.prove_record(GroupId::ROOT, &key).await?.ok_or_else(missing)?;
         let record = configuration::epoch_of(&proved.entry).ok_or_else(missing)?;

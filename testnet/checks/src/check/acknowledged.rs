@@ -1,12 +1,14 @@
 //! The journal of acknowledged transactions, one JSON line each. Clients append to it; the
 //! durability check reads it.
 
-use super::CheckError;
+use super::{CheckError, Source};
+use futures::future::join_all;
 use serde::{Deserialize, Serialize};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, BufWriter, Read as _, Write as _};
 use std::path::{Path, PathBuf};
+use witan_rpc::{Bookmark, Generation};
 use witan_types::{ChainId, GroupId, Height, TxId};
 
 /// The journal's file name in a network's folder.
@@ -36,6 +38,30 @@ struct Line {
     status: String,
     group: GroupId,
     height: Height,
+    /// Absent until the group has been recovered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    generation: Option<Generation>,
+}
+
+/// The generation of each group, which tells later whether a recovery has discarded a transaction.
+pub type Generations = BTreeMap<GroupId, Generation>;
+
+/// Reads each group's generation from the responsive node with the highest block.
+pub async fn current_generations<S: Source>(nodes: &[S]) -> Generations {
+    let mut tips: Vec<Bookmark> =
+        join_all(nodes.iter().map(tips_of)).await.into_iter().flatten().flatten().collect();
+    tips.sort_by_key(|tip| tip.height);
+    tips.into_iter().filter_map(|tip| Some((tip.group, tip.generation?))).collect()
+}
+
+async fn tips_of<S: Source>(node: &S) -> Option<Vec<Bookmark>> {
+    let groups = node.status().await.ok()?.groups;
+    node.check_positions(groups.iter().map(|it| after(it.group, it.height, None)).collect()).await.ok()
+}
+
+/// The position that follows a block.
+pub(super) fn after(group: GroupId, height: Height, generation: Option<Generation>) -> Bookmark {
+    Bookmark { group, height: height.saturating_add(1), index: 0, generation }
 }
 
 /// The only status that the journal records.
@@ -47,6 +73,19 @@ const COMMITTED: &str = "committed";
 /// # Errors
 /// Fails if the file cannot be written.
 pub fn append(path: &Path, chain: ChainId, entries: &[Acknowledged]) -> Result<(), CheckError> {
+    append_in(path, chain, entries, &Generations::new())
+}
+
+/// Like [`append`], with the generations in which the transactions were submitted.
+///
+/// # Errors
+/// As [`append`].
+pub fn append_in(
+    path: &Path,
+    chain: ChainId,
+    entries: &[Acknowledged],
+    generations: &Generations,
+) -> Result<(), CheckError> {
     let refuse = |error: std::io::Error| CheckError::File { path: path.to_owned(), why: error.to_string() };
     if std::fs::metadata(path).is_ok_and(|data| data.len() > MAX_FILE_BYTES) {
         std::fs::rename(path, old(path)).map_err(refuse)?;
@@ -57,7 +96,8 @@ pub fn append(path: &Path, chain: ChainId, entries: &[Acknowledged]) -> Result<(
     let mut file = BufWriter::new(file);
     for Acknowledged { id, group, height } in entries {
         let (chain, tx_id, status) = (chain.to_string(), id.to_string(), COMMITTED.to_owned());
-        let line = Line { chain, tx_id, status, group: *group, height: *height };
+        let generation = generations.get(group).copied().filter(|it| *it != Generation::default());
+        let line = Line { chain, tx_id, status, group: *group, height: *height, generation };
         writeln!(file, "{}", serde_json::to_string(&line).map_err(|error| refuse(error.into()))?)
             .map_err(refuse)?;
     }
@@ -94,10 +134,18 @@ pub struct Journal {
 /// Fails if the file cannot be read or a line is not in [`append`]'s format. A torn last line is
 /// ignored.
 pub fn read(path: &Path, chain: ChainId) -> Result<Journal, CheckError> {
+    Ok(read_with_generations(path, chain)?.0)
+}
+
+/// Also returns the generation of each entry.
+pub(super) fn read_with_generations(
+    path: &Path,
+    chain: ChainId,
+) -> Result<(Journal, Vec<Generation>), CheckError> {
     let refuse = |why: String| CheckError::File { path: path.to_owned(), why };
     let file = match File::open(path) {
         Ok(file) => file,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Journal::default()),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Default::default()),
         Err(error) => return Err(refuse(error.to_string())),
     };
     let (mut journal, mut newest) = (Journal::default(), VecDeque::new());
@@ -113,24 +161,28 @@ pub fn read(path: &Path, chain: ChainId) -> Result<Journal, CheckError> {
             journal.foreign += 1;
             continue;
         }
-        newest.push_back(entry.1);
+        newest.push_back((entry.1, entry.2));
         if newest.len() > MAX_ENTRIES {
             newest.pop_front();
             journal.older += 1;
         }
     }
-    journal.entries = newest.into();
-    Ok(journal)
+    let (entries, generations) = newest.into_iter().unzip();
+    Ok((Journal { entries, ..journal }, generations))
 }
 
-fn parse(line: &str) -> Result<(ChainId, Acknowledged), String> {
+fn parse(line: &str) -> Result<(ChainId, Acknowledged, Generation), String> {
     let line: Line = serde_json::from_str(line).map_err(|error| error.to_string())?;
     if line.status != COMMITTED {
         return Err(format!("status {:?}: expected {COMMITTED:?}", line.status));
     }
     let chain = line.chain.parse().map_err(|_| format!("invalid chain {:?}", line.chain))?;
     let id = line.tx_id.parse().map_err(|_| format!("invalid txId {:?}", line.tx_id))?;
-    Ok((chain, Acknowledged { id, group: line.group, height: line.height }))
+    Ok((
+        chain,
+        Acknowledged { id, group: line.group, height: line.height },
+        line.generation.unwrap_or_default(),
+    ))
 }
 
 #[cfg(test)]

@@ -1,30 +1,36 @@
 //! The durability check: every host of a group reports each acknowledged transaction as committed
-//! in the same block.
+//! in the same block, unless a recovery has discarded that block.
 
-use super::acknowledged::{Acknowledged, Journal};
+use super::acknowledged::{Acknowledged, Journal, after};
 use super::evidence::Evidence;
 use super::report::{Finding, Verdict};
 use super::{LiveNode, Network, Source};
 use crate::Promise;
 use futures::StreamExt as _;
+use futures::future::join_all;
 use futures::stream;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::sleep;
-use witan_rpc::{ClientError, RpcError, TransactionState, TxStatusView};
+use witan_rpc::{Bookmark, ClientError, Generation, RpcError, TransactionState, TxStatusView};
 
 /// The maximum number of concurrent requests.
 const CONCURRENCY: usize = 64;
 /// The number of polling rounds, which gives lagging nodes time to catch up.
 const POLLS: usize = 10;
 
-pub(super) async fn check<S: Source>(network: &mut Network<'_, S>, journal: &Journal) -> Finding {
+pub(super) async fn check<S: Source>(
+    network: &mut Network<'_, S>,
+    journal: &Journal,
+    generations: &[Generation],
+) -> Finding {
     if journal.entries.is_empty() {
         let why = "no acknowledged transactions are recorded for this chain; run `witan testnet load` first";
         return Finding::skipped(Promise::Durability, why);
     }
     let mut finding = Finding::of(Promise::Durability);
+    let kept = without_discarded(network, journal, generations).await;
     let mut open: Vec<(usize, &Acknowledged)> = Vec::new();
-    for entry in &journal.entries {
+    for entry in kept.iter().copied() {
         let hosts = network.live_nodes.iter().enumerate().filter(|(_, it)| it.group(entry.group).is_some());
         open.extend(hosts.map(|(index, _)| (index, entry)));
     }
@@ -75,8 +81,8 @@ pub(super) async fn check<S: Source>(network: &mut Network<'_, S>, journal: &Jou
     for name in behind {
         finding.add_gap(format!("transactions in blocks that {name} has not executed yet"));
     }
-    add_journal_gaps(&mut finding, journal);
-    let (count, names) = (journal.entries.len(), network.names());
+    add_journal_gaps(&mut finding, journal, kept.len());
+    let (count, names) = (kept.len(), network.names());
     finding.covered = format!("{count} acknowledged transactions, {reported} responses from {names}");
     if reported == 0 {
         finding.verdict = Verdict::NotJudged;
@@ -84,7 +90,50 @@ pub(super) async fn check<S: Source>(network: &mut Network<'_, S>, journal: &Jou
     finding
 }
 
-fn add_journal_gaps(finding: &mut Finding, journal: &Journal) {
+/// Returns the entries whose blocks no recovery has discarded.
+async fn without_discarded<'j, S: Source>(
+    network: &Network<'_, S>,
+    journal: &'j Journal,
+    generations: &[Generation],
+) -> Vec<&'j Acknowledged> {
+    let mut chains: BTreeMap<_, (Generation, Vec<&Acknowledged>)> = BTreeMap::new();
+    for (entry, generation) in journal.entries.iter().zip(generations) {
+        chains
+            .entry((entry.group, generation.to_string()))
+            .or_insert((*generation, Vec::new()))
+            .1
+            .push(entry);
+    }
+    let mut kept = Vec::new();
+    for (generation, mut entries) in chains.into_values() {
+        entries.sort_by_key(|entry| entry.height);
+        // A recovery discards the end of a generation, so a binary search finds the first lost block.
+        let (mut low, mut high) = (0_usize, entries.len());
+        while let Some(entry) = entries.get(low.midpoint(high)).filter(|_| low < high) {
+            if is_discarded(network, after(entry.group, entry.height, Some(generation))).await {
+                high = low.midpoint(high);
+            } else {
+                low = low.midpoint(high) + 1;
+            }
+        }
+        kept.extend(entries.into_iter().take(low));
+    }
+    kept
+}
+
+/// A node cannot excuse its own loss: no other may accept the position.
+async fn is_discarded<S: Source>(network: &Network<'_, S>, position: Bookmark) -> bool {
+    let answers =
+        join_all(network.live_nodes.iter().map(|live| live.source.check_positions(vec![position]))).await;
+    answers.iter().all(Result::is_err)
+        && answers.iter().any(|answer| matches!(answer, Err(ClientError::Rpc(RpcError::Abandoned { .. }))))
+}
+
+fn add_journal_gaps(finding: &mut Finding, journal: &Journal, kept: usize) {
+    let discarded = journal.entries.len().saturating_sub(kept);
+    if discarded > 0 {
+        finding.add_gap(format!("{discarded} transactions in blocks that a recovery has discarded"));
+    }
     if journal.older > 0 {
         finding.add_gap(format!(
             "{} transactions older than the newest {}",

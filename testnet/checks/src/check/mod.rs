@@ -284,9 +284,9 @@ pub async fn run<S: Source + Sync>(
     notify: &mut dyn FnMut(&Finding),
 ) -> Result<CheckReport, CheckError> {
     let verifier = Verifier::new(&subject.genesis)?;
-    let journal = match &options.acknowledged {
-        Some(path) => acknowledged::read(path, subject.genesis.chain())?,
-        None => Journal::default(),
+    let (journal, generations) = match &options.acknowledged {
+        Some(path) => acknowledged::read_with_generations(path, subject.genesis.chain())?,
+        None => (Journal::default(), Vec::new()),
     };
     let (mut network, asked) = Network::connect(subject, options.waits).await?;
     let mut findings = Vec::new();
@@ -306,7 +306,7 @@ pub async fn run<S: Source + Sync>(
     };
     found(history, &mut findings);
     let silent = network.refresh().await;
-    found(durability::check(&mut network, &journal).await, &mut findings);
+    found(durability::check(&mut network, &journal, &generations).await, &mut findings);
     found(locks::check(&mut network).await, &mut findings);
     found(conservation::check(&mut network, options.write && works).await, &mut findings);
     network.refresh().await;

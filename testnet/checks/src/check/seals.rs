@@ -1,5 +1,5 @@
 //! The seal check: each seal verifies against genesis alone and certifies the block that the chain
-//! has at its height.
+//! has at its height. A recovery of the root group verifies by its operators' signatures.
 
 use super::agreement::Chains;
 use super::evidence::Evidence;
@@ -9,10 +9,12 @@ use crate::Promise;
 use futures::StreamExt as _;
 use futures::stream;
 use std::collections::BTreeSet;
-use witan_ledger::PortableEpoch;
+use std::error::Error;
+use witan_ledger::configuration::ImposedEpoch;
+use witan_ledger::{EpochLink, PortableEpoch};
 use witan_light::{LightError, Verifier};
 use witan_rpc::{ClientError, RpcError};
-use witan_types::{BlockId, Epoch, GroupId, Height, Seal, Wire as _};
+use witan_types::{BlockId, Epoch, GroupId, Height, Seal, SealedHeader, Wire as _};
 
 /// The maximum number of recent seals verified per group. A seal also covers older blocks through
 /// parent hashes.
@@ -139,6 +141,12 @@ async fn learn<S: Source>(
 ) -> Result<(), String> {
     let mut whys = BTreeSet::new();
     for host in hosts {
+        if let Err(why) = follow_root(host.source, verifier).await {
+            whys.insert(format!("{}: {why}", host.name()));
+        }
+        if verifier.engine(group, epoch).is_some() {
+            return Ok(());
+        }
         let proved = match host.source.epoch(group, epoch).await {
             Ok(view) => view.proof.ok_or_else(|| "no proof returned".to_owned()),
             Err(error) => Err(error.to_string()),
@@ -154,4 +162,26 @@ async fn learn<S: Source>(
     }
     let whys: Vec<String> = whys.into_iter().collect();
     Err(format!("cannot verify epoch {epoch} of group {group}: {}", whys.join("; ")))
+}
+
+/// Teaches the verifier all later epochs of the root group. A proof has only the latest links, and
+/// none from before a recovery.
+async fn follow_root<S: Source>(
+    source: &S,
+    verifier: &mut Verifier,
+) -> Result<(), Box<dyn Error + Send + Sync>> {
+    loop {
+        let from = *verifier.root_epochs().end();
+        let page = source.epoch_links(from).await?;
+        for link in &page.links {
+            verifier.learn_root_epoch(&EpochLink::decode(&link.0)?)?;
+        }
+        if let (Some(base), Some(recovery)) = (&page.recovery_base, &page.recovery) {
+            verifier
+                .learn_root_recovery(&SealedHeader::decode(&base.0)?, &ImposedEpoch::decode(&recovery.0)?)?;
+        }
+        if *verifier.root_epochs().end() == from {
+            return Ok(());
+        }
+    }
 }

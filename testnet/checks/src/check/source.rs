@@ -5,11 +5,11 @@ use crate::workload::Reach;
 use std::future::Future;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
-use witan_rpc::methods::MAX_PAGE;
+use witan_rpc::methods::{CheckPositions, MAX_PAGE};
 use witan_rpc::server::ScanRange;
 use witan_rpc::{
-    At, BlockView, Client, ClientError, ClientOptions, EpochView, Explanation, LockView, NodeStatus, Order,
-    RpcError, SealView, TxStatusView, ValueView, Wait, redact_url,
+    At, BlockView, Bookmark, Client, ClientError, ClientOptions, EpochLinks, EpochView, Explanation,
+    LockView, NodeStatus, Order, RpcError, SealView, TxStatusView, ValueView, Wait, redact_url,
 };
 use witan_types::{Epoch, GroupId, Height, TxId};
 
@@ -62,6 +62,14 @@ pub trait Source: Reach {
     /// Calls `shard_list`. An empty list stands for the shards of genesis.
     fn shards(&self) -> impl Future<Output = Answer<Vec<witan_rpc::ShardView>>> {
         async { Ok(Vec::new()) }
+    }
+    /// Calls `chain_getEpochLinks`.
+    fn epoch_links(&self, _from: Epoch) -> impl Future<Output = Answer<EpochLinks>> {
+        async { Err(ClientError::Rpc(RpcError::not_found("epoch links"))) }
+    }
+    /// Calls `chain_checkPositions`.
+    fn check_positions(&self, positions: Vec<Bookmark>) -> impl Future<Output = Answer<Vec<Bookmark>>> {
+        async { Ok(positions) }
     }
 }
 
@@ -126,6 +134,15 @@ impl Source for Node {
 
     async fn shards(&self) -> Answer<Vec<witan_rpc::ShardView>> {
         with_retries(|| self.client.shards()).await
+    }
+
+    async fn epoch_links(&self, from: Epoch) -> Answer<EpochLinks> {
+        with_retries(|| self.client.epoch_links(from)).await
+    }
+
+    async fn check_positions(&self, positions: Vec<Bookmark>) -> Answer<Vec<Bookmark>> {
+        let request = CheckPositions { positions };
+        Ok(with_retries(|| self.client.call(&request)).await?.positions)
     }
 
     async fn status(&self) -> Answer<NodeStatus> {

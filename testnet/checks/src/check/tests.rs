@@ -123,6 +123,21 @@ async fn a_lost_moved_or_aborted_acknowledged_transaction_violates_durability() 
 }
 
 #[tokio::test]
+async fn a_recovery_excuses_only_the_blocks_that_it_discarded() {
+    let (subject, options, world) = network(Plant::None);
+    world.lock().unwrap().last_kept = 5;
+    let (folder, chain, group) = (tempfile::tempdir().unwrap(), subject.genesis.chain(), GroupId(1));
+    let path = folder.path().join(FILE_NAME);
+    let lost = |height| acknowledged::Acknowledged { id: witan_types::TxId::default(), group, height };
+    acknowledged::append(&path, chain, &[9, 5, 6, 6].map(lost)).unwrap();
+    acknowledged::append_in(&path, chain, &[lost(7)], &[(group, "1".parse().unwrap())].into()).unwrap();
+    let report = checked(&subject, &Options { acknowledged: Some(path), write: false, ..options }).await;
+    let finding = report.finding(Promise::Durability).unwrap();
+    assert_eq!(finding.left, ["3 transactions in blocks that a recovery has discarded"]);
+    assert_eq!(finding.violations, 2 * subject.nodes.len());
+}
+
+#[tokio::test]
 async fn a_pruned_transaction_does_not_violate_durability() {
     let report = acknowledged_with(Plant::Pruned).await;
     assert_eq!(broken(&report).get(&Promise::Durability), None, "{report:#?}");

@@ -10,9 +10,9 @@ use std::time::Duration;
 use tokio::time::sleep;
 use witan_ledger::{EpochRecord, first_owner, slot_of};
 use witan_rpc::{
-    BlockView, ClientError, EpochView, ExplainedGroup, Explanation, GroupStatus, LockMode, LockView,
-    NodeStatus, ReadView, RpcError, SealView, TransactionResult, TransactionState, TxStatusView, ValueView,
-    Wait,
+    BlockView, Bookmark, ClientError, EpochView, ExplainedGroup, Explanation, Generation, GroupStatus,
+    LockMode, LockView, NodeStatus, ReadView, RpcError, SealView, TransactionResult, TransactionState,
+    TxStatusView, ValueView, Wait,
 };
 use witan_types::genesis::{GenesisBalance, GenesisGroup, GenesisValidator, Parameters};
 use witan_types::{
@@ -39,7 +39,7 @@ pub(super) enum Plant {
     SealOfAnother(Height),
     /// Returns no seal of group 1 at this height.
     NoSeal(Height),
-    /// Reports all transactions as unknown.
+    /// Reports all transactions as unknown, and blames a recovery.
     Forgets,
     /// Has pruned every block.
     Pruned,
@@ -67,6 +67,8 @@ pub(super) struct World {
     pub(super) balances: BTreeMap<Vec<u8>, u128>,
     lists: BTreeMap<Vec<u8>, Vec<Vec<u8>>>,
     transactions: BTreeMap<TxId, TxStatusView>,
+    /// The last block of the first generation that a recovery has kept.
+    pub(super) last_kept: Height,
 }
 
 /// One node.
@@ -118,6 +120,7 @@ impl World {
             balances: genesis.balances.iter().map(of).collect(),
             lists: BTreeMap::new(),
             transactions: BTreeMap::new(),
+            last_kept: Height::MAX,
             genesis,
         };
         for group in (0..3).map(GroupId) {
@@ -429,6 +432,16 @@ impl Source for FakeNode {
     async fn epoch(&self, group: GroupId, _: Epoch) -> Answer<EpochView> {
         let known = EpochRecord::first(&self.world().genesis, group).is_some();
         Err(ClientError::Rpc(RpcError::not_found(if known { "a later epoch" } else { "group" })))
+    }
+
+    async fn check_positions(&self, positions: Vec<Bookmark>) -> Answer<Vec<Bookmark>> {
+        let last_kept = if self.plant == Plant::Forgets { 0 } else { self.world().last_kept };
+        let is_lost =
+            |it: &&Bookmark| it.generation == Some(Generation::default()) && it.height - 1 > last_kept;
+        match positions.iter().find(is_lost) {
+            Some(lost) => Err(ClientError::Rpc(RpcError::Abandoned { group: lost.group })),
+            None => Ok(positions),
+        }
     }
 
     async fn locks(&self, group: GroupId) -> Answer<Vec<LockView>> {
