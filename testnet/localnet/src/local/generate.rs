@@ -461,7 +461,7 @@ pub(super) fn peer_line(peer: &NodeEntry) -> String {
     format!("    \"{}@{}\",\n", peer.node_id, peer.p2p)
 }
 
-fn config(node: &NodeEntry, nodes: &[NodeEntry], is_newcomer: bool) -> String {
+pub(super) fn config(node: &NodeEntry, nodes: &[NodeEntry], is_newcomer: bool) -> String {
     let peers: String = nodes.iter().filter(|peer| peer.name != node.name).map(peer_line).collect();
     let newcomer = if is_newcomer { NEWCOMER } else { "" };
     let [p2p, rpc, metrics] = node.ports;

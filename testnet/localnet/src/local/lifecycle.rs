@@ -3,7 +3,7 @@
 use super::description::{self, Description, NodeEntry};
 use super::error::LocalError;
 use super::process::{self, Process};
-use super::{Network, command, conflicts, folder, generate, ports};
+use super::{Network, command, conflicts, folder, generate, members, ports};
 use futures::future::join_all;
 use nix::sys::signal::Signal;
 use std::path::Path;
@@ -27,7 +27,8 @@ impl Network {
     }
 
     /// Starts a node with its existing keys and data, unless it is already running. Does not wait;
-    /// see [`Network::wait_answering`] and [`Network::wait_ready`].
+    /// see [`Network::wait_answering`] and [`Network::wait_ready`]. Homes that have keys but no
+    /// configuration get a new one first.
     ///
     /// # Errors
     /// Fails if the node is unknown, one of its ports or a stopped node's peer port is taken, its
@@ -35,6 +36,7 @@ impl Network {
     pub fn start(&mut self, name: &str) -> Result<(), LocalError> {
         let (binary, environment) = (self.binary.clone(), self.environment.clone());
         self.change(|root, description| {
+            members::configure_rebuilt_homes(root, description)?;
             let own_peers = conflicts::require_own_peers(root, description);
             let node = find(description, name)?;
             if Process::running(node).is_some() {

@@ -1,10 +1,11 @@
 //! Changes to the validators of a local network.
 
-use super::description::{GroupEntry, read_document, write_private};
+use super::description::{Description, GroupEntry, read_document, write_private};
 use super::error::LocalError;
-use super::{Network, conflicts, generate};
+use super::{Network, conflicts, folder, generate};
+use std::path::Path;
 use witan_rpc::MembershipView;
-use witan_types::SecretKey;
+use witan_types::{NodeId, SecretKey};
 
 impl Network {
     /// Creates a node with a validator key and returns its name. It votes once operators have added it.
@@ -82,4 +83,29 @@ impl Network {
             Ok(())
         })
     }
+}
+
+/// Configures the homes that were rebuilt from keys alone, which would otherwise start on the default ports and without
+/// peers. Their keys may be new, or newer than their ledger.
+pub(super) fn configure_rebuilt_homes(root: &Path, description: &mut Description) -> Result<(), LocalError> {
+    let mut rebuilt = Vec::new();
+    for node in &mut description.nodes {
+        let key = node.home.join("keys/node.key");
+        if key.exists() && node.home.join("config.toml").symlink_metadata().is_err() {
+            folder::require_inside(root, &node.home)?;
+            node.node_id = read_node_id(&key)?.to_string();
+            rebuilt.push(node.clone());
+        }
+    }
+    rebuilt.iter().try_for_each(|node| {
+        write_private(&node.home.join("config.toml"), &generate::config(node, &description.nodes, true))
+    })
+}
+
+fn read_node_id(path: &Path) -> Result<NodeId, LocalError> {
+    let invalid = |why: String| LocalError::Description { path: path.to_owned(), why };
+    let file: serde_json::Value =
+        read_document(path)?.json().map_err(|error| invalid(error.redacted().details()))?;
+    let public = file.get("public").and_then(|key| key.as_str()?.parse().ok());
+    public.map(NodeId).ok_or_else(|| invalid("it has no public key".into()))
 }

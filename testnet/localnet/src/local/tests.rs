@@ -355,3 +355,24 @@ async fn a_reset_removes_only_a_network() {
     Network::reset(folder.path(), "precious").await.unwrap();
     assert!(precious.exists());
 }
+
+#[tokio::test]
+async fn a_home_with_only_keys_starts_on_its_own_ports_with_current_peers() {
+    let folder = folder();
+    let mut network =
+        Network::create(&spec(&folder)).unwrap().with_binary(stand_in(&folder, "exec sleep 600"));
+    let [first, second] = ["n0", "n1"].map(|name| network.node(name).unwrap().clone());
+    let key = SecretKey::from_seed([9; 32]);
+    generate::write_key(&second.home.join("keys/node.key"), &key).unwrap();
+    for node in [&first, &second] {
+        std::fs::remove_file(node.home.join("config.toml")).unwrap();
+    }
+    network.start("n0").unwrap();
+    network.kill_all().await.unwrap();
+    let (config, id) =
+        (std::fs::read_to_string(first.home.join("config.toml")).unwrap(), generate::node_id(&key));
+    for setting in [first.p2p, format!("{id}@{}", second.p2p), "newcomer = true".into()] {
+        assert!(config.contains(&setting), "{setting} in {config}");
+    }
+    assert_eq!(network.node("n1").unwrap().node_id, id.to_string());
+}
