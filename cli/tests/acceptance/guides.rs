@@ -32,6 +32,7 @@ guides! {
     the_clients_guide_runs_as_shown: "docs/clients.md",
     the_importing_guide_runs_as_shown: "docs/importing.md",
     the_operating_guide_runs_as_shown: "docs/operating.md",
+    the_recovery_guide_runs_as_shown: "docs/recovery.md",
     the_resharding_guide_runs_as_shown: "docs/resharding.md",
     the_tutorial_runs_as_shown: "docs/tutorial.md",
 }
