@@ -48,19 +48,19 @@ class Application:
     def __init__(self, genesis: str, secret: str) -> None:
         self._verifier = witan.Verifier(json.loads(Path(genesis).read_text()))
         self._key = witan.SecretKey(secret)
-        self._clients: dict[tuple[str, ...], witan.AsyncClient] = {}
+        self._clients: dict[tuple[tuple[str, ...], witan.Verifier], witan.AsyncClient] = {}
         self._subscriptions: dict[str, witan.AsyncSubscription[witan.Change]] = {}
         self._lease: witan.AsyncLease | None = None
 
     async def reply(self, line: Json) -> None:
         """Any error that the client does not document ends the application, and so fails the run."""
         nodes = tuple(line["nodes"])
-        if nodes not in self._clients:
-            self._clients[nodes] = witan.AsyncClient(
+        if (nodes, self._verifier) not in self._clients:
+            self._clients[nodes, self._verifier] = witan.AsyncClient(
                 nodes, key=self._key, verifier=self._verifier, timeout=5, retry_for=2
             )
         try:
-            reply = await self._handle(self._clients[nodes], line["request"])
+            reply = await self._handle(self._clients[nodes, self._verifier], line["request"])
         except witan.ProofError as error:
             reply = {"is": "invalid", "reason": error.reason}
         except witan.MalformedError:
@@ -84,6 +84,9 @@ class Application:
                 return outcome(status.status, status.reason, status.reads)
             case "read":
                 return entries(await client.get_many(request["keys"], strict=request["strict"]))
+            case "trust":
+                self._verifier = witan.Verifier.from_checkpoint(request["checkpoint"])
+                return {"is": "done"}
             case "prove":
                 return entries([(await client.prove(request["key"])).entry])
             case "proveOutcome":

@@ -29,6 +29,7 @@ type Request =
   | { op: "submit"; signed: witan.Signed; wait: Wait }
   | { op: "status" | "proveOutcome"; txId: string }
   | { op: "read"; keys: string[]; strict: boolean }
+  | { op: "trust"; checkpoint: witan.Checkpoint }
   | { op: "prove"; key: string }
   | { op: "verify"; key: string; proof: string; epochProof: string; checkpoint: witan.Checkpoint }
   | { op: "lock"; key: string; ttlMs: number; waitMs: number }
@@ -45,7 +46,7 @@ interface Mirror {
 const TIMEOUT_MS = 5_000;
 const encoding = "utf8";
 const [genesis = "", secret = ""] = process.argv.slice(2);
-const verifier = new witan.Verifier(JSON.parse(readFileSync(genesis, "utf8")));
+let verifier = new witan.Verifier(JSON.parse(readFileSync(genesis, "utf8")));
 const signer = new witan.SecretKey(secret);
 const mirrors = new Map<string, Mirror>();
 let lease: witan.Lease | undefined;
@@ -135,6 +136,9 @@ async function handle(nodes: Nodes, request: Request): Promise<object> {
       const { items } = await client.call("state_getMany", { keys: request.keys, strict: request.strict, encoding });
       return { is: "entries", entries: items.map(entry) };
     }
+    case "trust":
+      verifier = witan.Verifier.fromCheckpoint(request.checkpoint);
+      return { is: "done" };
     case "prove": {
       const { proof } = await client.call("state_get", { key: request.key, at: "sealed", prove: true, encoding });
       return proved(await online.verifyState(proof ?? "", request.key));

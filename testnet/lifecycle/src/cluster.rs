@@ -3,6 +3,7 @@
 use crate::Fallible;
 use futures::future::join_all;
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Write as _;
 use std::net::{Ipv4Addr, TcpListener};
@@ -59,6 +60,8 @@ pub(crate) struct Cluster {
     binary: PathBuf,
     /// The nodes that applications know, whether they are up or not.
     nodes: RefCell<Vec<Node>>,
+    /// The nodes that have lost their disks since the network last settled. No other may lose its vote.
+    wiped: RefCell<BTreeSet<String>>,
     _port_reservation: TcpListener,
 }
 
@@ -81,7 +84,13 @@ impl Cluster {
         })?;
         network.add_follower()?;
         let (folder, binary) = (folder.into(), binary.into());
-        Ok(Cluster { folder, binary, nodes: RefCell::default(), _port_reservation: reservation })
+        Ok(Cluster {
+            folder,
+            binary,
+            nodes: RefCell::default(),
+            wiped: RefCell::default(),
+            _port_reservation: reservation,
+        })
     }
 
     pub(crate) async fn launch(&self) -> Fallible {
@@ -147,6 +156,11 @@ impl Cluster {
     /// Stops a node and deletes its data.
     pub(crate) async fn wipe(&self, name: &str) -> Fallible {
         self.stop(name).await?;
+        self.delete_data(name)
+    }
+
+    pub(crate) fn delete_data(&self, name: &str) -> Fallible {
+        self.wiped.borrow_mut().insert(name.into());
         Ok(std::fs::remove_dir_all(self.path(name).join("data"))?)
     }
 
@@ -157,11 +171,24 @@ impl Cluster {
 
     /// Runs a command, with its output in `operator.log`.
     pub(crate) async fn witan(&self, line: &str) -> Fallible {
+        self.run(line, None).await
+    }
+
+    /// Runs a command, and parses its result.
+    pub(crate) async fn witan_json<T: serde::de::DeserializeOwned>(&self, line: &str) -> Fallible<T> {
+        let path = self.folder.join("result.json");
+        let ended = self.run(&format!("{line} --json"), Some(File::create(&path)?)).await;
+        let result = std::fs::read_to_string(path)?;
+        ended.map_err(|error| format!("{error}: {result}"))?;
+        Ok(serde_json::from_str(&result)?)
+    }
+
+    async fn run(&self, line: &str, stdout: Option<File>) -> Fallible {
         let mut log = File::options().create(true).append(true).open(self.folder.join("operator.log"))?;
         writeln!(log, "{} $ witan {line}", humantime::format_rfc3339_millis(std::time::SystemTime::now()))?;
         let mut command = Command::new(&self.binary);
         command.args(line.split(' ')).current_dir(self.path("")).env("WITAN_DIR", &self.folder);
-        command.stdout(log.try_clone()?).stderr(log).kill_on_drop(true);
+        command.stdout(stdout.unwrap_or(log.try_clone()?)).stderr(log).kill_on_drop(true);
         match tokio::time::timeout(DEADLINE, command.status()).await.ok().transpose()? {
             Some(status) if status.success() => Ok(()),
             _ => Err(format!("`witan {line}` did not succeed: see operator.log").into()),
@@ -179,13 +206,16 @@ impl Cluster {
         }
     }
 
-    /// Waits until every node has caught up and applied every change. A validator that has lost its vote rejoins.
+    /// Waits until every node has caught up and applied every change. A validator that has lost its disk rejoins.
     pub(crate) async fn settle(&self) -> Fallible<Layout> {
         let started = Instant::now();
         loop {
             self.require_running()?;
             match self.settled().await {
-                Ok(layout) => return Ok(layout),
+                Ok(layout) => {
+                    self.wiped.borrow_mut().clear();
+                    return Ok(layout);
+                }
                 Err(why) if started.elapsed() > DEADLINE => {
                     self.witan("explain").await.ok();
                     self.witan("validator list").await.ok();
@@ -214,11 +244,15 @@ impl Cluster {
     async fn settled_on(&self, Node { name, client }: &Node) -> Fallible<Layout> {
         let (members, moves) = (client.membership().await?, client.moves().await?);
         if members.groups.iter().flat_map(|group| &group.hosted).any(|it| it.standing == Standing::Lost) {
+            if !self.wiped.borrow().contains(name) {
+                return Err("it has lost its vote, but not its disk".into());
+            }
             self.witan(&format!("validator rejoin --home {name}")).await?;
         }
         for group in &members.groups {
             let standing = if group.members.contains(name) { Standing::Voting } else { Standing::Follower };
-            let is_current = group.hosted.iter().all(|it| it.is_current && it.standing == standing);
+            let is_current = (group.hosted.as_ref())
+                .map_or(standing == Standing::Follower, |it| it.is_current && it.standing == standing);
             // A primary-backup shard must have recruited a backup before the next disk is lost.
             if !group.settled || !is_current || group.members.len() < 2 {
                 return Err(format!("group {} is not ready: {group:?}", group.group).into());

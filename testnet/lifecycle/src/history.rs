@@ -34,8 +34,13 @@ pub(crate) enum Event {
         at_us: u64,
         kept_since_us: u64,
     },
-    /// Every list, read after the last transaction has expired.
+    /// Every list, read after the last transaction has expired: at the end, and before each rollback.
     Final(Vec<Entry>),
+    /// All nodes were down at `at_us`, and return from a snapshot that has every block executed before `kept_us`.
+    Rollback {
+        kept_us: u64,
+        at_us: u64,
+    },
     /// The run could not go on, for example because a node crashed.
     Abort(String),
 }

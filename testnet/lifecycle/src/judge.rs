@@ -1,16 +1,19 @@
 //! Pure functions from a history to its violations, one for each section of docs/guarantees.md.
 
+mod branches;
 pub(crate) mod coverage;
 mod locks;
 mod outcomes;
 mod proofs;
 mod reads;
+mod recoveries;
 mod subscriptions;
 #[cfg(test)]
 mod tests;
 mod versions;
 
 use crate::history::{Call, Event};
+use crate::operator::Action;
 use crate::protocol::{Entry, LOCK, Plan, Reply, Request, Status};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -31,16 +34,36 @@ pub(crate) fn verdicts(events: &[Event]) -> BTreeMap<&'static str, Vec<String>> 
     let abort = |event: &Event| if let Event::Abort(why) = event { Some(why.clone()) } else { None };
     let mut aborts: Vec<String> = events.iter().filter_map(abort).collect();
     let mut verdicts = BTreeMap::from([("coverage", coverage::gaps(events))]);
-    match Index::of(events) {
-        Some(index) => verdicts.extend(JUDGES.map(|(name, judge)| (name, judge(&index)))),
-        None => aborts.push("the history has no final state".into()),
+    verdicts.insert("recoveries", recoveries::judge(events));
+    for branch in branches::all(events) {
+        let Some(index) = Index::of(&branch) else {
+            aborts.push("the history has no final state".into());
+            continue;
+        };
+        for (name, judge) in JUDGES {
+            let (violations, mut found) = (verdicts.entry(name).or_default(), judge(&index));
+            // Branches share their beginning.
+            found.retain(|violation| !violations.contains(violation));
+            violations.extend(found);
+        }
     }
     verdicts.insert("completion", aborts);
     verdicts
 }
 
 pub(crate) fn has_lagging_mirror(events: &[Event]) -> bool {
-    Index::of(events).is_some_and(|index| subscriptions::is_lagging(&index))
+    Index::of(&branches::last(events)).is_some_and(|index| subscriptions::is_lagging(&index))
+}
+
+/// Whether an action was in progress at some time in this range.
+fn overlaps(events: &[Event], action: Action, from_us: u64, until_us: u64) -> bool {
+    let action = format!("{action:?}");
+    events.iter().any(|event| match event {
+        Event::Step { kind, began_us, ended_us, .. } => {
+            *kind == action && *began_us <= until_us && from_us <= *ended_us
+        }
+        _ => false,
+    })
 }
 
 /// A call with its line in the history. It displays as the start of a violation.
@@ -104,6 +127,7 @@ impl<'a> Index<'a> {
                 Event::Final(entries) => {
                     lists = Some(entries.iter().map(|it| (&*it.key, &*it.items)).collect())
                 }
+                Event::Rollback { .. } => lists = None,
                 _ => {}
             }
         }

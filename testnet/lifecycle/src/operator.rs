@@ -1,9 +1,12 @@
 //! The operator: changes the network with the commands of the manual, mostly during a fault.
 
+mod recoveries;
+
 use crate::Fallible;
 use crate::cluster::{Cluster, FULL_NODES, Layout, MAX_TX_LIFETIME};
 use crate::nemesis::Nemesis;
 use crate::run::{Deck, Run, pick};
+use crate::workload::Workloads;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use std::time::Duration;
@@ -28,9 +31,11 @@ pub(crate) enum Action {
     RestoreSnapshot,
     LoseDisk,
     LoadBurst,
+    LoseQuorum,
+    LoseNetwork,
 }
 
-pub(crate) const ACTIONS: [Action; 11] = [
+pub(crate) const ACTIONS: [Action; 13] = [
     Action::SwapEngine,
     Action::SetMembers,
     Action::AddShard,
@@ -42,21 +47,25 @@ pub(crate) const ACTIONS: [Action; 11] = [
     Action::RestoreSnapshot,
     Action::LoseDisk,
     Action::LoadBurst,
+    Action::LoseQuorum,
+    Action::LoseNetwork,
 ];
 
 pub(crate) struct Operator<'a> {
     run: &'a Run<'a>,
     cluster: &'a Cluster,
+    workloads: &'a Workloads<'a>,
     nemesis: Nemesis<'a>,
     rng: StdRng,
     actions: Deck<Action>,
 }
 
 impl<'a> Operator<'a> {
-    pub(crate) fn new(run: &'a Run<'a>, nemesis: Nemesis<'a>) -> Operator<'a> {
+    pub(crate) fn new(run: &'a Run<'a>, workloads: &'a Workloads<'a>, nemesis: Nemesis<'a>) -> Operator<'a> {
         Operator {
             run,
             cluster: run.cluster,
+            workloads,
             nemesis,
             rng: run.rng("operator"),
             actions: Deck::new(&ACTIONS),
@@ -86,6 +95,8 @@ impl<'a> Operator<'a> {
             Action::ReplaceValidator => self.replace(validator).await,
             Action::RestoreSnapshot => self.restore().await,
             Action::LoseDisk => self.lose_disk(validator).await,
+            Action::LoseQuorum => Box::pin(self.lose_quorum(&layout, shard)).await,
+            Action::LoseNetwork => Box::pin(self.lose_network(&layout, validator)).await,
             Action::LoadBurst => {
                 // It verifies its own commits. By the final check they are pruned.
                 let line = "testnet load --tps 20 --for 3s --acknowledged load.jsonl";

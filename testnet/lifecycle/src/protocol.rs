@@ -9,6 +9,8 @@ use witan_types::{Check, Key, Op};
 pub(crate) const PREFIX: &str = "app/";
 /// The only key that is not a list.
 pub(crate) const LOCK: &str = "app/lock";
+/// The reason for refusing a position in a block that a recovery has discarded.
+const ABANDONED: &str = "ABANDONED";
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct RequestLine {
@@ -45,7 +47,11 @@ pub(crate) enum Request {
         keys: Vec<String>,
         strict: bool,
     },
-    /// Fetches a proof, and verifies it from genesis.
+    /// Replaces the trust anchor, which is genesis at first.
+    Trust {
+        checkpoint: Value,
+    },
+    /// Fetches a proof, and verifies it from the trust anchor.
     Prove {
         key: String,
     },
@@ -92,6 +98,7 @@ pub(crate) enum Reply {
     Entries {
         entries: Vec<Entry>,
     },
+    Done,
     /// The verifier rejected a proof.
     Invalid {
         reason: String,
@@ -110,6 +117,12 @@ pub(crate) enum Reply {
     },
     /// The call failed, and claims nothing.
     Error(Failure),
+}
+
+impl Reply {
+    pub(crate) fn is_abandoned(&self) -> bool {
+        matches!(self, Reply::Error(error) | Reply::Changes { error: Some(error), .. } if error.is_abandoned())
+    }
 }
 
 /// A transaction: it appends its unique `item` to some lists, and then reads some.
@@ -188,6 +201,12 @@ pub(crate) struct Failure {
     /// The node's reason, if the error came from a node.
     pub(crate) reason: Option<String>,
     pub(crate) message: String,
+}
+
+impl Failure {
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.reason.as_deref() == Some(ABANDONED)
+    }
 }
 
 /// Why a verifier must reject a proof.

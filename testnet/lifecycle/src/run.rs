@@ -1,7 +1,7 @@
 //! The course of a run: start, age, read the final state, and judge.
 
 use crate::application::Application;
-use crate::cluster::{Cluster, DEADLINE, MAX_TX_LIFETIME, POLL};
+use crate::cluster::Cluster;
 use crate::history::{CLIENTS, Event, Recorder};
 use crate::nemesis::Nemesis;
 use crate::operator::Operator;
@@ -12,7 +12,7 @@ use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::{IteratorRandom as _, SliceRandom as _};
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::process::Command;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
@@ -101,18 +101,13 @@ impl Run<'_> {
         let workloads = Workloads::new(self)?;
         let operate = async {
             // What was answered until a failure is still worth judging.
-            let result = self.age(duration).await;
+            let result = self.age(duration, &workloads).await;
             workloads.stop();
             self.record_abort(result)
         };
         let course = async {
             tokio::try_join!(operate, workloads.run())?;
-            sleep(MAX_TX_LIFETIME).await;
-            self.history.record(Event::Final(workloads.read_all().await?))?;
-            let started = Instant::now();
-            while self.history.inspect(judge::has_lagging_mirror) && started.elapsed() < DEADLINE {
-                sleep(POLL * 10).await;
-            }
+            workloads.audit().await?;
             self.cluster.require_running()?;
             self.cluster.witan("testnet check --no-write").await
         };
@@ -122,12 +117,12 @@ impl Run<'_> {
         }
     }
 
-    async fn age(&self, duration: Duration) -> Fallible {
+    async fn age(&self, duration: Duration, workloads: &Workloads<'_>) -> Fallible {
         let mut nemesis = Nemesis::new(self);
         for _ in 0..3 {
             tokio::join!(nemesis.strike(WARM_UP / 6), sleep(WARM_UP / 3)).0?;
         }
-        let (mut operator, history) = (Operator::new(self, nemesis), self.history);
+        let (mut operator, history) = (Operator::new(self, workloads, nemesis), self.history);
         while history.elapsed() < duration
             || (history.elapsed() < COVERAGE_DEADLINE && !history.inspect(judge::coverage::gaps).is_empty())
         {

@@ -95,6 +95,7 @@ impl State {
                 };
                 Ok(Reply::Entries { entries: read?.items.iter().map(scanned).collect() })
             }
+            Request::Trust { checkpoint } => self.trust(checkpoint).await,
             Request::Prove { key } => {
                 let proof = node.state(key.as_bytes(), At::Sealed, true).await?.proof.ok_or("no proof")?;
                 Ok(proved(self.verifier.lock().await.verify_state(node, &proof, key.as_bytes()).await?))
@@ -130,6 +131,11 @@ impl State {
                 reply
             }
         }
+    }
+
+    async fn trust(&self, checkpoint: Value) -> Fallible<Reply> {
+        *self.verifier.lock().await = OnlineVerifier::from_checkpoint(&serde_json::from_value(checkpoint)?)?;
+        Ok(Reply::Done)
     }
 
     async fn prove_outcome(&self, node: &Client, tx_id: &str) -> Fallible<Reply> {
@@ -180,7 +186,7 @@ async fn subscribe(
     prefix: &str,
     from: Option<Value>,
 ) -> Fallible<Following<SubscribeChanges>> {
-    let since = from.map(serde_json::from_value).transpose()?.map(Since::Positions);
+    let since = from.map(serde_json::from_value).transpose()?.map(Since::Bookmarks);
     let prefix = write_hex(prefix.as_bytes());
     let request = SubscribeChanges { prefix, group: None, since, encoding: None, previous: Some(true) };
     Ok(node.subscriber().await?.follow(request).await?)
@@ -202,7 +208,7 @@ async fn collect(subscription: &mut Following<SubscribeChanges>, wait: Duration)
             }
         }
     };
-    Ok(Reply::Changes { changes, positions: Some(serde_json::to_value(subscription.positions())?), error })
+    Ok(Reply::Changes { changes, positions: Some(serde_json::to_value(subscription.bookmarks())?), error })
 }
 
 fn failure(error: &(dyn Error + 'static)) -> Failure {

@@ -8,17 +8,19 @@ mod mirrors;
 mod proofs;
 mod transactions;
 
-use crate::Fallible;
 use crate::application::Application;
-use crate::cluster::{DEADLINE, Node, POLL};
+use crate::cluster::{DEADLINE, MAX_TX_LIFETIME, Node, POLL};
+use crate::history::Event;
 use crate::protocol::{Entry, PREFIX, Plan, Reply, Request};
 use crate::run::{Run, pick};
+use crate::{Fallible, judge};
 use futures::future::try_join_all;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use std::cell::Cell;
 use std::time::{Duration, Instant};
+use tokio::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::time::sleep;
 use transactions::Outbox;
 
@@ -34,6 +36,9 @@ pub(crate) struct Workloads<'a> {
     outbox: Outbox,
     next_item: Cell<u64>,
     is_stopping: Cell<bool>,
+    /// Each step holds one of these for reading, so that a writer pauses its workloads between steps.
+    request_gate: RwLock<()>,
+    proof_gate: RwLock<()>,
 }
 
 /// One workload of one application.
@@ -41,12 +46,22 @@ struct Worker<'a> {
     shared: &'a Workloads<'a>,
     application: &'a Application<'a>,
     rng: StdRng,
+    gate: &'a RwLock<()>,
+    step: Option<RwLockReadGuard<'a, ()>>,
 }
 
 impl<'a> Workloads<'a> {
     pub(crate) fn new(run: &'a Run<'a>) -> Fallible<Workloads<'a>> {
         let outbox = Outbox::new(&run.cluster.network()?)?;
-        Ok(Workloads { run, outbox, next_item: 0.into(), is_stopping: false.into() })
+        let (request_gate, proof_gate) = Default::default();
+        Ok(Workloads {
+            run,
+            outbox,
+            next_item: 0.into(),
+            is_stopping: false.into(),
+            request_gate,
+            proof_gate,
+        })
     }
 
     fn workers(&self, name: &'static str) -> impl Iterator<Item = Worker<'_>> {
@@ -54,6 +69,8 @@ impl<'a> Workloads<'a> {
             shared: self,
             application,
             rng: self.run.rng(&format!("{} {name}", application.name)),
+            gate: &self.request_gate,
+            step: None,
         })
     }
 
@@ -64,13 +81,35 @@ impl<'a> Workloads<'a> {
             try_join_all(self.workers("resubmit").map(transactions::resubmit)),
             try_join_all(self.workers("read").map(transactions::read)),
             try_join_all(self.workers("lock").map(locks::contend)),
-            try_join_all(self.workers("prove").map(proofs::prove)),
+            try_join_all(
+                self.workers("prove").map(|it| proofs::prove(Worker { gate: &self.proof_gate, ..it }))
+            ),
         )
         .map(drop)
     }
 
     pub(crate) fn stop(&self) {
         self.is_stopping.set(true);
+    }
+
+    /// Pauses all but proofs and mirrors until the guard is dropped.
+    pub(crate) async fn pause_requests(&self) -> RwLockWriteGuard<'_, ()> {
+        self.request_gate.write().await
+    }
+
+    pub(crate) async fn pause_proofs(&self) -> RwLockWriteGuard<'_, ()> {
+        self.proof_gate.write().await
+    }
+
+    /// Records the final state of stopped or paused workloads, and waits until the mirrors have it.
+    pub(crate) async fn audit(&self) -> Fallible {
+        sleep(MAX_TX_LIFETIME).await;
+        self.run.history.record(Event::Final(self.read_all().await?))?;
+        let started = Instant::now();
+        while self.run.history.inspect(judge::has_lagging_mirror) && started.elapsed() < DEADLINE {
+            sleep(POLL * 4).await;
+        }
+        Ok(())
     }
 
     /// Mirrors all keys, and separately one lane, for which the other shards are quiet. It ends only with an error.
@@ -81,7 +120,7 @@ impl<'a> Workloads<'a> {
     }
 
     /// Reads every list strictly.
-    pub(crate) async fn read_all(&self) -> Fallible<Vec<Entry>> {
+    async fn read_all(&self) -> Fallible<Vec<Entry>> {
         let mut worker = self.workers("audit").next().ok_or("there is no application")?;
         let mut lists = Vec::new();
         for lane in 0..LANES {
@@ -119,7 +158,9 @@ fn list(lane: u64, generation: u64) -> String {
 impl Worker<'_> {
     /// Pauses, and returns whether to take another step.
     async fn pace(&mut self) -> bool {
+        drop(self.step.take());
         sleep(PACE.mul_f64(self.rng.random_range(0.0..2.0))).await;
+        self.step = Some(self.gate.read().await);
         !self.shared.is_stopping.get()
     }
 

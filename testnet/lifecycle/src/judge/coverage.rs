@@ -7,7 +7,7 @@ use crate::protocol::{Defect, LOCK, PREFIX, Reply, Request, Status};
 use std::collections::BTreeMap;
 
 /// What each client must have been told, and how often.
-const REQUIRED: [(&str, usize); 19] = [
+const REQUIRED: [(&str, usize); 20] = [
     ("commits", 30),
     ("receipts after expiry", 3),
     ("unknown outcomes after pruning", 3),
@@ -22,12 +22,15 @@ const REQUIRED: [(&str, usize); 19] = [
     ("batches of changes", 30),
     ("resumptions", 5),
     ("resumptions with quiet shards", 5),
+    ("abandoned positions", 1),
     ("state proofs", 5),
     ("outcome proofs", 3),
     ("checkpoint proofs", 2),
     ("altered proofs", 1),
     ("retired proofs", 1),
 ];
+/// What must happen a few times more after a rollback.
+const AFTER_ROLLBACK: [&str; 5] = ["commits", "plain reads", "leases", "batches of changes", "state proofs"];
 
 fn classify(call: &Call) -> Option<&'static str> {
     Some(match (&call.request, &call.reply) {
@@ -53,6 +56,7 @@ fn classify(call: &Call) -> Option<&'static str> {
         (Request::Read { strict: true, .. }, Reply::Entries { .. }) => "strict reads",
         (Request::Read { .. }, Reply::Entries { .. }) => "plain reads",
         (_, Reply::Lease { .. }) => "leases",
+        (_, reply) if reply.is_abandoned() => "abandoned positions",
         (
             Request::Follow { prefix, open: true, positions: Some(_), .. },
             Reply::Changes { error: None, .. },
@@ -92,6 +96,11 @@ pub(crate) fn gaps(events: &[Event]) -> Vec<String> {
         if !events.iter().any(|event| matches!(event, Event::Step { kind, .. } if *kind == step)) {
             gaps.push(format!("no {step} was completed"));
         }
+    }
+    let recovered = events.rsplit(|event| matches!(event, Event::Rollback { .. })).next().unwrap_or(events);
+    let later = counts(recovered);
+    for kind in AFTER_ROLLBACK.into_iter().filter(|kind| later.get(kind).is_none_or(|count| *count < 3)) {
+        gaps.push(format!("too few {kind} followed the last rollback"));
     }
     for client in CLIENTS {
         let counts =

@@ -15,12 +15,22 @@ pub(super) fn judge(index: &Index<'_>) -> Vec<String> {
                 (rejects(reply, "wrongpath"), "an altered")
             }
             Request::Verify { defect: None, .. } => (matches!(reply, Reply::Entries { .. }), "a valid"),
+            Request::ProveOutcome { ref plan, .. } if rejects(reply, "retiredepoch") => {
+                (predates_checkpoint(index, *line, plan.item), "a recent")
+            }
             // The node may not have recorded a new epoch or group yet.
             _ => (!matches!(reply, Reply::Invalid { .. }) || rejects(reply, "unknown"), "a node's"),
         };
         (!is_right).then(|| format!("{line}: {subject} proof gave {reply:?}"))
     };
     index.lines.iter().filter_map(violation).collect()
+}
+
+/// Whether a transaction is older than the checkpoint with which this line's proof was verified.
+fn predates_checkpoint(index: &Index<'_>, line: Line<'_>, item: u64) -> bool {
+    let began_us = index.transactions.get(&item).map_or(u64::MAX, |it| it.began_us);
+    let mut earlier = index.lines.iter().take_while(|other| other.number < line.number);
+    earlier.any(|other| matches!(other.call.request, Request::Trust { .. }) && began_us < other.call.began_us)
 }
 
 /// The verifiers' reasons differ only in case and underscores.

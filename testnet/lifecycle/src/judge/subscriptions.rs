@@ -1,6 +1,6 @@
 //! A subscription delivers each change of a key once and in order, and resumes wherever its blocks are kept.
 
-use super::{Index, Line};
+use super::{Index, Line, overlaps};
 use crate::history::Event;
 use crate::operator::Action;
 use crate::protocol::{Change, Entry, LOCK, Reply, Request};
@@ -33,11 +33,15 @@ pub(super) fn is_lagging(index: &Index<'_>) -> bool {
 fn replay<'a>(index: &Index<'a>) -> (Mirrors<'a>, Vec<String>) {
     let (mut mirrors, mut violations) = (Mirrors::new(), Vec::new());
     for (number, event) in (1..).zip(index.events) {
+        if matches!(event, Event::Rollback { .. }) {
+            mirrors.clear();
+        }
+        // A node may lack the last blocks of a drained shard, which only a mirror past the drain can do without.
         if let Event::Refusal { client, prefix, error, at_us, kept_since_us } = event
             && let Some(mirror) = mirrors.get(&(client.as_str(), prefix.as_str()))
             && mirror.current_us > kept_since_us.saturating_add(MAX_SKEW_US)
             && !(error.reason.as_deref() == Some("NOT_FOUND")
-                && overlaps_drain(index, mirror.current_us, *at_us))
+                && overlaps(index.events, Action::DrainShard, mirror.current_us, *at_us))
         {
             let message = &error.message;
             violations.push(format!("line {number} ({client}): {prefix} had missed nothing, but: {message}"));
@@ -65,17 +69,6 @@ fn replay<'a>(index: &Index<'a>) -> (Mirrors<'a>, Vec<String>) {
         }
     }
     (mirrors, violations)
-}
-
-/// A node may lack the last blocks of a drained shard, which only a mirror that has read past the drain can do without.
-fn overlaps_drain(index: &Index<'_>, from_us: u64, until_us: u64) -> bool {
-    let drain = format!("{:?}", Action::DrainShard);
-    index.events.iter().any(|event| match event {
-        Event::Step { kind, began_us, ended_us, .. } => {
-            *kind == drain && *began_us <= until_us && from_us <= *ended_us
-        }
-        _ => false,
-    })
 }
 
 impl<'a> Mirror<'a> {

@@ -78,6 +78,7 @@ fn history(events: &[Value], last: &[u64]) -> Vec<Event> {
 fn passes(events: &[Value], last: &[u64]) {
     let verdicts = verdicts(&history(events, last));
     assert!(JUDGES.iter().all(|(name, _)| verdicts[name].is_empty()), "{verdicts:#?}");
+    assert!(verdicts["recoveries"].is_empty(), "{verdicts:#?}");
 }
 
 #[track_caller]
@@ -219,6 +220,62 @@ fn exactly_the_defective_proofs_are_rejected() {
     fails("proofs", "an altered", &[verify(Some("altered"), valid())], &[]);
     fails("proofs", "valid proof", &[verify(None, invalid("RETIRED_EPOCH"))], &[]);
     fails("proofs", "WRONG_PATH", &[prove(invalid("WRONG_PATH"))], &[]);
+}
+
+/// A history with a snapshot after `kept`, and a rollback to it after `lost`, which left the list `state`.
+fn rolled_back(kept: &[Value], lost: &[Value], state: &[u64], later: &[Value]) -> Vec<Value> {
+    let before = |count: usize| (100 + count as u64) * SECOND - 1;
+    let rollback =
+        json!({"rollback": {"keptUs": before(kept.len()), "atUs": before(kept.len() + lost.len() + 1)}});
+    [kept, lost, &[json!({"final": [entry(state)]}), rollback], later].concat()
+}
+
+#[test]
+fn a_rollback_undoes_only_answers_after_its_snapshot_which_must_have_been_true() {
+    let events = rolled_back(&[commit(1)], &[commit(2), read(&[1, 2], true)], &[1, 2], &[commit(3)]);
+    passes(&events, &[1, 3]);
+    passes(&events, &[1, 2, 3]);
+    fails("outcomes", "transaction 1 was reported as Committed", &events, &[3]);
+    fails("outcomes", "transaction 3 was reported as Committed", &events, &[1]);
+    fails("outcomes", "had no effect", &rolled_back(&[], &[commit(1)], &[], &[]), &[]);
+    fails("reads", "never held", &rolled_back(&[], &[commit(1)], &[1], &[read(&[1], false)]), &[]);
+    let both = with(commit(1), "/request/plan/appends", json!(["a", "b"]));
+    let undecided = with(both, "/reply/status", json!("unknown"));
+    fails("outcomes", "0 times in b", &rolled_back(&[], &[undecided], &[], &[]), &[1]);
+}
+
+#[test]
+fn versions_and_tokens_rise_across_a_rollback() {
+    let after =
+        |later: &[Value]| rolled_back(&[], &[commit(1), read(&[1], false), lease("rust", 5)], &[1], later);
+    let higher = with(read(&[2], false), "/reply/entries/0/version", json!("11"));
+    passes(&after(&[commit(2), higher, lease("rust", 6)]), &[2]);
+    fails("recoveries", "not above the lost", &after(&[commit(2), read(&[2], false)]), &[2]);
+    fails("versions", "stale", &after(&[commit(2), guarded(3, "a", "10")]), &[2, 3]);
+    fails("locks", "higher token", &after(&[lease("rust", 4)]), &[]);
+}
+
+#[test]
+fn exactly_the_mirrors_of_a_lost_branch_are_abandoned() {
+    let abandoned =
+        || with(change(&[], &[]), "/reply", json!({"is": "error", "reason": "ABANDONED", "message": ""}));
+    let after = |later: &[Value]| rolled_back(&[subscribe()], &[commit(1), change(&[], &[1])], &[1], later);
+    passes(&after(&[abandoned(), subscribe()]), &[]);
+    fails("recoveries", "never heard", &after(&[]), &[]);
+    fails("recoveries", "without being told", &after(&[subscribe()]), &[]);
+    fails("recoveries", "discarded block", &after(&[commit(2), change(&[], &[2]), abandoned()]), &[2]);
+    fails("recoveries", "without a recovery", &after(&[abandoned(), subscribe(), abandoned()]), &[]);
+    fails("subscriptions", "never got", &after(&[abandoned(), subscribe(), commit(2)]), &[2]);
+}
+
+#[test]
+fn only_an_outcome_from_before_the_checkpoint_may_be_retired() {
+    let trust = || call("rust", json!({"op": "trust", "checkpoint": {}}), json!({"is": "done"}));
+    let request = json!({"op": "proveOutcome", "plan": commit(1)["call"]["request"]["plan"], "txId": ""});
+    let retired = || call("rust", request.clone(), json!({"is": "invalid", "reason": "RETIRED_EPOCH"}));
+    passes(&[commit(1), trust(), retired()], &[1]);
+    fails("proofs", "a recent", &[trust(), commit(1), retired()], &[1]);
+    fails("proofs", "a recent", &[commit(1), retired(), trust()], &[1]);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Each value of a key has one version, later ones are higher, and a version check passes only on that value.
 
-use super::Index;
+use super::{Index, branches};
 use crate::protocol::Version;
 use std::collections::BTreeMap;
 
@@ -26,11 +26,16 @@ pub(super) fn judge(index: &Index<'_>) -> Vec<String> {
             violations.push(format!("{line}: the version of {key} did not rise since {source}"));
         }
     }
+    let lost = branches::lost_times(index.events);
     for (item, transaction) in &index.transactions {
         let Some(guard) = &transaction.plan.guard else { continue };
         let Some(length) = index.list(&guard.key).iter().position(|other| other == item) else { continue };
-        // The workload has read the version that it checks.
-        if seen.get(&(guard.key.as_str(), length)).is_none_or(|(version, _)| *version != guard.version.0) {
+        // The workload has read the version that it checks, but perhaps on a lost branch.
+        let was_read = !lost.iter().any(|time| time.contains(&transaction.began_us));
+        if seen
+            .get(&(guard.key.as_str(), length))
+            .map_or(was_read, |(version, _)| *version != guard.version.0)
+        {
             violations.push(format!("transaction {item} passed a stale version check on {}", guard.key));
         }
     }

@@ -1,6 +1,7 @@
-//! A subscription that resumes from its positions after every error, and now and then for no reason.
+//! A subscription that resumes from its positions after every error, and now and then for no reason. If a
+//! recovery has abandoned them, it subscribes anew and reads the current lists again.
 
-use super::Worker;
+use super::{LANES, Worker, list};
 use crate::Fallible;
 use crate::cluster::{Node, POLL};
 use crate::history::Event;
@@ -16,7 +17,7 @@ pub(super) async fn follow(mut worker: Worker<'_>, prefix: String) -> Fallible {
     let mut hosts = worker.shared.run.cluster.nodes();
     hosts.retain(Node::is_full);
     let (mut nodes, mut refusers) = (Vec::new(), BTreeSet::new());
-    let (mut positions, mut open) = (None, true);
+    let (mut positions, mut open, mut must_reread) = (None, true, false);
     loop {
         if open {
             hosts.rotate_left(1);
@@ -37,9 +38,12 @@ pub(super) async fn follow(mut worker: Worker<'_>, prefix: String) -> Fallible {
         open = error.is_some() || worker.rng.random_ratio(1, 8);
         let Some(error) = error else {
             refusers.clear();
+            must_reread = must_reread && !reread(&worker, &nodes, &prefix).await?;
             continue;
         };
-        if error.reason.as_ref().is_some_and(|reason| !TRANSIENT.contains(&reason.as_str())) {
+        if error.is_abandoned() {
+            (positions, must_reread) = (None, true);
+        } else if error.reason.as_ref().is_some_and(|reason| !TRANSIENT.contains(&reason.as_str())) {
             record_refusal(&worker, &nodes, &prefix, error).await?;
             refusers.extend(nodes.first().map(|node| node.name.clone()));
         }
@@ -48,6 +52,14 @@ pub(super) async fn follow(mut worker: Worker<'_>, prefix: String) -> Fallible {
         }
         tokio::time::sleep(POLL).await;
     }
+}
+
+/// Returns whether the read succeeded.
+async fn reread(worker: &Worker<'_>, nodes: &[Node], prefix: &str) -> Fallible<bool> {
+    let lists = (0..LANES).map(|lane| list(lane, worker.shared.generation()));
+    let request =
+        Request::Read { keys: lists.filter(|key| key.starts_with(prefix)).collect(), strict: false };
+    Ok(matches!(worker.application.call(nodes, request).await?, Reply::Entries { .. }))
 }
 
 /// Records how much history the nodes have, which decides whether they were right to refuse.
