@@ -3,6 +3,8 @@
 //! A file is a tag followed by frames: a little-endian 32-bit length, a CRC-32 of the payload, and the payload. The
 //! first frame is the [`Manifest`], and each further one is a [`Part`]. The groups follow each other in the manifest's
 //! order, each starting with its head. Seals authenticate the contents, and the checksums only tell damage from forgery.
+//!
+//! The root group's head has a link for every epoch, so only the frame's length field limits it.
 
 use crate::error::StorageError;
 use crate::files::{partial, remove_if_present, rename_durably, sync_parent};
@@ -35,6 +37,17 @@ impl Wire for Manifest {
     const MAX_BYTES: usize = 32 + 4 + 12 * MAX_GROUP_IDS;
 }
 
+impl Manifest {
+    /// The size limit of the first part.
+    fn max_head_bytes(&self) -> usize {
+        if self.groups.first().is_some_and(|(group, _)| *group == GroupId::ROOT) {
+            u32::MAX as usize
+        } else {
+            Part::MAX_BYTES
+        }
+    }
+}
+
 /// The reason that a file cannot be read as a snapshot.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
@@ -61,6 +74,8 @@ pub struct SnapshotReader {
     file: BufReader<File>,
     offset: u64,
     length: u64,
+    /// The size limit of the next frame.
+    max_bytes: usize,
 }
 
 impl SnapshotReader {
@@ -70,8 +85,12 @@ impl SnapshotReader {
     /// If it does not start like a snapshot.
     pub fn open(path: &Path) -> Result<(SnapshotReader, Manifest), FileError> {
         let (file, mut tag) = (File::open(path)?, Vec::new());
-        let mut reader =
-            SnapshotReader { length: file.metadata()?.len(), file: BufReader::new(file), offset: 0 };
+        let mut reader = SnapshotReader {
+            length: file.metadata()?.len(),
+            file: BufReader::new(file),
+            offset: 0,
+            max_bytes: Manifest::MAX_BYTES,
+        };
         reader.offset = reader.file.by_ref().take(TAG.len() as u64).read_to_end(&mut tag)? as u64;
         match tag.as_slice() {
             tag if tag == TAG => {}
@@ -87,7 +106,10 @@ impl SnapshotReader {
             }
             _ => return Err(FileError::NotASnapshot),
         }
-        let manifest = reader.frame()?;
+        let manifest: Manifest = reader.frame()?;
+        // A damaged length must not make the reader load a file that cannot hold such a frame.
+        let available = usize::try_from(reader.length).unwrap_or(usize::MAX);
+        reader.max_bytes = manifest.max_head_bytes().min(available.max(Part::MAX_BYTES));
         Ok((reader, manifest))
     }
 
@@ -104,14 +126,15 @@ impl SnapshotReader {
         (self.offset, self.length)
     }
 
-    fn frame<T: Wire>(&mut self) -> Result<T, FileError> {
+    fn frame<T: BorshDeserialize>(&mut self) -> Result<T, FileError> {
         let header = self.bytes(FRAME_HEADER_BYTES)?;
         let (length, checksum): (u32, u32) = borsh::from_slice(&header)?;
-        if length as usize > T::MAX_BYTES {
+        if length as usize > std::mem::replace(&mut self.max_bytes, Part::MAX_BYTES) {
             return Err(FileError::Damaged(self.offset));
         }
         let payload = self.bytes(length.into())?;
-        let value = (crc32fast::hash(&payload) == checksum).then(|| T::decode(&payload).ok()).flatten();
+        let value =
+            (crc32fast::hash(&payload) == checksum).then(|| T::try_from_slice(&payload).ok()).flatten();
         let value = value.ok_or(FileError::Damaged(self.offset))?;
         self.offset += FRAME_HEADER_BYTES + u64::from(length);
         Ok(value)
@@ -129,6 +152,8 @@ impl SnapshotReader {
 pub struct SnapshotWriter {
     file: File,
     path: PathBuf,
+    /// The size limit of the next frame.
+    max_bytes: usize,
 }
 
 impl SnapshotWriter {
@@ -139,8 +164,8 @@ impl SnapshotWriter {
     pub fn create(path: &Path, manifest: &Manifest) -> Result<SnapshotWriter, StorageError> {
         let created = File::create(path).and_then(|mut file| file.write_all(TAG).map(|()| file));
         let file = created.map_err(|error| StorageError::from_io(&error, path))?;
-        let mut writer = SnapshotWriter { file, path: path.to_owned() };
-        writer.frame(manifest).map(|()| writer)
+        let mut writer = SnapshotWriter { file, path: path.to_owned(), max_bytes: Manifest::MAX_BYTES };
+        writer.frame(manifest).map(|()| SnapshotWriter { max_bytes: manifest.max_head_bytes(), ..writer })
     }
 
     /// Opens a file to append after its first `length` bytes, and drops the rest.
@@ -151,7 +176,11 @@ impl SnapshotWriter {
         let open = || {
             let mut file = File::options().write(true).open(path)?;
             file.set_len(length)?;
-            file.seek(SeekFrom::End(0)).map(|_| SnapshotWriter { file, path: path.to_owned() })
+            file.seek(SeekFrom::End(0)).map(|_| SnapshotWriter {
+                file,
+                path: path.to_owned(),
+                max_bytes: Part::MAX_BYTES,
+            })
         };
         open().map_err(|error| StorageError::from_io(&error, path))
     }
@@ -159,7 +188,7 @@ impl SnapshotWriter {
     /// Appends a part.
     ///
     /// # Errors
-    /// If the disk fails.
+    /// If the disk fails, or the part is larger than a reader accepts.
     pub fn append(&mut self, part: &Part) -> Result<(), StorageError> {
         self.frame(part)
     }
@@ -174,7 +203,12 @@ impl SnapshotWriter {
 
     fn frame(&mut self, value: &impl Wire) -> Result<(), StorageError> {
         let payload = value.encode();
-        let length = u32::try_from(payload.len()).unwrap_or(u32::MAX);
+        let Some(length) = u32::try_from(payload.len()).ok().filter(|_| payload.len() <= self.max_bytes)
+        else {
+            let why = format!("a part has {} bytes, and the limit is {}", payload.len(), self.max_bytes);
+            return Err(self.error(&io::Error::other(why)));
+        };
+        self.max_bytes = Part::MAX_BYTES;
         let header = [length.to_le_bytes(), crc32fast::hash(&payload).to_le_bytes()];
         let written = self.file.write_all(header.as_flattened()).and_then(|()| self.file.write_all(&payload));
         written.map_err(|error| self.error(&error))

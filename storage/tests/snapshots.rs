@@ -3,14 +3,15 @@
 use crate::prune::copy_database;
 use std::path::Path;
 use std::sync::Arc;
-use witan_ledger::snapshot::{Export, Part, Rules, SnapshotVerifier};
-use witan_ledger::{BlockCommit, Directory, Ledger, MemoryStore, Store as _};
+use witan_ledger::snapshot::{Export, Part, RootLink, Rules, SnapshotVerifier};
+use witan_ledger::{BlockCommit, Directory, EpochLink, EpochRecord, Ledger, MemoryStore, Store as _};
 use witan_storage::snapshot_file::{Manifest, SnapshotReader, SnapshotWriter};
 use witan_storage::{LedgerDb, LedgerStore, ListPlace, Options};
 use witan_types::genesis::{GenesisGroup, GenesisValidator, Operators, Parameters};
 use witan_types::{
-    Account, Batch, Block, EngineKind, Genesis, GroupId, Hash, Header, Height, Key, NodeId, Op, Payload,
-    QuorumSignatures, Scheme, Seal, SealShare, SecretKey, Transaction, ValidatorIndex, sha256,
+    Account, Batch, Block, EngineKind, Epoch, Genesis, GroupId, Hash, Header, Height, Key, NodeId, Op,
+    Payload, QuorumSignatures, Scheme, Seal, SealShare, SealedHeader, SecretKey, Transaction, ValidatorIndex,
+    Wire as _, sha256,
 };
 
 pub(crate) const GROUP: GroupId = GroupId(1);
@@ -356,4 +357,28 @@ fn the_fixtures_of_ledger_format_5_and_snapshot_format_1_open_whole() {
     assert_eq!((found, reader.position().0), (manifest, reader.position().1));
     install(&store, &parts, parts.len());
     assert_matches(&store, &model(10));
+}
+
+#[test]
+fn only_the_head_of_the_root_group_may_exceed_the_size_of_a_part() {
+    let Part::Head(mut head) = export(&model(2), 2).remove(0) else { panic!("the head comes first") };
+    let header = &mut head.block.block.header;
+    (header.group, header.epoch) = (GroupId::ROOT, Epoch(20_001));
+    let closing = SealedHeader { header: header.clone(), seal: head.block.seal.clone() };
+    let record = EpochRecord::first(&genesis(), GroupId::ROOT).unwrap();
+    head.links = vec![RootLink::Closed(Box::new(EpochLink { closing, record })); 20_000];
+    let (part, file) = (Part::Head(head), tempfile::NamedTempFile::new().unwrap());
+    assert!(part.encode().len() > Part::MAX_BYTES);
+    let create = |group| {
+        SnapshotWriter::create(file.path(), &Manifest { chain: genesis().chain(), groups: vec![(group, 2)] })
+            .unwrap()
+    };
+    assert!(create(GROUP).append(&part).is_err());
+
+    let mut writer = create(GroupId::ROOT);
+    writer.append(&part).unwrap();
+    assert!(writer.append(&part).unwrap_err().to_string().contains("the limit is 6291456"));
+    let (mut reader, _) = SnapshotReader::open(file.path()).unwrap();
+    assert!(reader.part().unwrap() == part, "the head changed");
+    assert_eq!(reader.position().0, reader.position().1, "a refused part must leave no bytes");
 }

@@ -1,10 +1,11 @@
 //! A snapshot in temporary storage, from which any part can be read without the store.
 
 use super::cut::{Outline, Progress, cut_state};
+use super::links::{RootLink, count_within};
 use super::sort::{Scratch, damaged};
 use super::{
-    Head, MAX_PAST_BLOCKS, Part, PartId, PastBlock, Position, Rules, SnapshotError, StateChunk, Subtree,
-    always_pinned, pinned_by,
+    Head, MAX_PAST_BLOCKS, PART_BYTES, Part, PartId, PastBlock, Position, Rules, SnapshotError, StateChunk,
+    Subtree, always_pinned, pinned_by,
 };
 use crate::store::Store;
 use borsh::BorshDeserialize;
@@ -12,12 +13,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 use witan_types::codec::{encode, encoded_length};
-use witan_types::{Height, SealedBlock, SealedHeader};
+use witan_types::{Epoch, Height, SealedBlock, SealedHeader, Wire as _};
 
 /// The parts of one group's snapshot.
 #[derive(Debug)]
 pub struct Export<S> {
     head: Head,
+    part_bytes: usize,
     outline: Outline,
     scratch: S,
     /// Each chunk's subtree and encoded entries, by first position.
@@ -84,7 +86,7 @@ impl<S: Scratch> Export<S> {
             keys: outline.keys(),
             links,
         };
-        Ok(Export { head, outline, scratch, chunks, pages: pages.written })
+        Ok(Export { head, part_bytes, outline, scratch, chunks, pages: pages.written })
     }
 
     /// The head.
@@ -118,6 +120,26 @@ impl<S: Scratch> Export<S> {
             }
         };
         Ok(part.transpose()?.filter(|part| part.matches(id)))
+    }
+
+    /// Like [`Export::part`], but a head leaves out the oldest links if it would not fit in a response.
+    ///
+    /// # Errors
+    /// If the scratch space fails.
+    pub fn part_for_peer(&self, id: PartId) -> Result<Option<Part>, SnapshotError> {
+        if id != PartId::Head {
+            return self.part(id);
+        }
+        // The limit shrinks with the parts, so that simulations reach it.
+        let max_bytes = self.part_bytes.min(PART_BYTES) * (Part::MAX_BYTES / PART_BYTES);
+        Ok(Some(Part::Head(Box::new(self.head.within(max_bytes)))))
+    }
+
+    /// The head's next links after an epoch: as many as fit in a part, but at least one if there is any.
+    pub fn links_after(&self, epoch: Epoch) -> impl Iterator<Item = &RootLink> {
+        let later =
+            self.head.links.iter().skip(self.head.links.partition_point(|link| link.epoch() <= epoch));
+        later.clone().take(count_within(later, self.part_bytes.min(PART_BYTES)).max(1))
     }
 
     fn read<T: BorshDeserialize>(&self, range: &Range<u64>) -> Result<T, SnapshotError> {

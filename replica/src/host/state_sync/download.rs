@@ -4,9 +4,11 @@ use super::message::{SyncRequest, SyncResponse};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_consensus::engine::Tick;
-use witan_ledger::snapshot::{Part, PartId, Position, Rules, SnapshotError, SnapshotVerifier};
+use witan_ledger::snapshot::{
+    Head, HeadAssembler, Part, PartId, Position, RootLink, Rules, SnapshotError, SnapshotVerifier,
+};
 use witan_types::codec::encoded_length;
-use witan_types::{Height, NodeId};
+use witan_types::{Epoch, GroupId, Height, NodeId};
 
 /// The maximum number of peers that export the snapshot, since each reads its whole state for it.
 const MAX_SOURCES: usize = 4;
@@ -39,6 +41,8 @@ struct Source {
     stage: Stage,
     in_flight: Vec<(SyncRequest, Tick)>,
     not_before: Tick,
+    /// Its head, while that lacks links. Sources do not share links, because one may follow a chain that a recovery dropped.
+    head: Option<HeadAssembler>,
 }
 
 impl Source {
@@ -61,6 +65,8 @@ pub(super) struct Download {
     period: (Tick, usize),
     /// The last time at which a peer had the snapshot or might have had it.
     last_hope: Tick,
+    /// The highest epoch that any source's links have reached. Only later ones count as progress.
+    linked: Epoch,
     pub(super) bytes: u64,
 }
 
@@ -83,6 +89,7 @@ impl Download {
             patience,
             period: (now, 0),
             last_hope: now,
+            linked: Epoch(1),
             bytes: 0,
         }
     }
@@ -128,6 +135,10 @@ impl Download {
         let (group, source) = (self.rules.group(), self.sources.entry(node).or_default());
         match source.stage {
             _ if now < source.not_before => None,
+            Stage::Ready if source.head.is_some() => {
+                let head = source.head.as_ref().filter(|_| source.in_flight.is_empty())?;
+                Some(SyncRequest::Links(self.heights.0, head.epoch()))
+            }
             Stage::Ready if source.in_flight.len() < PIPELINE => {
                 self.next_part(now, node).map(|id| SyncRequest::Part(group, self.heights.0, id))
             }
@@ -179,11 +190,10 @@ impl Download {
         let (previous, acceptable) = (source.stage, self.heights.0..=self.heights.1);
         let (stage, result) = match (request, response) {
             (SyncRequest::Part(_, _, id), Some(SyncResponse::Part(part))) if part.matches(id) => {
-                match self.accept(part) {
-                    // This node's root group has to catch up first.
-                    Err(SnapshotError::UnknownEpoch(_)) => (Stage::Unavailable, Ok(None)),
-                    accepted => (Stage::Ready, accepted),
-                }
+                self.on_part(node, part)
+            }
+            (SyncRequest::Links(_, after), Some(SyncResponse::Links(links))) => {
+                (Stage::Ready, self.on_links(node, after, links))
             }
             (SyncRequest::Prepare { .. }, Some(SyncResponse::Ready(height)))
                 if acceptable.contains(&height) =>
@@ -216,11 +226,53 @@ impl Download {
         result
     }
 
+    fn on_part(&mut self, node: NodeId, part: Part) -> (Stage, Result<Option<Part>, SnapshotError>) {
+        let root_head = match &part {
+            Part::Head(head) if self.rules.group() == GroupId::ROOT => {
+                Some(Head { block: head.block.clone(), keys: head.keys, links: Vec::new() })
+            }
+            _ => None,
+        };
+        match (self.accept(part), root_head) {
+            (Err(SnapshotError::UnknownEpoch(_)), Some(head)) => {
+                self.sources.values_mut().filter(|it| !it.is_active()).for_each(|it| it.head = None);
+                self.sources.entry(node).or_default().head =
+                    Some(HeadAssembler::new(self.rules.clone(), head));
+                (Stage::Ready, Ok(None))
+            }
+            // This node's root group has to catch up first.
+            (Err(SnapshotError::UnknownEpoch(_)), None) => (Stage::Unavailable, Ok(None)),
+            (accepted, _) => (Stage::Ready, accepted),
+        }
+    }
+
+    /// Adds links to a source's head, and returns the head once it verifies.
+    fn on_links(
+        &mut self,
+        node: NodeId,
+        after: Epoch,
+        links: Vec<RootLink>,
+    ) -> Result<Option<Part>, SnapshotError> {
+        let source = self.sources.entry(node).or_default();
+        let Some(mut head) = source.head.take_if(|head| head.epoch() == after) else { return Ok(None) };
+        let bytes = encoded_length(&links);
+        head.extend(links)?;
+        if head.epoch() > self.linked {
+            (self.linked, self.period.1) = (head.epoch(), self.period.1 + bytes);
+        }
+        if head.is_complete() {
+            return self.accept(Part::Head(Box::new(head.finish())));
+        }
+        source.head = Some(head);
+        Ok(None)
+    }
+
     fn accept(&mut self, part: Part) -> Result<Option<Part>, SnapshotError> {
         let accepted = match (&mut self.verifier, &part) {
             (Some(verifier), _) => verifier.accept(part)?,
             (None, Part::Head(head)) if head.block.block.header.height == self.heights.0 => {
                 self.verifier = Some(SnapshotVerifier::new(self.rules.clone(), head)?);
+                self.sources.values_mut().for_each(|source| source.head = None);
                 Some(part)
             }
             (None, _) => return Err(SnapshotError::Unexpected),

@@ -1,10 +1,13 @@
 //! The requests and responses of state sync.
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use witan_ledger::snapshot::{Part, PartId};
+use witan_ledger::snapshot::{Part, PartId, RootLink};
 use witan_types::codec::bounded;
 use witan_types::genesis::MAX_GROUPS;
-use witan_types::{GroupId, Height, Wire};
+use witan_types::{Epoch, GroupId, Height, Wire};
+
+/// The maximum number of links in a response, which bounds the time to verify it.
+pub(super) const MAX_LINKS: usize = 1_024;
 
 /// A node's claim about its ledger of one group. It only selects peers to ask.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
@@ -33,6 +36,8 @@ pub enum SyncRequest {
     Part(GroupId, Height, PartId),
     /// Asks the peer to keep that snapshot, and the blocks after it, for a while longer.
     Retain(GroupId, Height),
+    /// Asks for the links after an epoch, from the head of the root group's snapshot at a height.
+    Links(Height, Epoch),
 }
 
 /// A response.
@@ -50,6 +55,8 @@ pub enum SyncResponse {
     Unavailable,
     /// The peer is at its rate limit, or is exporting another snapshot.
     Busy,
+    /// The first of the requested links.
+    Links(#[borsh(deserialize_with = "bounded::<MAX_LINKS, _, _>")] Vec<RootLink>),
 }
 
 impl Wire for SyncRequest {

@@ -1,11 +1,11 @@
 //! The serving side: exports snapshots on request, keeps them while they are used, and limits the rate.
 
-use super::message::{Holding, SyncRequest, SyncResponse};
+use super::message::{Holding, MAX_LINKS, SyncRequest, SyncResponse};
 use crate::sync::ServeQuota;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_consensus::engine::Tick;
-use witan_ledger::snapshot::{Export, PartId, STATE_WINDOW, Scratch};
+use witan_ledger::snapshot::{Export, STATE_WINDOW, Scratch};
 use witan_types::codec::encoded_length;
 use witan_types::{GroupId, Height, NodeId};
 
@@ -35,6 +35,8 @@ pub struct SnapshotServer<S> {
     exports: BTreeMap<(GroupId, Height), Kept<S>>,
     /// The export in progress, with its start time.
     building: Option<(GroupId, Height, Tick)>,
+    /// Whether that export is to be dropped when it is done.
+    is_build_void: bool,
     /// The export that the host has yet to start.
     wanted: Option<(GroupId, Height)>,
     /// Each group's last height whose export failed.
@@ -50,7 +52,7 @@ impl<S: Scratch> SnapshotServer<S> {
     pub fn new(bytes_per_second: usize) -> SnapshotServer<S> {
         let (exports, building, wanted, failed, cooldowns) = Default::default();
         let quota = (bytes_per_second > 0).then(|| ServeQuota::new(bytes_per_second));
-        SnapshotServer { exports, building, wanted, failed, cooldowns, quota }
+        SnapshotServer { exports, building, is_build_void: false, wanted, failed, cooldowns, quota }
     }
 
     /// Answers a request from a peer, which may be a validator. `holdings` describes the hosted groups.
@@ -70,7 +72,17 @@ impl<S: Scratch> SnapshotServer<S> {
                     self.prepare(now, is_validator, holding, heights)
                 })
             }
-            SyncRequest::Part(group, height, id) => self.part(now, (from, is_validator), (group, height), id),
+            SyncRequest::Part(group, height, id) => {
+                self.serve(now, (from, is_validator), (group, height), |export| {
+                    export.part_for_peer(id).ok().flatten().map(SyncResponse::Part)
+                })
+            }
+            SyncRequest::Links(height, after) => {
+                self.serve(now, (from, is_validator), (GroupId::ROOT, height), |export| {
+                    let links: Vec<_> = export.links_after(after).take(MAX_LINKS).cloned().collect();
+                    (!links.is_empty()).then_some(SyncResponse::Links(links))
+                })
+            }
             SyncRequest::Retain(group, height) => self.touch(now, group, height),
         }
     }
@@ -137,12 +149,12 @@ impl<S: Scratch> SnapshotServer<S> {
         idle.min_by_key(|(_, kept)| kept.used).map(|(height, _)| height)
     }
 
-    fn part(
+    fn serve(
         &mut self,
         now: Tick,
         (from, is_validator): (NodeId, bool),
         key: (GroupId, Height),
-        id: PartId,
+        read: impl FnOnce(&Export<S>) -> Option<SyncResponse>,
     ) -> SyncResponse {
         let (Some(kept), Some(quota)) = (self.exports.get_mut(&key), &mut self.quota) else {
             return SyncResponse::Unavailable;
@@ -151,9 +163,9 @@ impl<S: Scratch> SnapshotServer<S> {
         if !quota.charge(now, is_validator, from, 0) {
             return SyncResponse::Busy;
         }
-        let part = kept.export.part(id).ok().flatten();
-        quota.charge(now, is_validator, from, part.as_ref().map_or(0, encoded_length).max(MIN_COST));
-        part.map_or(SyncResponse::Unavailable, SyncResponse::Part)
+        let response = read(&kept.export).unwrap_or(SyncResponse::Unavailable);
+        quota.charge(now, is_validator, from, encoded_length(&response).max(MIN_COST));
+        response
     }
 
     fn of(&self, group: GroupId) -> impl Iterator<Item = (Height, &Kept<S>)> {
@@ -170,7 +182,8 @@ impl<S: Scratch> SnapshotServer<S> {
         let Some((group, height, started)) = self.building.take() else { return };
         let cooldown = now.0.saturating_sub(started.0).saturating_mul(COOLDOWN_FACTOR);
         self.cooldowns.insert(group, Tick(now.0.saturating_add(cooldown)));
-        match export {
+        let is_void = std::mem::take(&mut self.is_build_void);
+        match export.filter(|_| !is_void) {
             Some(export) => {
                 drop(self.exports.insert((group, height), Kept { export, created: now, used: now }))
             }
@@ -183,6 +196,12 @@ impl<S: Scratch> SnapshotServer<S> {
         let (age, idle) =
             (|since: Tick| now.0.saturating_sub(since.0), if all_unused { IN_USE_FOR } else { KEEP_IDLE });
         self.exports.retain(|_, kept| age(kept.used) < idle && age(kept.created) < MAX_AGE);
+    }
+
+    /// Drops a group's exports, even the one in progress, because a recovery has discarded blocks of its ledger.
+    pub fn forget(&mut self, group: GroupId) {
+        self.exports.retain(|(of, _), _| *of != group);
+        self.is_build_void |= self.building.is_some_and(|(of, ..)| of == group);
     }
 
     /// Drops all exports, which frees their space and lets pruning continue. Returns whether there were any.

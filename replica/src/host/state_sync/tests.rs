@@ -1,3 +1,5 @@
+mod links;
+
 use super::*;
 use crate::host::Retention;
 use std::collections::{BTreeMap, VecDeque};
@@ -35,7 +37,11 @@ fn genesis() -> Genesis {
 }
 
 fn rules() -> Rules {
-    Rules::new(&Directory::first(&genesis()), GROUP, 5_000, Scheme::Ed25519).unwrap()
+    rules_of(GROUP)
+}
+
+fn rules_of(group: GroupId) -> Rules {
+    Rules::new(&Directory::first(&genesis()), group, 5_000, Scheme::Ed25519).unwrap()
 }
 
 /// A sealed chain that is pruned to `floor`.
@@ -63,6 +69,7 @@ type Behaviour = Box<dyn FnMut(SyncResponse) -> Option<SyncResponse>>;
 struct Peer {
     server: SnapshotServer<Vec<u8>>,
     store: MemoryStore,
+    rules: Rules,
     behaviour: Behaviour,
     chunks: usize,
 }
@@ -71,6 +78,7 @@ fn peer(floor: Height, behaviour: impl FnMut(SyncResponse) -> Option<SyncRespons
     Peer {
         server: SnapshotServer::new(1 << 30),
         store: store(floor),
+        rules: rules(),
         behaviour: Box::new(behaviour),
         chunks: 0,
     }
@@ -78,11 +86,11 @@ fn peer(floor: Height, behaviour: impl FnMut(SyncResponse) -> Option<SyncRespons
 
 impl Peer {
     fn respond(&mut self, now: Tick, is_validator: bool, request: SyncRequest) -> Option<SyncResponse> {
-        let holdings = || vec![Holding { group: GROUP, floor: self.store.floor(), sealed: TIP }];
+        let holdings = || vec![Holding { group: self.rules.group(), floor: self.store.floor(), sealed: TIP }];
         let response = self.server.respond(now, (JOINER, is_validator), request, holdings);
         if let Some((_, height)) = self.server.take_build() {
             let export =
-                Export::build((&self.store, height), &rules(), Default::default(), 600, &mut |_| Ok(()));
+                Export::build((&self.store, height), &self.rules, Default::default(), 600, &mut |_| Ok(()));
             self.server.on_built(now, export.ok());
         }
         self.chunks += usize::from(matches!(response, SyncResponse::Part(Part::State(_))));
@@ -143,7 +151,7 @@ impl Network {
 
     fn verifier(&self) -> SnapshotVerifier {
         let Some(Part::Head(head)) = self.staged.first() else { panic!("the head must come first") };
-        let mut verifier = SnapshotVerifier::new(rules(), head).unwrap();
+        let mut verifier = SnapshotVerifier::new(rules_of(head.block.block.header.group), head).unwrap();
         self.staged[1..].iter().for_each(|part| assert!(verifier.accept(part.clone()).unwrap().is_some()));
         verifier
     }

@@ -1,0 +1,96 @@
+//! A root group with more epochs than a head has room for.
+
+use super::*;
+use witan_ledger::configuration::{Certificate, SignedRecovery};
+use witan_ledger::snapshot::RootLink;
+use witan_types::{Epoch, LogId, Recovery, Survivor};
+
+const ROOT: GroupId = GroupId::ROOT;
+
+/// A peer whose root group has a new epoch in every block, up to `epochs`. Other intervals give other chains.
+fn root_peer(
+    epochs: u32,
+    interval_ms: u64,
+    behaviour: impl FnMut(SyncResponse) -> Option<SyncResponse> + 'static,
+) -> Peer {
+    let (genesis, key) = (genesis(), SecretKey::from_seed([1; 32]));
+    let (mut ledger, first) = Ledger::open(MemoryStore::default(), &genesis, ROOT).unwrap();
+    ledger.store_mut().apply(&first.unwrap());
+    for (height, generation) in (1..=TIP).zip(0..) {
+        let tip = ledger.tip().clone();
+        let epoch = Epoch(3 * height.min(epochs.into()) - 2);
+        if epoch > tip.epoch {
+            let (validator, operator) = (genesis.validators[0].clone(), Account(key.public()));
+            let members = vec![Survivor { place: ValidatorIndex(0), validator, log: LogId::GENESIS }];
+            let (engine, height, block_id) = (EngineKind::HotStuff, tip.height, tip.id());
+            let recovery = Recovery { group: ROOT, epoch, engine, height, block_id, members };
+            let mut signed =
+                SignedRecovery { certificate: Certificate { recovery, approvals: Vec::new() }, generation };
+            let signature = signed.approval(tip.chain, operator).sign(&key).signature;
+            signed.certificate.approvals.push((operator, signature));
+            ledger.impose_epoch(ledger.certify_recovery(&signed).unwrap());
+        }
+        let (payload, time_ms) = (Payload::default(), tip.time_ms + interval_ms);
+        let header = Header { epoch, height, parent: tip.id(), time_ms, payload_root: payload.root(), ..tip };
+        let commit = ledger.execute(Arc::new(Block { header, payload })).commit;
+        let share = SealShare::sign(commit.outcome.clone(), ValidatorIndex(0), &key);
+        let signatures = QuorumSignatures::collect([(share.validator, share.signature)]);
+        ledger.store_mut().apply(&commit);
+        ledger.store_mut().put_seal(Seal { outcome: share.outcome, signatures });
+    }
+    let rules = rules_of(ROOT).with_epochs(ledger.directory());
+    Peer { store: ledger.store().clone(), rules, ..peer(0, behaviour) }
+}
+
+fn altering(interval_ms: u64, mut alter: impl FnMut(Vec<RootLink>) -> SyncResponse + 'static) -> Peer {
+    root_peer(50, interval_ms, move |response| match response {
+        SyncResponse::Links(links) => Some(alter(links)),
+        other => Some(other),
+    })
+}
+
+/// Syncs the root group from genesis, and returns the number of its epochs and the reported peers.
+fn synced(peers: Vec<Peer>) -> (usize, Vec<u8>) {
+    let (directory, mode) = (Arc::new(Directory::first(&genesis())), SyncMode::Snapshot);
+    let sync = StateSync::new(directory, vec![(rules_of(ROOT), 0)], (mode, Retention::default()), 0);
+    let mut network = Network { sync, ..Network::new(mode, peers) };
+    assert!(network.run(29, |_| false));
+    let store = MemoryStore::from_snapshot(network.staged.clone(), &network.verifier());
+    network.reported.sort_unstable();
+    (Directory::read(&genesis(), &store).epochs(ROOT).count(), network.reported)
+}
+
+#[test]
+fn a_head_that_fits_needs_no_request_that_released_nodes_lack() {
+    let released = root_peer(4, 1_000, |response| {
+        assert!(!matches!(response, SyncResponse::Links(_)));
+        Some(response)
+    });
+    assert_eq!(synced(vec![released]), (4, vec![]));
+}
+
+#[test]
+fn older_links_come_in_pages_despite_empty_repeated_and_forged_ones() {
+    let empty = altering(1_000, |_| SyncResponse::Links(Vec::new()));
+    let mut first = None;
+    let repeating = altering(1_000, move |links| SyncResponse::Links(first.get_or_insert(links).clone()));
+    let forging = altering(1_000, |mut links| {
+        let RootLink::Generation(pair) = &mut links[0] else { panic!("not a recovery") };
+        pair.1.generation += 1;
+        SyncResponse::Links(links)
+    });
+    assert_eq!(synced(vec![empty, repeating, forging, root_peer(50, 1_000, Some)]), (50, vec![0, 1, 2]));
+}
+
+#[test]
+fn links_of_another_branch_and_lost_responses_cost_an_honest_peer_nothing() {
+    let (mut pages, mut count) = (0..10, 0);
+    let stale = altering(900, move |links| {
+        pages.next().map_or(SyncResponse::Unavailable, |_| SyncResponse::Links(links))
+    });
+    let lossy = root_peer(50, 1_000, move |response| {
+        count += 1;
+        (count % 20 != 0).then_some(response)
+    });
+    assert_eq!(synced(vec![stale, lossy]), (50, vec![]));
+}
