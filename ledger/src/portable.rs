@@ -121,6 +121,8 @@ impl Wire for PortableOutcome {
 
 /// The most epochs that one chain of links leads over; who has more to go takes several chains.
 pub const MAX_LINKS: usize = 128;
+/// The maximum size of the encoded links in a proof document. Beyond it, the oldest are left out.
+pub const MAX_DOCUMENT_LINK_BYTES: usize = 16 * 1024 * 1024;
 
 /// From one epoch of the root group to the next.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]

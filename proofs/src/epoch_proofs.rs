@@ -1,13 +1,17 @@
 //! Fetching the proofs of epochs.
 
+#[cfg(test)]
+mod tests;
+
 use crate::error::ProofError;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
+use witan_ledger::portable::MAX_DOCUMENT_LINK_BYTES;
 use witan_ledger::{PortableEpoch, PortableOutcome, PortableSlotProof, PortableStateProof};
 use witan_light::{LightError, MAX_EPOCHS};
 use witan_rpc::{
-    Client, ClientError, EPOCH_PROOF_FORMAT, HexBytes, NotReady, OUTCOME_PROOF_FORMAT, PROOF_FORMAT,
-    ProofView, RpcError, SLOT_PROOF_FORMAT,
+    Client, ClientError, EPOCH_PROOF_FORMAT, EpochLinks, HexBytes, NotReady, OUTCOME_PROOF_FORMAT,
+    PROOF_FORMAT, ProofView, RpcError, SLOT_PROOF_FORMAT,
 };
 use witan_types::{Epoch, GroupId, SealedHeader, Wire};
 
@@ -45,6 +49,8 @@ pub struct EpochProofs {
     pub links: Vec<HexBytes>,
     /// The encoded proofs of the shards' epochs: a document's `epochProofs`.
     pub proofs: Vec<HexBytes>,
+    /// Whether the oldest links are left out, because they exceed 16 MiB. A verifier then needs a checkpoint.
+    pub is_truncated: bool,
 }
 
 impl EpochProofs {
@@ -63,15 +69,16 @@ impl EpochProofs {
                 return Ok(None);
             }
         }
-        let mut proofs = Vec::new();
+        let (mut proofs, mut latest) = (Vec::new(), Epoch(1));
         // First epochs are included for verifiers that start from a checkpoint.
         for (group, epoch) in BTreeSet::from_iter(needed) {
             let portable = prove_epoch(client, group, epoch, Epoch(1)).await?;
+            latest = latest.max(portable.record.header.header.epoch);
             if group != GroupId::ROOT {
                 proofs.push(HexBytes(PortableEpoch { links: Vec::new(), ..portable }.encode()));
             }
         }
-        Ok(Some(EpochProofs { links: links(client).await?, proofs }))
+        Ok(Some(EpochProofs { proofs, ..links(latest, |from| client.epoch_links(from)).await? }))
     }
 }
 
@@ -104,18 +111,34 @@ pub(crate) async fn prove_epoch(
     }
 }
 
-/// Fetches the links since genesis, or since the latest recovery of the root group.
-async fn links(client: &Client) -> Result<Vec<HexBytes>, ProofError> {
-    let (mut links, mut from) = (Vec::new(), Epoch(1));
-    while from.0 <= MAX_EPOCHS as u64 {
-        let page = client.epoch_links(from).await?;
+/// Fetches the links since genesis or the latest recovery of the root group, and keeps the newest that fit in a document.
+async fn links<F>(latest: Epoch, fetch: impl Fn(Epoch) -> F) -> Result<EpochProofs, ProofError>
+where
+    F: Future<Output = Result<EpochLinks, ClientError>>,
+{
+    // Not even the smallest links reach further back.
+    let mut from = Epoch(latest.0.saturating_sub(MAX_EPOCHS as u64).max(1));
+    let (mut links, mut bytes, mut is_truncated) = (VecDeque::<HexBytes>::new(), 0, false);
+    // Epochs may start meanwhile, but a node must not keep this going for good.
+    let mut steps = 0;
+    while steps <= 2 * MAX_EPOCHS {
+        let page = fetch(from).await?;
+        steps += page.links.len().max(1);
         match page.recovered.filter(|recovered| *recovered > from) {
-            Some(recovered) => (links, from) = (Vec::new(), recovered),
-            None if page.links.is_empty() => return Ok(links),
+            Some(recovered) => (links, bytes, is_truncated, from) = (VecDeque::new(), 0, false, recovered),
+            None if page.links.is_empty() => {
+                return Ok(EpochProofs { links: links.into(), proofs: Vec::new(), is_truncated });
+            }
             None => {
                 from = Epoch(from.0.saturating_add(page.links.len() as u64));
+                bytes += page.links.iter().map(|link| link.0.len()).sum::<usize>();
                 links.extend(page.links);
             }
+        }
+        while bytes > MAX_DOCUMENT_LINK_BYTES
+            && let Some(oldest) = links.pop_front()
+        {
+            (bytes, is_truncated) = (bytes - oldest.0.len(), true);
         }
     }
     Err(LightError::TooManyEpochs.into())

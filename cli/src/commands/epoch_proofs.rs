@@ -2,6 +2,7 @@
 
 use crate::commands::remote::failed;
 use crate::error::CliError;
+use crate::output::Output;
 use serde_json::{Map, Value};
 use witan_ledger::{EpochLink, PortableEpoch};
 use witan_light::{LightError, Verifier};
@@ -28,6 +29,12 @@ impl EpochProofs {
         needed: Vec<(GroupId, Epoch)>,
     ) -> Result<EpochProofs, CliError> {
         let fetched = witan_proofs::EpochProofs::fetch(client, needed).await.map_err(not_fetched)?;
+        if let Some(truncated) = fetched.as_ref().filter(|it| it.is_truncated) {
+            Output::new(false).warn(format!(
+                "a proof has room for only the last {} epochs of the root group: verify it with a --checkpoint from one of them",
+                truncated.links.len()
+            ));
+        }
         let fields = fetched.into_iter().flat_map(|it| [(LINKS, it.links), (PROOFS, it.proofs)]);
         Ok(EpochProofs(fields.map(|(name, list)| (name.into(), serde_json::json!(list))).collect()))
     }
@@ -63,11 +70,22 @@ pub(super) fn learn(document: &mut Map<String, Value>, verifier: &mut Verifier) 
 }
 
 fn refusal(field: &str, error: &LightError) -> String {
-    let is_gap =
-        matches!(error, LightError::EpochSkipped { .. } | LightError::UnknownEpoch(GroupId::ROOT, _));
-    let hint =
-        if is_gap { "; if the root group was recovered, verify with a later --checkpoint" } else { "" };
-    format!("{field}: {error}{hint}")
+    format!("{field}: {}", with_remedy(error))
+}
+
+/// A verifier's error, with the way to supply an epoch that it lacks.
+pub(super) fn with_remedy(error: &LightError) -> String {
+    let selection = match error {
+        LightError::EpochSkipped { .. } | LightError::UnknownEpoch(GroupId::ROOT, _) => {
+            return format!(
+                "{error}; if the root group was recovered or the proof lacks its oldest links, verify with a later --checkpoint"
+            );
+        }
+        LightError::UnknownGroup(group) => format!("--group {group}"),
+        LightError::UnknownEpoch(group, epoch) => format!("--group {group} --epoch {epoch}"),
+        _ => return error.to_string(),
+    };
+    format!("{error}; pass --epoch FILE with the output of `witan chain epoch {selection} --prove --json`")
 }
 
 fn take<T: Wire>(document: &mut Map<String, Value>, field: &str) -> Result<Vec<T>, String> {

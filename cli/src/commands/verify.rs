@@ -35,8 +35,8 @@ Verification from genesis assumes that no epoch has ever had a quorum of its key
 checkpoint assumes that the checkpoint is authentic, and the same about every epoch that it does not exclude. It excludes
 the root group's earlier epochs, and the shards' epochs in its retiredEpochs. Output with --prove lacks that list.";
 
-/// The most bytes a document may have: a block of the largest payload in hex, with what stands around it.
-const MAX_DOCUMENT_BYTES: u64 = 32 * 1024 * 1024;
+/// The size limit of a document: its epoch links in hex, and as much again for the largest block and other fields.
+const MAX_DOCUMENT_BYTES: u64 = 4 * witan_ledger::portable::MAX_DOCUMENT_LINK_BYTES as u64;
 
 /// Verify a proof, block, seal, epoch, evidence or export offline.
 #[derive(clap::Args, Debug)]

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { sha256 } from "../dist/bytes.js";
 import { encode } from "../dist/codec.js";
+import { Epochs } from "../dist/epochs.js";
 import {
   ERROR_CODES,
   type EpochRecord,
@@ -201,4 +202,10 @@ test("changing a returned record does not change what the verifier trusts", () =
   const verifier = new Verifier(genesis);
   verifier.knownEpoch(1, 1)?.members[0]?.key.set(keyOf(2).publicKey);
   assert.throws(() => verifier.verifySealedHeader(header(1, 1, keyOf(2))), { reason: "SEAL" });
+});
+
+test("the number of epochs has no limit", () => {
+  const first = record(0, 1);
+  const epochs = new Epochs(range(1, 66_001).map((epoch) => ({ ...first, epoch: BigInt(epoch) })));
+  assert.equal(epochs.root.newest, 66_000n);
 });

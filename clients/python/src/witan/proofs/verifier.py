@@ -15,6 +15,7 @@ from ..transaction import SignedTransaction
 from . import merkle, wire
 from .epochs import MAX_EPOCHS, ROOT, Epochs
 from .genesis import read_genesis
+from .links import RecentLinks
 from .results import VerifiedBlock, VerifiedEntry, VerifiedOutcome, VerifiedSlot
 from .retired import Retirements
 
@@ -62,7 +63,7 @@ class Verifier:
     def _start(self, epochs: Epochs) -> None:
         self._epochs = epochs
         # The evidence for each learned epoch, for the documents of results.
-        self._links: dict[int, str] = {}
+        self._links = RecentLinks()
         self._epoch_proofs: dict[tuple[int, int], str] = {}
 
     @property
@@ -168,7 +169,7 @@ class Verifier:
 
     def _follow(self, link: wire.EpochLink) -> None:
         if self._epochs.follow(link):
-            self._links[link.record.epoch] = to_hex(encode(link))
+            self._links.add(link.record.epoch, encode(link))
 
     def _open(self, kind: type[T], proof: Proof) -> T:
         if not isinstance(proof, Mapping):
@@ -186,7 +187,7 @@ class Verifier:
         epochs = [(block.group, block.epoch) for block in blocks]
         return {
             "proof": {"format": _FORMATS[type(proof)], "bytes": to_hex(encode(proof))},
-            "epochLinks": [link for _, link in sorted(self._links.items())],
+            "epochLinks": self._links.to_json(),
             "epochProofs": [self._epoch_proofs[epoch] for epoch in epochs if epoch in self._epoch_proofs],
         }
 
