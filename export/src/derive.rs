@@ -35,6 +35,7 @@ pub(crate) struct Blocks {
 pub(crate) struct Surveyed<'a> {
     genesis: &'a Genesis,
     directory: Directory,
+    rules: BTreeMap<GroupId, Rules>,
     /// The seal and time of each group's block.
     heads: BTreeMap<GroupId, (Seal, u64)>,
     keys: u64,
@@ -66,7 +67,10 @@ impl<'a> Surveyed<'a> {
             Ok(())
         })?;
         let cut = survey.finish(&directory)?;
-        Ok((Surveyed { genesis, directory, heads, keys, completed: cut.completed() }, cut))
+        let lifetime_ms = genesis.parameters.max_tx_lifetime_ms;
+        let rules_of = |group| Some((group, Rules::new(&directory, group, lifetime_ms, Scheme::Ed25519)?));
+        let rules = heads.keys().copied().chain(directory.retired()).filter_map(rules_of).collect();
+        Ok((Surveyed { genesis, directory, rules, heads, keys, completed: cut.completed() }, cut))
     }
 
     /// Every group, with its height in the cut unless it is retired.
@@ -137,11 +141,10 @@ impl<'a> Surveyed<'a> {
         range: BlockRange,
         sink: Sink<'_>,
     ) -> Result<Blocks, ExportError> {
-        let lifetime_ms = self.genesis.parameters.max_tx_lifetime_ms;
-        let rules = Rules::new(&self.directory, range.group, lifetime_ms, Scheme::Ed25519);
+        let rules = self.rules.get(&range.group);
         let rules =
             rules.ok_or_else(|| ExportError::file(path, format!("there is no group {}", range.group)))?;
-        let segment = Segment::from_file(&read_bounded(path, Segment::MAX_BYTES as u64)?, &rules);
+        let segment = Segment::from_file(&read_bounded(path, Segment::MAX_BYTES as u64)?, rules);
         let segment = segment.map_err(|error| ExportError::file(path, error))?;
         let ends = segment.blocks().next().zip(segment.blocks().next_back());
         let (first, last) = ends

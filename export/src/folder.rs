@@ -2,7 +2,7 @@
 //! run continues with what is there.
 
 use crate::error::{ExportError, at};
-use crate::manifest::{FOLDERS, MANIFEST, Manifest};
+use crate::manifest::{FOLDERS, MANIFEST, MAX_MANIFEST_BYTES, Manifest};
 use std::collections::BTreeSet;
 use std::fs::{self, File, TryLockError};
 use std::io::{ErrorKind, Write as _};
@@ -85,8 +85,8 @@ impl Folder {
     /// Replaces the folder's export with the staged one.
     pub(crate) fn publish(&self, manifest: &Manifest) -> Result<(), ExportError> {
         let text =
-            serde_json::to_string_pretty(manifest).map_err(|error| ExportError::file(&self.root, error))?;
-        self.stage(MANIFEST, format!("{text}\n").as_bytes())?;
+            manifest.to_file(MAX_MANIFEST_BYTES).map_err(|error| ExportError::file(&self.root, error))?;
+        self.stage(MANIFEST, &text)?;
         self.move_into_place()
     }
 

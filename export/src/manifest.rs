@@ -1,5 +1,8 @@
 //! The manifest of an export, and the names of its files.
 
+#[cfg(test)]
+mod tests;
+
 use crate::error::{ExportError, at};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
@@ -17,7 +20,8 @@ pub(crate) const RETIRED: &str = "retired.json";
 pub(crate) const SNAPSHOT: &str = "proof/state.snapshot";
 /// The folders that hold only files of the manifest.
 pub(crate) const FOLDERS: [&str; 4] = ["state", "blocks", "transactions", "proof"];
-const MAX_MANIFEST_BYTES: u64 = 64 * 1024 * 1024;
+/// The size limit of a manifest, which is enough for about 500,000 ranges of blocks.
+pub const MAX_MANIFEST_BYTES: u64 = 256 * 1024 * 1024;
 
 /// The description of an export.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -124,6 +128,18 @@ impl Manifest {
     pub(crate) fn paths(&self) -> impl Iterator<Item = String> {
         let proofs = self.blocks.iter().map(BlockRange::proof).chain([SNAPSHOT, RETIRED].map(String::from));
         self.files.iter().map(|file| file.path.clone()).chain(proofs)
+    }
+
+    /// The contents of its file, unless they exceed `max_bytes`.
+    pub(crate) fn to_file(&self, max_bytes: u64) -> Result<Vec<u8>, String> {
+        let mut text = serde_json::to_vec_pretty(self).map_err(|error| error.to_string())?;
+        text.push(b'\n');
+        if text.len() as u64 > max_bytes {
+            return Err(format!(
+                "its manifest would exceed {max_bytes} bytes. Export later blocks to a new folder, with --blocks FIRST.."
+            ));
+        }
+        Ok(text)
     }
 
     pub(crate) fn read(folder: &Path) -> Result<Manifest, ExportError> {

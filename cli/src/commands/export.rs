@@ -66,6 +66,12 @@ pub(crate) fn run(args: &Args, context: &Context) -> Result<(), CliError> {
         witan_export::export(&args.out, &genesis, &mut *source, args.blocks.clone(), report)
     });
     let manifest = manifest.map_err(|error| CliError::failed(format!("not exported: {error}")))?;
+    let bytes = args.out.join(witan_export::manifest::MANIFEST).metadata().map_or(0, |it| it.len());
+    if bytes > witan_export::manifest::MAX_MANIFEST_BYTES / 4 * 3 {
+        context
+            .output
+            .warn("the manifest is over three quarters of its size limit: continue in a new folder soon");
+    }
     context.output.result(&manifest, || {
         format!("{}\nExported {} to {}.", table(&manifest), contents(&manifest), args.out.display())
     });
