@@ -209,16 +209,20 @@ fn restore(
 ) -> Result<GroupState, LedgerError> {
     let mut state = GroupState::first(genesis, group, Scheme::Ed25519);
     let wanted: BTreeSet<Key> = keys(transaction).map(std::borrow::Cow::into_owned).collect();
-    let mut result = Ok(());
-    store.visit_reserved(&Key(vec![0]), &mut |key, entry| {
-        match Record::of(&key) {
-            // The last of all: what was said, which nothing here asks for.
-            Some(Record::Sent(..) | Record::Expiry(_)) => return ControlFlow::Break(()),
-            Some(record) if !concerns(record, &entry, id, &wanted) => {}
-            _ => result = state.restore(&key, &entry),
-        }
-        if result.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
-    });
+    let (mut result, mut next) = (Ok(()), Some(Key(vec![0])));
+    while let Some(from) = next.take() {
+        store.visit_reserved(&from, &mut |key, entry| {
+            match Record::of(&key) {
+                // The last of all: what was said, which nothing here asks for.
+                Some(Record::Sent(..) | Record::Expiry(_)) => return ControlFlow::Break(()),
+                // Execution ignores handoffs, which accumulate for good.
+                Some(Record::Handoff(id)) if id < u32::MAX => next = Some(Record::Handoff(u32::MAX).key()),
+                Some(record) if !concerns(record, &entry, id, &wanted) => {}
+                _ => result = state.restore(&key, &entry),
+            }
+            if result.is_ok() && next.is_none() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        });
+    }
     result?;
     for key in wanted.iter().map(|key| expiry::record_of(key).key()) {
         store.entry(&key).map_or(Ok(()), |entry| state.restore(&key, &entry))?;

@@ -19,7 +19,7 @@ impl<S: Store> Ledger<S> {
 
     /// Whether the latest block handed slots to another shard.
     pub fn has_just_lost_slots(&self) -> bool {
-        self.state.tenure.handoffs().any(|it| it.height == self.tip.height && it.plan.source == self.state.me)
+        self.state.tenure.since(self.tip.height).any(|it| it.plan.source == self.state.me)
     }
 
     /// The IDs of the moves that pause new transactions on their slots.

@@ -86,7 +86,11 @@ pub fn pinned_heights(store: &dyn Store, group: GroupId) -> BTreeSet<Height> {
     let mut heights: BTreeSet<Height> = always_pinned(group).into_iter().collect();
     for first in [Record::Sent(GroupId::ROOT, 0), Record::Epoch(GroupId::ROOT, Epoch(0))] {
         store.visit_reserved(&first.key(), &mut |key, entry| {
-            if Record::of(&key).is_none_or(|record| discriminant(&record) != discriminant(&first)) {
+            let is_past = |record| {
+                discriminant(&record) != discriminant(&first)
+                    || matches!(record, Record::Epoch(GroupId(1..), _))
+            };
+            if Record::of(&key).is_none_or(is_past) {
                 return ControlFlow::Break(());
             }
             heights.extend(pinned_by(&key, &entry));

@@ -98,8 +98,14 @@ impl NodeBackend {
             let since = directory.find_move(it.plan.id).and_then(|record| record.map_version);
             it.plan.source == group && it.height <= point.height && since.is_none_or(|since| since > version)
         };
-        let lost_at =
-            tenure.iter().flat_map(|it| it.handoffs()).filter(is_later_loss).map(|it| it.height).min();
+        let lost_at = tenure.as_ref().and_then(|tenure| {
+            // The current map reflects all finished moves.
+            let last = directory.moves().next_back().filter(|_| version == directory.map_version());
+            let later =
+                tenure.handoffs().rev().take_while(|it| last.is_none_or(|last| it.plan.id > last.plan.id));
+            let active = directory.active_moves().filter_map(|it| tenure.handoff(it.plan.id));
+            later.chain(active).filter(is_later_loss).map(|it| it.height).min()
+        });
         let point =
             lost_at.map_or(Ok(point), |height| self.point(group, At::Height(height.saturating_sub(1))))?;
         let held =
