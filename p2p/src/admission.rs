@@ -23,7 +23,7 @@ const MAX_BANS: usize = 4096;
 /// Why a connection was refused.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub(crate) enum Refusal {
-    #[error("not listed in the genesis of this permissioned network")]
+    #[error("not a validator or follower of this permissioned network")]
     NotListed,
     #[error("temporarily banned for misbehaving")]
     Banned,

@@ -4,6 +4,7 @@ use crate::address::multiaddr_of;
 use crate::codec::BytesCodec;
 use crate::discovery::{self, Kademlia};
 use crate::gossip_limits::{MAX_BUFFERED_BYTES, MAX_CONTROL_BYTES_ACCEPTED, MAX_IDS_SENT};
+use crate::listed_only::ListedOnly;
 use crate::listen::{free_address, listeners};
 use crate::muxer::Yamux;
 use crate::{Limits, MAX_GOSSIP_BYTES, NetworkConfig, NetworkError, REQUEST_TIMEOUT, Topic, admission, link};
@@ -53,11 +54,11 @@ const SPARE_STREAMS: usize = 32;
 pub(crate) struct Behaviour {
     pub(crate) admission: admission::Behaviour,
     pub(crate) link: link::Behaviour,
-    pub(crate) gossip: Gossip,
+    pub(crate) gossip: ListedOnly<Gossip>,
     pub(crate) requests: Requests,
     pub(crate) identify: identify::Behaviour,
     pub(crate) ping: ping::Behaviour,
-    pub(crate) kademlia: Toggle<Kademlia>,
+    pub(crate) kademlia: ListedOnly<Toggle<Kademlia>>,
 }
 
 pub(crate) type Gossip = gossipsub::Behaviour<OwnTopics, WhitelistSubscriptionFilter>;
@@ -92,6 +93,15 @@ pub(crate) struct Members {
     /// Whom this node keeps links with: the validators if it is one of them, else nobody.
     pub(crate) partners: BTreeSet<PeerId>,
     pub(crate) allowed: Option<BTreeSet<PeerId>>,
+    /// The unlisted peers that may connect for requests only.
+    pub(crate) sources: BTreeSet<PeerId>,
+}
+
+impl Members {
+    /// Whether a peer may use all protocols that are not reserved for validators.
+    pub(crate) fn lists(&self, peer: &PeerId) -> bool {
+        self.validators.contains(peer) || self.allowed.as_ref().is_none_or(|allowed| allowed.contains(peer))
+    }
 }
 
 /// A second name of the request protocol, by which a node announces that it understands state sync requests. The first
@@ -152,7 +162,7 @@ pub(crate) fn listening_swarm(
     let mut behaviour = behaviour(config, &keypair, members, own_topics)?;
     if discovers {
         let protocol = stream_protocol(config.chain, KADEMLIA)?;
-        behaviour.kademlia = Some(discovery::kademlia(keypair.public().to_peer_id(), protocol)).into();
+        *behaviour.kademlia = Some(discovery::kademlia(keypair.public().to_peer_id(), protocol)).into();
         behaviour.admission.restrict_dials();
     }
     let streams = config.limits.requests_per_peer.saturating_mul(2).saturating_add(SPARE_STREAMS);
@@ -197,7 +207,7 @@ fn behaviour(
     members: &Members,
     own_topics: &TopicSet,
 ) -> Result<Behaviour, NetworkError> {
-    let Members { validators, partners, allowed } = members.clone();
+    let Members { validators, partners, allowed, .. } = members.clone();
     let chain = config.chain;
     let about = identify::Config::new(chain_name(chain), keypair.public())
         .with_agent_version(format!("witan/{}", env!("CARGO_PKG_VERSION")))
@@ -214,13 +224,13 @@ fn behaviour(
     Ok(Behaviour {
         admission: admission::Behaviour::new(config.limits.clone(), validators, allowed),
         link: link::Behaviour::new(stream_protocol(chain, "link")?, partners),
-        gossip: gossip(config, own_topics)?,
+        gossip: ListedOnly::new(gossip(config, own_topics)?, members),
         requests: Requests::new(protocols, requests),
         identify: identify::Behaviour::new(about),
         ping: ping::Behaviour::new(
             ping::Config::new().with_interval(PING_INTERVAL).with_timeout(PING_TIMEOUT),
         ),
-        kademlia: None.into(),
+        kademlia: ListedOnly::new(None.into(), members),
     })
 }
 

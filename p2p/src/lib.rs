@@ -19,7 +19,7 @@
 //! A Byzantine peer can cost at most its own connection, a bounded amount of memory and a ban. Every bound is a
 //! constant of this crate or a field of [`Limits`]. The node reports invalid messages with [`Network::report`], and a
 //! peer with a bad score is disconnected and banned for a time. A permissioned network admits only validators and the
-//! nodes in [`NetworkConfig::allowed`].
+//! nodes in [`NetworkConfig::allowed`], and the sources of [`Network::set_members_with_sources`].
 //!
 //! When the node reads events too slowly, validator streams apply backpressure, while incoming gossip and requests are
 //! dropped.
@@ -41,8 +41,10 @@ mod discovery;
 mod events;
 mod foreign_chains;
 mod gossip_limits;
+mod handshakes;
 mod line_faults;
 mod link;
+mod listed_only;
 mod listen;
 mod muxer;
 mod network;
@@ -60,6 +62,7 @@ pub use counters::Counters;
 pub use cuts::Cut;
 pub use discovery::DiscoveryConfig;
 pub use foreign_chains::OtherChain;
+pub use handshakes::HandshakeFailure;
 pub use line_faults::Line;
 pub use network::{Network, start, start_discovering};
 pub use score::Misbehaviour;

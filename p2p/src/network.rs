@@ -9,6 +9,7 @@ use crate::discovery::{Discovery, DiscoveryConfig};
 use crate::events::EventQueue;
 use crate::foreign_chains::{OtherChain, Others};
 use crate::gossip_limits::MAX_PAYLOAD_BYTES_SENT;
+use crate::handshakes::{HandshakeFailure, HandshakeFailures};
 use crate::line_faults::{Cargo, Fate, Line, Lines};
 use crate::peers::PeerTable;
 use crate::resolver::Resolver;
@@ -23,7 +24,7 @@ use libp2p::PeerId;
 use libp2p::identity::Keypair;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
@@ -49,6 +50,9 @@ pub(crate) struct Shared {
     pub(crate) tally: Tally,
     pub(crate) others: Others,
     pub(crate) unreached: UnreachedTable,
+    pub(crate) handshakes: HandshakeFailures,
+    /// The members that the task has yet to apply. A full command queue must not lose a removal.
+    next_members: Mutex<Option<Members>>,
     pub(crate) cuts: Arc<Cuts>,
     pub(crate) own_topics: TopicSet,
     lines: Lines,
@@ -88,7 +92,7 @@ pub(crate) fn start_with(
 ) -> Result<(Network, mpsc::Receiver<NetworkEvent>), NetworkError> {
     let keypair = identity(config.identity_seed)?;
     let me = keypair.public().to_peer_id();
-    let members = members(&me, &config.validators, config.allowed.as_deref())?;
+    let members = members(&me, &config.validators, config.allowed.as_deref(), &[])?;
     if let Some(unknown) = config.peers.iter().find(|peer| peer_of(peer.node).is_none()) {
         return Err(NetworkError::NoKey(unknown.node));
     }
@@ -111,6 +115,8 @@ pub(crate) fn start_with(
         tally,
         others,
         unreached: UnreachedTable::default(),
+        handshakes: HandshakeFailures::default(),
+        next_members: Mutex::default(),
         cuts,
         own_topics,
         lines,
@@ -126,7 +132,12 @@ pub(crate) fn identity(seed: [u8; 32]) -> Result<Keypair, NetworkError> {
     Keypair::ed25519_from_bytes(seed).map_err(libp2p_error)
 }
 
-fn members(me: &PeerId, validators: &[NodeId], allowed: Option<&[NodeId]>) -> Result<Members, NetworkError> {
+fn members(
+    me: &PeerId,
+    validators: &[NodeId],
+    allowed: Option<&[NodeId]>,
+    sources: &[NodeId],
+) -> Result<Members, NetworkError> {
     let peers = |nodes: &[NodeId]| -> Result<BTreeSet<PeerId>, NetworkError> {
         nodes.iter().map(|node| peer_of(*node).ok_or(NetworkError::NoKey(*node))).collect()
     };
@@ -134,7 +145,7 @@ fn members(me: &PeerId, validators: &[NodeId], allowed: Option<&[NodeId]>) -> Re
     let allowed = allowed.map(peers).transpose()?;
     let mut partners = if validators.contains(me) { validators.clone() } else { BTreeSet::new() };
     partners.remove(me);
-    Ok(Members { validators, partners, allowed })
+    Ok(Members { validators, partners, allowed, sources: peers(sources)? })
 }
 
 impl Network {
@@ -271,6 +282,11 @@ impl Network {
         self.shared.unreached.list()
     }
 
+    /// The peers whose latest dial reached a running node but gave no lasting connection.
+    pub fn handshake_failures(&self) -> BTreeMap<NodeId, HandshakeFailure> {
+        self.shared.handshakes.list()
+    }
+
     /// Counts a fault against a peer. Enough of them close its connections and refuse it for a time.
     pub fn report(&self, node: NodeId, fault: Misbehaviour) {
         self.command(Command::Report { node, fault });
@@ -297,9 +313,25 @@ impl Network {
     /// # Errors
     /// [`NetworkError::NoKey`] if an id is no key; nothing changes then.
     pub fn set_members(&self, validators: &[NodeId], allowed: Option<&[NodeId]>) -> Result<(), NetworkError> {
+        self.set_members_with_sources(validators, allowed, &[])
+    }
+
+    /// Like [`Network::set_members`], and also lets the unlisted `sources` connect, so that this node can send them
+    /// requests. They take no part in gossip or discovery. Their own requests are delivered, for the caller to refuse.
+    ///
+    /// # Errors
+    /// As [`Network::set_members`].
+    pub fn set_members_with_sources(
+        &self,
+        validators: &[NodeId],
+        allowed: Option<&[NodeId]>,
+        sources: &[NodeId],
+    ) -> Result<(), NetworkError> {
         let me = peer_of(self.shared.me).ok_or(NetworkError::NoKey(self.shared.me))?;
-        let members = members(&me, validators, allowed)?;
-        self.command(Command::SetMembers(members));
+        let members = members(&me, validators, allowed, sources)?;
+        *self.shared.next_members.lock().unwrap_or_else(PoisonError::into_inner) = Some(members);
+        // If the queue is full, another command wakes the task.
+        self.commands.try_send(Command::Wake).ok();
         Ok(())
     }
 
@@ -359,6 +391,10 @@ impl Network {
 }
 
 impl Shared {
+    pub(crate) fn take_next_members(&self) -> Option<Members> {
+        self.next_members.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
     /// Tells the node something it must not miss.
     pub(crate) fn tell(&self, event: NetworkEvent) {
         if self.events.push_reserved(event).is_err() {

@@ -56,7 +56,8 @@ pub(crate) enum Command {
     },
     AddPeer(PeerAddress),
     RemovePeer(NodeId),
-    SetMembers(Members),
+    /// Makes the task apply new members, as every command does.
+    Wake,
     SetGroups {
         groups: Vec<witan_types::GroupId>,
         member_of: Vec<witan_types::GroupId>,
@@ -89,6 +90,8 @@ struct Peer {
     allowance: Allowance,
     /// When it is refused, once it has said that it is of another chain.
     sent_away: Option<Instant>,
+    /// Whether the end of its connection would be a refusal: this node dialed, and the peer has not identified itself.
+    may_refuse: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -214,6 +217,9 @@ impl Driver {
     }
 
     fn on_command(&mut self, command: Command) {
+        if let Some(members) = self.shared.take_next_members() {
+            self.set_members(members);
+        }
         match command {
             Command::Publish { topic, bytes } => self.publish(topic, bytes),
             Command::PassOn(token) => self.pass_on(token),
@@ -223,12 +229,12 @@ impl Driver {
             Command::AddPeer(address) if address.node != self.shared.me => {
                 self.dialer.add(address.clone(), self.peers.contains_key(&address.node), Instant::now());
             }
-            Command::AddPeer(_) | Command::Shutdown(_) => {}
+            Command::AddPeer(_) | Command::Wake | Command::Shutdown(_) => {}
             Command::RemovePeer(node) => {
                 self.dialer.remove(node);
+                self.shared.handshakes.set(node, None);
                 self.disconnect(node);
             }
-            Command::SetMembers(members) => self.set_members(members),
             Command::SetGroups { groups, member_of } => self.set_groups(&groups, &member_of),
             Command::Part(nodes) => self.part(&nodes),
         }

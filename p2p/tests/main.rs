@@ -17,3 +17,4 @@ mod listen;
 mod oversized;
 mod peers;
 mod plain_peer;
+mod sources;

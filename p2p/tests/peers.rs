@@ -12,7 +12,7 @@ use witan_p2p::{
 use witan_types::{ChainId, GroupId, Hash};
 
 /// Gossips on a topic, each time something new, until the other hears some of it: a mesh takes a moment to form.
-async fn gossips_to(from: &Node, to: &mut Node, topic: Topic) {
+pub async fn gossips_to(from: &Node, to: &mut Node, topic: Topic) {
     let mut round = 0_u32;
     let mut again = tokio::time::interval(Duration::from_millis(50));
     let publish = async {

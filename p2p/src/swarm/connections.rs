@@ -4,6 +4,7 @@ use super::{Connection, Driver, Notice, Peer};
 use crate::NetworkEvent;
 use crate::address::{PeerAddress, multiaddr_of, node_of, peer_of, socket_of};
 use crate::behaviour::{Members, PING_INTERVAL};
+use crate::handshakes::HandshakeFailure;
 use crate::listen::canonical;
 use crate::peers;
 use crate::score::{Allowance, Misbehaviour};
@@ -38,7 +39,7 @@ impl Driver {
     /// Dials the addresses concurrently; the first completed handshake wins.
     pub(super) fn dial_sockets(&mut self, node: NodeId, sockets: Vec<SocketAddr>) {
         if sockets.is_empty() {
-            return self.on_unreached(node, &"its host name does not resolve");
+            return self.on_unreached(node, &"its host name does not resolve", None);
         }
         let sockets: Vec<SocketAddr> = sockets.into_iter().map(canonical).collect();
         let Some(peer) = peer_of(node) else { return self.dialer.remove(node) };
@@ -55,7 +56,7 @@ impl Driver {
             Ok(()) => {
                 self.dials.insert(connection, (node, sockets));
             }
-            Err(error) => self.on_unreached(node, &error),
+            Err(error) => self.on_unreached(node, &error, None),
         }
     }
 
@@ -70,7 +71,14 @@ impl Driver {
             sockets.remove(wrong);
             return self.dial_sockets(node, sockets);
         }
-        self.on_unreached(node, error);
+        let answered = match error {
+            DialError::WrongPeerId { obtained, .. } => node_of(obtained),
+            _ => None,
+        };
+        let other = answered
+            .zip(self.dialer.pending(node))
+            .map(|(node, dialed)| PeerAddress { node, ..dialed.clone() });
+        self.on_unreached(node, error, other.map(HandshakeFailure::OtherNode));
     }
 
     fn note_unreached(&self, node: NodeId, is_running: bool) {
@@ -79,7 +87,8 @@ impl Driver {
         }
     }
 
-    fn on_unreached(&mut self, node: NodeId, why: &dyn Display) {
+    fn on_unreached(&mut self, node: NodeId, why: &dyn Display, handshake: Option<HandshakeFailure>) {
+        self.shared.handshakes.set(node, handshake);
         self.shared.unreached.retain(|other| self.dialer.pending(other).is_some());
         self.note_unreached(
             node,
@@ -129,6 +138,7 @@ impl Driver {
             readers: VecDeque::new(),
             allowance: Allowance::new(self.limits.peer_bytes_per_second, Instant::now()),
             sent_away: None,
+            may_refuse: !connection.inbound,
         };
         self.peers.insert(node, peer);
         let seen = peers::Peer {
@@ -156,6 +166,9 @@ impl Driver {
         peer.connections.retain(|other| other.id != connection);
         if peer.connections.is_empty() {
             peer.end_tasks();
+            if peer.may_refuse {
+                self.shared.handshakes.set(node, Some(HandshakeFailure::Refused));
+            }
             self.peers.remove(&node);
             self.shared.peers.remove(node);
             self.dialer.lost(node, Instant::now());
@@ -185,7 +198,8 @@ impl Driver {
 
     /// Closes every connection with a node.
     pub(super) fn disconnect(&mut self, node: NodeId) {
-        if let Some(peer) = self.peers.get(&node) {
+        if let Some(peer) = self.peers.get_mut(&node) {
+            peer.may_refuse = false;
             // An error means that it is not connected.
             self.swarm.disconnect_peer_id(peer.id).ok();
         }
@@ -202,15 +216,19 @@ impl Driver {
 
     pub(super) fn set_members(&mut self, members: Members) {
         let behaviour = self.swarm.behaviour_mut();
-        behaviour.admission.set_members(members.validators.clone(), members.allowed.clone());
+        let admitted = members.allowed.as_ref().map(|allowed| allowed | &members.sources);
+        behaviour.admission.set_members(members.validators.clone(), admitted);
+        behaviour.gossip.set_members(&members);
+        behaviour.kademlia.set_members(&members);
         behaviour.link.set_partners(members.partners.clone());
-        self.members = members;
+        let before = std::mem::replace(&mut self.members, members);
         self.discover_members();
         let now = Instant::now();
         let everyone: Vec<(NodeId, PeerId)> =
             self.peers.iter().map(|(node, peer)| (*node, peer.id)).collect();
         for (node, id) in everyone {
-            if self.swarm.behaviour().admission.admits(&id, now).is_err() {
+            let has_changed = before.lists(&id) != self.members.lists(&id);
+            if has_changed || self.swarm.behaviour().admission.admits(&id, now).is_err() {
                 self.disconnect(node);
             }
             self.change_partner(node, &id);

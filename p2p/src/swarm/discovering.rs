@@ -37,7 +37,7 @@ impl Driver {
             return;
         };
         // A stranger that connects must not fill the routing table, or tell this node its address.
-        if self.members.validators.contains(&id) || !connection.inbound {
+        if self.members.validators.contains(&id) || (!connection.inbound && self.members.lists(&id)) {
             discovery.on_identified(kademlia, (id, connection.address), &info.observed_addr);
         }
     }

@@ -208,6 +208,10 @@ impl Driver {
 
     pub(super) fn on_identify(&mut self, event: identify::Event) {
         let identify::Event::Received { peer_id, info, .. } = event else { return };
+        if let Some(node) = node_of(&peer_id) {
+            self.peers.entry(node).and_modify(|peer| peer.may_refuse = false);
+            self.shared.handshakes.set(node, None);
+        }
         // Whoever is refused may go on talking until its connection has closed.
         let is_admitted = self.swarm.behaviour().admission.admits(&peer_id, Instant::now()).is_ok();
         let Some(node) = node_of(&peer_id).filter(|_| is_admitted) else { return };
