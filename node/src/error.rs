@@ -118,7 +118,7 @@ pub enum NodeError {
     Panicked,
     /// Genesis lists the validator key with a different node id.
     #[error(
-        "genesis lists this validator key with node id {listed}, but keys/node.key is {own}: restore that node key, \
+        "the ledger lists this validator key with node id {listed}, but keys/node.key is {own}: restore that node key, \
          or set node.newcomer = true if it has been rotated"
     )]
     OtherNode {
@@ -129,7 +129,7 @@ pub enum NodeError {
     },
     /// Genesis lists the node as a validator, but its validator key is missing or does not match.
     #[error(
-        "genesis lists this node as validator {name}, but keys/validator.key is missing or is a different \
+        "the ledger lists this node as validator {name}, but keys/validator.key is missing or is a different \
          key: restore the listed key together with signed/. A non-voting node needs its own home (`witan \
          init --follower`). If the key has been rotated, set node.newcomer = true"
     )]
@@ -139,9 +139,9 @@ pub enum NodeError {
     },
     /// The genesis of a permissioned network does not list this node.
     #[error(
-        "the network is permissioned, and its genesis lists node {node} neither in validators nor in \
+        "the network is permissioned, and the ledger lists node {node} neither in validators nor in \
          followers, so no member would accept its connections. Use the home of a listed node, or set \
-         node.newcomer = true if the operators have added this one since"
+         node.newcomer = true if the operators have added or rotated this key since"
     )]
     NotAdmitted {
         /// This node's id.

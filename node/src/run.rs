@@ -30,7 +30,7 @@ use crate::os::signals::Signals;
 use crate::prune::Pruner;
 use crate::remote::RemoteGroups;
 use crate::runtime::Command;
-use crate::runtime::adopt::{self, Adopter, GroupTask, Senders};
+use crate::runtime::adopt::{self, Admission, Adopter, GroupTask, RootReach, Senders};
 use crate::runtime::checkpoints;
 use crate::runtime::event_loop::EventLoop;
 use crate::runtime::groups::{self, mempool_limits};
@@ -40,6 +40,7 @@ use crate::runtime::writers::Writers;
 use crate::state_sync::{Inboxes, Installer};
 use crate::topology::{Stores, Topology, possible_groups};
 use background::Background;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
@@ -52,7 +53,7 @@ use witan_p2p::{Network, NetworkConfig, NetworkEvent};
 use witan_replica::host::Host;
 use witan_rpc::{FollowingConfig, RpcConfig, RpcServer};
 use witan_storage::{EXIT_DISK_FAILED, MAX_EVIDENCE, Options, Storage, StorageError};
-use witan_types::{Genesis, GroupId, NodeId, SecretKey};
+use witan_types::{Genesis, GroupId, SecretKey};
 
 /// The capacity of the event loop's command queue.
 const COMMANDS: usize = 8192;
@@ -293,7 +294,8 @@ impl Starting<'_> {
         let validators = directory.validators().iter().map(|validator| validator.node);
         Senders {
             verifiers: Default::default(),
-            validators: validators.collect::<std::collections::BTreeSet<_>>().into(),
+            validators: validators.collect::<BTreeSet<_>>().into(),
+            listed: directory.admitted().map(|nodes| nodes.into_iter().collect::<BTreeSet<_>>()).into(),
             own_groups: adopt::own_groups(&directory, self.keys.node_id()).into(),
             protocol: directory.roster().protocol.into(),
         }
@@ -305,15 +307,12 @@ impl Starting<'_> {
             topology: self.topology.clone(),
             senders: senders.clone(),
             network: network.clone(),
-            trusted: self.trusted_peers(),
+            configured: self.config.p2p.peers.iter().map(|peer| peer.node).collect(),
+            root: RootReach::default(),
             tasks,
             claimed: self.hosted().into_iter().collect(),
             follow: self.config.node.follow.clone(),
         }
-    }
-
-    fn trusted_peers(&self) -> Vec<NodeId> {
-        self.config.p2p.peers.iter().filter(|_| self.config.node.newcomer).map(|peer| peer.node).collect()
     }
 
     /// Spawns the periodic tasks: fault expiry, retries of forwarded transactions, readiness logging, metrics,
@@ -358,7 +357,8 @@ impl Starting<'_> {
             ..witan_p2p::Limits::default()
         };
         let directory = self.topology.directory.get();
-        let (validators, allowed) = adopt::peers_of(&directory, &self.trusted_peers());
+        let Admission { validators, listed: allowed, .. } =
+            Admission::new(&directory, &RootReach::default(), &[]);
         let config = NetworkConfig {
             identity_seed: self.keys.node.seed(),
             listen: p2p.listen,
@@ -440,6 +440,7 @@ impl Starting<'_> {
             log: storage.consensus_log(),
             expensive: ExpensiveReads::new(),
             lock_cache: LockCache::default(),
+            departures: Default::default(),
             trials: trials(),
             faults: Arc::new(Faults::new(
                 shared.clock.clone(),

@@ -115,9 +115,8 @@ settings! {
         /// no group, otherwise none), "all", or a list of group numbers. Requests for other shards are
         /// forwarded to their members.
         follow: Follow = Follow::Auto;
-        /// Set it on a node whose keys were added or rotated after genesis, or that missed the replacement of its
-        /// peers. The node then starts even if its own ledger does not list its keys yet, and on a permissioned
-        /// network it also admits the nodes in p2p.peers.
+        /// Set it on a node whose keys were added or rotated after genesis. The node then starts even if its own
+        /// ledger does not list its keys yet, as after restoring an older snapshot.
         newcomer: bool = false;
         /// Allows key files and the token file to be group-readable, as with mode 0440 on a secret mount.
         allow_group_readable_keys: bool = false;

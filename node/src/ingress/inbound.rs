@@ -26,7 +26,7 @@ use std::thread;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use witan_p2p::{LinkRoom, Misbehaviour, Network, NetworkEvent, Topic};
 use witan_replica::{Message, MessageVerifier, Rejection, Sent, Source, VerifiedMessage, verify_together};
-use witan_types::{GroupId, NodeId};
+use witan_types::{GroupId, NodeId, Wire as _};
 
 /// The byte budget of one queue: all gossip, all non-validator requests, or one validator's frames or requests.
 const QUEUE_BYTES: usize = 16 << 20;
@@ -205,7 +205,11 @@ impl PeerVerifier {
     }
 
     /// Verifies a batch of events and converts them to commands, in order.
-    fn handle_all(&self, events: Vec<NetworkEvent>) -> impl Iterator<Item = Command> {
+    fn handle_all(&self, mut events: Vec<NetworkEvent>) -> impl Iterator<Item = Command> {
+        events.retain(|event| match event {
+            NetworkEvent::Request { from, bytes, .. } => self.senders.lists(from) || is_recovery(bytes),
+            _ => true,
+        });
         let verdicts = self.verify_all(&events);
         events.into_iter().zip(verdicts).filter_map(|(event, verdict)| self.to_command(event, verdict))
     }
@@ -278,6 +282,8 @@ impl PeerVerifier {
             }
             NetworkEvent::Response { from, id, result } => {
                 let message = result.ok().and_then(|bytes| self.accept(from, &bytes, verdict));
+                let message =
+                    message.filter(|message| !message.is_transactions() || self.senders.lists(&from));
                 Some(message.map_or(Command::RequestFailed(id), |message| Command::Response(id, message)))
             }
         }
@@ -325,6 +331,14 @@ impl PeerVerifier {
             self.network.report(from, Misbehaviour::Malformed);
         }
     }
+}
+
+/// Whether a request brings a recovery of the root group. An unlisted peer may send one, since it proves itself, reads
+/// nothing, and may be what lists that peer.
+fn is_recovery(bytes: &[u8]) -> bool {
+    wire::split(bytes).is_some_and(|(_, body)| {
+        matches!(Message::decode(body), Ok(Message::Recovery(_) | Message::Recovered { .. }))
+    })
 }
 
 /// Whether a request is for the node as a whole and not for a replica.

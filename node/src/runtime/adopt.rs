@@ -1,5 +1,9 @@
 //! The node's reaction to a changed directory: new peers, new verifiers, and new groups to host.
 
+mod admission;
+
+pub(crate) use admission::{Admission, RootReach};
+
 use super::groups;
 use crate::config::Follow;
 use crate::topology::{Live, Topology};
@@ -8,7 +12,7 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 use witan_ledger::Directory;
 use witan_p2p::Network;
-use witan_replica::MessageVerifier;
+use witan_replica::{GroupStatus, MessageVerifier};
 use witan_types::{FIRST_PROTOCOL, GroupId, Height, NEWEST_PROTOCOL, NodeId};
 
 /// Work on a group's ledger that is too slow for the event loop.
@@ -18,6 +22,8 @@ pub(crate) enum GroupTask {
     Host(GroupId),
     /// Reopens a group without its blocks above this height.
     Rewind(GroupId, Height),
+    /// Reopens a shard with an empty ledger.
+    Discard(GroupId),
 }
 
 /// The view of the membership that message verification uses.
@@ -25,10 +31,19 @@ pub(crate) enum GroupTask {
 pub(crate) struct Senders {
     pub(crate) verifiers: Live<BTreeMap<GroupId, MessageVerifier>>,
     pub(crate) validators: Live<BTreeSet<NodeId>>,
+    /// On a permissioned network, the nodes that are served.
+    pub(crate) listed: Live<Option<BTreeSet<NodeId>>>,
     /// The groups of which this node is a settled member, so that it needs no gossip of their headers.
     pub(crate) own_groups: Live<BTreeSet<GroupId>>,
     /// The network's protocol version.
     pub(crate) protocol: Live<u32>,
+}
+
+impl Senders {
+    /// Whether a peer may read and write through this node.
+    pub(crate) fn lists(&self, node: &NodeId) -> bool {
+        Option::as_ref(&self.listed.get()).is_none_or(|listed| listed.contains(node))
+    }
 }
 
 /// Passes the directory on to the rest of the node.
@@ -38,23 +53,13 @@ pub(crate) struct Adopter {
     pub(crate) topology: Topology,
     pub(crate) senders: Senders,
     pub(crate) network: Network,
-    /// The configured peers that a newcomer admits whatever its directory says.
-    pub(crate) trusted: Vec<NodeId>,
+    /// The nodes in `p2p.peers`.
+    pub(crate) configured: Vec<NodeId>,
+    pub(crate) root: RootReach,
     pub(crate) tasks: Sender<GroupTask>,
     /// The groups that are hosted or being opened.
     pub(crate) claimed: BTreeSet<GroupId>,
     pub(crate) follow: Follow,
-}
-
-/// The validators, and on a permissioned network the other nodes that may connect.
-pub(crate) fn peers_of(directory: &Directory, trusted: &[NodeId]) -> (Vec<NodeId>, Option<Vec<NodeId>>) {
-    // Operators may have added an ID that is no public key. It can never connect, and must not stop the others.
-    let is_usable =
-        |node: &NodeId| directory.roster().protocol == FIRST_PROTOCOL || witan_p2p::is_node_id(*node);
-    let validators = directory.validators().iter().map(|validator| validator.node).filter(is_usable);
-    let admitted =
-        directory.admitted().map(|nodes| nodes.iter().chain(trusted).copied().filter(is_usable).collect());
-    (validators.collect(), admitted)
 }
 
 /// The groups in whose latest epoch a node is a member, except those with a change in flight.
@@ -66,12 +71,27 @@ pub(crate) fn own_groups(directory: &Directory, node: NodeId) -> BTreeSet<GroupI
 }
 
 impl Adopter {
-    pub(super) fn adopt(&mut self, directory: Arc<Directory>) {
-        let (validators, admitted) = peers_of(&directory, &self.trusted);
-        if let Err(error) = self.network.set_members(&validators, admitted.as_deref()) {
+    /// Adapts the admitted peers to the root replica's epoch and quorum.
+    pub(super) fn on_root_status(&mut self, status: &GroupStatus) {
+        let root = RootReach::of(status);
+        if root != self.root {
+            self.root = root;
+            self.admit(&self.topology.directory.get());
+        }
+    }
+
+    fn admit(&self, directory: &Directory) {
+        let Admission { validators, listed, sources } =
+            Admission::new(directory, &self.root, &self.configured);
+        self.senders.validators.set(validators.iter().copied().collect::<BTreeSet<_>>());
+        self.senders.listed.set(listed.clone().map(BTreeSet::<NodeId>::from_iter));
+        if let Err(error) = self.network.set_members_with_sources(&validators, listed.as_deref(), &sources) {
             tracing::error!(%error, "cannot apply the new membership to the network");
         }
-        self.senders.validators.set(validators.into_iter().collect::<BTreeSet<_>>());
+    }
+
+    pub(super) fn adopt(&mut self, directory: Arc<Directory>) {
+        self.admit(&directory);
         self.senders.own_groups.set(own_groups(&directory, self.node));
         self.senders.protocol.set(directory.roster().protocol);
         let first_new = self.topology.directory.get().next_group();

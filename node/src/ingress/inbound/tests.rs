@@ -357,3 +357,25 @@ fn gossip_that_overflows_its_queue_is_counted_as_dropped() {
     workers.delivered();
     assert_eq!(workers.peer_verifier.network.counters().gossip_dropped, 7);
 }
+
+#[test]
+fn an_unlisted_peer_can_supply_blocks_but_neither_read_nor_write() {
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+    let (asked, mut queries) = mpsc::channel(1);
+    let (verifier, from) = (PeerVerifier { asked, ..peer_verifier(&runtime) }, NodeId(Hash([3; 32])));
+    let framed = |message: Message| wire::frame(GROUP, &message.bytes());
+    let write = framed(Message::Transactions(vec![transaction(CHAIN).into()]));
+    let is_served = |bytes: &[u8]| judged(&verifier, requests(&runtime, from, bytes, 1).remove(0)).is_some();
+    let is_used = |bytes: &[u8]| {
+        let response = NetworkEvent::Response { from, id: 1, result: Ok(bytes.to_vec()) };
+        matches!(judged(&verifier, response), Some(Command::Response(..)))
+    };
+    for is_listed in [true, false] {
+        verifier.senders.listed.set(Some(is_listed.then_some(from).into_iter().collect::<BTreeSet<_>>()));
+        assert_eq!(is_served(&framed(Message::BlocksRequest { from: 1 })), is_listed);
+        assert_eq!((is_served(&write), is_used(&write)), (is_listed, is_listed));
+        is_served(&wire::frame(wire::QUERIES, &[]));
+        assert_eq!(queries.try_recv().is_ok(), is_listed);
+        assert!(is_used(&framed(Message::Blocks(Vec::new()))));
+    }
+}
