@@ -214,13 +214,16 @@ fn errors(stopped: &[&Answer]) -> Vec<String> {
 fn of_apart(answers: &[Answer]) -> (Vec<String>, BTreeSet<String>) {
     let answering: BTreeSet<&str> =
         answers.iter().filter(|it| it.answers).map(|it| it.name.as_str()).collect();
-    // Of a node with another genesis, or one that runs without voting, that says more.
+    // These nodes have a more specific finding than a partition.
     let strays: BTreeSet<&str> = answers
         .iter()
         .filter_map(|answer| answer.explanation.as_ref())
         .flat_map(|said| &said.findings)
-        .filter(|finding| ["WRONG_GENESIS", "NOT_VOTING"].contains(&finding.reason.as_str()))
+        .filter(|finding| {
+            ["WRONG_GENESIS", "NOT_VOTING", "ABANDONED_CHAIN"].contains(&finding.reason.as_str())
+        })
         .flat_map(|finding| finding.nodes.iter().map(String::as_str))
+        .chain(answers.iter().filter(|answer| is_isolated(answer)).map(|answer| answer.name.as_str()))
         .collect();
     let mut cuts: Vec<(&str, BTreeSet<&str>)> = Vec::new();
     for answer in answers.iter().filter(|answer| !strays.contains(answer.name.as_str())) {
@@ -251,20 +254,28 @@ fn of_apart(answers: &[Answer]) -> (Vec<String>, BTreeSet<String>) {
     (sentences, named.collect())
 }
 
+/// Whether a node reports that its own keys or configuration cut it off.
+fn is_isolated(answer: &Answer) -> bool {
+    let mut findings = answer.explanation.iter().flat_map(|said| &said.findings);
+    findings.any(|finding| finding.reason == "NO_QUORUM" && finding.nodes == [answer.name.as_str()])
+}
+
 /// Whether a node says that it is of another chain than the others.
 fn is_stray(answer: &Answer) -> bool {
     let mut findings = answer.explanation.iter().flat_map(|said| &said.findings);
     findings.any(|finding| finding.reason == "WRONG_GENESIS" && finding.nodes.contains(&answer.name))
 }
 
+/// A node's own report that it does not vote.
+fn own_report<'a>(name: &str, answers: &'a [Answer]) -> Option<&'a Finding> {
+    let said = answers.iter().find(|answer| answer.name == name)?.explanation.as_ref()?;
+    said.findings.iter().find(|own| own.reason == "NOT_VOTING" && own.nodes == [name])
+}
+
 /// Whether others report validators that do not vote, each of which also reports so itself, with the cause.
 fn is_explained_at_first_hand(finding: &Finding, answers: &[Answer]) -> bool {
-    let own_report = |name: &String| {
-        let said = answers.iter().find(|answer| answer.name == *name)?.explanation.as_ref()?;
-        said.findings.iter().find(|own| own.reason == "NOT_VOTING" && own.nodes == [name.as_str()])
-    };
-    finding.reason == "NOT_VOTING"
-        && finding.nodes.iter().all(|name| own_report(name).is_some_and(|own| own != finding))
+    (finding.reason == "NOT_VOTING" || MISSING.contains(&finding.reason.as_str()))
+        && finding.nodes.iter().all(|name| own_report(name, answers).is_some_and(|own| own != finding))
 }
 
 /// What the nodes find, each once, without what was told before.
@@ -294,6 +305,13 @@ fn of_findings(answers: &[Answer], silent: &[&Answer], apart: &BTreeSet<String>)
     let forked: BTreeSet<Option<GroupId>> =
         fresh.iter().filter(|it| is(it, "FORKED")).map(|it| it.group).collect();
     fresh.retain(|finding| !(is(finding, "NO_PROGRESS") && forked.contains(&finding.group)));
+    // Validators that do not vote all miss each other. Those repetitions would crowd out the causes.
+    let mut stopped = BTreeSet::new();
+    fresh.retain(|finding| {
+        let is_consequence = OF_OTHERS.contains(&finding.reason.as_str())
+            && finding.nodes.iter().all(|name| known(name) || own_report(name, answers).is_some());
+        !is_consequence || stopped.insert(finding.group)
+    });
     let more = fresh.len().saturating_sub(MAX_TOLD);
     fresh.truncate(MAX_TOLD);
     let mut sentences: Vec<String> = Vec::new();

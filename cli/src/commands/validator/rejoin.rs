@@ -112,7 +112,9 @@ fn obstacle(view: &MembershipView) -> Option<String> {
             let hosted = group.hosted.as_ref();
             let reason = match hosted.map(|it| (it.standing, it.has_quorum)) {
                 Some((Standing::Voting, _)) => return None,
-                Some((_, false)) => "has no quorum without it",
+                Some((_, false)) => {
+                    "has no quorum without it (if the other members are lost too, use `witan chain recover`)"
+                }
                 Some((Standing::Lost | Standing::Rejoining, _)) => "has not granted the request",
                 _ => "is catching up",
             };

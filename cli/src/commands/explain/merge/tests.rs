@@ -240,3 +240,21 @@ fn a_validator_that_does_not_vote_gives_the_cause_itself() {
     let told = said(&answers[..3]);
     assert!(told.starts_with("n3 is running but not voting."), "{told}");
 }
+
+#[test]
+fn a_removed_node_is_not_reported_as_a_partition() {
+    let mut answers = ALL.map(|name| answer(name, &[], Vec::new()));
+    answers[0] = answer("n0", &ALL[1..], vec![finding("NO_QUORUM", &["n0"], "n0 was removed.")]);
+    assert!(said(&answers).starts_with("n0 was removed. Do this. Group 1"), "{}", said(&answers));
+}
+
+#[test]
+fn a_restored_network_gets_each_cause_and_one_remedy() {
+    let answers = ALL.map(|name| {
+        let others: Vec<&str> = ALL.into_iter().filter(|other| *other != name).collect();
+        let lost = finding("NOT_VOTING", &[name], &format!("{name} is lost."));
+        answer(name, &others, vec![finding("NO_QUORUM", &others, "No quorum."), lost])
+    });
+    let expected = "No quorum. Do this. n0 is lost. n1 is lost. n2 is lost. n3 is lost. Do this. Group 1";
+    assert!(said(&answers).starts_with(expected), "{}", said(&answers));
+}

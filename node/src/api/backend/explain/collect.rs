@@ -1,5 +1,8 @@
 //! Collection of diagnostic facts from the event loop's published state, the disk, the network and injected faults.
 
+mod membership;
+
+use super::findings::Age;
 use super::situation::{Accused, Fill, GroupSituation, Link, Lock, Member, RemoteGroup, Situation, Stranger};
 use super::words::describe_fault;
 use super::{explain, health};
@@ -9,9 +12,10 @@ use crate::runtime::shared::View;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
+use witan_ledger::directory::Validator;
 use witan_ledger::records::reading::{self, StoredLock};
 use witan_ledger::{Directory, Store as _};
-use witan_p2p::OtherChain;
+use witan_p2p::{HandshakeFailure, OtherChain};
 use witan_rpc::view::{Explanation, Health};
 use witan_storage::{MAX_EVIDENCE, StoredEvidence};
 use witan_types::{ChainId, GroupId, Key, NodeId, ValidatorIndex};
@@ -44,39 +48,64 @@ impl NodeBackend {
         }
         situation.locks = self.lock_cache.0.get(Instant::now(), || self.locks_held());
         situation.stuck_moves = self.stuck_moves();
+        situation.age = Age::of(&self.directory());
         explain(&situation)
     }
 
     fn situation(&self) -> Situation {
         let views = self.shared.views();
         let others = self.network.other_chains();
-        let on_other_chain: BTreeSet<NodeId> = others.iter().map(|other| other.node).collect();
-        let connected: BTreeSet<NodeId> = self.network.peers().into_iter().map(|peer| peer.node).collect();
+        let (directory, failures) = (self.directory(), self.network.handshake_failures());
+        // Each attempt to reach these peers looks like a connection for a moment.
+        let refused: BTreeSet<NodeId> =
+            others.iter().map(|other| other.node).chain(failures.keys().copied()).collect();
+        let connected: BTreeSet<NodeId> = self
+            .network
+            .peers()
+            .into_iter()
+            .map(|peer| peer.node)
+            .filter(|node| !refused.contains(node))
+            .collect();
+        let admitted = directory.admitted();
+        let is_source = |node: &&NodeId| admitted.as_ref().is_some_and(|admitted| !admitted.contains(*node));
+        let root = views.iter().find(|view| view.status.group == GroupId::ROOT);
+        let mut seats = views.iter().flat_map(|view| &view.status.epoch.members);
         let now = Instant::now();
         let groups: Vec<GroupSituation> =
-            views.iter().map(|view| self.group_situation(view, &connected, &on_other_chain, now)).collect();
+            views.iter().map(|view| self.group_situation(view, &connected, &refused, now)).collect();
         Situation {
             node: self.own_name(),
+            node_id: self.node.to_string(),
+            is_removed: root.is_some_and(|root| {
+                membership::is_removed(&directory, &root.status.epoch.members, self.node)
+            }),
+            missing_key: seats.find_map(|member| membership::missing_key(member, self.node, &self.keys)),
+            sources: connected.iter().filter(is_source).map(|node| self.name_of(node)).collect(),
+            abandoned: views
+                .iter()
+                .filter_map(|view| view.status.abandoned.map(|_| view.status.group))
+                .collect(),
             live: self.shared.is_live(),
             stopping: self.shared.is_stopping(),
             is_validator: self.own_place().is_some(),
             standings: views.iter().map(|view| (view.status.group, view.status.standing)).collect(),
-            has_actions: self.directory().roster().protocol >= witan_types::action::ACTIONS_PROTOCOL,
-            changes: self.changes_under_way(),
+            has_actions: directory.roster().protocol >= witan_types::action::ACTIONS_PROTOCOL,
+            changes: membership::changes(&directory),
             vacancies: self.vacancies(),
             clocks: self.clocks(&views),
             groups,
-            elsewhere: self.remote_groups(&connected, &on_other_chain),
+            elsewhere: self.remote_groups(&connected),
             max_drift_ms: self.genesis.parameters.max_drift_ms,
             max_tx_lifetime_ms: self.genesis.parameters.max_tx_lifetime_ms,
             disk: self.disk.figures(now),
             locks: Vec::new(),
             stuck_moves: Vec::new(),
+            age: Age::default(),
             accused: Vec::new(),
             chain: short_chain(&self.chain),
             strangers: others.into_iter().map(|other| self.stranger(other)).collect(),
             faults: self.describe_faults(),
-            links: self.links(),
+            links: self.links(&directory, &failures),
             voting_paused: self.shared.is_voting_paused(),
             state_sync: views
                 .iter()
@@ -85,9 +114,14 @@ impl NodeBackend {
         }
     }
 
-    fn links(&self) -> BTreeMap<String, Link> {
+    fn links(
+        &self,
+        directory: &Directory,
+        failures: &BTreeMap<NodeId, HandshakeFailure>,
+    ) -> BTreeMap<String, Link> {
         let (peers, unreached) = (self.network.peers(), self.network.unreached());
-        let link = |node: NodeId| {
+        let link = |validator: &Validator| {
+            let node = validator.node;
             if let Some(peer) = peers.iter().find(|peer| peer.node == node) {
                 return Some(Link::Connected(peer.suspicion));
             }
@@ -96,11 +130,23 @@ impl NodeBackend {
                     Some(Link::Unreachable(format!("{}:{}", peer.address.host, peer.address.port)))
                 }
                 Some(_) => None,
+                None if membership::has_new_node_key(directory, validator) => Some(Link::NewNodeKey),
                 None => Some(Link::NoAddress),
             }
         };
-        let directory = self.directory();
-        directory.validators().iter().filter_map(|it| Some((it.name.clone(), link(it.node)?))).collect()
+        let failed = failures.iter().filter_map(|(node, failure)| {
+            let link = match failure {
+                HandshakeFailure::Refused => directory.roster().permissioned.then_some(Link::Refuses)?,
+                HandshakeFailure::OtherNode(address) => Link::OtherNode(address.to_string()),
+            };
+            Some((self.name_of(node), link))
+        });
+        directory
+            .validators()
+            .iter()
+            .filter_map(|it| Some((it.name.clone(), link(it)?)))
+            .chain(failed)
+            .collect()
     }
 
     pub(in crate::api::backend) fn own_name(&self) -> String {
@@ -116,7 +162,7 @@ impl NodeBackend {
         &self,
         view: &View,
         connected: &BTreeSet<NodeId>,
-        on_other_chain: &BTreeSet<NodeId>,
+        refused: &BTreeSet<NodeId>,
         now: Instant,
     ) -> GroupSituation {
         let (status, progress) = (&view.status, &view.progress);
@@ -129,10 +175,11 @@ impl NodeBackend {
             |place| status.clocks_ahead_ms.iter().any(|(told, _)| *told == ValidatorIndex(place));
         let members = members.map(|(entry, place)| Member {
             name: entry.name.clone(),
-            reached: reached.contains(&ValidatorIndex(place)) && !on_other_chain.contains(&entry.node),
-            connected: connected.contains(&entry.node) && !on_other_chain.contains(&entry.node),
+            reached: reached.contains(&ValidatorIndex(place)) && !refused.contains(&entry.node),
+            connected: connected.contains(&entry.node),
             heard: is_sending(place),
-            is_me: entry.node == self.node && self.keys.contains(&entry.key),
+            is_me: entry.node == self.node
+                || (self.keys.contains(&entry.key) && !connected.contains(&entry.node)),
         });
         let (consensus, (view, leader)) = (status.consensus.as_ref(), super::super::network::view_of(status));
         let next = status.next_timeout.map(|left| u64::try_from(left.as_millis()).unwrap_or(u64::MAX));
@@ -178,15 +225,6 @@ impl NodeBackend {
         moves.chain(shards).collect()
     }
 
-    /// The groups that wait for joiners, with their names.
-    fn changes_under_way(&self) -> Vec<(GroupId, Vec<String>)> {
-        let directory = self.directory();
-        let awaited = directory
-            .groups()
-            .map(|(group, _)| (group, super::super::membership::awaited(&directory, group)));
-        awaited.filter(|(group, names)| !names.is_empty() && directory.vacancies(*group) == 0).collect()
-    }
-
     fn vacancies(&self) -> BTreeMap<GroupId, Vec<String>> {
         let directory = self.directory();
         let candidates = |group: GroupId| {
@@ -199,17 +237,13 @@ impl NodeBackend {
     }
 
     /// Describes the remote groups, using only the connection state of their members.
-    fn remote_groups(
-        &self,
-        connected: &BTreeSet<NodeId>,
-        on_other_chain: &BTreeSet<NodeId>,
-    ) -> Vec<RemoteGroup> {
+    fn remote_groups(&self, connected: &BTreeSet<NodeId>) -> Vec<RemoteGroup> {
         let directory = self.directory();
         let remote = |group: GroupId| {
             let serving = directory.serving_nodes(group);
             let members =
                 directory.members(group).iter().filter(|it| serving.contains(&it.node)).map(|entry| {
-                    let connected = connected.contains(&entry.node) && !on_other_chain.contains(&entry.node);
+                    let connected = connected.contains(&entry.node);
                     Member {
                         name: entry.name.clone(),
                         reached: connected,

@@ -1,9 +1,13 @@
 //! Diagnostic rules, which turn a situation into findings that name the affected nodes.
 
+mod age;
 mod failover;
+mod isolation;
+mod membership;
 mod network;
 mod node;
 
+pub(super) use age::Age;
 pub(super) use node::expires_everything;
 
 use super::situation::Situation;
@@ -22,14 +26,19 @@ pub(super) struct Found {
 pub(super) fn diagnose(situation: &Situation) -> Vec<Found> {
     let mut found = Vec::new();
     node::liveness(situation, &mut found);
+    membership::abandoned(situation, &mut found);
+    // All that this node knows of the others comes from a dead chain.
+    if situation.abandoned.contains(&GroupId::ROOT) {
+        return found;
+    }
     node::forked(situation, &mut found);
     network::wrong_genesis(situation, &mut found);
-    network::lost(situation, &mut found);
+    isolation::isolated(situation, &mut found);
     network::no_quorum(situation, &mut found);
     failover::stopped(situation, &mut found);
     node::state_sync(situation, &mut found);
     network::stuck(situation, &mut found);
-    node::vote(situation, &mut found);
+    membership::vote(situation, &mut found);
     node::clock(situation, &mut found);
     node::block_time(situation, &mut found);
     node::syncing(situation, &mut found);
@@ -42,10 +51,11 @@ pub(super) fn diagnose(situation: &Situation) -> Vec<Found> {
     network::mute(situation, &mut found);
     network::absent(situation, &mut found);
     failover::under_replicated(situation, &mut found);
-    joiners(situation, &mut found);
+    membership::joiners(situation, &mut found);
     stuck_moves(situation, &mut found);
     node::faults(situation, &mut found);
     network::foreign_peers(situation, &mut found);
+    age::limits(situation.age, &mut found);
     found
 }
 
@@ -58,21 +68,6 @@ fn info(reason: &str, group: Option<GroupId>, nodes: &[&str], text: String, fix:
 /// Creates a finding that makes the node not ready.
 fn critical(reason: &str, group: Option<GroupId>, nodes: &[&str], text: String, fix: String) -> Found {
     Found { ready: false, ..info(reason, group, nodes, text, fix) }
-}
-
-/// Reports the joiners that a change of members waits for.
-fn joiners(situation: &Situation, found: &mut Vec<Found>) {
-    let Some((group, names)) = situation.changes.first() else { return };
-    let names: Vec<&str> = names.iter().map(String::as_str).collect();
-    let text = format!("Group {group} keeps its members until {} has caught up.", names.join(", "));
-    let has_views = situation.groups.iter().any(|it| it.group == *group && it.engine.has_views());
-    let fix = match has_views {
-        true => "Start that validator, or name other members with `witan chain set-members`.",
-        false => {
-            "Start the joining validator with its new key, or cancel with `witan validator remove NAME`."
-        }
-    };
-    found.push(info("AWAITING_JOINER", Some(*group), &names, text, fix.into()));
 }
 
 fn stuck_moves(situation: &Situation, found: &mut Vec<Found>) {

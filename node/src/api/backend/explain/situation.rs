@@ -17,6 +17,14 @@ const SYNCING_BLOCKS: u64 = 16;
 pub(super) struct Situation {
     /// This node's name.
     pub(super) node: String,
+    pub(super) node_id: String,
+    /// Whether a permissioned network has removed this node's key.
+    pub(super) is_removed: bool,
+    pub(super) missing_key: Option<MissingKey>,
+    /// The connected peers that a permissioned network's ledger does not list.
+    pub(super) sources: Vec<String>,
+    /// The hosted groups whose ledger holds sealed blocks that a recovery dropped.
+    pub(super) abandoned: Vec<GroupId>,
     pub(super) live: bool,
     pub(super) stopping: bool,
     /// Whether this node is a validator.
@@ -26,11 +34,12 @@ pub(super) struct Situation {
     /// Whether the network's protocol version lets validators rejoin.
     pub(super) has_actions: bool,
     /// The groups whose change of members waits for these joiners.
-    pub(super) changes: Vec<(GroupId, Vec<String>)>,
+    pub(super) changes: Vec<(GroupId, Vec<(String, Joining)>)>,
     /// The primary-backup shards that have fewer members than they should, with the validators that may fill the seats.
     pub(super) vacancies: BTreeMap<GroupId, Vec<String>>,
     /// The moves and shards that do not advance: the shard, what is stuck, and the cause with its remedy.
     pub(super) stuck_moves: Vec<(GroupId, String, String)>,
+    pub(super) age: super::findings::Age,
     /// The hosted groups.
     pub(super) groups: Vec<GroupSituation>,
     /// The remote groups, of which only member connectivity is known.
@@ -56,7 +65,7 @@ pub(super) struct Situation {
     pub(super) voting_paused: bool,
     /// The groups that need or fetch a snapshot.
     pub(super) state_sync: BTreeMap<GroupId, SyncProgress>,
-    /// The link state of the other validators, by name.
+    /// The link state of the other validators, and of other peers whose handshake fails, by name.
     pub(super) links: BTreeMap<String, Link>,
 }
 
@@ -69,6 +78,30 @@ pub(super) enum Link {
     Unreachable(String),
     /// This node has no address to dial.
     NoAddress,
+    /// Like `NoAddress`, right after a rotation of its node key.
+    NewNodeKey,
+    /// Running on a permissioned network, but it closes this node's connections.
+    Refuses,
+    /// Another node answers at its address. This is that node's entry for `p2p.peers`.
+    OtherNode(String),
+}
+
+/// The public key that a running epoch lists for this validator, but that it does not hold.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) enum MissingKey {
+    Validator(String),
+    Node(String),
+}
+
+/// The change that makes a validator a joiner.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Joining {
+    /// It was added.
+    Network,
+    /// Its validator key was rotated, or it replaces another validator.
+    WithNewKey,
+    /// It already has its seat in the root group.
+    Shard,
 }
 
 /// The state of a hosted group.
@@ -184,6 +217,10 @@ fn reached(members: &[Member]) -> usize {
 }
 
 impl Situation {
+    pub(super) fn lacks_root_quorum(&self) -> bool {
+        self.groups.iter().any(|root| root.group == GroupId::ROOT && !root.has_quorum())
+    }
+
     /// Whether this validator votes in all of its groups; `None` for a follower.
     pub(super) fn is_voting(&self) -> Option<bool> {
         let is_up = self.live && !self.stopping && !self.groups.is_empty();

@@ -2,14 +2,19 @@
 
 use super::super::situation::{GroupSituation, Situation};
 use super::super::words::{by_count, listed};
-use super::network::{is_lost, start_command};
+use super::isolation::is_isolated;
+use super::membership::recover_command;
+use super::network::start_command;
 use super::{Found, critical, info};
 use witan_types::GroupId;
 
 /// Reports shards that miss a member of their view, without which they commit nothing.
 pub(super) fn stopped(situation: &Situation, found: &mut Vec<Found>) {
-    let is_stopped = |it: &&GroupSituation| it.engine.has_views() && !it.has_quorum() && !is_lost(situation);
-    for group in situation.groups.iter().filter(is_stopped) {
+    let is_stopped =
+        |it: &&GroupSituation| it.engine.has_views() && !it.has_quorum() && !is_isolated(situation);
+    for group in
+        situation.groups.iter().filter(is_stopped).filter(|it| !situation.abandoned.contains(&it.group))
+    {
         let absent = group.members.iter().filter(|member| !member.reached);
         let absent: Vec<&str> = absent.map(|member| member.name.as_str()).collect();
         found.push(if group.reached() == 0 {
@@ -32,10 +37,11 @@ pub(super) fn no_current_replica(situation: &Situation, id: GroupId, absent: &[&
         by_count(count, "it", "them"),
     );
     let fix = format!(
-        "Start {names} with {} data ({}). If that data is lost for good, `witan chain recover --group {id}` continues from \
+        "Start {names} with {} data ({}). If that data is lost for good, {} continues from \
          another node's copy, without the later writes, unless other groups depend on them.",
         by_count(count, "its", "their"),
-        start_command(absent)
+        start_command(absent),
+        recover_command(situation, &[id])
     );
     (text, fix)
 }
@@ -47,7 +53,7 @@ fn awaiting_view(situation: &Situation, group: &GroupSituation, absent: &[&str])
         situation.node, group.view
     );
     let start = format!("{names} ({})", start_command(absent));
-    let fix = if situation.groups.iter().any(|root| root.group == GroupId::ROOT && !root.has_quorum()) {
+    let fix = if situation.lacks_root_quorum() {
         format!("Restore the root group's quorum, or start {start}.")
     } else if group.height == 0 {
         format!("Start {start}: a new shard needs all its members for its first block.")

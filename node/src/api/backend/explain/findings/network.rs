@@ -2,6 +2,8 @@
 
 use super::super::situation::{Accused, GroupSituation, Link, Lock, Member, Situation, Stranger};
 use super::super::words::{ago, by_count, listed, seconds};
+use super::isolation::{is_isolated, other_node_remedy};
+use super::membership::recover_command;
 use super::{Found, critical, info, node};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -104,37 +106,18 @@ pub(super) fn foreign_peers(situation: &Situation, found: &mut Vec<Found>) {
     found.push(info("WRONG_GENESIS", None, &names, text, fix));
 }
 
-/// Whether this node is a follower with no validator connection, and so cannot know the state of its groups.
-pub(super) fn is_lost(situation: &Situation) -> bool {
-    let mut members = situation.groups.iter().flat_map(|group| &group.members).peekable();
-    members.peek().is_some()
-        && members.all(|member| !member.is_me && !member.connected)
-        && !situation.strangers.iter().any(|stranger| stranger.validator)
-}
-
-/// Reports a follower that reaches no validator.
-pub(super) fn lost(situation: &Situation, found: &mut Vec<Found>) {
-    if is_lost(situation) {
-        let me = situation.node.as_str();
-        let text = format!("{me} can't reach any validator, so the status of its groups is unknown.");
-        let fix = format!(
-            "Check `peers` under [p2p] in {me}'s config.toml: it must list a running validator, with its \
-             correct id, as 0x<node id>@host:port."
-        );
-        found.push(critical("NO_QUORUM", None, &[me], text, fix));
-    }
-}
-
 /// Reports groups without a quorum. Groups that miss the same members share a finding.
 pub(super) fn no_quorum(situation: &Situation, found: &mut Vec<Found>) {
-    if is_lost(situation) {
+    if is_isolated(situation) {
         return;
     }
     let me = situation.node.as_str();
     let lacking: Vec<&GroupSituation> = situation.groups.iter().filter(|group| !group.has_quorum()).collect();
     let reason = if lacking.len() == situation.groups.len() { "NO_QUORUM" } else { "GROUP_WITHOUT_QUORUM" };
     let mut alike: BTreeMap<Shortfall<'_>, Vec<GroupId>> = BTreeMap::new();
-    for group in lacking.iter().filter(|group| !group.engine.has_views()) {
+    for group in
+        lacking.iter().filter(|it| !it.engine.has_views() && !situation.abandoned.contains(&it.group))
+    {
         let shortfall = Shortfall {
             absent: Absent::of(group, situation),
             lacks_own: group.lacks_own_vote(),
@@ -152,8 +135,12 @@ pub(super) fn no_quorum(situation: &Situation, found: &mut Vec<Found>) {
             by_count(groups.len(), "produces", "produce")
         );
         let needed = quorum.saturating_sub(reached);
-        let fix =
-            format!("{}: {needed} more {} needed.", absent.remedy(situation), by_count(needed, "is", "are"));
+        let fix = format!(
+            "{}: {needed} more {} needed. If their data is lost for good, run {}.",
+            absent.remedy(situation),
+            by_count(needed, "is", "are"),
+            recover_command(situation, &groups)
+        );
         let group = if let [only] = groups.as_slice() { Some(*only) } else { None };
         found.push(critical(reason, group, &absent.all(), text, fix));
     }
@@ -239,6 +226,15 @@ impl<'a> Absent<'a> {
                 Some(Link::Unreachable(address)) => addresses.push(format!(
                     "{name} is running, but {me} cannot connect to {address}: open that port, or correct p2p.advertise on {name}"
                 )),
+                Some(Link::OtherNode(address)) => addresses.push(other_node_remedy(me, name, address)),
+                Some(Link::Refuses) => addresses.push(format!(
+                    "{name} is running, but refuses {me}: call node_explain on it. If it has missed a change of keys, \
+                     its p2p.peers needs a current id"
+                )),
+                Some(Link::NewNodeKey) => addresses.push(format!(
+                    "{name}'s node key was rotated: run it with the new one as keys/node.key, and put its new id \
+                     into {me}'s p2p.peers"
+                )),
                 Some(Link::NoAddress) => unlisted.push(name),
                 _ => down.push(name),
             }
@@ -247,6 +243,12 @@ impl<'a> Absent<'a> {
             let (names, start) = (listed(&unlisted), start_command(&unlisted));
             addresses.push(format!(
                 "Start {names} ({start}); if running, {me} lacks the address: add it to p2p.peers, or set p2p.discovery to \"on\""
+            ));
+        }
+        if !unlisted.is_empty() && !situation.sources.is_empty() {
+            let sources = listed(&situation.sources);
+            addresses.push(format!(
+                "{me}'s ledger may predate a change of keys, since it does not list {sources}"
             ));
         }
         let network = |names: &[&str]| {
@@ -387,7 +389,7 @@ fn dead_leader(situation: &Situation, group: &GroupSituation, leader: &Absent<'_
 
 /// Reports remote groups with less than a quorum of members connected to this node.
 pub(super) fn elsewhere(situation: &Situation, found: &mut Vec<Found>) {
-    if is_lost(situation) {
+    if is_isolated(situation) {
         return;
     }
     let me = situation.node.as_str();

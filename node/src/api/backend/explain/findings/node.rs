@@ -4,7 +4,6 @@ use super::super::situation::{GroupSituation, Situation};
 use super::super::words::{by_count, listed, seconds};
 use super::{Found, critical, info};
 use std::time::Duration;
-use witan_replica::Standing;
 use witan_replica::host::state_sync::{SyncPhase, SyncProgress};
 
 /// The allowance for message latency, added to the clock drift that genesis permits.
@@ -43,7 +42,9 @@ pub(super) fn liveness(situation: &Situation, found: &mut Vec<Found>) {
 /// Reports that a quorum sealed a chain that conflicts with this node's.
 pub(super) fn forked(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
-    for group in situation.groups.iter().filter(|group| group.contradicted) {
+    for group in
+        situation.groups.iter().filter(|it| it.contradicted && !situation.abandoned.contains(&it.group))
+    {
         let text = format!(
             "{me} is at block {} of group {}, but a quorum has sealed a block that does not extend it: the \
              chain has forked.",
@@ -55,51 +56,6 @@ pub(super) fn forked(situation: &Situation, found: &mut Vec<Found>) {
             .to_owned();
         found.push(critical("FORKED", Some(group.group), &[me], text, fix));
     }
-}
-
-/// Reports that this node is not voting in a group of which it is a member.
-pub(super) fn vote(situation: &Situation, found: &mut Vec<Found>) {
-    let me = situation.node.as_str();
-    if !situation.groups.iter().any(GroupSituation::lacks_own_vote) {
-        return;
-    }
-    let has = |standing: Standing| situation.standings.values().any(|own| *own == standing);
-    let (text, fix) = if situation.voting_paused {
-        (
-            format!("{me} is not voting: voting was paused through its admin socket."),
-            format!("Call admin_resumeVoting on {me}'s admin socket to resume."),
-        )
-    } else if situation.groups.iter().any(|group| group.waits_for_disk) {
-        (
-            format!("{me} is not voting: its disk can't keep up with the group."),
-            format!(
-                "Check {me}'s disk and other processes that write to it. Voting resumes once the disk has caught up."
-            ),
-        )
-    } else if has(Standing::Lost) {
-        let upgrade =
-            if situation.has_actions { "" } else { " The network needs `witan chain upgrade` first." };
-        (
-            format!("{me} is not voting: it has lost its signing records."),
-            format!(
-                "Make sure that no other node runs with its key, then run `witan validator rejoin --home DIR`.{upgrade}"
-            ),
-        )
-    } else if has(Standing::Rejoining) {
-        (
-            format!("{me} is not voting: it has asked to rejoin, and waits for the next epoch."),
-            "It rejoins once it has caught up and the other members have a quorum. After five rejoins, a validator gets one \
-             every eight hours."
-                .into(),
-        )
-    } else {
-        (
-            format!("{me} is not voting: it lacks blocks, or has not heard from a quorum since it started."),
-            "It votes once it has caught up.".into(),
-        )
-    };
-    // The node stays ready: it still serves reads and accepts transactions.
-    found.push(info("NOT_VOTING", None, &[me], text, fix));
 }
 
 /// Reports clock skew: this node's if it deviates from the median, otherwise that of each deviating validator.

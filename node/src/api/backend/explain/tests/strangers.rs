@@ -54,7 +54,7 @@ fn non_validators_of_other_chains_are_reported_last_and_together() {
 }
 
 /// The situation of a follower, with the given nodes unreachable.
-fn follower(gone: &[&str]) -> Situation {
+pub(super) fn follower(gone: &[&str]) -> Situation {
     let mut follower = Situation { node: "f".into(), ..missing(gone) };
     let members = follower.groups.iter_mut().flat_map(|group| &mut group.members);
     members.for_each(|member| member.is_me = false);

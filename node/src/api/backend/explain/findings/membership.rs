@@ -1,0 +1,151 @@
+//! Findings about who votes, with the remedies that change it: rejoins, recoveries and cancelled changes.
+
+use super::super::situation::{GroupSituation, Joining, MissingKey, Situation};
+use super::super::words::{MAX_NAMED, by_count, listed};
+use super::{Found, critical, info};
+use witan_replica::Standing;
+use witan_types::GroupId;
+
+/// The command that recovers these groups. A shard's recovery needs a working root group.
+pub(super) fn recover_command(situation: &Situation, groups: &[GroupId]) -> String {
+    match groups {
+        [shard] if !situation.lacks_root_quorum() => format!("`witan chain recover --group {shard}`"),
+        _ => "`witan chain recover --all`".to_owned(),
+    }
+}
+
+/// Reports ledgers that a recovery has left behind. The root group's takes the shards with it.
+pub(super) fn abandoned(situation: &Situation, found: &mut Vec<Found>) {
+    let (me, has_root) = (situation.node.as_str(), situation.abandoned.contains(&GroupId::ROOT));
+    for group in situation.abandoned.iter().filter(|group| !has_root || **group == GroupId::ROOT) {
+        let text = format!("{me} holds sealed blocks of group {group} that a recovery has dropped.");
+        let fix = if has_root {
+            format!("Stop {me}, move its data/ledger away, and start it: it fetches the recovered chain.")
+        } else {
+            format!(
+                "Wait: it fetches the recovered chain once that has a block. If all members report this, run {} again.",
+                recover_command(situation, &[*group])
+            )
+        };
+        found.push(critical("ABANDONED_CHAIN", Some(*group), &[me], text, fix));
+    }
+}
+
+/// Reports that this node is not voting in a group of which it is a member.
+pub(super) fn vote(situation: &Situation, found: &mut Vec<Found>) {
+    let me = situation.node.as_str();
+    if !situation.groups.iter().any(GroupSituation::lacks_own_vote) {
+        return;
+    }
+    let (cause, fix) = if situation.voting_paused {
+        (
+            "voting was paused through its admin socket",
+            format!("Call admin_resumeVoting on {me}'s admin socket to resume."),
+        )
+    } else if situation.groups.iter().any(|group| group.waits_for_disk) {
+        (
+            "its disk can't keep up with the group",
+            format!(
+                "Check {me}'s disk and other processes that write to it. Voting resumes once the disk has caught up."
+            ),
+        )
+    } else if let Some(key) = &situation.missing_key {
+        ("its ledger lists a key for it that it does not hold", key_remedy(situation, key))
+    } else {
+        let (cause, with_quorum) = missing_data(situation);
+        (cause, recovery_remedy(situation).unwrap_or(with_quorum))
+    };
+    // The node stays ready: it still serves reads and accepts transactions.
+    found.push(info("NOT_VOTING", None, &[me], format!("{me} is not voting: {cause}."), fix));
+}
+
+fn key_remedy(situation: &Situation, key: &MissingKey) -> String {
+    let (id, file) = match key {
+        MissingKey::Validator(id) => (id, "validator"),
+        MissingKey::Node(id) => (id, "node"),
+    };
+    let mut fix = format!(
+        "If {id} is its newest key, restart it with that as keys/{file}.key. Otherwise its ledger predates a \
+         rotation, and has to catch up."
+    );
+    if situation.lacks_root_quorum() {
+        fix += " If no node has later blocks, `witan chain recover --all` adopts the keys that it holds.";
+    }
+    fix
+}
+
+/// What this validator lacks, and the remedy if the other members have a quorum.
+fn missing_data(situation: &Situation) -> (&'static str, String) {
+    let has = |standing: Standing| situation.standings.values().any(|own| *own == standing);
+    if has(Standing::Lost) {
+        let upgrade =
+            if situation.has_actions { "" } else { " The network needs `witan chain upgrade` first." };
+        (
+            "it has lost its signing records",
+            format!(
+                "Make sure that no other node runs with its key, then run `witan validator rejoin --home DIR`.{upgrade}"
+            ),
+        )
+    } else if has(Standing::Rejoining) {
+        (
+            "it has asked to rejoin, and waits for the next epoch",
+            "It rejoins once it has caught up. After five rejoins, a validator gets one every eight hours."
+                .into(),
+        )
+    } else {
+        (
+            "it lacks blocks, or has not heard from a quorum since it started",
+            "It votes once it has caught up.".into(),
+        )
+    }
+}
+
+/// The remedy if the other members are too few to give this validator its vote back.
+fn recovery_remedy(situation: &Situation) -> Option<String> {
+    let is_lost = |standing: &Standing| matches!(standing, Standing::Lost | Standing::Rejoining);
+    let is_stranded = |group: &&GroupSituation| {
+        // Any voting member of a primary-backup shard can take over.
+        let is_stopped = if group.engine.has_views() { group.reached() == 0 } else { !group.has_quorum() };
+        let is_fetching =
+            group.sealed < group.sealed_elsewhere || situation.state_sync.contains_key(&group.group);
+        let needs_epoch = situation.standings.get(&group.group).is_some_and(is_lost);
+        is_stopped
+            && !situation.abandoned.contains(&group.group)
+            && group.lacks_own_vote()
+            && (needs_epoch || !is_fetching)
+    };
+    let groups: Vec<GroupId> = situation.groups.iter().filter(is_stranded).map(|group| group.group).collect();
+    // The root group grants the rejoins of all groups.
+    let awaits_root = situation.lacks_root_quorum() && situation.standings.values().any(is_lost);
+    (awaits_root || !groups.is_empty()).then(|| {
+        format!(
+            "Too few members vote to bring such a validator back. Start those that still have their data. If that \
+             gives no quorum, as after restoring all nodes from a snapshot, run {}.",
+            recover_command(situation, &groups)
+        )
+    })
+}
+
+/// Reports the joiners that a change of members waits for.
+pub(super) fn joiners(situation: &Situation, found: &mut Vec<Found>) {
+    let Some((group, joiners)) = situation.changes.first() else { return };
+    let names: Vec<&str> = joiners.iter().map(|(name, _)| name.as_str()).collect();
+    let has = by_count(names.len(), "has", "have");
+    let text = format!("Group {group} keeps its members until {} {has} caught up.", listed(&names));
+    let remedy = |(name, joining): &(String, Joining)| match joining {
+        Joining::Network => {
+            format!("Start {name}, or cancel its addition with `witan validator remove {name}`.")
+        }
+        Joining::WithNewKey => format!(
+            "Start {name} with its new key (for a rotation, in keys/validator-next.key), or cancel with \
+             `witan validator rotate-key {name} --cancel`."
+        ),
+        Joining::Shard => {
+            format!(
+                "Start {name}, or name other members with `witan chain set-members --group {group} NAME,...`."
+            )
+        }
+    };
+    let remedies: Vec<String> = joiners.iter().take(MAX_NAMED).map(remedy).collect();
+    found.push(info("AWAITING_JOINER", Some(*group), &names, text, remedies.join(" ")));
+}
