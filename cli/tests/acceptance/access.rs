@@ -144,7 +144,7 @@ async fn set(testnet: &mut Testnet, node: &str, line: &str, wanted: &str) {
 }
 
 /// Calls a method on an owner's socket.
-async fn ask(socket: &Path, method: &str, params: Value) -> Value {
+pub(crate) async fn ask(socket: &Path, method: &str, params: Value) -> Value {
     let body = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params}).to_string();
     let head = format!(
         "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: {}\r\nConnection: \

@@ -1,6 +1,7 @@
 //! Primary-backup on real processes. Shard 1 runs on n3 and n4. The other three validators run shard 2 under Paxos, so a
 //! spare starts without any of shard 1's data.
 
+use crate::access::ask;
 use crate::command::{run, text};
 use crate::load::{Load, Paced};
 use crate::network::{DEADLINE, GROUP, Testnet, put, signal, tell, tell_story, text_of};
@@ -159,6 +160,44 @@ fn a_spare_stands_in_for_a_dead_backup_until_it_returns() {
             find(seats(testnet, 2).await, |name| *name == pair[1])
         })
         .await;
+    });
+}
+
+#[test]
+fn a_paused_backup_leaves_its_seat_to_a_spare_until_it_resumes() {
+    on_a_pair(async |testnet: &mut Testnet| {
+        testnet.put("n1", KEY, "before").await;
+        let backup = seats(testnet, 2).await.remove(1);
+        let socket = testnet.network.node(&backup).unwrap().home.join("data/admin.sock");
+        ask(&socket, "admin_pauseVoting", Value::Array(Vec::new())).await;
+        testnet.put("n1", KEY, "paused").await;
+        let epoch = async || testnet.client("n1").membership().await.unwrap().groups[1].epoch;
+        until("a spare has its seat", async || {
+            satisfying(seats(testnet, 2).await, |it| !it.contains(&backup))
+        })
+        .await;
+        let first = epoch().await;
+        tokio::time::sleep(WAIT).await;
+        for number in first.0..=epoch().await.0 {
+            let record = json(testnet, &format!("chain epoch --group 1 --epoch {number}")).await;
+            assert!(
+                record["members"].as_array().unwrap().iter().all(|it| it["name"] != *backup),
+                "{record}"
+            );
+        }
+        ask(&socket, "admin_resumeVoting", Value::Array(Vec::new())).await;
+        until("it has its seat again", async || find(seats(testnet, 2).await, |name| *name == backup)).await;
+    });
+}
+
+#[test]
+fn operators_limit_the_spares() {
+    on_a_pair(async |testnet: &mut Testnet| {
+        assert_eq!(json(testnet, "chain spares --group 1").await["spares"], Value::Null);
+        json(testnet, "chain spares --group 1 --only n2").await;
+        assert_eq!(json(testnet, "chain spares --group 1").await["spares"], Value::from(vec!["n2"]));
+        seats(testnet, 2).await;
+        assert!(replace(testnet, "n3").await.iter().any(|name| name == "n2"));
     });
 }
 

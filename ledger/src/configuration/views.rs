@@ -3,7 +3,7 @@
 //!
 //! The roster stays as the operators set it. A stand-in keeps its seat until a member of the roster enrols again.
 
-use super::{GroupRecord, Member, Terms};
+use super::{GroupRecord, Member, Roster, Terms};
 use crate::directory::Directory;
 use crate::records::{Record, Records};
 use crate::value::FailureReason;
@@ -41,7 +41,78 @@ impl Wire for ViewRecord {
     const MAX_BYTES: usize = 64 + 2 * MAX_VALIDATORS;
 }
 
+/// The places of the only validators that a shard may recruit. A shard without this record may recruit any.
+#[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
+pub(crate) struct Spares(#[borsh(deserialize_with = "bounded::<MAX_VALIDATORS, _, _>")] Vec<ValidatorIndex>);
+
+impl Wire for Spares {
+    const MAX_BYTES: usize = 4 + 2 * MAX_VALIDATORS;
+}
+
+impl Roster {
+    /// Checks an [`Action::SetSpares`]. Any engine will do, so that the limit can precede a swap to primary-backup.
+    pub(super) fn check_spares(
+        &self,
+        group: GroupId,
+        limited: bool,
+        places: &[ValidatorIndex],
+    ) -> Result<(), String> {
+        let unknown = places.iter().find(|place| self.validators.iter().all(|it| it.place != **place));
+        if group == GroupId::ROOT || self.plan(group).is_none() {
+            Err(format!("there is no shard {group}"))
+        } else if !limited && !places.is_empty() {
+            Err("spares can be listed only if they are limited".into())
+        } else if !places.is_sorted_by(|one, next| one < next) {
+            Err("the spares must be in ascending order, without duplicates".into())
+        } else {
+            unknown.map_or(Ok(()), |place| Err(format!("there is no validator with index {place}")))
+        }
+    }
+}
+
 impl Directory {
+    /// The validators that a shard may recruit, if operators have limited them.
+    pub fn spares(&self, group: GroupId) -> Option<impl Iterator<Item = &Member>> {
+        self.spares.contains_key(&group).then(|| self.allowed_spares(group))
+    }
+
+    fn allowed_spares(&self, group: GroupId) -> impl Iterator<Item = &Member> {
+        let limit = self.spares.get(&group);
+        self.roster()
+            .validators
+            .iter()
+            .filter(move |it| limit.is_none_or(|limit| limit.0.contains(&it.place)))
+    }
+
+    pub(crate) fn put_spares(
+        &mut self,
+        group: GroupId,
+        limit: Option<&[ValidatorIndex]>,
+        records: &mut Records,
+    ) {
+        if let Some(spares) = limit.map(|places| Spares(places.to_vec())) {
+            records.put(Record::Spares(group), &spares);
+            self.spares.insert(group, spares);
+        } else if self.spares.remove(&group).is_some() {
+            records.delete(Record::Spares(group));
+        }
+    }
+
+    /// Whether a returning member would displace a stand-in that has used up its enrolments. If that member failed again,
+    /// its seat would stay vacant.
+    pub fn needs_stand_in(&self, group: GroupId, now_ms: u64) -> bool {
+        let record =
+            self.record(group).filter(|it| it.terms.record.engine.has_views() && self.vacancies(group) == 0);
+        record.is_some_and(|record| {
+            let is_stand_in = |spare: &&Member| {
+                record.terms.record.members.contains(spare)
+                    && self.roster().members(group).all(|it| it != *spare)
+            };
+            let mut stand_ins = self.allowed_spares(group).filter(is_stand_in);
+            stand_ins.any(|it| now_ms < record.may_rejoin_at_ms(&it.validator.key))
+        })
+    }
+
     /// The latest view of an epoch, if its engine has views.
     pub fn view(&self, group: GroupId, epoch: Epoch) -> Option<View> {
         let entry = self.epoch(group, epoch).filter(|entry| entry.engine.has_views())?;
@@ -82,7 +153,7 @@ impl Directory {
                 || latest.is_some_and(|terms| terms.record.members.contains(member));
             is_invited && !self.roster().members(group).any(|planned| planned == *member)
         };
-        self.roster().members(group).chain(self.roster().validators.iter().filter(is_stand_in))
+        self.roster().members(group).chain(self.allowed_spares(group).filter(is_stand_in))
     }
 
     /// The members of a shard's next epoch while some of the roster's have not enrolled. Those that have are seated at once,
@@ -183,7 +254,7 @@ impl Directory {
         plans.filter_map(|plan| {
             let invited: Vec<ValidatorIndex> =
                 self.candidates(plan.group).map(|member| member.place).collect();
-            let places = self.roster().validators.iter().map(|member| member.place);
+            let places = self.allowed_spares(plan.group).map(|member| member.place);
             let seats = |place: &ValidatorIndex| {
                 self.groups().filter(|(_, entry)| entry.members.iter().any(|it| it.place == *place)).count()
             };

@@ -5,7 +5,7 @@ use super::Replica;
 use super::epochs::root_transaction;
 use crate::context::Step;
 use crate::engine::EngineInput;
-use crate::event::FailureReport;
+use crate::event::{FailureReport, Now};
 use std::time::Duration;
 use witan_consensus::engine::{Engine, Suspicion, Tick};
 use witan_ledger::Store;
@@ -15,6 +15,10 @@ use witan_types::{Action, Epoch, Height};
 const REPORT_AGAIN: Duration = Duration::from_secs(2);
 /// The lifetime of a report. One that waited longer for the root group may no longer be true.
 const REPORT_LIFETIME_MS: u64 = 5_000;
+/// A member flaps if it loses its seat within this time of asking for it.
+const FLAP_WINDOW: Duration = Duration::from_secs(60);
+const FIRST_BACKOFF: Duration = Duration::from_secs(1);
+const MAX_BACKOFF: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Default)]
 pub(super) struct Views {
@@ -22,9 +26,38 @@ pub(super) struct Views {
     pub(super) root_sealed: Height,
     /// The epoch, view and time of the last report.
     reported: Option<(Epoch, u64, Tick)>,
+    backoff: Backoff,
+}
+
+/// Delays the return of a member that flaps, because each failover stalls the shard.
+#[derive(Debug, Default)]
+struct Backoff {
+    delay: Duration,
+    until: Duration,
+}
+
+impl Backoff {
+    fn on_removed(&mut self, now: Tick, enrolled: Option<Tick>) {
+        let flaps = enrolled.is_some_and(|at| now.0.saturating_sub(at.0) < FLAP_WINDOW);
+        self.delay = if flaps {
+            self.delay.saturating_mul(2).clamp(FIRST_BACKOFF, MAX_BACKOFF)
+        } else {
+            Duration::ZERO
+        };
+        self.until = now.0.saturating_add(self.delay);
+    }
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
+    /// Whether the group would gain from this node's enrolment.
+    pub(super) fn wants_seat(&self, now: Now) -> bool {
+        let cx = self.pipeline.context();
+        !self.pipeline.is_paused()
+            && !self.pipeline.is_overloaded()
+            && self.views.backoff.until <= now.tick.0
+            && !cx.directory.needs_stand_in(cx.members.instance().group, cx.clock_ms(now))
+    }
+
     /// Adopts the epoch's latest view once it is sealed.
     pub(super) fn follow_view(&mut self, step: &mut Step) {
         let cx = self.pipeline.context();
@@ -37,6 +70,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let view =
             sealed.map(|record| record.view).filter(|view| view.number > current.number).unwrap_or(current);
         if view != current {
+            if cx.members.own_index().is_some_and(|me| !view.members.contains(me)) {
+                self.views.backoff.on_removed(step.now.tick, self.boundary.enrolled.map(|(_, at)| at));
+            }
             self.pipeline.set_view(step, view);
         }
         if self.pipeline.context().members.own_index().is_none() {
@@ -78,5 +114,23 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let transaction = root_transaction(cx, step.now, key, action, REPORT_LIFETIME_MS);
         step.effects.report = Some((FailureReport { epoch, view, suspects: nodes }, transaction));
         self.views.reported = Some((epoch, view, now));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_backoff_doubles_while_a_member_flaps_and_ends_once_it_keeps_its_seat() {
+        let mut backoff = Backoff::default();
+        let mut delay_after = |seated_seconds| {
+            let enrolled = backoff.until;
+            let removed = enrolled + Duration::from_secs(seated_seconds);
+            backoff.on_removed(Tick(removed), Some(Tick(enrolled)));
+            (backoff.until - removed).as_secs()
+        };
+        assert_eq!([2; 12].map(&mut delay_after), [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 600, 600]);
+        assert_eq!([60, 2].map(delay_after), [0, 1]);
     }
 }

@@ -156,3 +156,50 @@ fn a_swap_to_another_engine_waits_until_the_vacancy_is_filled() {
     network.settle();
     assert_eq!((network.serving(), network.record().terms.record.engine), (vec![6, 7], EngineKind::Paxos));
 }
+
+fn set_spares(group: GroupId, limited: bool, places: &[u16]) -> Action {
+    Action::SetSpares { group, limited, places: places.iter().copied().map(ValidatorIndex).collect() }
+}
+
+#[test]
+fn only_allowed_spares_are_recruited() {
+    let mut network = Network::with_views();
+    assert_eq!(network.enact(set_spares(SHARD, true, &[3])), Err(FailureReason::BadChange), "version 4");
+    network.enact(Action::Upgrade { protocol: 6 }).unwrap();
+    network.settle();
+    for invalid in [
+        set_spares(GroupId::ROOT, true, &[]),
+        set_spares(GroupId(9), true, &[]),
+        set_spares(SHARD, true, &[3, 2]),
+        set_spares(SHARD, true, &[4]),
+        set_spares(SHARD, false, &[3]),
+    ] {
+        assert_eq!(network.enact(invalid), Err(FailureReason::BadChange));
+    }
+    network.enact(set_spares(SHARD, true, &[3])).unwrap();
+    network.suspect(6, (2, 1), 0).unwrap();
+    // Past the time of a second invitation.
+    (0..600).for_each(|_| drop(network.deliver(0)));
+    assert_eq!(network.candidates(), [5, 6, 8]);
+    assert_eq!(network.enrol(7, 2, log(1)), Err(FailureReason::NotPermitted));
+    network.restarts_as_it_was();
+
+    network.enact(set_spares(SHARD, true, &[])).unwrap();
+    assert_eq!(network.enrol(8, 2, log(1)), Err(FailureReason::NotPermitted), "its invitation is void");
+    network.enact(set_spares(SHARD, false, &[])).unwrap();
+    network.settle();
+    assert_eq!(network.candidates(), [5, 6, 7, 8]);
+    network.restarts_as_it_was();
+}
+
+#[test]
+fn a_stand_in_is_needed_once_it_could_not_enrol_again() {
+    let mut network = Network::with_views();
+    for failovers in 1..=64 {
+        network.replace(6, 7);
+        let root = network.root();
+        assert_eq!(root.directory().needs_stand_in(SHARD, root.tip().time_ms), failovers == 64);
+        network.enrol(5, network.record().terms.epoch().0, log(5)).unwrap();
+        network.settle();
+    }
+}
