@@ -1,7 +1,7 @@
 //! With every peer pruned, a wiped validator and a new follower join from snapshots, whatever some peers do.
 
 use crate::command::{run, text};
-use crate::network::{DEADLINE, Testnet, needs_permission, tell_story};
+use crate::network::{DEADLINE, Testnet, needs_permission, put, tell_story};
 use crate::slots::Slot;
 use crate::traffic::{LIFETIME, fill, under_load, write};
 use crate::wait::{at_least, find, require, until};
@@ -15,6 +15,7 @@ use witan_node::keys::PasswordSource;
 use witan_p2p::{Network, NetworkConfig, NetworkEvent};
 use witan_replica::host::state_sync::{SyncRequest, SyncResponse};
 use witan_rpc::view::StateSyncPhase;
+use witan_rpc::{RpcError, Wait};
 use witan_testnet::local::Spec;
 use witan_types::{EngineKind, NodeId, Wire as _};
 
@@ -83,6 +84,11 @@ fn the_mode_chooses_between_snapshot_and_replay_and_a_replaced_history_is_kept()
             require(summary.contains("its peers have pruned the blocks that it needs"), &summary)
         })
         .await;
+        // It could never report the outcome, so it must not pass the transaction on.
+        let tx = testnet.signed(vec![put("held", "back")]);
+        let error =
+            testnet.client("n3").submit(&tx, Wait::Accepted, Duration::from_millis(500)).await.unwrap_err();
+        assert!(matches!(error.rpc(), Some(RpcError::NotReady { .. })), "{error:?}");
         testnet.network.start("n1").unwrap();
         assert!(oldest_after_catching_up(testnet, "n1").await > 60);
         assert!(home(testnet, "n1").join("data/ledger/replaced/before-sync-1/CURRENT").exists());

@@ -8,7 +8,7 @@ use super::{NodeBackend, RETRY_AFTER_MS, stopping};
 use crate::health::traces;
 use crate::remote::{Forwarded, slot_moving};
 use crate::runtime::Command;
-use crate::runtime::shared::End;
+use crate::runtime::shared::{End, View};
 use crate::runtime::submission::{Answer, Refused, Routed, Submission, Submitted};
 use futures::future::{join_all, maybe_done, select};
 use std::collections::BTreeMap;
@@ -20,7 +20,8 @@ use tokio::time::Instant;
 use witan_ledger::configuration::reading as configuration;
 use witan_ledger::execute::{groups_of, keys};
 use witan_ledger::{Origin, Store as _};
-use witan_replica::Admission;
+use witan_replica::host::state_sync::SyncPhase;
+use witan_replica::{Admission, Standing};
 use witan_rpc::parameter::Wait;
 use witan_rpc::view::{TransactionState, TxStatusView};
 use witan_rpc::{NotReady, Rejection, RpcError};
@@ -43,6 +44,11 @@ fn needs_protocol(version: u32) -> RpcError {
         "it needs protocol version {version}, which the network does not run or its validators do not all support"
     );
     RpcError::rejected(Rejection::NeedsProtocol, detail)
+}
+
+fn awaiting_state() -> RpcError {
+    let detail = "the node is fetching the state of the transaction's group: retry, or use another node";
+    RpcError::NotReady { reason: NotReady::Syncing, detail: detail.into() }
 }
 
 fn not_permitted(root: &witan_storage::LedgerStore) -> RpcError {
@@ -106,8 +112,10 @@ impl NodeBackend {
         let mut is_retry = false;
         loop {
             let (id, copy) = (tx.id(), tx.clone());
-            // If all groups are hosted, the waiter hears of the transaction wherever it ends.
-            let result = if wait == Wait::Accepted || self.remote.groups().next().is_none() {
+            let result = if self.awaits_state(self.coordinator_of(tx)?) {
+                Err(awaiting_state())
+            } else if wait == Wait::Accepted || self.remote.groups().next().is_none() {
+                // If all groups are hosted, the waiter hears of the transaction wherever it ends.
                 self.submit_to_owner(origin, copy, wait, deadline).await
             } else {
                 let direct = async {
@@ -124,7 +132,7 @@ impl NodeBackend {
             let doubt = match self.confirm_refusal(tx, result).await {
                 Ok(it) if wait.is_over(it.status, it.sealed, it.applied) => return Ok(it),
                 Ok(it) => RpcError::WaitTimeout { tx_id: id, status: it.status },
-                Err(error) if error == slot_moving() || error == outcome_unknown() => error,
+                Err(error) if [slot_moving(), outcome_unknown(), awaiting_state()].contains(&error) => error,
                 // A member may hold it from an earlier round.
                 Err(RpcError::MempoolFull { .. }) if is_retry => {
                     RpcError::WaitTimeout { tx_id: id, status: TransactionState::Unknown }
@@ -138,6 +146,25 @@ impl NodeBackend {
             }
             tokio::time::sleep(RESUBMIT_INTERVAL).await;
         }
+    }
+
+    /// Whether a snapshot may replace a group's replica, which drops its mempool and skips the receipts of some blocks.
+    fn awaits_state(&self, group: GroupId) -> bool {
+        let is_empty = |view: &View| {
+            view.status.tip.height == 0 && (view.status.standing == Standing::Joining || is_syncing(view))
+        };
+        self.is_fetching_state(group) || self.shared.view(group).is_some_and(|view| is_empty(&view))
+    }
+
+    /// One lying peer can start a state sync, so it counts only if the group is known to be ahead.
+    fn is_fetching_state(&self, group: GroupId) -> bool {
+        self.shared.sync_progress(group).is_some_and(|progress| {
+            progress.phase == SyncPhase::Installing
+                || self
+                    .shared
+                    .view(group)
+                    .is_some_and(|view| view.status.sealed_elsewhere > view.status.sealed)
+        })
     }
 
     pub(super) async fn submit_to_owner(
@@ -179,6 +206,9 @@ impl NodeBackend {
         let answered = async {
             let routed = txs.into_iter().map(|pooled| self.route(pooled));
             let routed: Vec<Routed> = routed.collect::<Result<_, _>>()?;
+            if routed.iter().any(|(group, _)| self.is_fetching_state(*group)) {
+                return Err(awaiting_state());
+            }
             let admissions = self.admit(origin, &routed).await?;
             let (mut results, mut refusals) = (Vec::with_capacity(count), Vec::new());
             for ((_, pooled), admitted) in routed.iter().zip(admissions) {
