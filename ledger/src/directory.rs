@@ -1,7 +1,9 @@
 //! The directory: the validators, the epochs of each group, and the owner of each slot.
 
+mod recoveries;
+
 use crate::configuration::{
-    EpochRecord, FIRST_VERSION, GroupRecord, Member, RecoveryRecord, Roster, Terms, ViewRecord,
+    EpochRecord, FIRST_VERSION, GroupRecord, ImposedEpoch, Member, Roster, Spares, Terms, ViewRecord,
 };
 use crate::moves::MoveRecord;
 use crate::records::Record;
@@ -9,8 +11,9 @@ use crate::shards::{Founding, Rebalancer, ShardRecord, ShardStage};
 use crate::slots::{SlotMap, SlotSet};
 use crate::store::Store;
 use crate::value::{Entry, Value};
+use recoveries::Recovered;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use witan_types::{
     ChainId, CodecError, Committee, EngineKind, Epoch, Genesis, GroupId, Height, Key, NodeId, PublicKey,
@@ -26,6 +29,7 @@ pub struct Directory {
     /// Derived from the roster and the running epochs.
     validators: Vec<Validator>,
     groups: BTreeMap<GroupId, History>,
+    recoveries: BTreeMap<(GroupId, Epoch), Recovered>,
     slots: SlotMap,
     first_slots: SlotMap,
     /// Every move since genesis, by ID.
@@ -36,6 +40,7 @@ pub struct Directory {
     foundings: BTreeMap<GroupId, Founding>,
     rebalancer: Option<Rebalancer>,
     views: BTreeMap<(GroupId, Epoch), Arc<ViewRecord>>,
+    pub(crate) spares: BTreeMap<GroupId, Spares>,
     /// The height of the root group's latest block that named a view.
     last_view_change: Height,
 }
@@ -44,7 +49,6 @@ pub struct Directory {
 struct History {
     epochs: BTreeMap<Epoch, Arc<GroupEntry>>,
     latest: GroupRecord,
-    recoveries: BTreeMap<Epoch, Arc<RecoveryRecord>>,
 }
 
 /// A validator's name and identities.
@@ -101,7 +105,6 @@ impl Directory {
         let history = |record: EpochRecord| History {
             epochs: BTreeMap::from([(record.epoch, Arc::new(GroupEntry::of(record.clone())))]),
             latest: GroupRecord::first(Terms::of_genesis(genesis, record)),
-            recoveries: BTreeMap::new(),
         };
         let records = genesis.groups.iter().filter_map(|group| EpochRecord::first(genesis, group.id));
         let (roster, slots) = (Roster::first(genesis), SlotMap::first(genesis));
@@ -110,6 +113,7 @@ impl Directory {
             validators: roster.validators.iter().map(Validator::from).collect(),
             roster,
             groups: records.map(|record| (record.group, history(record))).collect(),
+            recoveries: BTreeMap::new(),
             first_slots: slots.clone(),
             slots,
             moves: BTreeMap::new(),
@@ -119,6 +123,7 @@ impl Directory {
             foundings: BTreeMap::new(),
             rebalancer: None,
             views: BTreeMap::new(),
+            spares: BTreeMap::new(),
             last_view_change: 0,
         }
     }
@@ -145,11 +150,12 @@ impl Directory {
             Record::Epoch(..) => self.set_epoch(EpochRecord::decode(bytes)?),
             Record::Group(_) => self.set_record(GroupRecord::decode(bytes)?),
             Record::Roster => self.set_roster(Roster::decode(bytes)?),
-            Record::Recovery(..) => self.set_recovery(RecoveryRecord::decode(bytes)?),
+            Record::Recovery(..) => self.set_recovery(ImposedEpoch::decode(bytes)?),
             Record::Move(_) => self.set_move(MoveRecord::decode(bytes)?),
             Record::Shard(_) => self.set_shard(ShardRecord::decode(bytes)?),
             Record::Founding(group) => self.set_founding(group, Founding::decode(bytes)?),
             Record::View(..) => self.set_view(ViewRecord::decode(bytes)?),
+            Record::Spares(group) => drop(self.spares.insert(group, Spares::decode(bytes)?)),
             Record::Rebalancer => self.set_rebalancer(Rebalancer::decode(bytes)?),
             _ => {}
         }
@@ -158,7 +164,7 @@ impl Directory {
 
     /// The history of a group, which starts with `latest` if this is its first record.
     fn history(&mut self, group: GroupId, latest: impl FnOnce() -> GroupRecord) -> &mut History {
-        let start = || History { epochs: BTreeMap::new(), latest: latest(), recoveries: BTreeMap::new() };
+        let start = || History { epochs: BTreeMap::new(), latest: latest() };
         self.groups.entry(group).or_insert_with(start)
     }
 
@@ -206,13 +212,6 @@ impl Directory {
         self.derive_validators();
     }
 
-    pub(crate) fn set_recovery(&mut self, record: RecoveryRecord) {
-        let (group, epoch) = (record.certificate.recovery.group, record.certificate.recovery.epoch);
-        self.groups
-            .entry(group)
-            .and_modify(|history| drop(history.recoveries.insert(epoch, Arc::new(record))));
-    }
-
     pub(crate) fn set_move(&mut self, record: MoveRecord) {
         let plan = &record.plan;
         if let Some(version) = record.map_version {
@@ -236,7 +235,7 @@ impl Directory {
 
     /// The members of a group's latest epoch and, while that is in flight, of the one before it.
     fn running(&self, group: GroupId) -> impl Iterator<Item = Validator> {
-        self.groups.get(&group).into_iter().flat_map(|History { epochs, latest, .. }| {
+        self.groups.get(&group).into_iter().flat_map(|History { epochs, latest }| {
             let before = epochs.range(..latest.terms.epoch()).next_back().filter(|_| !latest.is_open);
             let before = before.into_iter().flat_map(|(_, entry)| &entry.record.members);
             latest.terms.record.members.iter().chain(before).map(Validator::from)
@@ -325,6 +324,14 @@ impl Directory {
             .flat_map(|history| history.epochs.values().map(|entry| &entry.record))
     }
 
+    /// A group's epochs from `first` on, in ascending order.
+    pub fn epochs_from(&self, id: GroupId, first: Epoch) -> impl Iterator<Item = &Arc<GroupEntry>> {
+        self.groups
+            .get(&id)
+            .into_iter()
+            .flat_map(move |history| history.epochs.range(first..).map(|(_, entry)| entry))
+    }
+
     /// A group's latest terms and pending enrolments.
     pub fn record(&self, id: GroupId) -> Option<&GroupRecord> {
         self.groups.get(&id).map(|history| &history.latest)
@@ -338,21 +345,6 @@ impl Directory {
     /// The height of the root group's latest block that changed a view, or 0.
     pub fn last_view_change(&self) -> Height {
         self.last_view_change
-    }
-
-    /// The epochs after `epoch` that operators imposed on a group, in ascending order.
-    pub fn recoveries(&self, id: GroupId, epoch: Epoch) -> impl Iterator<Item = &Arc<RecoveryRecord>> {
-        let later = (Bound::Excluded(epoch), Bound::Unbounded);
-        self.groups
-            .get(&id)
-            .into_iter()
-            .flat_map(move |history| history.recoveries.range(later).map(|(_, it)| it))
-    }
-
-    /// Whether the latest recovery of a block's group has dropped it.
-    pub fn is_dropped(&self, outcome: &witan_types::Outcome) -> bool {
-        let latest = self.recoveries(outcome.group, outcome.epoch).last();
-        latest.is_some_and(|record| outcome.height > record.certificate.recovery.height)
     }
 
     /// The members of a group's latest epoch, in committee order. Empty if the group does not exist.
@@ -415,6 +407,9 @@ impl Directory {
 
     /// The slots that a group owned in a version of the slot map.
     pub fn slots_in(&self, version: u64, group: GroupId) -> SlotSet {
+        if version >= self.map_version {
+            return self.slots.slots_of(group);
+        }
         let past = self.moves().filter(|record| record.map_version.is_some_and(|since| since <= version));
         past.fold(self.first_slots.slots_of(group), |owned, it| {
             owned.with(&it.plan.slots, it.plan.target == group)

@@ -15,7 +15,7 @@ use crate::group_state::GroupState;
 use crate::locks::{BEFORE_CLAIMS, Holder, Outcome, Request};
 use crate::slots::SlotSet;
 use crate::two_phase::{Message, Place, PlantedFault, Prepare};
-use crate::value::{Entry, FailureReason, Participant, Parties, Read, Receipt, TransactionOutcome, Version};
+use crate::value::{Entry, FailureReason, Participant, Parties, Read, Receipt, TransactionOutcome};
 pub(crate) use overlay::Overlay;
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
@@ -486,9 +486,8 @@ impl Executor<'_> {
             }
             _ => {
                 let (state, height, index) = (&*self.state, self.height, self.index);
-                let version = |key: &Key| Version::new(state.slots.incarnation(key), height, index);
                 self.overlay.write(transaction, op, self.now_ms, &|key| {
-                    state.is_in(part, key).then(|| version(key))
+                    state.is_in(part, key).then(|| state.version(key, height, index))
                 })?;
             }
         }

@@ -6,7 +6,9 @@ mod boundary;
 pub(crate) use boundary::is_closed;
 
 use crate::channels::{Channels, Incoming, Outgoing, Sent};
-use crate::configuration::{Access, ActiveConfiguration, OwnEpoch, SlotMapRecord, ValidatorRecord};
+use crate::configuration::{
+    Access, ActiveConfiguration, OwnEpoch, OwnGeneration, SlotMapRecord, ValidatorRecord,
+};
 use crate::directory::Directory;
 use crate::error::LedgerError;
 use crate::execute::{Part, groups_of};
@@ -20,7 +22,7 @@ use crate::two_phase::{
     CoordinatorRecord, CoordinatorStage, CoordinatorTable, EndedRecord, Expiry, Modes, ParticipantRecord,
     ParticipantStage, ParticipantTable, Place, Planted, PlantedFault, Routes, only_reads,
 };
-use crate::value::{Entry, Value};
+use crate::value::{Entry, Value, Version};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use witan_types::{
@@ -51,6 +53,8 @@ pub(crate) struct GroupState {
     pub(crate) configuration: ActiveConfiguration,
     /// The group's own epoch.
     pub(crate) epoch: OwnEpoch,
+    /// The generation of the group's latest recovery, or 0.
+    pub(crate) generation: u32,
     /// The network's membership. It changes only in the root group.
     pub(crate) directory: Arc<Directory>,
     /// For each other group, the oldest epoch whose envelopes count, if that is not the first.
@@ -86,6 +90,7 @@ impl GroupState {
             remember_ms: prepare_timeout_ms,
             configuration: ActiveConfiguration::first(genesis, me),
             epoch: OwnEpoch::first(genesis, me),
+            generation: 0,
             directory: Arc::new(Directory::first(genesis)),
             fences: BTreeMap::new(),
             access: Access::default(),
@@ -145,12 +150,14 @@ impl GroupState {
             | Record::Shard(_)
             | Record::Founding(_)
             | Record::View(..)
+            | Record::Spares(_)
             | Record::Rebalancer => {
                 Arc::make_mut(&mut self.directory)
                     .restore(record, bytes)
                     .map_err(|error| error.to_string())?;
             }
             Record::OwnEpoch => self.epoch = decode(bytes)?,
+            Record::Generation => self.generation = decode::<OwnGeneration>(bytes)?.0,
             Record::Fence(group) => self.restore_fence(group, decode(bytes)?),
             Record::Shards => self.configuration.set_others(decode::<ShardList>(bytes)?.0),
             Record::Signer(account) => drop(self.access.signers.insert(account, decode(bytes)?)),
@@ -190,6 +197,12 @@ impl GroupState {
         }
         let others: BTreeSet<GroupId> = owners.filter(|owner| *owner != self.me).collect();
         if others.is_empty() { Place::Here } else { Place::Across(others.into_iter().collect()) }
+    }
+
+    /// The version of a write at this position of the chain.
+    pub(crate) fn version(&self, key: &Key, height: Height, index: u32) -> Version {
+        let floor = if self.planted.is(PlantedFault::GenerationIgnored) { 0 } else { self.generation };
+        Version::new(self.slots.incarnation(key).max(floor), height, index)
     }
 
     /// Whether a key is this group's.

@@ -66,7 +66,7 @@ pub struct Ledger<S> {
     seen: SeenSet,
     state: GroupState,
     /// The epoch that operators imposed after the tip. It enters the state with its first block.
-    imposed: Option<configuration::RecoveryRecord>,
+    imposed: Option<configuration::ImposedEpoch>,
 }
 
 /// A tree without entries, of the slots that a group owns from the start.

@@ -42,6 +42,8 @@ const SHARDS: u8 = b'L';
 const FOUNDING: u8 = b'I';
 const VIEW: u8 = b'U';
 const WRITE_RULES: u8 = b'X';
+const GENERATION: u8 = b'J';
+const SPARES: u8 = b'Q';
 // Before the transactions, whose locks are restored by their routes.
 const ROUTE: u8 = b'b';
 // After the transfers, and like `ENDED`.
@@ -122,6 +124,10 @@ pub enum Record {
     WriteRules,
     /// In a shard, the expiry of the key with this hash.
     Expiry(Hash),
+    /// The generation of the group's latest recovery.
+    Generation,
+    /// In the root group, the validators that a primary-backup shard may recruit.
+    Spares(GroupId),
 }
 
 impl Record {
@@ -157,6 +163,8 @@ impl Record {
             Record::Founding(group) => of_group(FOUNDING, group),
             Record::WriteRules => vec![0, WRITE_RULES],
             Record::Expiry(hash) => [&[0, EXPIRY][..], hash.as_bytes()].concat(),
+            Record::Generation => vec![0, GENERATION],
+            Record::Spares(group) => of_group(SPARES, group),
             Record::Shards => vec![0, SHARDS],
             Record::Rebalancer => vec![0, REBALANCER],
             Record::Markers => vec![0, MARKERS],
@@ -209,6 +217,8 @@ impl Record {
             FOUNDING => group().map(Record::Founding),
             WRITE_RULES if rest.is_empty() => Some(Record::WriteRules),
             EXPIRY => rest.try_into().ok().map(|bytes| Record::Expiry(Hash(bytes))),
+            GENERATION if rest.is_empty() => Some(Record::Generation),
+            SPARES => group().map(Record::Spares),
             SHARDS if rest.is_empty() => Some(Record::Shards),
             REBALANCER if rest.is_empty() => Some(Record::Rebalancer),
             MARKERS if rest.is_empty() => Some(Record::Markers),

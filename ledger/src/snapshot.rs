@@ -21,7 +21,7 @@ mod verify;
 pub use crate::tree::chunk::{Position, StateChunk, Subtree};
 pub use cut::{Outline, Progress, cut_state};
 pub use export::Export;
-pub use links::RootLink;
+pub use links::{HeadAssembler, RootLink};
 pub use sort::Scratch;
 pub use verify::SnapshotVerifier;
 
@@ -161,10 +161,15 @@ impl Rules {
         let marker = SlotMarker { incarnation: 0, state: SlotState::Serving };
         let markers =
             (0..SLOTS).map(|slot| (directory.first_slots().owner_of_slot(slot) == group).then_some(marker));
+        // An epoch's record stays open until the recovery that ends it has a block.
+        let bounded_epoch = |record: &EpochRecord| {
+            let cut = || directory.cut_by(group, record.epoch).map(|it| (it.height, it.block_id));
+            (record.epoch, EpochRecord { closed: record.closed.or_else(cut), ..record.clone() })
+        };
         Some(Rules {
             chain: directory.chain(),
             group,
-            epochs: directory.epochs(group).map(|record| (record.epoch, record.clone())).collect(),
+            epochs: directory.epochs(group).map(bounded_epoch).collect(),
             scheme,
             tx_lifetime_ms,
             markers: markers.collect(),

@@ -88,7 +88,8 @@ impl Value {
 }
 
 /// When a key was last written: (slot incarnation: 32 bits, height: 64 bits, index in block: 32 bits), ascending, so a
-/// moved or deleted key never repeats one. 0 stands for absent.
+/// moved or deleted key never repeats one. After a recovery, its generation replaces a lower incarnation. 0 stands for
+/// absent.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, BorshSerialize, BorshDeserialize)]
 pub struct Version(pub u128);
 

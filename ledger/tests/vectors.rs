@@ -10,7 +10,9 @@ mod append_only;
 
 use borsh::BorshSerialize;
 use std::path::Path;
-use witan_ledger::configuration::{Certificate, Terms, WriteRule, WriteRules};
+use witan_ledger::configuration::{
+    Certificate, ImposedEpoch, RecoveryRecord, SignedRecovery, Terms, WriteRule, WriteRules,
+};
 use witan_ledger::moves::{Chunk, Move, MoveMessage, Owners, Report};
 use witan_ledger::shards::{ShardList, ShardMessage};
 use witan_ledger::two_phase::Expiry;
@@ -145,6 +147,23 @@ fn protocol_5() -> Vec<String> {
     ]
 }
 
+fn protocol_6() -> Vec<String> {
+    let (group, place, generation) = (GroupId(1), ValidatorIndex(4), 200_000_000);
+    let validator =
+        GenesisValidator { name: "v4".into(), key: PublicKey([1; 32]), node: NodeId(Hash([2; 32])) };
+    let members = vec![Survivor { place, validator, log: LogId(Hash([3; 32])) }];
+    let (epoch, block_id) = (witan_types::generation::first_epoch(generation), BlockId(Hash([4; 32])));
+    let recovery = Recovery { group, epoch, engine: EngineKind::Pbft, height: 9, block_id, members };
+    let certificate = Certificate { recovery: recovery.clone(), approvals: Vec::new() };
+    let record = RecoveryRecord { certificate: certificate.clone(), protocol: 6, proof: None };
+    vec![
+        line("action-start-generation", &Action::StartGeneration { recovery, generation }),
+        line("action-set-spares", &Action::SetSpares { group, limited: true, places: vec![place] }),
+        line("signed-recovery", &SignedRecovery { certificate, generation }),
+        line("imposed-epoch", &ImposedEpoch { record, generation }),
+    ]
+}
+
 #[test]
 fn values_failures_votes_and_decisions_keep_their_encoding() {
     let (id, attempt) = (TxId(Hash([7; 32])), 2);
@@ -175,9 +194,16 @@ fn values_failures_votes_and_decisions_keep_their_encoding() {
         line("decision-give-up", &decide(Decision::GiveUp)),
         line("decision-step-back", &decide(Decision::StepBack)),
     ];
-    let lines =
-        [lines.as_slice(), &protocol_2(), &protocol_3(), &protocol_3_shards(), &protocol_4(), &protocol_5()]
-            .concat();
+    let lines = [
+        lines.as_slice(),
+        &protocol_2(),
+        &protocol_3(),
+        &protocol_3_shards(),
+        &protocol_4(),
+        &protocol_5(),
+        &protocol_6(),
+    ]
+    .concat();
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors.txt");
     append_only::check(&path, &lines.concat(), append_only::Layout::CasePerLine);
 }

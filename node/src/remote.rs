@@ -408,6 +408,9 @@ impl RemoteGroups {
     /// Verifies that a receipt belongs to the transaction and to a sealed block of the group. If not, reports the
     /// member for forgery.
     fn proves(&self, node: NodeId, group: GroupId, id: &TxId, proved: &PortableReceipt) -> bool {
+        if self.topology.directory.get().is_dropped(&proved.header.seal.outcome) {
+            return false;
+        }
         let header = &proved.header.header;
         let proves = header.group == group
             && proved.receipt.id == *id
@@ -517,14 +520,20 @@ impl RemoteGroups {
             if self.topology.directory.get().roster().protocol >= MOVES_PROTOCOL {
                 proofs.iter().try_for_each(|it| require_serving(it.proof.marker)).map_err(Some)?;
             }
+            // A member that has not heard of a recovery still serves the dropped blocks, so they are no forgery.
+            let directory = self.topology.directory.get();
+            if proofs.iter().any(|proof| directory.is_dropped(&proof.header.seal.outcome)) {
+                return Err(None);
+            }
             let Some((height, block_id)) = self.proven(group, left, at, &proofs) else {
                 self.report_forgery(node, group, proofs.iter().map(|proof| proof.header.header.epoch));
                 return Err(None);
             };
             // Retired keys can seal any state. An honest member that sends such a proof lags, so it is not reported.
-            let directory = self.topology.directory.get();
             let has_ended = |proof: &PortableStateProof| {
-                directory.epoch(group, proof.header.header.epoch).is_some_and(|it| it.record.closed.is_some())
+                let epoch = proof.header.header.epoch;
+                directory.epoch(group, epoch).is_some_and(|it| it.record.closed.is_some())
+                    || directory.last_kept(group, epoch).is_some()
             };
             if height < at_least || (at.is_none() && proofs.iter().any(has_ended)) {
                 return Err(Some(RpcError::FutureHeight { height }));

@@ -20,6 +20,7 @@ pub(crate) const LEDGER: Formats = Formats {
         Step { format: FAILOVER_LEDGER, passes: &[] },
         Step { format: LEASE_LEDGER, passes: &[] },
         Step { format: SHARED_LEDGER, passes: &[] },
+        Step { format: GENERATION_LEDGER, passes: &[] },
     ],
 };
 /// The format of a ledger that has been pruned: it has a floor, and values inside the history index.
@@ -36,6 +37,8 @@ pub(crate) const FAILOVER_LEDGER: u32 = 8;
 pub(crate) const LEASE_LEDGER: u32 = 9;
 /// The format of a ledger whose blocks or state refer to large values among the changes.
 pub(crate) const SHARED_LEDGER: u32 = 10;
+/// The format of a ledger with a group that runs protocol version 6.
+pub(crate) const GENERATION_LEDGER: u32 = 11;
 
 /// Key of the format number (big-endian `u32`) in the `default` column family.
 pub(crate) const FORMAT_KEY: &[u8] = b"format";

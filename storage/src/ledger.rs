@@ -24,7 +24,8 @@ pub use snapshot::LedgerSnapshot;
 use crate::database::Trees;
 use crate::error::StorageError;
 use crate::formats::{
-    EPOCH_LEDGER, FAILOVER_LEDGER, LEASE_LEDGER, MOVE_LEDGER, SHARED_LEDGER, SNAPSHOT_LEDGER,
+    EPOCH_LEDGER, FAILOVER_LEDGER, GENERATION_LEDGER, LEASE_LEDGER, MOVE_LEDGER, SHARED_LEDGER,
+    SNAPSHOT_LEDGER,
 };
 use crate::instance::Instance;
 use crate::keys;
@@ -38,7 +39,7 @@ use witan_ledger::configuration::reading::{epoch_of, protocol_of};
 use witan_ledger::records::Record;
 use witan_ledger::{BlockCommit, Entry};
 use witan_types::Key;
-use witan_types::action::{FAILOVER_PROTOCOL, LEASES_PROTOCOL, MOVES_PROTOCOL};
+use witan_types::action::{FAILOVER_PROTOCOL, GENERATIONS_PROTOCOL, LEASES_PROTOCOL, MOVES_PROTOCOL};
 use witan_types::codec::encode_onto;
 use witan_types::{Epoch, GroupId, Height, IdentifiedTransaction, Seal, Wire};
 
@@ -206,7 +207,8 @@ impl LedgerStore {
         );
         batch.put_cf(self.instance.family(OUTCOMES), &at_height, commit.outcome.encode());
         batch.put(self.meta_key(TIP), height.to_be_bytes());
-        let format = (shares_values.then_some(SHARED_LEDGER))
+        let format = (uses_generations(commit).then_some(GENERATION_LEDGER))
+            .or(shares_values.then_some(SHARED_LEDGER))
             .or(uses_leases(commit).then_some(LEASE_LEDGER))
             .or(uses_failover(commit).then_some(FAILOVER_LEDGER))
             .or(uses_moves(commit).then_some(MOVE_LEDGER))
@@ -308,6 +310,19 @@ fn uses_leases(BlockCommit { block, changes, .. }: &BlockCommit) -> bool {
     let mut records = changes.iter().take_while(|(key, _)| key.is_reserved());
     records.any(|(key, entry)| entry.as_ref().is_some_and(|entry| is_of_leases(key, entry)))
         || block.payload.transactions().any(|tx| tx.transaction.protocol() >= LEASES_PROTOCOL)
+}
+
+/// Whether a release of protocol version 5 would misread a block.
+fn uses_generations(BlockCommit { block, changes, .. }: &BlockCommit) -> bool {
+    let mut actions = block.payload.transactions().filter_map(|known| known.transaction.action());
+    let mut records = changes.iter().take_while(|(key, _)| key.is_reserved());
+    records.any(|(key, entry)| entry.as_ref().is_some_and(|entry| is_of_generations(key, entry)))
+        || actions.any(|action| action.protocol() >= GENERATIONS_PROTOCOL)
+}
+
+/// Whether an entry shows that protocol version 6 is in use.
+fn is_of_generations(key: &Key, entry: &Entry) -> bool {
+    Record::of(key) == Some(Record::OwnEpoch) && protocol_of(entry) >= Some(GENERATIONS_PROTOCOL)
 }
 
 /// Whether an entry shows that protocol version 5 is in use. Its ops can then appear in blocks, receipts and messages. A

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 /// The protocol version at which a network starts, unless genesis names a later engine.
 pub const FIRST_PROTOCOL: u32 = 1;
 /// The newest protocol version that this release implements.
-pub const NEWEST_PROTOCOL: u32 = 5;
+pub const NEWEST_PROTOCOL: u32 = 6;
 /// The protocol version that introduced the actions on validators, engines and permissions.
 pub const ACTIONS_PROTOCOL: u32 = 2;
 /// The protocol version that introduced slot moves, and adding and retiring shards.
@@ -25,6 +25,8 @@ pub const MOVES_PROTOCOL: u32 = 3;
 pub const FAILOVER_PROTOCOL: u32 = 4;
 /// The protocol version that introduced expiring keys, bounds on counters and write permissions.
 pub const LEASES_PROTOCOL: u32 = 5;
+/// The protocol version that introduced recovery generations and limits on spares.
+pub const GENERATIONS_PROTOCOL: u32 = 6;
 /// The maximum number of slot ranges in one action: one for each slot.
 pub const MAX_ACTION_RANGES: usize = 4096;
 /// The maximum number of accounts in one action.
@@ -98,7 +100,7 @@ pub enum Action {
         /// The new engine.
         engine: EngineKind,
     },
-    /// Restarts a group that has lost its quorum for good.
+    /// Restarts a group that has lost its quorum for good. From protocol version 6, `startGeneration` replaces it.
     Recover {
         /// The group's new base block and members.
         recovery: Recovery,
@@ -231,9 +233,43 @@ pub enum Action {
         #[borsh(deserialize_with = "bounded_bytes::<MAX_KEY_BYTES, _>")]
         prefix: Vec<u8>,
     },
+    /// Restarts a group that has lost its quorum for good, in a new generation.
+    StartGeneration {
+        /// The group's new base block and members.
+        recovery: Recovery,
+        /// The seconds since 2020 at the recovery. It is the floor for the top 32 bits of the group's later versions.
+        generation: u32,
+    },
+    /// Limits the validators that a primary-backup shard may recruit in place of a failed member.
+    SetSpares {
+        /// The shard.
+        group: GroupId,
+        /// False to allow every validator, which is the default.
+        limited: bool,
+        /// The allowed validators, in ascending order. Empty unless `limited`.
+        #[borsh(deserialize_with = "bounded::<MAX_VALIDATORS, _, _>")]
+        places: Vec<ValidatorIndex>,
+    },
 }
 
 impl Action {
+    /// The action for a recovery. Generation 0 gives that of protocol versions 2 to 5.
+    pub fn recover(recovery: Recovery, generation: u32) -> Action {
+        match generation {
+            0 => Action::Recover { recovery },
+            _ => Action::StartGeneration { recovery, generation },
+        }
+    }
+
+    /// The recovery that it imposes, if any, with its generation or 0.
+    pub fn recovery(&self) -> Option<(&Recovery, u32)> {
+        match self {
+            Action::Recover { recovery } => Some((recovery, 0)),
+            Action::StartGeneration { recovery, generation } => Some((recovery, *generation)),
+            _ => None,
+        }
+    }
+
     /// The oldest protocol version that permits this action.
     pub fn protocol(&self) -> u32 {
         match self {
@@ -249,6 +285,7 @@ impl Action {
             }
             Action::Suspect { .. } => FAILOVER_PROTOCOL,
             Action::AllowWriter { .. } | Action::OpenPrefix { .. } => LEASES_PROTOCOL,
+            Action::StartGeneration { .. } | Action::SetSpares { .. } => GENERATIONS_PROTOCOL,
             _ => ACTIONS_PROTOCOL,
         }
     }

@@ -54,6 +54,7 @@ pub mod codec;
 pub mod committee;
 pub mod crypto;
 pub mod envelope;
+pub mod generation;
 pub mod genesis;
 pub mod hash;
 pub mod identified;

@@ -1,6 +1,6 @@
 //! The root group's transactions: operators approve changes, validators enrol or report failures, and the rebalancer moves slots.
 
-use super::{Access, Authority, Certificate, RecoveryRecord, RootProof, Roster};
+use super::{Access, Authority, Certificate, ImposedEpoch, RecoveryRecord, RootProof, Roster};
 use crate::execute::{Executor, Stopped};
 use crate::group_state::GroupState;
 use crate::shards::{Rebalancer, ShardStage};
@@ -102,7 +102,7 @@ impl GroupState {
         }
         self.configuration.judge(&self.authority(), &transaction.signer, change)?;
         match transaction.action() {
-            Some(Action::Recover { recovery }) if recovery.group == GroupId::ROOT => {
+            Some(action) if action.recovery().is_some_and(|(it, _)| it.group == GroupId::ROOT) => {
                 Err(FailureReason::BadChange)
             }
             Some(action) => self.roster_after(action).map(drop).map_err(|_| FailureReason::BadChange),
@@ -112,19 +112,8 @@ impl GroupState {
 
     /// The roster after an action, or the rule that the action breaks.
     pub(crate) fn roster_after(&self, action: &Action) -> Result<Roster, String> {
-        if let Action::Recover { recovery } = action {
-            let latest = self.directory.group(recovery.group).map_or(0, |entry| entry.epoch.0);
-            // An imposed epoch of the root group that never got a block leaves no trace here, so its number is skipped.
-            let skips = if recovery.group == GroupId::ROOT { MAX_SKIPPED_EPOCHS } else { 0 };
-            if !(1..=1 + skips).contains(&recovery.epoch.0.saturating_sub(latest)) {
-                return Err(format!("epoch {} does not follow the latest epoch, {latest}", recovery.epoch));
-            }
-        }
-        // The recovery of the root group does not pass the protocol check of transactions.
-        if let Action::Recover { recovery } = action
-            && recovery.engine.protocol() > self.directory.roster().protocol
-        {
-            return Err(format!("{} needs protocol version {}", recovery.engine, recovery.engine.protocol()));
+        if let Some((recovery, generation)) = action.recovery() {
+            self.directory.check_recovery(recovery, generation)?;
         }
         if !self.access.has_room(action) {
             return Err(format!("at most {} accounts may be listed", super::MAX_SIGNERS));
@@ -181,13 +170,21 @@ impl GroupState {
             &Action::SetRebalancer { account, max_slots, interval_seconds } => {
                 return self.put_rebalancer(Rebalancer { account, max_slots, interval_seconds, next_ms: 0 });
             }
+            Action::SetSpares { group, limited, places } => {
+                let allowed = limited.then_some(places.as_slice());
+                Arc::make_mut(&mut self.directory).put_spares(*group, allowed, &mut self.records);
+            }
             _ => {}
         }
         let (protocol, directory) = (roster.protocol, Arc::make_mut(&mut self.directory));
         directory.put_roster(roster, &mut self.records);
-        if let Action::Recover { recovery } = action {
+        if let Some((recovery, generation)) = action.recovery() {
             let certificate = Certificate { recovery: recovery.clone(), approvals };
-            directory.recover(RecoveryRecord { certificate, protocol, proof }, &mut self.records);
+            let record = RecoveryRecord { certificate, protocol, proof };
+            directory.recover(ImposedEpoch { record, generation }, &mut self.records);
+            if generation > 0 {
+                self.cancel_moves_of(recovery.group);
+            }
         }
         if let Action::AddShard { group, .. } = action {
             self.add_shard(*group, self.configuration.newest().clone());
@@ -201,6 +198,3 @@ impl GroupState {
         }
     }
 }
-
-/// The number of attempts to recover the root group that may have failed before a successful one.
-const MAX_SKIPPED_EPOCHS: u64 = 64;

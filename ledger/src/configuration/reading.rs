@@ -1,7 +1,8 @@
 //! What a stored ledger tells users of the configuration. Read from flushed records alone, on any thread. A record that
 //! can't be read is told as absent: no ledger opens over one.
 
-use super::{Configuration, EpochRecord, ParametersRecord, SignerRecord, WriteRules};
+use super::{Configuration, EpochRecord, OwnGeneration, ParametersRecord, SignerRecord, WriteRules};
+use crate::directory::Directory;
 use crate::records::Record;
 use crate::shards::{ShardRecord, ShardStage};
 use crate::store::Store;
@@ -37,6 +38,11 @@ pub fn approvals(root: &dyn Store) -> Vec<(Change, Vec<Account>)> {
     });
     found.sort_by_key(|(change, _)| -> Hash { change.hash() });
     found
+}
+
+/// The generation of the latest recovery of which a group's store has a block, or 0.
+pub fn generation(store: &dyn Store) -> u32 {
+    read(store, Record::Generation).map_or(0, |OwnGeneration(generation)| generation)
 }
 
 /// Whether only allowed accounts may sign.
@@ -77,8 +83,18 @@ pub fn epoch(root: &dyn Store, group: GroupId, epoch: Epoch) -> Option<EpochReco
 
 /// All epochs of a group, from the first on.
 pub fn epochs(root: &dyn Store, group: GroupId) -> Vec<EpochRecord> {
+    epochs_from(root, group, Epoch(0))
+}
+
+/// A group's latest stored epoch. The directory only tells where to start, so it may be ahead of the store or behind it.
+pub fn latest_epoch(root: &dyn Store, directory: &Directory, group: GroupId) -> Option<EpochRecord> {
+    let starts = directory.epochs(group).rev().map(|record| record.epoch);
+    starts.chain([Epoch(0)]).find_map(|first| epochs_from(root, group, first).pop())
+}
+
+fn epochs_from(root: &dyn Store, group: GroupId, first: Epoch) -> Vec<EpochRecord> {
     let mut found = Vec::new();
-    root.visit_reserved(&Record::Epoch(group, Epoch(0)).key(), &mut |key, entry| match Record::of(&key) {
+    root.visit_reserved(&Record::Epoch(group, first).key(), &mut |key, entry| match Record::of(&key) {
         Some(Record::Epoch(of, _)) if of == group => {
             found.extend(epoch_of(&entry));
             ControlFlow::Continue(())

@@ -34,7 +34,8 @@ impl Authority {
     }
 }
 
-/// A recovery of the root group with its approvals.
+/// A recovery of the root group with its approvals. Its methods assume generation 0: see
+/// [`SignedRecovery`](super::SignedRecovery).
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Certificate {
     /// The recovery.
@@ -52,13 +53,20 @@ impl Wire for Certificate {
 impl Certificate {
     /// The change that it certifies. It has no version, since it names the block that it follows.
     pub fn change(&self) -> Change {
-        let action = Action::Recover { recovery: self.recovery.clone() };
-        Change { version: 0, kind: ChangeKind::Action(action) }
+        self.change_in(0)
+    }
+
+    pub(super) fn change_in(&self, generation: u32) -> Change {
+        Change { version: 0, kind: ChangeKind::Action(Action::recover(self.recovery.clone(), generation)) }
     }
 
     /// The transaction that an approver signs. It is already expired, so it can never execute.
     pub fn approval(&self, chain: ChainId, signer: Account) -> Transaction {
-        let ops = vec![Op::Approve { change: self.change() }];
+        self.approval_in(0, chain, signer)
+    }
+
+    pub(super) fn approval_in(&self, generation: u32, chain: ChainId, signer: Account) -> Transaction {
+        let ops = vec![Op::Approve { change: self.change_in(generation) }];
         Transaction { chain, signer, salt: 0, expires_at_ms: 0, checks: Vec::new(), ops }
     }
 
@@ -67,6 +75,16 @@ impl Certificate {
     /// # Errors
     /// The reason, as a sentence for users.
     pub fn verify(&self, chain: ChainId, authority: &Authority, scheme: Scheme) -> Result<(), String> {
+        self.verify_in(0, chain, authority, scheme)
+    }
+
+    pub(super) fn verify_in(
+        &self,
+        generation: u32,
+        chain: ChainId,
+        authority: &Authority,
+        scheme: Scheme,
+    ) -> Result<(), String> {
         if self.recovery.group != GroupId::ROOT {
             return Err("only the root group is recovered by a certificate".into());
         }
@@ -74,8 +92,10 @@ impl Certificate {
             return Err("its approvals are repeated or not in ascending order".into());
         }
         for (signer, signature) in &self.approvals {
-            let signed =
-                SignedTransaction { transaction: self.approval(chain, *signer), signature: *signature };
+            let signed = SignedTransaction {
+                transaction: self.approval_in(generation, chain, *signer),
+                signature: *signature,
+            };
             if !authority.accounts.contains(signer) || !signed.verify(scheme) {
                 return Err(format!("the approval of {signer} is invalid or not an operator's"));
             }
@@ -120,11 +140,22 @@ impl RecoveryRecord {
     /// Whether the operators of the state after `base` approved this recovery of the root group. The caller has verified
     /// the seal of `base`, whose epoch is `before`.
     pub fn follows(&self, base: &SealedHeader, before: &EpochRecord, scheme: Scheme) -> bool {
+        self.follows_in(0, base, before, scheme)
+    }
+
+    pub(super) fn follows_in(
+        &self,
+        generation: u32,
+        base: &SealedHeader,
+        before: &EpochRecord,
+        scheme: Scheme,
+    ) -> bool {
         let (outcome, recovery) = (&base.seal.outcome, &self.certificate.recovery);
         let Some(RootProof { entry, path }) = &self.proof else { return false };
         let Value::Record(bytes) = &entry.value else { return false };
         let is_approved = |it: Configuration| {
-            self.certificate.verify(outcome.chain, &Authority::of(&it.operators, before), scheme).is_ok()
+            let authority = Authority::of(&it.operators, before);
+            self.certificate.verify_in(generation, outcome.chain, &authority, scheme).is_ok()
         };
         (recovery.height, recovery.block_id) == (outcome.height, outcome.block_id)
             && recovery.epoch > outcome.epoch

@@ -3,7 +3,7 @@
 
 use super::{EpochRecord, Member, ValidatorRecord};
 use borsh::{BorshDeserialize, BorshSerialize};
-use witan_types::action::ACTIONS_PROTOCOL;
+use witan_types::action::{ACTIONS_PROTOCOL, GENERATIONS_PROTOCOL};
 use witan_types::codec::bounded;
 use witan_types::committee::MAX_VALIDATORS;
 use witan_types::genesis::{GenesisValidator, MAX_FOLLOWERS, MAX_GROUPS};
@@ -109,6 +109,8 @@ impl Roster {
             Action::SetMembers { group, places } => next.set_members(*group, places.clone())?,
             Action::SetEngine { group, engine } => next.set_engine(*group, *engine)?,
             Action::Recover { recovery } => next.recover(recovery)?,
+            Action::StartGeneration { recovery, .. } => next.start_generation(recovery)?,
+            Action::SetSpares { group, limited, places } => self.check_spares(*group, *limited, places)?,
             Action::AllowFollower { node, allowed } => next.allow_follower(*node, *allowed)?,
             Action::AddShard { group, engine, places } => next.add_shard(*group, *engine, places)?,
             Action::RestrictSigners { .. }
@@ -244,6 +246,21 @@ impl Roster {
             orphans.for_each(|plan| plan.places.clone_from(&places));
         }
         Ok(())
+    }
+
+    /// Like [`Roster::recover`], but the root group's members need not be listed: they may have joined after the backup,
+    /// or have been about to leave.
+    fn start_generation(&mut self, recovery: &Recovery) -> Result<(), String> {
+        if recovery.group == GroupId::ROOT {
+            self.protocol = self.protocol.max(GENERATIONS_PROTOCOL);
+            self.validators.clear();
+            for member in &recovery.members {
+                let next = member.place.0.checked_add(1).ok_or("all validator indices have been used")?;
+                self.next_place = self.next_place.max(next);
+                self.seat(member.place, &member.validator)?;
+            }
+        }
+        self.recover(recovery)
     }
 
     fn allow_follower(&mut self, node: NodeId, allowed: bool) -> Result<(), String> {

@@ -1,6 +1,6 @@
 //! The root group's side of epoch changes: enrolments, the decision to start a group's next epoch, and its completion.
 
-use super::{Member, RecoveryRecord, Roster, Terms};
+use super::{ImposedEpoch, Member, Roster, Terms};
 use crate::configuration::EpochRecord;
 use crate::directory::Directory;
 use crate::records::{Record, Records};
@@ -206,11 +206,17 @@ impl Directory {
         }
     }
 
-    /// Imposes an epoch on a group.
-    pub(crate) fn recover(&mut self, imposed: RecoveryRecord, records: &mut Records) {
-        let recovery = &imposed.certificate.recovery;
-        // An earlier epoch that is still in flight may have ended by itself, so only the group can report its end.
-        if let Some(latest) = self.epochs(recovery.group).last().filter(|latest| latest.closed.is_none()) {
+    /// Imposes an epoch on a group. A generation leaves it to its first block to close the earlier epochs, because another
+    /// recovery may still replace it with a different base.
+    pub(crate) fn recover(&mut self, imposed: ImposedEpoch, records: &mut Records) {
+        let recovery = imposed.recovery();
+        if imposed.generation > 0 {
+            // Pending enrolments may name lost logs, which would cost the survivors their votes in the next epoch.
+            if let Some(record) = self.record(recovery.group).cloned() {
+                self.set_record(GroupRecord { enrolments: Vec::new(), ..record });
+            }
+        } else if let Some(latest) = self.epochs(recovery.group).last().filter(|it| it.closed.is_none()) {
+            // An earlier epoch that is still in flight may have ended by itself, so only the group can report its end.
             let closed = Some((recovery.height, recovery.block_id));
             self.put_epoch(EpochRecord { closed, ..latest.clone() }, records);
         }

@@ -3,7 +3,7 @@ mod model;
 use super::*;
 use crate::fixtures::WithoutMoves;
 use crate::fixtures::{GENESIS_MS, MapView, account, block_at, genesis, get, put, transaction};
-use crate::value::Value;
+use crate::value::{Value, Version};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use std::borrow::Cow;

@@ -1,7 +1,7 @@
 //! Epoch boundaries in a group's execution: the first block of an epoch, the last one, and the messages about them.
 
 use super::GroupState;
-use crate::configuration::{OwnEpoch, RecoveryRecord, Terms};
+use crate::configuration::{ImposedEpoch, OwnEpoch, OwnGeneration, Terms};
 use crate::records::Record;
 use crate::two_phase::{Message, PlantedFault};
 use crate::value::{Entry, Value};
@@ -29,14 +29,12 @@ pub(crate) fn is_closed(fence: &Entry) -> bool {
 impl GroupState {
     /// Starts the epoch that follows the block `base`: the imposed one if there is one, else the one that `base` named.
     /// The first block tells every other group, which from then on ignores the keys of earlier epochs.
-    pub(crate) fn enter_epoch(&mut self, base: &Header, imposed: Option<RecoveryRecord>) {
-        let Some(terms) = imposed.as_ref().map(RecoveryRecord::terms).or(self.epoch.next.take()) else {
+    pub(crate) fn enter_epoch(&mut self, base: &Header, imposed: Option<ImposedEpoch>) {
+        let Some(terms) = imposed.as_ref().map(ImposedEpoch::terms).or(self.epoch.next.take()) else {
             return;
         };
-        if let Some(RecoveryRecord { certificate, proof, .. }) = imposed.filter(|_| self.me == GroupId::ROOT)
-        {
-            let version = self.configuration.next_version().unwrap_or(u64::MAX);
-            self.enact(&Change { version, ..certificate.change() }, certificate.approvals, proof);
+        if let Some(imposed) = imposed {
+            self.apply_recovery(imposed);
         }
         let (epoch, last) = (terms.epoch(), (base.height, base.id()));
         self.epoch = OwnEpoch { terms, base: base.clone(), next: None };
@@ -46,6 +44,19 @@ impl GroupState {
         let groups = self.configuration.others().iter().chain([&GroupId::ROOT]);
         for group in groups.filter(|group| **group != self.me) {
             self.channels.send(*group, message.clone(), false);
+        }
+    }
+
+    fn apply_recovery(&mut self, imposed: ImposedEpoch) {
+        if imposed.generation > self.generation {
+            self.generation = imposed.generation;
+            self.records.put(Record::Generation, &OwnGeneration(self.generation));
+            self.abandon_unfrozen_moves();
+        }
+        if self.me == GroupId::ROOT {
+            let version = self.configuration.next_version().unwrap_or(u64::MAX);
+            let change = Change { version, ..imposed.signed().change() };
+            self.enact(&change, imposed.record.certificate.approvals, imposed.record.proof);
         }
     }
 

@@ -1,7 +1,7 @@
 //! A ledger's epoch, its recovery, and the checks that keep unwanted transactions out of the mempool.
 
 use super::Ledger;
-use crate::configuration::{Certificate, RecoveryRecord, RootProof, Terms};
+use crate::configuration::{Certificate, ImposedEpoch, RecoveryRecord, RootProof, SignedRecovery, Terms};
 use crate::directory::Directory;
 use crate::records::Record;
 use crate::store::Store;
@@ -43,18 +43,38 @@ impl<S: Store> Ledger<S> {
     ///
     /// # Errors
     /// The reason, as a sentence for users.
-    pub fn certify(&self, certificate: &Certificate) -> Result<RecoveryRecord, String> {
-        certificate.verify(self.state.chain, &self.state.authority(), self.state.scheme)?;
-        let roster = self.state.roster_after(&Action::Recover { recovery: certificate.recovery.clone() })?;
+    pub fn certify_recovery(&self, signed: &SignedRecovery) -> Result<ImposedEpoch, String> {
+        signed.verify(self.state.chain, &self.state.authority(), self.state.scheme)?;
+        let SignedRecovery { certificate, generation } = signed.clone();
+        let roster = self.state.roster_after(&Action::recover(certificate.recovery.clone(), generation))?;
         let key = Record::Configuration.key();
         let proof = self.entry(&key).zip(self.trees.window().prove(self.tip.height, &key));
         let proof = proof.map(|(entry, path)| RootProof { entry, path });
-        Ok(RecoveryRecord { certificate: certificate.clone(), protocol: roster.protocol, proof })
+        let record = RecoveryRecord { certificate, protocol: roster.protocol, proof };
+        Ok(ImposedEpoch { record, generation })
+    }
+
+    /// [`Ledger::certify_recovery`] for a recovery without a generation.
+    ///
+    /// # Errors
+    /// The reason, as a sentence for users.
+    pub fn certify(&self, certificate: &Certificate) -> Result<RecoveryRecord, String> {
+        self.certify_recovery(&certificate.clone().into()).map(|imposed| imposed.record)
     }
 
     /// Makes the next block the first of an imposed epoch. The tip must be the recovery's last kept block.
+    pub fn impose_epoch(&mut self, imposed: ImposedEpoch) {
+        self.imposed = Some(imposed);
+    }
+
+    /// [`Ledger::impose_epoch`] for a recovery without a generation.
     pub fn impose(&mut self, recovery: RecoveryRecord) {
-        self.imposed = Some(recovery);
+        self.impose_epoch(recovery.into());
+    }
+
+    /// The generation of the group's latest recovery that has a block, or 0.
+    pub fn generation(&self) -> u32 {
+        self.state.generation
     }
 
     /// Checks whether a signer with `pending` transactions in the mempool may add this one at block time `now_ms`.

@@ -13,7 +13,7 @@ pub(super) const MAX_CHUNK_ENTRIES: usize = 8_192;
 /// A move of slots from one shard to another.
 #[derive(Clone, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]
 pub struct Move {
-    /// Counts from 1 across the network, and becomes the slots' incarnation.
+    /// Rises across the network, exceeds every earlier generation, and becomes the slots' incarnation.
     pub id: u32,
     /// The shard that owns the slots before.
     pub source: GroupId,
@@ -25,6 +25,11 @@ pub struct Move {
 
 impl Move {
     pub(super) const BYTES: usize = 12 + SlotSet::BYTES;
+
+    /// Whether a shard is its source or its target.
+    pub(crate) fn involves(&self, shard: GroupId) -> bool {
+        self.source == shard || self.target == shard
+    }
 }
 
 /// A step of a move, which a bare number identifies.

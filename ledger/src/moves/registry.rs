@@ -11,7 +11,7 @@ use crate::two_phase::Message;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use witan_types::action::MOVES_PROTOCOL;
+use witan_types::action::{GENERATIONS_PROTOCOL, MOVES_PROTOCOL};
 use witan_types::{Action, GroupId, SlotAssignment, Wire};
 
 /// The maximum number of unfinished moves. It keeps the root group's messages in one block within a channel's limit.
@@ -81,7 +81,8 @@ impl Directory {
             }
         }
         pairs.retain(|(source, target), _| source != target);
-        let ids = self.moves().next_back().map_or(1, |last| last.plan.id.saturating_add(1))..u32::MAX;
+        let used = self.moves().next_back().map_or(0, |last| last.plan.id).max(self.newest_generation());
+        let ids = used.saturating_add(1)..u32::MAX;
         let plan = |(id, ((source, target), slots)): (u32, (_, Vec<u16>))| Move {
             id,
             source,
@@ -103,9 +104,9 @@ impl Directory {
 
     /// A shard ignores moves until it has a block under the version that has them.
     pub(crate) fn require_moves(&self) -> Result<(), String> {
-        let is_ready = |group: &GroupId| {
-            self.record(*group).is_some_and(|it| it.is_open && it.terms.protocol >= MOVES_PROTOCOL)
-        };
+        let needed = if self.newest_generation() > 0 { GENERATIONS_PROTOCOL } else { MOVES_PROTOCOL };
+        let is_ready =
+            |group: &GroupId| self.record(*group).is_some_and(|it| it.is_open && it.terms.protocol >= needed);
         match self.shards().find(|group| !is_ready(group)) {
             Some(group) => Err(format!("shard {group} has not completed its epoch change")),
             None => Ok(()),
@@ -153,6 +154,15 @@ impl GroupState {
             .into_iter()
             .for_each(|group| self.send_move(group, MoveMessage::Cancel(id)));
         self.set_stage(plan, MoveStage::Cancelling);
+    }
+
+    /// Cancels the unfinished moves from and to a shard.
+    pub(crate) fn cancel_moves_of(&mut self, shard: GroupId) {
+        let own = self.directory.active_moves().filter(|it| it.plan.involves(shard));
+        let unfinished = own.filter(|it| matches!(it.stage, MoveStage::Planned | MoveStage::Copying));
+        for id in unfinished.map(|it| it.plan.id).collect::<Vec<u32>>() {
+            self.cancel_move(id);
+        }
     }
 
     pub(super) fn on_report(&mut self, from: GroupId, id: u32, report: Report) {

@@ -5,11 +5,13 @@ use super::cleanup::{first_key, scan};
 use super::message::MAX_CHUNK_ENTRIES;
 use super::{Chunk, Handoff, Move, MoveMessage, Report, Role};
 use crate::execute::{Executor, LedgerView, Overlay, keys};
+use crate::group_state::GroupState;
 use crate::two_phase::{MAX_ENDED_AT_ONCE, PlantedFault};
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeSet;
+use witan_types::action::GENERATIONS_PROTOCOL;
 use witan_types::codec::encoded_length;
-use witan_types::{GroupId, Height, Key, Transaction, TxId};
+use witan_types::{GroupId, Height, Key, Transaction, TxId, generation};
 
 /// The maximum size of a chunk's contents. A move sends one chunk per block.
 const CHUNK_BYTES: usize = 300 * 1024;
@@ -62,7 +64,7 @@ pub struct Sender {
     pub failed_drains: u32,
     /// Whether the target has acknowledged nothing since a drain timed out with chunks in flight.
     pub is_target_silent: bool,
-    /// The last expiry of the transactions that ended before the move, whose slots are not on record.
+    /// At least the last expiry of the transactions that ended before the move, whose slots are not on record.
     pub(crate) horizon_ms: u64,
 }
 
@@ -149,17 +151,38 @@ impl Draft<'_> {
     }
 }
 
+impl GroupState {
+    /// Abandons the moves whose slots this shard still writes. In a new generation its versions exceed their IDs, so
+    /// they would fall at the target. The root group's cancellation may arrive too late to prevent that.
+    pub(crate) fn abandon_unfrozen_moves(&mut self) {
+        let unfrozen = self.moves.senders().filter(|(_, sender)| sender.frozen_at().is_none());
+        for id in unfrozen.map(|(plan, _)| plan.id).collect::<Vec<u32>>() {
+            self.moves.remove(id, &mut self.records);
+            self.report(id, Report::Abandoned);
+        }
+    }
+
+    /// The block time before which a move's ID must not appear in versions. A later recovery takes its generation from
+    /// the clock, and must exceed the ID even if it has lost the move.
+    fn earliest_handover_ms(&self, id: u32, now_ms: u64) -> u64 {
+        let has_generations = self.epoch.terms.protocol >= GENERATIONS_PROTOCOL && generation::at(now_ms) > 0;
+        if has_generations { generation::start_ms(id.saturating_add(1)).max(now_ms) } else { now_ms }
+    }
+}
+
 impl Executor<'_> {
     pub(super) fn start_sending(&mut self, view: &dyn LedgerView, plan: Move) {
         let state = &mut *self.state;
         let owns_all = plan.slots.iter().all(|slot| state.slots.owner_of_slot(slot) == state.me);
-        if !owns_all || state.moves.is_busy(&plan.slots) {
+        let predates_recovery = plan.id < state.generation;
+        if !owns_all || predates_recovery || state.moves.is_busy(&plan.slots) {
             return state.report(plan.id, Report::Abandoned);
         }
         let in_block = self.result.receipts.iter().map(|receipt| receipt.expires_at_ms);
         let before =
             [view.latest_expiry_ms(), state.participant.latest_ms(), state.moves.inherited().latest_ms()];
-        let horizon_ms = in_block.chain(before).fold(self.now_ms, u64::max);
+        let horizon_ms =
+            in_block.chain(before).fold(state.earliest_handover_ms(plan.id, self.now_ms), u64::max);
         let sender = Sender {
             phase: Phase::Serving { until_ms: horizon_ms.saturating_add(1) },
             cursor: Some(first_key()),

@@ -2,6 +2,7 @@
 
 mod absence;
 mod cuts;
+mod generations;
 mod leases;
 mod network;
 mod shards;

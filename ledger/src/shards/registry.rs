@@ -43,6 +43,13 @@ pub struct ShardRecord {
     pub(super) fences: Vec<(GroupId, Epoch)>,
 }
 
+impl ShardRecord {
+    /// The root group's epoch in which the shard was added, unless genesis lists it.
+    pub(crate) fn added_in(&self) -> Option<Epoch> {
+        self.fences.iter().find(|(group, _)| *group == GroupId::ROOT).map(|(_, epoch)| *epoch)
+    }
+}
+
 impl Wire for ShardRecord {
     const MAX_BYTES: usize = 5 + ShardList::MAX_BYTES + 4 + 12 * MAX_GROUPS;
 }
@@ -102,7 +109,7 @@ impl Directory {
     }
 
     fn is_emptied(&self, group: GroupId) -> bool {
-        !self.active_moves().any(|it| [it.plan.source, it.plan.target].contains(&group))
+        !self.active_moves().any(|it| it.plan.involves(group))
             && self.slots().ranges_of(group).next().is_none()
     }
 }

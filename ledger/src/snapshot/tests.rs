@@ -1,3 +1,5 @@
+mod recoveries;
+
 use super::*;
 use crate::fixtures::{GENESIS_MS, child, genesis, put, transaction};
 use crate::{Ledger, MemoryStore, Store, Value};

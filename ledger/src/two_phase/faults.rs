@@ -45,6 +45,8 @@ pub enum PlantedFault {
     OldOwnerProvesAbsence,
     /// A key expires while a prepared transaction has locked it.
     LockedKeyExpires,
+    /// Versions ignore the generation of a recovery.
+    GenerationIgnored,
 }
 
 /// The mistake planted, if any. Without the feature `planted-faults` there is no room for one.

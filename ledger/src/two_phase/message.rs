@@ -6,7 +6,7 @@ use crate::moves::MoveMessage;
 use crate::shards::ShardMessage;
 use crate::value::{FailureReason, Read};
 use borsh::{BorshDeserialize, BorshSerialize};
-use witan_types::action::{FIRST_PROTOCOL, LEASES_PROTOCOL, MOVES_PROTOCOL};
+use witan_types::action::{FIRST_PROTOCOL, GENERATIONS_PROTOCOL, LEASES_PROTOCOL, MOVES_PROTOCOL};
 use witan_types::codec::bounded;
 use witan_types::envelope::MAX_MESSAGE_BYTES;
 use witan_types::transaction::MAX_OPS;
@@ -79,8 +79,10 @@ impl Message {
             Message::Prepare { transaction, .. } | Message::RoutedPrepare { transaction, .. }
                 if transaction.transaction.protocol() >= LEASES_PROTOCOL =>
             {
-                LEASES_PROTOCOL
+                transaction.transaction.protocol()
             }
+            // Only a faulty group sends this, since no such action changes permissions.
+            Message::Access(action) if action.protocol() >= GENERATIONS_PROTOCOL => action.protocol(),
             Message::Vote { answer: Answer::Yes { reads }, .. } if reads.iter().any(expires) => {
                 LEASES_PROTOCOL
             }

@@ -377,3 +377,22 @@ fn an_epoch_that_has_ended_proves_history_but_not_the_latest_state() {
     assert!(matches!(latest, Err(Some(RpcError::FutureHeight { height: 7 }))));
     reads_true(&stage.read(Some(5)).unwrap(), 5);
 }
+
+#[test]
+fn a_recovery_without_a_block_already_rules_out_the_blocks_that_it_drops() {
+    use witan_ledger::configuration::{Certificate, ImposedEpoch, RecoveryRecord};
+    let (stage, epoch) = (Stage::new([honest; 4]), Epoch(7 << 20));
+    let (engine, block_id) = (witan_types::EngineKind::HotStuff, BlockId(Hash([1; 32])));
+    let recovery =
+        witan_types::Recovery { group: GROUP, epoch, engine, height: 5, block_id, members: Vec::new() };
+    let certificate = Certificate { recovery, approvals: Vec::new() };
+    let imposed =
+        ImposedEpoch { record: RecoveryRecord { certificate, protocol: 6, proof: None }, generation: 7 };
+    let key = witan_ledger::records::Record::Recovery(GROUP, epoch).key();
+    let entry = Entry { value: Value::Record(imposed.encode()), version: Version::new(0, 1, 0) };
+    stage.elsewhere.topology.directory.update(|directory| directory.learn(&key, &entry));
+    let member = genesis().validators[0].node;
+    let dropped = stage.runtime.block_on(stage.elsewhere.read_from(member, GROUP, &keys(), Some(6)));
+    assert!(matches!(dropped, Err(None)));
+    reads_true(&stage.read(Some(5)).unwrap(), 5);
+}

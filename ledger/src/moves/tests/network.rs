@@ -1,5 +1,6 @@
 //! The ledgers of a root group, three shards and those that are added, at the protocol version with moves.
 
+use crate::configuration::{Certificate, ImposedEpoch, SignedRecovery};
 use crate::fixtures::{self, GENESIS_MS, child, transaction};
 use crate::ledger::{Executed, Ledger};
 use crate::memory_store::MemoryStore;
@@ -12,8 +13,9 @@ use std::sync::Arc;
 use witan_types::action::MOVES_PROTOCOL;
 use witan_types::genesis::GenesisGroup;
 use witan_types::{
-    Account, Action, Batch, Change, ChangeKind, EngineKind, Envelope, Genesis, GroupId, Key, Op, Operators,
-    Payload, QuorumSignatures, Scheme, Seal, SecretKey, SignedTransaction, SlotAssignment, Transaction, Wire,
+    Account, Action, Batch, Change, ChangeKind, EngineKind, Envelope, Epoch, Genesis, GroupId, Key, Op,
+    Operators, Payload, QuorumSignatures, Recovery, Scheme, Seal, SecretKey, SignedTransaction,
+    SlotAssignment, Transaction, Wire,
 };
 
 const GROUPS: std::ops::RangeInclusive<u32> = 0..=3;
@@ -35,6 +37,9 @@ pub(super) struct Network {
     pub(super) tamper: fn(&mut MoveMessage),
     pub(super) checks_restarts: bool,
 }
+
+/// The stores of all groups at one moment, and the envelopes that they would relay.
+pub(super) struct Backup(Vec<MemoryStore>, BTreeMap<(u32, u32), Vec<Envelope>>);
 
 fn secret() -> SecretKey {
     SecretKey::from_seed([1; 32]).under(Scheme::StandIn)
@@ -170,12 +175,46 @@ impl Network {
         self.execute(id, Payload { batches: vec![Batch::of(list)], envelopes: Vec::new() })
     }
 
+    pub(super) fn backup(&mut self) -> Backup {
+        self.groups().for_each(|id| self.flush(id));
+        Backup(self.ledgers.iter().map(|it| it.store().clone()).collect(), self.sent.clone())
+    }
+
+    /// Returns to a backup of the groups of genesis. The clock goes on.
+    pub(super) fn restore(&mut self, Backup(stores, sent): &Backup) {
+        let open = |(id, store): (u32, &MemoryStore)| {
+            Ledger::open(store.clone(), &self.genesis, GroupId(id)).unwrap().0.under(Scheme::StandIn)
+        };
+        self.ledgers = GROUPS.zip(stores).map(open).collect();
+        (self.sent, self.held) = (sent.clone(), BTreeMap::new());
+    }
+
+    pub(super) fn sign_recovery(&self, recovery: Recovery, generation: u32) -> SignedRecovery {
+        let certificate = Certificate { recovery, approvals: Vec::new() };
+        let mut signed = SignedRecovery { certificate, generation };
+        let approval = signed.approval(self.genesis.chain(), self.signer()).sign(&secret());
+        signed.certificate.approvals.push((self.signer(), approval.signature));
+        signed
+    }
+
+    /// Executes the first block of an imposed epoch.
+    pub(super) fn impose(&mut self, imposed: ImposedEpoch) {
+        let (id, epoch) = (imposed.recovery().group.0, imposed.recovery().epoch);
+        self.ledgers[id as usize].impose_epoch(imposed);
+        self.execute_in(id, epoch, Payload::default());
+    }
+
     fn execute(&mut self, id: u32, payload: Payload) -> Executed {
+        let epoch = self.ledger(id).next_epoch().unwrap_or(self.ledger(id).epoch().0).epoch();
+        self.execute_in(id, epoch, payload)
+    }
+
+    fn execute_in(&mut self, id: u32, epoch: Epoch, payload: Payload) -> Executed {
         self.now_ms += 10;
         let (others, ledger) = (self.groups(), &mut self.ledgers[id as usize]);
         let time_ms = if self.slow == Some(id) { ledger.tip().time_ms + 1 } else { self.now_ms };
         let mut block = child(ledger.tip(), time_ms, vec![]);
-        block.header.epoch = ledger.next_epoch().unwrap_or(ledger.epoch().0).epoch();
+        block.header.epoch = epoch;
         (block.header.payload_root, block.payload) = (payload.root(), payload);
         let executed = ledger.execute(Arc::new(block));
         let seal = Seal { outcome: executed.commit.outcome.clone(), signatures: QuorumSignatures::default() };
@@ -226,6 +265,7 @@ impl Network {
             assert_eq!((&before.locks, &before.directory), (&after.locks, &after.directory));
             assert_eq!((&before.expiries, &before.access), (&after.expiries, &after.access));
             assert_eq!((&before.channels, &before.epoch), (&after.channels, &after.epoch));
+            assert_eq!(before.generation, after.generation);
             assert_eq!(before.configuration.others(), after.configuration.others());
         }
     }

@@ -1,0 +1,28 @@
+//! Generations. From protocol version 6 every recovery starts one, which keeps later versions above the lost ones.
+//!
+//! A backup cannot know what followed it, so a generation comes from the clock: it is the number of seconds since 2020.
+//! Generation 0 is that of genesis, and of recoveries under earlier versions.
+
+use crate::ids::Epoch;
+
+/// The start of 2020 (UTC), in Unix milliseconds.
+const ORIGIN_MS: u64 = 1_577_836_800_000;
+const EPOCH_BITS: u32 = 20;
+
+/// The highest epoch that a recovery may start. It leaves room for later epochs among the exact integers of JSON.
+pub const MAX_RECOVERY_EPOCH: Epoch = Epoch(1 << (u32::BITS + EPOCH_BITS));
+
+/// The generation at a time in Unix milliseconds: 0 before 2020, and `u32::MAX` from 2156 on.
+pub fn at(unix_ms: u64) -> u32 {
+    u32::try_from(unix_ms.saturating_sub(ORIGIN_MS) / 1_000).unwrap_or(u32::MAX)
+}
+
+/// The time at which the clock reaches a generation, in Unix milliseconds.
+pub fn start_ms(generation: u32) -> u64 {
+    ORIGIN_MS.saturating_add(u64::from(generation).saturating_mul(1_000))
+}
+
+/// An epoch number that no earlier generation has reached: the generation times 2^20.
+pub fn first_epoch(generation: u32) -> Epoch {
+    Epoch(u64::from(generation) << EPOCH_BITS)
+}
