@@ -6,7 +6,7 @@ use crate::folder::Folder;
 use crate::manifest::{BlockRange, FileEntry, GENESIS, Manifest, RETIRED, SNAPSHOT, read_bounded};
 use crate::table::Table;
 use crate::verify::MAX_FILE_BYTES;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::path::Path;
 use witan_node::maintenance::Report;
@@ -76,7 +76,8 @@ pub fn export(
 
     let (mut ranges, mut files, retired) =
         earlier.map_or_else(Default::default, |earlier| (earlier.blocks, earlier.files, earlier.retired));
-    files.retain(|file| ranges.iter().any(|range| range.tables().contains(&file.path)));
+    let tables: BTreeSet<String> = ranges.iter().flat_map(BlockRange::tables).collect();
+    files.retain(|file| tables.contains(&file.path));
     let kept = files.iter().map(|file| file.path.clone()).chain(ranges.iter().map(BlockRange::proof));
     if let Some(lost) = kept.map(|name| out.join(name)).find(|path| !path.is_file()) {
         return Err(ExportError::file(
@@ -84,7 +85,8 @@ pub fn export(
             "the manifest lists it, but it is missing; choose another folder",
         ));
     }
-    let mut chains = Chains { out, folder: &folder, source, surveyed: &surveyed, files: &mut files };
+    let staged = staged_ranges(&folder)?;
+    let mut chains = Chains { out, folder: &folder, source, surveyed: &surveyed, files: &mut files, staged };
     for (group, tip) in surveyed.groups() {
         let Some(wanted) = missing_heights(&ranges, group, tip, heights.as_ref())? else { continue };
         let held = ranges.iter().rfind(|range| range.group == group).copied();
@@ -121,9 +123,12 @@ fn check_progress(surveyed: &Surveyed<'_>, earlier: Option<&Manifest>) -> Result
             .flat_map(|it| &it.groups)
             .any(|it| it.group == *group && tip.is_some_and(|tip| tip < it.height))
     };
-    match surveyed.groups().find(is_older) {
-        Some((group, _)) => Err(ExportError::Refused(format!(
-            "the folder holds a later state of group {group} than the source"
+    // A recovery from a backup forgets the shards that were added after it.
+    let is_lost = |group: &GroupId| surveyed.groups().all(|(known, _)| known != *group);
+    let lost = earlier.iter().flat_map(|it| &it.blocks).map(|range| range.group).find(is_lost);
+    match surveyed.groups().find(is_older).map(|(group, _)| group).or(lost) {
+        Some(group) => Err(ExportError::Refused(format!(
+            "the folder holds a later state of group {group} than the source. After a recovery, choose another folder"
         ))),
         None => Ok(()),
     }
@@ -158,6 +163,7 @@ struct Chains<'a> {
     source: &'a mut dyn Source,
     surveyed: &'a Surveyed<'a>,
     files: &'a mut Vec<FileEntry>,
+    staged: BTreeMap<(GroupId, Height), BlockRange>,
 }
 
 impl Chains<'_> {
@@ -172,7 +178,9 @@ impl Chains<'_> {
         let folder = self.folder;
         let other_history = |why: ExportError| {
             folder.discard_staged().err().unwrap_or_else(|| {
-                ExportError::Refused(format!("{why}. Was the network reset? Choose another folder"))
+                ExportError::Refused(format!(
+                    "{why}. Was the network reset or recovered? Choose another folder"
+                ))
             })
         };
         let last_held =
@@ -234,13 +242,9 @@ impl Chains<'_> {
         group: GroupId,
         heights: RangeInclusive<Height>,
     ) -> Result<Option<BlockRange>, ExportError> {
-        let (first, names) = (*heights.start(), self.folder.staged_files()?);
-        let staged = names
-            .iter()
-            .filter_map(|name| BlockRange::of_proof(name))
-            .find(|it| (it.group, it.first) == (group, first));
-        if staged.is_some() {
-            return Ok(staged);
+        let first = *heights.start();
+        if let Some(range) = self.staged.remove(&(group, first)) {
+            return Ok(Some(range));
         }
         let last =
             self.source.blocks(group, heights, &self.folder.temporary()?).map_err(ExportError::Refused)?;
@@ -248,6 +252,12 @@ impl Chains<'_> {
             .map(|range| self.folder.keep(&range.proof()).map(|()| range))
             .transpose()
     }
+}
+
+/// The block files of an interrupted run, by group and first height.
+fn staged_ranges(folder: &Folder) -> Result<BTreeMap<(GroupId, Height), BlockRange>, ExportError> {
+    let ranges = folder.staged_files()?.into_iter().filter_map(|name| BlockRange::of_proof(&name));
+    Ok(ranges.map(|range| ((range.group, range.first), range)).collect())
 }
 
 fn stage_table(folder: &Folder, name: &str, table: Table) -> Result<FileEntry, ExportError> {

@@ -5,27 +5,33 @@ use crate::error::{Bound, LightError};
 use crate::{VerifiedBlock, Verifier};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
+use witan_ledger::configuration::ImposedEpoch;
+use witan_ledger::directory::GroupEntry;
 use witan_ledger::records::Record;
 use witan_ledger::{
-    Directory, EpochLink, EpochRecord, Member, PortableEpoch, PortableStateProof, ValidatorRecord, Value,
+    Directory, EpochLink, EpochRecord, PortableEpoch, PortableStateProof, ValidatorRecord, Value,
 };
 use witan_types::{
-    BlockId, Committee, EngineKind, Epoch, Genesis, GroupId, Hash, Height, Seal, ValidatorIndex, Wire,
+    BlockId, EngineKind, Epoch, Genesis, GroupId, Height, Scheme, Seal, SealedHeader, ValidatorIndex, Wire,
+    generation,
 };
 
-/// The most epochs of all groups together that a verifier keeps. Each one that it learns was proved, so nobody but a network
-/// that lives long comes near.
+/// The maximum number of links that are fetched for one document. A verifier keeps every epoch that is proved to it.
 pub const MAX_EPOCHS: usize = 65_536;
 
 /// What is known of an epoch.
 #[derive(Clone, Debug)]
 pub(crate) struct Era {
-    committee: Committee,
-    members: Vec<Member>,
-    engine: EngineKind,
-    hash: Hash,
+    entry: Arc<GroupEntry>,
     /// Its last block, if that is known.
     last: Option<(Height, BlockId)>,
+}
+
+impl Era {
+    fn of(entry: Arc<GroupEntry>) -> Era {
+        Era { last: entry.record.closed, entry }
+    }
 }
 
 /// The epochs that are known, by group.
@@ -52,7 +58,7 @@ impl Eras {
     }
 
     pub(crate) fn engine(&self, group: GroupId, epoch: Epoch) -> Option<EngineKind> {
-        self.0.get(&(group, epoch)).map(|era| era.engine)
+        self.0.get(&(group, epoch)).map(|era| era.entry.engine)
     }
 
     /// The oldest and the newest epoch of the root group that are known.
@@ -72,20 +78,11 @@ impl Eras {
     pub(crate) fn learn(&mut self, record: &EpochRecord) -> Result<(), LightError> {
         let (group, epoch) = (record.group, record.epoch);
         record.check().map_err(|why| LightError::UnsoundEpoch(group, epoch, why))?;
-        let is_full = self.0.len() >= MAX_EPOCHS;
-        let hash = record.hash();
         match self.0.get_mut(&(group, epoch)) {
-            None if is_full => return Err(LightError::TooManyEpochs),
-            None => {
-                let (committee, engine, last) = (record.committee(), record.engine, record.closed);
-                self.0.insert(
-                    (group, epoch),
-                    Era { committee, members: record.members.clone(), engine, hash, last },
-                );
-            }
+            None => drop(self.0.insert((group, epoch), Era::of(Arc::new(GroupEntry::of(record.clone()))))),
             Some(known) => {
                 let agree = known.last.is_none() || record.closed.is_none() || known.last == record.closed;
-                if known.hash != hash || !agree {
+                if known.entry.record.hash() != record.hash() || !agree {
                     return Err(LightError::ConflictingEpoch(group, epoch));
                 }
                 known.last = known.last.or(record.closed);
@@ -106,7 +103,7 @@ impl Eras {
             });
         };
         let outside = |bound| LightError::OutsideEpoch { group, epoch, height, bound };
-        let before = epoch.0.checked_sub(1).and_then(|before| self.0.get(&(group, Epoch(before))));
+        let before = self.previous(group, epoch);
         if let Some((after, _)) = before.and_then(|era| era.last).filter(|(after, _)| height <= *after) {
             return Err(outside(Bound::After(after)));
         }
@@ -115,7 +112,15 @@ impl Eras {
         {
             return Err(outside(Bound::Last(last)));
         }
-        Ok(seal.verify(&era.committee)?)
+        Ok(seal.verify(&era.entry.committee)?)
+    }
+
+    /// The known epoch whose end precedes this one's blocks. A shard without generations has no gaps, and an epoch
+    /// further back may state too late an end, if its recovery was replaced.
+    fn previous(&self, group: GroupId, epoch: Epoch) -> Option<&Era> {
+        let has_gaps = group == GroupId::ROOT || epoch >= generation::first_epoch(1);
+        let oldest = if has_gaps { 0 } else { epoch.0.saturating_sub(1) };
+        self.0.range((group, Epoch(oldest))..(group, epoch)).next_back().map(|(_, era)| era)
     }
 
     /// The root group's epoch ended with this block.
@@ -135,15 +140,15 @@ impl Verifier {
     /// A verifier that trusts every epoch of a directory: for a node, which has executed the root group's chain itself.
     ///
     /// # Errors
-    /// If the directory has more than [`MAX_EPOCHS`] epochs.
+    /// If a group's latest epoch has no valid committee.
     pub fn of_directory(directory: &Directory) -> Result<Verifier, LightError> {
-        let mut eras = Eras::default();
-        directory
-            .groups()
-            .map(|(group, _)| group)
-            .chain(directory.retired())
-            .flat_map(|group| directory.epochs(group))
-            .try_for_each(|record| eras.learn(record))?;
+        for (group, latest) in directory.groups() {
+            latest.record.check().map_err(|why| LightError::UnsoundEpoch(group, latest.epoch, why))?;
+        }
+        // A node does this after every change, so the records are shared and not checked again.
+        let groups = directory.groups().map(|(group, _)| group).chain(directory.retired());
+        let entries = groups.flat_map(|group| directory.epochs_from(group, Epoch(0)));
+        let eras = Eras(entries.map(|it| ((it.record.group, it.epoch), Era::of(Arc::clone(it)))).collect());
         Ok(Verifier { chain: directory.chain(), eras, retirements: Retirements::default() })
     }
 
@@ -187,6 +192,35 @@ impl Verifier {
         self.eras.end_root(closed, outcome.height, outcome.block_id)?;
         self.eras.learn(&opened)?;
         Ok(true)
+    }
+
+    /// Follows a recovery of the root group from its last kept block. This trusts the operators of that block, even if
+    /// they were revoked later, so no other method does it.
+    ///
+    /// # Errors
+    /// If the block is not proved, its operators did not approve the recovery, or a later block is known to end an epoch.
+    pub fn learn_root_recovery(
+        &mut self,
+        base: &SealedHeader,
+        imposed: &ImposedEpoch,
+    ) -> Result<(), LightError> {
+        let (group, epoch, record) = (base.header.group, base.header.epoch, imposed.terms().record);
+        if group != GroupId::ROOT {
+            return Err(LightError::NotTheRoot(group));
+        }
+        self.verify_header(base)?;
+        let era = self.eras.0.get(&(group, epoch)).ok_or(LightError::UnknownEpoch(group, epoch))?;
+        if !imposed.follows(base, &era.entry.record, Scheme::Ed25519) {
+            return Err(LightError::UnapprovedRecovery(record.epoch));
+        }
+        // The base may have named a next epoch, which then has no block.
+        let (ended, last) = ((group, epoch)..(group, record.epoch), (base.header.height, base.header.id()));
+        if self.eras.0.range(ended.clone()).any(|(_, era)| era.last.is_some_and(|known| known != last)) {
+            return Err(LightError::ConflictingEpoch(group, epoch));
+        }
+        self.eras.learn(&record)?;
+        self.eras.0.range_mut(ended).for_each(|(_, era)| era.last = Some(last));
+        Ok(())
     }
 
     /// Learns the epochs of the root group that a proof leads over, and then that of a group from its record in the root
@@ -241,7 +275,7 @@ impl Verifier {
 
     /// The member at a committee index, in an epoch that is known.
     pub fn member(&self, group: GroupId, epoch: Epoch, index: ValidatorIndex) -> Option<&ValidatorRecord> {
-        self.eras.0.get(&(group, epoch))?.members.get(index.at()).map(|member| &member.validator)
+        self.eras.0.get(&(group, epoch))?.entry.record.members.get(index.at()).map(|member| &member.validator)
     }
 
     /// The engine of a group in an epoch that is known.

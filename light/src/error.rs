@@ -87,8 +87,8 @@ pub enum LightError {
     /// The root group's state holds no such epoch.
     #[error("epoch {1} of group {0} does not exist as of block {2} of the root group")]
     NoSuchEpoch(GroupId, Epoch, Height),
-    /// As many epochs are known as may be.
-    #[error("the limit of {} known epochs is reached", crate::MAX_EPOCHS)]
+    /// A node keeps sending links beyond its latest epoch.
+    #[error("the node sent far more than the requested {} epochs", crate::MAX_EPOCHS)]
     TooManyEpochs,
     /// No quorum signed.
     #[error("invalid seal: {0}")]
@@ -148,6 +148,9 @@ pub enum LightError {
          the proof again, or verify history from genesis or an older checkpoint"
     )]
     RetiredEpoch(GroupId, Epoch),
+    /// A recovery of the root group lacks valid approvals, or follows another block.
+    #[error("the operators did not approve the recovery that starts epoch {0} of the root group")]
+    UnapprovedRecovery(Epoch),
 }
 
 /// What is known of where an epoch begins and ends.

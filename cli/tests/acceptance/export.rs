@@ -118,7 +118,7 @@ fn blocks_of_another_history_of_the_same_chain_are_not_appended() {
         // The root group must be past its exported height too, which an idle block may have raised.
         testnet.run(&["chain", "upgrade", "--json"]).await.json();
         let refused = refusal(&export(testnet, &out, &[]).await);
-        assert!(refused.contains("Was the network reset?"), "{refused}");
+        assert!(refused.contains("Was the network reset or recovered?"), "{refused}");
         verifies(testnet, &out).await;
     });
 }

@@ -23,8 +23,7 @@ import {
 export type Engine = ValueOf<typeof engine>;
 
 export const ROOT_GROUP = 0;
-/** The most epochs of all groups together that a verifier keeps; each one that it learns was proved. */
-const MAX_EPOCHS = 65_536;
+const FIRST_GENERATION_EPOCH = 1n << 20n;
 
 /** Who seals a group's blocks, and how many of them it takes. */
 interface Committee {
@@ -110,10 +109,19 @@ function read(bytes: Bytes): EpochRecord | undefined {
   }
 }
 
+/** The known epoch whose end precedes this one's blocks. Only generations leave gaps. */
+function previous(known: Map<bigint, Era>, epoch: bigint): Era | undefined {
+  if (epoch < FIRST_GENERATION_EPOCH || known.has(epoch - 1n)) return known.get(epoch - 1n);
+  let nearest = 0n;
+  for (const other of known.keys()) {
+    if (nearest < other && other < epoch) nearest = other;
+  }
+  return known.get(nearest);
+}
+
 /** The epochs that are known, by group. What is known never changes. */
 export class Epochs {
   readonly #known = new Map<number, Map<bigint, Era>>();
-  #count = 0;
   #root: { first: bigint; newest: bigint } | undefined;
 
   constructor(records: EpochRecord[]) {
@@ -145,12 +153,8 @@ export class Epochs {
       known.last ??= closed;
       return;
     }
-    if (this.#count >= MAX_EPOCHS) {
-      refuse("TOO_MANY_EPOCHS", `the limit of ${MAX_EPOCHS} known epochs is reached`);
-    }
     ofGroup.set(epoch, { record, committee: committeeOf(record), hash, last: closed });
     this.#known.set(group, ofGroup);
-    this.#count += 1;
     if (group === ROOT_GROUP) {
       const { first, newest } = this.#root ?? { first: epoch, newest: epoch };
       this.#root = { first: epoch < first ? epoch : first, newest: epoch > newest ? epoch : newest };
@@ -181,7 +185,7 @@ export class Epochs {
     }
     const outside = (bound: string) =>
       refuse("OUTSIDE_EPOCH", `block ${height} of group ${group} is sealed by epoch ${epoch}, which ${bound}`);
-    const before = ofGroup.get(epoch - 1n)?.last ?? null;
+    const before = previous(ofGroup, epoch)?.last ?? null;
     if (before !== null && height <= before.height) {
       outside(`begins after block ${before.height}`);
     }

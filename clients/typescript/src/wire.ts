@@ -145,6 +145,8 @@ export const action = choice("type", {
   suspect: { group: u32, epoch: u64, view: u64, suspects: list(u16, MAX_VALIDATORS), hasBlock: bool },
   allowWriter: { prefix: key, account, allowed: bool },
   openPrefix: { prefix: key },
+  startGeneration: { recovery, generation: u32 },
+  setSpares: { group: u32, limited: bool, places: list(u16, MAX_VALIDATORS) },
 });
 export const change = struct({
   version: u64,

@@ -1,4 +1,4 @@
-// The encodings that protocol versions 2 to 5 add. A real node checks them in reconfiguration.test.ts.
+// The encodings that protocol versions 2 to 6 add. A real node checks them in reconfiguration.test.ts.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";

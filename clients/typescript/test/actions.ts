@@ -39,4 +39,13 @@ export const ACTIONS: [Action, string][] = [
   ],
   [{ type: "allowWriter", prefix: Uint8Array.of(0x61, 0x2f), account, allowed: true }, `13 02000000 612f ${AA} 01`],
   [{ type: "openPrefix", prefix: Uint8Array.of(0x61, 0x2f) }, "14 02000000 612f"],
+  [
+    {
+      type: "startGeneration",
+      recovery: { group: 1, epoch: 1n << 48n, engine: "raft", height: 9n, blockId: filled(0xbb), members: [{ place: 3, validator, log }] },
+      generation: 2 ** 28,
+    },
+    `15 01000000 0000000000000100 02 0900000000000000 ${BB} 01000000 0300 ${VALIDATOR} ${CC} 00000010`,
+  ],
+  [{ type: "setSpares", group: 4, limited: true, places: [3] }, "16 04000000 01 01000000 0300"],
 ];

@@ -5,8 +5,10 @@
     reason = "a test that meets the unexpected should stop right there"
 )]
 
+mod age;
 mod epochs;
 mod outcomes;
+mod recoveries;
 mod slots;
 mod vectors;
 

@@ -34,7 +34,8 @@ export function describeAction(action, validators) {
       return `Set the members of ${groupName(action.group)} to ${listed(action.places.map(nameAt))}`;
     case "setEngine":
       return `Switch ${groupName(action.group)} to ${action.engine}`;
-    case "recover": {
+    case "recover":
+    case "startGeneration": {
       const { group, epoch, engine, height, members } = action.recovery;
       const names = listed(members.map(({ validator }) => validator.name));
       return `Recover ${groupName(group)} from block ${number(height)}: epoch ${epoch} runs ${engine} with ${names}`;
@@ -71,6 +72,9 @@ export function describeAction(action, validators) {
         : `Revoke the grant of ${action.account} on ${keysUnder(action.prefix)}`;
     case "openPrefix":
       return `Remove the write rule for ${keysUnder(action.prefix)}`;
+    case "setSpares":
+      if (!action.limited) return `Let ${groupName(action.group)} recruit any validator as a spare`;
+      return `Let ${groupName(action.group)} recruit ${action.places.length === 0 ? "no spares" : `only ${listed(action.places.map(nameAt))}`}`;
     default:
       return JSON.stringify(action);
   }

@@ -209,7 +209,7 @@ test("the pages follow changes of validators and engines", async (t) => {
   await visit("membership");
   await at("protocol").getByText("1").waitFor();
   await witan("chain", "upgrade");
-  await at("protocol").getByText("5").waitFor();
+  await at("protocol").getByText("6").waitFor();
   await witan("testnet", "add", "--validator");
   await witan("validator", "remove", "n0");
   await witan("chain", "set-engine", "--group", "1", "pbft");
@@ -373,6 +373,16 @@ test("what holds up a move or a shard is shown in words", async () => {
   await go("slots");
   await rowWith("moves", "copying", "1,234", "<img src=x> is silent");
   await rowWith("owners", "group 1", "draining", "2,048", "not moving");
+});
+
+test("the epochs before a recovery's gap are listed", async () => {
+  const [membership, first] = await Promise.all([client.call("chain_getMembership"), client.call("chain_getEpoch", { group: 1, epoch: 1 })]);
+  const epoch = 2 ** 48;
+  Object.assign(membership.groups[1], { epoch, epochGaps: [[1, epoch]] });
+  await intercept(({ method, params }) => (method === "chain_getMembership" ? { result: membership } : params?.epoch === epoch && { result: { ...first, epoch } }));
+  await go("membership");
+  await rowWith("epochs-1", first.engine);
+  assert.equal((await cells("epochs-1")).at(-1)[0], "1");
 });
 
 test("a leaving validator, an epoch without a block and pending changes are shown in words", async () => {

@@ -31,6 +31,7 @@ VALIDATOR = Fields(name=Blob(MAX_NAME_BYTES), key=Hash, node=Hash)
 PLACES = List(U16, MAX_VALIDATORS)
 _RANGES = List(Fields(first=U16, last=U16, to=U32), SLOTS)
 _SURVIVORS = List(Fields(place=U16, validator=VALIDATOR, log=Hash), MAX_VALIDATORS)
+_RECOVERY = Fields(group=U32, epoch=U64, engine=Engine, height=U64, blockId=Hash, members=_SURVIVORS)
 
 ACTION = Choice(
     upgrade=Fields(protocol=U32),
@@ -39,7 +40,7 @@ ACTION = Choice(
     replaceValidator=Fields(place=U16, validator=VALIDATOR),
     setMembers=Fields(group=U32, places=PLACES),
     setEngine=Fields(group=U32, engine=Engine),
-    recover=Fields(group=U32, epoch=U64, engine=Engine, height=U64, blockId=Hash, members=_SURVIVORS),
+    recover=_RECOVERY,
     restrictSigners=Fields(restricted=BOOL),
     allowSigners=Fields(accounts=List(Account, MAX_ACTION_ACCOUNTS), allowed=BOOL),
     setQuota=Fields(account=Account, perMinute=U32),
@@ -54,5 +55,7 @@ ACTION = Choice(
     suspect=Fields(group=U32, epoch=U64, view=U64, suspects=PLACES, hasBlock=BOOL),
     allowWriter=Fields(prefix=Blob(MAX_KEY_BYTES), account=Account, allowed=BOOL),
     openPrefix=Fields(prefix=Blob(MAX_KEY_BYTES)),
+    startGeneration=Fields(recovery=_RECOVERY, generation=U32),
+    setSpares=Fields(group=U32, limited=BOOL, places=PLACES),
 )
 CHANGE = Choice(parameters=PARAMETERS, operators=OPERATORS, action=ACTION)

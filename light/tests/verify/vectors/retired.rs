@@ -8,7 +8,10 @@ use witan_light::{Checkpoint, Retired};
 
 const RETIRED: Option<&str> = Some("RETIRED_EPOCH");
 
-fn epoch_proofs() -> [(&'static str, PortableEpoch); 5] {
+/// The first epoch of generation 200,000,000.
+const RECOVERED: Epoch = Epoch(200_000_000 << 20);
+
+fn epoch_proofs() -> [(&'static str, PortableEpoch); 7] {
     let closed = EpochRecord { closed: Some((30, block(1, 1, 30).header.id())), ..record(1, 1) };
     [
         ("open", written_at(3, 3, 22, &record(1, 1))),
@@ -16,6 +19,8 @@ fn epoch_proofs() -> [(&'static str, PortableEpoch); 5] {
         ("closedLater", written_at(31, 4, 35, &closed)),
         ("next", written_at(22, 3, 27, &record(1, 2))),
         ("otherShard", written_at(3, 3, 27, &record(2, 1))),
+        ("recovered", written_at(22, 3, 27, &EpochRecord { epoch: RECOVERED, ..record(1, 1) })),
+        ("third", written_at(22, 3, 27, &record(1, 3))),
     ]
 }
 
@@ -84,6 +89,27 @@ fn proof_cases() -> Vec<Case> {
     ]
 }
 
+/// Epoch 1 ends with block 30, and the next known one does not follow it directly.
+fn gap_cases() -> Vec<Case> {
+    let case = |name, through: u64, sealed: SealedHeader, refused| Case {
+        name,
+        about: json!({"is": "header", "fields": listed(&[(1, through)]), "learn": ["closed", next_of(&sealed)]}),
+        bytes: sealed.encode(),
+        refused,
+    };
+    let recovered = |height| sealed(Header { epoch: RECOVERED, ..block(1, 1, height).header }, hash("state"));
+    vec![
+        case("a generation's first block", 1, recovered(31), None),
+        case("a generation's block at the height of its base", 1, recovered(30), Some("OUTSIDE_EPOCH")),
+        case("a generation's retired epoch", RECOVERED.0, recovered(31), RETIRED),
+        case("no generation: below the base of a replaced recovery", 1, block(1, 3, 25), None),
+    ]
+}
+
+fn next_of(sealed: &SealedHeader) -> &'static str {
+    if sealed.header.epoch == RECOVERED { "recovered" } else { "third" }
+}
+
 fn retired_of(fields: &serde_json::Value) -> Retired {
     let item = |it: &serde_json::Value| {
         (GroupId(it["group"].as_u64().unwrap().try_into().unwrap()), Epoch(it["through"].as_u64().unwrap()))
@@ -103,18 +129,23 @@ fn the_vectors_of_retired_epochs_are_judged_as_they_say() {
     };
     let mut more: Map<_, _> = proofs.iter().map(shown).collect();
     more.insert("checkpoint".into(), super::epochs::shown_checkpoint());
-    check("retired", more, &[header_cases(), proof_cases()].concat(), |Case { about, bytes, .. }| {
-        let mut verifier =
-            Verifier::from_checkpoint_with(&checkpoint, &root, retired_of(&about["fields"])).unwrap();
-        for name in about["learn"].as_array().unwrap() {
-            let (_, proof) = proofs.iter().find(|(known, _)| name.as_str() == Some(*known)).unwrap();
-            verifier.learn_epoch(proof).unwrap();
-        }
-        match about["is"].as_str().unwrap() {
-            "state" => verdict(bytes, |proof| verifier.verify_state(proof)),
-            "slot" => verdict(bytes, |proof| verifier.verify_slot(proof)),
-            "outcome" => verdict(bytes, |proof| verifier.verify_outcome(proof)),
-            _ => verdict(bytes, |header| verifier.verify_header(header)),
-        }
-    });
+    check(
+        "retired",
+        more,
+        &[header_cases(), proof_cases(), gap_cases()].concat(),
+        |Case { about, bytes, .. }| {
+            let mut verifier =
+                Verifier::from_checkpoint_with(&checkpoint, &root, retired_of(&about["fields"])).unwrap();
+            for name in about["learn"].as_array().unwrap() {
+                let (_, proof) = proofs.iter().find(|(known, _)| name.as_str() == Some(*known)).unwrap();
+                verifier.learn_epoch(proof).unwrap();
+            }
+            match about["is"].as_str().unwrap() {
+                "state" => verdict(bytes, |proof| verifier.verify_state(proof)),
+                "slot" => verdict(bytes, |proof| verifier.verify_slot(proof)),
+                "outcome" => verdict(bytes, |proof| verifier.verify_outcome(proof)),
+                _ => verdict(bytes, |header| verifier.verify_header(header)),
+            }
+        },
+    );
 }

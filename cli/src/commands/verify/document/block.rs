@@ -1,6 +1,7 @@
 //! Blocks with their transactions, and seals.
 
 use super::{Proved, compare, object};
+use crate::commands::epoch_proofs::with_remedy;
 use serde_json::{Map, Value};
 use witan_light::{VerifiedBlock, Verifier};
 use witan_rpc::{BlockTransactions, BlockView, Encoding, SealView};
@@ -8,7 +9,7 @@ use witan_types::{Batch, Epoch, Header, Payload, Seal, SealedHeader, Wire as _};
 
 pub(super) fn verify_seal(document: &Map<String, Value>, verifier: &Verifier) -> Result<Proved, String> {
     let seal = read_seal(document)?;
-    verifier.verify_seal(&seal).map_err(|error| error.to_string())?;
+    verifier.verify_seal(&seal).map_err(|error| with_remedy(&error))?;
     compare(document, &object(&SealView::from(&seal))?, &[])?;
     let outcome = &seal.outcome;
     let statement = format!(
@@ -44,7 +45,7 @@ pub(super) fn verify(document: &Map<String, Value>, verifier: &Verifier) -> Resu
     let block: BlockView =
         serde_json::from_value(Value::Object(block)).map_err(|error| format!("block: {error}"))?;
     let sealed = SealedHeader { header: header_of(&block, verifier), seal };
-    verifier.verify_header(&sealed).map_err(|error| error.to_string())?;
+    verifier.verify_header(&sealed).map_err(|error| with_remedy(&error))?;
 
     let outcome = &sealed.seal.outcome;
     let shown = (block.block_id, block.state_root.as_ref(), block.receipts_root.as_ref());

@@ -1,6 +1,7 @@
 //! Who runs a group in an epoch, blocks without their payload, and checkpoints.
 
 use super::{Proved, compare, decode, describe_block, object, proof_of, read};
+use crate::commands::epoch_proofs::with_remedy;
 use serde_json::{Map, Value};
 use witan_ledger::{EpochLink, EpochRecord, PortableEpoch};
 use witan_light::{Checkpoint, Retired, VerifiedBlock, VerifiedEpoch, Verifier};
@@ -68,7 +69,7 @@ pub(super) fn verify(
     verifier: &mut Verifier,
 ) -> Result<Proved, String> {
     let portable: PortableEpoch = decode(proof)?;
-    let verified = verifier.learn_epoch(&portable).map_err(|error| error.to_string())?;
+    let verified = verifier.learn_epoch(&portable).map_err(|error| with_remedy(&error))?;
     compare(document, &object(&as_shown(&verified, verifier.chain()))?, &["proof"])?;
     let VerifiedEpoch { at, record } = &verified;
     let committee = record.committee();
@@ -110,7 +111,7 @@ pub(super) fn verify_light(document: &Map<String, Value>, verifier: &mut Verifie
         let is_taken = verifier.learn_root_epoch(&link).map_err(|error| format!("{name}: {error}"))?;
         taken += usize::from(is_taken);
     }
-    verifier.verify_header(&sealed).map_err(|error| error.to_string())?;
+    verifier.verify_header(&sealed).map_err(|error| with_remedy(&error))?;
     compare(document, &object(&LightBlockView::new(&sealed, Vec::new()))?, &["epochs"])?;
     let (header, outcome) = (&sealed.header, &sealed.seal.outcome);
     let (group, epoch, height, time_ms) = (header.group, header.epoch, header.height, header.time_ms);

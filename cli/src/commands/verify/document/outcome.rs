@@ -1,6 +1,7 @@
 //! How a transaction ended in every group it touches.
 
 use super::{Proved, compare, decode, describe_block, object, value_view};
+use crate::commands::epoch_proofs::with_remedy;
 use serde_json::{Map, Value};
 use witan_ledger::{PortableOutcome, Read, TransactionOutcome};
 use witan_light::{VerifiedBlock, VerifiedOutcome, Verifier};
@@ -15,7 +16,7 @@ pub(super) fn verify(
     verifier: &Verifier,
 ) -> Result<Proved, String> {
     let portable: PortableOutcome = decode(proof)?;
-    let outcome = verifier.verify_outcome(&portable).map_err(|error| error.to_string())?;
+    let outcome = verifier.verify_outcome(&portable).map_err(|error| with_remedy(&error))?;
     let mut shown = as_shown(&outcome);
     shown.write_as(proof.encoding);
     compare(document, &object(&shown)?, &["proof", "encoding"])?;

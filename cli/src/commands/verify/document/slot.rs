@@ -1,6 +1,7 @@
 //! All that a slot held.
 
 use super::{Proved, compare, decode, describe_block, object, value_view};
+use crate::commands::epoch_proofs::with_remedy;
 use serde_json::{Map, Value};
 use witan_ledger::{PortableSlotProof, SlotEntry};
 use witan_light::{VerifiedSlot, Verifier};
@@ -13,7 +14,7 @@ pub(super) fn verify(
 ) -> Result<Proved, String> {
     let portable: PortableSlotProof = decode(proof)?;
     let VerifiedSlot { at, slot, entries } =
-        verifier.verify_slot(&portable).map_err(|error| error.to_string())?;
+        verifier.verify_slot(&portable).map_err(|error| with_remedy(&error))?;
     let statement = format!(
         "after {}, slot {slot} held exactly the {} keys shown, and every other key of the slot was absent. \
          The proof does not cover later blocks.",

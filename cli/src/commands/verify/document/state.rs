@@ -1,6 +1,7 @@
 //! What a key held.
 
 use super::{Proved, compare, decode, describe_block, object, value_view};
+use crate::commands::epoch_proofs::with_remedy;
 use serde_json::{Map, Value};
 use witan_light::{Entry, PortableStateProof, Value as StoredValue, VerifiedBlock, VerifiedEntry, Verifier};
 use witan_rpc::{Encoded as _, ProofView, ReadPoint, StateValue};
@@ -11,7 +12,7 @@ pub(super) fn verify(
     verifier: &Verifier,
 ) -> Result<Proved, String> {
     let portable: PortableStateProof = decode(proof)?;
-    let entry = verifier.verify_state(&portable).map_err(|error| error.to_string())?;
+    let entry = verifier.verify_state(&portable).map_err(|error| with_remedy(&error))?;
     let at = block_of(&entry);
     let statement = describe_entry(&entry);
     compare(document, &state_as_shown(entry, proof)?, &["proof", "encoding"])?;

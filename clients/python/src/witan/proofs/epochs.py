@@ -13,7 +13,8 @@ from .retired import Retirements
 from .wire import BlockOutcome, EpochLink, EpochRecord, LastBlock, Seal, SealedHeader
 
 ROOT = 0
-MAX_EPOCHS = 65_536
+MAX_EPOCHS = 65_536  # In one document. A verifier keeps every epoch that is proved to it.
+_FIRST_GENERATION_EPOCH = 1 << 20
 
 
 class Epochs:
@@ -36,8 +37,6 @@ class Epochs:
             if known.digest() != record.digest() or (known.closed and record.closed and known.closed != record.closed):
                 raise ProofError("CONFLICTING_EPOCH", "a different record of the epoch is already known")
             record = replace(record, closed=known.closed or record.closed)
-        elif len(self.known) >= MAX_EPOCHS:
-            raise ProofError("TOO_MANY_EPOCHS", f"the limit is {MAX_EPOCHS} epochs")
         self.known[record.group, record.epoch] = record
         if record.group == ROOT:
             self.newest_root = max(self.newest_root, record.epoch)
@@ -78,9 +77,16 @@ class Epochs:
         block_id = to_hex(outcome.block_id)
         return VerifiedBlock(group, epoch, height, block_id, header.time_ms, record.engine, signers, trust)
 
+    def _previous(self, group: int, epoch: int) -> EpochRecord | None:
+        """The known epoch whose end precedes this one's blocks. Only generations leave gaps."""
+        number = epoch - 1
+        if epoch >= _FIRST_GENERATION_EPOCH and (group, number) not in self.known:
+            number = max((known for of, known in self.known if of == group and known < epoch), default=0)
+        return self.known.get((group, number))
+
     def _record_for(self, outcome: BlockOutcome) -> EpochRecord:
         group, epoch, height = outcome.group, outcome.epoch, outcome.height
-        record, previous = self.known.get((group, epoch)), self.known.get((group, epoch - 1))
+        record, previous = self.known.get((group, epoch)), self._previous(group, epoch)
         if record is None:
             has_group = any(known == group for known, _ in self.known)
             raise MissingEpochError("UNKNOWN_EPOCH" if has_group else "UNKNOWN_GROUP", group, epoch)

@@ -165,6 +165,7 @@ fn from_a_checkpoint_a_group_s_epoch_has_to_be_learned_before_its_blocks_count()
     let block = light_document(1, 1, 7, 0).to_string();
     let why = verify(&block, &mut from_checkpoint()).unwrap_err();
     assert!(why.contains("the validators of group 1 are unknown"), "{why}");
+    assert!(why.contains("--epoch FILE with the output of `witan chain epoch --group 1 --prove"), "{why}");
     let mut verifier = from_checkpoint();
     learn(&epoch_document(&record(1, 1), 3, 25).to_string(), &mut verifier).unwrap();
     assert_eq!(verify(&block, &mut verifier).unwrap().kind, "light");
