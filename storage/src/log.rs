@@ -149,6 +149,22 @@ impl ConsensusLog {
         Ok(records)
     }
 
+    /// Like [`ConsensusLog::load`], without the records below `first`, which may end in a gap.
+    ///
+    /// # Errors
+    /// If the disk cannot be read or is corrupt, or a record between the returned ones is missing.
+    pub fn load_from(
+        &self,
+        group: GroupId,
+        epoch: Epoch,
+        first: u64,
+    ) -> Result<Vec<(u64, Vec<u8>)>, StorageError> {
+        let mut records = self.read(RECORDS, group, epoch)?;
+        records.retain(|(seq, _)| *seq >= first);
+        self.refuse_gaps(group, epoch, &records)?;
+        Ok(records)
+    }
+
     fn read(&self, family: &str, group: GroupId, epoch: Epoch) -> Result<Vec<(u64, Vec<u8>)>, StorageError> {
         let mut found = Vec::new();
         let mut iterator = self.instance.iterate(family, Some(keys::records_end(group, epoch)));

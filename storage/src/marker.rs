@@ -7,6 +7,7 @@
 use crate::error::StorageError;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use witan_types::{Epoch, GroupId};
 
@@ -14,6 +15,8 @@ use witan_types::{Epoch, GroupId};
 pub const MARKER_FOLDER: &str = "signed";
 /// Starts the line with the sequence number. Markers of the first release, and those made by hand, lack it.
 const RECORDED: &str = "recorded ";
+/// Starts the optional line with the highest epoch that the validator has entered.
+const HIGHEST: &str = "highest epoch ";
 
 fn marker_path(home: &Path, group: GroupId, epoch: Epoch) -> PathBuf {
     home.join(MARKER_FOLDER).join(format!("group-{group}-epoch-{epoch}"))
@@ -41,13 +44,46 @@ pub fn mark(home: &Path, group: GroupId, epoch: Epoch) -> Result<(), StorageErro
 /// # Errors
 /// If the disk can't tell.
 pub fn recorded(home: &Path, group: GroupId, epoch: Epoch) -> Result<Option<u64>, StorageError> {
-    let path = marker_path(home, group, epoch);
-    let text = match fs::read(&path) {
+    read_number(&marker_path(home, group, epoch), RECORDED)
+}
+
+/// The epoch that [`note_highest_epoch`] last wrote to a marker, if any.
+///
+/// # Errors
+/// If the disk cannot be read.
+pub fn highest_epoch(home: &Path, group: GroupId, epoch: Epoch) -> Result<Option<Epoch>, StorageError> {
+    Ok(read_number(&marker_path(home, group, epoch), HIGHEST)?.filter(|number| *number > 0).map(Epoch))
+}
+
+/// Notes in an existing marker the highest epoch that the validator has entered, so that a recovery can avoid its number.
+/// Like [`note_recorded`], it writes in place and does not sync.
+///
+/// # Errors
+/// If there is no marker, or the disk refuses.
+pub fn note_highest_epoch(
+    home: &Path,
+    group: GroupId,
+    epoch: Epoch,
+    highest: Epoch,
+) -> Result<(), StorageError> {
+    let (path, offset) = (marker_path(home, group, epoch), text(group, epoch, 0).len() as u64);
+    let file = OpenOptions::new().write(true).open(&path);
+    file.and_then(|file| file.write_all_at(highest_text(highest).as_bytes(), offset))
+        .map_err(|error| StorageError::from_io(&error, &path))
+}
+
+/// It starts a line of its own even after a short marker.
+fn highest_text(highest: Epoch) -> String {
+    format!("\n{HIGHEST}{:<20}\n", highest.0)
+}
+
+fn read_number(path: &Path, prefix: &str) -> Result<Option<u64>, StorageError> {
+    let text = match fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        read => read.map_err(|error| StorageError::from_io(&error, &path))?,
+        read => read.map_err(|error| StorageError::from_io(&error, path))?,
     };
     let text = String::from_utf8_lossy(&text);
-    let number = text.lines().find_map(|line| line.strip_prefix(RECORDED)?.trim().parse().ok());
+    let number = text.lines().find_map(|line| line.strip_prefix(prefix)?.trim().parse().ok());
     Ok(Some(number.unwrap_or(0)))
 }
 
@@ -73,9 +109,10 @@ fn text(group: GroupId, epoch: Epoch, seq: u64) -> String {
 /// If the disk refuses.
 pub fn mark_recorded(home: &Path, group: GroupId, epoch: Epoch, seq: u64) -> Result<(), StorageError> {
     let (folder, path) = (home.join(MARKER_FOLDER), marker_path(home, group, epoch));
+    let highest = highest_epoch(home, group, epoch)?.map(highest_text).unwrap_or_default();
     fs::create_dir_all(&folder)
         .and_then(|()| sync_folder(home))
-        .and_then(|()| write_durably(&folder, &path, |_| text(group, epoch, seq)))
+        .and_then(|()| write_durably(&folder, &path, |_| text(group, epoch, seq) + &highest))
         .map_err(|error| StorageError::from_io(&error, &path))
 }
 

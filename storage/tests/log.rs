@@ -153,3 +153,19 @@ fn a_full_disk_is_told_apart_from_other_failures() {
     assert!(matches!(error, StorageError::Full { .. }), "{error}");
     assert!(!marker::has_signed(home.path(), GroupId(1), Epoch(1)).unwrap());
 }
+
+#[test]
+fn a_marker_keeps_its_position_and_its_highest_epoch_apart() {
+    let (dir, group, highest) = (tempfile::tempdir().unwrap(), GroupId(1), Epoch(1 << 50));
+    let home = dir.path();
+    let read = || {
+        (marker::recorded(home, group, EPOCH).unwrap(), marker::highest_epoch(home, group, EPOCH).unwrap())
+    };
+    marker::mark_recorded(home, group, EPOCH, 7).unwrap();
+    assert_eq!(read(), (Some(7), None));
+    marker::note_highest_epoch(home, group, EPOCH, highest).unwrap();
+    assert_eq!(read(), (Some(7), Some(highest)));
+    marker::note_recorded(home, group, EPOCH, 8).unwrap();
+    marker::mark(home, group, EPOCH).unwrap();
+    assert_eq!(read(), (Some(8), Some(highest)));
+}

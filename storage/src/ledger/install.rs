@@ -10,7 +10,9 @@ use super::{
 };
 use crate::error::StorageError;
 use crate::files::remove_if_present;
-use crate::formats::{EPOCH_LEDGER, FAILOVER_LEDGER, LEASE_LEDGER, MOVE_LEDGER, SNAPSHOT_LEDGER};
+use crate::formats::{
+    EPOCH_LEDGER, FAILOVER_LEDGER, GENERATION_LEDGER, LEASE_LEDGER, MOVE_LEDGER, SNAPSHOT_LEDGER,
+};
 use crate::keys;
 use crate::options::{self, Shape};
 use rocksdb::{IngestExternalFileOptions, SstFileWriter, WriteBatch};
@@ -60,6 +62,15 @@ impl LedgerStore {
             run: Vec::new(),
             run_bytes: 0,
         })
+    }
+
+    /// Atomically and durably empties the group's ledger, which then starts from genesis. It must have no writer meanwhile.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn discard(&self) -> Result<(), StorageError> {
+        let _floors = self.trees.lock_floors();
+        self.instance.write(self.deletion()?, true)
     }
 
     /// Deletes what an interrupted install wrote. The group then starts from genesis.
@@ -131,8 +142,9 @@ impl Installer<'_> {
 
     fn add_entries(&mut self, entries: Vec<(Key, Entry)>) -> Result<(), StorageError> {
         let any = |test: fn(&Key, &Entry) -> bool| entries.iter().any(|(key, entry)| test(key, entry));
-        let format = any(super::is_of_leases)
-            .then_some(LEASE_LEDGER)
+        let format = any(super::is_of_generations)
+            .then_some(GENERATION_LEDGER)
+            .or(any(super::is_of_leases).then_some(LEASE_LEDGER))
             .or(any(super::is_of_failover).then_some(FAILOVER_LEDGER))
             .or(any(|key, _| super::is_of_moves(key)).then_some(MOVE_LEDGER));
         if let Some(format) = format {
