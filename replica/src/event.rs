@@ -7,7 +7,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Evidence, Seq, Tick};
-use witan_ledger::configuration::Certificate;
+use witan_ledger::configuration::{Certificate, SignedRecovery};
 use witan_ledger::{BlockCommit, Directory, Origin};
 use witan_types::{
     Envelope, Epoch, GroupId, Height, IdentifiedTransaction, NodeId, Seal, SealedHeader, TxId,
@@ -119,6 +119,14 @@ pub enum Event {
     Retired,
     /// The root group's replica on this node is sealed up to this height, which covers a new view.
     RootSealed(Height),
+    /// [`Event::Recover`] for a recovery that may start a generation.
+    RecoverSigned(Box<SignedRecovery>),
+    /// Whether the root group's ledger on this node is on an abandoned branch, which hides the shards' recoveries.
+    RootAbandoned(bool),
+    /// This node has lost no consensus record since the shard was added, so an empty log means that it never signed.
+    NeverSigned,
+    /// A sealed block of the root group lists this epoch of the shard. A recovery with a generation waits for that.
+    EpochSealed(Epoch),
 }
 
 /// A member's report to the root group that other members of its primary-backup shard have failed.
@@ -301,7 +309,7 @@ pub struct Effects {
     pub directory: Option<Arc<Directory>>,
     /// This validator's request for a vote, to submit to the root group.
     pub enrolment: Option<Box<IdentifiedTransaction>>,
-    /// A recovery has dropped the unsealed blocks above this height. The host closes the replica, deletes those blocks
+    /// A recovery has dropped the unsealed blocks above this height. The host closes the replica, deletes any such blocks
     /// and opens it again.
     pub rewind: Option<Height>,
     /// The next epoch has this protocol version, which this release lacks. The host stops.
@@ -310,4 +318,7 @@ pub struct Effects {
     pub misrouted: Vec<IdentifiedTransaction>,
     /// A failure report, with the transaction to submit to the root group.
     pub report: Option<(FailureReport, Box<IdentifiedTransaction>)>,
+    /// A recovery has discarded sealed blocks of this shard. The host closes the replica, empties its ledger but not its
+    /// consensus log, and opens it again.
+    pub discard: bool,
 }

@@ -24,6 +24,8 @@ pub enum PlantedFault {
     OldBackupVotes,
     /// A validator enrols a new log ID before that ID is durable.
     EnrolsBeforeDurable,
+    /// A restored validator keeps the log ID of the restored epoch, and matches its records to epochs by number alone.
+    KeepsOldLog,
 }
 
 /// The enabled mutant, if any. Zero-sized outside tests and without the `planted-faults` feature.

@@ -82,6 +82,8 @@ pub enum Action<R> {
     Forward(Vec<IdentifiedTransaction>),
     /// Logs a failure report. The host has submitted it to the root group.
     Reported(FailureReport),
+    /// See [`Effects::discard`].
+    Discard,
 }
 
 /// The replicas of one node. Each input queues actions, which the caller takes and performs in order.
@@ -97,6 +99,12 @@ pub struct Host<R> {
     rerouting: Rerouting,
     /// The last [`Event::RootSealed`] that all shards have received.
     announced: Height,
+    /// The last [`Event::RootAbandoned`] that all shards have received.
+    is_root_abandoned: bool,
+    /// A directory whose epochs are announced once the root group is sealed up to this height.
+    unsealed: Option<(Height, Arc<Directory>)>,
+    /// Whether a newer directory or a new replica waits for the announcement after that.
+    has_new_epochs: bool,
     actions: Vec<(GroupId, Action<R>)>,
 }
 
@@ -105,15 +113,50 @@ impl<R> Host<R> {
     /// outlive the process that asked.
     pub fn new(node: NodeId, directory: Arc<Directory>, last_id: u64) -> Host<R> {
         let (groups, requests, stretch, rerouting, actions) = Default::default();
-        Host { node, directory, groups, requests, last_id, stretch, rerouting, announced: 0, actions }
+        Host {
+            node,
+            directory,
+            groups,
+            requests,
+            last_id,
+            stretch,
+            rerouting,
+            announced: 0,
+            is_root_abandoned: false,
+            unsealed: None,
+            has_new_epochs: false,
+            actions,
+        }
     }
 
     /// Adds a replica with the effects of opening it.
     pub fn add_group(&mut self, now: Now, id: GroupId, group: Box<dyn Group>, effects: Effects) {
         self.groups.insert(id, group);
-        self.announced = 0;
+        (self.announced, self.unsealed, self.has_new_epochs) = (0, None, true);
         self.queue(now, id, effects, None);
+        if self.is_root_abandoned && id != GroupId::ROOT {
+            self.step(now, id, Event::RootAbandoned(true));
+        }
+        if self.has_all_records(id) {
+            self.step(now, id, Event::NeverSigned);
+        }
         self.announce_views(now);
+        self.announce_epochs(now);
+    }
+
+    /// Whether the root group's log has been unbroken since before a shard was added. A node's logs are lost together.
+    fn has_all_records(&self, shard: GroupId) -> bool {
+        let fences = self.directory.founding(shard).map(|(_, fences)| fences).unwrap_or_default();
+        let since = self.group(GroupId::ROOT).and_then(|root| root.log_unbroken_since());
+        since.is_some_and(|since| {
+            fences.iter().any(|(group, added)| *group == GroupId::ROOT && since <= *added)
+        })
+    }
+
+    fn step_shards(&mut self, now: Now, event: impl Fn() -> Event) {
+        for shard in self.groups.keys().copied().filter(|id| *id != GroupId::ROOT).collect::<Vec<_>>() {
+            self.step(now, shard, event());
+        }
     }
 
     /// Tells the shards once the root group's block with a new view is sealed.
@@ -124,8 +167,23 @@ impl<R> Host<R> {
             root.map(|root| root.status(now).sealed).filter(|sealed| *sealed > self.announced)
         {
             self.announced = sealed;
-            for shard in self.groups.keys().copied().filter(|id| *id != GroupId::ROOT).collect::<Vec<_>>() {
-                self.step(now, shard, Event::RootSealed(sealed));
+            self.step_shards(now, || Event::RootSealed(sealed));
+        }
+    }
+
+    /// Tells the shards which of their epochs the root group has sealed.
+    fn announce_epochs(&mut self, now: Now) {
+        while (self.has_new_epochs || self.unsealed.is_some()) && self.directory.newest_generation() > 0 {
+            let Some(root) = self.group(GroupId::ROOT).map(|root| root.status(now)) else { return };
+            if self.unsealed.is_none() {
+                (self.unsealed, self.has_new_epochs) =
+                    (Some((root.tip.height, Arc::clone(&self.directory))), false);
+            }
+            let Some((_, sealed)) = self.unsealed.take_if(|(height, _)| *height <= root.sealed) else {
+                return;
+            };
+            for (shard, entry) in sealed.groups().filter(|(id, _)| *id != GroupId::ROOT) {
+                self.step(now, shard, Event::EpochSealed(entry.epoch));
             }
         }
     }
@@ -319,13 +377,18 @@ impl<R> Host<R> {
         self.actions.extend(directory.clone().map(|directory| (id, Action::Adopt(directory))));
         self.queue_io(now, id, effects, response);
         if let Some(directory) = directory {
-            self.directory = Arc::clone(&directory);
-            for shard in self.groups.keys().copied().filter(|shard| *shard != id).collect::<Vec<_>>() {
-                self.step(now, shard, Event::Directory(Arc::clone(&directory)));
+            (self.directory, self.has_new_epochs) = (Arc::clone(&directory), true);
+            self.step_shards(now, || Event::Directory(Arc::clone(&directory)));
+        }
+        if id == GroupId::ROOT {
+            let is_abandoned = self.group(id).is_some_and(|root| root.is_abandoned());
+            if std::mem::replace(&mut self.is_root_abandoned, is_abandoned) != is_abandoned {
+                self.step_shards(now, || Event::RootAbandoned(is_abandoned));
             }
         }
         if is_root_write {
             self.announce_views(now);
+            self.announce_epochs(now);
         }
         self.actions.extend(reported.map(|report| (id, Action::Reported(report))));
         for request in enrolment.into_iter().chain(report) {
@@ -377,6 +440,7 @@ impl<R> Host<R> {
             .chain(effects.timers.into_iter().map(|(timer, after)| Action::SetTimer(timer, after)))
             .chain(effects.notices.into_iter().map(Action::Notify))
             .chain(effects.rewind.map(Action::Rewind))
+            .chain(effects.discard.then_some(Action::Discard))
             .chain(effects.unsupported.map(Action::Unsupported));
         self.actions.extend(rest.map(|action| (id, action)));
     }

@@ -2,7 +2,7 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::sync::Arc;
-use witan_ledger::configuration::Certificate;
+use witan_ledger::configuration::{Certificate, SignedRecovery};
 use witan_types::batch::MAX_BATCH_TRANSACTIONS;
 use witan_types::codec::{bounded, bounded_bytes, encode};
 use witan_types::{
@@ -100,6 +100,13 @@ pub enum Message {
     Batches(#[borsh(deserialize_with = "bounded::<MAX_BATCHES_ASKED, _, _>")] Vec<BatchContents>),
     /// A recovery of the root group, for a peer whose chain ends at its last kept block.
     Recovery(Box<Certificate>),
+    /// A recovery of the root group that starts a generation, and so protocol version 6.
+    Recovered {
+        /// The recovery.
+        recovery: Box<SignedRecovery>,
+        /// A seal of its epoch. Without one, only a peer whose chain ends at the last kept block accepts it.
+        seal: Option<Box<Seal>>,
+    },
 }
 
 /// The transactions of one batch, bounded like a batch inside a block.

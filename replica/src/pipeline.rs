@@ -9,7 +9,7 @@ mod epochs;
 use crate::batches::{BatchFetcher, Batches};
 use crate::commit::{Sealing, WriteQueue};
 use crate::context::{Context, Step};
-use crate::event::{Class, Now, Recipient, Source, Ticket, Timer, WriteSeq};
+use crate::event::{Admission, Class, Now, Recipient, Source, Ticket, Timer, WriteSeq};
 use crate::faults::PlantedFault;
 use crate::message::{Heartbeat, MAX_BLOCKS, Message};
 use crate::peers::HEARTBEAT;
@@ -21,7 +21,7 @@ use crate::sync::{BLOCK_BYTES_PER_SECOND, BlockFetcher, ServeQuota, read_blocks}
 use crate::verify::Content;
 use std::sync::Arc;
 use witan_consensus::engine::{Draft, Turn, Verdict};
-use witan_ledger::{BlockCommit, Limits, Mempool, Origin, Store};
+use witan_ledger::{BlockCommit, Executed, Limits, Mempool, Origin, Store};
 use witan_types::{
     Block, BlockId, Envelope, Epoch, Height, IdentifiedTransaction, NodeId, Outcome, SealShare, SealedBlock,
     SealedHeader, ValidatorIndex,
@@ -54,6 +54,11 @@ pub(crate) struct Pipeline<S> {
     is_paused: bool,
     /// Whether a fetched sealed block did not extend this node's sealed tip.
     has_forked: bool,
+    /// The last block that a recovery kept, if it discarded blocks that are sealed here.
+    abandoned: Option<Height>,
+    is_root_abandoned: bool,
+    /// The last epoch that was imposed on this replica.
+    imposed: Option<Epoch>,
 }
 
 /// Construction and configuration.
@@ -80,6 +85,9 @@ impl<S: Store> Pipeline<S> {
             prefetched: 0,
             is_paused: false,
             has_forked: false,
+            abandoned: None,
+            is_root_abandoned: false,
+            imposed: None,
             cx,
         }
     }
@@ -179,7 +187,10 @@ impl<S: Store> Pipeline<S> {
     fn votes(&self) -> bool {
         // Every member of a new network is in screening until a quorum is up, so it must count toward that quorum.
         let is_about_to_start = self.screening.blocks_engine() && !self.is_far_behind();
-        (self.cx.has_engine || is_about_to_start) && !self.is_paused && !self.is_overloaded()
+        (self.cx.has_engine || is_about_to_start)
+            && !self.is_paused
+            && !self.is_overloaded()
+            && self.abandoned().is_none()
     }
 
     /// The reachable voting validators, including this node if it votes.
@@ -187,8 +198,8 @@ impl<S: Store> Pipeline<S> {
         self.cx.peers.voters(now, &self.cx.members, self.votes())
     }
 
-    fn reaches_quorum(&self, now: Now) -> bool {
-        self.voters(now).len() >= self.cx.members.deciding_quorum()
+    pub(crate) fn reaches_quorum(&self, now: Now) -> bool {
+        self.voters(now).len() >= self.cx.members.deciding_quorum() && self.abandoned().is_none()
     }
 
     fn is_first_block_due(&self, now: Now) -> bool {
@@ -210,6 +221,10 @@ impl<S: Store> Pipeline<S> {
         ticket: Ticket,
         list: Vec<(Origin, IdentifiedTransaction)>,
     ) {
+        if self.abandoned().is_some() {
+            // Clients retry after this answer. Any other would rest on discarded blocks.
+            return step.effects.admissions.push((ticket, vec![Admission::MempoolFull; list.len()]));
+        }
         let added = self.pool.on_submit(&self.cx, step, ticket, list);
         self.batches.disseminate(&self.cx, step, &mut self.pool, added);
     }
@@ -240,7 +255,7 @@ impl<S: Store> Pipeline<S> {
                 }
             }
             Content::Plain(message) => return self.on_plain_message(step, source.node(), *message),
-            Content::Engine(..) | Content::Early(_) | Content::Ignored => {}
+            Content::Engine(..) | Content::Recovery(..) | Content::Early(_) | Content::Ignored => {}
         }
         None
     }
@@ -288,6 +303,7 @@ impl<S: Store> Pipeline<S> {
             | Message::BatchesRequest(_)
             | Message::Accepted
             | Message::Recovery(_)
+            | Message::Recovered { .. }
             | Message::Engine(_)
             | Message::Batch(_)
             | Message::Transactions(_) => {}
@@ -301,6 +317,7 @@ impl<S: Store> Pipeline<S> {
         let is_member = self.cx.members.contains(&to);
         let (response, cost) = match &**request {
             Message::Heartbeat(_) => return Message::Heartbeat(self.heartbeat(now)),
+            Message::BlocksRequest { .. } if self.abandoned().is_some() => return Message::Blocks(Vec::new()),
             Message::BlocksRequest { from } if self.quota.charge(now.tick, is_member, to, 0) => {
                 let limit = self.cx.peers.response_limit(&to, *from);
                 let (blocks, cost) =
@@ -474,6 +491,10 @@ impl<S: Store> Pipeline<S> {
     fn execute(&mut self, step: &mut Step, block: Arc<Block>) -> Outcome {
         self.prefetch(&block);
         let executed = self.cx.ledger.execute(block);
+        self.on_executed(step, executed)
+    }
+
+    fn on_executed(&mut self, step: &mut Step, executed: Executed) -> Outcome {
         let (header, outcome) = (&executed.commit.block.header, executed.commit.outcome.clone());
         let changes = self.pool.on_executed(&self.cx, &executed);
         self.inbox.on_executed(&self.cx.ledger);
@@ -567,7 +588,8 @@ impl<S: Store> Pipeline<S> {
 /// Heartbeats and block sync.
 impl<S: Store> Pipeline<S> {
     fn heartbeat(&self, now: Now) -> Heartbeat {
-        let (executed, sealed) = (self.cx.ledger.tip().height, self.sealed());
+        let kept = self.abandoned().unwrap_or(Height::MAX);
+        let (executed, sealed) = (self.cx.ledger.tip().height.min(kept), self.sealed().min(kept));
         Heartbeat {
             wall_ms: now.wall_ms,
             executed,
@@ -614,7 +636,8 @@ impl<S: Store> Pipeline<S> {
     }
 
     fn fetch(&mut self, step: &mut Step) {
-        let is_complete = self.has_ended() && self.sealed() == self.cx.ledger.tip().height;
+        let is_complete = (self.has_ended() && self.sealed() == self.cx.ledger.tip().height)
+            || self.sealing.is_dropped(self.sealed().saturating_add(1));
         if !self.writes.is_full() && !is_complete {
             self.block_fetcher.request(&self.cx, step, self.sealing.sealed());
         }
@@ -664,6 +687,9 @@ impl<S: Store> Pipeline<S> {
         if block.header.height != self.sealed().saturating_add(1) {
             return false;
         }
+        // Two recoveries from one snapshot can share their number and keys, so a valid seal may be of the other branch.
+        let base = self.cx.members.base().height;
+        let may_be_foreign = self.imposed == Some(block.header.epoch) && self.sealed() == base;
         if block.header.height == self.cx.ledger.tip().height.saturating_add(1) {
             if self.has_ended() {
                 return false;
@@ -673,7 +699,22 @@ impl<S: Store> Pipeline<S> {
                 return false;
             }
             self.batches.mark_executed(&self.cx, &block, &block);
-            self.execute(step, Arc::new(block));
+            self.prefetch(&block);
+            let executed = self.cx.ledger.execute(Arc::new(block));
+            if may_be_foreign && executed.commit.outcome != seal.outcome {
+                step.effects.rewind = Some(base);
+                self.halt_at(base);
+                return false;
+            }
+            self.on_executed(step, executed);
+        } else if may_be_foreign
+            && self
+                .cx
+                .ledger
+                .outcome(block.header.height)
+                .is_some_and(|own| own.block_id != seal.outcome.block_id)
+        {
+            return false;
         }
         self.sealing.accept(seal).map(|sealed| self.write_seal(step, sealed)).is_some()
     }

@@ -1,7 +1,9 @@
 //! The replica's step function, which connects an engine to the pipeline.
 
+mod certificates;
 mod epochs;
 mod open;
+mod recovery;
 mod views;
 
 pub(crate) use open::open_member_with;
@@ -23,10 +25,12 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Engine, EngineStatus, Outputs, Seq, Setup};
-use witan_ledger::configuration::Certificate;
+use witan_ledger::configuration::{Certificate, SignedRecovery};
 use witan_ledger::directory::GroupEntry;
 use witan_ledger::{LedgerError, Origin, ProofWindow, Store};
-use witan_types::{EngineKind, GroupId, Header, Height, LogId, NodeId, Outcome, TxId, ValidatorIndex, View};
+use witan_types::{
+    EngineKind, Epoch, GroupId, Header, Height, LogId, NodeId, Outcome, PublicKey, TxId, ValidatorIndex, View,
+};
 
 /// A snapshot of a group's status on this node.
 #[derive(Clone, Debug)]
@@ -73,10 +77,19 @@ pub struct GroupStatus {
     pub protocol: u32,
     /// This node's part in the latest epoch that it knows.
     pub standing: Standing,
-    /// The ID of this node's consensus log, if it has a validator key.
+    /// The log ID under which this node can vote in a new epoch, if it has a validator key.
     pub log: Option<LogId>,
     /// The latest sealed view, under primary-backup.
     pub view: Option<View>,
+    /// The highest epoch that this node runs, has signed in, or holds a certificate for. It outlives a restore.
+    pub highest_epoch: Epoch,
+    /// The group's highest generation that this node knows of, even from a certificate alone.
+    pub generation: u32,
+    /// The validator keys that this node holds.
+    pub keys: Vec<PublicKey>,
+    /// The last block that a recovery kept, if this ledger has sealed blocks that it discarded. It is 0 for the shards of a
+    /// node whose root ledger has some. The replica then neither votes nor serves, and neither may its host.
+    pub abandoned: Option<Height>,
 }
 
 /// The host's interface to a replica, independent of the engine type.
@@ -103,6 +116,21 @@ pub trait Group: Send + Debug {
     fn check_recovery(&self, _certificate: &Certificate) -> Result<(), String> {
         Err("this group cannot be recovered".into())
     }
+    /// Checks whether [`Event::RecoverSigned`] would accept a recovery.
+    ///
+    /// # Errors
+    /// The reason, as a sentence for users.
+    fn check_signed_recovery(&self, _recovery: &SignedRecovery) -> Result<(), String> {
+        Err("this group cannot be recovered".into())
+    }
+    /// Whether [`GroupStatus::abandoned`] is set.
+    fn is_abandoned(&self) -> bool {
+        false
+    }
+    /// The epoch from which on this member's consensus log has lost no record, if that is known.
+    fn log_unbroken_since(&self) -> Option<Epoch> {
+        None
+    }
 }
 
 /// The state machine of one consensus group on one node. `E` runs the epochs of its kind, and the built-in engines
@@ -119,6 +147,7 @@ pub struct Replica<E: Engine, S: Store> {
     deferred: Deferred,
     boundary: epochs::Boundary,
     views: views::Views,
+    certificates: certificates::Certificates,
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
@@ -144,9 +173,14 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
                 self.pipeline.resume(step);
             }
             Event::LedgerDurable(seq) => self.on_ledger_durable(step, seq),
-            Event::PeerUp(node) => self.pipeline.on_peer_up(step, node),
+            Event::PeerUp(node) => {
+                self.pipeline.on_peer_up(step, node);
+                self.forget_announcements(&node);
+                self.announce_recovery(step, node);
+            }
             Event::PeerDown(node) => {
                 self.pipeline.on_peer_down(step, &node);
+                self.forget_announcements(&node);
                 self.drive(step, self.pipeline.context().members.index_of(&node).map(Input::Disconnected));
             }
             Event::RootSealed(height) => self.views.root_sealed = height,
@@ -159,7 +193,11 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             Event::Directory(directory) => self.set_directory(step, directory),
             Event::Upgradable(protocol) => self.pipeline.set_upgradable(protocol),
             Event::Rejoin => self.on_rejoin(step),
-            Event::Recover(certificate) => self.on_certificate(*certificate),
+            Event::Recover(certificate) => self.on_certificate((*certificate).into()),
+            Event::RecoverSigned(recovery) => self.on_certificate(*recovery),
+            Event::RootAbandoned(is_abandoned) => self.pipeline.set_root_abandoned(is_abandoned),
+            Event::EpochSealed(epoch) => self.boundary.sealed_in_root = Some(epoch),
+            Event::NeverSigned => self.log.confirm(),
             Event::Retired => self.pipeline.on_retired(step),
             Event::Leaving => {
                 self.pipeline.on_shutdown(step);
@@ -179,11 +217,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let is_stale = message.epoch != self.pipeline.context().members.instance().epoch;
         match message.content {
             Content::Early(early) => self.defer(*early),
-            Content::Plain(plain) if matches!(*plain, Message::Recovery(_)) => {
-                if let Message::Recovery(certificate) = *plain {
-                    self.on_certificate(*certificate);
-                }
-            }
+            Content::Recovery(recovery, seal) => self.on_peer_certificate(step, *recovery, seal.as_deref()),
             Content::Engine(..) | Content::Batch(_) if is_stale => {}
             Content::Plain(plain)
                 if is_stale && (plain.is_epoch_bound() || matches!(*plain, Message::SealedHeader(_))) => {}
@@ -259,6 +293,10 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.report_suspects(step);
         self.publish_directory(step);
         self.store_head(step);
+        if self.pipeline.abandoned().is_some() {
+            let Effects { send, relays, gossip, enrolment, report, .. } = &mut step.effects;
+            (*send, *relays, *gossip, *enrolment, *report) = Default::default();
+        }
         step.tag(self.pipeline.context().members.instance().epoch);
     }
 
@@ -359,6 +397,7 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
         let (voters, quorum) = (pipeline.voters(now), cx.members.deciding_quorum());
         // A follower may be connected to few validators, so it relies on their reports.
         let is_reported = cx.members.own_index().is_none() && cx.peers.any_reaches_quorum(now, &cx.members);
+        let listed = cx.directory.generation(cx.members.instance().group);
         GroupStatus {
             group: cx.members.instance().group,
             engine: cx.members.entry().engine,
@@ -368,11 +407,11 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
             consensus: self.engine.as_ref().map(|engine| engine.get().status()),
             mempool_count: pipeline.mempool().len(),
             mempool_bytes: pipeline.mempool().bytes(),
-            has_quorum: voters.len() >= quorum || is_reported,
+            has_quorum: (voters.len() >= quorum || is_reported) && !self.is_abandoned(),
             connected_validators: voters,
             quorum,
             sealed_elsewhere: cx.peers.sealed_elsewhere(&cx.members),
-            contradicted: pipeline.has_forked(),
+            contradicted: pipeline.has_forked() || self.is_abandoned(),
             waits_for_disk: pipeline.is_overloaded(),
             has_work: pipeline.has_work(now),
             next_timeout: self.engine.as_ref().and_then(|engine| engine.get().next_timeout(now.tick)),
@@ -380,8 +419,14 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
             epoch: Arc::clone(cx.members.entry()),
             protocol: cx.members.terms().protocol,
             standing: self.standing(),
-            log: self.log.id(),
+            log: self.log.offered_id(cx.members.instance().epoch),
             view: cx.members.view(),
+            highest_epoch: self.log.head().highest_epoch().max(cx.members.instance().epoch),
+            generation: listed
+                .max(cx.ledger.generation())
+                .max(self.log.recovery().map_or(0, |it| it.generation)),
+            keys: self.log.public_keys(),
+            abandoned: pipeline.abandoned(),
         }
     }
 
@@ -402,6 +447,18 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
     }
 
     fn check_recovery(&self, certificate: &Certificate) -> Result<(), String> {
-        self.check_certificate(certificate)
+        self.check_certificate(&certificate.clone().into())
+    }
+
+    fn check_signed_recovery(&self, recovery: &SignedRecovery) -> Result<(), String> {
+        self.check_certificate(recovery)
+    }
+
+    fn is_abandoned(&self) -> bool {
+        self.pipeline.abandoned().is_some()
+    }
+
+    fn log_unbroken_since(&self) -> Option<Epoch> {
+        self.log.unbroken_since()
     }
 }

@@ -62,8 +62,13 @@ impl Screening {
     /// Searches the stored seals up to `sealed` for this member's signature, newest first.
     pub(crate) fn find_stored_signature<S: Store>(&self, cx: &Context<S>, sealed: Height) -> Option<Height> {
         let me = cx.members.own_index().filter(|_| self.blocks_engine())?;
+        // Under primary-backup one member seals, but all have accepted the first epoch's first block.
+        let has_accepted = cx.members.view().is_some() && cx.members.base().height == 0;
         let is_signed = |height: &Height| {
-            cx.ledger.store().seal(*height).is_some_and(|seal| seal.signatures.signers.contains(me))
+            cx.ledger
+                .store()
+                .seal(*height)
+                .is_some_and(|seal| has_accepted || seal.signatures.signers.contains(me))
         };
         (cx.ledger.store().oldest_receipts().max(cx.members.base().height.saturating_add(1))..=sealed)
             .rev()

@@ -4,15 +4,23 @@
 //! record is missing: an old backup looks like a new validator. So every log has a random ID, each epoch lists the ID of
 //! each member's log, and a node signs only under the ID that it holds. A node that loses its log draws a new ID, which
 //! no existing epoch can list, and enrols it for a later one.
+//!
+//! A log can also be ahead of the chain, after a restore. Its node cannot tell that from a ledger that is catching up, so it
+//! keeps the log and offers a successor ID, which it takes only when an epoch lists it.
 
 use crate::event::{Effects, Truncation};
 use crate::faults::{Mutant, PlantedFault};
 use crate::log_head::{Grant, LogHead, Standing};
 use std::sync::Arc;
-use witan_consensus::engine::Seq;
-use witan_ledger::configuration::{Certificate, Terms};
+use witan_consensus::engine::{Engine, Seq};
+use witan_consensus::with_engine;
+use witan_ledger::configuration::{SignedRecovery, Terms};
 use witan_ledger::{Directory, Member};
-use witan_types::{Epoch, GroupId, Height, LogId, NodeId, SecretKey, ValidatorIndex, sha256};
+use witan_types::codec::encode;
+use witan_types::{
+    EngineKind, Epoch, GroupId, Hash, Header, Height, LogId, NodeId, PublicKey, SecretKey, ValidatorIndex,
+    Wire as _, sha256,
+};
 
 /// The record that is written with a head whose durability matters. No engine reads it.
 const FILLER: &[u8] = b"head";
@@ -35,12 +43,30 @@ pub struct Credentials {
     pub directory: Arc<Directory>,
 }
 
+impl Credentials {
+    /// Adds the [`LogHead::highest_epoch`] that the signing marker has kept, which outlives a lost log.
+    #[must_use]
+    pub fn after_epoch(mut self, marked: Epoch) -> Credentials {
+        if self.head.is_some() || self.lost.is_some() {
+            let lineage = &mut self.head.get_or_insert_with(LogHead::first).lineage;
+            lineage.highest = lineage.highest.max(marked);
+        }
+        self
+    }
+}
+
 /// The records of the epoch that an engine starts in.
 #[derive(Debug, Default)]
 pub(crate) struct Records {
     pub(crate) list: Vec<(Seq, Vec<u8>)>,
     /// They depend on the blocks up to this height.
     pub(crate) stable: Height,
+}
+
+impl Records {
+    fn are_of(&self, engine: EngineKind) -> bool {
+        with_engine!(engine, E => self.list.iter().all(|(_, bytes)| <E as Engine>::Record::decode(bytes).is_ok()))
+    }
 }
 
 #[derive(Debug)]
@@ -56,6 +82,10 @@ pub(crate) struct SigningLog {
     unconfirmed: Option<Seq>,
     /// Whether the genesis ID is only assumed, because the log is empty. Screening in the first epoch confirms it.
     is_assumed: bool,
+    /// Whether the chain has another epoch under the head's number.
+    is_foreign: bool,
+    /// Whether the records up to the head's start have yet to be deleted, because they belong to another ID.
+    has_disowned: bool,
     /// The stored records of the head's epoch, until the ledger reaches it.
     records: Records,
     newest: Seq,
@@ -72,18 +102,21 @@ impl SigningLog {
         first: &Terms,
         mutant: Mutant,
     ) -> SigningLog {
-        let Credentials { keys, head, lost, entropy, .. } = credentials;
-        let is_assumed = head.is_none() && records.list.is_empty();
-        let head = head.unwrap_or(LogHead {
-            id: LogId::GENESIS,
-            grant: Grant::Granted,
-            epoch: Epoch(1),
-            start: 0,
-            recovery: None,
-        });
+        let Credentials { keys, head, lost, entropy, directory, .. } = credentials;
+        let (group, is_empty) = (first.record.group, head.is_none() && records.list.is_empty());
+        let mut head = head.unwrap_or_else(LogHead::first);
         let newest = records.list.last().map_or(0, |(seq, _)| *seq).max(head.start);
+        let founding = directory.founding(group).map(|(terms, fences)| {
+            sha256(&[b"witan founding", &encode(&(terms, fences, directory.generation_of(group, Epoch(1))))])
+        });
+        // A recovery of the root group has dropped the shard of this log, and another has its number.
+        let is_refounded = head.lineage.founding.is_some_and(|stored| Some(stored) != founding);
+        if is_refounded {
+            (head, records) = (LogHead { start: newest, ..LogHead::first() }, Records::default());
+        }
+        head.lineage.founding = founding;
         records.list.retain(|(seq, _)| *seq > head.start);
-        let group = first.record.group;
+        let is_founder = keys.iter().any(|key| first.log_of(&key.public()).is_some());
         let mut log = SigningLog {
             group,
             node,
@@ -91,7 +124,9 @@ impl SigningLog {
             head,
             is_dirty: false,
             unconfirmed: None,
-            is_assumed,
+            is_assumed: is_empty || is_refounded,
+            is_foreign: false,
+            has_disowned: is_refounded,
             records,
             newest,
             entropy,
@@ -100,8 +135,10 @@ impl SigningLog {
         if let Some(required) = lost {
             log.newest = log.newest.max(required);
             log.lose();
-        } else if is_assumed && log.own_seat(first).is_none() {
-            log.draw();
+        } else if log.is_assumed && !is_founder {
+            // The ID is stored at once, because a recovery can list it without an enrolment.
+            log.lose();
+            log.is_dirty &= !mutant.is(PlantedFault::EnrolsBeforeDurable);
         }
         log
     }
@@ -113,16 +150,41 @@ impl SigningLog {
     }
 
     fn draw(&mut self) {
+        (self.head.id, self.head.grant, self.head.start) = (self.next_drawn(), Grant::Drawn, self.newest);
         self.entropy = sha256(&[b"witan entropy", &self.entropy]).0;
-        let entropy = if self.mutant.is(PlantedFault::ReplaysRejoin) { self.node.0.0 } else { self.entropy };
-        let id = LogId(sha256(&[b"witan log", &entropy, &self.group.0.to_le_bytes()]));
-        (self.head.id, self.head.grant, self.head.start) = (id, Grant::Drawn, self.newest);
-        (self.records, self.is_assumed) = (Records::default(), false);
+        (self.records, self.is_assumed, self.is_foreign) = Default::default();
+        self.has_disowned = self.newest > 0;
     }
 
-    /// Confirms an assumed genesis ID, after screening in the first epoch.
+    fn next_drawn(&self) -> LogId {
+        let fresh = sha256(&[b"witan entropy", &self.entropy]).0;
+        let entropy = if self.mutant.is(PlantedFault::ReplaysRejoin) { self.node.0.0 } else { fresh };
+        LogId(sha256(&[b"witan log", &entropy, &self.group.0.to_le_bytes()]))
+    }
+
+    /// Confirms an assumed genesis ID: screening has passed in the first epoch, or the group is new to this node.
     pub(crate) fn confirm(&mut self) {
-        self.is_assumed = false;
+        self.is_dirty |= std::mem::take(&mut self.is_assumed) && self.head.lineage.founding.is_some();
+    }
+
+    /// The epoch from which on this log has lost no record, if it is known to be a member's.
+    pub(crate) fn unbroken_since(&self) -> Option<Epoch> {
+        (self.head.grant == Grant::Granted && !self.is_assumed).then_some(self.head.lineage.since)
+    }
+
+    /// The ID that an epoch after `running` has to list, if this node has a validator key.
+    pub(crate) fn offered_id(&self, running: Epoch) -> Option<LogId> {
+        let is_ahead = self.head.grant == Grant::Granted && (self.head.epoch > running || self.is_foreign);
+        (!self.keys.is_empty()).then(|| match self.is_assumed {
+            true => self.next_drawn(),
+            false if is_ahead && !self.mutant.is(PlantedFault::KeepsOldLog) => self.head.successor(),
+            false => self.head.id,
+        })
+    }
+
+    /// Whether `listed` is an ID that this node may have offered, and has never used.
+    fn is_offered(&self, listed: LogId) -> bool {
+        listed != self.head.id && (listed == self.head.successor() || listed == self.next_drawn())
     }
 
     /// This node's committee index and key in an epoch, with the log that the epoch lists for it.
@@ -136,45 +198,65 @@ impl SigningLog {
         self.keys.iter().find(|key| is_this_node && key.public() == member.validator.key)
     }
 
-    /// Moves to an epoch that follows the block at `base`. Returns this node's committee index and key if it may sign in
+    /// Moves to an epoch that follows the block `base`. Returns this node's committee index and key if it may sign in
     /// it, and its records of that epoch.
     pub(crate) fn enter(
         &mut self,
         terms: &Terms,
-        base: Height,
+        base: &Header,
         effects: &mut Effects,
     ) -> Option<((ValidatorIndex, SecretKey), Records)> {
         let epoch = terms.epoch();
         if self.is_assumed && epoch > Epoch(1) {
-            if self.own_seat(terms).is_some() { self.lose() } else { self.draw() }
+            self.lose();
         }
         let (index, key, listed) = self.own_seat(terms)?;
         let seat = (index, key.clone());
-        if self.mutant.is(PlantedFault::OldBackupVotes)
-            && self.head.grant != Grant::Granted
-            && epoch > Epoch(1)
-        {
+        let is_rash =
+            self.mutant.is(PlantedFault::OldBackupVotes) || self.mutant.is(PlantedFault::KeepsOldLog);
+        if is_rash && self.head.grant != Grant::Granted && epoch > Epoch(1) {
             self.head.id = listed;
         }
-        // A ledger that was wiped replays epochs that the log has left behind.
-        if listed != self.head.id || epoch < self.head.epoch {
+        let origin = sha256(&[b"witan epoch origin", &encode(&(terms, base.id()))]);
+        let is_unused = self.head.grant != Grant::Granted && self.records.list.is_empty();
+        if self.is_offered(listed) || (listed == self.head.id && (is_unused || epoch > self.head.epoch)) {
+            self.begin(listed, epoch, origin);
+            effects.truncate =
+                Some(Truncation { before: self.newest.saturating_add(1), stable: base.height });
+        } else if listed != self.head.id || epoch < self.head.epoch {
+            // A ledger that was wiped replays epochs that the log has left behind.
             return None;
-        }
-        if epoch > self.head.epoch {
-            self.head = LogHead { grant: Grant::Granted, epoch, start: self.newest, ..self.head.clone() };
-            (self.records, self.is_dirty, self.is_assumed) = (Records::default(), true, false);
-            effects.truncate = Some(Truncation { before: self.newest.saturating_add(1), stable: base });
+        } else if epoch > Epoch(1) && !self.mutant.is(PlantedFault::KeepsOldLog) {
+            let known = self.head.lineage.origin;
+            self.is_foreign =
+                !known.map_or_else(|| self.records.are_of(terms.record.engine), |it| it == origin);
+            if self.is_foreign {
+                return None;
+            }
+            self.is_dirty |= self.head.lineage.origin.replace(origin).is_none();
         }
         Some((seat, std::mem::take(&mut self.records)))
+    }
+
+    /// Starts an epoch without records.
+    fn begin(&mut self, id: LogId, epoch: Epoch, origin: Hash) {
+        if id != self.head.id && id == self.next_drawn() {
+            self.draw();
+        }
+        let (since, lineage) = (self.unbroken_since(), &mut self.head.lineage);
+        lineage.since = since.map_or(epoch, |since| since.min(epoch));
+        (lineage.origin, lineage.highest) = (Some(origin), lineage.highest.max(epoch));
+        self.head = LogHead { id, grant: Grant::Granted, epoch, start: self.newest, ..self.head.clone() };
+        (self.records, self.is_assumed, self.is_foreign) = Default::default();
+        self.is_dirty = true;
     }
 
     pub(crate) fn head(&self) -> &LogHead {
         &self.head
     }
 
-    /// The log's ID, if this node has a validator key.
-    pub(crate) fn id(&self) -> Option<LogId> {
-        (!self.keys.is_empty()).then_some(self.head.id)
+    pub(crate) fn public_keys(&self) -> Vec<PublicKey> {
+        self.keys.iter().map(SecretKey::public).collect()
     }
 
     /// Notes the newest record that the engine has written.
@@ -187,28 +269,42 @@ impl SigningLog {
         self.unconfirmed.take_if(|record| *record <= seq).is_some()
     }
 
-    /// Returns the head if it has to be stored.
-    pub(crate) fn take_changed_head(&mut self) -> Option<Box<LogHead>> {
-        std::mem::take(&mut self.is_dirty).then(|| Box::new(self.head.clone()))
+    /// Stores the head if it has changed. Disowned records go in the same write, or later ones would follow a gap.
+    pub(crate) fn store_head(&mut self, effects: &mut Effects) {
+        if std::mem::take(&mut self.is_dirty) {
+            effects.head = Some(Box::new(self.head.clone()));
+            let truncation = Truncation { before: self.head.start, stable: 0 };
+            effects.truncate =
+                effects.truncate.max(std::mem::take(&mut self.has_disowned).then_some(truncation));
+        }
     }
 
-    pub(crate) fn recovery(&self) -> Option<&Certificate> {
+    pub(crate) fn recovery(&self) -> Option<&SignedRecovery> {
         self.head.recovery.as_ref()
     }
 
-    pub(crate) fn set_recovery(&mut self, certificate: Option<Certificate>) {
+    pub(crate) fn is_recovery_sealed(&self) -> bool {
+        self.head.lineage.is_recovery_sealed
+    }
+
+    pub(crate) fn set_recovery(&mut self, certificate: Option<SignedRecovery>, is_sealed: bool) {
         // A stored head claims its ID for good.
         if self.is_assumed {
             self.draw();
         }
+        (self.head.lineage.highest, self.head.lineage.is_recovery_sealed) =
+            (self.head.highest_epoch(), is_sealed);
         (self.head.recovery, self.is_dirty) = (certificate, true);
     }
 
     /// This node's standing under the `latest` terms that it knows.
     pub(crate) fn standing(&self, latest: &Terms, directory: &Directory) -> Standing {
         let latest = &*directory.seated(latest);
+        let is_foreign = self.is_foreign && latest.epoch() == self.head.epoch;
         match self.own_seat(latest) {
-            Some((_, _, listed)) if listed == self.head.id => Standing::Voter,
+            Some((_, _, listed)) if (listed == self.head.id && !is_foreign) || self.is_offered(listed) => {
+                Standing::Voter
+            }
             // A ledger that was wiped replays epochs from before this log. A rejoin would discard a valid log.
             Some(_) if self.head.grant == Grant::Granted && latest.epoch() < self.head.epoch => {
                 Standing::Voter
@@ -257,6 +353,10 @@ impl SigningLog {
         if self.head.grant == Grant::Drawn {
             self.request(effects);
         }
-        (self.unconfirmed.is_none() && record.enrolment(&key.public()) != Some(self.head.id)).then_some(key)
+        let is_enrolled = record.enrolment(&key.public()) == self.offered_id(record.terms.epoch());
+        (self.unconfirmed.is_none() && !is_enrolled).then_some(key)
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -14,9 +14,10 @@ use std::fmt;
 use std::sync::Arc;
 use witan_consensus::engine::{Engine, Instance, Rejected, Verified};
 use witan_ledger::Directory;
+use witan_ledger::configuration::SignedRecovery;
 use witan_types::{
     BatchName, Block, BlockId, CodecError, Committee, Envelope, Epoch, GroupId, Holders,
-    IdentifiedTransaction, NodeId, Outcome, Scheme, SealedBlock, SealedHeader, Signature, Signed,
+    IdentifiedTransaction, NodeId, Outcome, Scheme, Seal, SealedBlock, SealedHeader, Signature, Signed,
     TransactionError, ValidatorIndex, Wire,
 };
 
@@ -88,6 +89,8 @@ pub(crate) enum Content {
     Transactions(Vec<IdentifiedTransaction>),
     /// A member's batch, verified like `Transactions`.
     Batch(VerifiedBatch),
+    /// A recovery of the root group, perhaps with a verified seal of its epoch. Only the replica knows the operators.
+    Recovery(Box<SignedRecovery>, Option<Box<Seal>>),
     /// Any other message, unchanged.
     Plain(Box<Message>),
     /// A validator's message that needs an epoch which the verifier does not know. It is not verified.
@@ -150,6 +153,7 @@ impl fmt::Debug for VerifiedMessage {
             Content::Transactions(list) => write!(f, "{} transactions", list.len()),
             Content::Batch(batch) => write!(f, "a batch of {} transactions", batch.transactions.len()),
             Content::Plain(message) => message.fmt(f),
+            Content::Recovery(..) => f.write_str("a recovery"),
             Content::Early(_) | Content::Ignored => f.write_str("a message of another epoch"),
         }
     }
@@ -365,6 +369,8 @@ impl MessageVerifier {
                 self.check_envelopes(std::slice::from_ref(&*envelope))?;
                 Content::Plain(Box::new(Message::Envelope(envelope)))
             }
+            Message::Recovery(certificate) => self.verify_recovery(Box::new((*certificate).into()), None)?,
+            Message::Recovered { recovery, seal } => self.verify_recovery(recovery, seal)?,
             other => {
                 self.check_seals(from, &other)?;
                 Content::Plain(Box::new(other))
@@ -434,9 +440,9 @@ impl MessageVerifier {
             | Message::BatchHeld { .. }
             | Message::BatchesRequest(_)
             | Message::Batches(_)
+            | Message::Recovery(_)
+            | Message::Recovered { .. }
             | Message::BlocksRequest { .. } => true,
-            // Only the replica knows the operators.
-            Message::Recovery(_) => self.instance.group == GroupId::ROOT,
         };
         if valid { Ok(()) } else { Err(Rejection::Seal) }
     }

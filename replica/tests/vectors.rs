@@ -13,13 +13,14 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
+use witan_ledger::configuration::{Certificate, SignedRecovery};
 use witan_replica::Message;
 use witan_replica::message::Heartbeat;
 use witan_types::merkle_list::ListProof;
 use witan_types::{
-    Account, Block, ChainId, Contents, Envelope, Epoch, GroupId, Hash, Header, Key, Op, Outcome, Payload,
-    QuorumSignatures, Seal, SealShare, SealedBlock, SealedHeader, SecretKey, SignedTransaction, Transaction,
-    ValidatorIndex, Wire,
+    Account, Block, ChainId, Contents, EngineKind, Envelope, Epoch, GroupId, Hash, Header, Key, Op, Outcome,
+    Payload, QuorumSignatures, Recovery, Seal, SealShare, SealedBlock, SealedHeader, SecretKey,
+    SignedTransaction, Transaction, ValidatorIndex, Wire,
 };
 
 fn key() -> SecretKey {
@@ -76,6 +77,13 @@ fn envelope() -> Envelope {
     Envelope { seal: seal(), contents, proof }
 }
 
+fn recovery() -> Box<SignedRecovery> {
+    let (group, epoch, engine, block_id) =
+        (GroupId::ROOT, Epoch(66), EngineKind::HotStuff, block().header.parent);
+    let recovery = Recovery { group, epoch, engine, height: 4, block_id, members: Vec::new() };
+    Box::new(SignedRecovery { certificate: Certificate { recovery, approvals: Vec::new() }, generation: 9 })
+}
+
 fn messages() -> Vec<(&'static str, Message)> {
     let heartbeat =
         Heartbeat { wall_ms: 1_700_000_000_001, executed: 5, sealed: 4, votes: true, reaches_quorum: false };
@@ -90,6 +98,7 @@ fn messages() -> Vec<(&'static str, Message)> {
         ("blocks", Message::Blocks(vec![SealedBlock { block: block(), seal: seal() }])),
         ("sealed-header", Message::SealedHeader(SealedHeader { header: block().header, seal: seal() })),
         ("envelope", Message::Envelope(Arc::new(envelope()))),
+        ("recovered", Message::Recovered { recovery: recovery(), seal: Some(Box::new(seal())) }),
     ]
 }
 

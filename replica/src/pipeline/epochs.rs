@@ -13,7 +13,7 @@ use crate::relay::Outbox;
 use crate::screening::Screening;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use witan_ledger::configuration::RecoveryRecord;
+use witan_ledger::configuration::ImposedEpoch;
 use witan_ledger::{Directory, Store};
 use witan_types::{Epoch, Height, NodeId, Seal, SealedHeader, View};
 
@@ -68,6 +68,10 @@ impl<S: Store> Pipeline<S> {
         (self.cx.has_engine, self.screening) = Default::default();
     }
 
+    pub(crate) fn is_halted(&self) -> bool {
+        self.sealing.is_dropped(Height::MAX)
+    }
+
     /// Adopts a sealed view. A member that it removes becomes a follower, and passes its transactions on.
     pub(crate) fn set_view(&mut self, step: &mut Step, view: View) {
         // A view of epoch 1 changes only after all members have promised, so a member without records has lost them.
@@ -85,14 +89,27 @@ impl<S: Store> Pipeline<S> {
         }
     }
 
-    /// Undoes the ceiling of [`Pipeline::halt_at`] and reports that the recovery contradicts this node's sealed chain.
-    pub(crate) fn refuse_recovery(&mut self) {
-        self.sealing.set_ceiling(None);
-        self.has_forked = true;
+    /// The height above which this ledger must not be served, because a recovery has or may have discarded its blocks.
+    pub(crate) fn abandoned(&self) -> Option<Height> {
+        if self.is_root_abandoned { Some(0) } else { self.abandoned }
     }
 
-    pub(crate) fn impose(&mut self, recovery: RecoveryRecord) {
-        self.cx.ledger.impose(recovery);
+    pub(crate) fn set_abandoned(&mut self, kept: Option<Height>) {
+        self.abandoned = kept;
+    }
+
+    pub(crate) fn set_root_abandoned(&mut self, is_abandoned: bool) {
+        self.is_root_abandoned = is_abandoned;
+    }
+
+    /// Whether nothing was executed or sealed between the last two heartbeats, or since.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.block_fetcher.is_stalled() && self.block_fetcher.last_progress().1 == self.sealed()
+    }
+
+    pub(crate) fn impose(&mut self, imposed: ImposedEpoch) {
+        self.imposed = Some(imposed.recovery().epoch);
+        self.cx.ledger.impose_epoch(imposed);
     }
 
     /// Starts the epoch of `members` after the tip, which is sealed and durable.

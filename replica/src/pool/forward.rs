@@ -107,7 +107,11 @@ impl Forwarder {
     fn next_validator<S>(&mut self, cx: &Context<S>, now: Now) -> Option<NodeId> {
         let seated =
             cx.members.iter().filter(|(index, _)| cx.members.is_seated(*index)).map(|(_, node)| node);
-        let reachable: Vec<_> = seated.filter(|node| cx.peers.is_reachable(now, node)).collect();
+        // A replica that lags may list a member that the network no longer admits.
+        let admitted = cx.directory.admitted();
+        let is_admitted = |node: &NodeId| admitted.as_ref().is_none_or(|nodes| nodes.contains(node));
+        let reachable: Vec<_> =
+            seated.filter(is_admitted).filter(|node| cx.peers.is_reachable(now, node)).collect();
         self.cursor = self.cursor.wrapping_add(1);
         reachable.get(self.cursor.checked_rem(reachable.len())?).copied()
     }

@@ -192,7 +192,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let mut log =
             SigningLog::open(identity.node, credentials, Records { list: records, stable }, &first, mutant);
         let (mut step, (terms, base)) = (Step::new(now), ledger.epoch());
-        let (seat, records) = log.enter(terms, base.height, &mut step.effects).unzip();
+        let (seat, records) = log.enter(terms, base, &mut step.effects).unzip();
         identity.validator =
             if keeps_head { seat } else { identity.validator.filter(|_| terms.epoch() == Epoch(1)) };
         let startup = Startup { records: records.unwrap_or_default(), offset: log.head().start, seed };
@@ -215,9 +215,11 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             verifier,
             deferred: Deferred::default(),
             views: Default::default(),
+            certificates: Default::default(),
             boundary: Boundary { stable: sealed, seed, screens, keeps_head, ..Boundary::default() },
         };
         replica.pipeline.recover(&mut step, genesis_commit, batches);
+        replica.boundary.missed = replica.find_missed_recovery();
         replica.cross_boundary(&mut step);
         replica.start_engine(&mut step, sealed, start)?;
         replica.pipeline.start(&mut step);

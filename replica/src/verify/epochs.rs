@@ -7,7 +7,8 @@ use crate::membership::Membership;
 use crate::message::Message;
 use std::sync::Arc;
 use witan_ledger::Directory;
-use witan_types::{Committee, Envelope, Epoch, FIRST_PROTOCOL, GroupId, Header, NodeId};
+use witan_ledger::configuration::{SignedRecovery, Terms};
+use witan_types::{Committee, Envelope, Epoch, FIRST_PROTOCOL, GroupId, Header, NodeId, Seal};
 
 impl MessageVerifier {
     /// Creates the verifier of a replica's epoch.
@@ -71,6 +72,29 @@ impl MessageVerifier {
         Ok(VerifiedMessage { group, epoch: own, content })
     }
 
+    /// Verifies that the members of a recovery have made `seal`, unless that recovery is old news.
+    pub(super) fn verify_recovery(
+        &self,
+        signed: Box<SignedRecovery>,
+        seal: Option<Box<Seal>>,
+    ) -> Result<Content, Rejection> {
+        if self.instance.group != GroupId::ROOT {
+            return Err(Rejection::Seal);
+        }
+        let Some(seal) = seal else { return Ok(Content::Recovery(signed, None)) };
+        if signed.generation <= self.directory.as_ref().map_or(0, |it| it.generation(GroupId::ROOT)) {
+            return Ok(Content::Ignored);
+        }
+        let (recovery, outcome) = (&signed.certificate.recovery, &seal.outcome);
+        let record = Terms::of_recovery(recovery, FIRST_PROTOCOL).record;
+        let is_valid = (outcome.chain, outcome.group, outcome.epoch)
+            == (self.instance.chain, GroupId::ROOT, recovery.epoch)
+            && outcome.height > recovery.height
+            && record.check().is_ok()
+            && seal.verify(&record.committee().under(self.committee.scheme())).is_ok();
+        if is_valid { Ok(Content::Recovery(signed, Some(seal))) } else { Err(Rejection::Seal) }
+    }
+
     /// Defers a validator's message. Those of other nodes would only take room.
     pub(super) fn early(
         &self,
@@ -89,16 +113,15 @@ impl MessageVerifier {
         self.directory.iter().flat_map(|it| it.validators()).any(|validator| validator.node == *node)
     }
 
-    /// The first source epoch of these envelopes that is later than the latest known one, or of a shard that may be new.
+    /// The first source epoch of these envelopes that is unknown: it may be new, or lost in a recovery.
     pub(super) fn unknown_source<'a>(
         &self,
         envelopes: impl Iterator<Item = &'a Envelope>,
     ) -> Option<(GroupId, Epoch)> {
         let directory = self.directory.as_ref()?;
         let mut sources = envelopes.map(|envelope| (envelope.source(), envelope.seal.outcome.epoch));
-        sources.find(|(group, epoch)| {
-            *group != self.instance.group && directory.group(*group).is_none_or(|it| *epoch > it.epoch)
-        })
+        sources
+            .find(|(group, epoch)| *group != self.instance.group && directory.epoch(*group, *epoch).is_none())
     }
 
     /// The committee of another group's epoch.

@@ -1,0 +1,115 @@
+use super::*;
+use witan_ledger::EpochRecord;
+use witan_types::Genesis;
+use witan_types::genesis::{GenesisGroup, GenesisValidator};
+
+const NODE: NodeId = NodeId(Hash([9; 32]));
+
+fn key() -> SecretKey {
+    SecretKey::from_seed([1; 32])
+}
+
+fn genesis() -> Genesis {
+    Genesis {
+        name: "signing".into(),
+        time_ms: 1,
+        devnet: true,
+        permissioned: false,
+        validators: vec![GenesisValidator { name: "n0".into(), key: key().public(), node: NODE }],
+        followers: Vec::new(),
+        operators: Default::default(),
+        groups: [0, 1].map(|id| GenesisGroup::of_all(GroupId(id), EngineKind::HotStuff)).into(),
+        balances: Vec::new(),
+        parameters: Default::default(),
+    }
+}
+
+fn terms(epoch: u64, log: LogId) -> Terms {
+    let record =
+        EpochRecord { epoch: Epoch(epoch), ..EpochRecord::first(&genesis(), GroupId::ROOT).unwrap() };
+    Terms { record, protocol: 2, logs: vec![log] }
+}
+
+fn credentials(head: Option<LogHead>, lost: Option<Seq>) -> Credentials {
+    let directory = Arc::new(Directory::first(&genesis()));
+    Credentials { keys: vec![key()], head, lost, screens: true, entropy: [5; 32], directory }
+}
+
+fn open(credentials: Credentials, records: &[Seq]) -> SigningLog {
+    let records = Records { list: records.iter().map(|seq| (*seq, vec![0xff])).collect(), stable: 0 };
+    SigningLog::open(NODE, credentials, records, &terms(1, LogId::GENESIS), Mutant::default())
+}
+
+/// The number of records that the epoch's engine gets, if this node may sign.
+fn enter(log: &mut SigningLog, terms: &Terms, height: Height) -> Option<usize> {
+    let base = Header { height, ..genesis().base_header(GroupId::ROOT) };
+    log.enter(terms, &base, &mut Effects::default()).map(|(_, records)| records.list.len())
+}
+
+/// A reopened log with two records of epoch 5, which follows block 50.
+fn in_epoch_five(encode: fn(&LogHead) -> Vec<u8>) -> SigningLog {
+    let mut log = open(credentials(None, None), &[1]);
+    assert_eq!(enter(&mut log, &terms(5, LogId::GENESIS), 50), Some(0));
+    open(credentials(Some(LogHead::decode(&encode(log.head())).unwrap()), None), &[2, 3])
+}
+
+#[test]
+fn records_reach_only_the_epoch_with_their_terms_and_base() {
+    let (same, mut other) = (terms(5, LogId::GENESIS), terms(5, LogId::GENESIS));
+    other.record.engine = EngineKind::Pbft;
+    assert_eq!(enter(&mut in_epoch_five(LogHead::encode), &same, 50), Some(2));
+    for (terms, base) in [(&same, 40), (&other, 50)] {
+        let mut log = in_epoch_five(LogHead::encode);
+        assert_eq!(enter(&mut log, terms, base), None);
+        assert_eq!(log.standing(terms, &Directory::first(&genesis())), Standing::Lost);
+    }
+}
+
+#[test]
+fn an_old_head_withholds_records_that_the_engine_cannot_decode() {
+    assert_eq!(enter(&mut in_epoch_five(LogHead::encode_short), &terms(5, LogId::GENESIS), 50), None);
+}
+
+#[test]
+fn a_log_ahead_of_its_ledger_starts_afresh_under_any_number_and_never_returns() {
+    assert_eq!(in_epoch_five(LogHead::encode).offered_id(Epoch(5)), Some(LogId::GENESIS));
+    let offered = in_epoch_five(LogHead::encode).offered_id(Epoch(2)).unwrap();
+    for epoch in [3, 5, 66] {
+        let mut log = in_epoch_five(LogHead::encode);
+        assert_eq!(enter(&mut log, &terms(epoch, offered), 20), Some(0));
+        assert_eq!(log.head().highest_epoch(), Epoch(epoch.max(5)));
+        assert_eq!(enter(&mut log, &terms(5, LogId::GENESIS), 50), None);
+        assert_ne!(log.offered_id(Epoch(2)), Some(offered), "a second restore needs another ID");
+    }
+}
+
+#[test]
+fn an_unscreened_member_votes_under_the_id_that_it_offered() {
+    for passes_screening in [false, true] {
+        let mut log = open(credentials(None, None), &[]);
+        let offered = log.offered_id(Epoch(1)).unwrap();
+        if passes_screening {
+            log.confirm();
+        }
+        assert_eq!(enter(&mut log, &terms(2, offered), 20), Some(0));
+    }
+}
+
+#[test]
+fn a_newcomer_stores_its_id_before_it_enrols() {
+    let keys = vec![SecretKey::from_seed([2; 32])];
+    let (mut log, mut effects) =
+        (open(Credentials { keys, ..credentials(None, None) }, &[]), Effects::default());
+    log.store_head(&mut effects);
+    assert_eq!(Some(effects.head.unwrap().id), log.offered_id(Epoch(1)));
+}
+
+#[test]
+fn a_lost_log_leaves_no_gap_and_reports_the_epoch_of_its_marker() {
+    let (mut log, mut effects) =
+        (open(credentials(None, Some(9)).after_epoch(Epoch(7)), &[1, 2]), Effects::default());
+    log.request_rejoin(&mut effects);
+    log.store_head(&mut effects);
+    assert_eq!((effects.persist, effects.truncate.unwrap().before), (vec![(10, FILLER.to_vec())], 10));
+    assert_eq!(effects.head.unwrap().highest_epoch(), Epoch(7));
+}

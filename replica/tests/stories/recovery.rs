@@ -1,0 +1,265 @@
+//! Recoveries, restored ledgers, and nodes that missed a change.
+
+use crate::cluster::{GROUP, client, key, node, put};
+use crate::disk::Disk;
+use crate::hosts::Hosts;
+use std::collections::BTreeMap;
+use witan_ledger::configuration::{Certificate, SignedRecovery, reading};
+use witan_replica::host::Action as HostAction;
+use witan_replica::{Event, Message, Origin, Source, Standing};
+use witan_types::{
+    Account, Action, Change, ChangeKind, EngineKind, Epoch, GroupId, Op, Outcome, QuorumSignatures, Recovery,
+    Seal, SealShare, SecretKey, SignedTransaction, Survivor, Transaction, ValidatorIndex,
+};
+
+const ROOT: GroupId = GroupId::ROOT;
+const VALIDATORS: &[usize] = &[0, 1, 2, 3];
+
+type Backup = BTreeMap<GroupId, Disk>;
+
+fn copy(ledgers: &Backup) -> Backup {
+    ledgers.iter().map(|(group, disk)| (*group, disk.copy())).collect()
+}
+
+impl Hosts {
+    fn upgraded(shard: &[u16], protocol: u32) -> Hosts {
+        let mut hosts = Hosts::running(shard);
+        hosts.approve(Action::Upgrade { protocol });
+        hosts
+    }
+
+    fn submit(&mut self, group: GroupId, tx: SignedTransaction) {
+        self.with_host(0, |host, now| drop(host.submit(now, group, vec![(Origin::Local, tx.into())])));
+        self.settle();
+    }
+
+    fn put(&mut self) {
+        self.submit(GROUP, put(&self.genesis, 0, self.now().wall_ms + 30_000));
+    }
+
+    fn approve(&mut self, action: Action) {
+        let current =
+            |hosts: &Hosts| reading::configuration(&hosts.machines[0].ledgers[&ROOT]).unwrap().version;
+        let version = current(self) + 1;
+        let ops = vec![Op::Approve { change: Change { version, kind: ChangeKind::Action(action) } }];
+        let blank = put(&self.genesis, 0, self.now().wall_ms + 30_000).transaction;
+        self.submit(ROOT, Transaction { ops, ..blank }.sign(&client()));
+        assert_eq!(current(self), version);
+    }
+
+    /// Plans a recovery from the ledger of the first member.
+    fn plan(&self, group: GroupId, epoch: u64, members: &[usize]) -> Recovery {
+        let Outcome { height, block_id, .. } = self.status(members[0], group).outcome;
+        let survivor = |at: &usize| Survivor {
+            place: ValidatorIndex(*at as u16),
+            validator: self.genesis.validators[*at].clone(),
+            log: self.status(*at, group).log.unwrap(),
+        };
+        let members = members.iter().map(survivor).collect();
+        Recovery { group, epoch: Epoch(epoch), engine: EngineKind::HotStuff, height, block_id, members }
+    }
+
+    fn sign(&self, recovery: Recovery, generation: u32, by: &SecretKey) -> Box<SignedRecovery> {
+        let mut signed =
+            SignedRecovery { certificate: Certificate { recovery, approvals: Vec::new() }, generation };
+        let approval = signed.approval(self.genesis.chain(), Account(by.public())).sign(by);
+        signed.certificate.approvals.push((Account(by.public()), approval.signature));
+        Box::new(signed)
+    }
+
+    fn recover_root(&mut self, generation: u32, epoch: u64, members: &[usize]) {
+        let signed = self.sign(self.plan(ROOT, epoch, members), generation, &client());
+        self.with_host(0, |host, _| host.group(ROOT).unwrap().check_signed_recovery(&signed).unwrap());
+        self.step(0, ROOT, Event::RecoverSigned(signed));
+        self.settle();
+        self.assert_vote(ROOT, epoch, members);
+    }
+
+    fn restore(&mut self, nodes: &[usize], backup: &Backup, without_log: &[usize]) {
+        self.stop(nodes);
+        nodes.iter().for_each(|at| self.machines[*at].ledgers = copy(backup));
+        without_log.iter().for_each(|at| self.machines[*at].logs.clear());
+        self.start(nodes);
+    }
+
+    #[track_caller]
+    fn assert_vote(&self, group: GroupId, epoch: u64, members: &[usize]) {
+        for at in members {
+            let status = self.status(*at, group);
+            assert!(status.consensus.is_some() && status.tip.epoch == Epoch(epoch), "node {at}: {status:?}");
+        }
+    }
+
+    #[track_caller]
+    fn assert_follows(&self, at: usize, group: GroupId) {
+        let (own, reference) = (self.status(at, group), &self.machines[0].ledgers[&group]);
+        assert_eq!((own.abandoned, own.tip.epoch), (None, self.status(0, group).tip.epoch));
+        assert_eq!(witan_ledger::Store::outcome(reference, own.tip.height), Some(own.outcome));
+    }
+
+    fn serves_blocks(&mut self, at: usize, group: GroupId) -> bool {
+        let request = self.verify(0, at, group, &Message::BlocksRequest { from: 1 }.bytes()).unwrap();
+        let (now, host) = (self.now(), self.machines[at].host.as_mut().unwrap());
+        host.on_request(now, node(0), (0, 0), request);
+        let actions = host.take_actions();
+        actions
+            .iter()
+            .any(|(_, it)| matches!(it, HostAction::Respond(_, Message::Blocks(list)) if !list.is_empty()))
+    }
+}
+
+#[test]
+fn a_log_that_survives_a_restore_votes_in_an_epoch_that_repeats_its_number() {
+    let mut hosts = Hosts::upgraded(&[0, 1, 2, 3], 5);
+    hosts.stop(&[4]);
+    let backup = copy(&hosts.machines[0].ledgers);
+    hosts.approve(Action::SetEngine { group: ROOT, engine: EngineKind::Pbft });
+    hosts.restore(VALIDATORS, &backup, &[0, 1, 2]);
+    assert_eq!(hosts.status(3, ROOT).highest_epoch, Epoch(3));
+    hosts.recover_root(0, 3, VALIDATORS);
+    // The surviving head brings the first certificate back, and the second one replaces it.
+    hosts.restore(VALIDATORS, &backup, &[0, 1, 2]);
+    hosts.recover_root(1, 67, VALIDATORS);
+}
+
+#[test]
+fn a_validator_syncs_an_empty_ledger_across_two_root_recoveries() {
+    for (first, second) in [(0, 0), (0, 1), (1, 2)] {
+        let mut hosts = Hosts::upgraded(&[0, 1], 5);
+        hosts.recover_root(first, 10, &[0, 1, 2]);
+        hosts.approve(Action::SetEngine { group: ROOT, engine: EngineKind::Pbft });
+        hosts.recover_root(second, 20, &[0, 1]);
+        hosts.restore(&[1, 4], &Backup::new(), &[4]);
+        hosts.assert_vote(ROOT, 20, &[1]);
+        hosts.assert_follows(4, ROOT);
+    }
+}
+
+#[test]
+fn a_validator_that_missed_the_first_epoch_of_a_shard_votes_unless_it_lost_its_logs() {
+    let (mut hosts, group) = (Hosts::upgraded(&[0, 1, 2, 3], 5), GroupId(2));
+    hosts.stop(&[3]);
+    let places = (0..4).map(ValidatorIndex).collect();
+    hosts.approve(Action::AddShard { group, engine: EngineKind::HotStuff, places });
+    hosts.approve(Action::SetEngine { group, engine: EngineKind::Pbft });
+    hosts.start(&[3]);
+    hosts.assert_vote(group, 2, &[3]);
+    hosts.restore(&[3], &Backup::new(), &[3]);
+    assert_eq!(hosts.status(3, group).standing, Standing::Lost);
+}
+
+#[test]
+fn a_node_with_discarded_shard_blocks_withholds_them_and_syncs_anew_once_the_shard_runs() {
+    let mut hosts = Hosts::upgraded(&[0, 1], 6);
+    let old = hosts.machines[0].ledgers[&GROUP].copy();
+    hosts.put();
+    hosts.stop(&[0, 1, 2, 3, 4]);
+    for machine in &mut hosts.machines[..4] {
+        machine.ledgers.insert(GROUP, old.copy());
+    }
+    hosts.start(VALIDATORS);
+    let recovery = hosts.plan(GROUP, 1 << 40, &[0, 1]);
+    hosts.stop(&[1]);
+    hosts.approve(Action::recover(recovery.clone(), 1));
+    hosts.start(&[4]);
+    assert_eq!(hosts.status(4, GROUP).abandoned, Some(recovery.height));
+    assert!(hosts.serves_blocks(4, ROOT) && !hosts.serves_blocks(4, GROUP));
+    hosts.start(&[1]);
+    hosts.assert_vote(GROUP, 1 << 40, &[0, 1]);
+    hosts.assert_follows(4, GROUP);
+}
+
+#[test]
+fn a_shard_recovery_that_came_too_late_is_replaced_without_losing_a_block() {
+    let mut hosts = Hosts::upgraded(&[0, 1], 6);
+    hosts.stop(&[4]);
+    let late = hosts.plan(GROUP, 10, &[0, 1]);
+    hosts.put();
+    hosts.approve(Action::recover(late.clone(), 1));
+    hosts.start(&[4]);
+    assert_eq!(
+        (hosts.status(0, GROUP).abandoned, hosts.status(4, GROUP).epoch.epoch),
+        (Some(late.height), late.epoch)
+    );
+    let next = hosts.plan(GROUP, 20, &[0, 1]);
+    assert!(next.height > late.height);
+    hosts.approve(Action::recover(next, 2));
+    hosts.assert_vote(GROUP, 20, &[0, 1]);
+    hosts.assert_follows(4, GROUP);
+}
+
+#[test]
+fn a_shard_starts_a_generation_only_once_the_root_group_has_sealed_it() {
+    let mut hosts = Hosts::upgraded(&[0, 1], 6);
+    hosts.stop(&[1]);
+    hosts.loses = |group, message| group == ROOT && matches!(message, Message::Shares { .. });
+    hosts.approve(Action::recover(hosts.plan(GROUP, 10, &[0]), 1));
+    assert_eq!(hosts.status(0, GROUP).epoch.epoch, Epoch(2));
+    hosts.loses = |_, _| false;
+    hosts.settle();
+    hosts.assert_vote(GROUP, 10, &[0]);
+}
+
+/// Recovers the root group twice from one backup, under one number. The follower is stopped, on the first branch.
+fn recovered_twice() -> (Hosts, Backup) {
+    let mut hosts = Hosts::upgraded(&[0, 1, 2, 3], 6);
+    let backup = copy(&hosts.machines[0].ledgers);
+    hosts.restore(&[0, 1, 2, 3, 4], &backup, VALIDATORS);
+    hosts.recover_root(1, 66, VALIDATORS);
+    hosts.stop(&[4]);
+    hosts.restore(VALIDATORS, &backup, VALIDATORS);
+    hosts.recover_root(2, 66, VALIDATORS);
+    (hosts, backup)
+}
+
+#[test]
+fn a_node_on_an_abandoned_root_branch_serves_nothing_until_its_ledger_is_replaced() {
+    let (mut hosts, _) = recovered_twice();
+    hosts.start(&[4]);
+    hosts.assert_vote(ROOT, 66, VALIDATORS);
+    hosts.stop(&[0, 1, 2, 3, 4]);
+    hosts.start(&[4]);
+    for group in [ROOT, GROUP] {
+        assert!(hosts.status(4, group).abandoned.is_some() && !hosts.serves_blocks(4, group));
+    }
+    hosts.start(VALIDATORS);
+    hosts.restore(&[4], &Backup::new(), &[]);
+    hosts.assert_follows(4, ROOT);
+    assert!(hosts.serves_blocks(4, GROUP));
+}
+
+#[test]
+fn a_block_of_another_recovery_with_the_same_number_and_keys_is_dropped() {
+    let (mut hosts, backup) = recovered_twice();
+    hosts.loses = |_, message| matches!(message, Message::Recovered { seal: Some(_), .. });
+    hosts.stop(VALIDATORS);
+    hosts.start(&[4]);
+    hosts.restore(&[3], &backup, &[]);
+    assert_eq!(
+        hosts.machines[3].ledgers[&ROOT].read(witan_ledger::Store::tip),
+        backup[&ROOT].read(witan_ledger::Store::tip)
+    );
+    hosts.start(&[0, 1, 2]);
+    hosts.assert_follows(3, ROOT);
+}
+
+#[test]
+fn only_the_operators_certificate_with_a_seal_of_its_epoch_stops_a_node() {
+    let mut hosts = Hosts::upgraded(&[0, 1, 2, 3], 6);
+    let recovery = hosts.plan(ROOT, 66, &[1]);
+    hosts.approve(Action::SetEngine { group: GROUP, engine: EngineKind::Pbft });
+    let outcome = Outcome { epoch: recovery.epoch, ..hosts.status(0, ROOT).outcome };
+    let share = SealShare::sign(outcome.clone(), ValidatorIndex(0), &key(1));
+    let seal = Box::new(Seal {
+        outcome,
+        signatures: QuorumSignatures::collect([(share.validator, share.signature)]),
+    });
+    for (signer, seal, stops) in
+        [(client(), None, false), (key(1), Some(seal.clone()), false), (client(), Some(seal), true)]
+    {
+        let message = Message::Recovered { recovery: hosts.sign(recovery.clone(), 1, &signer), seal };
+        let verified = hosts.verify(1, 0, ROOT, &message.bytes()).unwrap();
+        hosts.step(0, ROOT, Event::Message(Source::Node(node(1)), verified));
+        assert_eq!(hosts.status(0, ROOT).abandoned.is_some(), stops);
+    }
+}
