@@ -76,20 +76,38 @@ class SubscriptionsTest(WithFakes):
         node = await self.streaming({"code": -32602, "message": "", "data": {"parameter": "progress"}}, [change(1)])
         node.scripts["chain_getBlock"] = [{"height": 8}, web.json_response(elsewhere)]
         ends = [Position(2, 3, END), Position(3, 0, END)]
-        async with await self.client(node).watch(since=[Position(0, 1), Position(1, 5), *ends]) as changes:
+        async with await self.client(node).watch(since=[Position(0, 1), Position(1, 5, 0, "0"), *ends]) as changes:
             self.assertEqual(await self.values(changes, 1), [1])
             self.assertEqual(changes.positions()[2:], ends)
         self.assertNotIn("progress", node.requests["state_subscribe"][1])
         self.assertEqual(starts(node)[1], [(0, 1, 0), (1, 5, 0), (2, 9, 0)])
 
-    async def test_discarded_events_are_an_error_before_their_replacements(self):
-        error = {"code": -32030, "message": "discarded", "data": {"what": "block 5, which a recovery discarded,"}}
-        last = {"type": "error", "error": error, "resumeFrom": [{"group": 1, "height": 5}]}
-        node = await self.streaming([change(1), last], [change(1), change(2)])
-        async with await self.client(node, retry_for=0).watch() as changes:
-            with self.assertRaisesRegex(RpcError, "discarded"):
-                await self.values(changes, 2)
-            self.assertEqual(await self.values(changes, 2), [1, 2])
+    async def test_positions_have_generations_from_the_start_and_resume_with_them(self):
+        first = [progress(Position(0, 5, 0, "0"), Position(1, 5, 0, "0")), change(1, generation="7-a")]
+        node = await self.streaming(first, [change(2)])
+        async with await self.client(node).watch() as changes:
+            self.assertEqual([each.generation for each in changes.positions()], ["0", "0"])
+            await self.values(changes, 2)
+        self.assertEqual(starts(node)[1], [(0, 5, 0, "0"), (1, 5, 1, "7-a")])
+
+    async def test_an_abandoned_position_is_final_even_if_another_node_would_accept_it(self):
+        error = {"code": -32035, "message": "abandoned", "data": {"reason": "ABANDONED"}}
+        connected = [[[change(1), {"type": "error", "error": error}]]]
+        reconnecting = [[[change(1)]], [error]]
+        for scripts in (connected, reconnecting):
+            nodes = [await self.streaming(*streams) for streams in [*scripts, [[change(2)]]]]
+            async with await self.client(*nodes).watch() as changes:
+                await self.values(changes, 1)
+                for _ in range(2):
+                    with self.assertRaisesRegex(RpcError, "abandoned"):
+                        await self.values(changes, 1)
+
+    async def test_an_outcome_that_replaces_a_discarded_one_is_reported(self):
+        names = ["committed", "expired"]
+        events = [{"type": "status", "status": name, "sealed": False, "applied": False} for name in names]
+        node = await self.node(tx_subscribe=[[*events, {"type": "end"}]])
+        statuses = await self.client(node).subscribe("tx_subscribe", {"txId": "0x00"})
+        self.assertEqual([event["status"] async for event in statuses], names)
 
     async def test_a_retired_shard_is_not_replayed(self):
         async with await self.client(await self.streaming([], changed_shards=[2])).watch() as changes:
@@ -112,7 +130,7 @@ class SubscriptionsTest(WithFakes):
         self.assertEqual([event["status"] async for event in statuses], names)
 
     async def test_closing_ends_a_waiting_reader(self):
-        changes = await self.client(await self.streaming([SILENCE])).watch()
+        changes = await self.client(await self.streaming([progress(), SILENCE])).watch()
         reader = asyncio.create_task(changes.next(DEADLINE_S))
         await asyncio.sleep(0)
         await changes.close()
@@ -121,7 +139,8 @@ class SubscriptionsTest(WithFakes):
 
     @patch("witan.transport.PING_INTERVAL_S", 0)
     async def test_a_reader_that_polls_leaves_a_silent_node(self):
-        client = self.client(await self.streaming([SILENCE]), await self.streaming([change(1)]), timeout=1)
+        silent = await self.streaming([progress(), SILENCE])
+        client = self.client(silent, await self.streaming([change(1)]), timeout=1)
         async with await client.watch() as changes, asyncio.timeout(DEADLINE_S):
             event = None
             while event is None:

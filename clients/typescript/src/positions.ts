@@ -15,6 +15,8 @@ export interface Position {
   group: number;
   height: number;
   index?: number;
+  /** Opaque. It lets a node detect that a recovery has abandoned the position, so persist it too. */
+  generation?: string | null;
 }
 
 /** Where to begin: a height beside `group`, or positions as `next` and `resumeFrom` name them; where absent, the next block. */
@@ -55,11 +57,13 @@ export const isEnd = (position: Position | undefined): boolean => position?.inde
 /** Whether a node sent a valid list of positions. */
 export function arePositions(value: unknown): value is Position[] {
   const isPosition = (one: unknown) =>
-    isObject(one) && isPlace(one["group"]) && one["group"] < MAX_GROUP_IDS && isPlace(one["height"]) && isPlace(one["index"] ?? 0);
+    isObject(one) &&
+    typeof (one["generation"] ?? "") === "string" &&
+    isPlace(one["group"]) && one["group"] < MAX_GROUP_IDS && isPlace(one["height"]) && isPlace(one["index"] ?? 0);
   return Array.isArray(value) && value.length <= MAX_GROUP_IDS && value.every(isPosition);
 }
 
-/** Subscribes with progress notifications. A node of an earlier release knows neither these nor ends, and is asked again. */
+/** Subscribes with progress notifications. A node of an earlier release is asked again without these, ends and generations. */
 export async function withProgress<T>(params: unknown, subscribe: (params: unknown) => Promise<T>, call: Call): Promise<T> {
   if (!isObject(params) || !Array.isArray(params["from"])) {
     return subscribe(params);
@@ -70,7 +74,7 @@ export async function withProgress<T>(params: unknown, subscribe: (params: unkno
     if (!(error instanceof WitanError && error.data["parameter"] === "progress")) throw error;
   }
   const from: Position[] = [];
-  for (const position of params["from"] as Position[]) {
+  for (const { generation: _, ...position } of params["from"] as Position[]) {
     if (!isEnd(position)) {
       from.push(position);
       continue;

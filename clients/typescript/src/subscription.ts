@@ -114,6 +114,9 @@ export class Subscription<N> implements AsyncIterableIterator<N> {
   readonly #progressAfter = new Map<N, Position[]>();
   #end: (() => Error | undefined) | undefined;
   readonly #release: () => void;
+  #onBegun = (): void => {};
+  /** @internal Resolves at the first notification, or at the end. */
+  readonly begun = new Promise<void>((resolve) => (this.#onBegun = resolve));
 
   /** @internal */
   constructor(params: unknown, release: () => void) {
@@ -170,6 +173,7 @@ export class Subscription<N> implements AsyncIterableIterator<N> {
       return;
     }
     this.#seq += 1;
+    this.#onBegun();
     if (told["seq"] !== this.#seq) {
       this.fail("GAP", `expected notification ${this.#seq}, got ${shown(told["seq"])}`);
     } else if (told["type"] === "end") {
@@ -180,7 +184,9 @@ export class Subscription<N> implements AsyncIterableIterator<N> {
       this.#progress(told["positions"]);
     } else {
       this.#events += 1;
-      this.#deliver({ ...told, seq: this.#events });
+      const { next, generation } = told;
+      const position = isObject(next) && typeof generation === "string" ? { next: { ...next, generation } } : {};
+      this.#deliver({ ...told, ...position, seq: this.#events });
     }
   }
 
@@ -197,7 +203,7 @@ export class Subscription<N> implements AsyncIterableIterator<N> {
 
   /** Ends stay, because a node of an earlier release does not repeat them. */
   #advance(positions: Position[]): void {
-    for (const position of positions.filter(({ group }) => !isEnd(this.#places.get(group)))) {
+    for (const position of positions.filter((one) => isEnd(one) || !isEnd(this.#places.get(one.group)))) {
       this.#places.set(position.group, position);
     }
   }
@@ -239,6 +245,7 @@ export class Subscription<N> implements AsyncIterableIterator<N> {
       return;
     }
     this.#end = end;
+    this.#onBegun();
     this.#release();
     const reader = this.#reader;
     this.#reader = undefined;
@@ -314,7 +321,13 @@ export class SubscriptionSocket {
         this.#running.set(id, subscription);
         return subscription;
       };
-      return await withProgress(placed, (asked) => this.#ask(name, asked, start), call);
+      const open = async (asked: unknown) => {
+        const subscription = await this.#ask(name, asked, start);
+        // The first progress notification gives every position its generation.
+        if (isObject(asked) && Array.isArray(asked["from"]) && asked["progress"] === true) await subscription.begun;
+        return subscription;
+      };
+      return await withProgress(placed, open, call);
     } finally {
       clearTimeout(timer);
       this.#asking -= 1;

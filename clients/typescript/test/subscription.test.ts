@@ -26,6 +26,8 @@ const block = (seq: number, group = 1) => ({
   next: { group, height: 11 + seq },
 });
 
+const BEGIN = { seq: 1, type: "progress", positions: [] };
+
 /** The newest block of each group of the fake node. */
 const NEWEST: Record<number, number> = { 0: 4, 1: 10, 2: 20, 3: 30 };
 
@@ -87,13 +89,13 @@ test("news come one after another, and the end ends the loop and the connection"
 
 test("a reader that waits gets news as they come, and breaking out ends the subscription", async (context) => {
   const sockets: WebSocket[] = [];
-  const node = await telling(context, [], (opened) => void sockets.push(opened));
+  const node = await telling(context, [BEGIN], (opened) => void sockets.push(opened));
   const subscription = await node.client.subscribe("state_subscribe", { prefix: "0x61" });
   const waiting = subscription.next();
   const [socket = assert.fail()] = sockets;
-  tell(socket, "abc", block(1));
-  assert.equal((await waiting).value.seq, 1);
   tell(socket, "abc", block(2));
+  assert.equal((await waiting).value.seq, 1);
+  tell(socket, "abc", block(3));
   for await (const { seq } of subscription) {
     assert.equal(seq, 2);
     break;
@@ -206,7 +208,18 @@ test("progress is hidden from the reader, and never moves positions past an unre
   assert.deepEqual([seqs, error.resumeFrom], [[1], ended]);
 });
 
-test("a released node is asked again without progress and ends", async (context) => {
+test("positions have generations from the start, and an abandoned one stays abandoned", async (context) => {
+  const [start, next] = [{ group: 1, height: 12, generation: "0" }, { group: 1, height: 13, generation: "7-a" }];
+  const last = { seq: 3, type: "error", error: { code: -32035, data: { reason: "ABANDONED" } }, resumeFrom: [next] };
+  const news = [{ ...BEGIN, positions: [start] }, { ...block(2), generation: "7-a" }, last];
+  const node = await telling(context, [], (socket) => setTimeout(() => news.forEach((one) => tell(socket, "abc", one)), 20));
+  const subscription = await node.client.subscribe("chain_subscribeBlocks", { group: 1 });
+  assert.deepEqual(subscription.positions(), [start]);
+  assert.deepEqual((await subscription.next()).value.next, next);
+  await assert.rejects(subscription.next(), { reason: "ABANDONED", resumeFrom: [next] });
+});
+
+test("a released node is asked again without progress, generations and ends", async (context) => {
   const running = [0, 1, 2].map((group) => ({ group, height: 5 }));
   const node = await fakeSocket(context, (socket, request) => {
     const { id, params } = request;
@@ -218,7 +231,8 @@ test("a released node is asked again without progress and ends", async (context)
     tell(socket, "abc", { seq: 1, type: "lagged", lagged: true, resumeFrom: params.from });
   });
   const from = [...running, ...[3, 4].map((group) => ({ group, height: 7, index: END }))];
-  const { error } = await all(await new WitanClient(node.url, options).subscribe("chain_subscribeBlocks", { from }));
+  const dated = from.map((one) => (one.group === 1 ? { ...one, generation: "0" } : one));
+  const { error } = await all(await new WitanClient(node.url, options).subscribe("chain_subscribeBlocks", { from: dated }));
   const asked = node.requests.filter(({ method }) => method === "chain_subscribeBlocks");
   assert.deepEqual(asked.at(-1).params, { from: [...running, { group: 3, height: 31 }] });
   assert.ok(error instanceof SubscriptionError);

@@ -16,6 +16,7 @@ class Code(IntEnum):
     REQUEST_TOO_LARGE = -32007
     REJECTED = -32020
     NOT_FOUND = -32030
+    ABANDONED = -32035
     RATE_LIMITED = -32040
     UNAUTHORIZED = -32041
     METHOD_NOT_FOUND = -32601
@@ -38,6 +39,11 @@ class RpcError(WitanError):
         self.reason = str(data.get("reason", ""))
         self.hint = str(data.get("hint", ""))
         self.retryable = data.get("retryable") is True
+
+
+def is_abandoned(error: WitanError) -> bool:
+    """Whether a recovery discarded what was read. That is final, even if a node that missed the recovery disagrees."""
+    return isinstance(error, RpcError) and error.code == Code.ABANDONED
 
 
 class TransportError(WitanError):

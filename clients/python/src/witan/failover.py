@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from itertools import count
 from typing import TypeVar
 
-from .errors import RpcError, TransportError, WitanError
+from .errors import RpcError, TransportError, WitanError, is_abandoned
 from .transport import Node
 
 FIRST_PAUSE_S = 0.05
@@ -57,6 +57,8 @@ class Cluster:
                 try:
                     result = await request(node)
                 except WitanError as error:
+                    if is_abandoned(error):
+                        raise
                     errors.append(error)
                     continue
                 if errors and after is None:

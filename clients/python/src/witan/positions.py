@@ -1,8 +1,8 @@
 """Subscription cursors (docs/following.md, Resuming)."""
 
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass
-from typing import Self
+from dataclasses import asdict, dataclass, field, replace
+from typing import Any, Self
 
 from .errors import Code, MalformedError, RpcError
 from .limits import MAX_GROUP_IDS, MAX_GROUPS
@@ -11,23 +11,35 @@ from .transport import Node
 
 # The index that marks a retired shard whose events have all been delivered.
 _END = 2**32 - 1
+_MAX_GENERATION_LENGTH = 64
 
 
 @dataclass(frozen=True, order=True)
 class Position:
-    """A group's first block that is not fully delivered, and the number of events already delivered from it."""
+    """A group's first block that is not fully delivered, and the number of events already delivered from it.
+
+    Persist `generation` too: it lets a node detect that a recovery has abandoned the position. Comparisons ignore it.
+    """
 
     group: int
     height: int
     index: int = 0
+    generation: str | None = field(default=None, compare=False)
 
     def __post_init__(self) -> None:
         if not (0 <= self.group <= MAX_GROUP_IDS and 0 <= self.height < 2**64 and 0 <= self.index < 2**32):
             raise MalformedError("the position is out of range")
+        if len(self.generation or "") > _MAX_GENERATION_LENGTH:
+            raise MalformedError("the generation is too long")
 
     @classmethod
     def from_json(cls, view: object) -> Self:
-        return cls(required(view, "group", int), required(view, "height", int), optional(view, "index", int) or 0)
+        group, height = required(view, "group", int), required(view, "height", int)
+        return cls(group, height, optional(view, "index", int) or 0, optional(view, "generation", str))
+
+
+def to_json(position: Position) -> dict[str, Any]:
+    return {name: value for name, value in asdict(position).items() if value is not None}
 
 
 async def missing_positions(node: Node, group: int | None, known: Collection[int]) -> list[Position]:
@@ -44,18 +56,18 @@ async def missing_positions(node: Node, group: int | None, known: Collection[int
 
 
 async def without_ends(node: Node, positions: Iterable[Position]) -> list[Position]:
-    """Translates positions for a node of an earlier release, which knows no ends."""
+    """Translates positions for a node of an earlier release, which knows neither ends nor generations."""
     plain = []
     for position in positions:
         if position.index != _END:
-            plain.append(position)
+            plain.append(replace(position, generation=None))
         elif following := await _next_block_if_hosted(node, position.group):
             plain.append(max(following, Position(position.group, position.height)))
     return plain
 
 
 def later(one: Position, other: Position) -> Position:
-    """An end counts as the latest position, whatever its height."""
+    """An end counts as the latest position, whatever its height. Of equal ones, it returns the first."""
     return max(one, other, key=lambda position: (position.index == _END, position))
 
 

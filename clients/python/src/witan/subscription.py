@@ -3,16 +3,16 @@
 import asyncio
 import time
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Generic, Self, TypeVar
 
 from .entry import Entry
-from .errors import Code, MalformedError, RpcError, TransportError, WitanError
+from .errors import Code, MalformedError, RpcError, TransportError, WitanError, is_abandoned
 from .failover import Cluster, Retry, back_off
 from .limits import MAX_GROUP_IDS
-from .outcome import STAGES
+from .outcome import FINAL, STAGES
 from .parsing import items, optional, required
-from .positions import Position, later, missing_positions, without_ends
+from .positions import Position, later, missing_positions, to_json, without_ends
 from .transport import PING_INTERVAL_S, Node, Stream
 
 _METHODS = ("chain_subscribeBlocks", "state_subscribe", "tx_subscribe", "consensus_subscribe")
@@ -46,7 +46,10 @@ class Change:
 
 
 class AsyncSubscription(Generic[T]):
-    """An iterator of events for one reader. If no node can continue it, it raises, and the next read tries again."""
+    """An iterator of events for one reader. If no node can continue it, it raises, and the next read tries again.
+
+    The reason `ABANDONED` is final: subscribe anew, and read the state again.
+    """
 
     def __init__(
         self,
@@ -67,6 +70,10 @@ class AsyncSubscription(Generic[T]):
         if self._positions and not self._has_cursors:
             raise ValueError("this subscription has no positions")
         self._progress = (-1, 0)
+        self._outcome: tuple[str, int | None] | None = None
+        self._abandoned: WitanError | None = None
+        # Set once the positions have their generations, or will not get them.
+        self._placed = asyncio.Event()
         self._stream: Stream | None = None
         self._failed: Node | None = None
         self._delivered: list[Position] = []
@@ -86,6 +93,13 @@ class AsyncSubscription(Generic[T]):
         self._stream = await self._cluster.run(self._connect)
         self._delivered = list(self._positions.values())
         self._read_ahead()
+        if self._ahead:
+            self._ahead.add_done_callback(lambda _: self._placed.set())
+            try:
+                await self._placed.wait()
+            except asyncio.CancelledError:
+                await self.close()
+                raise
         return self
 
     async def next(self, timeout: float | None = None) -> T:
@@ -101,6 +115,8 @@ class AsyncSubscription(Generic[T]):
                 raise StopAsyncIteration
             self._delivered = list(self._positions.values())
             self._read_ahead()
+            if isinstance(error := read.exception(), WitanError) and is_abandoned(error):
+                self._abandoned = error
             return read.result()
 
     async def close(self) -> None:
@@ -122,6 +138,8 @@ class AsyncSubscription(Generic[T]):
         await self.close()
 
     async def _next_from_any_node(self) -> T:
+        if self._abandoned:
+            raise self._abandoned
         retry, failures = self._new_retry(), 0
         while not self._closed:
             if self._stream is None:
@@ -133,7 +151,7 @@ class AsyncSubscription(Generic[T]):
             except WitanError as error:
                 self._failed = stream.node
                 await self._disconnect()
-                if self._breaks_history(error):
+                if is_abandoned(error):
                     raise
                 # Connections that fail at once count as one outage, or a broken node would be retried forever.
                 if failures == 0 or time.monotonic() - started > PING_INTERVAL_S:
@@ -148,10 +166,6 @@ class AsyncSubscription(Generic[T]):
     def _new_retry(self) -> Retry:
         return Retry(self._cluster.retry_for, wait_for_unreachable=True)
 
-    def _breaks_history(self, error: WitanError) -> bool:
-        """Whether a recovery has discarded delivered events, which resuming would hide."""
-        return isinstance(error, RpcError) and "a recovery discarded" in str(error.data.get("what"))
-
     def _read_ahead(self) -> None:
         """Keeps the positions current while the application does not read."""
         if self._has_cursors and self._stream and not self._ahead:
@@ -163,12 +177,13 @@ class AsyncSubscription(Generic[T]):
         while (event := await stream.notification()).get("type") == "progress":
             self._adopt(event, "positions")
             self._delivered = list(self._positions.values())
+            self._placed.set()
         return event
 
-    def _adopt(self, event: dict[str, Any], field: str, *, rewind: bool = False) -> None:
+    def _adopt(self, event: dict[str, Any], field: str) -> None:
         for position in map(Position.from_json, items(event, field, MAX_GROUP_IDS)):
             known = self._positions.get(position.group, position)
-            self._positions[position.group] = position if rewind else later(position, known)
+            self._positions[position.group] = later(position, known)
 
     async def _next_from(self, stream: Stream) -> T:
         while True:
@@ -180,9 +195,8 @@ class AsyncSubscription(Generic[T]):
                 await self._disconnect()
                 raise StopAsyncIteration
             if kind == "error":
-                error = stream.node.error_of(event.get("error"))
-                self._adopt(event, "resumeFrom", rewind=self._breaks_history(error))
-                raise error
+                self._adopt(event, "resumeFrom")
+                raise stream.node.error_of(event.get("error"))
             if kind in ("end", "lagged"):
                 self._adopt(event, "resumeFrom")
                 raise TransportError(f"{stream.node.url}: the node ended the subscription ({kind})")
@@ -194,16 +208,19 @@ class AsyncSubscription(Generic[T]):
     def _advance(self, event: dict[str, Any]) -> bool:
         """Returns false for a transaction status that an earlier node has already reported or passed."""
         if self._has_cursors:
-            position = Position.from_json(event.get("next"))
+            position = replace(Position.from_json(event.get("next")), generation=optional(event, "generation", str))
             if position <= self._positions.get(position.group, Position(position.group, 0)):
                 raise MalformedError("the node repeated an event")
             self._positions[position.group] = position
         elif self._follows_status:
-            stage = STAGES.get(required(event, "status", str), 0)
+            status = required(event, "status", str)
+            stage = STAGES.get(status, 0)
             progress = (stage, required(event, "sealed", bool) + required(event, "applied", bool))
-            if progress <= self._progress:
+            # A recovery can replace one outcome with another.
+            outcome = (status, optional(event, "height", int)) if stage == FINAL else self._outcome
+            if progress <= self._progress and outcome == self._outcome:
                 return False
-            self._progress = progress
+            self._progress, self._outcome = progress, outcome
         return True
 
     async def _connect(self, node: Node) -> Stream:
@@ -217,11 +234,12 @@ class AsyncSubscription(Generic[T]):
             if error.code != Code.BAD_PARAMETER or error.data.get("parameter") != "progress":
                 raise
             stream = await self._subscribe(node, await without_ends(node, positions))
+            self._placed.set()
         self._positions = {position.group: position for position in positions}
         return stream
 
     async def _subscribe(self, node: Node, positions: list[Position], **options: bool) -> Stream:
-        start = [asdict(each) for each in positions]
+        start = [to_json(each) for each in positions]
         return await node.subscribe(self._method, {**self._params, "from": start, **options})
 
     async def _disconnect(self) -> None:
