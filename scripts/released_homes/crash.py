@@ -47,7 +47,7 @@ def interrupt_import(network: Network, tag: str) -> Json:
         finally:
             process.kill()
     notes = [json.loads(line) for line in journal.read_text().splitlines()]
-    done = [note["done"] for note in notes if "done" in note]
+    done = [note["done"] for note in notes if "done" in note and "basis" not in note["done"]]
     sent = sum("sent" in note for note in notes)
     require(0 < len(done) < sent < IMPORT_BATCHES, f"the import was not interrupted midway: {notes}")
     return {"records": len(records), "done": sum(span["last"] - span["first"] + 1 for span in done)}

@@ -24,7 +24,7 @@ use crate::error::CliError;
 use dry_run::Preview;
 use groups::Groups;
 use input::Input;
-use journal::{Binding, Journal, Opened};
+use journal::{Basis, Binding, Journal, Opened};
 use options::Options;
 use pipeline::{Counts, Import, Signing};
 use pool::Pool;
@@ -141,13 +141,17 @@ async fn load(
         file: input.fingerprint().map_err(|error| args.file_error(&error))?,
         signer: signer.to_string(),
     };
-    let opened = open_journal(args, input.source.is_stream, &binding, screen)?;
+    let mut opened = open_journal(args, input.source.is_stream, &binding, screen)?;
 
     let mut records = input.records(Some(signer)).map_err(|error| args.file_error(&error))?;
     let lifetime_ms = LIFETIME_MS.min(genesis.genesis.parameters.max_tx_lifetime_ms / 2);
     let signing = Signing { chain: genesis.chain, key, lifetime_ms, salt: rand::random };
-    // Slots that move meanwhile only make some transactions cross shards.
-    let slots = witan_testnet::slot_map(&pool.shards().await.map_err(failed)?);
+    // Spans mean other records under another slot map. An outdated one only makes some transactions cross shards.
+    if opened.progress.basis.shards.is_empty() {
+        let basis = Basis { shards: pool.shards().await.map_err(failed)?, ..Basis::default() };
+        opened.journal.write_basis(basis, &mut opened.progress).map_err(CliError::failed)?;
+    }
+    let slots = witan_testnet::slot_map(&opened.progress.basis.shards);
     let home = move |key: &[u8]| slots.owner(&Key(key.to_vec()));
     let groups = Groups::new(move || records.next_line(), Box::new(home));
     screen.start_loading(input.survey.rows - input.survey.skipped_rows());

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead as _, BufReader, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
+use witan_rpc::{Bookmark, ShardView};
 use witan_types::{GroupId, sha256};
 
 /// What a journal is bound to. With any other chain, file or signer it says nothing.
@@ -54,6 +55,32 @@ pub(crate) enum Note {
     Refused { line: u64, reason: String },
 }
 
+/// The state of the network that the notes rely on.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Basis {
+    /// In each group, the position after the latest outcome.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) positions: Vec<Bookmark>,
+    /// The slot map that divides the records into spans.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) shards: Vec<ShardView>,
+}
+
+/// A change of the basis. Earlier releases drop a journal from its first unknown note, so this is written as a
+/// [`Note::Done`] of [`NO_RECORDS`], whose other fields they ignore.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+enum BasisNote {
+    Done {
+        #[serde(flatten)]
+        span: Span,
+        basis: Basis,
+    },
+}
+
+const NO_RECORDS: Span = Span { home: GroupId::ROOT, first: 0, last: 0 };
+
 /// What a journal says.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Progress {
@@ -61,6 +88,7 @@ pub(crate) struct Progress {
     done: BTreeMap<(GroupId, u64), u64>,
     sent: BTreeMap<u64, Sent>,
     refused: BTreeMap<u64, String>,
+    pub(crate) basis: Basis,
 }
 
 impl Progress {
@@ -78,6 +106,17 @@ impl Progress {
     /// expired, another one takes its place.
     pub(crate) fn take_sent(&mut self, span: Span) -> Option<Sent> {
         self.sent.remove(&span.first).filter(|sent| sent.span == span)
+    }
+
+    /// Adopts a change of the basis. Each group keeps its highest position, which is abandoned whenever a lower one is.
+    fn extend_basis(&mut self, Basis { positions, shards }: Basis) {
+        let all = &mut self.basis.positions;
+        all.extend(positions);
+        all.sort_by_key(|it| (it.group, std::cmp::Reverse(it.height)));
+        all.dedup_by_key(|it| it.group);
+        if !shards.is_empty() {
+            self.basis.shards = shards;
+        }
     }
 
     fn learn(&mut self, note: Note) {
@@ -167,6 +206,16 @@ impl Journal {
     /// # Errors
     /// If the file can't be written.
     pub(crate) fn write(&mut self, notes: &[Note]) -> io::Result<()> {
+        self.append(notes)
+    }
+
+    /// Records a change of the basis, and applies it to `progress`. It must precede the notes that rely on it.
+    pub(crate) fn write_basis(&mut self, basis: Basis, progress: &mut Progress) -> io::Result<()> {
+        progress.extend_basis(basis.clone());
+        self.append(&[BasisNote::Done { span: NO_RECORDS, basis }])
+    }
+
+    fn append(&mut self, notes: &[impl Serialize]) -> io::Result<()> {
         let mut lines = Vec::new();
         for note in notes {
             serde_json::to_writer(&mut lines, note)?;
@@ -193,6 +242,12 @@ fn read(file: &mut File) -> io::Result<(Option<Binding>, Progress, u64)> {
         length += taken as u64;
         match note {
             Note::Import(found) => binding = Some(found),
+            Note::Done(NO_RECORDS) => match serde_json::from_slice(&line) {
+                Ok(BasisNote::Done { basis, .. }) => progress.extend_basis(basis),
+                Err(error) => {
+                    return Err(io::Error::other(format!("{error}: delete the journal to start over")));
+                }
+            },
             other => progress.learn(other),
         }
     }

@@ -2,11 +2,12 @@
 //! bytes until the network says what became of it.
 
 use super::groups::{Group, Groups, Step};
-use super::journal::{Journal, Note, Progress, Sent};
+use super::journal::{Basis, Journal, Note, Progress, Sent};
 use super::records::{Line, Rejection};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::time::Duration;
+use witan_rpc::Bookmark;
 use witan_types::{Account, ChainId, SecretKey, SignedTransaction, Transaction, TxId, Wire as _};
 
 /// The most transactions under way.
@@ -26,6 +27,8 @@ const RESUBMIT_AFTER_MS: u64 = 2_000;
 const PATIENCE_MS: u64 = 180_000;
 /// How long to wait where the network asked for no particular time.
 const RETRY_MS: u64 = 500;
+
+const ABANDONED: &str = "a recovery abandoned blocks with records of this import: run the same command with --again to load them all";
 
 /// What a node said to a submitted transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,6 +63,8 @@ pub(crate) trait Network {
     async fn submit(&mut self, transactions: &[&[u8]]) -> Result<Vec<Answer>, String>;
     /// What became of transactions: one fate each, in order, or why no node answered.
     async fn fates(&mut self, ids: &[TxId]) -> Result<Vec<Fate>, String>;
+    /// The positions after the outcomes of the last call of `fates`. `None` if a recovery has abandoned one of `known`.
+    async fn positions(&mut self, known: &[Bookmark]) -> Result<Option<Vec<Bookmark>>, String>;
     /// Unix milliseconds.
     fn now_ms(&self) -> u64;
     /// Lets time pass.
@@ -152,6 +157,7 @@ impl<'a, F: FnMut() -> io::Result<Option<Line>>> Import<'a, F> {
     /// If the file or the journal fails, the network is silent for too long, or refuses this signer altogether. What
     /// was reached stands in the journal.
     pub(crate) async fn run(mut self, network: &mut impl Network) -> Result<Counts, String> {
+        while !self.before.basis.positions.is_empty() && !self.confirm(network).await? {}
         loop {
             self.launch(network.now_ms()).map_err(|error| error.to_string())?;
             if self.in_flight.is_empty() && self.backlog.is_empty() && self.at_end {
@@ -320,6 +326,10 @@ impl<'a, F: FnMut() -> io::Result<Option<Line>>> Import<'a, F> {
                 Ok(fates) => fates,
                 Err(why) => return self.silence(network, &why).await,
             };
+            let has_outcomes = fates.iter().any(|fate| matches!(fate, Fate::Committed | Fate::Failed(_)));
+            if has_outcomes && !self.confirm(network).await? {
+                return Ok(());
+            }
             self.silent_since_ms = None;
             let all_settled = !fates.contains(&Fate::Waiting);
             for (id, fate) in ids.into_iter().zip(fates) {
@@ -330,6 +340,19 @@ impl<'a, F: FnMut() -> io::Result<Option<Line>>> Import<'a, F> {
             }
         }
         Ok(())
+    }
+
+    /// Checks that the journal's outcomes still stand, and records the positions of new ones. Returns whether a node answered.
+    async fn confirm(&mut self, network: &mut impl Network) -> Result<bool, String> {
+        let positions = match network.positions(&self.before.basis.positions).await {
+            Ok(positions) => positions.ok_or(ABANDONED)?,
+            Err(why) => return self.silence(network, &why).await.map(|()| false),
+        };
+        if !positions.is_empty() {
+            let basis = Basis { positions, ..Basis::default() };
+            self.journal.write_basis(basis, &mut self.before).map_err(|error| error.to_string())?;
+        }
+        Ok(true)
     }
 
     fn learn(&mut self, id: TxId, fate: Fate, now_ms: u64) -> Result<(), String> {

@@ -5,13 +5,15 @@ use crate::commands::remote::failed;
 use crate::context::Context;
 use crate::error::CliError;
 use futures::future::join_all;
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
+use witan_rpc::methods::CheckPositions;
 use witan_rpc::{
-    At, Client, ClientError, GenesisView, Rejection, RpcError, TransactionDetail, TransactionState,
+    At, Bookmark, Client, ClientError, GenesisView, Rejection, RpcError, TransactionDetail, TransactionState,
     TxStatusView,
 };
 use witan_testnet::failover::Failover;
-use witan_types::{BlockId, GroupId, TxId};
+use witan_types::{BlockId, GroupId, Height, TxId};
 
 /// How long a node may take to answer before the next one is asked.
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
@@ -19,9 +21,14 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 const NOT_READY_MS: u64 = 500;
 /// How long a node that has only just started may take to have its first block.
 const FIRST_BLOCK_WITHIN: Duration = Duration::from_secs(30);
+const METHOD_NOT_FOUND: i32 = -32601;
 
 /// Clients of the nodes, at least one.
-pub(super) struct Pool(Failover<Vec<Client>>);
+pub(super) struct Pool {
+    nodes: Failover<Vec<Client>>,
+    /// The newest block of each group among the outcomes that were reported last.
+    reported: BTreeMap<GroupId, Height>,
+}
 
 impl Pool {
     /// The node that the command line means, and after it the others of the local network.
@@ -40,7 +47,8 @@ impl Pool {
         }
         let options = context.client_options()?.timeout(ANSWER_WITHIN);
         let clients = urls.iter().map(|url| Client::with_options(url, &options));
-        Ok(Pool(Failover::new(clients.collect::<Result<_, _>>().map_err(failed)?, 0)))
+        let nodes = Failover::new(clients.collect::<Result<_, _>>().map_err(failed)?, 0);
+        Ok(Pool { nodes, reported: BTreeMap::new() })
     }
 
     pub(super) async fn genesis(&self) -> Result<GenesisView, ClientError> {
@@ -68,13 +76,13 @@ impl Pool {
     }
 
     fn client(&self) -> &Client {
-        self.0.node().expect("`find` adds at least one client")
+        self.nodes.node().expect("`find` adds at least one client")
     }
 }
 
 impl Network for Pool {
     async fn submit(&mut self, transactions: &[&[u8]]) -> Result<Vec<Answer>, String> {
-        self.0.call(|client| submit(client, transactions)).await
+        self.nodes.call(|client| submit(client, transactions)).await
     }
 
     async fn fates(&mut self, ids: &[TxId]) -> Result<Vec<Fate>, String> {
@@ -83,11 +91,39 @@ impl Network for Pool {
             statuses(client)
                 .await
                 .into_iter()
-                .map(|status| status.map(fate))
-                .collect::<Result<_, _>>()
+                .collect::<Result<Vec<TxStatusView>, _>>()
                 .map_err(|error| error.to_string())
         };
-        self.0.call(fates).await
+        let statuses = self.nodes.call(fates).await?;
+        self.reported.clear();
+        for (group, height) in statuses.iter().filter_map(|status| status.group.zip(status.height)) {
+            let newest = self.reported.entry(group).or_default();
+            *newest = height.max(*newest);
+        }
+        Ok(statuses.into_iter().map(fate).collect())
+    }
+
+    async fn positions(&mut self, known: &[Bookmark]) -> Result<Option<Vec<Bookmark>>, String> {
+        let after = |(group, height): (&GroupId, &Height)| Bookmark {
+            group: *group,
+            height: height.saturating_add(1),
+            index: 0,
+            generation: None,
+        };
+        let positions = known.iter().copied().chain(self.reported.iter().map(after)).collect();
+        // Only the node that reported the outcomes knows their generation.
+        match self.client().call(&CheckPositions { positions }).await {
+            Ok(checked) => {
+                Ok(Some(checked.positions.into_iter().skip(known.len()).take(self.reported.len()).collect()))
+            }
+            Err(ClientError::Rpc(RpcError::Abandoned { .. })) => Ok(None),
+            // A node of an earlier release.
+            Err(ClientError::Other(error)) if error.code == METHOD_NOT_FOUND => Ok(Some(Vec::new())),
+            Err(error) => {
+                self.nodes.advance();
+                Err(format!("can't confirm the records loaded so far: {error}"))
+            }
+        }
     }
 
     fn now_ms(&self) -> u64 {

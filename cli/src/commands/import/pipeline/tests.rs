@@ -33,6 +33,8 @@ struct FakeNetwork {
     most_waiting: usize,
     /// Calls until it falls silent for good.
     calls_left: usize,
+    /// The number of transactions that a recovery keeps.
+    kept: u64,
 }
 
 impl FakeNetwork {
@@ -47,6 +49,7 @@ impl FakeNetwork {
             writes: BTreeMap::new(),
             most_waiting: 0,
             calls_left: usize::MAX,
+            kept: u64::MAX,
         }
     }
 
@@ -138,6 +141,12 @@ impl Network for FakeNetwork {
             None => Fate::Unknown,
         };
         Ok(ids.iter().map(fate).collect())
+    }
+
+    async fn positions(&mut self, known: &[Bookmark]) -> Result<Option<Vec<Bookmark>>, String> {
+        let height = self.executed.len() as u64;
+        let latest = Bookmark { group: GroupId(1), height, index: 0, generation: "0".parse().ok() };
+        Ok(known.iter().all(|it| it.height <= self.kept).then(|| vec![latest]))
     }
 
     fn now_ms(&self) -> u64 {
@@ -301,4 +310,19 @@ fn a_key_that_is_under_way_holds_back_its_own_records_alone() {
     let counts = import(&lines, &folder.path().join("journal"), &mut network).unwrap();
     assert_complete(&lines, &counts, &network);
     assert_eq!((counts.transactions, network.most_waiting), (40, 21));
+}
+
+#[test]
+fn a_recovery_that_loses_loaded_records_stops_a_running_or_repeated_import() {
+    let folder = tempfile::tempdir().unwrap();
+    // Each fills a transaction, which waits for the one before it.
+    let lines: Vec<Line> = (1..=4).map(|line| record(line, "key", 40_000)).collect();
+    let mut network = FakeNetwork::new(1, Troubles::default());
+    for (kept, journal, expected) in
+        [(4, "a", Ok(0)), (4, "a", Ok(4)), (3, "a", Err(ABANDONED)), (5, "b", Err(ABANDONED))]
+    {
+        network.kept = kept;
+        let counts = import(&lines, &folder.path().join(journal), &mut network);
+        assert_eq!(counts.map(|it| it.loaded_before), expected.map_err(str::to_owned));
+    }
 }
