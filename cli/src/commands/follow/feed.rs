@@ -1,0 +1,131 @@
+//! The events of one subscription, across outages of its node and changes of its hosts.
+
+use super::hosts::Hosts;
+use super::order::Order;
+use super::{METHOD_NOT_FOUND, PAUSE, is_away};
+use crate::output::Output;
+use std::cell::RefCell;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+use witan_rpc::client::{Follow, Following};
+use witan_rpc::methods::ListHandoffs;
+use witan_rpc::{Bookmark, Client, ClientError, RpcError, Since};
+use witan_types::{GroupId, Height};
+
+/// The delay before an event that waits for another shard is tried again, and before a change of hosts.
+const HOLD: Duration = Duration::from_millis(100);
+
+pub(super) struct Feed<'a, S: Follow> {
+    hosts: &'a Hosts<'a, S>,
+    group: Option<GroupId>,
+    node: Client,
+    following: Following<S>,
+    /// Its shard, if its events must be ordered with those of other feeds.
+    ordered: Option<(GroupId, &'a RefCell<Order>)>,
+    held: Option<S::News>,
+    /// The latest block whose events need not wait.
+    cleared: Height,
+}
+
+impl<'a, S: Follow> Feed<'a, S> {
+    pub(super) async fn open(
+        hosts: &'a Hosts<'a, S>,
+        group: Option<GroupId>,
+        since: Option<Since>,
+    ) -> Result<Feed<'a, S>, ClientError> {
+        let (node, following) = hosts.subscribe(group, since).await?;
+        let ordered = group.filter(|group| *group != GroupId::ROOT).zip(hosts.order.as_ref());
+        Ok(Feed { hosts, group, node, following, ordered, held: None, cleared: 0 })
+    }
+
+    pub(super) fn bookmarks(&self) -> Vec<Bookmark> {
+        self.following.bookmarks()
+    }
+
+    pub(super) async fn next(&mut self, output: Output) -> Result<Option<S::News>, ClientError> {
+        let mut is_lost = false;
+        loop {
+            match self.next_from_any_host().await {
+                Err(error) if is_away(&error) => {
+                    if !std::mem::replace(&mut is_lost, true) {
+                        output.note(&format!(
+                            "{error}; retrying until the node is back, then resuming from the last event"
+                        ));
+                    }
+                    sleep(PAUSE).await;
+                }
+                next => return next,
+            }
+        }
+    }
+
+    async fn next_from_any_host(&mut self) -> Result<Option<S::News>, ClientError> {
+        loop {
+            match self.try_next().await {
+                Err(error) if self.hosts.is_elsewhere(&error) => sleep(HOLD).await,
+                next => return next,
+            }
+            let since = Some(Since::Bookmarks(self.bookmarks()));
+            (self.node, self.following) = self.hosts.subscribe(self.group, since).await?;
+        }
+    }
+
+    async fn try_next(&mut self) -> Result<Option<S::News>, ClientError> {
+        while let Some((group, order)) = self.ordered {
+            let Some(event) = self.held.as_ref().and_then(S::position) else {
+                match timeout(PAUSE, self.following.next()).await {
+                    Ok(Ok(Some(event))) => self.held = Some(event),
+                    Ok(end) => return end,
+                    Err(_) => self.report_progress(group, order).await?,
+                }
+                continue;
+            };
+            if event.height == self.cleared || self.reach(group, event.height, order).await? {
+                self.cleared = event.height;
+                return Ok(self.held.take());
+            }
+            sleep(HOLD).await;
+        }
+        self.following.next().await
+    }
+
+    async fn report_progress(&mut self, group: GroupId, order: &RefCell<Order>) -> Result<(), ClientError> {
+        let Some(position) = self.following.positions().pop() else { return Ok(()) };
+        match self.reach(group, position.height, order).await {
+            // The subscription itself fails if the node closed the shard with unread changes.
+            Err(ClientError::Rpc(RpcError::NotHosted { .. })) if !position.is_end() => {}
+            Err(ClientError::Rpc(RpcError::NotHosted { .. })) => order.borrow_mut().ignore(group),
+            reached => reached.map(drop)?,
+        }
+        if position.is_end() {
+            self.ordered = None;
+        }
+        Ok(())
+    }
+
+    /// Brings the shard's handoffs up to date, and returns whether the events at `height` may be printed.
+    async fn reach(
+        &mut self,
+        group: GroupId,
+        height: Height,
+        order: &RefCell<Order>,
+    ) -> Result<bool, ClientError> {
+        loop {
+            let from = order.borrow().unlisted(group);
+            let page = match self.node.call(&ListHandoffs { group, from: Some(from) }).await {
+                // A node of an earlier release.
+                Err(ClientError::Other(error)) if error.code == METHOD_NOT_FOUND => {
+                    order.borrow_mut().ignore(group);
+                    self.ordered = None;
+                    return Ok(true);
+                }
+                page => page?,
+            };
+            let has_more = page.more && page.next > from;
+            order.borrow_mut().learn(group, page);
+            if !has_more {
+                return Ok(order.borrow_mut().reach(group, height));
+            }
+        }
+    }
+}

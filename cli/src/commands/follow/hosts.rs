@@ -1,0 +1,101 @@
+//! Finds the nodes that can serve a subscription: one for all groups, or else one for each.
+
+use super::feed::Feed;
+use super::order::Order;
+use super::{METHOD_NOT_FOUND, PAUSE, is_away};
+use crate::commands::contact::Contact;
+use futures::stream::{self, Stream, StreamExt as _};
+use std::cell::RefCell;
+use witan_rpc::client::{Follow, Following};
+use witan_rpc::{Bookmark, Client, ClientError, RpcError, ShardState, Since};
+use witan_types::GroupId;
+use witan_types::genesis::MAX_GROUP_IDS;
+
+pub(super) struct Hosts<'a, S> {
+    pub(super) contact: Contact,
+    /// Builds the request from a group and a start.
+    pub(super) request: &'a dyn Fn(Option<GroupId>, Option<Since>) -> S,
+    /// Present if events must keep their order across slot moves.
+    pub(super) order: Option<RefCell<Order>>,
+}
+
+impl<'a, S: Follow> Hosts<'a, S> {
+    /// Whether other nodes may have what this error misses.
+    pub(super) fn is_elsewhere(&self, error: &ClientError) -> bool {
+        self.contact.has_others() && matches!(error.rpc(), Some(RpcError::NotHosted { .. }))
+    }
+
+    pub(super) async fn subscribe(
+        &self,
+        group: Option<GroupId>,
+        since: Option<Since>,
+    ) -> Result<(Client, Following<S>), ClientError> {
+        let at = async |node: &Client| {
+            Ok((node.clone(), node.subscriber().await?.follow((self.request)(group, since.clone())).await?))
+        };
+        self.contact.answer(at).await
+    }
+
+    /// One feed for each group, including the shards that are added later. They start now, or continue `from` the positions
+    /// of a subscription to all groups.
+    pub(super) async fn split(
+        &'a self,
+        from: Option<Vec<Bookmark>>,
+    ) -> Result<impl Stream<Item = Result<Feed<'a, S>, ClientError>>, ClientError> {
+        let mut later: Vec<GroupId> = (0..).map(GroupId).take(MAX_GROUP_IDS).collect();
+        let mut retired: Vec<GroupId> =
+            from.iter().flatten().filter(|it| it.position().is_end()).map(|it| it.group).collect();
+        let mut opened = Vec::new();
+        if from.is_none() {
+            // In this order, a shard that is added between the two calls is not missed.
+            let first_new = next_group(self.contact.node()).await?;
+            let shards = self.contact.node().shards().await?;
+            for group in later.iter().copied().take_while(|group| *group < first_new) {
+                if group == GroupId::ROOT || shards.iter().any(|it| it.group == group) {
+                    opened.push(Ok(Feed::open(self, Some(group), None).await?));
+                } else {
+                    retired.push(group);
+                }
+            }
+            later.retain(|group| *group >= first_new);
+        }
+        later.retain(|group| !retired.contains(group));
+        if let Some(order) = &self.order {
+            retired.into_iter().for_each(|group| order.borrow_mut().ignore(group));
+        }
+        let later = stream::iter(later).then(move |group| {
+            let known = from.iter().flatten().find(|it| it.group == group);
+            self.once_hosted(group, known.map_or(Since::Height(1), |it| Since::Bookmarks(vec![*it])))
+        });
+        Ok(stream::iter(opened).chain(later))
+    }
+
+    /// Waits until a group exists, and subscribes to it.
+    async fn once_hosted(&'a self, group: GroupId, since: Since) -> Result<Feed<'a, S>, ClientError> {
+        loop {
+            if let Some(moves) = self.contact.node().moves().await.ok().filter(|it| group < it.next_group) {
+                let is_retired =
+                    moves.shards.iter().any(|it| it.group == group && it.stage == ShardState::Retired);
+                match Feed::open(self, Some(group), Some(since.clone())).await {
+                    // Its hosts are down, or have not heard of it yet.
+                    Err(ClientError::Rpc(RpcError::NotHosted { .. } | RpcError::NotFound { .. }))
+                        if !is_retired => {}
+                    Err(error) if is_away(&error) => {}
+                    opened => return opened,
+                }
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+}
+
+/// The ID of the next shard to be added.
+async fn next_group(node: &Client) -> Result<GroupId, ClientError> {
+    match node.moves().await {
+        // The first release cannot add shards.
+        Err(ClientError::Other(error)) if error.code == METHOD_NOT_FOUND => {
+            Ok(GroupId(node.shards().await?.last().map_or(0, |it| it.group.0).saturating_add(1)))
+        }
+        moves => Ok(moves?.next_group),
+    }
+}
