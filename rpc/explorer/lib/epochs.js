@@ -1,6 +1,7 @@
 // Epoch records, which name the members that a block's proposer and signers are indices into. They are not verified.
 
 import { call } from "./api.js";
+import { breaks } from "./live.js";
 import { store } from "./store.js";
 
 /** @typedef {import("../../../clients/typescript/src/rpc-types.js").EpochView} EpochView */
@@ -16,6 +17,24 @@ const cache = new Map();
 /** Changes whenever `epochOf` may have a new result. */
 export const epochsLoaded = store(0);
 const notify = () => epochsLoaded.set(epochsLoaded.get() + 1);
+
+breaks.listen(() => {
+  cache.clear();
+  notify();
+});
+
+/**
+ * Lists a group's epoch numbers, newest first. A recovery may skip any number of them.
+ * @param {{ epoch: number, epochGaps?: number[][] }} group
+ * @param {number} count
+ * @returns {number[]}
+ */
+export function newestEpochs({ epoch, epochGaps = [] }, count) {
+  const previous = new Map(epochGaps.map(([before, after]) => [after, before]));
+  const numbers = [];
+  for (let next = epoch; next > 0 && numbers.length < count; next = previous.get(next) ?? next - 1) numbers.push(next);
+  return numbers;
+}
 
 /**
  * Returns a cached epoch, or starts to load it. Its members and engine never change, but its last block may be stale.

@@ -25,6 +25,9 @@ export const status = store({});
 /** The newest blocks by group, what they come to by second, and how they come: `live`, `polling`, `waiting` or `paused`. */
 export const live = store({ how: "waiting", groups: new Map(), seconds: new Map() });
 
+/** Counts the blocks that did not continue the known chain. What is cached by height or epoch may be abandoned then. */
+export const breaks = store(0);
+
 const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const seen = () => new Promise((resolve) => {
   if (!document.hidden) return resolve();
@@ -51,9 +54,15 @@ function take(group, blocks, isNews) {
   let kept = groups.get(group) ?? [];
   let counted = seconds.get(group) ?? new Seconds();
   for (const block of blocks) {
-    // A recovery discards unsealed blocks, so a later epoch may repeat their heights.
-    if (kept[0] !== undefined && block.height <= kept[0].height && block.epoch <= kept[0].epoch) continue;
-    if (kept[0] !== undefined && block.height !== kept[0].height + 1) [kept, counted] = [[], new Seconds()];
+    if (kept[0] !== undefined && block.height <= kept[0].height) {
+      // A recovery repeats heights, and one from a backup may repeat epochs too.
+      const known = kept[kept[0].height - block.height];
+      if (known === undefined ? block.timeMs <= kept[0].timeMs : known.blockId === block.blockId) continue;
+    }
+    if (kept[0] !== undefined && block.parent !== kept[0].blockId) {
+      [kept, counted] = [[], new Seconds()];
+      breaks.set(breaks.get() + 1);
+    }
     const { blockId, epoch, height, timeMs, txCount, proposer, parent } = block;
     const delayMs = isNews ? Date.now() - timeMs : undefined;
     counted.add(block, kept[0] && timeMs - kept[0].timeMs, delayMs);

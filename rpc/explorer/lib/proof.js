@@ -4,10 +4,11 @@ import { MalformedError, OnlineVerifier, ProofError, Verifier } from "../vendor/
 import { html } from "../vendor/preact.js";
 import { call } from "./api.js";
 import { date, listed, number, plural } from "./format.js";
-import { network } from "./live.js";
+import { breaks, network } from "./live.js";
 import { BlockRef, Failure } from "./ui.js";
 
 let kept;
+breaks.listen(() => (kept = undefined));
 
 /** A verifier that starts from the genesis that the node tells; its chain id is computed here. */
 export function verifier() {

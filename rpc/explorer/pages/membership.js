@@ -3,9 +3,9 @@
 import { html, useState } from "../vendor/preact.js";
 import { call, calls } from "../lib/api.js";
 import { describeChange } from "../lib/changes.js";
-import { loadMembership } from "../lib/epochs.js";
+import { loadMembership, newestEpochs } from "../lib/epochs.js";
 import { listed, number } from "../lib/format.js";
-import { network } from "../lib/live.js";
+import { breaks, network } from "../lib/live.js";
 import { usePoll, useStore } from "../lib/store.js";
 import { AccountName, Asked, Badge, BlockRef, Card, Engine, Facts, Group, Heading, Name, Table } from "../lib/ui.js";
 
@@ -66,17 +66,17 @@ function waits({ epoch, starting, settled, awaited }) {
 function History({ group, latest }) {
   const [skipped, setSkipped] = useState(0);
   // A node without chain_getMembership runs only the first epoch.
-  const top = (latest?.epoch ?? 1) - skipped;
+  const remaining = newestEpochs(latest ?? { epoch: 1 }, skipped + EPOCHS_PER_PAGE + 1).slice(skipped);
+  const numbers = remaining.slice(0, EPOCHS_PER_PAGE);
   const state = usePoll(async (signal) => {
-    const numbers = Array.from({ length: Math.min(top, EPOCHS_PER_PAGE) }, (_, back) => top - back);
     const answers = await calls(numbers.map((epoch) => ({ method: "chain_getEpoch", params: { group, epoch } })), { signal });
-    // A failed recovery of the root group leaves a gap in the numbers.
+    // Earlier releases do not list the gaps in the numbers.
     const failure = answers.find((answer) => answer instanceof Error && answer.reason !== "NOT_FOUND");
     if (failure) throw failure;
     // The label is fixed here, so that rows that are shown during a reload stay consistent with each other.
     const stage = (epoch) => (!latest?.starting ? "current" : epoch === latest.epoch ? "starting" : "ending");
     return answers.filter((answer) => !(answer instanceof Error)).map((one) => ({ ...one, stage: stage(one.epoch) }));
-  }, (epochs) => (epochs === undefined ? POLL_MS : 0), [group, top, latest?.starting]);
+  }, (epochs) => (epochs === undefined ? POLL_MS : 0), [group, numbers.join(), latest?.starting, useStore(breaks)]);
   const lastBlock = ({ stage, lastHeight }) => (lastHeight === null
     ? html`<${Badge} kind=${stage === "current" ? "good" : "warn"}>${stage}</${Badge}>`
     : html`<${BlockRef} group=${group} height=${lastHeight}>${number(lastHeight)}</${BlockRef}>`);
@@ -86,7 +86,7 @@ function History({ group, latest }) {
     <${Asked} state=${state}>${(epochs) => html`<${Table} testid=${`epochs-${group}`} rows=${epochs.map(row)}
       head=${["Epoch", "Engine", "Members", "Last block"]} />`}</${Asked}>
     <p class="steps">${skipped > 0 && html`<button type="button" onClick=${() => setSkipped(skipped - EPOCHS_PER_PAGE)}>← newer</button>`}
-      ${top > EPOCHS_PER_PAGE && html`<button type="button" onClick=${() => setSkipped(skipped + EPOCHS_PER_PAGE)}>older →</button>`}</p>
+      ${remaining.length > EPOCHS_PER_PAGE && html`<button type="button" onClick=${() => setSkipped(skipped + EPOCHS_PER_PAGE)}>older →</button>`}</p>
   </${Card}>`;
 }
 

@@ -4,7 +4,7 @@ import { html, useEffect, useRef, useState } from "../vendor/preact.js";
 import { call, calls } from "../lib/api.js";
 import { epochOf } from "../lib/epochs.js";
 import { number, plural } from "../lib/format.js";
-import { live, network, status } from "../lib/live.js";
+import { breaks, live, network, status } from "../lib/live.js";
 import { usePoll, useStore } from "../lib/store.js";
 import { Asked, Badge, Card, Choice, Engine, Facts, Name, Table } from "../lib/ui.js";
 
@@ -19,7 +19,7 @@ const rowAt = (row) => TOP + row * (CELL + GAP);
 function useSeals(group) {
   const kept = useRef({ group, seals: new Map() });
   return usePoll(async (signal) => {
-    if (kept.current.group !== group) kept.current = { group, seals: new Map() };
+    if (kept.current.group !== group || kept.current.breaks !== breaks.get()) kept.current = { group, breaks: breaks.get(), seals: new Map() };
     const { seals } = kept.current;
     const newest = status.get().data?.groups.find((one) => one.group === group)?.sealedHeight ?? 0;
     const heights = Array.from({ length: BLOCKS }, (_, back) => newest - back).filter((height) => height > 0).reverse();
