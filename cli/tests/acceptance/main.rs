@@ -7,7 +7,9 @@
 #[macro_use]
 mod engines;
 
+mod abandoned;
 mod access;
+mod admission;
 mod apart;
 mod applications;
 mod bad_input;
@@ -39,11 +41,14 @@ mod moves;
 mod network;
 mod operator_input;
 mod outcome;
+mod positions;
 mod probes;
 mod proofs;
 mod proxy;
 mod pruning;
 mod quorum;
+mod recovery_plans;
+mod rehosting;
 mod released_homes;
 mod released_surface;
 mod seed;

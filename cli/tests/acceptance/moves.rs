@@ -60,7 +60,7 @@ async fn submit(testnet: &Testnet, node: &str, tx: &SignedTransaction) -> witan_
 }
 
 /// A key in a range of slots.
-fn key_in(slots: std::ops::Range<u16>, name: &str) -> String {
+pub(crate) fn key_in(slots: std::ops::Range<u16>, name: &str) -> String {
     (0..)
         .map(|number| format!("{name}{number}"))
         .find(|key| slots.contains(&slot_of(&key.as_str().into())))

@@ -28,9 +28,9 @@ const PARTS: usize = 4;
 const MAX_GROWTH_MB: u64 = 48;
 
 /// Codes that an answer may have: those of the contract and those of the protocol. Not among them: an internal error.
-const CODES: [i64; 23] = [
+const CODES: [i64; 24] = [
     -32700, -32600, -32601, -32602, -32006, -32007, -32008, -32009, -32010, -32011, -32020, -32022, -32023,
-    -32024, -32030, -32031, -32032, -32033, -32034, -32040, -32041, -32042, -32043,
+    -32024, -32030, -32031, -32032, -32033, -32034, -32035, -32040, -32041, -32042, -32043,
 ];
 
 /// A setting from the environment.
