@@ -287,6 +287,12 @@ pub enum RpcError {
         /// What failed.
         detail: String,
     },
+    /// A position or cursor follows blocks that a recovery discarded.
+    #[error("a recovery abandoned the part of group {group}'s chain that was read")]
+    Abandoned {
+        /// The group.
+        group: GroupId,
+    },
 }
 
 impl RpcError {
@@ -367,6 +373,7 @@ impl RpcError {
             RpcError::FutureHeight { .. } => -32032,
             RpcError::NotReady { .. } => -32033,
             RpcError::CursorInvalid => -32034,
+            RpcError::Abandoned { .. } => -32035,
             RpcError::RateLimited { .. } => -32040,
             RpcError::TooManySubscriptions { .. } => -32006,
             RpcError::WebSocketOnly { .. } => -32042,
@@ -389,6 +396,7 @@ impl RpcError {
             RpcError::FutureHeight { .. } => "FUTURE_HEIGHT",
             RpcError::NotReady { reason, .. } => reason.name(),
             RpcError::CursorInvalid => "CURSOR_INVALID",
+            RpcError::Abandoned { .. } => "ABANDONED",
             RpcError::RateLimited { .. } => "RATE_LIMITED",
             RpcError::TooManySubscriptions { .. } => "TOO_MANY_SUBSCRIPTIONS",
             RpcError::WebSocketOnly { .. } => "WEBSOCKET_ONLY",
@@ -414,6 +422,7 @@ impl RpcError {
             | RpcError::NotHosted { .. }
             | RpcError::Pruned { .. }
             | RpcError::CursorInvalid
+            | RpcError::Abandoned { .. }
             | RpcError::WebSocketOnly { .. }
             | RpcError::Unauthorized
             | RpcError::Unsupported { .. }
@@ -447,6 +456,9 @@ impl RpcError {
             }
             RpcError::NotReady { .. } => "retry once /readyz returns 200; until then it lists the reasons",
             RpcError::CursorInvalid => "start again without a cursor",
+            RpcError::Abandoned { .. } => {
+                "earlier results may be undone: read the state again, without positions or a cursor"
+            }
             RpcError::RateLimited { .. } => {
                 "retry after retryAfterMs, and use tx_submitBatch to send transactions in bulk"
             }
@@ -484,6 +496,7 @@ impl RpcError {
             RpcError::WaitTimeout { tx_id, status } => json!({"txId": tx_id.to_string(), "status": status}),
             RpcError::NotFound { what } | RpcError::Unsupported { what } => json!({ "what": what }),
             RpcError::NotHosted { group, nodes } => json!({ "group": group, "nodes": nodes }),
+            RpcError::Abandoned { group } => json!({ "group": group }),
             RpcError::Pruned { oldest_height } => json!({ "oldestHeight": oldest_height }),
             RpcError::FutureHeight { height } => json!({ "height": height }),
             RpcError::TooManySubscriptions { of, max } => json!({ "of": of, "max": max }),

@@ -228,6 +228,14 @@ methods! {
     } -> view::RecoveryAccepted, "epoch.",
         {"certificate": "0x00"}, costs 10;
 
+    /// Fails with ABANDONED if a recovery has discarded a block before one of these positions, and otherwise adds their
+    /// generations. The node need not host the groups or keep the blocks.
+    "chain_checkPositions" CheckPositions {
+        /// At most 1,000 positions.
+        positions "positions": Vec<view::Bookmark>,
+    } -> view::CheckedPositions, "positions.",
+        {"positions": [{"group": 1, "height": 1}]}, costs 2;
+
     /// Returns the exact bytes to sign for an unsigned transaction, and its id.
     "tx_prepare" PrepareTransaction {
         /// chain, signer, salt, expiresAtMs, checks and ops.
@@ -407,6 +415,16 @@ methods! {
     /// Lists the unfinished slot moves, the latest 20 finished ones, and the shards that are starting, draining or retired.
     "shard_listMoves" ListMoves {} -> view::MoveList, "mapVersion, items (id, source, target, slots, stage), shards, nextGroup and rebalancer.",
         {}, costs 2;
+
+    /// Lists up to 1,000 blocks in which a hosted shard gained or lost slots. They order the changes of subscriptions to
+    /// single shards.
+    "shard_listHandoffs" ListHandoffs {
+        /// The shard.
+        group "group": GroupId,
+        /// The lowest height. Default: 0.
+        from "from": Option<Height>,
+    } -> view::HandoffPage, "items (id, source, target, height, frozenAt), next and more.",
+        {"group": 1}, costs 2;
 
     /// Returns a hosted shard's keys, bytes and recent load by slot. The load comes from the blocks of the last 30 seconds, or of
     /// a shorter time if these have more than 200,000 key accesses.

@@ -163,7 +163,7 @@ const OF_SUBSCRIPTIONS: [&str; 2] = ["TooManySubscriptions", "WebSocketOnly"];
 const OF_ENDS: [&str; 3] = ["BadParameter", "RateLimited", "WebSocketOnly"];
 
 /// The errors any method may answer, by the names under `components`.
-const ERRORS: [&str; 14] = [
+const ERRORS: [&str; 15] = [
     "BadParameter",
     "Rejected",
     "MempoolFull",
@@ -175,6 +175,7 @@ const ERRORS: [&str; 14] = [
     "FutureHeight",
     "NotReady",
     "CursorInvalid",
+    "Abandoned",
     "RateLimited",
     "Unauthorized",
     "Internal",
@@ -194,6 +195,7 @@ fn errors() -> Value {
         RpcError::FutureHeight { height: 1 },
         RpcError::NotReady { reason: NotReady::NoQuorum, detail: "2 of 3 validators are reachable".into() },
         RpcError::CursorInvalid,
+        RpcError::Abandoned { group: GroupId(1) },
         RpcError::RateLimited { retry_after_ms: 5 },
         RpcError::Unauthorized,
         RpcError::internal("the disk is full"),

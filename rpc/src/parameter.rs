@@ -4,7 +4,7 @@ use crate::any_json::{self, AnyJson};
 use crate::encoding::Encoding;
 use crate::text::shorten;
 use crate::transaction_json::schema::{SignedTransactionJson, UnsignedTransaction};
-use crate::view::{BadLine, CutDirection, FaultKind, Lie, Position, TransactionState};
+use crate::view::{BadLine, Bookmark, CutDirection, FaultKind, Lie, Position, TransactionState};
 use borsh::{BorshDeserialize, BorshSerialize};
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::de::{Deserializer, Error as _, MapAccess, Visitor, value::MapAccessDeserializer};
@@ -85,6 +85,7 @@ read_by_serde! {
     IdText<NodeId>, "a node id, 0x and 64 hex digits", of::<NodeId>;
     IdText<Account>, "an account, witan1...", of::<Account>;
     TxInput, "0x hex of a signed transaction, or its JSON form", transaction_schema;
+    Vec<Bookmark>, "an array of {group, height, index, generation}", of::<Vec<Bookmark>>;
     Since, "a height together with `group`, or an array of {group, height}",
         |generator| json!({"oneOf": [of::<Height>(generator), of::<Vec<Position>>(generator)]});
 }
@@ -220,6 +221,19 @@ pub enum Since {
     Height(Height),
     /// At these places; in other groups with the next block.
     Positions(Vec<Position>),
+    /// Like `Positions`, but fails with [`Abandoned`](crate::RpcError::Abandoned) if a recovery has discarded one.
+    Bookmarks(Vec<Bookmark>),
+}
+
+impl Since {
+    /// The listed positions. `None` for a height without a group.
+    pub(crate) fn bookmarks(&self, group: Option<GroupId>) -> Option<Vec<Bookmark>> {
+        Some(match self {
+            Since::Height(height) => vec![Position { group: group?, height: *height, index: 0 }.into()],
+            Since::Positions(positions) => positions.iter().copied().map(Bookmark::from).collect(),
+            Since::Bookmarks(bookmarks) => bookmarks.clone(),
+        })
+    }
 }
 
 /// The stage that a submission waits for. Each stage includes the earlier ones.

@@ -15,10 +15,12 @@ mod headers;
 mod hosts;
 mod http;
 mod limits;
+mod lineage;
 mod listen;
 mod listing;
 mod metrics;
 mod outflow;
+mod paging;
 mod proxies;
 mod rate_limit;
 mod request;
@@ -34,6 +36,7 @@ pub use auth::{Token, TokenError};
 pub use backend::{Backend, BlockSlice, FaultWanted, LockNext, LockSlice, ScanNext, ScanRange, ScanSlice};
 pub use config::{FollowingConfig, RpcConfig, RpcStartError};
 pub use followed::{ChangedKey, Departure, Followed, Heights, NewsSlice, ShardHistory};
+pub use lineage::Lineage;
 pub use listen::{RpcServer, start, start_behind_proxies, start_with_tls};
 pub use listing::{
     EvidenceFrom, EvidenceSlice, HistoryFrom, HistoryOwner, HistorySlice, ListFrom, TransactionSlice, Trial,

@@ -4,6 +4,7 @@
 //! strings, times Unix milliseconds.
 
 mod admin;
+mod bookmark;
 mod chain;
 mod configuration;
 mod explain;
@@ -21,6 +22,7 @@ mod transaction;
 mod write_rules;
 
 pub use admin::{LogFilter, PeerChange, Stopping, Voting};
+pub use bookmark::{Bookmark, CheckedPositions, Generation};
 pub use chain::{
     BlockPage, BlockTransactions, BlockView, FullTransaction, GenesisView, GroupEngine, SealView, TextId,
 };
@@ -37,7 +39,10 @@ pub use membership::{
     ChannelView, EpochLinks, GroupMembership, HostedGroup, MembershipView, RecoveryAccepted, SignerPage,
     SignerView, Standing, ValidatorEntry, ValidatorState,
 };
-pub use moves::{HotKey, MoveList, MoveState, MoveView, RebalancerView, ShardChange, ShardState, SlotLoad};
+pub use moves::{
+    HandoffPage, HandoffView, HotKey, MoveList, MoveState, MoveView, RebalancerView, ShardChange, ShardState,
+    SlotLoad,
+};
 pub use network::{
     ConsensusStatusView, Direction, MempoolStatus, MempoolView, NetInfo, PeerList, PeerView,
     ValidatorSetView, ValidatorView,

@@ -5,6 +5,7 @@
 
 mod chain;
 mod configuration;
+mod departures;
 mod expensive;
 mod expired;
 mod explain;
@@ -20,6 +21,7 @@ mod network;
 mod ownership;
 mod proofs;
 mod provisional;
+mod recoveries;
 mod remote_groups;
 mod scan;
 mod shards;
@@ -103,6 +105,7 @@ pub(crate) struct NodeBackend {
     pub(crate) expensive: ExpensiveReads,
     /// The cached lock list for explanations.
     pub(crate) lock_cache: LockCache,
+    pub(crate) departures: departures::DepartureCache,
     /// Limits concurrent transaction simulations.
     pub(crate) trials: Arc<Semaphore>,
     pub(crate) disk: Arc<DiskWatch>,
@@ -111,7 +114,9 @@ pub(crate) struct NodeBackend {
 
 impl NodeBackend {
     fn store(&self, group: GroupId) -> Result<&LedgerStore, RpcError> {
-        self.stores.get(&group).ok_or_else(|| self.remote.not_hosted(group))
+        self.stores
+            .get(&group)
+            .ok_or_else(|| self.require_served(group).err().unwrap_or_else(|| self.remote.not_hosted(group)))
     }
 
     fn view(&self, group: GroupId) -> Result<Arc<View>, RpcError> {
@@ -135,6 +140,7 @@ impl NodeBackend {
         let outcome = store
             .outcome(height)
             .ok_or_else(|| self.pruned_or(group, height, RpcError::not_found(format!("block {height}"))))?;
+        self.require_kept(group, height)?;
         Ok(ReadPoint { group, height, block_id: outcome.block_id })
     }
 
@@ -288,11 +294,11 @@ impl Backend for NodeBackend {
         wait: Wait,
         timeout: Duration,
     ) -> Result<TxStatusView, RpcError> {
-        self.submit_and_wait(Origin::Local, tx, wait, timeout).await
+        self.submit_and_wait(Origin::Local, tx, wait, timeout).await.and_then(|status| self.if_kept(status))
     }
 
     async fn submit_batch(&self, txs: Vec<SignedTransaction>) -> Vec<Result<TxStatusView, RpcError>> {
-        self.submit_all(Origin::Local, txs).await
+        self.submit_all(Origin::Local, txs).await.into_iter().map(|status| self.if_kept(status?)).collect()
     }
 
     async fn submit_from(
@@ -302,7 +308,9 @@ impl Backend for NodeBackend {
         wait: Wait,
         timeout: Duration,
     ) -> Result<TxStatusView, RpcError> {
-        self.submit_and_wait(Origin::Client(client), tx, wait, timeout).await
+        self.submit_and_wait(Origin::Client(client), tx, wait, timeout)
+            .await
+            .and_then(|status| self.if_kept(status))
     }
 
     async fn submit_batch_from(
@@ -310,11 +318,15 @@ impl Backend for NodeBackend {
         client: IpAddr,
         txs: Vec<SignedTransaction>,
     ) -> Vec<Result<TxStatusView, RpcError>> {
-        self.submit_all(Origin::Client(client), txs).await
+        self.submit_all(Origin::Client(client), txs)
+            .await
+            .into_iter()
+            .map(|status| self.if_kept(status?))
+            .collect()
     }
 
     async fn transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
-        self.unless_installing(self.read_transaction(id).await)
+        self.unless_installing(self.read_transaction(id).await).and_then(|status| self.if_kept(status))
     }
 
     async fn transactions(
@@ -355,6 +367,7 @@ impl Backend for NodeBackend {
 
     async fn proved_transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
         self.unless_installing(self.prove_transaction(id).await.map(|status| self.flag_in_proof(status)))
+            .and_then(|status| self.if_kept(status))
     }
 
     async fn state(&self, key: Key, at: At, prove: bool) -> Result<StateValue, RpcError> {

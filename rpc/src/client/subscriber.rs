@@ -2,17 +2,18 @@
 
 use super::transport::Connector;
 use super::{Answer, ClientError, ClientOptions, Named, failure};
-use crate::error::RpcError;
+use crate::error::{ErrorView, RpcError};
 use crate::method::Method;
 use crate::methods::{GetBlock, GetNodeStatus};
 use crate::parameter::{At, IdText, Since, TransactionDetail};
 use crate::subscription::Subscription;
-use crate::subscriptions::progress::{PROGRESS, Progress};
+use crate::subscriptions::progress::{Interruption, PROGRESS, Progress};
 use crate::subscriptions::{
     SubscribeBlocks, SubscribeChanges, SubscribeConsensus, SubscribeState, SubscribeTransactions,
 };
 use crate::view::{
-    BlockNews, ConsensusNews, Last, Notification, Position, ShardState, StateNews, Told, TransactionNews,
+    BlockNews, Bookmark, ConsensusNews, Generation, Last, Notification, Position, ShardState, StateNews,
+    Told, TransactionNews,
 };
 use jsonrpsee::core::client::{
     ClientT as _, Subscription as Stream, SubscriptionClientT as _, SubscriptionCloseReason,
@@ -49,6 +50,11 @@ pub trait Follow: Subscription + Sync {
 
     /// Where its reader stands after these news, if it reads chains.
     fn position(news: &Self::News) -> Option<Position>;
+
+    /// The generation of that position, if the node sent one.
+    fn generation(_news: &Self::News) -> Option<Generation> {
+        None
+    }
 }
 
 impl Follow for SubscribeBlocks {
@@ -59,6 +65,11 @@ impl Follow for SubscribeBlocks {
     fn position(news: &BlockNews) -> Option<Position> {
         let BlockNews::Block(followed) = news;
         Some(followed.next)
+    }
+
+    fn generation(news: &BlockNews) -> Option<Generation> {
+        let BlockNews::Block(followed) = news;
+        followed.generation
     }
 }
 
@@ -73,6 +84,13 @@ impl Follow for SubscribeTransactions {
             TransactionNews::Status(_) => None,
         }
     }
+
+    fn generation(news: &TransactionNews) -> Option<Generation> {
+        match news {
+            TransactionNews::Tx(transaction) => transaction.generation,
+            TransactionNews::Status(_) => None,
+        }
+    }
 }
 
 impl Follow for SubscribeState {
@@ -84,6 +102,11 @@ impl Follow for SubscribeState {
         let StateNews::Change(change) = news;
         Some(change.next)
     }
+
+    fn generation(news: &StateNews) -> Option<Generation> {
+        let StateNews::Change(change) = news;
+        change.generation
+    }
 }
 
 impl Follow for SubscribeChanges {
@@ -93,6 +116,10 @@ impl Follow for SubscribeChanges {
 
     fn position(news: &StateNews) -> Option<Position> {
         SubscribeState::position(news)
+    }
+
+    fn generation(news: &StateNews) -> Option<Generation> {
+        SubscribeState::generation(news)
     }
 }
 
@@ -169,7 +196,11 @@ impl Subscriber {
         let subscriber = self.clone();
         let mut following =
             Following { subscriber, request, positions, stream: None, seq: 0, is_over: false };
-        following.subscribe().await?;
+        // The first progress notification gives every position its generation.
+        if following.subscribe().await? && following.receive().await?.is_some() {
+            let why = "an event came before the first positions".into();
+            return Err(ClientError::Answer { method: S::NAME, why });
+        }
         Ok(following)
     }
 
@@ -178,17 +209,12 @@ impl Subscriber {
         &self,
         group: Option<GroupId>,
         since: Option<Since>,
-    ) -> Answer<BTreeMap<GroupId, Position>> {
+    ) -> Answer<BTreeMap<GroupId, Bookmark>> {
         let (covers_all, resumes) = (group.is_none(), since.is_some());
-        let given = match (since, group) {
-            (None, _) => Vec::new(),
-            (Some(Since::Positions(positions)), _) => positions,
-            (Some(Since::Height(height)), Some(group)) => vec![Position { group, height, index: 0 }],
-            (Some(Since::Height(_)), None) => {
-                let expected = "a list of positions, or a height together with `group`";
-                return Err(ClientError::Rpc(RpcError::parameter("from", expected)));
-            }
-        };
+        let given = since.map_or(Some(Vec::new()), |since| since.bookmarks(group)).ok_or_else(|| {
+            let expected = "a list of positions, or a height together with `group`";
+            ClientError::Rpc(RpcError::parameter("from", expected))
+        })?;
         let groups = match group {
             Some(group) => vec![group],
             None => {
@@ -196,7 +222,7 @@ impl Subscriber {
                 status.groups.into_iter().map(|group| group.group).collect()
             }
         };
-        let mut positions: BTreeMap<GroupId, Position> =
+        let mut positions: BTreeMap<GroupId, Bookmark> =
             given.into_iter().map(|position| (position.group, position)).collect();
         let first_added = if covers_all && resumes { self.first_added(&groups).await? } else { None };
         for group in groups {
@@ -204,9 +230,9 @@ impl Subscriber {
                 // A shard without a position was added while the client was away.
                 let is_unseen = first_added.is_some_and(|first| group >= first);
                 slot.insert(if is_unseen {
-                    Position { group, height: 1, index: 0 }
+                    Position { group, height: 1, index: 0 }.into()
                 } else {
-                    self.next_block(group).await?
+                    self.next_block(group).await?.into()
                 });
             }
         }
@@ -231,7 +257,7 @@ impl Subscriber {
     }
 
     /// Adds the ends of the added shards that have retired, which their former hosts would otherwise replay.
-    async fn skip_retired(&self, positions: &mut BTreeMap<GroupId, Position>) -> Answer<()> {
+    async fn skip_retired(&self, positions: &mut BTreeMap<GroupId, Bookmark>) -> Answer<()> {
         let shards = match self.call(&crate::methods::ListMoves {}).await {
             Err(ClientError::Rpc(RpcError::Unsupported { .. })) => Vec::new(),
             // A node of an older release.
@@ -248,9 +274,11 @@ impl Subscriber {
         let Some(first_added) = self.first_added(&stopped).await? else { return Ok(()) };
         for group in stopped.into_iter().filter(|group| *group >= first_added) {
             if shards.iter().any(|it| it.group == group && it.stage == ShardState::Retired) {
-                positions.insert(group, Position { group, height: 0, index: 0 }.ended());
+                positions.insert(group, Position { group, height: 0, index: 0 }.ended().into());
             } else {
-                positions.extend(self.next_block_if_hosted(group).await?.map(|next| (group, next)));
+                positions.extend(
+                    self.next_block_if_hosted(group).await?.map(|next| (group, Bookmark::from(next))),
+                );
             }
         }
         Ok(())
@@ -349,13 +377,14 @@ impl<S: Serialize> ToRpcParams for Request<'_, S> {
 enum Item<T> {
     Event(T),
     Progress(Progress),
+    Interruption(Interruption),
 }
 
 /// A subscription, with the place where it stands.
 pub struct Following<S: Subscription> {
     subscriber: Subscriber,
     request: S,
-    positions: BTreeMap<GroupId, Position>,
+    positions: BTreeMap<GroupId, Bookmark>,
     stream: Option<Stream<Notification<Item<S::News>>>>,
     /// The number of the newest notification of `stream`.
     seq: u64,
@@ -377,7 +406,8 @@ impl<S: Follow> Following<S> {
     ///
     /// # Errors
     /// The node's error, or the loss of the connection. Called again after that, it connects again and goes on where it
-    /// stood: each of the news of chains is given once, and none is left out.
+    /// stood: each of the news of chains is given once, and none is left out. [`RpcError::Abandoned`] is final: subscribe
+    /// anew, and read the state again.
     pub async fn next(&mut self) -> Answer<Option<S::News>> {
         loop {
             if self.is_over {
@@ -386,31 +416,37 @@ impl<S: Follow> Following<S> {
             if self.stream.is_none() {
                 self.subscribe().await?;
             }
-            let Some(stream) = &mut self.stream else { continue };
-            match stream.next().await {
-                Some(Ok(notification)) => {
-                    if let Some(news) = self.take(notification)? {
-                        return Ok(Some(news));
-                    }
-                }
-                Some(Err(error)) => {
-                    self.stream = None;
-                    return Err(ClientError::Answer { method: S::NAME, why: error.to_string() });
-                }
-                None => {
-                    let reason = self.stream.take().and_then(|stream| stream.close_reason());
-                    if !matches!(reason, Some(SubscriptionCloseReason::Lagged)) {
-                        return Err(self.subscriber.connector.endpoint.error("the connection was lost"));
-                    }
-                }
+            if let Some(news) = self.receive().await? {
+                return Ok(Some(news));
             }
         }
     }
 
-    /// Where it stands in each chain: what `since` takes to go on after the news given so far. While
-    /// [`Following::next`] waits, the positions also advance over blocks without events.
-    pub fn positions(&self) -> Vec<Position> {
+    /// The value for [`Since::Bookmarks`] that resumes after the events returned so far. While [`Following::next`] waits,
+    /// the bookmarks also advance over blocks without events.
+    pub fn bookmarks(&self) -> Vec<Bookmark> {
         self.positions.values().copied().collect()
+    }
+
+    /// Like [`Following::bookmarks`], but a subscription that resumes from these does not detect a recovery in between.
+    pub fn positions(&self) -> Vec<Position> {
+        self.positions.values().map(Bookmark::position).collect()
+    }
+
+    /// Handles one notification, and returns it if it is an event.
+    async fn receive(&mut self) -> Answer<Option<S::News>> {
+        let Some(stream) = &mut self.stream else { return Ok(None) };
+        match stream.next().await {
+            Some(Ok(notification)) => self.take(notification),
+            Some(Err(error)) => {
+                self.stream = None;
+                Err(ClientError::Answer { method: S::NAME, why: error.to_string() })
+            }
+            None => match self.stream.take().and_then(|stream| stream.close_reason()) {
+                Some(SubscriptionCloseReason::Lagged) => Ok(None),
+                _ => Err(self.subscriber.connector.endpoint.error("the connection was lost")),
+            },
+        }
     }
 
     fn take(&mut self, notification: Notification<Item<S::News>>) -> Answer<Option<S::News>> {
@@ -432,48 +468,61 @@ impl<S: Follow> Following<S> {
             }
             Told::News(Item::Event(news)) => {
                 if let Some(position) = S::position(&news) {
-                    self.positions.insert(position.group, position);
+                    self.positions.insert(position.group, Bookmark::new(position, S::generation(&news)));
                 }
                 Ok(Some(news))
             }
-            Told::Last(last) => {
-                self.stream = None;
-                match last {
-                    Last::End => self.is_over = true,
-                    Last::Lagged { resume_from, .. } => self.advance(resume_from),
-                    Last::Error { error, resume_from } => {
-                        self.advance(resume_from);
-                        return Err(error.into());
-                    }
-                }
+            Told::News(Item::Interruption(Interruption::Lagged { resume_from, .. })) => {
+                self.interrupt(resume_from, None)
+            }
+            Told::News(Item::Interruption(Interruption::Error { error, resume_from })) => {
+                self.interrupt(resume_from, Some(error))
+            }
+            Told::Last(Last::Lagged { resume_from, .. }) => self.interrupt(resume_from, None),
+            Told::Last(Last::Error { error, resume_from }) => self.interrupt(resume_from, Some(error)),
+            Told::Last(Last::End) => {
+                (self.stream, self.is_over) = (None, true);
                 Ok(None)
             }
         }
     }
 
+    fn interrupt(
+        &mut self,
+        resume_from: Vec<impl Into<Bookmark>>,
+        error: Option<ErrorView>,
+    ) -> Answer<Option<S::News>> {
+        self.stream = None;
+        self.advance(resume_from.into_iter().map(Into::into).collect());
+        error.map_or(Ok(None), |error| Err(error.into()))
+    }
+
     /// Adopts the node's positions. Ends stay, because a node of an earlier release does not repeat them.
-    fn advance(&mut self, positions: Vec<Position>) {
+    fn advance(&mut self, positions: Vec<Bookmark>) {
+        let is_end = |it: &Bookmark| it.position().is_end();
         for position in positions.into_iter().filter(|it| (it.group.0 as usize) < MAX_GROUP_IDS) {
-            if !self.positions.get(&position.group).is_some_and(Position::is_end) {
+            if is_end(&position) || !self.positions.get(&position.group).is_some_and(is_end) {
                 self.positions.insert(position.group, position);
             }
         }
     }
 
-    async fn subscribe(&mut self) -> Answer<()> {
-        let (positions, has_positions) = (self.positions(), self.request.chains().is_some());
-        match self.subscribe_from(positions.clone(), has_positions).await {
+    /// Returns whether the node sends progress notifications.
+    async fn subscribe(&mut self) -> Answer<bool> {
+        let (bookmarks, has_positions) = (self.bookmarks(), self.request.chains().is_some());
+        match self.subscribe_from(Since::Bookmarks(bookmarks), has_positions).await {
             Err(ClientError::Rpc(RpcError::BadParameter { parameter, .. })) if parameter == PROGRESS => {
+                let positions = self.positions();
                 let positions = self.subscriber.without_ends(positions).await?;
-                self.subscribe_from(positions, false).await
+                self.subscribe_from(Since::Positions(positions), false).await.map(|()| false)
             }
-            subscribed => subscribed,
+            subscribed => subscribed.map(|()| has_positions),
         }
     }
 
-    async fn subscribe_from(&mut self, positions: Vec<Position>, progress: bool) -> Answer<()> {
+    async fn subscribe_from(&mut self, from: Since, progress: bool) -> Answer<()> {
         if let Some((_, since)) = self.request.chains() {
-            *since = Some(Since::Positions(positions));
+            *since = Some(from);
         }
         let socket = self.subscriber.socket().await?;
         let stream =

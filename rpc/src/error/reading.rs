@@ -55,6 +55,7 @@ impl RpcError {
                 RpcError::NotReady { reason, detail: owned("detail") }
             }
             -32034 => RpcError::CursorInvalid,
+            -32035 => RpcError::Abandoned { group: serde_json::from_value(data.get("group")?.clone()).ok()? },
             -32040 => RpcError::RateLimited { retry_after_ms: number("retryAfterMs") },
             -32006 => RpcError::TooManySubscriptions {
                 of: [Self::NODE, Self::ADDRESS]

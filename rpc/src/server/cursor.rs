@@ -1,6 +1,7 @@
 //! Cursors: opaque to users, hostile to us.
 
 use super::ScanRange;
+use super::paging::Blocks;
 use crate::encoding::{read_hex, write_hex};
 use crate::error::RpcError;
 use crate::parameter::{At, Order};
@@ -19,6 +20,13 @@ pub(super) struct ScanCursor {
 }
 
 impl ScanCursor {
+    /// The blocks that earlier pages came from, and the root group's if the slot map is not that of genesis.
+    pub(super) fn blocks(&self, groups: impl Iterator<Item = GroupId>, has_map: bool) -> Blocks {
+        let finished = groups.filter(|group| *group < self.group && (has_map || *group != GroupId::ROOT));
+        let current = self.inside.as_ref().map(|(height, _)| (self.group, *height));
+        finished.map(|group| (group, Height::MAX)).chain(current).collect()
+    }
+
     /// Whether a scan of `range` can have given it, which began where this request says, if it says that again.
     pub(super) fn fits(&self, range: &ScanRange, at: Option<At>) -> bool {
         let in_range = |next: &Vec<u8>| {
@@ -40,6 +48,11 @@ pub(super) struct BlockCursor {
 }
 
 impl BlockCursor {
+    /// The block that joins this page to the previous one.
+    pub(super) fn blocks(&self) -> Blocks {
+        vec![(self.group, self.next.saturating_sub(Height::from(self.ascending)))]
+    }
+
     /// Whether a list of this group in this order can have given it, which began where this request says, if it says that again.
     pub(super) fn fits(&self, group: GroupId, order: Order, from: Option<Height>) -> bool {
         let began_there = from.is_none() || from == self.from;

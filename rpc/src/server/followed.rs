@@ -1,10 +1,11 @@
 //! What the node must be able to do for its users' subscriptions: say how far its chains are, and read them block by block.
 
+use super::Lineage;
 use crate::error::RpcError;
-use crate::view::{AccountTransaction, Position, ReadPoint, ScanItem, TxStatusView};
+use crate::view::{AccountTransaction, HandoffView, Position, ReadPoint, ScanItem, TxStatusView};
 use std::collections::BTreeMap;
 use tokio::sync::watch;
-use witan_types::{Account, GroupId, Height, TxId};
+use witan_types::{Account, GroupId, Height, Key, TxId};
 
 /// The newest height of each group that has one.
 pub type Heights = BTreeMap<GroupId, Height>;
@@ -107,7 +108,7 @@ pub trait Followed: Send + Sync + 'static {
         shards.map(|(group, tip)| ShardHistory::running(group, self.is_added(group), tip)).collect()
     }
 
-    /// If a group held no slots in the block at `height`: the next block that may change a key.
+    /// If a group served no slots in the block at `height`: the next block that may change a key.
     fn next_with_slots(&self, _group: GroupId, _height: Height) -> Option<Height> {
         None
     }
@@ -117,9 +118,24 @@ pub trait Followed: Send + Sync + 'static {
         Height::MAX
     }
 
-    /// If a recovery has discarded this block: the first height that it discarded.
-    fn discarded_from(&self, _block: ReadPoint) -> Option<Height> {
-        None
+    /// The generations of a group, hosted or not. `None` if it does not exist; IDs have no gaps.
+    fn lineage(&self, group: GroupId) -> Option<Lineage> {
+        self.heads(None).ok()?.keys().any(|hosted| *hosted >= group).then(Lineage::default)
+    }
+
+    /// Whether the node is caught up with a quorum of the root group, and so knows every recovery.
+    fn is_current(&self) -> bool {
+        true
+    }
+
+    /// The shard that owned a key at genesis.
+    fn first_owner(&self, _key: &Key) -> GroupId {
+        GroupId(1)
+    }
+
+    /// The handoffs of a hosted shard at or above a height, in any order.
+    fn handoffs(&self, _group: GroupId, _from: Height) -> Vec<HandoffView> {
+        Vec::new()
     }
 }
 
@@ -134,29 +150,13 @@ pub struct ShardHistory {
     pub is_retired: bool,
     /// Its newest block on this node, or why the node cannot read it.
     pub tip: Result<Height, RpcError>,
-    /// For each of its recoveries: the last block that was kept, and the root group's block that recorded it.
-    pub recoveries: Vec<(Height, Height)>,
     /// The completed moves of its slots to other shards, by ascending ID.
     pub departures: Vec<Departure>,
 }
 
 impl ShardHistory {
     pub(super) fn running(group: GroupId, is_added: bool, tip: Height) -> ShardHistory {
-        ShardHistory {
-            group,
-            is_added,
-            is_retired: false,
-            tip: Ok(tip),
-            recoveries: Vec::new(),
-            departures: Vec::new(),
-        }
-    }
-
-    /// Whether `position` is beyond the kept blocks of a recovery that the position `root` has not reached.
-    pub(super) fn is_past_unseen_recovery(&self, position: Position, root: Position) -> bool {
-        self.recoveries.iter().any(|(kept, recorded_at)| {
-            root.height <= *recorded_at && (position.height, position.index) > (kept.saturating_add(1), 0)
-        })
+        ShardHistory { group, is_added, is_retired: false, tip: Ok(tip), departures: Vec::new() }
     }
 
     /// For a shard without slots: whether it ever had any.

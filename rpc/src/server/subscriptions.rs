@@ -17,7 +17,7 @@ use crate::method::{Arguments, Method as _};
 use crate::subscription::Subscription;
 use crate::subscriptions::progress::PROGRESS;
 use crate::subscriptions::{self, for_every_subscription};
-use crate::view::Position;
+use crate::view::Bookmark;
 use chain::Chains;
 use consensus::Looks;
 use jsonrpsee::core::RegisterMethodError;
@@ -79,9 +79,9 @@ impl Job {
     }
 
     /// Where it stands in each chain that it reads.
-    fn positions(&self) -> Vec<Position> {
+    fn positions(&self) -> Vec<Bookmark> {
         match self {
-            Job::Chains(chains) => chains.positions(),
+            Job::Chains(chains) => chains.bookmarks(&chains.positions()),
             Job::Transaction(_) | Job::Consensus(_) => Vec::new(),
         }
     }

@@ -3,10 +3,11 @@
 //! Released clients cannot parse it, so it is sent only on request. Released request types cannot gain a field, so the
 //! parameter is added around them.
 
+use crate::error::ErrorView;
 use crate::method::ParameterDescription;
 use crate::parameter::Parameter;
 use crate::subscription::SubscriptionDescription;
-use crate::view::Position;
+use crate::view::Bookmark;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -21,8 +22,16 @@ pub(crate) enum Progress {
     /// Sent only with the parameter `progress`.
     Progress {
         /// The value of `from` that resumes here.
-        positions: Vec<Position>,
+        positions: Vec<Bookmark>,
     },
+}
+
+/// The variants of [`Last`](crate::view::Last) that have positions, with room for their generations.
+#[derive(Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "lowercase", rename_all_fields = "camelCase")]
+pub(crate) enum Interruption {
+    Lagged { lagged: bool, resume_from: Vec<Bookmark> },
+    Error { error: ErrorView, resume_from: Vec<Bookmark> },
 }
 
 /// Adds the parameter and the notification to a subscription that has positions.
@@ -32,7 +41,9 @@ pub(crate) fn describe(subscription: &mut SubscriptionDescription, generator: &m
     }
     subscription.method.parameters.push(ParameterDescription {
         name: PROGRESS,
-        about: "Whether to send progress notifications, whose positions advance without events.".into(),
+        about:
+            "Whether to send progress notifications, whose positions advance without events, and generations."
+                .into(),
         required: false,
         schema: <Option<bool> as Parameter>::schema(generator),
     });

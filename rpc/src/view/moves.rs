@@ -5,7 +5,7 @@ use crate::encoding::Blob;
 use crate::text;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use witan_types::{Account, GroupId};
+use witan_types::{Account, GroupId, Height};
 
 /// The result of `shard_listMoves`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
@@ -121,6 +121,35 @@ impl MoveState {
     pub fn is_final(self) -> bool {
         matches!(self, MoveState::Done | MoveState::Cancelled)
     }
+}
+
+/// The result of `shard_listHandoffs`.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct HandoffPage {
+    /// The handoffs, by ascending height.
+    pub items: Vec<HandoffView>,
+    /// The value of `from` that continues the list. Items at or above it are listed again, unless a recovery discards them.
+    pub next: Height,
+    /// Whether further handoffs exist already.
+    pub more: bool,
+}
+
+/// The block in which a shard gained or lost slots.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct HandoffView {
+    /// The move's number.
+    pub id: u32,
+    /// The shard that gave up the slots.
+    pub source: GroupId,
+    /// The shard that received them.
+    pub target: GroupId,
+    /// The block after which the listed shard holds the slots, or no longer does.
+    pub height: Height,
+    /// At the source: the block that froze the slots. All its changes to them are in earlier blocks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub frozen_at: Option<Height>,
 }
 
 /// The result of `shard_getLoad`. Each list has one number for each slot.

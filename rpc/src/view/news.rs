@@ -1,7 +1,9 @@
 //! What subscriptions tell: the `result` of each notification.
 
 use super::state::{Kind, ValueForms, value_fields, write_item};
-use super::{BlockView, ConsensusStatusView, Encoded, ReadPoint, TransactionState, TxStatusView, ValueView};
+use super::{
+    BlockView, ConsensusStatusView, Encoded, Generation, ReadPoint, TransactionState, TxStatusView, ValueView,
+};
 use crate::any_json::AnyJson;
 use crate::encoding::{Blob, Encoding};
 use crate::error::ErrorView;
@@ -53,8 +55,9 @@ pub enum Last {
     },
 }
 
-/// A position in a chain, from which a subscription can resume.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+/// A position in a chain, from which a subscription can resume. Unlike a [`Bookmark`](super::Bookmark), it does not
+/// detect a recovery.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Position {
     /// The group.
@@ -68,6 +71,9 @@ pub struct Position {
 }
 
 impl Position {
+    /// The lowest index that is a marker instead of a count.
+    pub(crate) const FIRST_MARKER: u32 = 1 << 31;
+
     /// Whether the group is a retired shard whose events have all been sent.
     pub fn is_end(&self) -> bool {
         self.index == u32::MAX
@@ -79,7 +85,7 @@ impl Position {
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks for a reference")]
-fn is_zero(index: &u32) -> bool {
+pub(super) fn is_zero(index: &u32) -> bool {
     *index == 0
 }
 
@@ -99,6 +105,9 @@ pub struct FollowedBlock {
     pub block: BlockView,
     /// The value of `from` that resumes after this event.
     pub next: Position,
+    /// The generation of `next`. Sent only with the parameter `progress`.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub generation: Option<Generation>,
 }
 
 impl Encoded for BlockNews {
@@ -154,6 +163,9 @@ pub struct AccountTransaction {
     pub block_id: BlockId,
     /// The value of `from` that resumes after this event.
     pub next: Position,
+    /// The generation of `next`. Sent only with the parameter `progress`.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub generation: Option<Generation>,
 }
 
 /// An event of `state_subscribe`.
@@ -195,6 +207,9 @@ pub struct StateChange {
     /// What the key stored before the block, even if that had expired; only if requested.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub previous: Option<Box<super::ScanItem>>,
+    /// The generation of `next`. Sent only with the parameter `progress`.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub generation: Option<Generation>,
 }
 
 impl Encoded for StateNews {

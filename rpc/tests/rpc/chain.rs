@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tokio::sync::watch;
-use witan_rpc::server::{Followed, Heights, NewsSlice};
+use witan_rpc::server::{Followed, Heights, Lineage, NewsSlice};
 use witan_rpc::*;
 use witan_types::*;
 
@@ -26,8 +26,7 @@ pub struct FakeChain {
     pub view: AtomicU64,
     /// The oldest block whose changes are kept.
     pub floor: AtomicU64,
-    /// The first block that a recovery has replaced, until a subscription has learned of it.
-    pub replaced: Mutex<Option<Height>>,
+    pub lineage: Mutex<Lineage>,
     /// Whether the transactions concern every account.
     pub pays_all: AtomicBool,
 }
@@ -41,7 +40,7 @@ impl Default for FakeChain {
             view: AtomicU64::new(40),
             floor: AtomicU64::new(0),
             pays_all: AtomicBool::new(false),
-            replaced: Mutex::default(),
+            lineage: Mutex::default(),
         }
     }
 }
@@ -55,6 +54,12 @@ impl FakeChain {
         self.committed.send_modify(|heights| {
             heights.insert(GroupId(1), tip);
         });
+    }
+
+    /// Records a recovery that keeps the blocks up to `kept`.
+    pub fn recover(&self, kept: Height) {
+        let recoveries = &mut self.lineage.lock().unwrap().recoveries;
+        recoveries.push((kept, format!("{}-a", recoveries.len() + 1).parse().unwrap()));
     }
 
     /// A block says how a transaction stands.
@@ -97,8 +102,8 @@ impl Followed for FakeNode {
         self.chain.sealed.borrow().get(&group).copied().unwrap_or(self.chain.tip())
     }
 
-    fn discarded_from(&self, block: ReadPoint) -> Option<Height> {
-        self.chain.replaced.lock().unwrap().take_if(|first| *first <= block.height)
+    fn lineage(&self, group: GroupId) -> Option<Lineage> {
+        [Lineage::default(), self.chain.lineage.lock().unwrap().clone()].into_iter().nth(group.0 as usize)
     }
 
     fn traced(&self, id: &TxId) -> Option<TxStatusView> {
@@ -128,6 +133,7 @@ impl Followed for FakeNode {
             height,
             block_id: at.block_id,
             next: Position { group, height, index: 0 },
+            generation: None,
         };
         Ok(slice(mine.into_iter().map(item).collect(), skip, at))
     }

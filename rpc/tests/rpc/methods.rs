@@ -46,6 +46,7 @@ fn requests_of_chains() -> Vec<Request> {
         ("chain_listSigners", vec![("limit", json!(1))]),
         ("chain_listWriteRules", vec![("encoding", json!("utf8"))]),
         ("chain_recover", vec![("certificate", json!("0x0102"))]),
+        ("chain_checkPositions", vec![("positions", json!([{"group": 1, "height": 1}]))]),
         ("tx_prepare", vec![("unsigned", unsigned.into()), ("encoding", json!("hex"))]),
         (
             "tx_submit",
@@ -127,6 +128,7 @@ fn requests_of_state() -> Vec<Request> {
         ("shard_list", vec![]),
         ("shard_forKey", vec![("key", json!("name")), ("encoding", json!("utf8"))]),
         ("shard_listMoves", vec![]),
+        ("shard_listHandoffs", vec![group.clone(), ("from", json!(0))]),
         ("shard_getLoad", vec![("group", json!(1))]),
         (
             "shard_locks",

@@ -342,3 +342,26 @@ async fn a_stopped_server_is_gone() {
     assert!(tokio::net::TcpStream::connect(address).await.is_err());
     assert!(matches!(network.client.health().await, Err(ClientError::Transport { .. })));
 }
+
+#[tokio::test]
+async fn a_cursor_continues_after_a_recovery_only_if_its_blocks_are_kept() {
+    for (method, first) in [
+        ("state_scan", json!({"prefix": "0x", "limit": 1})),
+        ("chain_listBlocks", json!({"group": 1, "limit": 1})),
+        ("tx_list", json!({"limit": 1})),
+        ("state_history", json!({"key": "name", "encoding": "utf8", "limit": 1})),
+    ] {
+        let network = devnet().await;
+        let chain = &network.node.chain;
+        for is_recovered in [false, true] {
+            let mut second = first.clone();
+            second["cursor"] = network.result(method, first.clone()).await["nextCursor"].take();
+            let is_released_form = !second["cursor"].as_str().unwrap().contains('.');
+            assert_eq!(is_released_form, !is_recovered, "{method}");
+            chain.recover(chain.tip());
+            network.result(method, second.clone()).await;
+            chain.recover(2);
+            assert_eq!(network.error(method, second).await["data"]["reason"], "ABANDONED", "{method}");
+        }
+    }
+}

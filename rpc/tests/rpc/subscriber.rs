@@ -38,6 +38,7 @@ impl Script {
             let request: Value = serde_json::from_slice(&message).unwrap();
             if request["method"] == "state_subscribe" {
                 self.send(json!({"jsonrpc": "2.0", "id": request["id"], "result": id})).await;
+                self.tell(id, json!({"seq": 1, "type": "progress", "positions": []})).await;
                 return request["params"]["from"][0]["height"].as_u64().unwrap();
             }
         }
@@ -54,10 +55,14 @@ impl Script {
 
     async fn notify(&mut self, id: &str, seq: u64, height: Height) {
         let result = json!({
-            "seq": seq, "type": "change", "key": "0x61", "value": "0x62", "valueType": "bytes", "version": "1",
+            "seq": seq + 1, "type": "change", "key": "0x61", "value": "0x62", "valueType": "bytes", "version": "1",
             "group": 1, "height": height, "blockId": crate::support::block_id(height).to_string(),
             "next": {"group": 1, "height": height + 1},
         });
+        self.tell(id, result).await;
+    }
+
+    async fn tell(&mut self, id: &str, result: Value) {
         let params = json!({"subscription": id, "result": result});
         self.send(json!({"jsonrpc": "2.0", "method": "state_subscribe", "params": params})).await;
     }
@@ -111,13 +116,14 @@ async fn a_notification_that_overflows_the_buffer_is_fetched_again() {
 }
 
 #[tokio::test]
-async fn a_released_node_is_asked_again_without_progress_and_ends() {
+async fn a_released_node_is_asked_again_without_progress_generations_and_ends() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("ws://{}", listener.local_addr().unwrap());
     let (subscriber, mut script) = tokio::join!(Subscriber::connect(&url), Script::accept(&listener));
     let from =
         [(1, 0), (2, u32::MAX)].map(|(group, index)| Position { group: GroupId(group), height: 5, index });
-    let (subscriber, since) = (subscriber.unwrap(), Some(Since::Positions(from.to_vec())));
+    let bookmarks = from.map(|position| Bookmark::new(position, Some(Generation::default())));
+    let (subscriber, since) = (subscriber.unwrap(), Some(Since::Bookmarks(bookmarks.to_vec())));
     let (blocks, asked) = tokio::join!(subscriber.blocks(Some(GroupId(1)), since), async {
         let unknown = ErrorView::from(RpcError::parameter("progress", "no such parameter"));
         assert_eq!(script.answer("error", json!(unknown)).await["progress"], true);
@@ -126,5 +132,5 @@ async fn a_released_node_is_asked_again_without_progress_and_ends() {
         script.answer("result", json!("id")).await
     });
     assert_eq!(asked, json!({"group": 1, "from": [from[0]]}));
-    assert_eq!(blocks.unwrap().positions(), from);
+    assert_eq!(blocks.unwrap().bookmarks(), bookmarks);
 }

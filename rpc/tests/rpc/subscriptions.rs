@@ -481,25 +481,39 @@ async fn progress_passes_only_sealed_blocks_and_so_survives_a_recovery() {
     let quiet = Account(witan_types::SecretKey::from_seed([1; 32]).public()).to_string();
     let params = json!({"account": quiet, "from": before(TIP - 3), "progress": true});
     let mut news = subscribe(&client, "tx_subscribe", params).await;
-    let progress = |seq: u64, height| json!({"seq": seq, "type": "progress", "positions": before(height)});
+    let progress = |seq: u64, height: Height| json!({"seq": seq, "type": "progress", "positions": [{"group": 1, "height": height, "generation": "0"}]});
     assert_eq!(next(&mut news).await, progress(1, TIP - 3));
     assert_eq!(next(&mut news).await, progress(2, TIP - 1));
     chain.pays_all.store(true, Ordering::Relaxed);
-    *chain.replaced.lock().unwrap() = Some(TIP - 1);
+    chain.recover(TIP - 2);
     chain.sealed.send_replace([(GroupId(1), TIP - 1)].into());
     assert_eq!(next(&mut news).await["height"], TIP - 1);
 }
 
 #[tokio::test]
-async fn a_recovery_that_discards_a_delivered_block_is_an_error_and_its_replacement_follows() {
+async fn a_recovery_abandons_the_subscribers_beyond_its_base_whether_connected_or_not() {
     let network = devnet().await;
     let subscriber = Subscriber::connect(network.client.url()).await.unwrap();
-    let mut blocks = subscriber.blocks(Some(GroupId(1)), Some(Since::Height(TIP))).await.unwrap();
-    let mut height =
-        async || blocks.next().await.map(|news| news.map(|BlockNews::Block(it)| it.block.height));
-    assert_eq!(height().await.unwrap(), Some(TIP));
-    *network.node.chain.replaced.lock().unwrap() = Some(TIP);
+    let resume = async |since| subscriber.blocks(Some(GroupId(1)), Some(since)).await;
+    let mut blocks = resume(Since::Height(TIP)).await.unwrap();
+    let kept = blocks.bookmarks();
+    blocks.next().await.unwrap();
+    let (lost, unread) = (blocks.bookmarks(), resume(Since::Height(TIP + 1)).await.unwrap().bookmarks());
+    let client = connect(&network).await;
+    let mut released = subscribe(&client, "chain_subscribeBlocks", json!({"group": 1})).await;
+
+    network.node.chain.recover(TIP - 1);
     network.node.chain.grow_to(TIP + 1);
-    assert!(height().await.unwrap_err().to_string().contains("a recovery discarded"));
-    assert_eq!(height().await.unwrap(), Some(TIP));
+    let abandoned = Some(&RpcError::Abandoned { group: GroupId(1) });
+    for from in [lost, unread] {
+        assert_eq!(blocks.next().await.unwrap_err().rpc(), abandoned);
+        assert_eq!(resume(Since::Bookmarks(from)).await.unwrap_err().rpc(), abandoned);
+    }
+    let last = next(&mut released).await;
+    assert_eq!((&last["error"]["code"], &last["resumeFrom"]), (&json!(-32035), &json!(before(TIP))));
+
+    let mut blocks = resume(Since::Bookmarks(kept)).await.unwrap();
+    let BlockNews::Block(replacement) = blocks.next().await.unwrap().unwrap();
+    assert_eq!((replacement.block.height, replacement.generation), (TIP, "1-a".parse().ok()));
+    resume(Since::Bookmarks(blocks.bookmarks())).await.unwrap();
 }

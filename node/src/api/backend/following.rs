@@ -1,19 +1,19 @@
 //! Data sources for subscriptions: chain heads, and each block's transactions and state changes.
 
 use super::listing::outcome_of;
+use super::network::is_syncing;
 use super::state::{has_expired, scan_item, size_of_value};
-use super::{NodeBackend, not_started};
+use super::{NodeBackend, not_started, recoveries};
 use std::ops::ControlFlow;
 use tokio::sync::watch;
-use witan_ledger::moves::{Move, Role, Transfer};
-use witan_ledger::records::Record;
+use witan_ledger::moves::{Handoff, Move, Role, Tenure, Transfer};
 use witan_ledger::{Directory, Store as _};
 use witan_rpc::parameter::At;
-use witan_rpc::server::{ChangedKey, Departure, Followed, Heights, NewsSlice, ShardHistory};
-use witan_rpc::view::{AccountTransaction, Position, ReadPoint, ScanItem, TxStatusView};
+use witan_rpc::server::{ChangedKey, Departure, Followed, Heights, Lineage, NewsSlice, ShardHistory};
+use witan_rpc::view::{AccountTransaction, HandoffView, Position, ScanItem, TxStatusView};
 use witan_rpc::{NotReady, RpcError};
 use witan_storage::LedgerStore;
-use witan_types::{Account, Epoch, GroupId, Height, TxId};
+use witan_types::{Account, GroupId, Height, Key, TxId};
 
 /// The maximum number of items in a slice of a block's notifications.
 const SLICE_ITEMS: usize = 1_000;
@@ -22,8 +22,10 @@ const SLICE_BYTES: usize = 1024 * 1024;
 
 impl Followed for NodeBackend {
     fn heads(&self, group: Option<GroupId>) -> Result<Heights, RpcError> {
-        let head =
-            |group: GroupId, store: &LedgerStore| store.tip().map(|tip| (group, tip)).ok_or_else(not_started);
+        let head = |group: GroupId, store: &LedgerStore| {
+            let tip = store.tip().ok_or_else(not_started)?;
+            self.require_kept(group, tip).map(|()| (group, tip))
+        };
         match group {
             Some(group) => Ok([head(group, self.followed_store(group)?)?].into()),
             None => self.stores.iter().map(|(group, store)| head(*group, store)).collect(),
@@ -52,7 +54,7 @@ impl Followed for NodeBackend {
     }
 
     fn traced(&self, id: &TxId) -> Option<TxStatusView> {
-        NodeBackend::traced(self, id)
+        self.if_kept(NodeBackend::traced(self, id)?).ok()
     }
 
     fn decided_for(
@@ -75,6 +77,7 @@ impl Followed for NodeBackend {
                 height,
                 block_id: at.block_id,
                 next: Position { group, height, index: 0 },
+                generation: None,
             }
         });
         let mut decided = decided.skip(as_count(skip));
@@ -139,6 +142,7 @@ impl Followed for NodeBackend {
 
     fn precursors(&self, group: GroupId, height: Height) -> Vec<(GroupId, Height)> {
         let Some(tenure) = self.tenure(group) else { return Vec::new() };
+        let handed_off = |plan: &Move| self.tenure(plan.source)?.handoff(plan.id)?.frozen_at;
         let last_change = |plan: &Move| {
             let frozen_at =
                 self.stores.get(&plan.source).and_then(|store| match Transfer::read(store, plan.id)?.role {
@@ -146,17 +150,20 @@ impl Followed for NodeBackend {
                     _ => None,
                 });
             // Until this node's replica of the source has frozen the slots, any of its blocks may change them.
-            frozen_at.or_else(|| self.tenure(plan.source)?.handoff(plan.id)?.frozen_at).unwrap_or(Height::MAX)
+            frozen_at.or_else(|| handed_off(plan)).unwrap_or(Height::MAX)
         };
-        let gains = tenure.handoffs().filter(|it| it.plan.target == group && it.height < height);
-        gains.map(|it| (it.plan.source, last_change(&it.plan))).collect()
+        // Finished moves need no read from the disk.
+        let precursor = |plan: &Move| (plan.source, handed_off(plan).unwrap_or_else(|| last_change(plan)));
+        tenure.recent_gains(height).map(|it| precursor(&it.plan)).collect()
     }
 
     fn shard_histories(&self) -> Vec<ShardHistory> {
         let directory = self.directory();
         let mut shards: Vec<GroupId> = directory.shards().chain(directory.retired()).collect();
         shards.sort_unstable();
-        shards.into_iter().map(|group| self.shard_history(&directory, group)).collect()
+        let tenures = shards.iter().filter_map(|group| Some((*group, self.tenure(*group)?))).collect();
+        let departures = self.departures.get(&directory, tenures);
+        shards.into_iter().map(|group| self.shard_history(&directory, group, departures.of(group))).collect()
     }
 
     fn next_with_slots(&self, group: GroupId, height: Height) -> Option<Height> {
@@ -165,9 +172,9 @@ impl Followed for NodeBackend {
         let next = self.stores.get(&group)?.tip()?.min(view.status.tip.height).saturating_add(1);
         let first = match view.proofs.tenure() {
             None if group == GroupId::ROOT || self.is_added(group) => next,
-            Some(tenure) if tenure.held_at(height.saturating_sub(1)).ranges().is_empty() => {
-                let later = tenure.handoffs().filter(|it| it.height >= height);
-                later.map(|it| it.height.saturating_add(1)).fold(next, Height::min)
+            Some(tenure) if is_vacant(&tenure, height) => {
+                let gains = tenure.handoffs().filter(|it| it.plan.target == group && it.height >= height);
+                gains.map(|it| it.height.saturating_add(1)).fold(next, Height::min)
             }
             _ => return None,
         };
@@ -178,13 +185,28 @@ impl Followed for NodeBackend {
         self.stores.get(&group).map_or(0, |store| store.sealed_tip())
     }
 
-    fn discarded_from(&self, ReadPoint { group, height, block_id }: ReadPoint) -> Option<Height> {
-        let directory = self.directory();
-        let bases = directory.recoveries(group, Epoch(0)).map(|it| it.certificate.recovery.height);
-        let base = bases.filter(|base| *base < height).max()?;
-        let store = self.stores.get(&group).filter(|_| !self.shared.is_installing())?;
-        let is_gone = store.tip()? < height || store.outcome(height)?.block_id != block_id;
-        is_gone.then_some(base.saturating_add(1))
+    fn lineage(&self, group: GroupId) -> Option<Lineage> {
+        recoveries::lineage(&self.directory(), group)
+    }
+
+    fn is_current(&self) -> bool {
+        self.shared.view(GroupId::ROOT).is_some_and(|root| root.status.has_quorum && !is_syncing(&root))
+    }
+
+    fn first_owner(&self, key: &Key) -> GroupId {
+        self.directory().first_slots().owner(key)
+    }
+
+    fn handoffs(&self, group: GroupId, from: Height) -> Vec<HandoffView> {
+        let Some(tenure) = self.tenure(group) else { return Vec::new() };
+        let view = |it: &Handoff| HandoffView {
+            id: it.plan.id,
+            source: it.plan.source,
+            target: it.plan.target,
+            height: it.height,
+            frozen_at: it.frozen_at,
+        };
+        tenure.since(from).map(view).collect()
     }
 }
 
@@ -202,29 +224,29 @@ impl NodeBackend {
         }
     }
 
-    fn shard_history(&self, directory: &Directory, group: GroupId) -> ShardHistory {
+    fn shard_history(
+        &self,
+        directory: &Directory,
+        group: GroupId,
+        departures: Vec<Departure>,
+    ) -> ShardHistory {
         let tip = self.followed_store(group).map(|store| store.tip().unwrap_or(0));
-        let tenure = self.tenure(group);
-        let (mut departures, mut is_whole) = (Vec::new(), true);
-        for record in directory.moves().filter(|it| it.plan.source == group && it.stage.has_moved()) {
-            let (id, target) = (record.plan.id, record.plan.target);
-            let arrived_at = self.tenure(target).and_then(|it| it.handoff(id).map(|it| it.height));
-            let handoff = tenure.as_ref().and_then(|it| it.handoff(id));
-            departures.push(Departure { target, arrived_at, frozen_at: handoff.and_then(|it| it.frozen_at) });
-            is_whole &= handoff.is_some_and(|it| tip.as_ref().is_ok_and(|tip| it.height <= *tip));
-        }
+        let is_whole = |tip: &Height| {
+            departures.iter().all(|it| it.frozen_at.is_some())
+                && self.tenure(group).is_none_or(|it| it.since(tip.saturating_add(1)).next().is_none())
+        };
         // An incomplete ledger is about to be flushed or closed, and its tip is not the shard's end.
-        let is_retired = directory.is_retired(group) && (is_whole || tip.is_err());
-        let recoveries = directory.recoveries(group, Epoch(0)).map(|record| {
-            let recovery = &record.certificate.recovery;
-            let key = Record::Recovery(group, recovery.epoch).key();
-            let entry = self.stores.get(&GroupId::ROOT).and_then(|root| root.entry(&key));
-            // The directory may be ahead of the flushed blocks.
-            (recovery.height, entry.map_or(Height::MAX, |entry| entry.version.height()))
-        });
-        let recoveries = recoveries.collect();
-        ShardHistory { group, is_added: self.is_added(group), is_retired, tip, recoveries, departures }
+        let is_retired = directory.is_retired(group) && tip.as_ref().ok().is_none_or(is_whole);
+        ShardHistory { group, is_added: self.is_added(group), is_retired, tip, departures }
     }
+}
+
+/// Whether a shard serves no slot in the block at `height`. It holds frozen slots until their handoff, but never changes them.
+fn is_vacant(tenure: &Tenure, height: Height) -> bool {
+    let is_frozen = |it: &&Handoff| it.frozen_at.is_some_and(|frozen| (frozen..=it.height).contains(&height));
+    let frozen: Vec<&Handoff> = tenure.handoffs().filter(is_frozen).collect();
+    let held = tenure.held_at(height.saturating_sub(1));
+    held.iter().all(|slot| frozen.iter().any(|it| it.plan.slots.contains(slot)))
 }
 
 fn as_count(skip: u32) -> usize {

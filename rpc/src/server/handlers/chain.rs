@@ -3,12 +3,14 @@
 use super::{Handle, Service, page, write_as};
 use crate::error::RpcError;
 use crate::methods::{
-    GetBlock, GetConfiguration, GetEpoch, GetEpochLinks, GetGenesis, GetLightBlock, GetMembership, GetSeal,
-    ListBlocks, ListSigners, ListWriteRules, Recover,
+    CheckPositions, GetBlock, GetConfiguration, GetEpoch, GetEpochLinks, GetGenesis, GetLightBlock,
+    GetMembership, GetSeal, ListBlocks, ListSigners, ListWriteRules, MAX_PAGE, Recover,
 };
 use crate::parameter::{At, Order};
 use crate::server::cursor::{self, BlockCursor};
-use crate::view;
+use crate::server::lineage::{Lineages, last_read};
+use crate::server::paging::Paging;
+use crate::view::{self, Position};
 use witan_types::Epoch;
 
 impl Handle for GetGenesis {
@@ -33,20 +35,21 @@ impl Handle for GetBlock {
 impl Handle for ListBlocks {
     async fn handle(self, service: &Service) -> Result<view::BlockPage, RpcError> {
         let (limit, order) = (page(self.limit)?, self.order.unwrap_or_default());
-        let (began, from) = match &self.cursor {
-            None => (self.from, self.from),
+        let paging = Paging::begin(service.backend.as_ref(), self.cursor.as_deref())?;
+        let (began, from, blocks) = match paging.cursor {
+            None => (self.from, self.from, Vec::new()),
             Some(text) => {
                 let cursor: BlockCursor = cursor::read(text)?;
                 if !cursor.fits(self.group, order, self.from) {
                     return Err(RpcError::CursorInvalid);
                 }
-                (cursor.from, Some(cursor.next))
+                (cursor.from, Some(cursor.next), cursor.blocks())
             }
         };
-        let slice = service.backend.blocks(self.group, from, order, limit).await?;
+        let slice = paging.confirm(blocks, service.backend.blocks(self.group, from, order, limit).await)?;
         let ascending = order == Order::Asc;
         let cursor = |next| BlockCursor { group: self.group, from: began, ascending, next };
-        let next_cursor = slice.next.map(|next| cursor::write(&cursor(next)));
+        let next_cursor = slice.next.map(cursor).map(|next| paging.next(cursor::write(&next), next.blocks()));
         Ok(view::BlockPage { items: slice.items, next_cursor })
     }
 }
@@ -99,5 +102,30 @@ impl Handle for Recover {
     async fn handle(self, service: &Service) -> Result<view::RecoveryAccepted, RpcError> {
         let bytes = crate::encoding::read_hex(&self.certificate);
         service.backend.recover(bytes.map_err(|_| RpcError::parameter("certificate", "0x hex"))?).await
+    }
+}
+
+impl Handle for CheckPositions {
+    async fn handle(self, service: &Service) -> Result<view::CheckedPositions, RpcError> {
+        if self.positions.len() > MAX_PAGE as usize {
+            let expected = format!("at most {MAX_PAGE} positions");
+            return Err(RpcError::parameter_got("positions", expected, self.positions.len()));
+        }
+        let lineages = Lineages::read(service.backend.as_ref());
+        lineages.check_all(&self.positions)?;
+        let heads = service.backend.heads(None)?;
+        let complete = |position: Position| {
+            let bookmark = lineages.bookmark(position);
+            match heads.get(&position.group).filter(|_| position.index < Position::FIRST_MARKER) {
+                // A restored node cannot know of the recovery that will follow.
+                Some(tip) if last_read(position) > *tip => Err(RpcError::FutureHeight { height: *tip }),
+                _ if bookmark.generation.is_none() => {
+                    Err(RpcError::not_found(format!("group {}", position.group)))
+                }
+                _ => Ok(bookmark),
+            }
+        };
+        let positions = self.positions.iter().map(|it| complete(it.position())).collect::<Result<_, _>>()?;
+        Ok(view::CheckedPositions { positions })
     }
 }

@@ -6,13 +6,14 @@ use super::{Handle, Service, page, write_as};
 use crate::error::RpcError;
 use crate::methods::{ListEvidence, ListHistory, ListTransactions, SimulateTransaction};
 use crate::server::cursor;
-use crate::server::{EvidenceFrom, HistoryFrom, ListFrom, Trial};
+use crate::server::paging::{Blocks, Paging};
+use crate::server::{EvidenceFrom, HistoryFrom, HistoryOwner, ListFrom, Trial};
 use crate::transaction_json::unsigned_from_json;
 use crate::view;
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::codec::bounded;
 use witan_types::genesis::MAX_GROUP_IDS;
-use witan_types::{Account, GroupId, Hash, sha256};
+use witan_types::{Account, GroupId, Hash, Height, sha256};
 
 /// Bytes of a signature, which a signed transaction has beside what is signed.
 const SIGNATURE_BYTES: usize = 64;
@@ -46,11 +47,24 @@ struct HistoryCursor {
     from: HistoryFrom,
 }
 
+fn listed_blocks(from: &[ListFrom]) -> Blocks {
+    from.iter().map(|it| (it.group, it.newest)).collect()
+}
+
+fn history_blocks(from: HistoryFrom, owner: Option<HistoryOwner>, first_owner: GroupId) -> Blocks {
+    vec![match owner {
+        None => (first_owner, from.newest),
+        Some(HistoryOwner { group, lost_by: None }) => (group, from.newest),
+        Some(HistoryOwner { group, lost_by: Some(_) }) => (group, Height::MAX),
+    }]
+}
+
 impl Handle for ListTransactions {
     async fn handle(self, service: &Service) -> Result<view::TransactionPage, RpcError> {
         let (limit, group) = (page(self.limit)?, self.group);
         let account = self.account.map(|account| account.0);
-        let from = match &self.cursor {
+        let paging = Paging::begin(service.backend.as_ref(), self.cursor.as_deref())?;
+        let from = match paging.cursor {
             None => None,
             Some(text) => {
                 let cursor: TransactionCursor = cursor::read(text)?;
@@ -60,8 +74,13 @@ impl Handle for ListTransactions {
                 Some(cursor.from)
             }
         };
-        let slice = service.backend.transactions(account, group, from, limit).await?;
-        let cursor = |from| cursor::write(&TransactionCursor { account, group, from });
+        let blocks = from.as_deref().map(listed_blocks).unwrap_or_default();
+        let slice =
+            paging.confirm(blocks, service.backend.transactions(account, group, from, limit).await)?;
+        let cursor = |from: Vec<ListFrom>| {
+            let blocks = listed_blocks(&from);
+            paging.next(cursor::write(&TransactionCursor { account, group, from }), blocks)
+        };
         Ok(view::TransactionPage { items: slice.items, next_cursor: slice.next.map(cursor), at: slice.at })
     }
 }
@@ -71,7 +90,8 @@ impl Handle for ListHistory {
         let limit = page(self.limit)?;
         let key = read_key("key", &self.key, self.encoding.unwrap_or_default())?;
         let hash = sha256(&[&key.0]);
-        let from = match &self.cursor {
+        let paging = Paging::begin(service.backend.as_ref(), self.cursor.as_deref())?;
+        let from = match paging.cursor {
             None => None,
             Some(text) => {
                 let (cursor, owner): (HistoryCursor, _) = cursor::read_extended(text)?;
@@ -81,9 +101,14 @@ impl Handle for ListHistory {
                 Some((cursor.from, owner))
             }
         };
-        let (slice, owner) = service.backend.history_by_owner(key, from, limit).await?;
-        let next_cursor =
-            slice.next.map(|from| cursor::write_extended(&HistoryCursor { key: hash, from }, owner));
+        let first = service.backend.first_owner(&key);
+        let blocks = from.map(|(from, owner)| history_blocks(from, owner, first)).unwrap_or_default();
+        let (slice, owner) =
+            paging.confirm(blocks, service.backend.history_by_owner(key, from, limit).await)?;
+        let next_cursor = slice.next.map(|from| {
+            let text = cursor::write_extended(&HistoryCursor { key: hash, from }, owner);
+            paging.next(text, history_blocks(from, owner, first))
+        });
         Ok(write_as(view::HistoryPage { items: slice.items, next_cursor, at: slice.at }, self.encoding))
     }
 }

@@ -4,11 +4,12 @@ use super::{Handle, Service, page, write_as};
 use crate::encoding::Encoding;
 use crate::error::RpcError;
 use crate::methods::{
-    GetAccount, GetLoad, GetManyStates, GetShard, GetSlot, GetState, ListLocks, ListMoves, ListShards,
-    MAX_KEYS, ScanKeys,
+    GetAccount, GetLoad, GetManyStates, GetShard, GetSlot, GetState, ListHandoffs, ListLocks, ListMoves,
+    ListShards, MAX_KEYS, MAX_PAGE, ScanKeys,
 };
 use crate::parameter::At;
 use crate::server::cursor::{self, LockCursor, ScanCursor};
+use crate::server::paging::Paging;
 use crate::server::{LockNext, ScanNext, ScanRange};
 use crate::view::{self, ManyValues};
 use witan_types::Key;
@@ -165,26 +166,31 @@ impl Handle for ScanKeys {
         let (limit, range) = (page(self.limit)?, self.range()?);
         let (mut began, mut from) = (self.at.unwrap_or_default(), None);
         let is_reverse = self.reverse == Some(true);
-        let (mut at, mut map) = (began, None);
-        if let Some(text) = &self.cursor {
+        let (mut at, mut map, mut blocks) = (began, None::<u64>, Vec::new());
+        let paging = Paging::begin(service.backend.as_ref(), self.cursor.as_deref())?;
+        if let Some(text) = paging.cursor {
             let cursor: ScanCursor;
             (cursor, map) = if is_reverse { cursor::read(text)? } else { cursor::read_extended(text)? };
             if !cursor.fits(&range, self.at) {
                 return Err(RpcError::CursorInvalid);
             }
+            blocks = cursor.blocks(paging.groups(), map.is_some());
             began = cursor.at;
             at = cursor.inside.as_ref().map_or(began, |(height, _)| At::Height(*height));
             from = Some(ScanNext { group: cursor.group, key: cursor.inside.map(|(_, key)| key) });
         }
-        let (slice, map) = match is_reverse {
-            true => service.backend.scan_back((from, map), range, limit, at).await?,
-            false => service.backend.scan_by_map((from, map), range, limit, at).await?,
+        let read = match is_reverse {
+            true => service.backend.scan_back((from, map), range, limit, at).await,
+            false => service.backend.scan_by_map((from, map), range, limit, at).await,
         };
+        let (slice, map) = paging.confirm(blocks, read)?;
         let height = slice.at.height;
         let next_cursor = slice.next.map(|ScanNext { group, key }| {
             let next = ScanCursor { group, at: began, inside: key.map(|key| (height, key)) };
             // The tag of the option makes a cursor invalid in the other direction.
-            if is_reverse { cursor::write(&(next, map)) } else { cursor::write_extended(&next, map) }
+            let text =
+                if is_reverse { cursor::write(&(&next, map)) } else { cursor::write_extended(&next, map) };
+            paging.next(text, next.blocks(paging.groups(), map.is_some()))
         });
         Ok(write_as(view::ScanPage { items: slice.items, next_cursor, at: slice.at }, self.encoding))
     }
@@ -199,6 +205,23 @@ impl Handle for ListShards {
 impl Handle for ListMoves {
     async fn handle(self, service: &Service) -> Result<view::MoveList, RpcError> {
         service.backend.moves().await
+    }
+}
+
+impl Handle for ListHandoffs {
+    async fn handle(self, service: &Service) -> Result<view::HandoffPage, RpcError> {
+        let (backend, from) = (&service.backend, self.from.unwrap_or(0));
+        backend.heads(Some(self.group))?;
+        let unsealed = backend.sealed_height(self.group).saturating_add(1).max(from);
+        let mut items = backend.handoffs(self.group, from);
+        items.sort_by_key(|it| it.height);
+        let omitted = items.get(MAX_PAGE as usize).map(|it| it.height);
+        items.truncate(MAX_PAGE as usize);
+        Ok(view::HandoffPage {
+            items,
+            next: omitted.unwrap_or(unsealed).min(unsealed),
+            more: omitted.is_some(),
+        })
     }
 }
 

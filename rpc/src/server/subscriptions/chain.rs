@@ -1,17 +1,18 @@
 //! Subscriptions that read chains: blocks, the transactions of an account, changes of state.
 
-use super::cursors::{Cursors, Subject, block};
+use super::cursors::{Cursors, Subject, block, listed};
 use super::pages::{Page, Reading};
 use super::{End, Job, Open, Outlet};
 use crate::encoding::Encoding;
 use crate::error::RpcError;
-use crate::parameter::{At, Since, TransactionDetail};
+use crate::parameter::Since;
 use crate::server::followed::{Heights, ShardHistory};
 use crate::server::handlers::{Service, read_prefix};
+use crate::server::lineage::{Lineages, last_read};
 use crate::subscriptions::progress::Progress;
 use crate::subscriptions::{SubscribeBlocks, SubscribeChanges};
-use crate::view::{Position, ReadPoint};
-use std::collections::BTreeMap;
+use crate::view::{Bookmark, Position};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -33,8 +34,8 @@ pub(super) struct Chains {
     cursors: Cursors,
     /// The positions that the subscriber holds once it has read all notifications.
     delivered: BTreeMap<GroupId, Position>,
-    /// The latest block that each cursor has reached, which a recovery may discard.
-    reached: BTreeMap<GroupId, ReadPoint>,
+    /// The chains that `cursors` and `delivered` refer to.
+    lineages: Lineages,
     heads: Heights,
     shards: Vec<ShardHistory>,
     committed: watch::Receiver<Heights>,
@@ -67,9 +68,12 @@ impl Chains {
         let (backend, subject) = (&service.backend, reading.subject());
         // Subscribed before looking, so that no block comes unseen in between.
         let committed = backend.committed();
-        let lists_end = matches!(&since, Some(Since::Positions(all)) if all.iter().any(Position::is_end));
-        let deadline = Instant::now() + CATCH_UP_TIME;
-        let (cursors, heads, shards) = loop {
+        let given = listed(group, since.as_ref())?;
+        let lists_end = given.iter().any(|it| it.position().is_end());
+        let locate = || -> Result<_, RpcError> {
+            let lineages = Lineages::read(backend.as_ref());
+            // First, because an abandoned position may be above the tip or in a shard that no longer exists.
+            lineages.check_all(&given)?;
             let heads = match backend.heads(group) {
                 Err(RpcError::NotHosted { .. }) if lists_end => Heights::new(),
                 heads => heads?,
@@ -78,15 +82,16 @@ impl Chains {
             if group.is_none() && subject != Subject::Blocks {
                 backend.hosts_all()?;
             }
-            match Cursors::open(subject, (group, since.clone()), &heads, &shards) {
+            Ok((Cursors::open(subject, (group, since.clone()), &heads, &shards)?, lineages, heads, shards))
+        };
+        let deadline = Instant::now() + CATCH_UP_TIME;
+        let (cursors, lineages, heads, shards) = loop {
+            match locate() {
                 Err(error) if reports_progress && error.retryable() && Instant::now() < deadline => {}
-                cursors => break (cursors?, heads, shards),
+                located => break located?,
             }
             sleep(CATCH_UP_POLL).await;
         };
-        if reports_progress {
-            cursors.require_no_unseen_recovery(&shards)?;
-        }
         let mut chains = Chains {
             service: Arc::clone(service),
             reading,
@@ -94,21 +99,15 @@ impl Chains {
             reports_progress,
             delivered: cursors.all().map(|position| (position.group, position)).collect(),
             cursors,
-            reached: BTreeMap::new(),
+            lineages,
             heads,
             shards,
             committed,
         };
+        chains.follow_recoveries()?;
         for position in chains.cursors.readable() {
-            let Position { group, height, index } = position;
-            if height <= chains.tip(group) {
+            if position.height <= chains.tip(position.group) {
                 chains.read(position).await?;
-            }
-            let height = height.saturating_sub(Height::from(index == 0));
-            if height > backend.sealed_height(group)
-                && let Ok(last) = backend.block(group, At::Height(height), TransactionDetail::None).await
-            {
-                chains.reached.insert(group, ReadPoint { group, height, block_id: last.block_id });
             }
         }
         Ok(Job::Chains(Box::new(chains)))
@@ -128,6 +127,13 @@ impl Chains {
             }
         };
         self.cursors.all().filter_map(resumable).collect()
+    }
+
+    /// Adds generations, unless the subscriber may be a released client, which cannot parse them.
+    pub(super) fn bookmarks(&self, positions: &[Position]) -> Vec<Bookmark> {
+        let bookmark =
+            |it: &Position| if self.reports_progress { self.lineages.bookmark(*it) } else { (*it).into() };
+        positions.iter().map(bookmark).collect()
     }
 
     /// The newest height known of a group.
@@ -180,27 +186,43 @@ impl Chains {
     fn review(&mut self) -> Result<(), RpcError> {
         self.shards = self.service.backend.shard_histories();
         self.heads.extend(self.shards.iter().filter_map(|it| Some((it.group, *it.tip.as_ref().ok()?))));
-        for position in self.cursors.readable() {
-            self.rewind_if_recovered(position.group)?;
+        self.follow_recoveries()?;
+        // A node that has left the chain must end its subscriptions instead of falling silent.
+        if self.cursors.get(GroupId::ROOT).is_some() {
+            self.service.backend.heads(Some(GroupId::ROOT))?;
         }
         if self.cursors.needs_all() { self.service.backend.hosts_all() } else { Ok(()) }
     }
 
-    /// Returns whether it went back to the first block that a recovery replaced. Fails if the subscriber is beyond it.
+    /// Adopts the latest lineages, including those of shards that get a cursor next.
+    fn follow_recoveries(&mut self) -> Result<(), RpcError> {
+        let shards = self.shards.iter().map(|it| it.group);
+        let groups: BTreeSet<GroupId> = self.cursors.all().map(|it| it.group).chain(shards).collect();
+        groups.into_iter().try_for_each(|group| self.rewind_if_recovered(group).map(drop))
+    }
+
+    /// Takes a cursor back from discarded blocks, and fails if the subscriber has passed one. Returns whether the group was
+    /// recovered since the last call.
     fn rewind_if_recovered(&mut self, group: GroupId) -> Result<bool, RpcError> {
-        let discarded = self.reached.get(&group).and_then(|at| self.service.backend.discarded_from(*at));
-        let Some(height) = discarded else { return Ok(false) };
-        let first = block(group, height);
-        self.reached.remove(&group);
-        self.cursors.set(first);
-        if self.delivered.get(&group).is_some_and(|position| order(position) > order(&first)) {
-            self.delivered.insert(group, first);
-            // The Python client recognizes these words.
-            return Err(RpcError::not_found(format!(
-                "block {height} of group {group}, which a recovery discarded,"
-            )));
+        let latest = self.service.backend.lineage(group);
+        let kept = self.lineages.kept(group, latest.as_ref());
+        let is_lost = |position: &Position| kept.is_none_or(|kept| last_read(*position) > kept);
+        let first = block(group, kept.unwrap_or(0).saturating_add(1));
+        let is_abandoned = self.delivered.get(&group).is_some_and(is_lost);
+        if is_abandoned && self.reports_progress {
+            // The old generation stays in `resumeFrom`, so that resuming fails too.
+            return Err(RpcError::Abandoned { group });
         }
-        Ok(true)
+        if let Some(cursor) = self.cursors.get(group).filter(is_lost) {
+            self.cursors.set(std::cmp::min_by_key(cursor, first, order));
+        }
+        if is_abandoned {
+            // A client without generations that resumes anyway must not skip the replacements.
+            self.delivered.insert(group, first);
+            return Err(RpcError::Abandoned { group });
+        }
+        self.lineages.update(group, latest);
+        Ok(kept != Some(Height::MAX))
     }
 
     /// Whether a shard has started or ended since the last report. The subscriber must learn that before later events.
@@ -211,7 +233,7 @@ impl Chains {
     async fn report(&mut self, positions: Vec<Position>, outlet: &mut Outlet) -> Result<(), End> {
         outlet.begin_turn().await?;
         self.delivered.extend(positions.iter().map(|position| (position.group, *position)));
-        outlet.send(&Progress::Progress { positions }).await?;
+        outlet.send(&Progress::Progress { positions: self.bookmarks(&positions) }).await?;
         outlet.settle().await?;
         outlet.end_turn();
         Ok(())
@@ -220,21 +242,18 @@ impl Chains {
     /// Sends the next events of a group. Returns whether its cursor moved.
     async fn send_page(&mut self, position: Position, outlet: &mut Outlet) -> Result<bool, End> {
         let group = position.group;
-        if position.height > self.tip(group)
-            || self.awaits_former_owner(position)
-            || self.awaits_root(position)
-        {
+        if position.height > self.tip(group) || self.awaits_former_owner(position) {
             return Ok(false);
         }
         outlet.begin_turn().await?;
-        let page = self.read(position).await.map_err(End::Failed)?;
+        let page = self.read(position).await;
         // After the read, since the ledger may be rewound during it.
         let is_rewound = self.rewind_if_recovered(group).map_err(End::Failed)?;
-        let Some(page) = page.filter(|_| !is_rewound) else {
+        let page = if is_rewound { None } else { page.map_err(End::Failed)? };
+        let Some(page) = page else {
             outlet.end_turn();
             return Ok(is_rewound);
         };
-        self.reached.extend(page.at.map(|at| (group, at)));
         for (news, next) in page.news {
             outlet.send(&news).await?;
             self.cursors.set(next);
@@ -253,17 +272,10 @@ impl Chains {
             && self.service.backend.precursors(group, height).into_iter().any(is_unread)
     }
 
-    /// Whether a block after a recovery must wait until the subscriber's position in the root group shows that recovery.
-    fn awaits_root(&self, Position { group, height, .. }: Position) -> bool {
-        let root = self.delivered.get(&GroupId::ROOT).filter(|_| self.reports_progress);
-        let shard = self.shards.iter().find(|it| it.group == group);
-        let next = block(group, height.saturating_add(1));
-        shard.zip(root).is_some_and(|(shard, root)| shard.is_past_unseen_recovery(next, *root))
-    }
-
     /// `None` if the group was rewound or closed since the last review. The next review decides what follows.
     async fn read(&self, position: Position) -> Result<Option<Page>, RpcError> {
-        match self.reading.read(&self.service, position, self.encoding).await {
+        let generation = self.lineages.at(position.group, position.height).filter(|_| self.reports_progress);
+        match self.reading.read(&self.service, position, generation, self.encoding).await {
             Err(RpcError::FutureHeight { .. } | RpcError::NotHosted { .. }) => Ok(None),
             page => page.map(Some),
         }

@@ -5,13 +5,13 @@
 use crate::error::{NotReady, RpcError};
 use crate::parameter::Since;
 use crate::server::followed::{Departure, Heights, ShardHistory};
-use crate::view::Position;
+use crate::view::{Bookmark, Position};
 use std::collections::BTreeMap;
 use witan_types::{GroupId, Height};
 
 /// A node cannot name a height in an emptied shard that it does not host. It uses height 0 and this index plus the
 /// number of the shard's departures, which a host resolves to the block after them.
-const VACATED: u32 = 1 << 31;
+const VACATED: u32 = Position::FIRST_MARKER;
 
 /// What a subscription reads, which decides the blocks that it needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -37,7 +37,7 @@ impl Cursors {
         shards: &[ShardHistory],
     ) -> Result<Cursors, RpcError> {
         let (covers_all, resumes) = (group.is_none(), since.is_some());
-        let given = listed(group, since)?;
+        let given: Vec<Position> = listed(group, since.as_ref())?.iter().map(Bookmark::position).collect();
         let shard =
             |id: GroupId| shards.iter().find(|it| it.group == id && group.is_none_or(|one| one == id));
         // This comes first, because a node that lags may not know all shards yet.
@@ -85,22 +85,6 @@ impl Cursors {
         if is_read && shard.departures.iter().any(is_overtaken) { Err(lags(shard)) } else { Ok(()) }
     }
 
-    /// Fails if a recovery may have discarded blocks before a position. The root group's position dates the others,
-    /// which holds only for a subscriber that receives progress.
-    pub(super) fn require_no_unseen_recovery(&self, shards: &[ShardHistory]) -> Result<(), RpcError> {
-        let Some(root) = self.positions.get(&GroupId::ROOT) else { return Ok(()) };
-        for position in self.readable() {
-            if shards
-                .iter()
-                .any(|it| it.group == position.group && it.is_past_unseen_recovery(position, *root))
-            {
-                let what = format!("the position in group {}, which a recovery discarded,", position.group);
-                return Err(RpcError::not_found(what));
-            }
-        }
-        Ok(())
-    }
-
     /// The positions that name a block to read.
     pub(super) fn readable(&self) -> Vec<Position> {
         self.all().filter(|position| is_readable(*position)).collect()
@@ -108,6 +92,10 @@ impl Cursors {
 
     pub(super) fn all(&self) -> impl Iterator<Item = Position> {
         self.positions.values().copied()
+    }
+
+    pub(super) fn get(&self, group: GroupId) -> Option<Position> {
+        self.positions.get(&group).copied()
     }
 
     pub(super) fn set(&mut self, position: Position) {
@@ -148,7 +136,12 @@ impl Cursors {
         };
         let past = shard.departures.get(..count).ok_or_else(|| lags(shard))?;
         if shard.tip.is_ok() {
-            self.set(block(shard.group, last_freeze(past).ok_or_else(|| lags(shard))?));
+            // The block of a freeze changes no key, but may decide transactions.
+            let decided = Height::from(self.subject == Subject::Account);
+            self.set(block(
+                shard.group,
+                last_freeze(past).ok_or_else(|| lags(shard))?.saturating_add(decided),
+            ));
         }
         Ok(())
     }
@@ -187,9 +180,12 @@ impl Cursors {
             _ if position.is_end() => true,
             // Such a shard has no transactions, and no node keeps its blocks.
             _ if shard.is_retired && !shard.had_slots() => true,
+            // It is hosted, but cannot be read for now.
+            Err(error) if error.retryable() && position.height > 1 => return Err(error.clone()),
             Err(_) if self.needs_all() && !shard.had_slots() => false,
             Err(_) if self.needs_all() && position == vacated(shard) => true,
             Err(error) => return Err(error.clone()),
+            Ok(_) if !shard.is_retired => false,
             Ok(_) if self.subject == Subject::State => {
                 last_freeze(&shard.departures).is_some_and(|it| position.height >= it)
             }
@@ -227,15 +223,10 @@ fn last_freeze(departures: &[Departure]) -> Option<Height> {
     departures.iter().try_fold(0, |last, it| it.frozen_at.map(|height| height.max(last)))
 }
 
-fn listed(group: Option<GroupId>, since: Option<Since>) -> Result<Vec<Position>, RpcError> {
-    match (since, group) {
-        (None, _) => Ok(Vec::new()),
-        (Some(Since::Positions(positions)), _) => Ok(positions),
-        (Some(Since::Height(height)), Some(group)) => Ok(vec![block(group, height)]),
-        (Some(Since::Height(_)), None) => {
-            Err(RpcError::parameter("from", "an array of {group, height}, or a height together with `group`"))
-        }
-    }
+pub(super) fn listed(group: Option<GroupId>, since: Option<&Since>) -> Result<Vec<Bookmark>, RpcError> {
+    since.map_or(Some(Vec::new()), |since| since.bookmarks(group)).ok_or_else(|| {
+        RpcError::parameter("from", "an array of {group, height}, or a height together with `group`")
+    })
 }
 
 fn require_covered(position: Position, heads: &Heights) -> Result<(), RpcError> {

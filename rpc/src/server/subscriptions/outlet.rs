@@ -4,7 +4,8 @@ use super::End;
 use crate::error::{ErrorView, RpcError};
 use crate::server::handlers::Service;
 use crate::server::outflow::Outflow;
-use crate::view::{Last, Notification, Position, Told};
+use crate::subscriptions::progress::Interruption;
+use crate::view::{Bookmark, Last, Notification, Told};
 use jsonrpsee::server::SubscriptionSink;
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
@@ -141,13 +142,13 @@ impl Outlet {
     }
 
     /// The last notification, if there is somebody to read it.
-    pub(super) fn last(&self, end: End, resume_from: Vec<Position>) -> Option<Box<RawValue>> {
+    pub(super) fn last(&self, end: End, resume_from: Vec<Bookmark>) -> Option<Box<RawValue>> {
         let last = match end {
             End::Gone => return None,
-            End::Done => Last::End,
-            End::Lagged => Last::Lagged { lagged: true, resume_from },
-            End::Failed(error) => Last::Error { error: ErrorView::from(error), resume_from },
+            End::Done => return self.write::<()>(Told::Last(Last::End)).ok(),
+            End::Lagged => Interruption::Lagged { lagged: true, resume_from },
+            End::Failed(error) => Interruption::Error { error: ErrorView::from(error), resume_from },
         };
-        self.write::<()>(Told::Last(last)).ok()
+        self.write(Told::News(last)).ok()
     }
 }

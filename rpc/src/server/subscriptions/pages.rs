@@ -7,11 +7,11 @@ use crate::parameter::{At, TransactionDetail};
 use crate::server::followed::{ChangedKey, NewsSlice};
 use crate::server::handlers::{Service, write_as};
 use crate::view::{
-    AccountTransaction, BlockNews, FollowedBlock, Position, ReadPoint, ScanItem, StateChange, StateNews,
-    TransactionNews,
+    AccountTransaction, BlockNews, FollowedBlock, Generation, Position, ReadPoint, ScanItem, StateChange,
+    StateNews, TransactionNews,
 };
 use serde::Serialize;
-use witan_types::Account;
+use witan_types::{Account, GroupId};
 
 /// What is read of each block.
 pub(super) enum Reading {
@@ -37,8 +37,6 @@ pub(super) struct Page {
     pub(super) news: Vec<(News, Position)>,
     /// The position after the page.
     pub(super) next: Position,
-    /// The block that was read, unless the page skips pruned ones.
-    pub(super) at: Option<ReadPoint>,
 }
 
 impl Reading {
@@ -55,6 +53,7 @@ impl Reading {
         &self,
         service: &Service,
         place: Position,
+        generation: Option<Generation>,
         encoding: Option<Encoding>,
     ) -> Result<Page, RpcError> {
         let _turn =
@@ -64,21 +63,29 @@ impl Reading {
         match self {
             Reading::Blocks(txs) => {
                 let block = backend.block(group, At::Height(height), *txs).await?;
-                let (next, at) = (after(place), Some(ReadPoint { group, height, block_id: block.block_id }));
-                let news = BlockNews::Block(FollowedBlock { block, next });
-                Ok(Page { news: vec![(News::Block(write_as(news, encoding)), next)], next, at })
+                let next = after(place);
+                let news = BlockNews::Block(FollowedBlock { block, next, generation });
+                Ok(Page { news: vec![(News::Block(write_as(news, encoding)), next)], next })
             }
             Reading::Account(account) => {
-                let slice = backend.decided_for(account, group, height, index)?;
+                let slice = match backend.decided_for(account, group, height, index) {
+                    // A shard decides nothing from the block after it froze its last slots. The root group needs none.
+                    Err(pruned @ RpcError::Pruned { .. }) if group != GroupId::ROOT => {
+                        let next = backend.next_with_slots(group, height.saturating_sub(1));
+                        let next = block(group, next.filter(|next| *next > height).ok_or(pruned)?);
+                        return Ok(Page { news: Vec::new(), next });
+                    }
+                    slice => slice?,
+                };
                 Ok(page(place, slice, |item, _, next| {
-                    News::Transaction(TransactionNews::Tx(AccountTransaction { next, ..item }))
+                    News::Transaction(TransactionNews::Tx(AccountTransaction { next, generation, ..item }))
                 }))
             }
             Reading::State { prefix, with_previous } => {
                 let slice = match backend.changed_keys(prefix, place, *with_previous) {
                     Err(pruned @ RpcError::Pruned { .. }) => {
                         let next = block(group, backend.next_with_slots(group, height).ok_or(pruned)?);
-                        return Ok(Page { news: Vec::new(), next, at: None });
+                        return Ok(Page { news: Vec::new(), next });
                     }
                     slice => slice?,
                 };
@@ -95,6 +102,7 @@ impl Reading {
                         expires_at_ms,
                         expired,
                         previous,
+                        generation,
                     };
                     News::State(write_as(StateNews::Change(change), encoding))
                 }))
@@ -117,5 +125,5 @@ fn page<T>(place: Position, slice: NewsSlice<T>, write: impl Fn(T, ReadPoint, Po
         next.index = next.index.saturating_add(1);
         news.push((write(item, at, next), next));
     }
-    Page { news, next: if more { next } else { after(place) }, at: Some(at) }
+    Page { news, next: if more { next } else { after(place) } }
 }

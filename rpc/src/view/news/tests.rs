@@ -16,6 +16,7 @@ fn change(value: Option<ValueView>) -> StateNews {
         expired: None,
         expires_at_ms: None,
         previous: None,
+        generation: None,
     })
 }
 

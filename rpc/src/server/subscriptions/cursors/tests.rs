@@ -140,14 +140,3 @@ fn a_subscription_does_not_start_between_a_lagging_source_and_its_target() {
     assert_eq!(resume(State, &[at(1, ARRIVED + 2)], source.clone()), Err("SYNCING"));
     assert!(resume(State, &[at(1, ARRIVED + 1)], source).is_ok());
 }
-
-#[test]
-fn a_position_from_before_a_recovery_is_refused_if_it_is_beyond_the_kept_blocks() {
-    let shards = [ShardHistory { recoveries: vec![(20, 7)], ..running(1) }];
-    let heads = Heights::from([(GroupId::ROOT, TIP), (GroupId(1), TIP)]);
-    for (root, height, is_valid) in [(7, 21, true), (7, 22, false), (8, 22, true)] {
-        let from = (None, Some(Since::Positions(vec![at(0, root), at(1, height)])));
-        let cursors = Cursors::open(State, from, &heads, &shards).unwrap();
-        assert_eq!(cursors.require_no_unseen_recovery(&shards).is_ok(), is_valid);
-    }
-}

@@ -1,0 +1,51 @@
+//! The effect of recoveries on reads: the generations of each chain, and stored blocks that are no longer part of it.
+
+use super::NodeBackend;
+use witan_ledger::{Directory, Store as _};
+use witan_rpc::server::Lineage;
+use witan_rpc::{Generation, NotReady, RpcError, TxStatusView};
+use witan_types::{Epoch, GroupId, Height, Recovery};
+
+impl NodeBackend {
+    /// Withholds an outcome from a discarded block.
+    pub(super) fn if_kept(&self, status: TxStatusView) -> Result<TxStatusView, RpcError> {
+        status.group.zip(status.height).map_or(Ok(()), |(group, height)| self.require_kept(group, height))?;
+        Ok(status)
+    }
+
+    /// Fails if this node's block at `height` is one that a recovery discarded.
+    pub(super) fn require_kept(&self, group: GroupId, height: Height) -> Result<(), RpcError> {
+        self.require_served(group)?;
+        let directory = self.directory();
+        let is_recovered = directory.recoveries(group, Epoch(0)).next().is_some();
+        let Some(store) = self.stores.get(&group).filter(|_| is_recovered) else { return Ok(()) };
+        if store.outcome(height).is_some_and(|outcome| directory.is_dropped(&outcome)) {
+            // The replica is about to rewind the ledger, or to report it as abandoned.
+            return Err(RpcError::FutureHeight { height: store.sealed_tip().min(height.saturating_sub(1)) });
+        }
+        Ok(())
+    }
+
+    /// Fails if this node has sealed blocks of the group that a recovery discarded.
+    pub(super) fn require_served(&self, group: GroupId) -> Result<(), RpcError> {
+        if self.stores.topology.is_abandoned(group) && self.stores.contains_key(&group) {
+            let detail = format!("this node holds blocks of group {group} that a recovery discarded");
+            return Err(RpcError::NotReady { reason: NotReady::Syncing, detail });
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn lineage(directory: &Directory, group: GroupId) -> Option<Lineage> {
+    directory.record(group)?;
+    let recoveries =
+        |group: GroupId| directory.recoveries(group, Epoch(0)).map(|it| &it.certificate.recovery);
+    let generation = |it: &Recovery| Generation::of(it, directory.generation_of(it.group, it.epoch));
+    let fences = directory.founding(group).map(|(_, fences)| fences).unwrap_or_default();
+    let added_in = fences.iter().find(|(id, _)| *id == GroupId::ROOT).map_or(Epoch(0), |(_, epoch)| *epoch);
+    let before = recoveries(GroupId::ROOT).take_while(|it| it.epoch <= added_in).last();
+    Some(Lineage {
+        first: before.map(generation).unwrap_or_default(),
+        recoveries: recoveries(group).map(|it| (it.height, generation(it))).collect(),
+    })
+}
