@@ -14,7 +14,7 @@ FROM ?= 0.1.1
 
 .PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
-.PHONY: sim-failover sim-moves bench-moves bench-export bench test-engines retest lifecycle
+.PHONY: sim-failover sim-moves sim-recovery bench-moves bench-export bench test-engines retest lifecycle
 
 ## Builds target/release/witan.
 build: install
@@ -118,6 +118,11 @@ sim-epochs:
 MOVE_SEEDS ?= 1..2000
 sim-moves:
 	WITAN_MOVE_SEEDS=$(MOVE_SEEDS) $(CAMPAIGN) sim_moves::campaign -- --nocapture
+
+## The simulator with lost quorums, restored backups and recoveries: RECOVERY_SEEDS spread over engines, shards and pruning.
+RECOVERY_SEEDS ?= 1..500
+sim-recovery:
+	WITAN_RECOVERY_SEEDS=$(RECOVERY_SEEDS) $(CAMPAIGN) sim_recovery::campaign -- --nocapture
 
 ## The simulator with FAILOVER_SEEDS under Paxos, and again under primary-backup with failovers and spares.
 FAILOVER_SEEDS ?= 1..3000

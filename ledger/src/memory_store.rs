@@ -79,6 +79,21 @@ impl MemoryStore {
         self.seals.insert(seal.outcome.height, seal);
     }
 
+    /// Undoes the unsealed blocks above `height`, of which there must be at most [`STATE_WINDOW`].
+    pub fn rewind(&mut self, height: Height) {
+        let first = height.saturating_add(1);
+        for (key, entry) in self.undo.split_off(&first).values().rev().flat_map(|undo| undo.iter()) {
+            match entry {
+                Some(entry) => self.entries.insert(key.clone(), entry.clone()),
+                None => self.entries.remove(key),
+            };
+        }
+        self.blocks.retain(|at, _| *at < first);
+        self.headers.retain(|at, _| *at < first);
+        self.receipts.retain(|at, _| *at < first);
+        self.transactions.retain(|_, at| *at < first);
+    }
+
     /// Deletes everything below `floor` except the headers and seals at the heights in `pinned`.
     pub fn prune(&mut self, floor: Height, pinned: &BTreeSet<Height>) {
         if floor <= self.floor {

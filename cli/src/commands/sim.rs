@@ -70,7 +70,7 @@ struct RunArgs {
         value_name = "FILE",
         conflicts_with_all = [
             "nodes", "engine", "shards", "group_engines", "root", "prune", "epochs", "moves", "reshard", "group_nodes",
-            "seeds", "time", "byzantine", "signatures"
+            "recover", "seeds", "time", "byzantine", "signatures"
         ]
     )]
     file: Option<PathBuf>,
@@ -101,6 +101,9 @@ struct RunArgs {
     /// Like --moves, and also add shards and drain some until they retire
     #[arg(long, conflicts_with = "prune")]
     reshard: bool,
+    /// Also lose quorums and disks for good, restore backups and recover; implies --epochs, and slot moves
+    #[arg(long, conflicts_with_all = ["moves", "reshard", "byzantine"])]
+    recover: bool,
     /// Members of individual groups, such as 1=n0+n1+n2+n3 [default: all validators]
     #[arg(long, value_name = "GROUP=NODE+..,..", value_delimiter = ',', value_parser = group_nodes)]
     group_nodes: Vec<(GroupId, Vec<u16>)>,
@@ -185,6 +188,7 @@ impl RunArgs {
         let scenario = if self.epochs { scenario.with_epochs() } else { scenario };
         let scenario = if self.moves { scenario.with_moves() } else { scenario };
         let scenario = if self.reshard { scenario.with_resharding() } else { scenario };
+        let scenario = if self.recover { scenario.with_recoveries() } else { scenario };
         scenario.signed(self.signatures).under(attacks)
     }
 
@@ -290,10 +294,12 @@ mod tests {
         use clap::{Args as _, FromArgMatches as _};
         let command = "witan sim run -n 7 --engine pbft --shards 3 --group-engines 2=hotstuff,3=raft --root \
              --group-nodes 1=n0+n1,3=n2+n6 --seed 9";
-        let words = command.split(' ').skip(2);
-        let matches = RunArgs::augment_args(clap::Command::new("run")).get_matches_from(words);
-        let args = RunArgs::from_arg_matches(&matches).unwrap();
-        assert_eq!(args.scenario(args.seed.unwrap()).to_string(), command);
+        for command in [command, "witan sim run -n 4 --engine raft --shards 2 --recover --prune --seed 13"] {
+            let words = command.split(' ').skip(2);
+            let matches = RunArgs::augment_args(clap::Command::new("run")).get_matches_from(words);
+            let args = RunArgs::from_arg_matches(&matches).unwrap();
+            assert_eq!(args.scenario(args.seed.unwrap()).to_string(), command);
+        }
     }
 
     #[test]

@@ -22,6 +22,7 @@
 //! slowed engine.
 //!
 //! With [`Epochs`], operators also change the validators, keys and engines, and validators lose their disks and rejoin.
+//! With [`Epochs::Recovering`], groups lose their quorum for good, and operators restore backups and recover them.
 //!
 //! # Invariants
 //!
@@ -37,6 +38,7 @@
 //! - `host` models a node: it applies the replicas' effects to a simulated disk and ledger writer.
 //! - `network` delivers messages, and `engines` holds the engine-specific support.
 //! - `faults` injects faults, and `workload` generates load.
+//! - `recovery` adds disasters, backups, and the operators who recover from them.
 //! - `checkers` verifies the invariants, and `report` records the trace and the result.
 //!
 //! Randomness must derive from the seed. Adding or reordering a draw changes what existing seeds do.
@@ -47,6 +49,7 @@ mod faults;
 mod host;
 mod network;
 mod random;
+mod recovery;
 mod report;
 mod runner;
 mod scenario;
@@ -61,7 +64,7 @@ pub use faults::pruning::RetentionFault;
 pub use faults::timetable::{Course, Timetable};
 pub use host::hardware::{Costs, Hardware, REGIONS};
 pub use report::total::Total;
-pub use report::{Across, Beside, EpochCounts, MoveCounts, Report, Violation};
+pub use report::{Across, Beside, EpochCounts, MoveCounts, RecoveryCounts, Report, Violation};
 pub use runner::{run, run_all};
 pub use scenario::plan::Plan;
 pub use scenario::{Attacks, CannotRun, Disks, Epochs, Relays, Scenario, Signatures};

@@ -17,11 +17,13 @@ const GOSSIP_LOSS: u64 = 20;
 
 impl World {
     pub(crate) fn send(&mut self, at: usize, group: GroupId, nodes: &[NodeId], bytes: Arc<[u8]>) {
-        if let Some(id) = self.ids.get(at).copied().filter(|_| self.is_honest(at)) {
+        if let Some(id) =
+            self.ids.get(at).copied().filter(|_| self.is_honest(at) && !self.is_stale(at, group, &bytes))
+        {
             if self.scenario.has_epochs() {
                 self.check_epoch_send(at, group, &bytes);
             }
-            let directory = Arc::clone(&self.directory);
+            let directory = self.signed_directory();
             let verdict = self.hosted(at, group).write_ahead.check_send((at, id), &bytes, &directory);
             self.record_group_result(group, verdict);
         }

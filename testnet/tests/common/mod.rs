@@ -1,5 +1,6 @@
 //! Shared helpers for the simulator tests.
 
+use std::collections::BTreeSet;
 use std::num::NonZero;
 use witan_testnet::sim::{Report, Scenario, Total, run_all};
 
@@ -41,6 +42,11 @@ pub(crate) fn campaign(variable: &str, default: &str, scenario: fn(u64) -> Scena
     .unwrap();
     total.took(started.elapsed());
     println!("{total}");
-    assert!(total.is_good());
+    let failed = reports.iter().filter(|report| report.violation.is_some() || !report.counts);
+    assert!(
+        total.is_good(),
+        "failing seeds: {:?}",
+        failed.map(|report| report.seed).collect::<BTreeSet<_>>()
+    );
     reports
 }

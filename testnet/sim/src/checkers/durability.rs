@@ -26,6 +26,11 @@ impl Durability {
         Ok(())
     }
 
+    /// Forgets the acknowledgements above `height`, whose blocks a recovery has dropped.
+    pub(crate) fn recover(&mut self, height: Height) {
+        self.acknowledged.retain(|_, at| *at <= height);
+    }
+
     /// Returns the number of acknowledged transactions.
     pub(crate) fn count(&self) -> usize {
         self.acknowledged.len()

@@ -12,8 +12,10 @@ use witan_types::{Epoch, GroupId, Height, Key, NodeId, Outcome};
 pub(crate) struct EpochChecker {
     /// The terms of each epoch that the root group has ordered.
     terms: BTreeMap<Epoch, Terms>,
-    /// The height of each ended epoch's closing block.
-    closings: BTreeMap<Epoch, Height>,
+    /// The height of the block before each epoch but the first.
+    bases: BTreeMap<Epoch, Height>,
+    /// The epochs that recoveries have imposed, each with the last block that it kept.
+    imposed: BTreeMap<Epoch, Height>,
     /// The height and epoch of the newest block.
     newest: Option<(Height, Epoch)>,
     channels: BTreeMap<GroupId, Channel>,
@@ -44,7 +46,7 @@ impl EpochChecker {
 
     /// The height of the block before an epoch's first, if it has been executed.
     pub(crate) fn base(&self, epoch: Epoch) -> Option<Height> {
-        if epoch <= Epoch(1) { Some(0) } else { self.closings.get(&Epoch(epoch.0 - 1)).copied() }
+        if epoch <= Epoch(1) { Some(0) } else { self.bases.get(&epoch).copied() }
     }
 
     pub(crate) fn channel(&self, source: GroupId) -> Channel {
@@ -65,7 +67,8 @@ impl EpochChecker {
     /// Records the group's latest terms, and checks that the change before them has completed.
     pub(crate) fn ordered(&mut self, terms: &Terms) -> CheckResult {
         let (epoch, running) = (terms.epoch(), self.running());
-        self.terms.entry(epoch).or_insert_with(|| terms.clone());
+        // A recovered root group may order an epoch again, with other terms.
+        self.terms.insert(epoch, terms.clone());
         ensure(Promise::Epochs, epoch.0 <= running.0 + 1, || {
             format!("two changes are in flight: epoch {epoch} was ordered while epoch {running} runs")
         })
@@ -74,11 +77,11 @@ impl EpochChecker {
     /// Checks that a block belongs to the epoch that covers its height.
     pub(crate) fn check_block(&self, node: usize, outcome: &Outcome) -> CheckResult {
         let Outcome { epoch, height, .. } = *outcome;
-        let covering = Epoch(1 + self.closings.values().filter(|last| **last < height).count() as u64);
+        let covering = self.bases.iter().rfind(|(_, base)| **base < height).map_or(Epoch(1), |(it, _)| *it);
         ensure(Promise::Epochs, epoch == covering, || {
             format!(
                 "node {node} executed block {height} in epoch {epoch}, but the closing blocks are {:?}",
-                self.closings
+                self.bases.values()
             )
         })
     }
@@ -93,7 +96,7 @@ impl EpochChecker {
         let Outcome { group, epoch, height, next_epoch, .. } = commit.outcome;
         self.newest = Some((height, epoch));
         if next_epoch.is_some() {
-            self.closings.entry(epoch).or_insert(height);
+            self.bases.entry(Epoch(epoch.0 + 1)).or_insert(height);
             let ordered = directory.epoch(group, Epoch(epoch.0 + 1)).map(|entry| entry.record.hash());
             ensure(Promise::Epochs, next_epoch == ordered, || {
                 format!("block {height} names an epoch that the root group has not ordered")
@@ -142,6 +145,38 @@ impl EpochChecker {
         ensure(Promise::Epochs, self.lost.get(&node).is_none_or(|lost| epoch > *lost), || {
             format!("node {node} signed in epoch {epoch} after losing its records of that epoch")
         })
+    }
+
+    /// The nodes that have signed in `epoch` or a later one.
+    pub(crate) fn signers_since(&self, epoch: Epoch) -> Vec<usize> {
+        self.signed.iter().filter(|(_, newest)| **newest >= epoch).map(|(node, _)| *node).collect()
+    }
+
+    /// Imposes an epoch after the block at `height`. `kept` are the group's blocks up to that one.
+    pub(crate) fn recover<'a>(
+        &mut self,
+        terms: Terms,
+        height: Height,
+        mut kept: impl Iterator<Item = &'a BlockCommit>,
+    ) -> CheckResult {
+        let epoch = terms.epoch();
+        for bases in [&mut self.bases, &mut self.imposed] {
+            bases.retain(|earlier, base| *earlier < epoch && *base <= height);
+            bases.insert(epoch, height);
+        }
+        self.terms.retain(|earlier, _| *earlier < epoch);
+        self.terms.insert(epoch, terms);
+        // The caller has judged whether numbers may repeat.
+        for newest in self.signed.values_mut().chain(self.lost.values_mut()) {
+            *newest = Epoch(epoch.0 - 1).min(*newest);
+        }
+        (self.newest, self.channels) = (Some((height, epoch)), BTreeMap::new());
+        kept.try_for_each(|commit| self.consume(commit))
+    }
+
+    /// Whether a recovery has dropped the block of this epoch at this height.
+    pub(crate) fn is_dropped(&self, epoch: Epoch, height: Height) -> bool {
+        self.imposed.iter().any(|(later, base)| *later > epoch && *base < height)
     }
 
     /// Records that a node has lost all its consensus records.

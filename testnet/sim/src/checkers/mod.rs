@@ -19,6 +19,8 @@ pub(crate) mod recorder;
 mod seals;
 #[cfg(test)]
 mod tests;
+pub(crate) mod timeline;
+mod versions;
 mod write_ahead;
 
 pub(crate) use accountability::Accountability;
@@ -33,6 +35,7 @@ pub(crate) use locking::Locking;
 pub(crate) use order::Order;
 pub(crate) use ownership::Ownership;
 pub(crate) use seals::Seals;
+pub(crate) use versions::Versions;
 pub(crate) use write_ahead::WriteAhead;
 
 pub(crate) use witan_checks::Promise;

@@ -52,6 +52,11 @@ impl Ownership {
         others.into_iter().try_for_each(|(slot, marker)| self.mark(group, slot, marker))
     }
 
+    /// The entries as the serving shards wrote them.
+    pub(crate) fn entries(&self) -> impl Iterator<Item = (&Key, &Entry)> {
+        self.served.iter().map(|((_, key), entry)| (key, entry))
+    }
+
     pub(crate) fn serves(&self, group: GroupId, key: &Key) -> bool {
         self.servers.get(usize::from(slot_of(key))) == Some(&Some(group))
     }

@@ -3,7 +3,9 @@
 use super::*;
 use crate::scenario::{GROUP, Scenario};
 use std::sync::Arc;
-use witan_ledger::{BlockCommit, Directory, Ledger, MemoryStore, Receipt, TransactionOutcome, Value};
+use witan_ledger::{
+    BlockCommit, Directory, Entry, Ledger, MemoryStore, Receipt, TransactionOutcome, Value, Version,
+};
 use witan_types::{Epoch, Genesis, GroupId, Hash, QuorumSignatures, Seal, SealShare, TxId, ValidatorIndex};
 
 /// The genesis commit with the given height and receipts.
@@ -159,4 +161,49 @@ fn blocks_that_carry_a_flood_again_and_again_break_fairness() {
         assert_eq!(fairness.committed(height, 100, &[]), Ok(()), "each height counts once");
     }
     assert_eq!(promise(fairness.committed(3, 100, &[])), Some(Promise::Fairness));
+}
+
+/// A block that sets one balance.
+fn balance_write(height: u64, version: Version, balance: u128) -> BlockCommit {
+    let mut commit = commit(height, &[]);
+    commit.changes.truncate(1);
+    commit.changes[0].1 = Some(Entry { value: Value::Balance(balance), version });
+    commit
+}
+
+#[test]
+fn a_version_must_exceed_those_of_dropped_blocks() {
+    let mut versions = Versions::default();
+    let write = |generation, height| balance_write(height, Version::new(generation, height, 0), 1);
+    assert_eq!(versions.executed(&write(0, 3)).and(versions.executed(&write(0, 9))), Ok(()));
+    versions.recover(GROUP, 5);
+    assert_eq!(versions.executed(&write(0, 3)), Ok(()), "a move copies a version that survived");
+    assert_eq!(promise(versions.executed(&write(0, 6))), Some(Promise::Ownership), "it falls");
+    assert_eq!(promise(versions.executed(&write(0, 9))), Some(Promise::Ownership), "it repeats");
+    assert_eq!(versions.executed(&write(1, 6)), Ok(()));
+}
+
+#[test]
+fn nodes_must_agree_on_both_branches_of_a_recovered_chain() {
+    let (mut agreement, old) = (Agreement::default(), commit(3, &[]).outcome);
+    let altered =
+        |it: &witan_types::Outcome| witan_types::Outcome { state_root: Hash([1; 32]), ..it.clone() };
+    let new = witan_types::Outcome { epoch: Epoch(9), ..old.clone() };
+    assert_eq!(agreement.executed(0, &old), Ok(()));
+    agreement.recover(Epoch(9), 2);
+    assert_eq!(agreement.executed(0, &new), Ok(()));
+    assert_eq!(promise(agreement.executed(1, &altered(&new))), Some(Promise::Agreement));
+    assert_eq!(promise(agreement.executed_dropped(1, &altered(&old))), Some(Promise::Agreement));
+}
+
+#[test]
+fn a_write_without_a_surviving_transaction_breaks_atomicity() {
+    let (mut timeline, genesis) = (timeline::Timeline::default(), Scenario::of(1, 4).genesis());
+    let check =
+        |it: &timeline::Timeline| promise(it.check_atomicity(&genesis, &it.replay(&genesis).unwrap().0));
+    timeline.executed(&Arc::new(commit(0, &[])));
+    timeline.executed(&Arc::new(balance_write(1, Version::new(0, 1, 0), 1_001)));
+    assert_eq!(check(&timeline), Some(Promise::Serializability));
+    timeline.drop_from(GROUP, 1);
+    assert_eq!(check(&timeline), None);
 }

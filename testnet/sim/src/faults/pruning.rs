@@ -57,6 +57,10 @@ pub(crate) enum PruningEvent {
 impl World {
     pub(crate) fn begin_pruning(&mut self) {
         self.schedule(1_000_000, SimEvent::Pruning(PruningEvent::Prune));
+        // Disasters take the place of these faults.
+        if self.scenario.recovers() {
+            return;
+        }
         for (event, range) in [
             (PruningEvent::Outage, 3_000_000..=20_000_000),
             (PruningEvent::Stall, 3_000_000..=35_000_000),
@@ -138,7 +142,7 @@ impl World {
             self.pruned_blocks += floor.saturating_sub(store.floor());
             self.hosted(at, group).disk.prune(floor, &plan.pinned);
         }
-        if !self.is_settling && self.random.chance(4) {
+        if !self.is_settling && !self.scenario.recovers() && self.random.chance(4) {
             self.inject_traced(SimFault::crash(at), 50_000);
             self.apply_faults();
         }
@@ -172,18 +176,23 @@ impl World {
         }
     }
 
-    fn check_settled(&mut self, deadline_us: u64) {
+    /// Returns an honest node that has not caught up, with the group.
+    pub(crate) fn lagging_replica(&self) -> Option<(usize, GroupId)> {
         let lagging = |at: usize| {
             let node = self.nodes.get(at)?;
             let is_behind = |(group, chain): &(&GroupId, &crate::checkers::group::GroupCheckers)| {
-                node.groups.get(group).is_some_and(|hosted| {
+                node.groups.get(group).filter(|_| !self.directory.is_retired(**group)).is_some_and(|hosted| {
                     node.replica(**group).is_none()
                         || hosted.disk.store.sealed_tip() + CAUGHT_UP < chain.agreement.newest()
                 })
             };
             self.checkers.iter().find(is_behind).map(|(group, _)| (at, *group))
         };
-        let Some((at, group)) = self.honest().find_map(lagging) else { return self.heal() };
+        self.honest().find_map(lagging)
+    }
+
+    fn check_settled(&mut self, deadline_us: u64) {
+        let Some((at, group)) = self.lagging_replica() else { return self.heal() };
         let verdict = ensure(Promise::Liveness, self.now_us < deadline_us, || {
             format!(
                 "node {at} has not caught up {} s after all faults ended{}",

@@ -30,6 +30,11 @@ impl SharedStore {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Copies the ledger as it is now.
+    pub(crate) fn copy(&self) -> MemoryStore {
+        self.lock().clone()
+    }
+
     fn write(&self, write: LedgerWrite) {
         write_to(&mut self.lock(), write);
     }
@@ -165,10 +170,14 @@ pub(crate) struct Disk {
     pub(crate) is_erased: bool,
     /// The IDs of all logs that were ever durable here, for the checkers.
     stored_logs: Vec<LogId>,
+    /// The IDs of the logs that were erased.
+    lost_logs: Vec<LogId>,
     /// The stable height at the last log truncation.
     pub(crate) stable: Height,
     batches: BTreeMap<u64, Vec<u8>>,
     witnesses: LogWitnesses,
+    /// The highest epoch that the signing marker names.
+    pub(crate) marker_epoch: Option<Epoch>,
     log_queue: Queue<LogWrite>,
     /// Ledger writes that are not readable yet; they then move to `ledger_syncs` to await a sync.
     ledger_writes: Queue<(WriteSeq, LedgerWrite)>,
@@ -358,6 +367,12 @@ impl Disk {
         self.durable_ledger = ledger;
     }
 
+    /// Replaces a stopped node's ledger, which takes its witness of the log with it.
+    pub(crate) fn restore_ledger(&mut self, ledger: MemoryStore) {
+        self.replace_ledger(ledger);
+        self.witnesses.ledger = 0;
+    }
+
     /// The latest seal that would survive a power failure.
     pub(crate) fn durable_sealed_tip(&self) -> Height {
         self.durable_ledger.sealed_tip()
@@ -374,13 +389,19 @@ impl Disk {
     }
 
     fn store_head(&mut self, head: LogHead) {
-        self.stored_logs.push(head.id);
+        self.stored_logs.extend([head.id, head.successor()]);
+        self.marker_epoch = self.marker_epoch.max(Some(head.highest_epoch()));
         (self.head, self.is_erased) = (Some(head), false);
     }
 
     /// Whether a log with this ID was ever durable here.
     pub(crate) fn has_stored(&self, log: LogId) -> bool {
         log == LogId::GENESIS || self.stored_logs.contains(&log)
+    }
+
+    /// Whether a log with this ID was erased.
+    pub(crate) fn has_lost(&self, log: LogId) -> bool {
+        self.lost_logs.contains(&log) && self.log_id() != Some(log)
     }
 
     /// The newest position that the log has reached.
@@ -403,8 +424,19 @@ impl Disk {
         let (behaviour, delete_percent, witnesses) =
             (self.behaviour, self.delete_percent, LogWitnesses { ledger: 0, marker });
         let stored_logs = std::mem::take(&mut self.stored_logs);
-        *self =
-            Disk { behaviour, delete_percent, witnesses, stored_logs, is_erased: true, ..Disk::default() };
+        let lost_logs =
+            stored_logs.iter().copied().chain(self.log_id()).chain(self.lost_logs.drain(..)).collect();
+        let marker_epoch = self.marker_epoch.filter(|_| marker.is_some() && marker == self.marker());
+        *self = Disk {
+            behaviour,
+            delete_percent,
+            witnesses,
+            marker_epoch,
+            stored_logs,
+            lost_logs,
+            is_erased: true,
+            ..Disk::default()
+        };
     }
 
     /// Runs the startup check for lost records, and returns the position that the log lacks.

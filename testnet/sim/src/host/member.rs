@@ -12,14 +12,16 @@ use witan_types::{GroupId, SecretKey, sha256};
 impl World {
     /// Returns a node's credentials for a group. `lost` is the result of the check for lost records.
     pub(super) fn credentials(&mut self, at: usize, group: GroupId, lost: Option<Seq>) -> Credentials {
-        Credentials {
-            keys: self.keys.get(self.home(at)).cloned().unwrap_or_default(),
+        let keys = if self.scenario.recovers() { &self.recoveries.keys } else { &self.keys };
+        let credentials = Credentials {
+            keys: keys.get(self.home(at)).cloned().unwrap_or_default(),
             head: self.hosted(at, group).disk.head.clone(),
             lost,
             screens: self.detects_lost_records(at),
             entropy: sha256(&[&self.random.number().to_le_bytes()]).0,
             directory: self.directory_of(at),
-        }
+        };
+        self.hosted(at, group).disk.marker_epoch.into_iter().fold(credentials, Credentials::after_epoch)
     }
 
     /// Opens a replica that takes part in every epoch. Mutants of the engines' rules do not apply to it.

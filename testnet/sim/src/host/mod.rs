@@ -2,12 +2,13 @@
 
 pub(crate) mod disk;
 pub(crate) mod hardware;
+mod hosting;
 pub(crate) mod ledger_writer;
 mod member;
 pub(crate) mod node;
 pub(crate) mod state_sync;
 
-use crate::checkers::{Durability, Order, Promise, WriteAhead, ensure};
+use crate::checkers::{CheckResult, Durability, Order, Promise, WriteAhead, ensure};
 #[cfg(feature = "planted-faults")]
 use crate::engines::{open_with_fault, open_with_ledger_fault, open_with_replica_fault};
 use crate::faults::crash_points::Step;
@@ -24,7 +25,7 @@ use witan_replica::{
     Event, Identity, LedgerWrite, Notice, Now, Open, Opened, Relay, Timer, WriteSeq, open_group,
     open_group_screened,
 };
-use witan_types::{Envelope, Epoch, GroupId, TxId, ValidatorIndex};
+use witan_types::{Envelope, Epoch, GroupId, Outcome, Seal, TxId, ValidatorIndex};
 
 /// Duration of a sync on a slow disk, in microseconds.
 const SLOW_SYNC: std::ops::RangeInclusive<u64> = 20_000..=400_000;
@@ -47,10 +48,20 @@ impl World {
         };
         // A response may arrive after a restart or at the other twin, so each process has its own request IDs.
         let host = Host::new(id, directory, self.next_id() << 32);
-        let (verifiers, timers, connections) = Default::default();
-        self.node(at).process =
-            Some(Process { started_us: self.now_us, host, verifiers, timers, connections, sync: None });
+        let (verifiers, timers, connections, rewinds) = Default::default();
+        self.node(at).process = Some(Process {
+            started_us: self.now_us,
+            host,
+            verifiers,
+            timers,
+            connections,
+            rewinds,
+            sync: None,
+        });
         let known = self.directory_of(at);
+        if self.scenario.recovers() {
+            self.select_groups(at, &known);
+        }
         for group in self.groups_of(at).into_iter().filter(|it| known.groups().any(|(group, _)| group == *it))
         {
             self.open(at, group);
@@ -58,7 +69,7 @@ impl World {
         if self.scenario.reshards() {
             self.reshard(at);
         }
-        if self.scenario.prunes() {
+        if self.scenario.prunes() || self.scenario.recovers() {
             self.start_state_sync(at);
         }
     }
@@ -66,11 +77,15 @@ impl World {
     /// Makes a node's replicas match its directory.
     pub(crate) fn reshard(&mut self, at: usize) {
         self.with_host(at, |host, now| host.retired().into_iter().for_each(|group| host.retire(now, group)));
+        let recovers = self.scenario.recovers();
         let Some(Process { host, verifiers, timers, connections, .. }) = &mut self.node(at).process else {
             return;
         };
         verifiers.retain(|group, _| host.group(*group).is_some());
         timers.retain(|(group, _), _| host.group(*group).is_some());
+        if recovers {
+            return self.host_joined_groups(at);
+        }
         let missing: Vec<GroupId> =
             host.directory().shards().filter(|it| host.group(*it).is_none()).collect();
         let peers: Vec<usize> = connections.keys().copied().collect();
@@ -212,14 +227,15 @@ impl World {
                     self.retarget_attacker(at, group);
                 }
             }
-            // Every node of a run with epochs hosts all groups.
-            Action::Adopt(_) if self.scenario.reshards() => {
-                self.schedule_replica(RESHARD_US, at, group, ReplicaEvent::Reshard)
+            Action::Adopt(directory) => {
+                self.adopt_in_state_sync(at, &directory);
+                if self.scenario.reshards() || self.scenario.recovers() {
+                    self.schedule_replica(RESHARD_US, at, group, ReplicaEvent::Reshard);
+                }
             }
-            Action::Adopt(directory) => self.adopt_in_state_sync(at, &directory),
-            Action::Rewind(height) => {
-                panic!("node {at} rewinds group {group} to {height} without a recovery")
-            }
+            Action::Rewind(height) => self.begin_rewind(at, group, Some(height)),
+            Action::Discard => self.begin_rewind(at, group, None),
+            Action::Forward(list) if self.scenario.recovers() => self.forward(group, list),
             // The node has yet to open a new shard.
             Action::Forward(list) => list.into_iter().for_each(|tx| self.submit_to_owner(tx)),
             Action::Reported(report) => {
@@ -330,11 +346,12 @@ impl World {
         if self.sync_crash_point(at, content, false) {
             return;
         }
-        let World { nodes, random, directory, .. } = self;
+        let directory = self.signed_directory();
+        let World { nodes, random, .. } = self;
         let hosted = nodes.get_mut(at).and_then(|node| node.groups.get_mut(&group));
         let Some(hosted) = hosted else { return };
         let synced = hosted.disk.finish_log_sync(random);
-        hosted.write_ahead.synced(&synced, directory);
+        hosted.write_ahead.synced(&synced, &directory);
         if self.sync_crash_point(at, content, true) {
             return;
         }
@@ -361,6 +378,11 @@ impl World {
         let verdict = self.hosted(at, group).order.writes(seq);
         self.record_group_result(group, verdict);
         match write {
+            LedgerWrite::Block(commit) if self.is_dropped(&commit.outcome) => {
+                let ascends = self.hosted(at, group).order.executes(commit.outcome.height);
+                let agrees = self.checkers(group).agreement.executed_dropped(at, &commit.outcome);
+                self.record_group_result(group, agrees.and(ascends));
+            }
             LedgerWrite::Block(commit) => {
                 self.trace.bytes(commit.outcome.block_id.0.as_bytes());
                 if self.scenario.has_epochs() {
@@ -373,11 +395,25 @@ impl World {
             LedgerWrite::Seal(seal) => {
                 self.trace.number(seal.outcome.height);
                 let ascends = self.hosted(at, group).order.seals(seal.outcome.height);
-                let chain = self.checkers(group);
-                let valid = chain.seals.sealed(at, seal, &chain.agreement);
+                let valid = self.check_seal(at, seal);
                 self.record_group_result(group, valid.and(ascends));
             }
         }
+    }
+
+    fn is_dropped(&mut self, outcome: &Outcome) -> bool {
+        self.checkers(outcome.group).epochs.is_dropped(outcome.epoch, outcome.height)
+    }
+
+    fn check_seal(&mut self, at: usize, seal: &Seal) -> CheckResult {
+        if self.is_dropped(&seal.outcome) {
+            // Only a node that was absent during the recovery can bring such a seal back.
+            return ensure(Promise::Durability, self.recoveries.had_stale_node, || {
+                format!("node {at} sealed a block that a recovery dropped: {:?}", seal.outcome)
+            });
+        }
+        let chain = self.checkers(seal.outcome.group);
+        chain.seals.sealed(at, seal, &chain.agreement)
     }
 
     fn set_timer(&mut self, at: usize, group: GroupId, timer: Timer, after: Duration) {
@@ -395,16 +431,23 @@ impl World {
         if !self.is_honest(at) {
             return;
         }
+        let recovers = self.scenario.recovers();
         let hosted = self.hosted(at, group);
         let durable = WriteAhead::check_notice(at, notice, &hosted.disk.store);
         let ascends = match notice {
             Notice::Committed(commit) => hosted.order.notifies_committed(commit.outcome.height),
             Notice::Sealed(sealed) => hosted.order.notifies_sealed(sealed.header.height),
+            Notice::Expired(ids) if recovers => {
+                self.recoveries.timeline.expired.extend(ids);
+                Ok(())
+            }
             Notice::Expired(ids) => ids.iter().try_for_each(|id| self.recorder.report(*id, false)),
             Notice::Dropped(_) => Ok(()),
         };
         self.record_group_result(group, durable.and(ascends));
-        if let Notice::Committed(commit) = notice {
+        if let Notice::Committed(commit) = notice
+            && !self.is_dropped(&commit.outcome)
+        {
             self.trace.number(commit.outcome.height);
             // After a move, a transaction ends in another group than the one that it was made for.
             for liveness in self.checkers.values_mut().filter_map(|chain| chain.liveness.as_mut()) {
@@ -416,6 +459,9 @@ impl World {
             let carried = commit.block.payload.transactions().count();
             let fair = chain.fairness.committed(commit.outcome.height, carried, &executed);
             self.record_group_result(group, once.and(fair));
+            if recovers {
+                return self.recoveries.timeline.acknowledged(self.now_us, &commit.outcome);
+            }
             self.locking.committed(commit);
             let stalled = self.faults.stalled();
             self.stall.committed(commit, stalled);

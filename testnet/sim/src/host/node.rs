@@ -12,7 +12,7 @@ use witan_ledger::Directory;
 use witan_ledger::snapshot::Part;
 use witan_replica::host::Host;
 use witan_replica::{Group, MessageVerifier, Timer};
-use witan_types::GroupId;
+use witan_types::{GroupId, Height};
 
 /// A node's groups, and its process while it is running.
 #[derive(Debug)]
@@ -26,6 +26,8 @@ pub(crate) struct Node {
     pub(crate) paused_events: Vec<NodeEvent>,
     pub(crate) ledger_writer: LedgerWriter,
     pub(crate) groups: BTreeMap<GroupId, Hosted>,
+    /// The disks of the groups that it does not host at present, in runs with recoveries.
+    pub(crate) dormant: BTreeMap<GroupId, Hosted>,
     /// The stored parts of a snapshot that is being fetched.
     pub(crate) staged: Vec<Part>,
 }
@@ -41,7 +43,9 @@ pub(crate) struct Process {
     pub(crate) timers: BTreeMap<(GroupId, Timer), u64>,
     /// The connection ID last reported to the groups, by peer.
     pub(crate) connections: BTreeMap<usize, u64>,
-    /// Present in runs with pruning.
+    /// The closed replicas that wait for a rewind, each with the height to keep; `None` keeps nothing.
+    pub(crate) rewinds: BTreeMap<GroupId, Option<Height>>,
+    /// Present in runs with pruning or recoveries.
     pub(crate) sync: Option<SyncProcess>,
 }
 

@@ -48,7 +48,7 @@ pub(crate) struct SyncProcess {
 }
 
 impl World {
-    fn rules(&self, at: usize, group: GroupId) -> Rules {
+    pub(crate) fn rules(&self, at: usize, group: GroupId) -> Rules {
         let lifetime_ms = self.genesis.parameters.max_tx_lifetime_ms;
         Rules::new(&self.directory_of(at), group, lifetime_ms, self.scenario.scheme)
             .expect("the group is in genesis")
@@ -68,6 +68,14 @@ impl World {
         self.schedule_node(TICK_US, at, NodeEvent::Sync(SyncEvent::Tick));
     }
 
+    /// Adds a group that a running node starts to host.
+    pub(super) fn add_to_state_sync(&mut self, at: usize, group: GroupId) {
+        let (rules, sealed) = (self.rules(at, group), self.hosted(at, group).disk.store.sealed_tip());
+        if let Some(sync) = self.sync_process(at) {
+            sync.client.add_group(rules, sealed);
+        }
+    }
+
     /// Passes a node's new directory to its state sync.
     pub(super) fn adopt_in_state_sync(&mut self, at: usize, directory: &Arc<Directory>) {
         self.sync_process(at).into_iter().for_each(|sync| sync.client.set_directory(directory));
@@ -75,7 +83,8 @@ impl World {
 
     fn verify_staged(&self, at: usize) -> Option<SnapshotVerifier> {
         let (Part::Head(head), rest) = self.nodes.get(at)?.staged.split_first()? else { return None };
-        let mut verifier = SnapshotVerifier::new(self.rules(at, head.block.block.header.group), head).ok()?;
+        let group = Some(head.block.block.header.group).filter(|group| self.hosts(at, *group))?;
+        let mut verifier = SnapshotVerifier::new(self.rules(at, group), head).ok()?;
         rest.iter().all(|part| verifier.accept(part.clone()).is_ok()).then_some(verifier)
     }
 
@@ -114,7 +123,7 @@ impl World {
         self.perform_sync_actions(at);
     }
 
-    fn connected_peers(&self, at: usize) -> Vec<NodeId> {
+    pub(crate) fn connected_peers(&self, at: usize) -> Vec<NodeId> {
         let process = self.nodes.get(at).and_then(|node| node.process.as_ref());
         process
             .iter()
@@ -124,9 +133,13 @@ impl World {
     }
 
     pub(crate) fn sync_message(&mut self, at: usize, Packet { from, delivery, bytes, .. }: Packet) {
-        let (now, holdings, is_validator) =
+        let (now, mut holdings, is_validator) =
             (self.clocks(at).tick, self.holdings(at), self.home(from) < self.scenario.nodes);
+        let is_abandoned =
+            |it: &mut Holding| self.node(at).replica(it.group).is_some_and(|it| it.is_abandoned());
+        let abandoned: Vec<Holding> = holdings.extract_if(.., is_abandoned).collect();
         let (Some(sender), Some(sync)) = (self.ids.get(from).copied(), self.sync_process(at)) else { return };
+        abandoned.iter().for_each(|it| sync.server.forget(it.group));
         match (delivery, SyncRequest::decode(&bytes)) {
             (Delivery::Request(id), Ok(request)) => {
                 let mut response = sync.server.respond(now, (sender, is_validator), request, || holdings);
@@ -195,10 +208,7 @@ impl World {
             group,
             TraceEvent::Fault("closes its replica for a snapshot".into()),
         );
-        if let Some(process) = &mut self.node(at).process {
-            process.host.remove_group(group);
-            process.timers.retain(|(of, _), _| *of != group);
-        }
+        self.close(at, group);
         self.drain(at, group, false);
     }
 
@@ -228,15 +238,13 @@ impl World {
         if self.hosted(at, group).disk.store.tip().is_none() {
             let (store, height) = (MemoryStore::from_snapshot(parts, &verifier), verifier.header().height);
             if let Some(seal) = store.seal(height).filter(|_| self.is_honest(at)) {
-                let chain = self.checkers(group);
-                let verdict = chain.seals.sealed(at, &seal, &chain.agreement);
+                let verdict = self.check_seal(at, &seal);
                 self.record_group_result(group, verdict);
                 self.state_syncs += 1;
             }
             self.hosted(at, group).disk.replace_ledger(store);
         }
-        self.open(at, group);
-        self.connected_peers(at).into_iter().for_each(|peer| self.step(at, group, Event::PeerUp(peer)));
+        self.reopen(at, group);
     }
 }
 

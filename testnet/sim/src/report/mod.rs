@@ -71,6 +71,8 @@ pub struct Report {
     pub epochs: EpochCounts,
     /// The slot moves; all 0 unless the run has [`Epochs::Moving`](crate::Epochs::Moving).
     pub moves: MoveCounts,
+    /// The recoveries; all 0 unless the run has [`Epochs::Recovering`](crate::Epochs::Recovering).
+    pub recoveries: RecoveryCounts,
     /// The protocol version that each node's root replica reported as unsupported, by node index.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub unsupported: BTreeMap<usize, u32>,
@@ -160,6 +162,33 @@ pub struct MoveCounts {
     pub retired_shards: u64,
 }
 
+/// Counts of the recoveries, and of the situations that they met.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct RecoveryCounts {
+    /// Recoveries of the root group that got a sealed block.
+    pub of_root: u64,
+    /// Recoveries of a shard that got a sealed block.
+    pub of_shards: u64,
+    /// Recoveries during a slot move.
+    pub during_moves: u64,
+    /// Restores of the whole network from a backup.
+    pub restores: u64,
+    /// Those of them whose backup had been used before.
+    pub repeated_restores: u64,
+    /// Lost validators whose names went to spare nodes.
+    pub replacements: u64,
+    /// Executed blocks that recoveries dropped.
+    pub dropped_blocks: u64,
+    /// Ledgers that were rewound or emptied because they held such blocks.
+    pub rewinds: u64,
+    /// Recoveries that the planner refused because the groups' states did not fit together.
+    pub refused_cuts: u64,
+    /// Changes that the planner's quorum guard refused.
+    pub refused_changes: u64,
+}
+
 /// Counts of cross-shard transactions by outcome.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -199,6 +228,10 @@ impl fmt::Display for Report {
                 f,
                 "cross-shard {applied} applied, {conflicts} conflicted, {late} timed out, {failed} failed, "
             )?;
+        }
+        let RecoveryCounts { of_root, of_shards, restores, .. } = self.recoveries;
+        if of_root + of_shards > 0 {
+            write!(f, "{} recoveries, {restores} restores, ", of_root + of_shards)?;
         }
         if self.moves.added_shards > 0 {
             write!(f, "{} added, {} retired, ", self.moves.added_shards, self.moves.retired_shards)?;

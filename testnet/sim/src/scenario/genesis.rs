@@ -94,7 +94,7 @@ impl Scenario {
             idle_interval_ms: 500,
             base_timeout_ms: 300,
             max_timeout_ms: 2_000,
-            max_tx_lifetime_ms: 20_000,
+            max_tx_lifetime_ms: self.lifetime_ms(20_000),
             prepare_timeout_ms: 1_500,
             read_timeout_ms: 1_000,
             ..usual

@@ -31,6 +31,8 @@ pub(crate) const LIFETIME_MS: u64 = 14_000;
 pub(crate) const LONG_LIFETIME_MS: u64 = LIFETIME_MS + 4_500;
 /// One seed in this many uses real signatures.
 const REAL_SIGNATURES: u64 = 20;
+/// With recoveries and several shards, one seed in this many also adds and drains shards.
+const RESHARDS_IN_RECOVERY: u64 = 13;
 /// Seed mask that gives attacker selection its own random stream.
 const ATTACKERS: u64 = 0x6174_7461_636b;
 
@@ -89,6 +91,11 @@ pub enum Epochs {
     /// Only the root group changes epochs, to refill primary-backup shards and to let validators rejoin. A run with such a
     /// shard has this unless it names another.
     Failover,
+    /// Like [`Epochs::Moving`], with any number of shards, and groups lose their quorum or all their disks. Operators
+    /// restore backups and recover them. Nodes host only their own shards, and hold only their current keys.
+    Recovering,
+    /// A mutant of [`Epochs::Recovering`]: the planner accepts groups whose states are not a consistent cut.
+    RecoveringAnyCut,
 }
 
 /// The choice of signature scheme for a run.
@@ -216,6 +223,9 @@ pub enum CannotRun {
     /// The root group was given an engine that needs a view service.
     #[error("the root group cannot run {0}, because it is that engine's view service: use paxos")]
     RootEngine(EngineKind),
+    /// Recoveries were requested with attackers, without a spare node, or with another plan than random faults.
+    #[error("recoveries need random faults, a spare node and honest validators: omit --byzantine")]
+    Recoveries,
 }
 
 impl fmt::Display for Scenario {
@@ -237,6 +247,8 @@ impl fmt::Display for Scenario {
         }
         if self.epochs() == Some(Epochs::Failover) {
             // The engine implies it.
+        } else if self.recovers() {
+            f.write_str(" --recover")?;
         } else if self.reshards() {
             f.write_str(" --reshard")?;
         } else if self.has_moves() {
@@ -341,6 +353,15 @@ impl Scenario {
         }
     }
 
+    /// Enables disasters and recoveries, beside epoch changes and slot moves.
+    #[must_use]
+    pub fn with_recoveries(self) -> Scenario {
+        Scenario {
+            plan: Plan::Epochs(Epochs::Recovering, Box::new(self.inner_plan().clone())),
+            ..self.with_epochs()
+        }
+    }
+
     /// Creates one shard per member list. Each list contains ascending validator indexes.
     #[must_use]
     pub fn among(self, members: &[&[u16]]) -> Scenario {
@@ -399,6 +420,10 @@ impl Scenario {
         if self.engine_of(GroupId::ROOT).has_views() {
             return Err(CannotRun::RootEngine(self.engine_of(GroupId::ROOT)));
         }
+        let is_random = matches!(self.inner_plan(), Plan::Drawn | Plan::Pruning(_));
+        if self.recovers() && (self.attacks != Attacks::None || self.followers == 0 || !is_random) {
+            return Err(CannotRun::Recoveries);
+        }
         if self.attacks == Attacks::None {
             return Ok(());
         }
@@ -439,11 +464,21 @@ impl Scenario {
     }
 
     pub(crate) fn has_moves(&self) -> bool {
-        matches!(self.epochs(), Some(Epochs::Moving | Epochs::Resharding))
+        matches!(self.epochs(), Some(Epochs::Moving | Epochs::Resharding)) || self.recovers()
     }
 
     pub(crate) fn reshards(&self) -> bool {
         self.epochs() == Some(Epochs::Resharding)
+            || (self.recovers() && self.shards > 1 && self.seed.is_multiple_of(RESHARDS_IN_RECOVERY))
+    }
+
+    pub(crate) fn recovers(&self) -> bool {
+        matches!(self.epochs(), Some(Epochs::Recovering | Epochs::RecoveringAnyCut))
+    }
+
+    /// Shortens a transaction lifetime in runs with recoveries, so that moves and pruning fit between two disasters.
+    pub(crate) fn lifetime_ms(&self, usual_ms: u64) -> u64 {
+        if self.recovers() { usual_ms / 3 } else { usual_ms }
     }
 
     pub(crate) fn epochs(&self) -> Option<Epochs> {

@@ -60,8 +60,8 @@ pub enum Plan {
     /// Random faults while every node prunes as much as it may, optionally with a mutant of the retention rule. Long
     /// outages and deleted ledgers make nodes fetch snapshots.
     Pruning(Option<RetentionFault>),
-    /// Another plan with epoch changes, which need the root group. All nodes host all groups, and followers are spare
-    /// validators.
+    /// Another plan with epoch changes, which need the root group. Followers are spare validators. Without
+    /// recoveries, all nodes host all groups.
     Epochs(Epochs, Box<Plan>),
     /// One slot move under client load, in a run with [`Epochs::Moving`]. All nodes lose power around one of its steps.
     CrashInMove {
@@ -111,7 +111,9 @@ impl World {
                 self.plan_change();
             }
             self.schedule(operators::UPGRADE, SimEvent::OperatorTick);
-            self.schedule(operators::FIRST, SimEvent::EpochTick);
+            if !self.scenario.recovers() {
+                self.schedule(operators::FIRST, SimEvent::EpochTick);
+            }
         } else if self.scenario.root {
             self.schedule(operators::FIRST, SimEvent::OperatorTick);
         }
@@ -119,6 +121,9 @@ impl World {
             Plan::Drawn | Plan::Pruning(_) | Plan::Epochs(..) => {
                 self.schedule(1_000_000, SimEvent::ClientTick);
                 self.schedule(1_000_000, SimEvent::InjectFault);
+                if self.scenario.recovers() {
+                    self.begin_recoveries();
+                }
                 if self.scenario.prunes() {
                     self.begin_pruning();
                 }

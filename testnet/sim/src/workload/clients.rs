@@ -82,6 +82,7 @@ pub(crate) struct Clients {
     /// Percentage of cross-shard transactions.
     across: u64,
     lifetime_ms: u64,
+    long_lifetime_ms: u64,
     salt: u64,
 }
 
@@ -90,7 +91,14 @@ impl Clients {
         let shards = scenario.groups().map(|group| (group, ShardKeys::new(scenario, genesis, group)));
         let across = scenario.cross_shard_percent().unwrap_or(CROSS_SHARD_PERCENT);
         let lifetime_ms = if scenario.has_moves() { super::moves::LIFETIME_MS } else { LIFETIME_MS };
-        Clients { chain: genesis.chain(), shards: shards.collect(), across, lifetime_ms, salt: 0 }
+        Clients {
+            chain: genesis.chain(),
+            shards: shards.collect(),
+            across,
+            lifetime_ms: scenario.lifetime_ms(lifetime_ms),
+            long_lifetime_ms: scenario.lifetime_ms(LONG_LIFETIME_MS),
+            salt: 0,
+        }
     }
 
     /// Generates a random transaction at wall-clock time `wall_ms`. Some expire quickly, and some will fail.
@@ -123,7 +131,7 @@ impl Clients {
         } else {
             self.shards.get(&group)?.body(random)
         };
-        self.sign(random, wall_ms.saturating_add(LONG_LIFETIME_MS), group, body?)
+        self.sign(random, wall_ms.saturating_add(self.long_lifetime_ms), group, body?)
     }
 
     /// Generates a load transaction: one put, 256 bytes in total.

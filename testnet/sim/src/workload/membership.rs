@@ -2,6 +2,8 @@
 //!
 //! Every group keeps enough members for the fault tolerance that it had at genesis. Attackers never join a group or get
 //! a new key, because a joiner that does not enrol blocks the change.
+//!
+//! In runs with recoveries, the planner's quorum guard decides instead.
 
 use crate::scenario::Epochs;
 use crate::scenario::genesis::KEYS_PER_NODE;
@@ -28,6 +30,9 @@ impl World {
         if let Some(action) = self.scenario.reshards().then(|| self.draw_resharding()).flatten() {
             return Some(action);
         }
+        if self.scenario.recovers() {
+            return (0..ATTEMPTS).find_map(|_| self.draw_guarded_action());
+        }
         if self.is_crash_sweep() || (self.scenario.has_moves() && self.random.chance(85)) {
             return (0..ATTEMPTS).find_map(|_| self.draw_move());
         }
@@ -37,6 +42,24 @@ impl World {
             return Some(Action::ReplaceValidator { place, validator });
         }
         (0..ATTEMPTS).find_map(|_| self.draw_any_action().filter(|action| self.is_acceptable(action)))
+    }
+
+    /// Draws an action that passes the planner's quorum guard. Operators tend to refill a network that has shrunk.
+    fn draw_guarded_action(&mut self) -> Option<Action> {
+        if self.scenario.shards > 1
+            && self.directory.active_moves().next().is_none()
+            && self.random.chance(30)
+        {
+            return self.draw_move();
+        }
+        let action = if self.directory.roster().validators.len() < self.scenario.nodes
+            && self.random.chance(40)
+        {
+            Action::AddValidator { validator: self.draw_spare()?, shards: self.directory.shards().collect() }
+        } else {
+            self.draw_any_action()?
+        };
+        self.passes_guard(&action).then_some(action)
     }
 
     fn draw_any_action(&mut self) -> Option<Action> {

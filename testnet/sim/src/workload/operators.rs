@@ -25,10 +25,11 @@ pub(crate) struct SimOperators {
     keys: Vec<SecretKey>,
     genesis: Genesis,
     salt: u64,
+    lifetime_ms: u64,
     /// The version that the run must reach: one above the version at the heal.
     target: Option<u64>,
     /// In a run with epochs: the change that all operators approve until it commits.
-    pub(super) planned: Option<Change>,
+    pub(crate) planned: Option<Change>,
 }
 
 impl SimOperators {
@@ -37,6 +38,7 @@ impl SimOperators {
             keys: scenario.operator_keys(),
             genesis: genesis.clone(),
             salt: 0,
+            lifetime_ms: scenario.lifetime_ms(LIFETIME_MS),
             target: None,
             planned: None,
         }
@@ -57,14 +59,17 @@ impl SimOperators {
         let key = self.keys.get(index)?.clone();
         self.salt += 1;
         let ops = vec![Op::Approve { change }];
-        Some(sign(self.genesis.chain(), &key, self.salt, wall_ms.saturating_add(LIFETIME_MS), ops))
+        Some(sign(self.genesis.chain(), &key, self.salt, wall_ms.saturating_add(self.lifetime_ms), ops))
     }
 }
 
 impl World {
     /// Returns the latest configuration on any honest disk.
     fn newest_configuration(&self) -> Option<Configuration> {
-        let stores = self.honest().filter_map(|at| self.nodes.get(at)?.groups.get(&GroupId::ROOT));
+        let stores = self
+            .honest()
+            .filter(|at| !self.recoveries.stale.contains(at))
+            .filter_map(|at| self.nodes.get(at)?.groups.get(&GroupId::ROOT));
         let configurations = stores.filter_map(|hosted| reading::configuration(&hosted.disk.store));
         configurations.max_by_key(|configuration| configuration.version)
     }
@@ -91,6 +96,11 @@ impl World {
         });
     }
 
+    /// Forgets the planned change, whose version a recovery has taken or undone.
+    pub(crate) fn drop_plan(&mut self) {
+        self.operators.planned = Some(self.operators.change(self.changes() + 1, 0));
+    }
+
     /// Submits every operator's approval of the planned change.
     pub(crate) fn approve_planned(&mut self) {
         if let Some(change) = self.operators.planned.clone() {
@@ -112,7 +122,7 @@ impl World {
             }
             self.plan_change();
         } else if let Some(Change { kind: ChangeKind::Action(action), .. }) = planned
-            && (self.directory.check_moves(action).is_err() || self.names_retired_shard(action))
+            && (self.directory.check_moves(action).is_err() || self.is_outdated(action))
         {
             // A move has advanced, so the root group would refuse the plan.
             self.operators.planned = Some(self.operators.change(version + 1, 0));
@@ -124,7 +134,8 @@ impl World {
         let wall_ms = self.wall_ms();
         for index in operators {
             let Some(approval) = self.operators.approval(index, change.clone(), wall_ms) else { continue };
-            let at = self.random.index(self.nodes.len());
+            let present = self.present();
+            let Some(at) = self.random.pick(&present) else { return };
             self.schedule_replica(500, at, GroupId::ROOT, ReplicaEvent::Submit(approval.into()));
         }
     }
@@ -138,7 +149,7 @@ impl World {
         }
         let pause = self.random.within(PAUSE);
         self.schedule(pause, SimEvent::OperatorTick);
-        let Some(version) = newest else { return };
+        let Some(version) = newest.filter(|_| !self.is_recovering()) else { return };
         if self.scenario.has_epochs() && self.operators.target.is_none() {
             return self.pursue_plan(version);
         }

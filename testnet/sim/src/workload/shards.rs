@@ -48,9 +48,10 @@ impl World {
         self.scenario.reshards() && self.added_shards() > 0 && self.directory.retired().next().is_none()
     }
 
-    /// Whether the root group would refuse a planned action because one of its shards has retired meanwhile.
-    pub(crate) fn names_retired_shard(&self, action: &Action) -> bool {
-        self.scenario.reshards() && self.directory.roster().after(action).is_err()
+    /// Whether the root group would refuse a planned action because a retirement or a recovery has changed the roster.
+    pub(crate) fn is_outdated(&self, action: &Action) -> bool {
+        (self.scenario.reshards() || self.scenario.recovers())
+            && self.directory.roster().after(action).is_err()
     }
 
     /// Whether a shard was added and one has retired, and no such change is under way. The liveness check needs a fixed

@@ -68,6 +68,7 @@ impl World {
                 self.step(at, group, Event::Rejoin);
             }
             ReplicaEvent::Reshard => self.reshard(at),
+            ReplicaEvent::Rewinding { was_idle } => self.continue_rewind(at, group, was_idle),
             ReplicaEvent::Load(list) => self.admit(at, group, list),
             ReplicaEvent::Submit(_) if self.crash_point(at, Step::Asked) => {}
             ReplicaEvent::Submit(transaction) => self.submit(at, group, transaction),

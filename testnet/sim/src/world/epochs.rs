@@ -22,14 +22,16 @@ impl World {
     }
 
     /// Checks a block that an honest node has executed.
-    pub(crate) fn check_epoch_block(&mut self, at: usize, commit: &BlockCommit) {
+    pub(crate) fn check_epoch_block(&mut self, at: usize, commit: &Arc<BlockCommit>) {
         let group = commit.outcome.group;
         let verdict = self.checkers(group).epochs.check_block(at, &commit.outcome);
         self.record_group_result(group, verdict);
         if !self.checkers(group).epochs.is_new(commit.outcome.height) {
             return;
         }
-        if self.scenario.has_moves() {
+        if self.scenario.recovers() {
+            self.extend_timeline(commit);
+        } else if self.scenario.has_moves() {
             let verdict =
                 self.ownership.executed(commit).and_then(|()| self.model.executed(commit, &self.ownership));
             self.record_group_result(group, verdict);
@@ -40,12 +42,13 @@ impl World {
         let verdict = self.checkers(group).epochs.executed(commit, &directory);
         self.record_group_result(group, verdict);
         if has_changed {
+            self.follow_shard_recoveries(commit);
             self.adopt_directory();
         }
     }
 
     /// Applies a root block to the world's directory, and returns whether that changed.
-    fn learn_directory(&mut self, commit: &BlockCommit) -> bool {
+    pub(crate) fn learn_directory(&mut self, commit: &BlockCommit) -> bool {
         let mut has_changed = false;
         for (key, entry) in &commit.changes {
             if let (
@@ -53,6 +56,7 @@ impl World {
                     Record::Epoch(..)
                     | Record::Group(_)
                     | Record::Roster
+                    | Record::Recovery(..)
                     | Record::Move(_)
                     | Record::Shard(_)
                     | Record::Founding(_)

@@ -23,6 +23,7 @@ use crate::host::ledger_writer::LedgerWriter;
 use crate::host::node::{Hosted, Node};
 use crate::host::state_sync::SyncEvent;
 use crate::random::Random;
+use crate::recovery::Recoveries;
 use crate::report::Violation;
 use crate::report::trace::Trace;
 use crate::scenario::delays::Delays;
@@ -104,6 +105,10 @@ pub(crate) enum ReplicaEvent {
     Rejoin,
     /// The node opens the replicas of new shards, and closes those of retired ones.
     Reshard,
+    /// Checks whether a replica that was closed for a rewind has finished its writes. `was_idle` is the previous answer.
+    Rewinding {
+        was_idle: bool,
+    },
     /// A bulk submission from a prediction or flood workload.
     Load(Vec<IdentifiedTransaction>),
 }
@@ -130,6 +135,9 @@ pub(crate) enum SimEvent {
     Amnesia(usize),
     PeriodicCheck,
     Pruning(PruningEvent),
+    RecoveryTick,
+    /// A disaster strikes this group, or all groups.
+    Disaster(GroupId),
 }
 
 /// The complete state of a run.
@@ -169,6 +177,7 @@ pub(crate) struct World {
     pub(crate) locking: Locking,
     pub(crate) ownership: Ownership,
     pub(crate) moves: MoveWorkload,
+    pub(crate) recoveries: Recoveries,
     pub(crate) stall: StallWatch,
     pub(crate) crash_points: CrashPoints,
     /// Number of cross-group messages that reached a node before the heal.
@@ -213,10 +222,7 @@ impl World {
         let keys: Vec<_> = (0..scenario.all_nodes()).map(|at| scenario.validator_keys(at)).collect();
         let public = keys.iter().map(|keys| keys.iter().map(SecretKey::public).collect()).collect();
         let nodes = homes.iter().map(|home| node(&scenario, *home, &mut random)).collect();
-        let drawn_us = [20_000, 40_000, 100_000].get(random.index(3)).copied().unwrap_or(40_000);
-        // Transactions take most of a run's CPU time, which runs with epochs spend on more seeds.
-        let drawn_us = if scenario.has_epochs() { 3 * drawn_us } else { drawn_us };
-        let client_pause_us = scenario.client_pause_us().unwrap_or(drawn_us);
+        let client_pause_us = client_pause_us(&scenario, &mut random);
         let chain = |group| (group, GroupCheckers::new(&scenario, &genesis, group));
         World {
             ids: homes.iter().map(|home| scenario.node_id(*home)).collect(),
@@ -234,6 +240,7 @@ impl World {
             locking: Locking::default(),
             ownership: Ownership::new(&genesis),
             moves: MoveWorkload::default(),
+            recoveries: Recoveries::new(&scenario),
             stall: StallWatch::default(),
             crash_points: CrashPoints::default(),
             crossings: 0,
@@ -373,8 +380,11 @@ impl World {
 
     /// Records the first violation, ignoring the invariants that the scenario leaves unchecked.
     pub(crate) fn record_result(&mut self, verdict: CheckResult) {
-        let Err(Failure { promise, what }) = verdict else { return };
+        let Err(Failure { promise, mut what }) = verdict else { return };
         if self.violation.is_none() && !self.scenario.unchecked.contains(&promise) {
+            if self.scenario.recovers() {
+                what += &self.describe_recoveries();
+            }
             let (at_ms, events) = (self.now_us / 1_000, self.trace.newest());
             self.violation = Some(Violation { promise, what, at_ms, events });
         }
@@ -422,6 +432,8 @@ impl World {
             SimEvent::Amnesia(at) => self.forget(at),
             SimEvent::PeriodicCheck => self.periodic_check(),
             SimEvent::Pruning(event) => self.pruning_event(event),
+            SimEvent::RecoveryTick => self.recovery_tick(),
+            SimEvent::Disaster(group) => self.strike(group),
         }
     }
 
@@ -438,6 +450,14 @@ impl World {
     pub(crate) fn wall_ms(&self) -> u64 {
         GENESIS_MS.saturating_add(10_000 + self.now_us / 1_000)
     }
+}
+
+/// Draws the mean interval between client transactions, in microseconds.
+fn client_pause_us(scenario: &Scenario, random: &mut Random) -> u64 {
+    let drawn_us = [20_000, 40_000, 100_000].get(random.index(3)).copied().unwrap_or(40_000);
+    // Transactions take most of a run's CPU time, which runs with epochs spend on more seeds.
+    let drawn_us = if scenario.has_epochs() { 3 * drawn_us } else { drawn_us };
+    scenario.client_pause_us().unwrap_or(if scenario.recovers() { drawn_us.max(150_000) } else { drawn_us })
 }
 
 fn attackers(scenario: &Scenario, places: &BTreeMap<usize, Attack>, genesis: &Genesis) -> Attackers {
@@ -470,6 +490,7 @@ fn node(scenario: &Scenario, home: usize, random: &mut Random) -> Node {
         process: None,
         paused_events: Vec::new(),
         staged: Vec::new(),
+        dormant: BTreeMap::new(),
         ledger_writer: LedgerWriter::default(),
         groups: scenario
             .possible()

@@ -76,6 +76,10 @@ impl World {
     }
 
     pub(crate) fn record(&mut self, transaction: &SignedTransaction) {
+        if self.scenario.recovers() {
+            let reads_all = self.clients.reads_all_balances(transaction);
+            return self.recoveries.timeline.submitted(self.now_us, transaction, reads_all);
+        }
         self.model.submitted(transaction);
         self.recorder.invoke(self.now_us, transaction);
         if self.clients.reads_all_balances(transaction) {
@@ -91,6 +95,9 @@ impl World {
     }
 
     pub(crate) fn inject_random_fault(&mut self) {
+        if self.scenario.recovers() {
+            return self.inject_between_disasters();
+        }
         let kinds = self.faults.counts.len();
         let divisor = if self.scenario.has_epochs() { EPOCH_RUNS_SHORTER } else { 1 };
         self.counts = self.lowest_height() >= MIN_BLOCKS / divisor && kinds >= MIN_FAULT_KINDS;
@@ -117,6 +124,10 @@ impl World {
         let pause = self.random.within(20_000..=900_000);
         self.schedule(pause, SimEvent::InjectFault);
         self.draw_ledger_lag();
+        self.inject_drawn_fault();
+    }
+
+    pub(crate) fn inject_drawn_fault(&mut self) {
         let (kind, drawn) = SimFault::draw(&mut self.random, self.scenario.all_nodes());
         if !drawn.is_empty() {
             *self.faults.counts.entry(kind).or_default() += 1;
@@ -148,7 +159,10 @@ impl World {
                         *self.scenario.inner_plan(),
                         Plan::CrashAt { .. } | Plan::CrashInPipeline(_)
                     );
-                let wanted = self.clients.long_lived(&mut self.random, wall_ms, group, reads_all);
+                let wanted = match self.scenario.recovers() {
+                    true => self.long_lived_owned_by(group, reads_all),
+                    false => self.clients.long_lived(&mut self.random, wall_ms, group, reads_all),
+                };
                 if let Some(transaction) = wanted {
                     liveness.submitted(transaction.id());
                     self.record(&transaction);
@@ -159,11 +173,22 @@ impl World {
         }
     }
 
+    /// Draws a transaction that ends in `group` under the current slot map, since its hosts may not host other shards.
+    fn long_lived_owned_by(&mut self, group: GroupId, reads_all: bool) -> Option<SignedTransaction> {
+        let wall_ms = self.wall_ms();
+        self.scenario.groups().find_map(|first_owner| {
+            let drawn = self.clients.long_lived(&mut self.random, wall_ms, first_owner, reads_all)?;
+            (self.group_of(&drawn) == group).then_some(drawn)
+        })
+    }
+
     /// Reconciles processes and connections with the active faults.
     pub(crate) fn apply_faults(&mut self) {
         for at in 0..self.nodes.len() {
             let home = self.home(at);
-            let down = self.faults.is_down(home) || !self.attackers.is_active(at);
+            let down = self.faults.is_down(home)
+                || !self.attackers.is_active(at)
+                || self.recoveries.absent.contains(&at);
             let runs = self.node(at).process.is_some();
             if down && runs {
                 self.crash(at);
@@ -185,9 +210,10 @@ impl World {
         self.crashes += 1;
         let lags = self.faults.has_ledger_lag(self.home(at));
         let planned = self.planned_crash().or(lags.then_some(Crash::Power));
-        let World { nodes, random, directory, .. } = self;
+        let directory = self.signed_directory();
+        let World { nodes, random, .. } = self;
         if let Some(node) = nodes.get_mut(at) {
-            node.crash(planned, random, directory);
+            node.crash(planned, random, &directory);
         }
         // Shards persist at different moments, so with several the sum of balances is only meaningful at rest.
         let has_ledger = self.scenario.disks.of(self.home(at)) != Disks::LoseLedger;

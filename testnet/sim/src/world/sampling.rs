@@ -98,7 +98,9 @@ impl World {
             }
         }
         late.sort_by_key(|(reached, ..)| *reached);
-        if let Some((_, _, broken)) = late.first_mut().filter(|_| self.scenario.has_epochs()) {
+        if let Some((_, _, broken)) =
+            late.first_mut().filter(|_| self.scenario.has_epochs() && !self.scenario.recovers())
+        {
             broken.what += &self.describe_epochs();
         }
         self.recovered = recovered;
@@ -127,6 +129,10 @@ impl World {
 
     /// Runs the final checks: serializability, lock durations, and durability and conservation on honest disks.
     pub(crate) fn final_checks(&mut self) {
+        if self.scenario.recovers() {
+            self.audit_timeline();
+            self.record_result(self.recoveries.timeline.check_atomicity(&self.genesis, &self.ownership));
+        }
         let result = self.recorder.check_history();
         self.record_result(result);
         if self.scenario.has_moves() {
@@ -183,6 +189,7 @@ impl World {
             changes: self.changes(),
             epochs: self.epoch_counts(),
             moves: self.move_counts(),
+            recoveries: self.recoveries.counts,
             unsupported: self.unsupported.clone(),
             across: self.recorder.across(),
             beside_stall: self.stall.beside,

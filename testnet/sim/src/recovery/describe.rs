@@ -1,0 +1,97 @@
+//! The story of a run with recoveries and the state of every node, for a failure report.
+
+use crate::report::trace::TraceEvent;
+use crate::world::World;
+use witan_ledger::Store as _;
+use witan_ledger::configuration::Terms;
+use witan_types::{GroupId, LogId, PublicKey};
+
+fn short(log: LogId) -> String {
+    log.0.0.iter().take(2).map(|byte| format!("{byte:02x}")).collect()
+}
+
+impl World {
+    /// Adds a line to the story, unless it repeats the last one.
+    pub(crate) fn note(&mut self, text: String) {
+        if self.recoveries.story.last().is_none_or(|(_, last)| *last != text) {
+            self.trace.event(self.now_us, 0, TraceEvent::Fault(text.clone()));
+            self.recoveries.story.push((self.now_us, text));
+        }
+    }
+
+    pub(crate) fn describe_recoveries(&self) -> String {
+        let mut lines = vec!["\n\nstory:".to_owned()];
+        lines.extend(self.recoveries.story.iter().map(|(us, text)| format!("{:>9} ms  {text}", us / 1_000)));
+        lines.push("\nstate, with seats as NODE.KEY/LOG:".into());
+        let keys: Vec<_> =
+            self.recoveries.keys.iter().flatten().map(|it| self.key_name(&it.public())).collect();
+        lines.push(format!("  held keys {}, absent nodes {:?}", keys.join(" "), self.recoveries.absent));
+        for group in self.live_groups() {
+            lines.extend(self.describe_record(group));
+            lines.extend((0..self.nodes.len()).filter_map(|at| self.describe_replica(at, group)));
+        }
+        lines.extend(self.directory.active_moves().map(|it| {
+            format!("  move {} from {} to {}: {:?}", it.plan.id, it.plan.source, it.plan.target, it.stage)
+        }));
+        lines.join("\n")
+    }
+
+    fn key_name(&self, key: &PublicKey) -> String {
+        let found = self.keys.iter().enumerate().find_map(|(at, keys)| {
+            keys.iter().position(|it| it.public() == *key).map(|number| format!("{at}.{number}"))
+        });
+        found.unwrap_or_default()
+    }
+
+    pub(super) fn describe_terms(&self, terms: &Terms) -> String {
+        let seats =
+            terms.seats().map(|(it, log)| format!(" {}/{}", self.key_name(&it.validator.key), short(log)));
+        format!("epoch {} under {} on{}", terms.epoch(), terms.record.engine, seats.collect::<String>())
+    }
+
+    /// Describes what the root group says of a group.
+    pub(super) fn describe_record(&self, group: GroupId) -> Option<String> {
+        let record = self.directory.record(group)?;
+        let wanted = self.directory.roster().members(group).map(|it| self.key_name(&it.validator.key));
+        let enrolled =
+            record.enrolments.iter().map(|(key, log)| format!("{}/{}", self.key_name(key), short(*log)));
+        Some(format!(
+            "  group {group}: {}, protocol {}, {}, wants [{}], enrolled [{}]",
+            self.describe_terms(&self.directory.seated(&record.terms)),
+            record.terms.protocol,
+            if record.is_open { "open" } else { "not open" },
+            wanted.collect::<Vec<_>>().join(" "),
+            enrolled.collect::<Vec<_>>().join(" "),
+        ))
+    }
+
+    fn describe_replica(&self, at: usize, group: GroupId) -> Option<String> {
+        let disk = self.disk(at, group)?;
+        let running = self.current_status(at, group).map_or("closed".into(), |it| {
+            let flags = [
+                (it.has_quorum, ", quorum"),
+                (it.contradicted, ", contradicted"),
+                (it.abandoned.is_some(), ", abandoned"),
+            ];
+            format!(
+                "epoch {}, {:?}, log {}, view {:?}, {} voters, peers at {}{}",
+                it.epoch.epoch,
+                it.standing,
+                it.log.map(short).unwrap_or_default(),
+                it.consensus.as_ref().map(|engine| engine.view),
+                it.connected_validators.len(),
+                it.sealed_elsewhere,
+                flags.into_iter().filter_map(|(is_set, name)| is_set.then_some(name)).collect::<String>(),
+            )
+        });
+        Some(format!(
+            "    node {at}: blocks {}..{}, sealed {}, stable {}, {} records, head {}; {running}",
+            disk.store.floor(),
+            disk.store.tip().unwrap_or(0),
+            disk.store.sealed_tip(),
+            disk.stable,
+            disk.log_length(),
+            disk.head.as_ref().map_or("none".into(), |head| format!("{} in {}", short(head.id), head.epoch)),
+        ))
+    }
+}
