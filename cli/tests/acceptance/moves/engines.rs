@@ -1,8 +1,8 @@
 //! Slot moves and engine swaps with Paxos and primary-backup.
 
-use super::{LIFETIME, govern, json, reaches};
+use super::{LIFETIME, govern, json, key_in, reaches, signed, submit};
 use crate::command::text;
-use crate::network::{Testnet, from_nothing, signal, tell_story};
+use crate::network::{Testnet, from_nothing, put, signal, tell_story};
 use crate::slots::Slot;
 use crate::wait::{require, until};
 use nix::sys::signal::Signal;
@@ -48,6 +48,8 @@ fn under_lists(engine: EngineKind, members: [&[u16]; 3], changes: impl AsyncFn(&
 
 /// Moves all slots of shard 1 to shard 2 while n1, a member of both, is killed. Then moves those of shard 3 to shard 1.
 async fn move_slots(testnet: &Testnet) {
+    // A move waits only for the expiry of earlier transactions, and the load may not have reached shard 1 yet.
+    submit(testnet, "n0", &signed(testnet, LIFETIME, vec![put(&key_in(0..100, "early"), "1")])).await;
     let kill = async {
         reaches(testnet, "n0", 1, MoveState::Waiting).await;
         signal(testnet.network.pid("n1").unwrap(), Signal::SIGKILL);
