@@ -51,12 +51,32 @@ pub(crate) struct Topology {
     pub(crate) hosted: Live<BTreeSet<GroupId>>,
     /// The shards that this node is about to host.
     pub(crate) opening: Live<BTreeSet<GroupId>>,
+    /// The hosted groups that must not be served, because a recovery has or may have discarded their blocks.
+    pub(crate) abandoned: Live<BTreeSet<GroupId>>,
 }
 
 impl Topology {
     pub(crate) fn new(directory: Directory, hosted: impl IntoIterator<Item = GroupId>) -> Topology {
         let hosted: BTreeSet<GroupId> = hosted.into_iter().collect();
-        Topology { directory: directory.into(), hosted: hosted.into(), opening: Live::default() }
+        Topology {
+            directory: directory.into(),
+            hosted: hosted.into(),
+            opening: Live::default(),
+            abandoned: Live::default(),
+        }
+    }
+
+    pub(crate) fn is_abandoned(&self, group: GroupId) -> bool {
+        self.abandoned.get().contains(&group)
+    }
+
+    pub(crate) fn set_abandoned(&self, group: GroupId, is_abandoned: bool) {
+        if self.is_abandoned(group) != is_abandoned {
+            self.abandoned.update(|groups| {
+                groups.remove(&group);
+                groups.extend(is_abandoned.then_some(group));
+            });
+        }
     }
 
     pub(crate) fn hosts(&self, group: GroupId) -> bool {
@@ -73,7 +93,13 @@ pub(crate) struct Stores {
 }
 
 impl Stores {
+    /// A hosted group's ledger, if it may be served.
     pub(crate) fn get(&self, group: &GroupId) -> Option<&LedgerStore> {
+        self.even_abandoned(group).filter(|_| !self.topology.is_abandoned(*group))
+    }
+
+    /// A hosted group's ledger, for reports on this node itself.
+    pub(crate) fn even_abandoned(&self, group: &GroupId) -> Option<&LedgerStore> {
         self.all.get(group).filter(|_| self.contains_key(group))
     }
 
@@ -84,6 +110,11 @@ impl Stores {
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&GroupId, &LedgerStore)> {
         let hosted = self.topology.hosted.get();
         self.all.iter().filter(move |(group, _)| hosted.contains(group))
+    }
+
+    /// The ledgers that may be served.
+    pub(crate) fn served(&self) -> impl Iterator<Item = (&GroupId, &LedgerStore)> {
+        self.iter().filter(|(group, _)| !self.topology.is_abandoned(**group))
     }
 
     pub(crate) fn keys(&self) -> impl Iterator<Item = &GroupId> {

@@ -79,7 +79,7 @@ pub(crate) async fn serve(
 impl NodeBackend {
     async fn answer(&self, from: NodeId, query: Query) -> Answer {
         let Query { group, what } = query;
-        if !self.stores.contains_key(&group) {
+        if self.stores.get(&group).is_none() {
             return Answer::Busy;
         }
         match what {

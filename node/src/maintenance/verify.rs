@@ -3,7 +3,7 @@
 use super::{Failures, Ledgers, Report};
 use crate::error::NodeError;
 use crate::home::Home;
-use crate::log_keys::LOG_EPOCH;
+use crate::log_keys::{LOG_EPOCH, read_log};
 use serde::{Deserialize, Serialize};
 use witan_ledger::snapshot::{PART_BYTES, Rules, SnapshotError, cut_state};
 use witan_ledger::{Entry, Receipt, Store as _};
@@ -83,14 +83,14 @@ pub fn verify(home: &Home, report: Report<'_>) -> Result<VerifyReport, NodeError
         let mut verified = ledgers.verify(report)?;
         drop(ledgers);
         if verified.ok && home.data_path().join("consensus").exists() {
-            let log =
-                Storage::open(&home.data_path(), Options::default()).map(|storage| storage.consensus_log());
-            let read = |log: witan_storage::ConsensusLog| {
+            let storage = Storage::open(&home.data_path(), Options::default());
+            let read = |storage: Storage| {
+                let log = storage.consensus_log();
                 verified.groups.iter().try_for_each(|it| {
-                    log.load(it.group, LOG_EPOCH).and_then(|_| log.batches(it.group, LOG_EPOCH)).map(drop)
+                    read_log(&storage, it.group).and_then(|_| log.batches(it.group, LOG_EPOCH)).map(drop)
                 })
             };
-            let damage = log.and_then(read).err().map(|error| Damage::of(None, &error));
+            let damage = storage.and_then(read).err().map(|error| Damage::of(None, &error));
             verified.ok = damage.is_none();
             verified.damage.extend(damage);
         }

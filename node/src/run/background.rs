@@ -35,13 +35,12 @@ impl Background {
     ) -> Result<Background, NodeError> {
         let installer = Arc::new(installer);
         let Installer { ledgers, config, shared, topology, storage, genesis, .. } = &*installer;
-        let hosted = &topology.hosted;
         let (ledgers, shared, directory) = (ledgers.clone(), Arc::clone(shared), ledgers.directory.clone());
         let checkpoints = Arc::new(Checkpoints::new(ledgers.clone(), Arc::clone(&shared)));
         let server =
-            Arc::new(Server::new(ledgers.clone(), hosted.clone(), config.sync.serve_bytes_per_second));
+            Arc::new(Server::new(ledgers.clone(), topology.clone(), config.sync.serve_bytes_per_second));
         server.start(network.clone(), requests).map_err(NodeError::Thread)?;
-        let saver = Arc::clone(&checkpoints);
+        let (saver, exports) = (Arc::clone(&checkpoints), Arc::clone(&server));
         let pruner = Pruner::new(storage.clone(), genesis, directory.clone(), config);
         let pruner = Arc::new(pruner.limited_by(Box::new(move |group, floor, is_requested| {
             saver.save_before_pruning(group, floor.min(server.max_floor(group, is_requested)));
@@ -52,7 +51,7 @@ impl Background {
             SyncMode::Snapshot => state_sync::SyncMode::Snapshot,
             SyncMode::Blocks => state_sync::SyncMode::Blocks,
         };
-        let hosted = hosted.get();
+        let hosted = topology.hosted.get();
         let groups =
             hosted.iter().map(|group| Ok((ledgers.rules(*group)?, ledgers.db.ledger(*group).sealed_tip())));
         let sync = StateSync::new(
@@ -62,8 +61,11 @@ impl Background {
             0,
         );
         let opener = Arc::clone(&installer);
-        let opener =
-            || std::thread::Builder::new().name("group-tasks".into()).spawn(move || opener.serve(&tasks));
+        let opener = || {
+            std::thread::Builder::new()
+                .name("group-tasks".into())
+                .spawn(move || opener.serve(&tasks, &exports))
+        };
         let client = Client::new(sync, installer, network.clone(), shared, inboxes.responses.clone());
         let spawn = || Ok((pruner.start()?, [client.start(responses)?, checkpoints.start()?, opener()?]));
         let (pruning, threads) = spawn().map_err(NodeError::Thread)?;

@@ -6,7 +6,7 @@ use super::writers::{Barrier, Durable};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::oneshot;
-use witan_ledger::configuration::Certificate;
+use witan_ledger::configuration::SignedRecovery;
 use witan_p2p::{LinkRoom, ResponseToken};
 use witan_replica::{Event, Source, VerifiedMessage, WriteSeq};
 use witan_storage::StorageError;
@@ -34,7 +34,7 @@ pub(crate) enum Command {
     /// The operator asks for the vote back wherever the signing records are lost.
     Rejoin,
     /// A recovery of the root group, with the channel for the reason of a refusal.
-    Recover(Box<Certificate>, oneshot::Sender<Result<(), String>>),
+    Recover(Box<SignedRecovery>, oneshot::Sender<Result<(), String>>),
     /// Asks whether a transaction is pending in any hosted group.
     IsPending(TxId, oneshot::Sender<bool>),
     /// Consensus records and batches are durable.

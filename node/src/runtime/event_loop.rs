@@ -156,7 +156,8 @@ impl EventLoop {
         for id in self.host.retired() {
             let tenure = self.host.group(id).and_then(|group| group.proofs().tenure());
             let has_handoff = |moved| tenure.as_ref().is_some_and(|tenure| tenure.handoff(moved).is_some());
-            let serves_history = groups::has_whole_history(self.host.directory(), id, has_handoff);
+            let serves_history = groups::has_whole_history(self.host.directory(), id, has_handoff)
+                && !self.host.group(id).is_some_and(|group| group.is_abandoned());
             tracing::info!(group = id.0, serves_history, "the shard is retired");
             self.host.retire(self.now(), id);
             self.perform_actions();
@@ -279,8 +280,8 @@ impl EventLoop {
             Command::Submit(all) => submission::admit(all, |group, list| self.admit(group, list)),
             Command::Rejoin => host.step_all(now, || Event::Rejoin),
             Command::Recover(certificate, answer) => {
-                let verdict = host.group(GroupId::ROOT).map(|root| root.check_recovery(&certificate));
-                host.step(now, GroupId::ROOT, Event::Recover(certificate));
+                let verdict = host.group(GroupId::ROOT).map(|root| root.check_signed_recovery(&certificate));
+                host.step(now, GroupId::ROOT, Event::RecoverSigned(certificate));
                 answer.send(verdict.unwrap_or(Err("the root group is being reopened".into()))).ok();
             }
             Command::IsPending(id, answer) => {
@@ -380,6 +381,7 @@ impl EventLoop {
                 Action::Rewind(height) => {
                     self.adopter.iter().for_each(|adopter| adopter.run(GroupTask::Rewind(group, height)));
                 }
+                Action::Discard => self.adopter.iter().for_each(|it| it.run(GroupTask::Discard(group))),
                 // If the queue is full, their clients time out and resubmit.
                 Action::Forward(list) => {
                     drop(self.misrouted.as_ref().map(|queue| queue.try_send((group, list))))
@@ -427,6 +429,12 @@ impl EventLoop {
                 self.meter.status(&status);
             }
             log_changes(self.shared.view(id).as_ref().map(|view| &view.status), &status);
+            if let Some(adopter) = &mut self.adopter {
+                adopter.topology.set_abandoned(id, status.abandoned.is_some());
+                if id == GroupId::ROOT {
+                    adopter.on_root_status(&status);
+                }
+            }
             self.shared.publish(id, status, group.proofs());
         }
         self.close_retired();
@@ -441,18 +449,25 @@ impl EventLoop {
     }
 }
 
-/// Logs the start of an epoch, and the loss of this validator's vote.
+/// Logs the start of an epoch, an abandoned ledger, and the loss of this validator's vote.
 fn log_changes(before: Option<&GroupStatus>, now: &GroupStatus) {
     let (group, entry) = (now.group.0, &now.epoch);
     if before.is_some_and(|before| before.epoch.epoch != entry.epoch) {
         let (epoch, members, protocol) = (entry.epoch.0, entry.members.len(), now.protocol);
         tracing::info!(group, epoch, engine = %entry.engine, members, protocol, standing = ?now.standing, "new epoch");
     }
+    if now.abandoned.is_some() && before.is_none_or(|before| before.abandoned.is_none()) {
+        tracing::error!(
+            group,
+            "this node holds sealed blocks that a recovery discarded, so it does not serve this group. Run `witan explain` \
+             to see how it returns"
+        );
+    }
     if now.standing == Standing::Lost && before.is_none_or(|before| before.standing != Standing::Lost) {
         tracing::error!(
             group,
             "this validator's consensus records are gone, or another node has taken its place: it does not vote, because \
-             it could contradict its earlier votes. Run `witan validator rejoin --home DIR` to get its vote back"
+             it could contradict its earlier votes. Run `witan explain` to see how it gets its vote back"
         );
     }
 }

@@ -2,16 +2,16 @@
 
 use crate::config::{Config, Follow};
 use crate::error::NodeError;
-use crate::log_keys::{LOG_EPOCH, LOG_HEAD};
+use crate::log_keys::{LOG_EPOCH, StoredLog, read_log};
 use crate::runtime::signing_records;
 use std::path::Path;
 use std::sync::Arc;
 use witan_ledger::{Directory, Limits, Store as _};
 use witan_replica::{
-    Credentials, Effects, Group, Identity, LogHead, MIN_BATCH_BYTES, MessageVerifier, Now, Open, open_member,
+    Credentials, Effects, Group, Identity, MIN_BATCH_BYTES, MessageVerifier, Now, Open, open_member,
 };
-use witan_storage::{Storage, StorageError};
-use witan_types::{Genesis, GroupId, NodeId, Scheme, SecretKey, Wire as _};
+use witan_storage::{Storage, marker};
+use witan_types::{Genesis, GroupId, NodeId, Scheme, SecretKey};
 
 /// An opened group, ready to be added to the event loop.
 #[derive(Debug)]
@@ -38,13 +38,12 @@ impl Opening<'_> {
     /// Restores a group from disk. A validator whose consensus records are lost opens it without voting.
     pub(crate) fn open(&self, id: GroupId) -> Result<OpenGroup, NodeError> {
         let log = self.storage.consensus_log();
-        let (records, stable) = (log.load(id, LOG_EPOCH)?, log.stable(id, LOG_EPOCH)?);
+        let (StoredLog { head, records }, stable) = (read_log(self.storage, id)?, log.stable(id, LOG_EPOCH)?);
         let (store, keys) =
             (self.storage.ledger(id), if self.directory.is_retired(id) { &[] } else { self.keys });
         if self.directory.hosts(id).contains(&self.node) && !keys.is_empty() {
             signing_records::require_durable_syncs(std::env::consts::OS, self.genesis)?;
         }
-        let head = self.head(id)?;
         let newest = records.last().map(|(seq, _)| *seq).max(head.as_ref().map(|head| head.start));
         let lost = if keys.is_empty() { None } else { signing_records::lost(self.home, &store, newest)? };
         let sealed = store.sealed_tip();
@@ -77,16 +76,9 @@ impl Opening<'_> {
             entropy: rand::random(),
             directory: Arc::clone(&self.directory),
         };
-        let (group, verifier, effects) = open_member(open, credentials, self.now)?;
+        let marked = marker::highest_epoch(self.home, id, LOG_EPOCH)?.unwrap_or(LOG_EPOCH);
+        let (group, verifier, effects) = open_member(open, credentials.after_epoch(marked), self.now)?;
         Ok(OpenGroup { group, verifier, effects })
-    }
-
-    fn head(&self, id: GroupId) -> Result<Option<LogHead>, StorageError> {
-        let stored = self.storage.consensus_log().load(id, LOG_HEAD.0)?.pop();
-        stored.map(|(_, bytes)| LogHead::decode(&bytes)).transpose().map_err(|error| StorageError::Io {
-            path: self.storage.dir().to_owned(),
-            reason: format!("the head of the consensus log of group {id} is unreadable: {error}"),
-        })
     }
 }
 

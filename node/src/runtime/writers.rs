@@ -5,7 +5,7 @@
 //! the consensus records.
 
 use crate::health::disk::DiskWatch;
-use crate::log_keys::{LOG_EPOCH, LOG_HEAD};
+use crate::log_keys::{LOG_EPOCH, put_head};
 use crate::runtime::Command;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ use witan_consensus::engine::{Evidence, Seq, Tick};
 use witan_replica::host::{LedgerSync, LogWrite};
 use witan_replica::{LedgerWrite, Truncation, WriteSeq};
 use witan_storage::{LedgerStore, LogBatch, SignedMessage, Storage, StorageError, StoredEvidence, marker};
-use witan_types::{Domain, GroupId, Signed, Wire as _};
+use witan_types::{Domain, Epoch, GroupId, Signed};
 
 /// The interval between free space checks.
 const SPACE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -118,6 +118,7 @@ impl Writers {
             storage: storage.clone(),
             home: home.clone(),
             marked: BTreeSet::new(),
+            highest: BTreeMap::new(),
             deferred: LogBatch::new(),
             recorded: Arc::clone(&recorded),
             disk: Arc::clone(disk),
@@ -178,6 +179,8 @@ struct LogWriter {
     storage: Storage,
     home: PathBuf,
     marked: BTreeSet<GroupId>,
+    /// The epochs to note in the signing markers with the next records.
+    highest: BTreeMap<GroupId, Epoch>,
     disk: Arc<DiskWatch>,
     done: SyncSender<Command>,
     /// Deletions deferred until the next write that adds data.
@@ -221,7 +224,10 @@ impl LogWriter {
             if let Some((number, _)) = write.batches.last() {
                 held.insert(group, *number);
             }
-            batch.append(group, LOG_HEAD.0, write.head.map(|head| (LOG_HEAD.1, head.encode())));
+            if let Some(head) = write.head {
+                put_head(&mut batch, group, &head);
+                self.highest.insert(group, head.highest_epoch());
+            }
             batch.append(group, LOG_EPOCH, write.records);
             batch.hold(group, LOG_EPOCH, write.batches);
             batch.forget(group, LOG_EPOCH, write.forget_batches);
@@ -244,6 +250,12 @@ impl LogWriter {
         for group in marks.keys() {
             if self.marked.insert(*group) && !marker::has_signed(&self.home, *group, LOG_EPOCH)? {
                 marker::mark(&self.home, *group, LOG_EPOCH)?;
+            }
+            // Not fatal: the directory may be read-only, and the head has the number too.
+            if let Some(highest) = self.highest.remove(group)
+                && let Err(error) = marker::note_highest_epoch(&self.home, *group, LOG_EPOCH, highest)
+            {
+                tracing::debug!(%error, "cannot note the epoch in a signing marker");
             }
         }
         self.recorded.lock().unwrap_or_else(PoisonError::into_inner).extend(&marks);

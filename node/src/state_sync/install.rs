@@ -1,6 +1,7 @@
-//! Changes to a running node's ledgers: installing a fetched snapshot, dropping unsealed blocks for a recovery, and
+//! Changes to a running node's ledgers: installing a fetched snapshot, dropping blocks for a recovery, and
 //! opening a further group. The group's replica is closed meanwhile.
 
+use super::Server;
 use crate::config::Config;
 use crate::error::NodeError;
 use crate::maintenance::{Ledgers, Parts, install, logged};
@@ -63,7 +64,7 @@ impl Installer {
     }
 
     /// Performs the event loop's tasks until the loop ends.
-    pub(crate) fn serve(&self, tasks: &Receiver<GroupTask>) {
+    pub(crate) fn serve(&self, tasks: &Receiver<GroupTask>, server: &Server) {
         for task in tasks {
             match task {
                 GroupTask::Host(group) => self.reopen(group, || {
@@ -71,14 +72,25 @@ impl Installer {
                     Ok(())
                 }),
                 GroupTask::Rewind(group, height) => self.reopen(group, || self.rewind(group, height)),
+                GroupTask::Discard(group) => self.reopen(group, || {
+                    self.topology.set_abandoned(group, true);
+                    server.forget(group);
+                    self.discard(group)
+                }),
             };
         }
     }
 
+    /// Drops the blocks above `height`, unless a snapshot has replaced the ledger since.
     fn rewind(&self, group: GroupId, height: Height) -> Result<(), NodeError> {
         let store = self.storage.ledger(group);
-        // A snapshot may have replaced the ledger since.
-        if store.sealed_tip() <= height {
+        if store.tip() <= Some(height) {
+            tracing::info!(
+                group = group.0,
+                height,
+                "reopening the group, which met a block or an epoch of another recovery"
+            );
+        } else if store.sealed_tip() <= height {
             let (tip, copy) = (store.tip(), self.ledgers.db.keep_copy()?);
             store.rewind(height)?;
             tracing::warn!(
@@ -89,6 +101,17 @@ impl Installer {
                 "a recovery dropped the unsealed blocks above this height; the previous ledger is kept until you delete it"
             );
         }
+        Ok(())
+    }
+
+    fn discard(&self, group: GroupId) -> Result<(), NodeError> {
+        let copy = self.ledgers.db.keep_copy()?;
+        self.storage.ledger(group).discard()?;
+        tracing::warn!(
+            group = group.0,
+            path = %copy.display(),
+            "a recovery discarded sealed blocks, so the shard syncs anew; the previous ledger is kept until you delete it"
+        );
         Ok(())
     }
 

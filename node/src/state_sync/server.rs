@@ -2,10 +2,9 @@
 
 use crate::maintenance::{Ledgers, logged};
 use crate::os::priority::{self, lower_priority};
-use crate::topology::Live;
+use crate::topology::Topology;
 use crate::wire;
 use metrics::counter;
-use std::collections::BTreeSet;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -28,14 +27,14 @@ pub(crate) struct PeerRequest(pub(crate) ResponseToken, pub(crate) Vec<u8>);
 pub(crate) struct Server {
     state: Mutex<SnapshotServer<ScratchFile>>,
     ledgers: Ledgers,
-    hosted: Live<BTreeSet<GroupId>>,
+    topology: Topology,
     started: Instant,
 }
 
 impl Server {
-    pub(crate) fn new(ledgers: Ledgers, hosted: Live<BTreeSet<GroupId>>, bytes_per_second: u64) -> Server {
+    pub(crate) fn new(ledgers: Ledgers, topology: Topology, bytes_per_second: u64) -> Server {
         let state = Mutex::new(SnapshotServer::new(usize::try_from(bytes_per_second).unwrap_or(usize::MAX)));
-        Server { state, ledgers, hosted, started: Instant::now() }
+        Server { state, ledgers, topology, started: Instant::now() }
     }
 
     /// Starts the serving thread, which ends soon after [`Ledgers::cancel`].
@@ -69,6 +68,11 @@ impl Server {
         state.max_floor(group)
     }
 
+    /// Drops the exports of a group whose ledger is discarded.
+    pub(super) fn forget(&self, group: GroupId) {
+        self.state().forget(group);
+    }
+
     /// Drops the expired exports, and all of them if the disk is nearly full.
     fn release_exports(&self) {
         self.state().expire(self.now(), false);
@@ -95,6 +99,7 @@ impl Server {
         let is_validator =
             self.ledgers.directory.get().validators().iter().any(|validator| validator.node == from);
         let mut state = self.state();
+        self.topology.abandoned.get().iter().for_each(|group| state.forget(*group));
         let (response, build) = (
             state.respond(self.now(), (from, is_validator), request, || self.holdings()),
             state.take_build(),
@@ -124,7 +129,9 @@ impl Server {
             Holding { group: *group, floor: store.floor(), sealed: store.sealed_tip() }
         };
         let directory = self.ledgers.directory.get();
-        self.hosted.get().iter().filter(|group| !directory.is_retired(**group)).map(holding).collect()
+        let is_served =
+            |group: &&GroupId| !directory.is_retired(**group) && !self.topology.is_abandoned(**group);
+        self.topology.hosted.get().iter().filter(is_served).map(holding).collect()
     }
 
     fn export(&self, group: GroupId, height: Height) {

@@ -45,6 +45,14 @@ impl NodeBackend {
         })
     }
 
+    /// A hosted group's latest flushed block, even if a recovery has discarded it.
+    pub(super) fn own_tip(&self, group: GroupId) -> Result<ReadPoint, RpcError> {
+        let outcome = self.stores.even_abandoned(&group).and_then(|store| store.outcome(store.tip()?));
+        outcome
+            .map(|it| ReadPoint { group, height: it.height, block_id: it.block_id })
+            .ok_or_else(super::not_started)
+    }
+
     fn group_status(&self, view: &View) -> Result<GroupStatus, RpcError> {
         let status = &view.status;
         // Report the latest flushed block, so that the reported height is readable.
@@ -52,9 +60,11 @@ impl NodeBackend {
         // While a snapshot is installed the ledger has no block, and the status keeps the last one.
         let last =
             ReadPoint { group: status.group, height: status.tip.height, block_id: status.outcome.block_id };
-        let latest =
-            self.point(status.group, At::Latest).or_else(|error| progress.map(|_| last).ok_or(error))?;
-        let store = self.store(status.group)?;
+        let store =
+            self.stores.even_abandoned(&status.group).ok_or_else(|| self.remote.not_hosted(status.group))?;
+        let latest = self.own_tip(status.group).or_else(|error| {
+            if progress.is_some() || status.abandoned.is_some() { Ok(last) } else { Err(error) }
+        })?;
         let root = |height| {
             let outcome = store
                 .outcome(height)
@@ -76,7 +86,7 @@ impl NodeBackend {
             validators: status.epoch.members.len(),
             connected_validators: status.connected_validators.len(),
             mempool: status.mempool_count,
-            syncing: is_syncing(view) || progress.is_some(),
+            syncing: is_syncing(view) || progress.is_some() || status.abandoned.is_some(),
             oldest_height: store.floor(),
             state_sync: progress.map(state_sync_view),
             epoch: Some(status.epoch.epoch),

@@ -49,7 +49,7 @@ impl NodeBackend {
     pub(super) fn find(&self, id: &TxId) -> Option<Executed> {
         let (group, (height, receipt)) = self
             .stores
-            .iter()
+            .served()
             .find_map(|(group, store)| store.find_transaction(id).map(|found| (*group, found)))?;
         let sealed = self.stores.get(&group).is_some_and(|store| height <= store.sealed_tip());
         Some(Executed { group, height, sealed, receipt })
@@ -84,7 +84,7 @@ impl NodeBackend {
     fn pending(&self, id: &TxId) -> Option<TxStatusView> {
         let (group, known): (GroupId, CoordinatorRecord) = self
             .stores
-            .iter()
+            .served()
             .find_map(|(group, store)| reading::coordinator_record(store, id).map(|known| (*group, known)))?;
         let participants: Vec<GroupId> = known.participants.to_vec();
         Some(self.pending_since(id, group, known.since_height, &participants, &Parts::new()))

@@ -1,0 +1,50 @@
+//! A node that returns with blocks which a recovery has discarded.
+
+use crate::command::{run, text};
+use crate::epochs::{govern, json, refusal};
+use crate::network::{DEADLINE, Testnet, on_four_validators};
+use crate::wait::{require, until};
+use witan_types::EngineKind;
+
+#[test]
+fn a_node_left_out_of_a_restore_refuses_reads_until_it_is_restored_too() {
+    on_four_validators(EngineKind::HotStuff, async |testnet: &mut Testnet| {
+        let (file, names) = (testnet.path("backup.snapshot"), testnet.names());
+        let homes: Vec<_> =
+            testnet.network.description().nodes.iter().map(|node| node.home.clone()).collect();
+        let restore = async |at: usize| {
+            run(&["snapshot", "restore", text(&file), "--home", text(&homes[at]), "--json"]).await.json()
+        };
+        let [first, last] = ["n0", "n3"].map(|name| testnet.client(name).url().to_string());
+        govern(testnet, "chain upgrade").await;
+        json(testnet, &format!("tx put key saved --wait sealed --rpc {first}")).await;
+        run(&["snapshot", "create", "--home", text(&homes[0]), "--out", text(&file), "--json"]).await.json();
+        govern(testnet, "chain set-engine --group 0 pbft").await;
+        json(testnet, &format!("tx put key lost --wait sealed --rpc {last}")).await;
+        testnet.network.kill_all().await.unwrap();
+        for at in 0..3 {
+            std::fs::remove_dir_all(homes[at].join("data")).unwrap();
+            restore(at).await;
+            testnet.network.start(&names[at]).unwrap();
+        }
+        testnet.network.wait_answering(&names[..3], DEADLINE).await.unwrap();
+        govern(testnet, "chain recover --all").await;
+
+        testnet.network.start("n3").unwrap();
+        testnet.network.wait_answering(&names, DEADLINE).await.unwrap();
+        until("n3 learns of the recovery", async || {
+            let status = testnet.status("n3").await;
+            require(!status.ready && status.groups.iter().all(|group| group.syncing), &status)
+        })
+        .await;
+        let said = refusal(testnet, &format!("state get key --rpc {last}")).await;
+        assert!(said.contains("discarded"), "{said}");
+
+        testnet.network.stop("n3").await.unwrap();
+        restore(3).await;
+        testnet.network.start("n3").unwrap();
+        testnet.network.wait_answering(&names, DEADLINE).await.unwrap();
+        testnet.put("n0", "key", "new").await;
+        testnet.reads("n3", "key", "new").await;
+    });
+}
