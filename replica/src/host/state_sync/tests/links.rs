@@ -92,5 +92,6 @@ fn links_of_another_branch_and_lost_responses_cost_an_honest_peer_nothing() {
         count += 1;
         (count % 20 != 0).then_some(response)
     });
-    assert_eq!(synced(vec![stale, lossy]), (50, vec![]));
+    // The stale peer is reported later, for parts that do not match the head.
+    assert_eq!(synced(vec![stale, lossy]), (50, vec![0]));
 }
