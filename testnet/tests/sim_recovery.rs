@@ -43,15 +43,15 @@ fn a_run_with_recoveries_replays_exactly_and_has_no_attackers() {
     assert_eq!(scenario.under(Attacks::Drawn).check(), Err(CannotRun::Recoveries));
 }
 
-/// Asserts that a mutant violates one of these invariants, in a scenario that passes without it.
-fn assert_caught(mutate: impl Fn(Scenario) -> Scenario, promises: &[Promise], expected: &str) {
+/// Asserts that a mutant violates an invariant, in a scenario that passes without it.
+fn assert_caught(mutate: impl Fn(Scenario) -> Scenario, promise: Promise, expected: &str) {
     let report =
         (1..=100).map(|seed| run(&mutate(varied(seed))).unwrap()).find(|report| report.violation.is_some());
     let report = report.expect("no seed found the mutant");
     let violation = report.violation.as_ref().unwrap();
     let headline = violation.what.lines().next().unwrap();
     println!("seed {}: {}: {headline}", report.seed, violation.promise);
-    assert!(promises.contains(&violation.promise) && headline.contains(expected), "{report}");
+    assert!(violation.promise == promise && headline.contains(expected), "{report}");
     hold_every_promise(vec![varied(report.seed)]);
 }
 
@@ -63,19 +63,19 @@ fn a_mutant_that_accepts_an_inconsistent_cut_is_caught() {
         }
         scenario
     };
-    assert_caught(mutate, &[Promise::Serializability], "has acted on a dropped block");
+    assert_caught(mutate, Promise::Serializability, "has acted on a dropped block");
 }
 
 #[test]
 fn a_mutant_that_keeps_its_old_log_id_is_caught() {
     let mutate = |it| Scenario { replica_fault: Some(PlantedFault::KeepsOldLog), ..it };
-    assert_caught(mutate, &[Promise::Epochs, Promise::Liveness, Promise::NoPanic], "");
+    assert_caught(mutate, Promise::Epochs, "records");
 }
 
 #[test]
 fn a_mutant_that_ignores_the_generation_is_caught() {
     let mutate = |it| Scenario { ledger_fault: Some(LedgerFault::GenerationIgnored), ..it };
-    assert_caught(mutate, &[Promise::Ownership], "a version fell or repeated");
+    assert_caught(mutate, Promise::Ownership, "a version fell or repeated");
 }
 
 /// `make sim-recovery` runs it with hundreds of seeds, which must meet every kind of situation.

@@ -1,7 +1,7 @@
 //! The epoch checker: a group's blocks, signatures and consumed envelopes respect its epoch boundaries.
 
 use super::{CheckResult, Promise, ensure};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use witan_ledger::configuration::Terms;
 use witan_ledger::snapshot::channel_counts;
 use witan_ledger::{BlockCommit, Directory};
@@ -23,6 +23,9 @@ pub(crate) struct EpochChecker {
     signed: BTreeMap<usize, Epoch>,
     /// The newest epoch whose records each node has lost.
     lost: BTreeMap<usize, Epoch>,
+    /// The nodes that were restored to the first epoch without a signing marker. Only screening protects that epoch, and it
+    /// may miss a signature. Such nodes cannot make a quorum, as the agreement checker verifies.
+    pub(crate) unmarked: BTreeSet<usize>,
 }
 
 /// The incoming channel from another group.
@@ -142,7 +145,8 @@ impl EpochChecker {
         ensure(Promise::Epochs, seats.any(|(member, _)| member.validator.node == id), || {
             format!("node {node} signed in epoch {epoch}, of which it is not a member")
         })?;
-        ensure(Promise::Epochs, self.lost.get(&node).is_none_or(|lost| epoch > *lost), || {
+        let is_excused = epoch == Epoch(1) && self.unmarked.contains(&node);
+        ensure(Promise::Epochs, is_excused || self.lost.get(&node).is_none_or(|lost| epoch > *lost), || {
             format!("node {node} signed in epoch {epoch} after losing its records of that epoch")
         })
     }

@@ -130,7 +130,8 @@ impl<T> Queue<T> {
 
 #[derive(Debug)]
 enum LogWrite {
-    Head(Box<LogHead>),
+    /// A head, with the stable height of the truncation that accompanies it.
+    Head(Box<LogHead>, Option<Height>),
     Record(Seq, Vec<u8>),
     Truncate(Truncation),
     Batch(u64, Vec<u8>),
@@ -198,8 +199,8 @@ impl Disk {
     }
 
     /// Queues a head, which must precede the records that it covers.
-    pub(crate) fn write_head(&mut self, head: Option<Box<LogHead>>) {
-        self.log_queue.waiting.extend(head.map(LogWrite::Head));
+    pub(crate) fn write_head(&mut self, head: Option<Box<LogHead>>, stable: Option<Height>) {
+        self.log_queue.waiting.extend(head.map(|head| LogWrite::Head(head, stable)));
     }
 
     /// Queues consensus records and an optional truncation.
@@ -245,7 +246,7 @@ impl Disk {
     /// Classifies the log sync in progress.
     pub(crate) fn sync_content(&self) -> SyncContent {
         let any = |is: fn(&LogWrite) -> bool| self.log_queue.syncing.iter().any(is);
-        if any(|write| matches!(write, LogWrite::Head(_))) {
+        if any(|write| matches!(write, LogWrite::Head(..))) {
             SyncContent::Head
         } else if any(|write| matches!(write, LogWrite::Batch(..))) {
             SyncContent::Batches
@@ -263,7 +264,7 @@ impl Disk {
         let mut synced = Synced::default();
         for write in std::mem::take(&mut self.log_queue.syncing) {
             match write {
-                LogWrite::Head(head) => self.store_head(*head),
+                LogWrite::Head(head, stable) => self.store_head(*head, stable),
                 LogWrite::Record(seq, bytes) => {
                     self.log.insert(seq, bytes.clone());
                     self.witnesses.marker.get_or_insert(0);
@@ -324,7 +325,7 @@ impl Disk {
         let mut survived = Synced::default();
         for write in self.log_queue.surviving(random) {
             match write {
-                LogWrite::Head(head) => self.store_head(*head),
+                LogWrite::Head(head, stable) => self.store_head(*head, stable),
                 LogWrite::Record(seq, bytes) => survived.records.push((seq, bytes)),
                 LogWrite::Batch(number, bytes) => survived.batches.push((number, bytes)),
                 LogWrite::Truncate(_) | LogWrite::Forget(_) => {}
@@ -388,7 +389,9 @@ impl Disk {
         self.behaviour == Disks::LoseLog
     }
 
-    fn store_head(&mut self, head: LogHead) {
+    fn store_head(&mut self, head: LogHead, stable: Option<Height>) {
+        // A deletion may come late, but a height that a recovery has lowered is stored with its head.
+        self.stable = stable.map_or(self.stable, |stable| stable.min(self.stable));
         self.stored_logs.extend([head.id, head.successor()]);
         self.marker_epoch = self.marker_epoch.max(Some(head.highest_epoch()));
         (self.head, self.is_erased) = (Some(head), false);

@@ -276,7 +276,7 @@ impl World {
             self.schedule_replica(50, at, group, ReplicaEvent::Durable(*seq));
         }
         let disk = &mut self.hosted(at, group).disk;
-        disk.write_head(log.head);
+        disk.write_head(log.head, log.truncate.map(|truncation| truncation.stable));
         disk.write_batches(log.batches, log.forget_batches);
         disk.write_log(log.records, log.truncate);
         self.sync_log(at, group);

@@ -7,8 +7,8 @@ use crate::checkers::WriteAhead;
 use crate::world::World;
 use std::sync::Arc;
 use witan_ledger::{Directory, Store as _};
-use witan_types::GroupId;
 use witan_types::genesis::GenesisValidator;
+use witan_types::{Epoch, GroupId};
 
 /// What a node keeps when it loses its ledgers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -156,19 +156,25 @@ impl World {
         if self.node(at).process.is_some() {
             self.crash(at);
         }
-        let node = self.node(at);
+        let Some(node) = self.nodes.get_mut(at) else { return };
         node.staged.clear();
         for (group, hosted) in node.groups.iter_mut().chain(&mut node.dormant) {
-            if keeps != Keeps::Logs {
-                hosted.disk.erase(hosted.disk.marker().filter(|_| keeps == Keeps::Markers));
+            let ledger = ledgers.and_then(|it| it.get(group));
+            if let Some(chain) = self.checkers.get_mut(group).filter(|_| keeps != Keeps::Logs) {
+                // A founder without a ledger looks new, so its owner must restore at least an old marker.
+                let needs_marker = ledger.is_none() && chain.epochs.signers_since(Epoch(1)).contains(&at);
+                let marker =
+                    hosted.disk.marker().filter(|_| keeps == Keeps::Markers).or(needs_marker.then_some(0));
+                let is_first_epoch =
+                    ledger.and_then(|it| it.outcome(it.sealed_tip())).is_some_and(|it| it.epoch == Epoch(1));
+                chain.epochs.unmarked.extend((marker.is_none() && is_first_epoch).then_some(at));
+                chain.epochs.loses_records(at);
+                hosted.disk.erase(marker);
                 hosted.write_ahead = WriteAhead::new(*group);
             }
-            hosted.disk.restore_ledger(ledgers.and_then(|it| it.get(group)).cloned().unwrap_or_default());
+            hosted.disk.restore_ledger(ledger.cloned().unwrap_or_default());
         }
-        if keeps != Keeps::Logs {
-            self.checkers.values_mut().for_each(|chain| chain.epochs.loses_records(at));
-            self.epoch_faults.counts.lost_disks += 1;
-        }
+        self.epoch_faults.counts.lost_disks += u64::from(keeps != Keeps::Logs);
         if keeps == Keeps::Nothing || is_absent {
             self.recoveries.unwitnessed.insert(at);
         }

@@ -28,7 +28,7 @@ use witan_types::{GroupId, SecretKey};
 
 /// The interval at which operators and owners act, in microseconds.
 const TICK_US: u64 = 200_000;
-/// The time before the first disaster, and (`SPELL_US`) after each recovery, in microseconds.
+/// The time before the first disaster, and (`SPELL_US`) between two, in microseconds. The last spell is shorter.
 const FIRST_SPELL_US: RangeInclusive<u64> = 2_500_000..=7_000_000;
 const SPELL_US: RangeInclusive<u64> = 0..=3_000_000;
 /// The extension of the first spell with pruning, which starts after one transaction lifetime; microseconds.
@@ -198,7 +198,8 @@ impl World {
                     }
                 }
                 self.drop_plan();
-                Phase::Running { until_us: self.now_us + self.random.within(SPELL_US) }
+                let divisor = if self.recoveries.outages < DISASTERS { 1 } else { 3 };
+                Phase::Running { until_us: self.now_us + self.random.within(SPELL_US) / divisor }
             }
             verdict => {
                 self.record_result(verdict.map(drop));

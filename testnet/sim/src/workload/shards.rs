@@ -29,8 +29,9 @@ impl World {
                 directory.roster().validators.iter().map(|member| member.place).collect();
             places.retain(|_| self.random.chance(90));
             let engine = self.random.pick(&EngineKind::ALL)?;
-            Some(Action::AddShard { group: directory.next_group(), engine, places })
-                .filter(|it| self.is_acceptable(it))?
+            Some(Action::AddShard { group: directory.next_group(), engine, places }).filter(|it| {
+                if self.scenario.recovers() { self.passes_guard(it) } else { self.is_acceptable(it) }
+            })?
         } else {
             let may_start = drained.count() < self.added_shards() as usize && self.random.chance(70);
             let group: GroupId = self.random.pick(if may_start { &active } else { &draining })?;

@@ -23,6 +23,14 @@ impl World {
             NodeEvent::Disk(work) => self.ledger_writer_event(at, work),
             NodeEvent::Replica(group, ReplicaEvent::LogSynced) => self.log_synced(at, group),
             event if self.faults.is_paused(self.home(at)) => self.node(at).paused_events.push(event),
+            // The replica would take the sender for connected, and no disconnect would follow.
+            NodeEvent::Message(Packet { from, .. })
+                if self.recoveries.absent.contains(&from)
+                    && self
+                        .node(at)
+                        .process
+                        .as_ref()
+                        .is_none_or(|it| !it.connections.contains_key(&from)) => {}
             NodeEvent::Sync(event) => self.sync_event(at, event),
             NodeEvent::Message(packet) if packet.group == STATE_SYNC => self.sync_message(at, packet),
             NodeEvent::Replica(group, ReplicaEvent::Envelope(envelope)) => self.envelope(at, group, envelope),

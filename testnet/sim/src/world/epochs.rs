@@ -151,14 +151,14 @@ impl World {
         let roster = self.directory.roster();
         for record in self.live_groups().into_iter().filter_map(|group| self.directory.record(group)) {
             let (terms, group, epoch) = (&record.terms, record.terms.record.group, record.terms.epoch());
-            let is_as_planned = roster.members(group).eq(&terms.record.members)
+            let is_as_planned = roster.members(group).eq(&self.directory.seated(terms).record.members)
                 && roster.plan(group).is_some_and(|plan| plan.engine == terms.record.engine)
                 && roster.protocol == terms.protocol
                 && self.directory.vacancies(group) == 0;
             ensure(Promise::Liveness, record.is_open && is_as_planned, || {
                 format!("group {group} has not reached the roster after epoch {epoch}")
             })?;
-            let lost = self.member_without_log(terms);
+            let lost = self.member_without_log(&self.directory.seated(terms));
             ensure(Promise::Liveness, lost.is_none(), || {
                 format!("node {lost:?} has not regained its vote in epoch {epoch} of group {group}")
             })?;

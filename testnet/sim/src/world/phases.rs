@@ -40,7 +40,7 @@ impl World {
     }
 
     pub(crate) fn client_tick(&mut self) {
-        if self.healed_us.is_some() {
+        if self.healed_us.is_some() || (self.is_settling && self.scenario.recovers()) {
             return;
         }
         if let Plan::Prospect(prospect) = self.scenario.inner_plan() {
