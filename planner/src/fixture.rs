@@ -43,6 +43,7 @@ fn healthy(group: GroupId, engine: EngineKind, members: &[String], node: u8) -> 
         epoch: Epoch(2),
         engine,
         abandoned: false,
+        failover_frozen: false,
         highest_generation: 0,
         highest_epoch: Epoch(2),
         standing: Standing::Voting,

@@ -144,6 +144,12 @@ fn step(group: &Group<'_>, request: &Request, shared: Option<u32>) -> Result<Ste
     }
     // An upgrade cannot be undone, so it follows the checks.
     let plan = plan(group, request, shared)?;
+    // Such a node may hold later seals behind a gap, and would pass the base once it has fetched the rest.
+    let base = plan.recovery.height;
+    let straddler = group.hosts.iter().find(|it| it.replica.sealed_height < base && it.replica.height > base);
+    if let Some(host) = straddler.filter(|_| !request.force) {
+        return Ok(Step::Wait(format!("{} is fetching seals of group {}", host.report.name, group.id)));
+    }
     let (needed, current) = (plan.action.protocol(), group.survey.reference.roster.protocol);
     match is_shard && current < needed {
         true if request.upgrade => Ok(Step::Upgrade),

@@ -82,6 +82,8 @@ pub struct ReplicaReport {
     pub engine: EngineKind,
     /// Whether it has sealed blocks that a recovery discarded.
     pub abandoned: bool,
+    /// Whether a primary-backup shard cannot fail over, because it has no block since the root group's recovery.
+    pub failover_frozen: bool,
     /// The highest generation that it knows, including that of a recovery without a block.
     pub highest_generation: u32,
     /// The highest epoch that its log head or signing marker names. A restored ledger may be behind it.
@@ -273,6 +275,7 @@ impl ReplicaReport {
             epoch: status.epoch.epoch,
             engine: status.engine,
             abandoned: status.abandoned.is_some(),
+            failover_frozen: status.engine.has_views() && !directory.may_fail_over(&status.tip),
             highest_generation: status.generation,
             highest_epoch: status.highest_epoch.max(status.epoch.epoch),
             standing: Standing::of(status),

@@ -58,9 +58,16 @@ fn seats(group: &Group<'_>, request: &Request) -> Result<Vec<(Claim, Survivor)>,
     let reference = group.survey.reference;
     let mut claims = Vec::new();
     for entry in &reference.validators {
-        let Validator { place, name, .. } = &entry.validator;
+        let Validator { place, name, key, node } = &entry.validator;
         let is_removed = reference.roster.validators.iter().all(|member| member.place != *place);
-        if is_removed && !(group.id == GroupId::ROOT && request.members.contains(name)) {
+        let mut others =
+            reference.roster.validators.iter().filter(|it| it.place != *place).map(Validator::from);
+        let is_eligible = match group.id {
+            GroupId::ROOT => !is_removed || request.members.contains(name),
+            // The roster may have given part of a former identity to another validator.
+            _ => !is_removed && !others.any(|it| it.name == *name || it.key == *key || it.node == *node),
+        };
+        if !is_eligible {
             continue;
         }
         for host in &group.hosts {
@@ -76,6 +83,7 @@ fn seats(group: &Group<'_>, request: &Request) -> Result<Vec<(Claim, Survivor)>,
     for (claim, new) in claims {
         let collides = |old: &Survivor| {
             old.place == new.place
+                || old.validator.name == new.validator.name
                 || old.validator.node == new.validator.node
                 || old.validator.key == new.validator.key
         };

@@ -58,8 +58,11 @@ pub(super) fn generation(
 /// Chooses an epoch above all in which a reachable node has signed, and above those that may be lost without a trace.
 pub(super) fn epoch(group: &Group<'_>, request: &Request, generation: Option<u32>) -> Result<Epoch, Refusal> {
     let (id, latest, reference) = (group.id, group.latest.epoch, group.survey.reference);
-    // Abandoned replicas have signed too.
-    let used = group.survey.reports.iter().filter_map(|it| Some((it.replica(id)?.highest_epoch, &it.name)));
+    // Abandoned replicas have signed too. Lost members may have entered a root epoch that only an unsealed block lists.
+    let used = group.survey.reports.iter().filter_map(|it| {
+        let listed = it.group(id).filter(|_| id == GroupId::ROOT).map_or(latest, |root| root.epoch);
+        Some((it.replica(id)?.highest_epoch.max(listed), &it.name))
+    });
     let (reported, node) = used.max().ok_or(Refusal::NoHost(id))?;
     let highest = reported.max(latest);
     let plausible = match id {

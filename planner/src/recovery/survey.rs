@@ -138,9 +138,12 @@ impl<'a> Group<'a> {
 
     /// A replica of a primary-backup shard that can take over.
     pub(super) fn successor(&self) -> Option<&Host<'a>> {
-        self.hosts
-            .iter()
-            .find(|host| host.replica.engine.has_views() && host.replica.height > 0 && host.votes())
+        self.hosts.iter().find(|host| {
+            host.replica.engine.has_views()
+                && host.replica.height > 0
+                && !host.replica.failover_frozen
+                && host.votes()
+        })
     }
 
     /// Whether every quorum has a member with an unbroken log, so that the group cannot have gone on unnoticed.
@@ -164,7 +167,8 @@ impl<'a> Group<'a> {
         if self.is_recovering() {
             Some(format!("group {id} is starting its recovered epoch"))
         } else if self.quorum_witness().is_some() {
-            None
+            let is_frozen = self.hosts.iter().all(|host| host.replica.failover_frozen);
+            is_frozen.then(|| format!("group {id} has no block since the root group's recovery"))
         } else if let Some(host) = self.successor() {
             Some(format!("{} is taking over group {id}", host.report.name))
         } else if force {

@@ -1,5 +1,5 @@
 use super::*;
-use crate::fixture::{NOW, Network, ONE, ROOT, TWO, identity, request, rotate_key, set_members};
+use crate::fixture::{NOW, Network, ONE, ROOT, TWO, identity, replace, request, rotate_key, set_members};
 use crate::{Channel, Standing};
 use witan_types::generation::{first_epoch, start_ms};
 use witan_types::{BlockId, Hash, ValidatorIndex};
@@ -54,6 +54,10 @@ fn at_time(network: &mut Network, seconds: u32) -> Request {
 fn the_highest_sealed_block_is_kept_and_later_transactions_are_counted() {
     let mut network = halved();
     seal(&mut network, 0, ROOT, 11);
+    assert_eq!(planned(next(&network)).recovery.height, 11);
+    network.replica(1, ROOT).height = 13;
+    assert!(waits(&network), "n1 may hold the seal of block 12");
+    seal(&mut network, 1, ROOT, 11);
     (network.replica(1, ROOT).height, network.replica(1, ROOT).unsealed_transactions) = (13, 5);
     let plan = planned(next(&network));
     assert_eq!((plan.recovery.height, plan.recovery.block_id), (11, BlockId(Hash([11; 32]))));
@@ -135,6 +139,8 @@ fn a_longer_chain_that_missed_a_recovery_is_never_the_base() {
 #[test]
 fn the_epoch_exceeds_every_log_head_and_marker() {
     let mut network = halved();
+    (network.replica(1, ROOT).height, network.0[1].groups[0].epoch) = (11, Epoch(3));
+    assert_eq!(planned(next(&network)).recovery.epoch, Epoch(4), "an unsealed block lists epoch 3");
     network.replica(0, ROOT).highest_epoch = Epoch(7);
     assert_eq!(planned(next(&network)).recovery.epoch, Epoch(8));
     let chosen = |epoch| recover_all(&network.0, &Request { epoch: Some(Epoch(epoch)), ..request() });
@@ -380,6 +386,24 @@ fn a_current_backup_takes_over_but_a_pending_engine_change_does_not_count() {
         Err(Refusal::FailsOver { group: ONE, node: "n0".into() })
     );
     assert!(waits(&network));
+}
+
+#[test]
+fn a_backup_that_may_have_missed_a_lost_view_is_recovered() {
+    let mut network = Network::four();
+    network.replicas(ONE).for_each(|it| (it.engine, it.failover_frozen) = (EngineKind::PrimaryBackup, true));
+    assert!(waits(&network), "a whole view confirms itself with a block");
+    network = network.losing(&[ONE]);
+    network.replica(0, ONE).voters = vec!["n0".into()];
+    assert_eq!(planned(next(&network)).recovery.group, ONE);
+}
+
+#[test]
+fn a_shard_does_not_seat_a_former_identity_whose_name_is_taken() {
+    let validator = GenesisValidator { name: "n2".into(), ..identity(8) };
+    let network = Network::four().losing(&[ONE]).pending(&replace(2, identity(9)));
+    let network = network.pending(&Action::AddValidator { validator, shards: vec![] });
+    assert_eq!(seated(&planned(next(&network))), [0, 1, 3].map(identity));
 }
 
 #[test]

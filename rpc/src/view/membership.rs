@@ -160,6 +160,9 @@ pub struct HostedGroup {
     /// Whether it has sealed blocks that a recovery discarded.
     #[serde(default)]
     pub abandoned: bool,
+    /// Whether a primary-backup shard cannot fail over, because it has no block since the root group's recovery.
+    #[serde(default)]
+    pub failover_frozen: bool,
 }
 
 /// A node's part in a group.

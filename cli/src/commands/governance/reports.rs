@@ -79,6 +79,7 @@ fn replica(hosted: HostedGroup, latest_engine: EngineKind) -> ReplicaReport {
         unsealed_transactions: hosted.unsealed_transactions,
         highest_generation: hosted.highest_generation,
         abandoned: hosted.abandoned,
+        failover_frozen: hosted.failover_frozen,
         voters: hosted.voters,
         engine: hosted.engine.unwrap_or(latest_engine),
         highest_epoch: hosted.highest_epoch.unwrap_or(hosted.epoch),

@@ -96,6 +96,7 @@ fn hosted_group(replica: ReplicaReport) -> HostedGroup {
         unsealed_transactions: replica.unsealed_transactions,
         highest_generation: replica.highest_generation,
         abandoned: replica.abandoned,
+        failover_frozen: replica.failover_frozen,
         voters: replica.voters,
         engine: Some(replica.engine),
         highest_epoch: Some(replica.highest_epoch),
