@@ -301,7 +301,7 @@ pub struct Effects {
     /// Set if this member started without consensus records but its signature is on the sealed block at this
     /// height. It will not vote in this epoch, and the host should persist that fact.
     pub signed_before: Option<Height>,
-    /// The new head of the consensus log, to persist in the same write as `persist`.
+    /// The new head of the consensus log, to persist in one atomic write with `persist` and `truncate`.
     pub head: Option<Box<LogHead>>,
     /// The verifier for all further messages. The host installs it before it sends `requests`.
     pub verifier: Option<Box<MessageVerifier>>,

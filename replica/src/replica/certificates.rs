@@ -99,6 +99,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             ))
         } else if cx.members.instance().group != GroupId::ROOT || rank(signed) <= (generation, epoch) {
             Err(format!("it starts epoch {}, but this node has reached epoch {epoch}", recovery.epoch))
+        } else if cx.ledger.tip().height > sealed && self.is_approved(signed) {
+            // Unsealed blocks may have changed the epochs or the roster, so the other rules apply after the rewind.
+            Ok(())
         } else {
             cx.ledger.certify_recovery(signed).map(drop)
         }
@@ -144,13 +147,15 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
                 Some(own) => own == seal.outcome,
                 None => self.pipeline.reaches_quorum(step.now),
             };
-        !may_be_own
-            && reading::configuration(cx.ledger.store()).is_some_and(|configuration| {
-                let authority = Authority::of(&configuration.operators, &cx.ledger.epoch().0.record);
-                signed
-                    .verify(cx.members.instance().chain, &authority, cx.members.committee().scheme())
-                    .is_ok()
-            })
+        !may_be_own && self.is_approved(signed)
+    }
+
+    fn is_approved(&self, signed: &SignedRecovery) -> bool {
+        let cx = self.pipeline.context();
+        reading::configuration(cx.ledger.store()).is_some_and(|configuration| {
+            let authority = Authority::of(&configuration.operators, &cx.ledger.epoch().0.record);
+            signed.verify(cx.members.instance().chain, &authority, cx.members.committee().scheme()).is_ok()
+        })
     }
 
     /// Sends each certificate to the peers whose chain ends at its base, and tells all peers of the latest.

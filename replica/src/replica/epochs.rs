@@ -206,7 +206,8 @@ pub(super) fn root_transaction<S: Store>(
     let transaction = Transaction {
         chain: cx.members.instance().chain,
         signer: Account(key.public()),
-        salt: 0,
+        // A failure report from before a recovery of the root group must not count after it.
+        salt: cx.directory.generation(GroupId::ROOT).into(),
         expires_at_ms: cx
             .clock_ms(now)
             .max(own_ms)

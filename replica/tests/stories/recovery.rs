@@ -174,12 +174,15 @@ fn a_shard_recovery_that_came_too_late_is_replaced_without_losing_a_block() {
     let mut hosts = Hosts::upgraded(&[0, 1], 6);
     hosts.stop(&[4]);
     let late = hosts.plan(GROUP, 10, &[0, 1]);
+    hosts.machines[4].ledgers = copy(&hosts.machines[0].ledgers);
     hosts.put();
     hosts.approve(Action::recover(late.clone(), 1));
     hosts.start(&[4]);
     assert_eq!(
         (hosts.status(0, GROUP).abandoned, hosts.status(4, GROUP).epoch.epoch),
-        (Some(late.height), late.epoch)
+        (Some(late.height), late.epoch),
+        "{:?}",
+        hosts.status(4, GROUP)
     );
     let next = hosts.plan(GROUP, 20, &[0, 1]);
     assert!(next.height > late.height);
@@ -198,6 +201,17 @@ fn a_shard_starts_a_generation_only_once_the_root_group_has_sealed_it() {
     hosts.loses = |_, _| false;
     hosts.settle();
     hosts.assert_vote(GROUP, 10, &[0]);
+}
+
+#[test]
+fn an_unsealed_block_that_took_its_epoch_number_does_not_block_a_certificate() {
+    let mut hosts = Hosts::upgraded(&[0, 1], 6);
+    let recovery = hosts.plan(ROOT, 3, &[0, 1]);
+    hosts.loses = |_, message| matches!(message, Message::Shares { .. });
+    hosts.approve(Action::SetEngine { group: ROOT, engine: EngineKind::Pbft });
+    let root = hosts.machines[0].host.as_ref().unwrap().group(ROOT).unwrap();
+    root.check_signed_recovery(&hosts.sign(recovery.clone(), 1, &client())).unwrap();
+    root.check_signed_recovery(&hosts.sign(recovery, 1, &key(1))).unwrap_err();
 }
 
 /// Recovers the root group twice from one backup, under one number. The follower is stopped, on the first branch.

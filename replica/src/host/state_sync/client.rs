@@ -352,13 +352,16 @@ impl StateSync {
         peers
     }
 
-    /// Starts an attempt for the group that has waited longest, and among those the lowest. A mere suspicion comes last.
+    /// Starts an attempt for the group that has waited longest, and among those the lowest. A mere suspicion comes last,
+    /// except for the root group, whose epochs the shards' snapshots need.
     fn begin(&mut self, now: Tick) {
         let due = self.groups.iter().filter(|(_, state)| state.not_before <= now);
         let due = due.filter_map(|(group, state)| {
             Some((*group, state, state.need?, *self.peers_ahead(*group).first()?))
         });
-        let first = due.min_by_key(|(_, state, need, _)| (*need == Need::Suspected, state.not_before));
+        let first = due.min_by_key(|(group, state, need, _)| {
+            (*need == Need::Suspected && *group != GroupId::ROOT, state.not_before)
+        });
         let Some((group, state, need, lead)) = first else { return };
         let (cause, patience) =
             ((need, state.lag.sealed), FIRST_PATIENCE.saturating_mul(1 << state.failures.min(MAX_DOUBLINGS)));
@@ -373,9 +376,10 @@ impl StateSync {
     fn end_if_futile(&mut self, now: Tick) {
         let Some(mut attempt) = self.attempt.take_if(|attempt| !attempt.is_installing) else { return };
         let (peers, download) = (self.peers_ahead(attempt.group), &mut attempt.download);
-        let is_needed_elsewhere = self.groups.iter().any(|(group, state)| {
-            *group != attempt.group && matches!(state.need, Some(Need::Stuck | Need::Shortcut))
-        });
+        let is_needed_elsewhere = attempt.group != GroupId::ROOT
+            && self.groups.iter().any(|(group, state)| {
+                *group != attempt.group && matches!(state.need, Some(Need::Stuck | Need::Shortcut))
+            });
         let Some(state) = self.groups.get_mut(&attempt.group) else { return };
         let has_resumed = match attempt.cause {
             (Need::Shortcut, _) => false,
