@@ -1,6 +1,6 @@
 //! The root group's transactions: operators approve changes, validators enrol or report failures, and the rebalancer moves slots.
 
-use super::{Access, Authority, Certificate, ImposedEpoch, RecoveryRecord, RootProof, Roster};
+use super::{Access, Authority, Certificate, ImposedEpoch, RecoveryRecord, RootProof, Roster, ViewRecord};
 use crate::execute::{Executor, Stopped};
 use crate::group_state::GroupState;
 use crate::shards::{Rebalancer, ShardStage};
@@ -39,7 +39,7 @@ impl Executor<'_> {
                     state.start_moves(ranges);
                 }),
             Some(Change { kind: ChangeKind::Action(action @ Action::Suspect { .. }), .. }) => {
-                state.directory.check_suspicion(&signer.0, action).map(|mut record| {
+                state.check_report(transaction, action).map(|mut record| {
                     record.since = self.height;
                     Arc::make_mut(&mut state.directory).put_view(record, &mut state.records);
                 })
@@ -92,7 +92,7 @@ impl GroupState {
                     .map(drop);
             }
             Some(action @ Action::Suspect { .. }) => {
-                return self.directory.check_suspicion(&transaction.signer.0, action).map(drop);
+                return self.check_report(transaction, action).map(drop);
             }
             // Version 1 gives validators no authority, except to leave it.
             None if !has_actions && !self.configuration.has_operators() => {
@@ -108,6 +108,16 @@ impl GroupState {
             Some(action) => self.roster_after(action).map(drop).map_err(|_| FailureReason::BadChange),
             None => Ok(()),
         }
+    }
+
+    /// Checks a failure report. Its salt names the root group's generation: a report from before a recovery may come
+    /// from a member that a dropped block had removed.
+    fn check_report(&self, transaction: &Transaction, action: &Action) -> Result<ViewRecord, FailureReason> {
+        let generation = self.directory.generation(GroupId::ROOT);
+        if generation > 0 && transaction.salt != u64::from(generation) {
+            return Err(FailureReason::StaleVersion);
+        }
+        self.directory.check_suspicion(&transaction.signer.0, action)
     }
 
     /// The roster after an action, or the rule that the action breaks.

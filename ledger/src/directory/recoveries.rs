@@ -5,8 +5,8 @@ use crate::configuration::{ImposedEpoch, RecoveryRecord};
 use std::ops::Bound;
 use std::sync::Arc;
 use witan_types::action::GENERATIONS_PROTOCOL;
-use witan_types::generation::MAX_RECOVERY_EPOCH;
-use witan_types::{Epoch, GroupId, Height, Outcome, Recovery};
+use witan_types::generation::{self, MAX_RECOVERY_EPOCH};
+use witan_types::{Epoch, GroupId, Header, Height, Outcome, Recovery};
 
 /// The epoch numbers that a recovery of the root group may skip before protocol version 6. An imposed epoch of that
 /// group leaves no trace in the state unless it gets a block.
@@ -115,6 +115,12 @@ impl Directory {
     /// The generation of a group's block at a height, which need not exist yet.
     pub fn generation_at(&self, id: GroupId, height: Height) -> u32 {
         self.generations(id).into_iter().rfind(|(_, first)| *first <= height).map_or(0, |(it, _)| it)
+    }
+
+    /// Whether a primary-backup member with this tip may ask for a new view. A recovery of the root group may have dropped
+    /// a view that went on without it. Only a later block, or the shard's own recovery, shows that it is current.
+    pub fn may_fail_over(&self, tip: &Header) -> bool {
+        self.generation(tip.group).max(generation::at(tip.time_ms)) >= self.generation(GroupId::ROOT)
     }
 
     /// The highest generation of any group.

@@ -5,13 +5,13 @@ use crate::configuration::{Certificate, SignedRecovery};
 use crate::directory::Directory;
 use crate::fixtures::{self, get, put};
 use crate::moves::MoveStage;
-use crate::value::Version;
+use crate::value::{FailureReason, TransactionOutcome, Version};
 use std::collections::BTreeSet;
 use witan_types::action::GENERATIONS_PROTOCOL;
 use witan_types::generation::{self, MAX_RECOVERY_EPOCH};
 use witan_types::{
-    Action, EngineKind, Epoch, GroupId, Hash, LogId, Op, Outcome, Recovery, Survivor, ValidatorIndex,
-    Wire as _,
+    Action, Change, ChangeKind, EngineKind, Epoch, GroupId, Hash, LogId, Op, Outcome, Recovery, Survivor,
+    ValidatorIndex, Wire as _,
 };
 
 const SHARD: GroupId = GroupId(1);
@@ -264,4 +264,28 @@ fn approvals_cover_the_generation_which_has_one_encoding() {
     let mut bytes = signed.encode();
     bytes[4] = 0;
     assert!(SignedRecovery::decode(&bytes).is_err());
+}
+
+#[test]
+fn a_root_recovery_voids_earlier_failure_reports_and_suspends_failover() {
+    let mut network = Network::with_generations();
+    let may_fail_over = |it: &Network| it.directory().may_fail_over(it.ledger(1).tip());
+    assert!(may_fail_over(&network));
+    let generation = network.recover(&[0]);
+    assert!(!may_fail_over(&network));
+    network.until_settled();
+    assert!(may_fail_over(&network));
+
+    let action =
+        Action::Suspect { group: SHARD, epoch: Epoch(1), view: 1, suspects: vec![], has_block: true };
+    let change = Change { version: 0, kind: ChangeKind::Action(action) };
+    // The current salt gets as far as the check of the engine, which has no views.
+    for (salt, reason) in [(0, FailureReason::StaleVersion), (generation.into(), FailureReason::BadChange)] {
+        let mut report = network.signed(vec![Op::Approve { change: change.clone() }]);
+        report.transaction.salt = salt;
+        assert_eq!(
+            network.block(0, vec![report]).commit.receipts[0].outcome,
+            TransactionOutcome::Failed { reason }
+        );
+    }
 }
