@@ -103,6 +103,10 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         {
             return;
         }
+        // A root recovery may have dropped a view that committed blocks without this member.
+        if !cx.directory.may_fail_over(cx.ledger.tip()) {
+            return;
+        }
         let nodes = suspects.iter().filter_map(|suspect| cx.members.node(*suspect)).collect();
         let action = Action::Suspect { group, epoch, view, suspects, has_block };
         // The root group would only record a failed transaction.
