@@ -164,7 +164,9 @@ fn set_spares(group: GroupId, limited: bool, places: &[u16]) -> Action {
 #[test]
 fn only_allowed_spares_are_recruited() {
     let mut network = Network::with_views();
-    assert_eq!(network.enact(set_spares(SHARD, true, &[3])), Err(FailureReason::BadChange), "version 4");
+    network.enact(Action::Upgrade { protocol: 5 }).unwrap();
+    network.settle();
+    assert_eq!(network.enact(set_spares(SHARD, true, &[3])), Err(FailureReason::BadChange), "version 5");
     network.enact(Action::Upgrade { protocol: 6 }).unwrap();
     network.settle();
     for invalid in [
