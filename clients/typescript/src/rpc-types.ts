@@ -10,6 +10,8 @@ export type AccountRole = "signer" | "recipient";
 export type AccountTransaction = {
   /** That block. */
   blockId: BlockId;
+  /** The generation of `next`. Sent only with the parameter `progress`. */
+  generation?: string | null;
   /** The group that decided it. */
   group: GroupId;
   /** The height of the block that decided it. */
@@ -174,6 +176,20 @@ export type Action = {
   /** The prefix, in hex. */
   prefix: Hex;
   type: "openPrefix";
+} | {
+  /** The seconds since 2020 at the recovery. It is the floor for the top 32 bits of the group's later versions. */
+  generation: number;
+  /** The group's new base block and members. */
+  recovery: Recovery;
+  type: "startGeneration";
+} | {
+  /** The shard. */
+  group: GroupId;
+  /** False to allow every validator, which is the default. */
+  limited: boolean;
+  /** The allowed validators, in ascending order. Empty unless `limited`. */
+  places: ValidatorIndex[];
+  type: "setSpares";
 };
 
 /** A change that has approvals but has not taken effect. */
@@ -334,6 +350,12 @@ export type ChannelView = {
   sent: number;
 };
 
+/** The result of `chain_checkPositions`. */
+export type CheckedPositions = {
+  /** The positions of the request, each with its generation. */
+  positions: Position[];
+};
+
 /** The on-chain configuration: the result of `chain_getConfiguration`. */
 export type ConfigurationView = {
   /** Approved actions that have not taken effect. */
@@ -425,6 +447,10 @@ export type EpochLinks = {
   links: HexBytes[];
   /** The recovered epoch that follows the last step, if any. No step leads to it: a verifier needs a new checkpoint. */
   recovered: Epoch | null;
+  /** The encoded record of that recovery, with the operators' signatures. */
+  recovery?: HexBytes | null;
+  /** The encoded sealed header of the last block that it kept. */
+  recoveryBase?: HexBytes | null;
 };
 
 /** A member of a group's committee in an epoch. */
@@ -668,6 +694,8 @@ export type FollowedBlock = {
   envelopesRoot: Hash;
   /** The group's epoch. */
   epoch: Epoch;
+  /** The generation of `next`. Sent only with the parameter `progress`. */
+  generation?: string | null;
   /** The group that the block belongs to. */
   group: GroupId;
   /** Its height. */
@@ -786,16 +814,26 @@ export type GroupMembership = {
   engine: EngineKind;
   /** Its latest epoch. */
   epoch: Epoch;
+  /** The gaps that recoveries left in its epoch numbers: the epochs before and after each, in ascending order. */
+  epochGaps?: Epoch[][];
+  /** That epoch's generation, or 0 if no recovery has started one. */
+  generation: number;
   /** The group. */
   group: GroupId;
   /** This node's replica, if it hosts the group. */
   hosted: HostedGroup | null;
   /** That epoch's members, in committee order. */
   members: string[];
+  /** The lowest generation that a recovery of the group may start. */
+  minGeneration: number;
   /** That epoch's protocol version. */
   protocol: number;
+  /** The height of the block that the epoch follows, if a recovery imposed it. */
+  recoveredAt?: number | null;
   /** Whether the group has reached the roster, with no change in flight. */
   settled: boolean;
+  /** The validators that a primary-backup shard may recruit, if operators have limited them. */
+  spares?: string[] | null;
   /** Whether that epoch still waits for its first block. */
   starting: boolean;
 };
@@ -840,6 +878,33 @@ export type GroupStatus = {
   validators: number;
   /** The engine's round, view or term. */
   view: number;
+};
+
+/** The result of `shard_listHandoffs`. */
+export type HandoffPage = {
+  /** The handoffs, by ascending height. */
+  items: HandoffView[];
+  /** Whether further handoffs exist already. */
+  more: boolean;
+  /**
+   * The value of `from` that continues the list. Items at or above it are listed again, unless a recovery discards
+   * them.
+   */
+  next: number;
+};
+
+/** The block in which a shard gained or lost slots. */
+export type HandoffView = {
+  /** At the source: the block that froze the slots. All its changes to them are in earlier blocks. */
+  frozenAt?: number | null;
+  /** The block after which the listed shard holds the slots, or no longer does. */
+  height: number;
+  /** The move's number. */
+  id: number;
+  /** The shard that gave up the slots. */
+  source: GroupId;
+  /** The shard that received them. */
+  target: GroupId;
 };
 
 /** A SHA-256 hash or a 32-byte key. */
@@ -905,20 +970,30 @@ export type HistoryPage = {
 
 /** The facts about a node's replica that a change of membership or a recovery needs. */
 export type HostedGroup = {
+  /** Whether it has sealed blocks that a recovery discarded. */
+  abandoned: boolean;
   /** The channels to and from other groups that have carried messages. */
   channels: ChannelView[];
+  /** The engine that the replica runs. */
+  engine?: EngineKind | null;
   /** The epoch that the replica runs. */
   epoch: Epoch;
   /** Whether they make a quorum. */
   hasQuorum: boolean;
   /** The height of the latest executed block. */
   height: number;
+  /** The highest epoch that this node's log or signing marker names. A restored ledger may be behind it. */
+  highestEpoch?: Epoch | null;
+  /** The highest generation that the replica knows, including that of a recovery without a block. */
+  highestGeneration: number;
   /** Whether the replica has every block that its peers have reported as sealed. */
   isCurrent: boolean;
   /** The ID of this node's consensus log, if it has a validator key. */
   log: LogId | null;
   /** The ID of that block. */
   sealedBlockId: BlockId;
+  /** The epoch of the latest sealed block. */
+  sealedEpoch?: Epoch | null;
   /** The height of the latest sealed block. */
   sealedHeight: number;
   /** This node's part in the group. */
@@ -1099,8 +1174,12 @@ export type MembershipView = {
   groups: GroupMembership[];
   /** The block's height. */
   height: number;
+  /** The public validator keys that it holds: two during a rotation. Releases before protocol version 6 omit this. */
+  keys?: Hash[] | null;
   /** The node that answers. */
   nodeId: NodeId;
+  /** The later of its clock and the root group's block time, in Unix milliseconds. */
+  nowMs?: number | null;
   /** The protocol version that operators have chosen. Each group adopts it with its next epoch. */
   protocol: number;
   /** Whether only allowed accounts may sign transactions. */
@@ -1319,6 +1398,11 @@ export type PhaseView = {
 
 /** A position in a chain, from which a subscription can resume. */
 export type Position = {
+  /**
+   * The generation of the last block that was read, as opaque text. Without it, a node cannot tell whether a recovery
+   * has abandoned the position.
+   */
+  generation?: string | null;
   /** The group. */
   group: GroupId;
   /** The first block whose events have not all been sent. */
@@ -1664,6 +1748,8 @@ export type StateChange = {
   expired?: boolean | null;
   /** The block time from which the key is absent, if it has a TTL. */
   expiresAtMs?: number | null;
+  /** The generation of `next`. Sent only with the parameter `progress`. */
+  generation?: string | null;
   /** The group. */
   group: GroupId;
   /** The block's height. */
@@ -2174,6 +2260,17 @@ export interface Methods {
     };
     result: RecoveryAccepted;
   };
+  /**
+   * Fails with ABANDONED if a recovery has discarded a block before one of these positions, and otherwise adds their
+   * generations. The node need not host the groups or keep the blocks.
+   */
+  chain_checkPositions: {
+    params: {
+      /** At most 1,000 positions. */
+      positions: Position[];
+    };
+    result: CheckedPositions;
+  };
   /** Returns the exact bytes to sign for an unsigned transaction, and its id. */
   tx_prepare: {
     params: {
@@ -2389,6 +2486,19 @@ export interface Methods {
     result: MoveList;
   };
   /**
+   * Lists up to 1,000 blocks in which a hosted shard gained or lost slots. They order the changes of subscriptions to
+   * single shards.
+   */
+  shard_listHandoffs: {
+    params: {
+      /** The shard. */
+      group: GroupId;
+      /** The lowest height. Default: 0. */
+      from?: number;
+    };
+    result: HandoffPage;
+  };
+  /**
    * Returns a hosted shard's keys, bytes and recent load by slot. The load comes from the blocks of the last 30
    * seconds, or of a shorter time if these have more than 200,000 key accesses.
    */
@@ -2521,7 +2631,7 @@ export interface Methods {
       txs?: "none" | "ids" | "full" | boolean;
       /** The encoding of keys and values in full transactions. Default: hex. */
       encoding?: Encoding;
-      /** Whether to send progress notifications, whose positions advance without events. */
+      /** Whether to send progress notifications, whose positions advance without events, and generations. */
       progress?: boolean;
     };
     result: string;
@@ -2549,7 +2659,7 @@ export interface Methods {
       from?: number | Position[];
       /** The encoding of keys and values in the transaction's reads. Default: hex. */
       encoding?: Encoding;
-      /** Whether to send progress notifications, whose positions advance without events. */
+      /** Whether to send progress notifications, whose positions advance without events, and generations. */
       progress?: boolean;
     };
     result: string;
@@ -2575,7 +2685,7 @@ export interface Methods {
       encoding?: Encoding;
       /** Whether to include what each key held before the block. */
       previous?: boolean;
-      /** Whether to send progress notifications, whose positions advance without events. */
+      /** Whether to send progress notifications, whose positions advance without events, and generations. */
       progress?: boolean;
     };
     result: string;
@@ -2610,6 +2720,7 @@ export interface Methods {
 
 /** Witan's own errors with the code of each. */
 export const ERROR_CODES = {
+  Abandoned: -32035,
   BadParameter: -32602,
   CursorInvalid: -32034,
   FutureHeight: -32032,
