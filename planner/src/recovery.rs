@@ -180,6 +180,8 @@ fn plan(group: &Group<'_>, request: &Request, shared: Option<u32>) -> Result<Rec
         let proposals = request.proposed.iter().filter_map(Action::recovery);
         let same = proposals.filter(|&(theirs, it)| it > 0 && recovery(Some(it)).as_ref() == Ok(theirs));
         Some(numbers::generation(group, request, &same.map(|(_, it)| it).collect::<Vec<_>>(), shared)?)
+    } else if base::contradicts_pending(group, base) {
+        return Err(Refusal::NeedsUpgrade { needed: GENERATIONS_PROTOCOL, current: roster.protocol });
     } else if engine.protocol() > roster.protocol {
         return Err(Refusal::NeedsUpgrade { needed: engine.protocol(), current: roster.protocol });
     } else {
@@ -213,6 +215,12 @@ fn losses(group: &Group<'_>, base: Host<'_>) -> Vec<String> {
             report.name
         ));
     }
+    if height == 0 {
+        notes.push(format!(
+            "Warning: group {} restarts empty. If a snapshot has its keys, restore that one instead.",
+            group.id
+        ));
+    }
     if !base.replica.is_current {
         notes.push(format!(
             "Warning: peers of {holder} report later sealed blocks. Name those nodes with --rpc."
@@ -242,6 +250,10 @@ fn consequences(group: &Group<'_>, generation: Option<u32>) -> Vec<String> {
         );
         notes
             .push("Operators, signers, followers and keys that a lost block revoked are valid again.".into());
+        notes.push(
+            "Keep every missing node stopped until it is restored: it serves lost blocks unless it learns of this recovery."
+                .into(),
+        );
         if !group.is_witnessed() {
             notes.extend(group.survey.groups().filter(|it| it.quorum_witness().is_some()).map(|it| {
                 format!("Group {} has a quorum and keeps its generation. If it was restored too, its versions can repeat.", it.id)

@@ -211,6 +211,7 @@ impl Directory {
     pub(crate) fn recover(&mut self, imposed: ImposedEpoch, records: &mut Records) {
         let recovery = imposed.recovery();
         if imposed.generation > 0 {
+            self.reopen_epochs(recovery.group, records);
             // Pending enrolments may name lost logs, which would cost the survivors their votes in the next epoch.
             if let Some(record) = self.record(recovery.group).cloned() {
                 self.set_record(GroupRecord { enrolments: Vec::new(), ..record });
@@ -223,6 +224,18 @@ impl Directory {
         self.start_epoch(imposed.terms(), records);
         records.put(Record::Recovery(recovery.group, recovery.epoch), &imposed);
         self.set_recovery(imposed);
+    }
+
+    /// Withdraws the ends that a recovery without a generation stated in advance, if it is replaced before its first block
+    /// is known. The shard's next report says where those epochs ended.
+    fn reopen_epochs(&mut self, group: GroupId, records: &mut Records) {
+        let starting = self.record(group).filter(|record| !record.is_open);
+        let replaced = starting.and_then(|record| self.imposed(group, record.terms.epoch()));
+        let Some(replaced) = replaced.filter(|it| it.generation == 0) else { return };
+        let base = Some((replaced.recovery().height, replaced.recovery().block_id));
+        for record in self.epochs(group).filter(|it| it.closed == base).cloned().collect::<Vec<_>>() {
+            self.put_epoch(EpochRecord { closed: None, ..record }, records);
+        }
     }
 
     /// Replaces the roster.

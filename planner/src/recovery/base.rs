@@ -30,6 +30,15 @@ pub(super) fn find<'a>(group: &Group<'a>) -> Result<Host<'a>, Refusal> {
     Ok(base)
 }
 
+/// Whether a recovery from `base` replaces one from another block. Without generations, that block stays on record as
+/// the end of its epoch, which misleads block sync and verifiers.
+pub(super) fn contradicts_pending(group: &Group<'_>, base: Host<'_>) -> bool {
+    let (latest, replica) = (group.latest, base.replica);
+    latest.starting
+        && latest.recovered_at.is_some_and(|height| height != replica.sealed_height)
+        && replica.sealed_epoch.unwrap_or(replica.epoch) < latest.epoch
+}
+
 /// Whether the sealed chain of `other` cannot be a prefix of the longest.
 fn diverges(longest: &ReplicaReport, other: &ReplicaReport) -> bool {
     (other.sealed_height == longest.sealed_height && other.sealed_block_id != longest.sealed_block_id)

@@ -420,3 +420,25 @@ fn hearsay_and_starting_members_leave_the_reports_unsettled() {
         assert!(!is_settled(&network.0), "{index}");
     }
 }
+
+#[test]
+fn an_older_protocol_replaces_a_recovery_only_from_the_same_block() {
+    let mut network = Network::four().losing(&[ONE]).at_protocol(5);
+    network.latest(ONE).for_each(|it| (it.epoch, it.starting, it.recovered_at) = (Epoch(3), true, Some(10)));
+    assert_eq!(planned(next(&network)).generation, None);
+    for height in [9, 11] {
+        (0..4).for_each(|node| seal(&mut network, node, ONE, height));
+        assert_eq!(next(&network), Err(Refusal::NeedsUpgrade { needed: 6, current: 5 }));
+        assert_eq!(recover_all(&network.0, &Request { upgrade: true, ..request() }), Ok(Step::Upgrade));
+    }
+    network.replicas(ONE).for_each(|it| (it.epoch, it.sealed_epoch) = (Epoch(3), Some(Epoch(3))));
+    assert_eq!(planned(next(&network)).generation, None, "the first one took effect");
+}
+
+#[test]
+fn a_shard_without_a_block_gets_a_generation_and_a_warning() {
+    let mut network = Network::four().losing(&[ONE]);
+    (0..4).for_each(|node| seal(&mut network, node, ONE, 0));
+    let plan = planned(next(&network));
+    assert!(plan.generation == Some(NOW) && says(&plan, "restarts empty"));
+}

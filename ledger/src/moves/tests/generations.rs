@@ -289,3 +289,24 @@ fn a_root_recovery_voids_earlier_failure_reports_and_suspends_failover() {
         );
     }
 }
+
+#[test]
+fn a_generation_corrects_the_end_that_a_replaced_recovery_of_an_older_protocol_stated() {
+    for offset in [-1, 0, 1] {
+        let mut network = Network::dated();
+        network.until_settled();
+        let base = network.ledger(1).tip_outcome().clone();
+        let end = |network: &Network| network.directory().epoch(SHARD, base.epoch).unwrap().record.closed;
+        let height = base.height.saturating_add_signed(offset);
+        for _ in 0..2 {
+            network.enact(Action::recover(Recovery { height, ..network.plan(1, 0) }, 0));
+        }
+        network.enact(Action::Upgrade { protocol: GENERATIONS_PROTOCOL });
+        network.block(0, Vec::new());
+        assert_eq!(end(&network), Some((height, base.block_id)));
+        network.recover(&[1]);
+        network.until_settled();
+        assert_eq!(end(&network), Some((base.height, base.block_id)));
+        assert_eq!(network.directory().last_kept(SHARD, base.epoch), Some(base.height));
+    }
+}
