@@ -127,6 +127,8 @@ pub enum Event {
     NeverSigned,
     /// A sealed block of the root group lists this epoch of the shard. A recovery with a generation waits for that.
     EpochSealed(Epoch),
+    /// This node has lost its log of the root group, so a shard that it has just opened empty may not be new.
+    RootLogLost,
 }
 
 /// A member's report to the root group that other members of its primary-backup shard have failed.

@@ -19,7 +19,7 @@ use crate::event::{
     Admission, Class, Effects, Event, FailureReport, LedgerWrite, Notice, Now, Outgoing, Recipient, Relay,
     Source, Ticket, Timer, Truncation, WriteSeq,
 };
-use crate::log_head::LogHead;
+use crate::log_head::{LogHead, Standing};
 use crate::message::Message;
 use crate::replica::Group;
 use crate::stretch::Stretch;
@@ -29,6 +29,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Evidence, Seq, Tick};
+use witan_ledger::shards::ShardStage;
 use witan_ledger::{Directory, Origin};
 use witan_types::{GroupId, Height, IdentifiedTransaction, NodeId, TxId};
 
@@ -139,6 +140,8 @@ impl<R> Host<R> {
         }
         if self.has_all_records(id) {
             self.step(now, id, Event::NeverSigned);
+        } else if self.may_lack_records(now, id) {
+            self.step(now, id, Event::RootLogLost);
         }
         self.announce_views(now);
         self.announce_epochs(now);
@@ -151,6 +154,13 @@ impl<R> Host<R> {
         since.is_some_and(|since| {
             fences.iter().any(|(group, added)| *group == GroupId::ROOT && since <= *added)
         })
+    }
+
+    /// Whether the root group's log is lost, and a shard may have served keys before that.
+    fn may_lack_records(&self, now: Now, shard: GroupId) -> bool {
+        let standing = || self.group(GroupId::ROOT).map(|root| root.status(now).standing);
+        self.directory.stage(shard).is_some_and(|stage| *stage != ShardStage::Starting)
+            && matches!(standing(), Some(Standing::Lost | Standing::Rejoining))
     }
 
     fn step_shards(&mut self, now: Now, event: impl Fn() -> Event) {

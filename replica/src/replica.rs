@@ -198,6 +198,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             Event::RootAbandoned(is_abandoned) => self.pipeline.set_root_abandoned(is_abandoned),
             Event::EpochSealed(epoch) => self.boundary.sealed_in_root = Some(epoch),
             Event::NeverSigned => self.log.confirm(),
+            Event::RootLogLost => self.on_root_log_lost(),
             Event::Retired => self.pipeline.on_retired(step),
             Event::Leaving => {
                 self.pipeline.on_shutdown(step);
@@ -217,7 +218,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let is_stale = message.epoch != self.pipeline.context().members.instance().epoch;
         match message.content {
             Content::Early(early) => self.defer(*early),
-            Content::Recovery(recovery, seal) => self.on_peer_certificate(step, *recovery, seal.as_deref()),
+            Content::Recovery(recovery, seal) => {
+                self.on_peer_certificate(step, source.node(), *recovery, seal.as_deref())
+            }
             Content::Engine(..) | Content::Batch(_) if is_stale => {}
             Content::Plain(plain)
                 if is_stale && (plain.is_epoch_bound() || matches!(*plain, Message::SealedHeader(_))) => {}

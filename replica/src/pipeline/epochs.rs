@@ -64,6 +64,10 @@ impl<S: Store> Pipeline<S> {
     /// Stops signing, and accepts no block above `height`, which is the last that a recovery keeps.
     pub(crate) fn halt_at(&mut self, height: Height) {
         self.sealing.set_ceiling(Some(height));
+        self.stop_voting();
+    }
+
+    pub(crate) fn stop_voting(&mut self) {
         self.cx.members.stop_signing();
         (self.cx.has_engine, self.screening) = Default::default();
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use witan_consensus::engine::Engine;
 use witan_ledger::Store;
 use witan_ledger::configuration::{Authority, ImposedEpoch, SignedRecovery, reading};
-use witan_types::{Epoch, GroupId, NodeId, Recovery, Seal};
+use witan_types::{Epoch, GroupId, Hash, NodeId, Recovery, Seal, Wire as _, sha256};
 
 /// What a replica knows beside the latest certificate, which is in the log's head.
 #[derive(Debug, Default)]
@@ -18,6 +18,8 @@ pub(super) struct Certificates {
     entered: Option<SignedRecovery>,
     /// For each connected peer: the latest imposed epoch that it was told of, and the heartbeats since.
     told: BTreeMap<NodeId, (Epoch, u32)>,
+    /// For each connected member: the hashes of the last two recoveries that it announced. A round has at most two.
+    heard: BTreeMap<NodeId, [Hash; 2]>,
 }
 
 /// The order of recoveries. Epoch numbers alone can repeat after a restore.
@@ -114,11 +116,18 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     }
 
     /// Handles a peer's certificate. With a verified `seal` of its epoch, it counts wherever this ledger ends.
-    pub(super) fn on_peer_certificate(&mut self, step: &Step, signed: SignedRecovery, seal: Option<&Seal>) {
+    pub(super) fn on_peer_certificate(
+        &mut self,
+        step: &Step,
+        from: NodeId,
+        signed: SignedRecovery,
+        seal: Option<&Seal>,
+    ) {
         if rank(&signed) <= self.reached() || (self.is_accepted(&signed) && self.log.is_recovery_sealed()) {
             return;
         }
-        let is_sealed = seal.is_some_and(|seal| self.has_taken_effect(step, &signed, seal));
+        let is_sealed = seal.is_some_and(|seal| self.is_of_other_branch(step, seal))
+            && (self.is_approved(&signed) || self.tally_announcement(from, &signed));
         let recovery = &signed.certificate.recovery;
         let later = self.latest_certificate().filter(|latest| rank(latest) > rank(&signed));
         match later.map(|latest| recovery.height < latest.certificate.recovery.height) {
@@ -138,18 +147,33 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         }
     }
 
-    /// Whether the operators that this ledger lists have signed a recovery, and `seal` is from its branch. A certificate
-    /// alone must not stop a network that regained its quorum, and neither must revoked operators.
-    fn has_taken_effect(&self, step: &Step, signed: &SignedRecovery, seal: &Seal) -> bool {
+    /// Whether `seal` shows that a recovery took effect. A certificate alone must not stop a network that regained its
+    /// quorum.
+    fn is_of_other_branch(&self, step: &Step, seal: &Seal) -> bool {
         let cx = self.pipeline.context();
         let may_be_own = cx.directory.epoch(GroupId::ROOT, seal.outcome.epoch).is_some()
             && match cx.ledger.outcome(seal.outcome.height) {
                 Some(own) => own == seal.outcome,
                 None => self.pipeline.reaches_quorum(step.now),
             };
-        !may_be_own && self.is_approved(signed)
+        !may_be_own
     }
 
+    /// Counts an announcement, and returns whether an honest member is among those who made it. The signers may have been
+    /// revoked in an abandoned block, and revoked operators must not be able to stop a node by themselves.
+    fn tally_announcement(&mut self, from: NodeId, signed: &SignedRecovery) -> bool {
+        let (members, heard) = (&self.pipeline.context().members, &mut self.certificates.heard);
+        let hash = sha256(&[&signed.encode()]);
+        let [newer, older] = heard.entry(from).or_default();
+        if *newer != hash {
+            *older = std::mem::replace(newer, hash);
+        }
+        heard.retain(|node, _| members.contains(node));
+        let liars = if members.is_bft() { members.committee().max_faulty() } else { 0 };
+        heard.values().filter(|hashes| hashes.contains(&hash)).count() > liars
+    }
+
+    /// Whether the operators that this ledger lists have signed a recovery.
     fn is_approved(&self, signed: &SignedRecovery) -> bool {
         let cx = self.pipeline.context();
         reading::configuration(cx.ledger.store()).is_some_and(|configuration| {
@@ -219,5 +243,6 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
 
     pub(super) fn forget_announcements(&mut self, node: &NodeId) {
         self.certificates.told.remove(node);
+        self.certificates.heard.remove(node);
     }
 }

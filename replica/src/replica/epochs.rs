@@ -35,6 +35,8 @@ pub(super) struct Boundary {
     pub(super) screens: bool,
     /// Whether the host stores the log's head. Otherwise this node must not sign after the first epoch.
     pub(super) keeps_head: bool,
+    /// Whether a founding member opened this replica with neither a block nor a log.
+    pub(super) opened_empty: bool,
     /// Whether a deferred message may have become verifiable.
     pub(super) has_news: bool,
     /// Whether the host has been told to rewind or empty the ledger, or to stop.
@@ -160,6 +162,16 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
 
     pub(super) fn standing(&self) -> Standing {
         self.log.standing(self.latest_terms(), &self.pipeline.context().directory)
+    }
+
+    /// Gives up the vote in a shard that a restored snapshot lacked. Screening has no seal to search, so its members
+    /// would start the chain over and repeat its versions.
+    pub(super) fn on_root_log_lost(&mut self) {
+        if std::mem::take(&mut self.boundary.opened_empty) {
+            (self.engine, self.startup) = (None, None);
+            self.pipeline.stop_voting();
+            self.log.lose();
+        }
     }
 
     pub(super) fn on_rejoin(&mut self, step: &mut Step) {

@@ -197,6 +197,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             if keeps_head { seat } else { identity.validator.filter(|_| terms.epoch() == Epoch(1)) };
         let startup = Startup { records: records.unwrap_or_default(), offset: log.head().start, seed };
         let is_screened = screens && identity.validator.is_some() && startup.records.list.is_empty();
+        let opened_empty = is_screened && tip == 0 && log.unbroken_since().is_none();
         if !screens {
             log.confirm();
         }
@@ -216,7 +217,14 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             deferred: Deferred::default(),
             views: Default::default(),
             certificates: Default::default(),
-            boundary: Boundary { stable: sealed, seed, screens, keeps_head, ..Boundary::default() },
+            boundary: Boundary {
+                stable: sealed,
+                seed,
+                screens,
+                keeps_head,
+                opened_empty,
+                ..Boundary::default()
+            },
         };
         replica.pipeline.recover(&mut step, genesis_commit, batches);
         replica.boundary.missed = replica.find_missed_recovery();

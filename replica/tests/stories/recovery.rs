@@ -8,8 +8,9 @@ use witan_ledger::configuration::{Certificate, SignedRecovery, reading};
 use witan_replica::host::Action as HostAction;
 use witan_replica::{Event, Message, Origin, Source, Standing};
 use witan_types::{
-    Account, Action, Change, ChangeKind, EngineKind, Epoch, GroupId, Op, Outcome, QuorumSignatures, Recovery,
-    Seal, SealShare, SecretKey, SignedTransaction, Survivor, Transaction, ValidatorIndex,
+    Account, Action, Change, ChangeKind, EngineKind, Epoch, GroupId, Op, Operators, Outcome,
+    QuorumSignatures, Recovery, Seal, SealShare, SecretKey, SignedTransaction, Survivor, Transaction,
+    ValidatorIndex,
 };
 
 const ROOT: GroupId = GroupId::ROOT;
@@ -38,10 +39,14 @@ impl Hosts {
     }
 
     fn approve(&mut self, action: Action) {
+        self.change(ChangeKind::Action(action));
+    }
+
+    fn change(&mut self, kind: ChangeKind) {
         let current =
             |hosts: &Hosts| reading::configuration(&hosts.machines[0].ledgers[&ROOT]).unwrap().version;
         let version = current(self) + 1;
-        let ops = vec![Op::Approve { change: Change { version, kind: ChangeKind::Action(action) } }];
+        let ops = vec![Op::Approve { change: Change { version, kind } }];
         let blank = put(&self.genesis, 0, self.now().wall_ms + 30_000).transaction;
         self.submit(ROOT, Transaction { ops, ..blank }.sign(&client()));
         assert_eq!(current(self), version);
@@ -276,4 +281,51 @@ fn only_the_operators_certificate_with_a_seal_of_its_epoch_stops_a_node() {
         hosts.step(0, ROOT, Event::Message(Source::Node(node(1)), verified));
         assert_eq!(hosts.status(0, ROOT).abandoned.is_some(), stops);
     }
+}
+
+#[test]
+fn a_node_whose_abandoned_blocks_revoked_the_signers_believes_more_members_than_may_lie() {
+    let mut hosts = Hosts::upgraded(&[0, 1], 6);
+    let backup = copy(&hosts.machines[0].ledgers);
+    hosts.change(ChangeKind::Operators(Operators { accounts: vec![Account(key(0).public())], threshold: 1 }));
+    hosts.stop(&[4]);
+    hosts.restore(VALIDATORS, &backup, VALIDATORS);
+    hosts.recover_root(1, 66, VALIDATORS);
+    hosts.stop(&[1, 2, 3]);
+    hosts.start(&[4]);
+    assert_eq!(hosts.status(4, ROOT).abandoned, None);
+    hosts.start(&[1]);
+    assert!(hosts.status(4, ROOT).abandoned.is_some() && !hosts.serves_blocks(4, GROUP));
+}
+
+#[test]
+fn a_shard_that_a_backup_lacks_waits_for_a_generation() {
+    for (places, members) in [(&[0_u16][..], &[0_usize][..]), (&[0, 1, 2, 3], VALIDATORS)] {
+        let mut hosts = Hosts::running(places);
+        hosts.put();
+        hosts.stop(&[4]);
+        let backup = Backup::from([(ROOT, hosts.machines[0].ledgers[&ROOT].copy())]);
+        hosts.restore(VALIDATORS, &backup, VALIDATORS);
+        hosts.recover_root(1, 66, VALIDATORS);
+        hosts.stop(VALIDATORS);
+        hosts.start(VALIDATORS);
+        let status = hosts.status(0, GROUP);
+        assert_eq!((status.tip.height, status.has_quorum), (0, false));
+        hosts.approve(Action::recover(hosts.plan(GROUP, 1 << 20, members), 1));
+        hosts.assert_vote(GROUP, 1 << 20, members);
+        assert_eq!(reading::generation(&hosts.machines[0].ledgers[&GROUP]), 1);
+    }
+}
+
+#[test]
+fn block_sync_passes_a_late_recovery_of_an_older_protocol_that_a_generation_replaced() {
+    let mut hosts = Hosts::upgraded(&[0, 1], 5);
+    let late = hosts.plan(GROUP, 3, &[0, 1]);
+    hosts.put();
+    hosts.approve(Action::recover(late, 0));
+    hosts.approve(Action::Upgrade { protocol: 6 });
+    hosts.approve(Action::recover(hosts.plan(GROUP, 1 << 20, &[0, 1]), 1));
+    hosts.assert_vote(GROUP, 1 << 20, &[0, 1]);
+    hosts.restore(&[4], &Backup::new(), &[4]);
+    hosts.assert_follows(4, GROUP);
 }
