@@ -3,13 +3,19 @@
 //! The functions here take the home of a stopped node and fail with [`NodeError::Locked`] if it is running. A running node
 //! offers the same operations, except restoring, on its admin socket.
 
+mod abandoned;
 mod blocks;
 mod create;
 mod cut;
+#[cfg(test)]
+pub(crate) mod fixture;
 mod restore;
 mod stats;
+#[cfg(test)]
+mod tests;
 mod verify;
 
+pub(crate) use abandoned::mark_abandoned;
 pub use blocks::{BlocksReport, write_blocks};
 pub use create::{SnapshotGroup, SnapshotReport, create_snapshot};
 pub(crate) use restore::{Parts, install};

@@ -309,6 +309,8 @@ impl Starting<'_> {
             network: network.clone(),
             configured: self.config.p2p.peers.iter().map(|peer| peer.node).collect(),
             root: RootReach::default(),
+            ledger: self.home.data_path().join("ledger"),
+            marks: Default::default(),
             tasks,
             claimed: self.hosted().into_iter().collect(),
             follow: self.config.node.follow.clone(),

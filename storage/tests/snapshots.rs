@@ -9,9 +9,9 @@ use witan_storage::snapshot_file::{Manifest, SnapshotReader, SnapshotWriter};
 use witan_storage::{LedgerDb, LedgerStore, ListPlace, Options};
 use witan_types::genesis::{GenesisGroup, GenesisValidator, Operators, Parameters};
 use witan_types::{
-    Account, Batch, Block, EngineKind, Epoch, Genesis, GroupId, Hash, Header, Height, Key, NodeId, Op,
-    Payload, QuorumSignatures, Scheme, Seal, SealShare, SealedHeader, SecretKey, Transaction, ValidatorIndex,
-    Wire as _, sha256,
+    Account, Action, Batch, Block, Change, ChangeKind, EngineKind, Epoch, Genesis, GroupId, Hash, Header,
+    Height, Key, NodeId, Op, Payload, QuorumSignatures, Scheme, Seal, SealShare, SealedHeader, SecretKey,
+    Transaction, ValidatorIndex, Wire as _, sha256,
 };
 
 pub(crate) const GROUP: GroupId = GroupId(1);
@@ -83,8 +83,10 @@ pub(crate) fn execute<S: witan_ledger::Store>(
         let expires_at_ms = time_ms + LIFETIME_MS;
         Transaction { chain, signer, salt, expires_at_ms, checks: Vec::new(), ops }.sign(&key())
     };
-    let payload = Payload { batches: vec![Batch::of((0..).zip(all).map(sign))], envelopes: Vec::new() };
-    let header = Header { height, time_ms, parent: tip.id(), payload_root: payload.root(), ..tip };
+    let batch = (!all.is_empty()).then(|| Batch::of((0..).zip(all).map(sign)));
+    let payload = Payload { batches: batch.into_iter().collect(), envelopes: Vec::new() };
+    let epoch = ledger.next_epoch().map_or(tip.epoch, |next| next.epoch());
+    let header = Header { epoch, height, time_ms, parent: tip.id(), payload_root: payload.root(), ..tip };
     let commit = ledger.execute(Arc::new(Block { header, payload })).commit;
     let share = SealShare::sign(commit.outcome.clone(), ValidatorIndex(0), &key());
     let signatures = QuorumSignatures::collect([(share.validator, share.signature)]);
@@ -381,4 +383,35 @@ fn only_the_head_of_the_root_group_may_exceed_the_size_of_a_part() {
     let (mut reader, _) = SnapshotReader::open(file.path()).unwrap();
     assert!(reader.part().unwrap() == part, "the head changed");
     assert_eq!(reader.position().0, reader.position().1, "a refused part must leave no bytes");
+}
+
+#[test]
+fn protocol_6_raises_the_format_in_a_block_and_in_an_installed_snapshot() {
+    for (protocol, format) in [(5, 9_u32), (6, 11)] {
+        let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
+        let [source, target] = dirs.each_ref().map(|dir| open(dir.path()).ledger(GroupId::ROOT));
+        let (mut root, first) = Ledger::open(source.clone(), &genesis(), GroupId::ROOT).unwrap();
+        source.write_blocks(first.as_slice(), &[]).unwrap();
+        let change = Change { version: 2, kind: ChangeKind::Action(Action::Upgrade { protocol }) };
+        append(&mut root, vec![vec![Op::Approve { change }]]);
+        append(&mut root, Vec::new());
+
+        let rules =
+            Rules::new(&Directory::first(&genesis()), GroupId::ROOT, LIFETIME_MS, Scheme::Ed25519).unwrap();
+        let export =
+            Export::<Vec<u8>>::build((&source, 2), &rules, Default::default(), 4_000, &mut |_| Ok(()))
+                .unwrap();
+        let mut verifier = SnapshotVerifier::new(rules.clone(), export.head()).unwrap();
+        let mut installer = target.begin_install(&rules, export.head().clone()).unwrap();
+        for id in export.ids().skip(1) {
+            installer.add(verifier.accept(export.part(id).unwrap().unwrap()).unwrap().unwrap()).unwrap();
+        }
+        installer.finish(&verifier).unwrap();
+        drop((root, source, target));
+        for dir in dirs {
+            let raw = rocksdb::DB::open_for_read_only(&Default::default(), dir.path().join("ledger"), false)
+                .unwrap();
+            assert_eq!(raw.get(b"format").unwrap().unwrap(), format.to_be_bytes());
+        }
+    }
 }

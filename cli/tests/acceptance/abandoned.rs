@@ -8,7 +8,8 @@ use witan_types::EngineKind;
 
 #[test]
 fn a_node_left_out_of_a_restore_refuses_reads_until_it_is_restored_too() {
-    on_four_validators(EngineKind::HotStuff, async |testnet: &mut Testnet| {
+    // This network is permissioned, and the recovery removes n3 from it.
+    on_four_validators(EngineKind::Raft, async |testnet: &mut Testnet| {
         let (file, names) = (testnet.path("backup.snapshot"), testnet.names());
         let homes: Vec<_> =
             testnet.network.description().nodes.iter().map(|node| node.home.clone()).collect();
@@ -40,7 +41,11 @@ fn a_node_left_out_of_a_restore_refuses_reads_until_it_is_restored_too() {
         let said = refusal(testnet, &format!("state get key --rpc {last}")).await;
         assert!(said.contains("discarded"), "{said}");
 
+        let node = testnet.status("n3").await.node_id;
         testnet.network.stop("n3").await.unwrap();
+        let backup = run(&["snapshot", "create", "--home", text(&homes[3]), "--out", text(&file)]).await;
+        assert!(backup.stderr.contains("discarded"), "{}", backup.stderr);
+        govern(testnet, &format!("chain followers allow {node}")).await;
         restore(3).await;
         testnet.network.start("n3").unwrap();
         testnet.network.wait_answering(&names, DEADLINE).await.unwrap();

@@ -43,6 +43,7 @@ impl Ledgers {
         out: &Path,
     ) -> Result<BlocksReport, NodeError> {
         let refuse = |why: String| NodeError::WriteBlocks { group, why };
+        self.require_kept(group).map_err(refuse)?;
         let (directory, failures) = (self.directory.get(), Failures::default());
         if !self.db.groups()?.contains(&group) {
             let absent = directory.is_retired(group).then_some(BlocksReport { last: None });

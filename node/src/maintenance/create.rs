@@ -102,6 +102,7 @@ impl Ledgers {
         if !folder_of(out).is_dir() {
             return Err(refuse(format!("the folder {} does not exist", folder_of(out).display())));
         }
+        self.require_all_kept(groups, out)?;
         let failures = Failures::default();
         let db = failures.watch(&self.db);
         let stores: Vec<LedgerStore> = groups.iter().map(|it| db.ledger(*it)).collect();
@@ -110,6 +111,17 @@ impl Ledgers {
             return Err(failure.into());
         }
         result
+    }
+
+    fn require_all_kept<'a>(
+        &self,
+        groups: impl IntoIterator<Item = &'a GroupId>,
+        out: &Path,
+    ) -> Result<(), NodeError> {
+        let directory = self.directory.get();
+        let mut live = groups.into_iter().filter(|group| !directory.is_retired(**group));
+        live.try_for_each(|group| self.require_kept(*group))
+            .map_err(|why| NodeError::CreateSnapshot { path: out.to_owned(), why })
     }
 
     /// Writes a consistent cut if there is one, and otherwise the sealed tips, which still restore a single node.
@@ -159,7 +171,8 @@ impl Ledgers {
                 let rules = self.rules_in(&cut.directory, *group)?;
                 groups.push(self.write_group(writer, rules, (view, *height), out, report)?);
             }
-            Ok::<(), NodeError>(())
+            // The node may have learned of a recovery meanwhile.
+            self.require_all_kept(cut.heights.keys(), out)
         })?;
         let (path, chain) = (out.to_owned(), manifest.chain.to_string());
         Ok(SnapshotReport { path, bytes, chain, groups, consistent: Some(true), previous_ledger: None })

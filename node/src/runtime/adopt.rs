@@ -6,8 +6,10 @@ pub(crate) use admission::{Admission, RootReach};
 
 use super::groups;
 use crate::config::Follow;
+use crate::maintenance::mark_abandoned;
 use crate::topology::{Live, Topology};
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 use witan_ledger::Directory;
@@ -60,6 +62,10 @@ pub(crate) struct Adopter {
     /// The groups that are hosted or being opened.
     pub(crate) claimed: BTreeSet<GroupId>,
     pub(crate) follow: Follow,
+    /// The ledger's folder.
+    pub(crate) ledger: PathBuf,
+    /// Whether each group is marked there as abandoned, once its replica has reported.
+    pub(crate) marks: BTreeMap<GroupId, bool>,
 }
 
 /// The groups in whose latest epoch a node is a member, except those with a change in flight.
@@ -71,6 +77,14 @@ pub(crate) fn own_groups(directory: &Directory, node: NodeId) -> BTreeSet<GroupI
 }
 
 impl Adopter {
+    /// Withholds a group's ledger from clients, peers and backups, or releases it.
+    pub(super) fn set_abandoned(&mut self, group: GroupId, is_abandoned: bool) {
+        self.topology.set_abandoned(group, is_abandoned);
+        if self.marks.insert(group, is_abandoned) != Some(is_abandoned) {
+            mark_abandoned(&self.ledger, group, is_abandoned);
+        }
+    }
+
     /// Adapts the admitted peers to the root replica's epoch and quorum.
     pub(super) fn on_root_status(&mut self, status: &GroupStatus) {
         let root = RootReach::of(status);

@@ -430,7 +430,7 @@ impl EventLoop {
             }
             log_changes(self.shared.view(id).as_ref().map(|view| &view.status), &status);
             if let Some(adopter) = &mut self.adopter {
-                adopter.topology.set_abandoned(id, status.abandoned.is_some());
+                adopter.set_abandoned(id, status.abandoned.is_some());
                 if id == GroupId::ROOT {
                     adopter.on_root_status(&status);
                 }

@@ -12,9 +12,9 @@ use tokio::sync::Semaphore;
 use witan_ledger::configuration::reading as configuration;
 use witan_ledger::records::{Record, reading};
 use witan_ledger::{
-    Entry, EpochLink, EpochRecord, MAX_LINKS, MAX_SLOT_BYTES, MAX_SLOT_ENTRIES, Participant, PortableEpoch,
-    PortableOutcome, PortablePart, PortableSlotProof, PortableStateProof, SlotEntry, StateProof, Store as _,
-    slot_of,
+    Directory, Entry, EpochLink, EpochRecord, MAX_LINKS, MAX_SLOT_BYTES, MAX_SLOT_ENTRIES, Participant,
+    PortableEpoch, PortableOutcome, PortablePart, PortableSlotProof, PortableStateProof, SlotEntry,
+    StateProof, Store as _, slot_of,
 };
 use witan_rpc::parameter::At;
 use witan_rpc::view::{
@@ -106,25 +106,7 @@ impl NodeBackend {
     /// Returns at most [`MAX_LINKS`] links from an epoch of the root group, and the recovered epoch at which they end.
     fn links_from(&self, from: Epoch) -> Result<(Vec<EpochLink>, Option<Epoch>), RpcError> {
         let (directory, sealed) = (self.directory(), self.store(GroupId::ROOT)?.sealed_tip());
-        let recovered =
-            directory.recoveries(GroupId::ROOT, from).next().map(|it| it.certificate.recovery.epoch);
-        let epochs: Vec<&EpochRecord> =
-            directory.epochs_from(GroupId::ROOT, from).map(|it| &it.record).take(MAX_LINKS + 1).collect();
-        let mut links = Vec::new();
-        // A recovery may have skipped the number `from`.
-        if epochs.first().map(|it| it.epoch) == recovered {
-            return Ok((links, recovered));
-        }
-        for (over, next) in epochs.iter().zip(epochs.iter().skip(1)) {
-            if Some(next.epoch) == recovered {
-                return Ok((links, recovered));
-            }
-            let Some((height, _)) = over.closed.filter(|(height, _)| *height <= sealed) else { break };
-            let closing = self.sealed_header(GroupId::ROOT, height)?;
-            // The seal commits to the record as it was when the epoch opened.
-            links.push(EpochLink { closing, record: EpochRecord { closed: None, ..(*next).clone() } });
-        }
-        Ok((links, None))
+        root_links(&directory, from, sealed, |height| self.sealed_header(GroupId::ROOT, height))
     }
 
     pub(super) fn read_epoch_links(&self, from: Epoch) -> Result<EpochLinks, RpcError> {
@@ -411,6 +393,33 @@ fn walk(
         }
     }
     Ok(found)
+}
+
+/// [`NodeBackend::links_from`] for a root group that is sealed up to `sealed`.
+fn root_links(
+    directory: &Directory,
+    from: Epoch,
+    sealed: Height,
+    sealed_header: impl Fn(Height) -> Result<SealedHeader, RpcError>,
+) -> Result<(Vec<EpochLink>, Option<Epoch>), RpcError> {
+    let recovered = directory.recoveries(GroupId::ROOT, from).next().map(|it| it.certificate.recovery.epoch);
+    let epochs: Vec<&EpochRecord> =
+        directory.epochs_from(GroupId::ROOT, from).map(|it| &it.record).take(MAX_LINKS + 1).collect();
+    let mut links = Vec::new();
+    // A recovery may have skipped the number `from`.
+    if epochs.first().map(|it| it.epoch) == recovered {
+        return Ok((links, recovered));
+    }
+    for (over, next) in epochs.iter().zip(epochs.iter().skip(1)) {
+        if Some(next.epoch) == recovered {
+            return Ok((links, recovered));
+        }
+        let Some((height, _)) = over.closed.filter(|(height, _)| *height <= sealed) else { break };
+        let closing = sealed_header(height)?;
+        // The seal commits to the record as it was when the epoch opened.
+        links.push(EpochLink { closing, record: EpochRecord { closed: None, ..(*next).clone() } });
+    }
+    Ok((links, None))
 }
 
 #[cfg(test)]

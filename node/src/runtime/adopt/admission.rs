@@ -3,7 +3,11 @@
 use std::collections::BTreeSet;
 use witan_ledger::Directory;
 use witan_replica::GroupStatus;
-use witan_types::{FIRST_PROTOCOL, NodeId};
+use witan_types::{Epoch, FIRST_PROTOCOL, GroupId, NodeId, generation};
+
+const DAY_MS: u64 = 24 * 60 * 60 * 1000;
+/// The days for which the validators that a recovery left out may connect to hear of it. They also see block heights.
+const NOTICE_DAYS: u64 = 7;
 
 /// The facts of the root group's replica that the directory lacks.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -12,6 +16,8 @@ pub(crate) struct RootReach {
     members: Vec<NodeId>,
     /// Whether this node reaches no quorum of them, so that its directory may be outdated.
     is_cut_off: bool,
+    /// The time of the latest block, in days since 1970.
+    day: u64,
 }
 
 impl RootReach {
@@ -20,6 +26,7 @@ impl RootReach {
             members: root.epoch.members.iter().map(|member| member.node).collect(),
             // `has_quorum` would let one member's false report keep a follower from its sources.
             is_cut_off: root.connected_validators.len() < root.quorum,
+            day: root.tip.time_ms / DAY_MS,
         }
     }
 }
@@ -30,7 +37,7 @@ pub(crate) struct Admission {
     pub(crate) validators: Vec<NodeId>,
     /// On a permissioned network, all nodes that are served.
     pub(crate) listed: Option<Vec<NodeId>>,
-    /// The unlisted nodes from which this node may fetch the blocks that list them.
+    /// The unlisted nodes from which this node may fetch the blocks that list them, or which it tells of a recovery.
     pub(crate) sources: Vec<NodeId>,
 }
 
@@ -52,16 +59,33 @@ impl Admission {
         };
         let validators = usable(directory.validators().iter().map(|validator| validator.node).collect());
         let listed = directory.admitted().map(usable);
-        let is_source =
-            |node: &NodeId| root.is_cut_off && listed.as_ref().is_some_and(|listed| !listed.contains(node));
-        let sources = configured.iter().copied().filter(is_source).collect();
+        let is_unlisted = |node: &NodeId| listed.as_ref().is_some_and(|listed| !listed.contains(node));
+        let asked = configured.iter().copied().filter(|_| root.is_cut_off);
+        let sources = asked.chain(left_out(directory, root.day)).filter(is_unlisted).collect();
         Admission { validators, listed, sources }
     }
+}
+
+/// The validators that recent recoveries removed. One that returns serves its abandoned blocks until it is told.
+fn left_out(directory: &Directory, day: u64) -> Vec<NodeId> {
+    let mut nodes = Vec::new();
+    for record in directory.recoveries(GroupId::ROOT, Epoch(0)) {
+        let recovery = &record.certificate.recovery;
+        let started = directory.generation_of(GroupId::ROOT, recovery.epoch);
+        if started > 0 && day <= generation::start_ms(started) / DAY_MS + NOTICE_DAYS {
+            let before = directory.epochs(GroupId::ROOT).rfind(|it| it.epoch < recovery.epoch);
+            nodes.extend(before.into_iter().flat_map(|it| &it.members).map(|it| it.validator.node));
+        }
+        nodes.retain(|node| recovery.members.iter().all(|it| it.validator.node != *node));
+    }
+    nodes.retain(|node| witan_p2p::is_node_id(*node));
+    nodes
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::maintenance::fixture::{Chains, GENERATION, ROOT, SHARD};
     use crate::runtime::groups::tests::genesis;
     use witan_types::Genesis;
 
@@ -77,7 +101,7 @@ mod tests {
     #[test]
     fn an_unlisted_peer_is_never_served_and_is_a_source_only_without_a_quorum() {
         for (is_cut_off, sources) in [(false, vec![]), (true, vec![unlisted()])] {
-            let admission = admission(true, &RootReach { members: Vec::new(), is_cut_off });
+            let admission = admission(true, &RootReach { members: Vec::new(), is_cut_off, day: 0 });
             assert_eq!(admission.sources, sources);
             assert!(!admission.listed.unwrap().contains(&unlisted()));
         }
@@ -87,9 +111,24 @@ mod tests {
     fn the_members_of_an_imposed_epoch_are_validators_before_its_first_block() {
         for permissioned in [false, true] {
             let admission =
-                admission(permissioned, &RootReach { members: vec![unlisted()], is_cut_off: true });
+                admission(permissioned, &RootReach { members: vec![unlisted()], is_cut_off: true, day: 0 });
             assert!(admission.validators.contains(&unlisted()) && admission.sources.is_empty());
             assert_eq!(admission.listed, permissioned.then_some(admission.validators));
+        }
+    }
+
+    #[test]
+    fn a_validator_that_a_recovery_removed_is_told_for_a_week_and_never_served() {
+        let mut chains = Chains::new(2, 6);
+        chains.recover_root(66);
+        [SHARD, SHARD, ROOT].into_iter().for_each(|group| chains.block(group));
+        let (directory, removed) = (chains.directory(), chains.genesis.validators[1].node);
+        assert_eq!(directory.generation(ROOT), GENERATION);
+        for (days, sources) in [(7, vec![removed]), (8, vec![])] {
+            let day = generation::start_ms(GENERATION) / DAY_MS + days;
+            let admission = Admission::new(&directory, &RootReach { day, ..RootReach::default() }, &[]);
+            assert_eq!(admission.sources, sources);
+            assert!(!admission.listed.unwrap().contains(&removed));
         }
     }
 }

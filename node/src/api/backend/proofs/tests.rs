@@ -1,8 +1,11 @@
-//! The bounded on-disk walk that finds a slot's keys at a given height.
+//! The bounded on-disk walk that finds a slot's keys at a given height, and the links between epochs.
 
 use super::*;
 use crate::api::backend::fixtures::store;
+use crate::maintenance::fixture::{Chains, ROOT};
 use witan_ledger::{Value, Version};
+use witan_storage::{LedgerDb, Options};
+use witan_types::{Action, EngineKind};
 
 fn key(number: usize) -> Key {
     Key::from(format!("{{street}}/{number:05}").as_str())
@@ -66,4 +69,30 @@ fn a_walk_checks_its_deadline_while_skipping_deleted_keys() {
     let store = store(folder.path(), vec![written, many().map(|key| (key, None)).collect()]);
     assert_eq!(walk(&store, street(), 1, None, Instant::now()), Err(Walked::TooLong));
     assert_eq!(keys(walk(&store, street(), 1, None, later())), []);
+}
+
+#[test]
+fn links_end_at_a_recovery_even_from_a_number_that_it_skipped() {
+    let mut chains = Chains::new(1, 6);
+    chains.recover_root(66);
+    chains.approve(Action::SetEngine { group: ROOT, engine: EngineKind::Pbft });
+    let (home, tip) = (chains.home(), chains.tip(ROOT).height);
+    let db = LedgerDb::open(&home.path().join("data"), chains.genesis.chain(), Options::default()).unwrap();
+    let store = db.ledger(ROOT);
+    let links = |from, sealed| {
+        let read = |height| {
+            Ok(SealedHeader { header: store.header(height).unwrap(), seal: store.seal(height).unwrap() })
+        };
+        let (links, recovered) = root_links(&chains.directory(), Epoch(from), sealed, read).unwrap();
+        assert!(links.iter().all(|it| it.closing.seal.outcome.next_epoch == Some(it.record.hash())));
+        (links.iter().map(|it| it.record.epoch.0).collect::<Vec<_>>(), recovered)
+    };
+    assert_eq!(links(1, tip), (vec![2], Some(Epoch(66))));
+    for from in [2, 3, 65] {
+        assert_eq!(links(from, tip), (vec![], Some(Epoch(66))));
+    }
+    assert_eq!(links(66, tip), (vec![67], None));
+    for (from, sealed) in [(66, tip - 1), (67, tip), (u64::MAX, tip)] {
+        assert_eq!(links(from, sealed), (vec![], None));
+    }
 }
