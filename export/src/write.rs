@@ -9,6 +9,7 @@ use crate::verify::MAX_FILE_BYTES;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::path::Path;
+use witan_ledger::export::Cut;
 use witan_node::maintenance::Report;
 use witan_types::{Genesis, GroupId, Height};
 
@@ -19,6 +20,11 @@ const REQUEST: &str = "request";
 pub trait Source {
     /// Identifies the source. An interrupted export resumes only from the same one.
     fn id(&self) -> String;
+
+    /// Whether the ID determines the data. Otherwise an export resumes only if the source still has its state's blocks.
+    fn is_immutable(&self) -> bool {
+        false
+    }
 
     /// Writes a snapshot of all groups to a new file.
     ///
@@ -60,19 +66,9 @@ pub fn export(
         ));
     }
     let request = format!("{chain} {} {heights:?}", source.id());
-    if std::fs::read(folder.staged(REQUEST)).ok().as_deref() != Some(request.as_bytes()) {
-        folder.discard_staged()?;
-        folder.stage(REQUEST, request.as_bytes())?;
-    }
-    let snapshot = folder.staged(SNAPSHOT);
-    if !snapshot.exists() {
-        source.snapshot(&folder.temporary()?).map_err(ExportError::Refused)?;
-        folder.keep(SNAPSHOT)?;
-    }
-    // The next run must not resume with an unusable snapshot.
-    let surveyed = Surveyed::read(&snapshot, genesis, report)
-        .and_then(|read| check_progress(&read.0, earlier.as_ref()).map(|()| read));
-    let (surveyed, cut) = surveyed.or_else(|error| folder.discard_staged().and(Err(error)))?;
+    let needs_blocks = heights.is_some() || earlier.as_ref().is_some_and(|it| !it.blocks.is_empty());
+    let (surveyed, cut) = stage_snapshot(&folder, genesis, source, &request, needs_blocks, report)?;
+    check_progress(&surveyed, earlier.as_ref()).or_else(|error| folder.discard_staged().and(Err(error)))?;
 
     let (mut ranges, mut files, retired) =
         earlier.map_or_else(Default::default, |earlier| (earlier.blocks, earlier.files, earlier.retired));
@@ -106,7 +102,7 @@ pub fn export(
     chains.stage_ends(&ranges)?;
     let mut sink = |name: &str, table: Table| stage_table(&folder, name, table);
     ranges.sort();
-    files.extend(surveyed.state(&snapshot, cut, &mut sink, report)?);
+    files.extend(surveyed.state(&folder.staged(SNAPSHOT), cut, &mut sink, report)?);
     let text =
         serde_json::to_vec_pretty(genesis).map_err(|error| ExportError::file(&out.join(GENESIS), error))?;
     folder.stage(GENESIS, &text)?;
@@ -114,6 +110,56 @@ pub fn export(
     let manifest = surveyed.manifest(ranges, files);
     folder.publish(&manifest)?;
     Ok(manifest)
+}
+
+/// Verifies the snapshot of an interrupted run, or else starts over with a new one.
+fn stage_snapshot<'a>(
+    folder: &Folder,
+    genesis: &'a Genesis,
+    source: &mut dyn Source,
+    request: &str,
+    needs_blocks: bool,
+    report: Report<'_>,
+) -> Result<(Surveyed<'a>, Cut), ExportError> {
+    let snapshot = folder.staged(SNAPSHOT);
+    // The next run must not resume with an unusable snapshot.
+    let read = || {
+        Surveyed::read(&snapshot, genesis, report).or_else(|error| folder.discard_staged().and(Err(error)))
+    };
+    if snapshot.exists() && std::fs::read(folder.staged(REQUEST)).is_ok_and(|it| it == request.as_bytes()) {
+        let (surveyed, cut) = read()?;
+        match has_survived(&surveyed, folder, source) {
+            Ok(true) => return Ok((surveyed, cut)),
+            Err(error) if needs_blocks => return Err(error),
+            // A source that has pruned those blocks still has a state.
+            Ok(false) | Err(_) => {}
+        }
+    }
+    folder.discard_staged()?;
+    folder.stage(REQUEST, request.as_bytes())?;
+    source.snapshot(&folder.temporary()?).map_err(ExportError::Refused)?;
+    folder.keep(SNAPSHOT)?;
+    read()
+}
+
+/// Whether the source's chains contain the blocks of a snapshot. Its seals stay valid when a recovery discards them.
+fn has_survived(
+    surveyed: &Surveyed<'_>,
+    folder: &Folder,
+    source: &mut dyn Source,
+) -> Result<bool, ExportError> {
+    if source.is_immutable() {
+        return Ok(true);
+    }
+    for (group, tip) in surveyed.groups().filter_map(|(group, tip)| Some((group, tip?))) {
+        let (path, range) = (folder.temporary()?, BlockRange { group, first: tip, last: tip });
+        if source.blocks(group, tip..=tip, &path).map_err(ExportError::Refused)?.is_none()
+            || surveyed.blocks(&path, range, &mut |name, _| Ok(FileEntry::of(name, 0, &[]))).is_err()
+        {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 fn check_progress(surveyed: &Surveyed<'_>, earlier: Option<&Manifest>) -> Result<(), ExportError> {
@@ -269,3 +315,6 @@ fn stage_table(folder: &Folder, name: &str, table: Table) -> Result<FileEntry, E
     folder.stage(name, &contents)?;
     Ok(FileEntry::of(name, rows, &contents))
 }
+
+#[cfg(test)]
+mod tests;

@@ -64,8 +64,10 @@ const ARROWS: [(&str, &[&str]); 22] = [
     ),
 ];
 
-/// Dev-dependencies beyond the arrows. The acceptance tests forge snapshots and run a lying peer.
-const TEST_ARROWS: [(&str, &str); 3] = [("cli", "p2p"), ("cli", "replica"), ("cli", "storage")];
+/// Dev-dependencies beyond the arrows. The acceptance tests forge snapshots and run a lying peer, and those of
+/// exports write ledgers.
+const TEST_ARROWS: [(&str, &str); 4] =
+    [("cli", "p2p"), ("cli", "replica"), ("cli", "storage"), ("export", "storage")];
 
 /// Crates whose outputs follow from their inputs alone.
 const PURE: [&str; 6] = ["types", "consensus", "ledger", "replica", "light", "planner"];

@@ -69,6 +69,10 @@ impl Source for FromFile {
         format!("{} {modified:?}", self.0.display())
     }
 
+    fn is_immutable(&self) -> bool {
+        true
+    }
+
     fn snapshot(&mut self, out: &Path) -> Result<(), String> {
         let copied = std::fs::copy(&self.0, out).and_then(|_| std::fs::File::open(out)?.sync_all());
         copied.map_err(|error| format!("cannot copy {}: {error}", self.0.display()))
