@@ -64,6 +64,11 @@ impl LogHead {
         self.recovery.iter().map(|it| it.certificate.recovery.epoch).fold(self.lineage.highest, Epoch::max)
     }
 
+    /// Identifies this log's shard among the added shards that have had its number.
+    pub fn founding(&self) -> Option<Hash> {
+        self.lineage.founding
+    }
+
     /// The ID that this log takes if an epoch lists it, which ends its part in all earlier ones, whatever their numbers.
     pub fn successor(&self) -> LogId {
         LogId(sha256(&[b"witan next log", &encode(&(self.id, self.epoch, self.start, self.lineage.origin))]))

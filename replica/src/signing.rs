@@ -53,6 +53,37 @@ impl Credentials {
         }
         self
     }
+
+    /// Adds every [`LogHead::founding`] that the signing markers have kept. A root recovery can drop a shard and free its
+    /// number, and lost records matter only to the shard that they were written for.
+    #[must_use]
+    pub fn after_foundings(self, group: GroupId, marked: &[Hash]) -> Credentials {
+        match founding_of(&self.directory, group) {
+            Some(current) => self.of_founding(current, marked),
+            None => self,
+        }
+    }
+
+    fn of_founding(mut self, current: Hash, marked: &[Hash]) -> Credentials {
+        let stored = self.head.as_ref().and_then(LogHead::founding);
+        if stored == Some(current) {
+            return self;
+        }
+        if marked.contains(&current) {
+            // A later restore has brought back a shard whose records another has replaced.
+            self.lost = self.lost.or(stored.map(|_| 0));
+        } else if let Some((dropped, required)) = marked.first().zip(self.lost) {
+            let head = self.head.get_or_insert_with(LogHead::first);
+            (head.start, head.lineage.founding, self.lost) = (required, Some(*dropped), None);
+        }
+        self
+    }
+}
+
+/// Identifies an added shard among those that have had its number.
+fn founding_of(directory: &Directory, group: GroupId) -> Option<Hash> {
+    let (terms, fences) = directory.founding(group)?;
+    Some(sha256(&[b"witan founding", &encode(&(terms, fences, directory.generation_of(group, Epoch(1))))]))
 }
 
 /// The records of the epoch that an engine starts in.
@@ -106,9 +137,7 @@ impl SigningLog {
         let (group, is_empty) = (first.record.group, head.is_none() && records.list.is_empty());
         let mut head = head.unwrap_or_else(LogHead::first);
         let newest = records.list.last().map_or(0, |(seq, _)| *seq).max(head.start);
-        let founding = directory.founding(group).map(|(terms, fences)| {
-            sha256(&[b"witan founding", &encode(&(terms, fences, directory.generation_of(group, Epoch(1))))])
-        });
+        let founding = founding_of(&directory, group);
         // A recovery of the root group has dropped the shard of this log, and another has its number.
         let is_refounded = head.lineage.founding.is_some_and(|stored| Some(stored) != founding);
         if is_refounded {

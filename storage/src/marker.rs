@@ -9,7 +9,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use witan_types::{Epoch, GroupId};
+use witan_types::{Epoch, GroupId, Hash};
 
 /// The folder of the markers in the node's home.
 pub const MARKER_FOLDER: &str = "signed";
@@ -70,6 +70,41 @@ pub fn note_highest_epoch(
     let file = OpenOptions::new().write(true).open(&path);
     file.and_then(|file| file.write_all_at(highest_text(highest).as_bytes(), offset))
         .map_err(|error| StorageError::from_io(&error, &path))
+}
+
+fn foundings_path(home: &Path, group: GroupId) -> PathBuf {
+    home.join(MARKER_FOLDER).join(format!("group-{group}-foundings"))
+}
+
+/// The hashes that [`mark_founding`] has stored. A damaged file counts as empty, so the marker then applies to any shard.
+///
+/// # Errors
+/// If the disk cannot be read.
+pub fn foundings(home: &Path, group: GroupId) -> Result<Vec<Hash>, StorageError> {
+    let path = foundings_path(home, group);
+    let text = match fs::read(&path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        read => read.map_err(|error| StorageError::from_io(&error, &path))?,
+    };
+    Ok(String::from_utf8_lossy(&text).lines().map(str::parse).collect::<Result<_, _>>().unwrap_or_default())
+}
+
+/// Durably adds a shard to those that the group's marker applies to. After a recovery, several can have had one number.
+///
+/// # Errors
+/// If the disk refuses while the marker names only other shards. Then nothing may be signed.
+pub fn mark_founding(home: &Path, group: GroupId, founding: Hash) -> Result<(), StorageError> {
+    let known = foundings(home, group)?;
+    if known.contains(&founding) {
+        return Ok(());
+    }
+    let (folder, path) = (home.join(MARKER_FOLDER), foundings_path(home, group));
+    let lines: Vec<String> = known.iter().chain([&founding]).map(|hash| format!("{hash}\n")).collect();
+    match fs::create_dir_all(&folder).and_then(|()| write_durably(&folder, &path, |_| lines.concat())) {
+        Err(error) if !known.is_empty() => Err(StorageError::from_io(&error, &path)),
+        // The directory may be read-only, and a marker without the file applies to any shard.
+        _ => Ok(()),
+    }
 }
 
 /// It starts a line of its own even after a short marker.

@@ -46,6 +46,9 @@ impl Opening<'_> {
         }
         let newest = records.last().map(|(seq, _)| *seq).max(head.as_ref().map(|head| head.start));
         let lost = if keys.is_empty() { None } else { signing_records::lost(self.home, &store, newest)? };
+        // The ledger is always the current shard's, so no marker excuses a loss that it shows.
+        let is_witnessed = store.recorded(LOG_EPOCH)? > newest.unwrap_or(0);
+        let foundings = if is_witnessed { Vec::new() } else { marker::foundings(self.home, id)? };
         let sealed = store.sealed_tip();
         if !keys.is_empty() && lost.is_none() && sealed < stable {
             tracing::warn!(
@@ -77,7 +80,8 @@ impl Opening<'_> {
             directory: Arc::clone(&self.directory),
         };
         let marked = marker::highest_epoch(self.home, id, LOG_EPOCH)?.unwrap_or(LOG_EPOCH);
-        let (group, verifier, effects) = open_member(open, credentials.after_epoch(marked), self.now)?;
+        let credentials = credentials.after_foundings(id, &foundings).after_epoch(marked);
+        let (group, verifier, effects) = open_member(open, credentials, self.now)?;
         Ok(OpenGroup { group, verifier, effects })
     }
 }

@@ -225,6 +225,9 @@ impl LogWriter {
                 held.insert(group, *number);
             }
             if let Some(head) = write.head {
+                if let Some(founding) = head.founding() {
+                    marker::mark_founding(&self.home, group, founding)?;
+                }
                 put_head(&mut batch, group, &head);
                 self.highest.insert(group, head.highest_epoch());
             }

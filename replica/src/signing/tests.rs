@@ -113,3 +113,19 @@ fn a_lost_log_leaves_no_gap_and_reports_the_epoch_of_its_marker() {
     assert_eq!((effects.persist, effects.truncate.unwrap().before), (vec![(10, FILLER.to_vec())], 10));
     assert_eq!(effects.head.unwrap().highest_epoch(), Epoch(7));
 }
+
+#[test]
+fn records_are_lost_only_to_the_shard_that_they_were_written_for() {
+    let (dropped, current) = (Hash([1; 32]), Hash([2; 32]));
+    let lost = |stored: Option<Hash>, lost, marked: &[Hash]| {
+        let mut head = LogHead::first();
+        head.lineage.founding = stored;
+        credentials(stored.map(|_| head), lost).of_founding(current, marked).lost
+    };
+    assert_eq!(lost(None, Some(9), &[dropped]), None);
+    assert_eq!(lost(None, Some(9), &[]), Some(9), "a marker of release 0.1.1");
+    assert_eq!(lost(None, Some(9), &[dropped, current]), Some(9));
+    assert_eq!(lost(Some(current), Some(9), &[dropped]), Some(9), "an old copy of the markers");
+    assert_eq!(lost(Some(dropped), None, &[dropped, current]), Some(0), "the shard has returned");
+    assert_eq!(lost(Some(current), None, &[dropped, current]), None);
+}

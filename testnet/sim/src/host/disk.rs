@@ -179,6 +179,8 @@ pub(crate) struct Disk {
     witnesses: LogWitnesses,
     /// The highest epoch that the signing marker names.
     pub(crate) marker_epoch: Option<Epoch>,
+    /// The added shards that the signing marker applies to.
+    pub(crate) marker_foundings: Vec<witan_types::Hash>,
     log_queue: Queue<LogWrite>,
     /// Ledger writes that are not readable yet; they then move to `ledger_syncs` to await a sync.
     ledger_writes: Queue<(WriteSeq, LedgerWrite)>,
@@ -394,6 +396,7 @@ impl Disk {
         self.stable = stable.map_or(self.stable, |stable| stable.min(self.stable));
         self.stored_logs.extend([head.id, head.successor()]);
         self.marker_epoch = self.marker_epoch.max(Some(head.highest_epoch()));
+        self.marker_foundings.extend(head.founding().filter(|it| !self.marker_foundings.contains(it)));
         (self.head, self.is_erased) = (Some(head), false);
     }
 
@@ -435,6 +438,7 @@ impl Disk {
             delete_percent,
             witnesses,
             marker_epoch,
+            marker_foundings: marker_epoch.map(|_| self.marker_foundings.clone()).unwrap_or_default(),
             stored_logs,
             lost_logs,
             is_erased: true,

@@ -21,7 +21,9 @@ impl World {
             entropy: sha256(&[&self.random.number().to_le_bytes()]).0,
             directory: self.directory_of(at),
         };
-        self.hosted(at, group).disk.marker_epoch.into_iter().fold(credentials, Credentials::after_epoch)
+        let disk = &self.hosted(at, group).disk;
+        let credentials = credentials.after_foundings(group, &disk.marker_foundings);
+        disk.marker_epoch.into_iter().fold(credentials, Credentials::after_epoch)
     }
 
     /// Opens a replica that takes part in every epoch. Mutants of the engines' rules do not apply to it.
