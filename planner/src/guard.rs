@@ -6,7 +6,7 @@ use std::fmt;
 use witan_ledger::configuration::{GroupPlan, Roster};
 use witan_ledger::directory::Validator;
 use witan_types::genesis::GenesisValidator;
-use witan_types::{Action, Committee, EngineKind, FIRST_PROTOCOL, GroupId, PublicKey};
+use witan_types::{Action, Committee, EngineKind, FIRST_PROTOCOL, GroupId, PublicKey, ValidatorIndex};
 
 /// The effect of an action that has passed the guard.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -70,7 +70,7 @@ impl fmt::Display for Shape {
 }
 
 /// Checks an action against the report with the newest configuration. `others` add what is known of the shards' members.
-/// `force` accepts a lower fault tolerance, and the pause that a new node key causes in a group that tolerates no fault.
+/// `force` accepts a lower fault tolerance, and a pause while a validator restarts with new keys.
 ///
 /// # Errors
 /// If the action is invalid or unsafe.
@@ -96,6 +96,16 @@ pub fn review(
     match *action {
         Action::Upgrade { protocol } if protocol != before.protocol => guard.check_support(protocol)?,
         Action::AddShard { group, engine, .. } => guard.check_new_shard(group, engine)?,
+        Action::ReplaceValidator { place, ref validator } => {
+            groups.iter().try_for_each(|change| guard.check_group(change))?;
+            guard.check_handover(place, validator)?;
+        }
+        Action::MoveSlots { .. } | Action::DrainShard { .. } => {
+            before
+                .groups
+                .iter()
+                .for_each(|it| guard.note_stalled(it.group, "no move that needs it finishes"));
+        }
         // A recovery seats only nodes that have reported.
         _ if action.recovery().is_some() => {}
         _ => groups.iter().try_for_each(|change| guard.check_group(change))?,
@@ -206,10 +216,72 @@ impl Guard<'_> {
             self.notes
                 .push(format!("One Byzantine member could then corrupt group {group} and forge its proofs."));
         }
-        if after.engine == before.engine && after.tolerates < before.tolerates && !self.force {
-            return Err(Refusal::LowersTolerance { group, from: before.tolerates, to: after.tolerates });
+        let from = before.tolerates.min(self.tolerance_without_joiners(group, before.engine));
+        if after.engine == before.engine && after.tolerates < from && !self.force {
+            return Err(Refusal::LowersTolerance { group, from, to: after.tolerates });
+        }
+        self.note_stalled(group, "it keeps its engine and members, and they keep their access,");
+        Ok(())
+    }
+
+    /// A joiner adds no tolerance before it is seated, so cancelling it takes none away.
+    fn tolerance_without_joiners(&self, group: GroupId, engine: EngineKind) -> usize {
+        let members = if engine.has_views() {
+            // A member that a view has removed is expected back.
+            let planned = self.reference.roster.members(group).map(Validator::from);
+            let is_validator =
+                |it: &Validator| self.seated(GroupId::ROOT).any(|seat| seat.validator.place == it.place);
+            planned.filter(is_validator).map(|it| it.name).collect()
+        } else {
+            self.seated(group).map(|it| it.validator.name.clone()).collect()
+        };
+        Shape::new(engine, members).tolerates
+    }
+
+    /// Checks the time in which a group's running epoch still lists a node key that its validator gives up. A process has
+    /// only one node key, and the members change only once every joiner has enrolled.
+    fn check_handover(&self, place: ValidatorIndex, new: &GenesisValidator) -> Result<(), Refusal> {
+        let old = self.reference.roster.validators.iter().map(Validator::from).find(|it| it.place == place);
+        let Some(old) =
+            old.filter(|old| old.node != new.node && (old.key == new.key || old.name == new.name))
+        else {
+            return Ok(());
+        };
+        for latest in &self.reference.groups {
+            let group = latest.group;
+            let seat = self.seated(group).find(|it| it.validator.place == place);
+            if !seat.is_some_and(|seat| seat.validator.node != new.node && self.votes(group, seat)) {
+                continue;
+            }
+            let is_needed = self.spare_votes(group) == Some(0);
+            if old.key != new.key {
+                if is_needed && !self.force {
+                    return Err(Refusal::BothKeys { group, name: old.name });
+                }
+            } else if is_needed || !latest.engine.has_views() {
+                let mut planned = self.roster.members(group).map(Validator::from);
+                if let Some(joiner) = planned.find(|it| self.outlook(group, it) == Outlook::Joins) {
+                    return Err(Refusal::AwaitsJoiner { group, name: old.name, joiner: joiner.name });
+                }
+            }
         }
         Ok(())
+    }
+
+    /// Warns of a group without a quorum. That is no refusal, because a change may prepare the group's recovery.
+    fn note_stalled(&mut self, group: GroupId, effect: &str) {
+        if self.spare_votes(group).is_none() {
+            self.notes.push(format!(
+                "Group {group} has no quorum, so {effect} until it runs again or is recovered."
+            ));
+        }
+    }
+
+    /// The number of votes that a group's latest epoch has beyond its quorum, or `None` if it has no quorum.
+    fn spare_votes(&self, group: GroupId) -> Option<usize> {
+        let latest = self.reference.group(group)?;
+        let votes = self.seated(group).filter(|seat| self.votes(group, seat)).count();
+        votes.checked_sub(Shape::new(latest.engine, latest.members.clone()).quorum)
     }
 
     fn check_quorum(

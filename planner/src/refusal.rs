@@ -46,6 +46,30 @@ pub enum Refusal {
         /// The validator.
         name: String,
     },
+    /// A new node key would not take effect, so its validator would lose its vote by restarting.
+    #[error(
+        "refused: group {group} would keep the old node key of {name} until {joiner} has caught up. Finish or \
+         cancel that change first: `witan explain` says how"
+    )]
+    AwaitsJoiner {
+        /// The group.
+        group: GroupId,
+        /// The validator.
+        name: String,
+        /// A joiner that has not enrolled.
+        joiner: String,
+    },
+    /// A validator must give up its vote to enrol with two new keys, and the change needs that vote.
+    #[error(
+        "refused: group {group} would lose its quorum when {name} restarts with two new keys, and could not \
+         adopt them. Rotate one key at a time, or pass --force if the new keys run on a second node"
+    )]
+    BothKeys {
+        /// The group.
+        group: GroupId,
+        /// The validator.
+        name: String,
+    },
     /// A group would tolerate fewer faults.
     #[error(
         "refused: this lowers the fault tolerance of group {group} from {from} to {to}. Add a validator \

@@ -145,3 +145,56 @@ fn a_cancellation_restores_the_roster() {
         assert!(cancel_replacement(&network.0[0], name).is_err(), "{name}");
     }
 }
+
+#[test]
+fn a_node_key_is_not_rotated_while_a_group_waits_for_a_joiner() {
+    for (pending, joiner) in [(add(4), "n4"), (rotate_key(0), "n0")] {
+        assert_eq!(
+            check(&Network::four().pending(&pending), &rotate_node(1), true),
+            Err(Refusal::AwaitsJoiner { group: ROOT, name: "n1".into(), joiner: joiner.into() })
+        );
+    }
+    assert_eq!(halted(&Network::four().without("n1").pending(&add(4)), &rotate_node(1)), None);
+}
+
+#[test]
+fn the_last_replica_keeps_its_node_key_even_as_a_stand_in() {
+    let failed_over = |seated: usize| {
+        let mut network = Network::four().pending(&set_members(ONE, &[2, 3]));
+        network.0[0].validators[seated..].iter_mut().for_each(|it| it.groups = vec![ROOT]);
+        for latest in network.latest(ONE) {
+            (latest.engine, latest.awaited) = (EngineKind::PrimaryBackup, vec!["n2".into(), "n3".into()]);
+            latest.members.truncate(seated);
+        }
+        check(&network, &rotate_node(0), true)
+    };
+    assert!(matches!(failed_over(1), Err(Refusal::AwaitsJoiner { group: ONE, .. })));
+    assert!(failed_over(2).is_ok());
+}
+
+#[test]
+fn two_new_keys_need_a_quorum_without_their_validator() {
+    let action = replace(2, GenesisValidator { name: "n2".into(), ..identity(9) });
+    assert!(check(&Network::four(), &action, false).is_ok());
+    let network = Network::four().without("n3");
+    assert_eq!(check(&network, &action, false), Err(Refusal::BothKeys { group: ROOT, name: "n2".into() }));
+    assert!(check(&network, &action, true).is_ok());
+}
+
+#[test]
+fn cancelling_an_addition_lowers_no_tolerance() {
+    let network = Network::new(3, EngineKind::HotStuff)
+        .pending(&Action::SetEngine { group: ONE, engine: EngineKind::PrimaryBackup })
+        .pending(&add(3));
+    assert_eq!(check(&network, &remove(3), false).unwrap().groups.len(), 2);
+}
+
+#[test]
+fn a_plan_warns_of_a_group_that_cannot_adopt_it() {
+    for action in [remove(3), set_members(ONE, &[0]), Action::DrainShard { group: ONE, ranges: Vec::new() }] {
+        let mut network = Network::new(4, EngineKind::Raft);
+        assert!(check(&network, &action, true).unwrap().notes.is_empty());
+        (2..4).for_each(|node| network.replica(node, ONE).standing = Standing::Lost);
+        assert!(check(&network, &action, true).unwrap().notes[0].starts_with("Group 1 has no quorum"));
+    }
+}
