@@ -124,7 +124,8 @@ fn nobody(network: &Path, all: &[&str], silent: &[&Answer]) -> String {
 fn is_mute(answers: &[Answer], group: GroupId, name: &str) -> bool {
     let said = || answers.iter().filter_map(|answer| answer.explanation.as_ref());
     let names = |names: &[String]| names.iter().any(|it| it == name);
-    said().flat_map(|it| &it.findings).any(|it| it.reason == "NOT_VOTING" && names(&it.nodes))
+    (said().flat_map(|it| &it.findings).any(|it| it.reason == "NOT_VOTING" && names(&it.nodes))
+        || answers.iter().any(|it| it.name == name && is_isolated(it)))
         && said().flat_map(|it| &it.groups).any(|it| it.group == group && names(&it.missing))
 }
 
@@ -137,10 +138,13 @@ fn of_silent(groups: &[GroupFacts], silent: &[&Answer], answers: &[Answer]) -> S
         facts.members.iter().filter(votes).count()
     };
     let hit = |facts: &&GroupFacts| left(facts) < facts.members.len();
-    let dead: Vec<&GroupFacts> =
-        groups.iter().filter(hit).filter(|facts| left(facts) < facts.quorum).collect();
+    let (dead, dead_anyway): (Vec<&GroupFacts>, Vec<&GroupFacts>) = groups
+        .iter()
+        .filter(|facts| left(facts) < facts.quorum)
+        .partition(|facts| facts.members.iter().any(|name| names.contains(&name.as_str())));
     let mut findings = answers.iter().filter_map(|it| it.explanation.as_ref()).flat_map(|it| &it.findings);
     let consequence = match dead.as_slice() {
+        [] if !dead_anyway.is_empty() => String::new(),
         // Only the nodes know the view of a primary-backup shard.
         [] if findings.any(|it| ["NO_CURRENT_REPLICA", "AWAITING_VIEW"].contains(&it.reason.as_str())) => {
             String::new()
@@ -228,6 +232,8 @@ fn of_apart(answers: &[Answer]) -> (Vec<String>, BTreeSet<String>) {
     let mut cuts: Vec<(&str, BTreeSet<&str>)> = Vec::new();
     for answer in answers.iter().filter(|answer| !strays.contains(answer.name.as_str())) {
         let groups = answer.explanation.iter().flat_map(|said| &said.groups);
+        // A follower needs no connection to every member.
+        let groups = groups.filter(|group| group.view > 0 || group.leader.is_some() || !group.progressing);
         let missing = groups.flat_map(|group| group.missing.iter().map(String::as_str));
         let cut: BTreeSet<&str> =
             missing.filter(|name| answering.contains(name) && !strays.contains(name)).collect();
@@ -308,8 +314,14 @@ fn of_findings(answers: &[Answer], silent: &[&Answer], apart: &BTreeSet<String>)
     // Validators that do not vote all miss each other. Those repetitions would crowd out the causes.
     let mut stopped = BTreeSet::new();
     fresh.retain(|finding| {
+        let is_shut_out = |name: &String| {
+            finding.nodes.len() > 1 && answers.iter().any(|it| it.name == *name && is_isolated(it))
+        };
         let is_consequence = OF_OTHERS.contains(&finding.reason.as_str())
-            && finding.nodes.iter().all(|name| known(name) || own_report(name, answers).is_some());
+            && finding
+                .nodes
+                .iter()
+                .all(|name| known(name) || is_shut_out(name) || own_report(name, answers).is_some());
         !is_consequence || stopped.insert(finding.group)
     });
     let more = fresh.len().saturating_sub(MAX_TOLD);

@@ -258,3 +258,25 @@ fn a_restored_network_gets_each_cause_and_one_remedy() {
     let expected = "No quorum. Do this. n0 is lost. n1 is lost. n2 is lost. n3 is lost. Do this. Group 1";
     assert!(said(&answers).starts_with(expected), "{}", said(&answers));
 }
+
+#[test]
+fn a_follower_with_one_peer_is_not_a_partition() {
+    let mut answers = ALL.map(|name| answer(name, &[], Vec::new())).to_vec();
+    answers.push(answer("n4", &ALL[1..], Vec::new()));
+    let group = &mut answers[4].explanation.as_mut().unwrap().groups[0];
+    (group.view, group.leader, group.progressing) = (0, None, true);
+    assert!(said(&answers).starts_with("No problems found"), "{}", said(&answers));
+}
+
+#[test]
+fn a_lost_quorum_is_reported_once_and_not_blamed_on_a_follower() {
+    let lost = |name, other| {
+        let findings =
+            vec![finding("NO_QUORUM", &[other, "n2"], "No quorum."), finding("NOT_VOTING", &[name], "Lost.")];
+        answer(name, &[other, "n2"], findings)
+    };
+    let refused = answer("n2", &["n0", "n1"], vec![finding("NO_QUORUM", &["n2"], "Refused.")]);
+    let text = said(&[lost("n0", "n1"), lost("n1", "n0"), refused, silent("n4", false)]);
+    assert!(text.starts_with("n4 is not responding. ") && text.contains("Refused."), "{text}");
+    assert_eq!(text.matches("No quorum.").count(), 1, "{text}");
+}

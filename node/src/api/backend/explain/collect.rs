@@ -189,6 +189,9 @@ impl NodeBackend {
             members: members.collect(),
             quorum: status.quorum,
             quorum_reported: status.has_quorum && reached.len() < status.quorum,
+            is_outdated: !status.has_quorum
+                && status.abandoned.is_none()
+                && membership::is_superseded(&self.directory(), &status.epoch.record, connected),
             height: status.tip.height,
             ahead_ms: status.tip.time_ms.saturating_sub(self.shared.clock.wall_ms()),
             sealed: status.sealed,

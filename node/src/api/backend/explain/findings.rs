@@ -37,6 +37,7 @@ pub(super) fn diagnose(situation: &Situation) -> Vec<Found> {
     network::no_quorum(situation, &mut found);
     failover::stopped(situation, &mut found);
     node::state_sync(situation, &mut found);
+    membership::outdated(situation, &mut found);
     network::stuck(situation, &mut found);
     membership::vote(situation, &mut found);
     node::clock(situation, &mut found);

@@ -114,6 +114,8 @@ pub(super) struct GroupSituation {
     pub(super) quorum: usize,
     /// Whether members report a quorum that this node, as a follower, does not reach directly.
     pub(super) quorum_reported: bool,
+    /// Whether this replica misses a quorum in an ended epoch whose members have since changed.
+    pub(super) is_outdated: bool,
     pub(super) height: Height,
     /// The lead of the latest block's time over this node's clock.
     pub(super) ahead_ms: u64,

@@ -26,6 +26,7 @@ fn group(number: u32, missing: &[&str]) -> GroupSituation {
         members: members(missing),
         quorum: 3,
         quorum_reported: false,
+        is_outdated: false,
         height: 12,
         ahead_ms: 0,
         sealed: 12,

@@ -1,6 +1,8 @@
 //! The diagnostic facts about keys and membership changes that follow from the directory.
 
 use super::super::situation::{Joining, MissingKey};
+use std::collections::BTreeSet;
+use witan_ledger::configuration::EpochRecord;
 use witan_ledger::directory::Validator;
 use witan_ledger::{Directory, Member};
 use witan_types::{GroupId, Hash, NodeId, PublicKey};
@@ -54,4 +56,11 @@ pub(super) fn has_new_node_key(directory: &Directory, validator: &Validator) -> 
     let previous = directory.epochs(GroupId::ROOT).nth_back(1);
     let mut members = previous.into_iter().flat_map(|record| &record.members);
     members.any(|member| member.validator.key == validator.key && member.validator.node != validator.node)
+}
+
+/// Whether a group has gone on from an epoch with other members, one of which is connected.
+pub(super) fn is_superseded(directory: &Directory, own: &EpochRecord, connected: &BTreeSet<NodeId>) -> bool {
+    let latest = directory.record(own.group).filter(|it| it.is_open).map(|it| &it.terms.record);
+    latest.is_some_and(|latest| latest.epoch > own.epoch && latest.members != own.members)
+        && directory.serving_nodes(own.group).iter().any(|node| connected.contains(node))
 }

@@ -10,8 +10,9 @@ use witan_types::GroupId;
 
 /// Reports shards that miss a member of their view, without which they commit nothing.
 pub(super) fn stopped(situation: &Situation, found: &mut Vec<Found>) {
-    let is_stopped =
-        |it: &&GroupSituation| it.engine.has_views() && !it.has_quorum() && !is_isolated(situation);
+    let is_stopped = |it: &&GroupSituation| {
+        it.engine.has_views() && !it.has_quorum() && !it.is_outdated && !is_isolated(situation)
+    };
     for group in
         situation.groups.iter().filter(is_stopped).filter(|it| !situation.abandoned.contains(&it.group))
     {
@@ -70,7 +71,8 @@ pub(super) fn under_replicated(situation: &Situation, found: &mut Vec<Found>) {
         let text =
             format!("Group {group} has fewer replicas than configured, so it tolerates fewer failures.");
         let fix = format!(
-            "The first of these validators to catch up becomes a backup: {}. Make sure that one runs.",
+            "The first of these validators to catch up becomes a backup: {}. Make sure that one runs, or see \
+             `witan chain spares --group {group}` for others.",
             names.join(", ")
         );
         found.push(info("UNDER_REPLICATED", Some(*group), &names, text, fix));

@@ -31,6 +31,21 @@ pub(super) fn abandoned(situation: &Situation, found: &mut Vec<Found>) {
     }
 }
 
+/// Reports replicas that have yet to reach their group's current members. The former ones say nothing about its health.
+pub(super) fn outdated(situation: &Situation, found: &mut Vec<Found>) {
+    let me = situation.node.as_str();
+    for GroupSituation { group, .. } in
+        situation.groups.iter().filter(|it| it.is_outdated && it.behind().is_none())
+    {
+        let text = format!("{me} is catching up: group {group} has changed its members or their keys.");
+        let fix = format!(
+            "Wait. Only if no member has the later blocks, run {}.",
+            recover_command(situation, &[*group])
+        );
+        found.push(critical("SYNCING", Some(*group), &[me], text, fix));
+    }
+}
+
 /// Reports that this node is not voting in a group of which it is a member.
 pub(super) fn vote(situation: &Situation, found: &mut Vec<Found>) {
     let me = situation.node.as_str();
@@ -110,6 +125,7 @@ fn recovery_remedy(situation: &Situation) -> Option<String> {
             group.sealed < group.sealed_elsewhere || situation.state_sync.contains_key(&group.group);
         let needs_epoch = situation.standings.get(&group.group).is_some_and(is_lost);
         is_stopped
+            && !group.is_outdated
             && !situation.abandoned.contains(&group.group)
             && group.lacks_own_vote()
             && (needs_epoch || !is_fetching)
@@ -142,7 +158,7 @@ pub(super) fn joiners(situation: &Situation, found: &mut Vec<Found>) {
         ),
         Joining::Shard => {
             format!(
-                "Start {name}, or name other members with `witan chain set-members --group {group} NAME,...`."
+                "Make sure that {name} runs and votes, or name other members with `witan chain set-members --group {group} NAME,...`."
             )
         }
     };

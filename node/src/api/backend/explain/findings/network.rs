@@ -112,7 +112,8 @@ pub(super) fn no_quorum(situation: &Situation, found: &mut Vec<Found>) {
         return;
     }
     let me = situation.node.as_str();
-    let lacking: Vec<&GroupSituation> = situation.groups.iter().filter(|group| !group.has_quorum()).collect();
+    let lacking: Vec<&GroupSituation> =
+        situation.groups.iter().filter(|group| !group.has_quorum() && !group.is_outdated).collect();
     let reason = if lacking.len() == situation.groups.len() { "NO_QUORUM" } else { "GROUP_WITHOUT_QUORUM" };
     let mut alike: BTreeMap<Shortfall<'_>, Vec<GroupId>> = BTreeMap::new();
     for group in

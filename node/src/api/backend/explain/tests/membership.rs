@@ -110,3 +110,12 @@ fn blocks_that_a_recovery_dropped_are_not_blamed_on_byzantine_members() {
         (root, false, &["ABANDONED_CHAIN"], "n0 holds sealed blocks of group 0"),
     ]);
 }
+
+#[test]
+fn a_replica_in_an_ended_epoch_does_not_blame_its_former_members() {
+    for engine in [EngineKind::HotStuff, EngineKind::PrimaryBackup] {
+        let mut situation = well();
+        situation.groups[1] = GroupSituation { engine, is_outdated: true, ..group(1, &ALL[1..]) };
+        check([(situation, false, &["SYNCING"], "n0 is catching up: group 1 has changed")]);
+    }
+}
