@@ -174,9 +174,10 @@ impl Context {
                 .network()
                 .map_err(|error| CliError::failed(format!("{error}; or name a node with --rpc URL")))?,
         };
-        let mut running = network.description().nodes.iter().filter(|node| network.is_running(&node.name));
+        let running = network.description().nodes.iter().filter(|node| network.is_running(&node.name));
         let same = running.clone().find(|node| named == Some(&node.rpc));
-        let Some(node) = same.or_else(|| running.next()) else {
+        // A permissioned network may have disconnected a former validator.
+        let Some(node) = same.or_else(|| running.min_by_key(|node| !node.validator)) else {
             return Err(self.none_runs());
         };
         if let Some(named) = named.filter(|named| *named != node.rpc)

@@ -60,4 +60,5 @@ pub use api::epoch_view::epoch_view;
 pub use error::NodeError;
 pub use run::run;
 pub use witan_consensus::equivocation;
+pub use witan_p2p::is_node_id;
 pub use witan_storage::supported_formats;

@@ -177,7 +177,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             let configuration = contact.node().configuration().await.map_err(failed)?;
             let document = serde_json::to_value(&configuration).map_err(CliError::failed)?;
             // Older nodes have no actions, and no method that names their validators.
-            let validators = match configuration.action_approvals.is_empty() {
+            let validators = match configuration.pending_actions().next().is_none() {
                 true => Vec::new(),
                 false => contact.node().membership().await.map_err(failed)?.validators,
             };

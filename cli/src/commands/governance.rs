@@ -20,7 +20,7 @@ use serde::Serialize;
 use std::time::Duration;
 use witan_rpc::MembershipView;
 use witan_types::action::{ACTIONS_PROTOCOL, LEASES_PROTOCOL};
-use witan_types::{Action, NEWEST_PROTOCOL};
+use witan_types::{Action, FIRST_PROTOCOL, NEWEST_PROTOCOL};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -161,9 +161,10 @@ pub(super) async fn propose(
             ));
         }
         if options.dry_run {
-            plan.notes.push(format!("The network is first upgraded to protocol version {NEWEST_PROTOCOL}."));
+            let protocol = common_protocol(&node.view).max(action.protocol());
+            plan.notes.push(format!("The network is first upgraded to protocol version {protocol}."));
         } else {
-            upgrade(nodes, options.timeout, context).await?;
+            upgrade(nodes, action.protocol(), options.timeout, context).await?;
             (node, others) = nodes.best_and_others(context).await?;
             plan = Plan::new(&node, &others, action, options.force)?;
         }
@@ -192,15 +193,27 @@ fn needs_version(needed: u32, view: &MembershipView, command: &str) -> CliError 
     ))
 }
 
-/// Raises a local network to the newest protocol version.
+/// The newest protocol version that this release and all connected validators support.
+fn common_protocol(view: &MembershipView) -> u32 {
+    let connected = view.validators.iter().filter(|it| it.connected);
+    connected.map(|it| it.supported_protocol.unwrap_or(FIRST_PROTOCOL)).fold(NEWEST_PROTOCOL, u32::min)
+}
+
+/// Raises a local network that is below the `needed` protocol version to the newest one that it supports.
 ///
 /// # Errors
 /// As [`run`].
-pub(super) async fn upgrade(nodes: &Nodes, timeout: Duration, context: &Context) -> Result<(), CliError> {
+pub(super) async fn upgrade(
+    nodes: &Nodes,
+    needed: u32,
+    timeout: Duration,
+    context: &Context,
+) -> Result<(), CliError> {
     let node = nodes.best(context).await?;
-    let plan = Plan::new(&node, &[], Action::Upgrade { protocol: NEWEST_PROTOCOL }, false)?;
-    if plan.changes {
-        context.output.note(&format!("Upgrading the network to protocol version {NEWEST_PROTOCOL} first."));
+    if node.view.protocol < needed {
+        let protocol = common_protocol(&node.view).max(needed);
+        let plan = Plan::new(&node, &[], Action::Upgrade { protocol }, false)?;
+        context.output.note(&format!("Upgrading the network to protocol version {protocol} first."));
         let options = Options { timeout, ..Options::default() };
         complete(nodes, approve(nodes, &node, plan, &options, context).await?, &options, context).await?;
     }
@@ -222,7 +235,7 @@ pub(super) async fn upgrade_local(needed: u32, context: &Context) -> Result<(), 
     let _exclusive = std::fs::File::open(&path)
         .and_then(|file| file.lock().map(|()| file))
         .map_err(|error| CliError::failed(format!("can't lock {}: {error}", path.display())))?;
-    upgrade(&Nodes::of_local(network, context)?, DEFAULT_TIMEOUT, context).await
+    upgrade(&Nodes::of_local(network, context)?, needed, DEFAULT_TIMEOUT, context).await
 }
 
 /// Submits this command's approvals of a plan. The goal is present if the change then has enough.

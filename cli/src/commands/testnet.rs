@@ -191,7 +191,13 @@ async fn add(
     if votes {
         // A network that cannot approve the node must not be left with its files.
         let nodes = governance::Nodes::of_local(network.clone(), context)?;
-        governance::upgrade(&nodes, governance::Options::default().timeout, context).await?;
+        governance::upgrade(
+            &nodes,
+            witan_types::action::ACTIONS_PROTOCOL,
+            governance::Options::default().timeout,
+            context,
+        )
+        .await?;
     }
     let name = if votes { network.add_candidate()? } else { network.add_follower()? };
     if let Some(mode) = sync {

@@ -1,7 +1,7 @@
 //! Access to a permissioned network across removals, key rotations and restores.
 
 use crate::command::{run, text};
-use crate::epochs::{govern, json};
+use crate::epochs::{govern, json, refusal};
 use crate::network::{DEADLINE, Testnet, tell_story};
 use crate::slots::Slot;
 use witan_testnet::local::Spec;
@@ -23,11 +23,12 @@ fn a_removed_validator_gets_no_data_until_it_is_listed_as_a_follower() {
         govern(testnet, "chain upgrade").await;
         let rpc = testnet.network.node("n1").unwrap().rpc.clone();
         for operator in [0, 1] {
-            json(testnet, &format!("validator remove n0 --force --from {operator} --rpc {rpc}")).await;
+            json(testnet, &format!("validator remove n0 --force --from {operator}")).await;
         }
         let allow = format!("chain followers allow {}", testnet.network.node("n0").unwrap().node_id);
         testnet.explains(|text| text.contains(&allow) && !text.contains("partitioned")).await;
-        json(testnet, &format!("tx put secret later --wait sealed --rpc {rpc}")).await;
+        json(testnet, "tx put secret later --wait sealed").await;
+        json(testnet, "shard add --timeout 30s").await;
         assert_eq!(testnet.text_at("n0", "secret").await, None);
 
         for operator in [0, 1] {
@@ -75,5 +76,21 @@ fn validators_restored_from_before_their_node_keys_are_recovered_as_explain_advi
         govern(testnet, "chain recover --all").await;
         testnet.put("n0", "key", "recovered").await;
         testnet.reads("n1", "key", "recovered").await;
+    });
+}
+
+#[test]
+fn a_cancelled_joiner_gets_no_access_and_no_command_upgrades_without_need() {
+    on_permissioned(1, async |testnet: &mut Testnet| {
+        govern(testnet, "chain upgrade --to 5").await;
+        let before = testnet.client("n0").membership().await.unwrap();
+        let key = witan_types::Hash(witan_types::SecretKey::from_seed([9; 32]).public().0);
+        let mistyped = format!("validator add v9 --key {key} --node 0x{:0<64}", "02");
+        assert!(refusal(testnet, &mistyped).await.contains("is not a node key"));
+        json(testnet, &format!("validator add v9 --key {key} --node {key}")).await;
+        json(testnet, "tx put lease held --ttl 1m").await;
+        govern(testnet, "validator remove v9").await;
+        let after = testnet.client("n0").membership().await.unwrap();
+        assert_eq!((after.protocol, after.followers), (5, before.followers));
     });
 }

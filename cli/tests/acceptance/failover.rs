@@ -180,11 +180,12 @@ fn a_paused_backup_leaves_its_seat_to_a_spare_until_it_resumes() {
         tokio::time::sleep(WAIT).await;
         for number in first.0..=epoch().await.0 {
             let record = json(testnet, &format!("chain epoch --group 1 --epoch {number}")).await;
-            assert!(
-                record["members"].as_array().unwrap().iter().all(|it| it["name"] != *backup),
-                "{record}"
-            );
+            assert!(record["members"].as_array().unwrap().iter().all(|it| it["name"] != *backup), "{record}");
         }
+        assert_eq!(json(testnet, "chain signers quota 5 9 --timeout 30s").await["status"], "inForce");
+        let change = format!("chain set-members --group 1 {backup},n0,n1 --timeout 30s");
+        assert_eq!(json(testnet, &change).await["status"], "approved");
+        json(testnet, "chain set-members --group 1 n3,n4 --force --timeout 30s").await;
         ask(&socket, "admin_resumeVoting", Value::Array(Vec::new())).await;
         until("it has its seat again", async || find(seats(testnet, 2).await, |name| *name == backup)).await;
     });
@@ -195,6 +196,13 @@ fn operators_limit_the_spares() {
     on_a_pair(async |testnet: &mut Testnet| {
         assert_eq!(json(testnet, "chain spares --group 1").await["spares"], Value::Null);
         json(testnet, "chain spares --group 1 --only n2").await;
+        assert_eq!(json(testnet, "chain spares --group 1 --only n2").await["status"], "unchanged");
+        assert_eq!(json(testnet, "chain spares --group 1 --none --from 0").await["status"], "pending");
+        let pending = until("n1 has the approval", async || {
+            satisfying(testnet.client("n1").configuration().await?, |it| it.pending_actions().count() == 1)
+        })
+        .await;
+        assert_eq!(pending.action_approvals, [], "release 0.1.1 cannot decode the action");
         assert_eq!(json(testnet, "chain spares --group 1").await["spares"], Value::from(vec!["n2"]));
         seats(testnet, 2).await;
         assert!(replace(testnet, "n3").await.iter().any(|name| name == "n2"));

@@ -22,9 +22,19 @@ pub struct ConfigurationView {
     /// Approved actions that have not taken effect.
     #[serde(default)]
     pub action_approvals: Vec<ApprovalView>,
+    /// The same for actions of protocol version 6, which earlier clients cannot decode.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub newer_action_approvals: Vec<ApprovalView>,
     /// Where the read stands in the root group.
     #[serde(flatten)]
     pub at: ReadPoint,
+}
+
+impl ConfigurationView {
+    /// The approved actions of all protocol versions that have not taken effect.
+    pub fn pending_actions(&self) -> impl Iterator<Item = &ApprovalView> {
+        self.action_approvals.iter().chain(&self.newer_action_approvals)
+    }
 }
 
 /// A change that has approvals but has not taken effect.

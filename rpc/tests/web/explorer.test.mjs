@@ -416,7 +416,8 @@ test("a leaving validator, an epoch without a block and pending changes are show
     ].map(([action, words]) => [{ action }, words]),
   ];
   const pending = changes.map(([change], index) => ({ change, hash: `0x${index}`, operators: [account] }));
-  Object.assign(configuration, { approvals: pending.slice(0, 2), actionApprovals: pending.slice(2) });
+  Object.assign(configuration, { approvals: pending.slice(0, 2), actionApprovals: pending.slice(2, -1) });
+  configuration.newerActionApprovals = pending.slice(-1);
   const answers = { chain_getMembership: { result: membership }, chain_getConfiguration: { result: configuration } };
   await intercept(({ method }) => answers[method]);
   await go("membership");

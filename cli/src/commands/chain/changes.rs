@@ -14,7 +14,14 @@ pub(super) enum What {
     /// Raise the protocol version to the newest that this release supports
     #[command(after_help = "Example:\n  witan chain upgrade --from operator.key\n\n\
         If the network has no operators, every validator approves with --from HOME/keys/validator.key.")]
-    Upgrade(Options),
+    Upgrade {
+        /// Stop at this version, for nodes or clients of an earlier release
+        #[arg(long, value_name = "VERSION", default_value_t = NEWEST_PROTOCOL)]
+        #[arg(value_parser = clap::value_parser!(u32).range(1..=i64::from(NEWEST_PROTOCOL)))]
+        to: u32,
+        #[command(flatten)]
+        options: Options,
+    },
     /// Change a group's consensus engine, keeping its data
     #[command(after_help = "Example:\n  witan chain set-engine --group 1 pbft --from operator.key")]
     SetEngine {
@@ -54,8 +61,8 @@ pub(super) enum What {
 
 pub(super) async fn run(what: What, group: GroupId, context: &Context) -> Result<(), CliError> {
     match what {
-        What::Upgrade(options) => {
-            governance::run(&options, context, |_| Ok(Action::Upgrade { protocol: NEWEST_PROTOCOL })).await
+        What::Upgrade { to, options } => {
+            governance::run(&options, context, |_| Ok(Action::Upgrade { protocol: to })).await
         }
         What::SetEngine { engine, options } => {
             governance::run(&options, context, |_| Ok(Action::SetEngine { group, engine })).await

@@ -8,7 +8,7 @@ use witan_types::genesis::Parameters;
 
 /// The configuration, and what operators approve.
 pub(super) fn describe(configuration: &ConfigurationView, validators: &[ValidatorEntry]) -> String {
-    let ConfigurationView { version, parameters, operators, approvals, action_approvals, at } = configuration;
+    let ConfigurationView { version, parameters, operators, approvals, at, .. } = configuration;
     let mut text = format!("configuration version {version}, block {} of the root group\n", at.height);
     let mut table = Table::new(["PARAMETER", "VALUE"]);
     for (name, value) in values(parameters) {
@@ -24,12 +24,12 @@ pub(super) fn describe(configuration: &ConfigurationView, validators: &[Validato
     for account in &operators.accounts {
         text += &format!("  {account}\n");
     }
-    if approvals.is_empty() && action_approvals.is_empty() {
+    if approvals.is_empty() && configuration.pending_actions().next().is_none() {
         return text + "no pending approvals";
     }
     let approved: Vec<String> = approvals
         .iter()
-        .chain(action_approvals)
+        .chain(configuration.pending_actions())
         .map(|approval| approved(approval, parameters, validators))
         .collect();
     text + &approved.join("\n")

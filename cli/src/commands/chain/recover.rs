@@ -175,7 +175,9 @@ impl Session<'_> {
     async fn upgrade(&self) -> Result<Option<Report>, CliError> {
         let (options, action) = (&self.args.options, Action::Upgrade { protocol: NEWEST_PROTOCOL });
         if self.signs_for_all() && !options.dry_run {
-            return governance::upgrade(&self.nodes, options.timeout, self.context).await.map(|()| None);
+            return governance::upgrade(&self.nodes, NEWEST_PROTOCOL, options.timeout, self.context)
+                .await
+                .map(|()| None);
         }
         governance::enact(&self.nodes, action, options, self.context).await.map(Some)
     }

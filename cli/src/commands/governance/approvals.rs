@@ -118,7 +118,7 @@ pub(super) async fn submit(
     for key in keys {
         send(client, &change, key, context).await?;
         let configuration = client.configuration().await.map_err(failed)?;
-        match configuration.action_approvals.iter().find(|approval| approval.hash == change.hash()) {
+        match configuration.pending_actions().find(|approval| approval.hash == change.hash()) {
             Some(pending) => approvals = pending.operators.len(),
             None => return enacted(node, plan).await,
         }

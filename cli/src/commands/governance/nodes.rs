@@ -35,6 +35,15 @@ impl Node {
         self.group(group)?.hosted.as_ref()
     }
 
+    /// Whether another node still hears from the network, according to this node's configuration.
+    pub(super) fn admits(&self, other: &Node) -> bool {
+        let id = other.view.node_id;
+        let is_listed = self.view.validators.iter().any(|entry| entry.validator.node == id)
+            || self.view.followers.iter().any(|follower| follower.0 == id);
+        (is_listed || self.report().is_ok_and(|it| !it.roster.permissioned))
+            && other.hosted(GroupId::ROOT).is_none_or(|root| !root.abandoned)
+    }
+
     /// Orders nodes by how new their configuration is. A recovery may have discarded higher versions.
     pub(super) fn progress(&self) -> (bool, Option<u32>, u64) {
         let is_kept = self.hosted(GroupId::ROOT).is_none_or(|root| !root.abandoned);
@@ -95,6 +104,16 @@ impl Nodes {
     /// Returns the nodes that respond.
     pub(in crate::commands) async fn all(&self) -> Vec<Node> {
         self.ask().await.into_iter().flatten().collect()
+    }
+
+    /// Returns the responding nodes that still hear from the network.
+    pub(in crate::commands) async fn admitted(&self) -> Vec<Node> {
+        let mut nodes = self.all().await;
+        nodes.sort_by_key(|node| (node.progress(), node.view.at.height));
+        let Some(newest) = nodes.pop() else { return nodes };
+        nodes.retain(|node| newest.admits(node));
+        nodes.push(newest);
+        nodes
     }
 
     /// Returns the names of all nodes, whether or not they respond.

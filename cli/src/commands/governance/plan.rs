@@ -6,6 +6,7 @@ use crate::error::CliError;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use witan_ledger::configuration::Roster;
+use witan_ledger::directory::Validator;
 use witan_planner::{GroupChange, Review};
 use witan_rpc::{ValidatorEntry, ValidatorState};
 use witan_types::genesis::GenesisValidator;
@@ -45,6 +46,14 @@ impl Plan {
         action: Action,
         force: bool,
     ) -> Result<Plan, CliError> {
+        if let Action::AddValidator { validator, .. } | Action::ReplaceValidator { validator, .. } = &action
+            && !witan_node::is_node_id(validator.node)
+        {
+            return Err(CliError::failed(format!(
+                "{} is not a node key: copy it from `witan keys list`",
+                validator.node
+            )));
+        }
         let (view, reference) = (&node.view, node.report()?);
         let others = others.iter().map(Node::report).collect::<Result<Vec<_>, _>>()?;
         let Review { roster, groups, notes, pauses } =
@@ -58,10 +67,14 @@ impl Plan {
             | Action::OpenPrefix { .. }
             | Action::Recover { .. }
             | Action::StartGeneration { .. }
-            | Action::SetSpares { .. }
             | Action::CancelMove { .. }
             | Action::DrainShard { .. }
             | Action::SetRebalancer { .. } => true,
+            Action::SetSpares { group, limited, ref places } => {
+                let spares = before.validators.iter().filter(|it| places.contains(&it.place));
+                let names = limited.then(|| spares.map(|it| Validator::from(it).name).collect::<Vec<_>>());
+                node.group(group).is_none_or(|it| it.spares != names)
+            }
             Action::MoveSlots { ref ranges } => !ranges.is_empty(),
             Action::AllowFollower { node, allowed } => before.followers.contains(&node) != allowed,
             _ => roster != before,

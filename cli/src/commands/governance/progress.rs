@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
-use witan_rpc::{GroupMembership, HostedGroup, MembershipView, Standing};
+use witan_rpc::{GroupMembership, HostedGroup, MembershipView, Standing, ValidatorState};
 use witan_types::{Epoch, GroupId, Height};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -44,7 +44,8 @@ pub(in crate::commands) struct Goal {
     groups: Vec<GroupId>,
     /// The epoch that a recovery imposes.
     epoch: Option<Epoch>,
-    is_permissioned: bool,
+    /// Whether the change concerns members or engines. Other changes do not wait for joiners.
+    awaits_joiners: bool,
     /// The groups that the change concerns too, but that cannot adopt it for lack of a quorum.
     pub(super) skipped: Vec<GroupId>,
 }
@@ -63,13 +64,13 @@ impl Goal {
             }
             _ => plan.groups.iter().map(|it| it.group).partition(|it| !stalled.contains(it)),
         };
-        let is_permissioned = plan.roster.permissioned;
         // A recovery of the root group may drop blocks that had raised the version.
         let (version, epoch) = match plan.action.recovery() {
             Some((recovery, _)) => (0, Some(recovery.epoch)),
             None => (plan.version, None),
         };
-        Goal { version, epoch, height, groups, is_permissioned, skipped }
+        let awaits_joiners = !plan.groups.is_empty() || epoch.is_some();
+        Goal { version, epoch, height, groups, awaits_joiners, skipped }
     }
 
     /// Adds the skipped groups that are no longer stalled, and returns whether there are any.
@@ -87,35 +88,41 @@ impl Goal {
         };
         let mut groups = self.groups.iter().filter_map(|group| node.group(*group));
         let late =
-            groups.find(|group| Some(group.epoch) < self.epoch || !has_adopted(group, root, running))?;
+            groups.find(|group| Some(group.epoch) < self.epoch || !self.has_adopted(group, root, running))?;
         Some(match late.awaited.as_slice() {
             [] => format!("{} is changing the epoch of group {}", node.name, late.group),
             awaited => format!("group {} waits for {} to catch up", late.group, awaited.join(", ")),
         })
     }
 
-    /// Whether a node still hears from the network.
-    fn admits(&self, newest: &MembershipView, node: &Node) -> bool {
-        let id = node.view.node_id;
-        let is_listed = newest.validators.iter().any(|entry| entry.validator.node == id)
-            || newest.followers.iter().any(|follower| follower.0 == id);
-        (is_listed || !self.is_permissioned) && node.hosted(GroupId::ROOT).is_none_or(|root| !root.abandoned)
+    fn has_adopted(&self, group: &GroupMembership, root: &HostedGroup, running: &[Node]) -> bool {
+        let awaits_absent = group.awaited.iter().any(|name| {
+            !self.awaits_joiners || !running.iter().any(|node| node.name == *name && can_enrol(node))
+        });
+        let is_current = |hosted: &HostedGroup| {
+            let sent = root.channels.iter().find(|it| it.group == group.group).map_or(0, |it| it.sent);
+            let consumed =
+                hosted.channels.iter().find(|it| it.group == GroupId::ROOT).map_or(0, |it| it.consumed);
+            let is_starting =
+                matches!(hosted.standing, Standing::Starting | Standing::Joining) && !awaits_absent;
+            hosted.epoch == group.epoch && consumed >= sent && !is_starting
+        };
+        (group.settled || (awaits_absent && !group.starting)) && group.hosted.as_ref().is_none_or(is_current)
     }
 }
 
-fn has_adopted(group: &GroupMembership, root: &HostedGroup, running: &[Node]) -> bool {
-    let awaits_absent = group.awaited.iter().any(|name| running.iter().all(|node| node.name != *name));
-    let is_current = |hosted: &HostedGroup| {
-        let sent = root.channels.iter().find(|it| it.group == group.group).map_or(0, |it| it.sent);
-        let consumed =
-            hosted.channels.iter().find(|it| it.group == GroupId::ROOT).map_or(0, |it| it.consumed);
-        let is_starting = matches!(hosted.standing, Standing::Starting | Standing::Joining) && !awaits_absent;
-        hosted.epoch == group.epoch && consumed >= sent && !is_starting
-    };
-    (group.settled || (awaits_absent && !group.starting)) && group.hosted.as_ref().is_none_or(is_current)
+/// Whether a joiner takes its seat without its owner's help: it holds its new key, and its voting is not paused.
+fn can_enrol(node: &Node) -> bool {
+    let mut staying = node.view.validators.iter().filter(|it| it.state != ValidatorState::Leaving);
+    let Some(own) = staying.find(|it| it.validator.name == node.name) else { return true };
+    let has_key =
+        node.view.keys.as_ref().is_none_or(|keys| keys.iter().any(|key| key.0.0 == own.validator.key.0));
+    let is_paused =
+        |root: &HostedGroup| root.standing == Standing::Voting && !root.voters.contains(&node.name);
+    has_key && !node.hosted(GroupId::ROOT).is_some_and(is_paused)
 }
 
-/// Waits for a goal and records the new members in `testnet.json`. Returns the awaited joiners that are not running.
+/// Waits for a goal and records the new members in `testnet.json`. Returns the awaited joiners that cannot enrol.
 ///
 /// # Errors
 /// If the goal is not reached in time.
@@ -131,7 +138,7 @@ pub(super) async fn wait(
         let best = running.iter().max_by_key(|node| (node.progress(), node.view.at.height));
         let best = best.ok_or_else(|| context.none_runs())?;
         let newest = &best.view;
-        let mut admitted = running.iter().filter(|node| goal.admits(newest, node)).peekable();
+        let mut admitted = running.iter().filter(|node| best.admits(node)).peekable();
         let obstacle = match admitted.peek() {
             Some(_) => admitted.find_map(|node| goal.obstacle(node, &running)),
             // A recovery may replace every node key that the ledger lists.
@@ -142,7 +149,8 @@ pub(super) async fn wait(
             network.record_members(newest)?;
         }
         let Some(obstacle) = obstacle else {
-            let groups = newest.groups.iter().filter(|it| goal.groups.contains(&it.group));
+            let groups =
+                newest.groups.iter().filter(|it| goal.awaits_joiners && goal.groups.contains(&it.group));
             let awaited: BTreeSet<&String> = groups.flat_map(|it| &it.awaited).collect();
             return Ok(awaited.into_iter().cloned().collect());
         };

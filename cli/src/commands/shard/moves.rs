@@ -188,7 +188,11 @@ async fn wait(
 }
 
 async fn ask_all(nodes: &Nodes) -> Vec<MoveList> {
-    join_all(nodes.all().await.iter().map(|node| node.client.moves())).await.into_iter().flatten().collect()
+    join_all(nodes.admitted().await.iter().map(|node| node.client.moves()))
+        .await
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 /// The newest list, with each move's details from a node that hosts its source.

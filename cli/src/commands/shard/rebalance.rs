@@ -66,7 +66,7 @@ async fn measure(
     by: Measure,
 ) -> Result<(Vec<u64>, Vec<HotKey>), CliError> {
     let (mut weights, mut hot_keys) = (vec![u64::from(by == Measure::Slots); usize::from(SLOTS)], Vec::new());
-    let running = nodes.all().await;
+    let running = nodes.admitted().await;
     for group in shards.iter().filter(|_| by != Measure::Slots) {
         let height = |node: &&Node| node.hosted(*group).map(|hosted| hosted.sealed_height);
         let host = running.iter().filter(|node| height(node).is_some()).max_by_key(height);

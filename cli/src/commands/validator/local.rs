@@ -82,7 +82,9 @@ pub(super) async fn keep_as_follower(
     let (node, others) = nodes.best_and_others(context).await?;
     // A refused plan must change nothing.
     Plan::new(&node, &others, action.clone(), options.force)?;
-    if node.report()?.roster.permissioned {
+    let has_process =
+        nodes.local.as_ref().is_some_and(|network| network.node(&leaver.validator.name).is_ok());
+    if has_process && node.report()?.roster.permissioned {
         let allow = Action::AllowFollower { node: leaver.validator.node, allowed: true };
         governance::enact(nodes, allow, options, context).await?;
     }
@@ -175,7 +177,10 @@ async fn await_handover(nodes: &Nodes, plan: &Plan, timeout: Duration, context: 
         })
     };
     let mut waiting = Waiting::start();
-    while !plan.pauses.is_empty() && !waiting.exceeds(timeout) && !nodes.all().await.iter().all(has_entered) {
+    while !plan.pauses.is_empty()
+        && !waiting.exceeds(timeout)
+        && !nodes.admitted().await.iter().all(has_entered)
+    {
         waiting.pause("a group still needs the old node key", context).await;
     }
 }

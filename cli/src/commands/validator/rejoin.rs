@@ -40,7 +40,8 @@ pub(super) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
         if needs_upgrade(&view) {
             let network = local_network(&home)
                 .ok_or_else(|| governance::needs_upgrade(&view, "witan chain upgrade --from KEY"))?;
-            governance::upgrade(&Nodes::of_local(network, context)?, args.timeout, context).await?;
+            governance::upgrade(&Nodes::of_local(network, context)?, ACTIONS_PROTOCOL, args.timeout, context)
+                .await?;
         }
         if !may_wait() {
             return Err(CliError::failed(format!(

@@ -6,6 +6,7 @@ use witan_rpc::RpcError;
 use witan_rpc::parameter::At;
 use witan_rpc::view::{ApprovalView, ConfigurationView};
 use witan_types::GroupId;
+use witan_types::action::GENERATIONS_PROTOCOL;
 
 /// The maximum number of attempts at a consistent read.
 const READS: usize = 8;
@@ -20,14 +21,18 @@ impl NodeBackend {
             // A block may commit between the reads. The approvals match the configuration only if it is unchanged.
             if reading::configuration(store).as_ref() == Some(&configuration) {
                 let approvals = approvals.into_iter().map(|(change, who)| ApprovalView::new(change, who));
-                // Released clients refuse a change with an unknown field.
-                let (action_approvals, approvals) = approvals.partition(|it| it.change.action.is_some());
+                // Released clients refuse a change with an unknown field or action.
+                let (actions, approvals): (Vec<_>, _) = approvals.partition(|it| it.change.action.is_some());
+                let (newer_action_approvals, action_approvals) = actions.into_iter().partition(|it| {
+                    it.change.action.as_ref().is_some_and(|it| it.protocol() >= GENERATIONS_PROTOCOL)
+                });
                 return Ok(ConfigurationView {
                     version: configuration.version,
                     parameters: configuration.parameters,
                     operators: configuration.operators,
                     approvals,
                     action_approvals,
+                    newer_action_approvals,
                     at,
                 });
             }

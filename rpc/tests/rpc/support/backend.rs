@@ -330,6 +330,7 @@ impl Backend for FakeNode {
             operators,
             approvals,
             action_approvals: Vec::new(),
+            newer_action_approvals: Vec::new(),
             at: self.point(At::Latest)?,
         })
     }

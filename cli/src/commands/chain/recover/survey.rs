@@ -47,8 +47,8 @@ impl Session<'_> {
             let earlier = self.earlier_certificate()?;
             earlier.map(|it| Action::recover(it.certificate.recovery, it.generation)).into_iter().collect()
         } else {
-            let pending = survey.best.client.configuration().await.map_err(failed)?.action_approvals;
-            pending.into_iter().filter_map(|approval| approval.change.action).collect()
+            let configuration = survey.best.client.configuration().await.map_err(failed)?;
+            configuration.pending_actions().filter_map(|approval| approval.change.action.clone()).collect()
         };
         Ok(survey)
     }

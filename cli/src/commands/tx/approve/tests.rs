@@ -21,7 +21,15 @@ fn change(version: u64) -> Change {
 fn configuration(version: u64, parameters: Parameters, approvals: Vec<ApprovalView>) -> ConfigurationView {
     let operators = Operators { accounts: vec![account(1), account(2), account(3)], threshold: 2 };
     let at = ReadPoint { group: GroupId::ROOT, height: 4, block_id: BlockId::default() };
-    ConfigurationView { version, parameters, operators, approvals, action_approvals: Vec::new(), at }
+    ConfigurationView {
+        version,
+        parameters,
+        operators,
+        approvals,
+        action_approvals: Vec::new(),
+        newer_action_approvals: Vec::new(),
+        at,
+    }
 }
 
 #[test]
