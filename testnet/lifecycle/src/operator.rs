@@ -9,6 +9,7 @@ use crate::run::{Deck, Run, pick};
 use crate::workload::Workloads;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
+use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_checks::slot_map;
 use witan_ledger::SLOTS;
@@ -17,8 +18,11 @@ use witan_types::{EngineKind, GroupId, Hash};
 /// The time within which a fault starts, so that it can meet an epoch change or a slot handover.
 const EPOCH_CHANGE: Duration = Duration::from_secs(1);
 const HANDOVER: Duration = MAX_TX_LIFETIME.saturating_add(Duration::from_secs(5));
+/// How often the ledger lets one validator key rejoin a group within a run.
+const MAX_REJOINS: usize = 5;
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+#[value(rename_all = "verbatim")]
 pub(crate) enum Action {
     SwapEngine,
     SetMembers,
@@ -31,11 +35,12 @@ pub(crate) enum Action {
     RestoreSnapshot,
     LoseDisk,
     LoadBurst,
+    LoseShard,
     LoseQuorum,
     LoseNetwork,
 }
 
-pub(crate) const ACTIONS: [Action; 13] = [
+pub(crate) const ACTIONS: [Action; 14] = [
     Action::SwapEngine,
     Action::SetMembers,
     Action::AddShard,
@@ -47,6 +52,7 @@ pub(crate) const ACTIONS: [Action; 13] = [
     Action::RestoreSnapshot,
     Action::LoseDisk,
     Action::LoadBurst,
+    Action::LoseShard,
     Action::LoseQuorum,
     Action::LoseNetwork,
 ];
@@ -58,6 +64,8 @@ pub(crate) struct Operator<'a> {
     nemesis: Nemesis<'a>,
     rng: StdRng,
     actions: Deck<Action>,
+    /// How many disks each validator has lost under its current key.
+    lost_disks: BTreeMap<String, usize>,
 }
 
 impl<'a> Operator<'a> {
@@ -69,13 +77,16 @@ impl<'a> Operator<'a> {
             nemesis,
             rng: run.rng("operator"),
             actions: Deck::new(&ACTIONS),
+            lost_disks: BTreeMap::new(),
         }
     }
 
-    /// Performs the next action, and waits until the network has settled.
-    pub(crate) async fn act(&mut self) -> Fallible {
+    /// Performs the chosen action or else the next one, and waits until the network has settled.
+    pub(crate) async fn act(&mut self, chosen: Option<Action>) -> Fallible {
+        self.renew_rejoins().await?;
         let layout = self.cluster.settle().await?;
-        let (action, began_us) = (self.actions.draw(&mut self.rng)?, self.run.history.now_us());
+        let action = chosen.map_or_else(|| self.actions.draw(&mut self.rng), Ok)?;
+        let began_us = self.run.history.now_us();
         let shard = pick(&layout.shards, &mut self.rng)?.group;
         let mut others: Vec<&str> = layout.members.validators.iter().map(|it| &*it.validator.name).collect();
         let validator = pick(others.iter().copied().filter(|it| !FULL_NODES.contains(it)), &mut self.rng)?;
@@ -95,6 +106,7 @@ impl<'a> Operator<'a> {
             Action::ReplaceValidator => self.replace(validator).await,
             Action::RestoreSnapshot => self.restore().await,
             Action::LoseDisk => self.lose_disk(validator).await,
+            Action::LoseShard => Box::pin(self.lose_shard(&layout, validator)).await,
             Action::LoseQuorum => Box::pin(self.lose_quorum(&layout, shard)).await,
             Action::LoseNetwork => Box::pin(self.lose_network(&layout, validator)).await,
             Action::LoadBurst => {
@@ -106,6 +118,16 @@ impl<'a> Operator<'a> {
         let detail = detail.map_err(|error| format!("{action:?}: {error}"))?;
         self.cluster.settle().await.map_err(|error| format!("after {action:?} ({detail}): {error}"))?;
         self.run.history.step(format!("{action:?}"), detail, began_us)
+    }
+
+    /// Rotates the keys that may have used up their rejoins.
+    async fn renew_rejoins(&mut self) -> Fallible {
+        for (name, _) in self.lost_disks.clone().into_iter().filter(|(_, count)| *count >= MAX_REJOINS) {
+            let began_us = self.run.history.now_us();
+            let detail = self.rotate_validator_key(&name).await?;
+            self.run.history.step(format!("{:?}", Action::RotateValidatorKey), detail, began_us)?;
+        }
+        Ok(())
     }
 
     /// Runs a command during a fault. If that keeps it from taking effect, it must succeed on the healed network.
@@ -182,6 +204,7 @@ impl<'a> Operator<'a> {
         let is_done = |now: &Layout| now.members.validators.iter().any(|it| it.validator.key.0 == key.0);
         self.govern(format!("validator rotate-key {name} --key {key}"), EPOCH_CHANGE, is_done).await?;
         std::fs::rename(cluster.path(&next), cluster.path(name).join("keys/validator.key"))?;
+        self.lost_disks.remove(name);
         Ok(name.into())
     }
 
@@ -216,7 +239,8 @@ impl<'a> Operator<'a> {
         Ok(format!("{target} from {source}"))
     }
 
-    async fn lose_disk(&self, name: &str) -> Fallible<String> {
+    async fn lose_disk(&mut self, name: &str) -> Fallible<String> {
+        *self.lost_disks.entry(name.into()).or_default() += 1;
         self.cluster.wipe(name).await?;
         self.cluster.start(name).await?;
         Ok(name.into())

@@ -4,7 +4,7 @@ use crate::application::Application;
 use crate::cluster::Cluster;
 use crate::history::{CLIENTS, Event, Recorder};
 use crate::nemesis::Nemesis;
-use crate::operator::Operator;
+use crate::operator::{Action, Operator};
 use crate::workload::Workloads;
 use crate::{Fallible, judge};
 use futures::future::try_join_all;
@@ -19,8 +19,8 @@ use tokio::time::sleep;
 
 /// Bounds the history, and the ports of replaced validators.
 const MAX_DURATION: Duration = Duration::from_secs(2 * 3600);
-/// A run that has covered too little goes on until it is this old.
-const COVERAGE_DEADLINE: Duration = Duration::from_secs(15 * 60);
+/// A run that has covered too little goes on for at most this long. Even a long one may have just rolled back.
+const MAX_OVERTIME: Duration = Duration::from_secs(15 * 60);
 /// Only faults happen at first, because serving a state sync suspends pruning.
 const WARM_UP: Duration = Duration::from_secs(45);
 
@@ -36,6 +36,9 @@ pub(crate) struct Options {
     /// Selects the actions, faults and requests, but not their timing [default: random]
     #[arg(long)]
     seed: Option<u64>,
+    /// Actions to perform before the random ones
+    #[arg(long, value_name = "ACTION,...", value_delimiter = ',')]
+    first: Vec<Action>,
 }
 
 pub(crate) struct Run<'a> {
@@ -58,7 +61,7 @@ pub(crate) async fn run(options: &Options) -> Fallible {
     let applications = spawn_applications(options, &cluster, &history)?;
     let run = Run { cluster: &cluster, history: &history, applications, seed };
     let result = tokio::select! {
-        result = Box::pin(run.play(options.duration)) => result,
+        result = Box::pin(run.play(options)) => result,
         result = try_join_all(run.applications.iter().map(Application::receive)) => result.map(drop),
         _ = interrupt.recv() => Err("interrupted".into()),
         _ = terminate.recv() => Err("terminated".into()),
@@ -96,12 +99,12 @@ impl Run<'_> {
         StdRng::from_seed(witan_types::sha256(&[&self.seed.to_le_bytes(), task.as_bytes()]).0)
     }
 
-    async fn play(&self, duration: Duration) -> Fallible {
+    async fn play(&self, options: &Options) -> Fallible {
         self.cluster.launch().await?;
         let workloads = Workloads::new(self)?;
         let operate = async {
             // What was answered until a failure is still worth judging.
-            let result = self.age(duration, &workloads).await;
+            let result = self.age(options, &workloads).await;
             workloads.stop();
             self.record_abort(result)
         };
@@ -117,16 +120,21 @@ impl Run<'_> {
         }
     }
 
-    async fn age(&self, duration: Duration, workloads: &Workloads<'_>) -> Fallible {
+    async fn age(&self, options: &Options, workloads: &Workloads<'_>) -> Fallible {
         let mut nemesis = Nemesis::new(self);
         for _ in 0..3 {
             tokio::join!(nemesis.strike(WARM_UP / 6), sleep(WARM_UP / 3)).0?;
         }
         let (mut operator, history) = (Operator::new(self, workloads, nemesis), self.history);
+        for action in &options.first {
+            operator.act(Some(*action)).await?;
+        }
+        let duration = options.duration;
         while history.elapsed() < duration
-            || (history.elapsed() < COVERAGE_DEADLINE && !history.inspect(judge::coverage::gaps).is_empty())
+            || (history.elapsed() < duration + MAX_OVERTIME
+                && !history.inspect(judge::coverage::gaps).is_empty())
         {
-            operator.act().await?;
+            operator.act(None).await?;
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Verifiers accept what honest nodes prove, and reject altered proofs and retired epochs. The other judges check that
 //! what was proved is true.
 
-use super::{Index, Line};
+use super::{Index, Line, branches};
 use crate::protocol::{Defect, Reply, Request};
 
 pub(super) fn judge(index: &Index<'_>) -> Vec<String> {
@@ -23,7 +23,10 @@ pub(super) fn judge(index: &Index<'_>) -> Vec<String> {
         };
         (!is_right).then(|| format!("{line}: {subject} proof gave {reply:?}"))
     };
-    index.lines.iter().filter_map(violation).collect()
+    // A rolled-back reply is judged on its own branch, and erased from this one.
+    let lost = branches::lost_times(index.events);
+    let is_kept = |line: &&Line<'_>| !lost.iter().any(|time| time.contains(&line.call.ended_us));
+    index.lines.iter().filter(is_kept).filter_map(violation).collect()
 }
 
 /// Whether a transaction is older than the checkpoint with which this line's proof was verified.

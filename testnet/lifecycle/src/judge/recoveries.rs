@@ -63,7 +63,8 @@ fn mirrors(events: &[Event]) -> Vec<String> {
         if call.reply.is_abandoned() {
             let since_us = opened_us.remove(&name).unwrap_or(call.began_us);
             // A recovery that loses no transaction may still discard a block.
-            if !unaware.remove(&name) && !overlaps(events, Action::LoseQuorum, since_us, call.ended_us) {
+            let met = |action| overlaps(events, action, since_us, call.ended_us);
+            if !unaware.remove(&name) && !met(Action::LoseShard) && !met(Action::LoseQuorum) {
                 violations.push(format!("{line}: {prefix} was abandoned without a recovery"));
             }
         }

@@ -220,6 +220,9 @@ fn exactly_the_defective_proofs_are_rejected() {
     fails("proofs", "an altered", &[verify(Some("altered"), valid())], &[]);
     fails("proofs", "valid proof", &[verify(None, invalid("RETIRED_EPOCH"))], &[]);
     fails("proofs", "WRONG_PATH", &[prove(invalid("WRONG_PATH"))], &[]);
+    let lost = |defect| rolled_back(&[], &[verify(defect, valid())], &[], &[]);
+    passes(&lost(None), &[]);
+    fails("proofs", "an altered", &lost(Some("altered")), &[]);
 }
 
 /// A history with a snapshot after `kept`, and a rollback to it after `lost`, which left the list `state`.

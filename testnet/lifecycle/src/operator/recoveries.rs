@@ -1,7 +1,7 @@
 //! Losses that only `witan chain recover` repairs.
 //!
 //! Requests pause for the moment of the loss, so that the judges know exactly which answers it may undo. They go on
-//! through the outage and the recovery. Proofs pause until the verifiers have a new checkpoint.
+//! through the outage and the recovery. If the root group is lost, proofs pause until the verifiers have a new checkpoint.
 
 use super::Operator;
 use crate::Fallible;
@@ -15,7 +15,7 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
-use witan_types::{GroupId, Height};
+use witan_types::{EngineKind, GroupId, Height};
 
 const SNAPSHOT: &str = "network.snapshot";
 /// Long enough for transactions to pile up, and to lock keys in the shards that still run.
@@ -35,10 +35,26 @@ struct SnapshotGroup {
 }
 
 impl Operator<'_> {
-    /// Destroys the disks of enough members of a shard to halt the root group. Survivors have every block that a client
-    /// was told of, so the judges excuse nothing.
+    /// Shrinks a shard to two members and destroys the disk of one, which every other group tolerates.
+    pub(super) async fn lose_shard(&mut self, layout: &Layout, validator: &str) -> Fallible<String> {
+        let (cluster, [survivor, _]) = (self.cluster, FULL_NODES);
+        let shard = pick(layout.shards.iter().filter(|it| !it.slots.is_empty()), &mut self.rng)?.group;
+        // Primary-backup would fail over by itself.
+        if layout.members.groups.iter().any(|it| it.group == shard && it.engine.has_views()) {
+            let engine = pick(EngineKind::ALL.into_iter().filter(|it| !it.has_views()), &mut self.rng)?;
+            cluster.witan(&format!("chain set-engine --group {shard} {engine} --force")).await?;
+            cluster.settle().await?;
+        }
+        cluster.witan(&format!("chain set-members --group {shard} {survivor},{validator} --force")).await?;
+        self.destroy_disks(&cluster.settle().await?, &[validator]).await?;
+        sleep(OUTAGE).await;
+        cluster.witan(&format!("chain recover --group {shard}")).await?;
+        self.set_members(&cluster.settle().await?, shard).await?;
+        Ok(format!("group {shard} with the disk of {validator}"))
+    }
+
+    /// Destroys the disks of enough members of a shard to halt the root group.
     pub(super) async fn lose_quorum(&mut self, layout: &Layout, shard: GroupId) -> Fallible<String> {
-        let (cluster, workloads) = (self.cluster, self.workloads);
         let root = layout.members.groups.first().ok_or("there is no root group")?;
         let mut validators: Vec<_> = layout.members.validators.iter().collect();
         validators.retain(|it| !FULL_NODES.contains(&it.validator.name.as_str()));
@@ -47,19 +63,26 @@ impl Operator<'_> {
         validators.truncate(if root.engine.faults().trusts_members() { 3 } else { 2 });
         let lost: Vec<&str> = validators.iter().map(|it| it.validator.name.as_str()).collect();
 
-        let (_proofs, requests) = tokio::join!(workloads.pause_proofs(), workloads.pause_requests());
+        let _proofs = self.workloads.pause_proofs().await;
+        self.destroy_disks(layout, &lost).await?;
+        self.recover().await?;
+        Ok(lost.join(" "))
+    }
+
+    /// Restarts nodes with empty disks. Survivors have every block that a client was told of, so the judges excuse nothing.
+    async fn destroy_disks(&mut self, layout: &Layout, lost: &[&str]) -> Fallible {
+        let (cluster, requests) = (self.cluster, self.workloads.pause_requests().await);
         until("the shards come to rest", async || is_at_rest(cluster).await).await?;
-        for name in &lost {
+        for &name in lost {
+            *self.lost_disks.entry(name.into()).or_default() += 1;
             cluster.network()?.kill(name).await?;
             cluster.delete_data(name)?;
         }
         drop(requests);
-        for name in &lost {
+        for name in lost {
             cluster.start(name).await?;
         }
-        until("the new disks catch up", async || has_caught_up(cluster, layout).await).await?;
-        self.recover().await?;
-        Ok(lost.join(" "))
+        until("the new disks catch up", async || has_caught_up(cluster, layout).await).await
     }
 
     /// Takes a snapshot under load, changes the network, and then loses all but keys and settings.
