@@ -1,6 +1,7 @@
 //! With every peer pruned, a wiped validator and a new follower join from snapshots, whatever some peers do.
 
 use crate::command::{run, text};
+use crate::epochs::{govern, json};
 use crate::network::{DEADLINE, Testnet, needs_permission, put, tell_story};
 use crate::slots::Slot;
 use crate::traffic::{LIFETIME, fill, under_load, write};
@@ -92,6 +93,20 @@ fn the_mode_chooses_between_snapshot_and_replay_and_a_replaced_history_is_kept()
         testnet.network.start("n1").unwrap();
         assert!(oldest_after_catching_up(testnet, "n1").await > 60);
         assert!(home(testnet, "n1").join("data/ledger/replaced/before-sync-1/CURRENT").exists());
+    });
+}
+
+#[test]
+fn a_change_of_members_waits_for_a_joiner_that_installs_a_snapshot() {
+    let slot = Slot::take();
+    let spec = Spec { validators: 2, port_base: slot.port_base(), ..Spec::default() };
+    tell_story(spec, async |testnet| {
+        json(testnet, "shard add --members n0").await;
+        testnet.network.configure("n1", "[sync]\nmode = \"snapshot\"\n").unwrap();
+        testnet.network.restart("n1").await.unwrap();
+        testnet.ready("n1").await;
+        govern(testnet, "chain set-members --group 2 n0,n1").await;
+        assert!(testnet.client("n1").status().await.unwrap().groups[2].oldest_height > 0);
     });
 }
 

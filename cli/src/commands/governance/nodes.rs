@@ -6,7 +6,10 @@ use crate::error::CliError;
 use futures::future::join_all;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use witan_rpc::{Client, ClientError, GroupMembership, HostedGroup, MembershipView, Standing, redact_url};
+use witan_rpc::{
+    Client, ClientError, GroupMembership, HostedGroup, MembershipView, NotReady, RpcError, Standing,
+    redact_url,
+};
 use witan_testnet::local::Network;
 use witan_types::GroupId;
 
@@ -104,6 +107,15 @@ impl Nodes {
     /// Returns the nodes that respond.
     pub(in crate::commands) async fn all(&self) -> Vec<Node> {
         self.ask().await.into_iter().flatten().collect()
+    }
+
+    /// Returns [`Nodes::all`], and whether a further node will respond once it has started or installed a snapshot.
+    pub(super) async fn all_so_far(&self) -> (Vec<Node>, bool) {
+        let answers = self.ask().await;
+        let is_incomplete = answers.iter().any(|answer| {
+            matches!(answer, Err(ClientError::Rpc(RpcError::NotReady { reason: NotReady::Syncing, .. })))
+        });
+        (answers.into_iter().flatten().collect(), is_incomplete)
     }
 
     /// Returns the responding nodes that still hear from the network.

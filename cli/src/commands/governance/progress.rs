@@ -134,12 +134,13 @@ pub(super) async fn wait(
 ) -> Result<Vec<String>, CliError> {
     let mut waiting = Waiting::start();
     loop {
-        let running = nodes.all().await;
+        let (running, is_incomplete) = nodes.all_so_far().await;
         let best = running.iter().max_by_key(|node| (node.progress(), node.view.at.height));
         let best = best.ok_or_else(|| context.none_runs())?;
         let newest = &best.view;
         let mut admitted = running.iter().filter(|node| best.admits(node)).peekable();
         let obstacle = match admitted.peek() {
+            _ if is_incomplete => Some("a node is starting or installing a snapshot".to_owned()),
             Some(_) => admitted.find_map(|node| goal.obstacle(node, &running)),
             // A recovery may replace every node key that the ledger lists.
             None => goal.obstacle(best, &running),
