@@ -78,7 +78,8 @@ pub(super) fn with_remedy(error: &LightError) -> String {
     let selection = match error {
         LightError::EpochSkipped { .. } | LightError::UnknownEpoch(GroupId::ROOT, _) => {
             return format!(
-                "{error}; if the root group was recovered or the proof lacks its oldest links, verify with a later --checkpoint"
+                "{error}; if the root group was recovered or the proof lacks its oldest links, verify with a later --checkpoint. \
+                 A proof that is older than the checkpoint has to be fetched again"
             );
         }
         LightError::UnknownGroup(group) => format!("--group {group}"),

@@ -66,7 +66,10 @@ pub(super) async fn on_node<T: DeserializeOwned>(
         }
     };
     result.map_err(|error| match error.kind() {
-        std::io::ErrorKind::Other => CliError::failed(error),
+        // The admin socket reports refusals, such as that of a pruned block, as internal errors.
+        std::io::ErrorKind::Other => {
+            CliError::failed(error.to_string().trim_start_matches("internal error: "))
+        }
         std::io::ErrorKind::ConnectionAborted => CliError::failed(format!(
             "the node of {} stopped before it had finished: {error}",
             home.root().display()

@@ -112,7 +112,7 @@ export function Membership() {
     const [configuration, membership] = await Promise.all([call("chain_getConfiguration", {}, { signal }), loadMembership(signal)]);
     return { configuration, membership };
   }, POLL_MS, [0]);
-  return html`<${Heading} sub="A group starts a new epoch when its members, engine or protocol version change.">Membership</${Heading}>
+  return html`<${Heading} sub="A group starts a new epoch when its members, engine or protocol version change. A recovery starts one too, and may skip numbers.">Membership</${Heading}>
     <${Asked} state=${state}>${({ configuration, membership }) => html`
       <${Summary} configuration=${configuration} membership=${membership} />
       <${Approvals} configuration=${configuration} membership=${membership} />

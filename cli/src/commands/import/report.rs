@@ -5,17 +5,33 @@ use super::pipeline::{Counts, Listener};
 use crate::output::Output;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde_json::{Map, Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 /// The most rejections in the JSON report. Standard error lists all of them.
 const MAX_LISTED_REJECTIONS: usize = 10_000;
+const MAX_REMEMBERED_TROUBLES: usize = 64;
+
+/// The errors that were shown since the last progress. Retries rotate through the nodes, each with its own error.
+#[derive(Default)]
+struct Troubles(VecDeque<String>);
+
+impl Troubles {
+    fn is_new(&mut self, what: &str) -> bool {
+        let is_new = self.0.iter().all(|shown| shown != what);
+        if is_new {
+            self.0.push_front(what.to_owned());
+            self.0.truncate(MAX_REMEMBERED_TROUBLES);
+        }
+        is_new
+    }
+}
 
 /// The progress bar, and the remarks above it.
 pub(super) struct Screen {
     output: Output,
     bar: ProgressBar,
     rejections: Vec<Value>,
-    trouble: Option<String>,
+    troubles: Troubles,
 }
 
 impl Screen {
@@ -26,7 +42,7 @@ impl Screen {
             ProgressDrawTarget::hidden()
         };
         let bar = ProgressBar::with_draw_target(None, target);
-        let screen = Screen { output, bar, rejections: Vec::new(), trouble: None };
+        let screen = Screen { output, bar, rejections: Vec::new(), troubles: Troubles::default() };
         screen.set_style("{elapsed_precise} checking the file: {human_pos} rows");
         screen
     }
@@ -39,9 +55,7 @@ impl Screen {
     pub(super) fn start_loading(&self, records: u64) {
         self.bar.reset();
         self.bar.set_length(records);
-        self.set_style(
-            "{elapsed_precise} [{bar:40}] {human_pos}/{human_len} records  {per_sec}  {eta} left {msg}",
-        );
+        self.set_style("{elapsed_precise} [{bar:40}] {human_pos}/{human_len} records  {per_sec}  {eta} left");
     }
 
     /// Prints a line on standard error, above the bar if there is one.
@@ -110,9 +124,7 @@ impl Drop for Screen {
 impl Listener for Screen {
     fn progress(&mut self, counts: &Counts) {
         self.bar.set_position(counts.loaded + counts.rejected.values().sum::<u64>());
-        if self.trouble.take().is_some() {
-            self.bar.set_message("");
-        }
+        self.troubles.0.clear();
     }
 
     fn rejected(&mut self, line: u64, reason: &str, detail: &str) {
@@ -127,9 +139,19 @@ impl Listener for Screen {
     }
 
     fn trouble(&mut self, what: &str) {
-        if self.trouble.as_deref() != Some(what) {
-            self.say(&format!("no response, retrying: {what}"));
-            self.trouble = Some(what.to_owned());
+        if self.troubles.is_new(what) {
+            self.say(&format!("retrying: {what}"));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn alternating_errors_are_shown_once() {
+        let mut troubles = Troubles::default();
+        assert_eq!(["a", "b", "a", "b"].map(|it| troubles.is_new(it)), [true, true, false, false]);
     }
 }
