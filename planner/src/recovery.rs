@@ -33,6 +33,8 @@ pub struct Request {
     pub upgrade: bool,
     /// Whether to proceed although nodes are missing or clocks differ.
     pub force: bool,
+    /// Whether the operator has listed the nodes to ask, and may have omitted some.
+    pub may_omit_nodes: bool,
     /// The nodes that were asked and did not respond.
     pub silent: Vec<String>,
     /// The actions that other operators have signed. The plan takes the generation of one that is otherwise the same.
@@ -118,6 +120,9 @@ pub fn recover_all(reports: &[Report], request: &Request) -> Result<Step, Refusa
             }
         }
     }
+    if otherwise == Ok(Step::Done) {
+        members::require_replaced(survey.reference, request)?;
+    }
     otherwise
 }
 
@@ -162,6 +167,9 @@ fn step(group: &Group<'_>, request: &Request, shared: Option<u32>) -> Result<Ste
 }
 
 fn plan(group: &Group<'_>, request: &Request, shared: Option<u32>) -> Result<RecoveryPlan, Refusal> {
+    if request.may_omit_nodes && !request.force {
+        members::require_reports(group)?;
+    }
     let (base, roster) = (base::find(group)?, &group.survey.reference.roster);
     let (members, member_notes) = members::choose(group, request)?;
     let engine = request.engine.unwrap_or(group.latest.engine);
@@ -245,9 +253,7 @@ fn consequences(group: &Group<'_>, generation: Option<u32>) -> Vec<String> {
         ));
     }
     if group.id == GroupId::ROOT {
-        notes.push(
-            "All other validators are removed. Verifiers need a new checkpoint for later epochs.".into(),
-        );
+        notes.push("Verifiers need a new checkpoint for later epochs.".into());
         notes
             .push("Operators, signers, followers and keys that a lost block revoked are valid again.".into());
         notes.push(

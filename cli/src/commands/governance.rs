@@ -20,7 +20,7 @@ use serde::Serialize;
 use std::time::Duration;
 use witan_rpc::MembershipView;
 use witan_types::action::{ACTIONS_PROTOCOL, LEASES_PROTOCOL};
-use witan_types::{Action, FIRST_PROTOCOL, NEWEST_PROTOCOL};
+use witan_types::{Action, FIRST_PROTOCOL, GroupId, NEWEST_PROTOCOL};
 
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -94,6 +94,15 @@ impl Report {
         match self.status {
             Status::Unchanged => "Nothing to do: the network is already configured this way.".into(),
             Status::Planned => "Dry run: nothing was signed.".into(),
+            Status::Pending
+                if self.plan.action.recovery().is_some_and(|(it, _)| it.group == GroupId::ROOT) =>
+            {
+                format!(
+                    "{} of {} required approvals. Send the --certificate file to another operator, who must run the same \
+                 command with their key.",
+                    self.approvals, self.plan.required_approvals
+                )
+            }
             Status::Pending => format!(
                 "{} of {} required approvals. Another operator must run the same command with their key.",
                 self.approvals, self.plan.required_approvals

@@ -34,6 +34,8 @@ fn no_plan_relies_on_a_key_that_nobody_runs_with() {
             )
         })
         .await;
+        let said = refusal(testnet, &format!("chain recover --all --dry-run --rpc {}", node.url())).await;
+        assert!(said.contains("still connected (n1"), "{said}");
         govern(testnet, "chain recover --all").await;
         testnet.put("n0", "key", "value").await;
     });
@@ -84,5 +86,9 @@ fn separate_operators_recover_every_group_and_replace_a_lost_validator() {
         );
         testnet.reads(&names[1], "key", "saved").await;
         testnet.put("n0", "key", "again").await;
+
+        let export = format!("export --blocks .. --out {}", text(&testnet.path("export")));
+        let said = refusal(testnet, &export).await;
+        assert!(said.contains("is pruned") && !said.contains("internal error"), "{said}");
     });
 }

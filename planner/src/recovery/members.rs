@@ -5,7 +5,7 @@ use super::survey::Group;
 use crate::{Refusal, Report, ValidatorReport};
 use witan_ledger::directory::Validator;
 use witan_types::genesis::GenesisValidator;
-use witan_types::{GroupId, Hash, PublicKey, Survivor};
+use witan_types::{GroupId, Hash, NodeId, PublicKey, Survivor};
 
 /// Why a node may take a validator's seat, from the strongest reason to the weakest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,7 +22,7 @@ enum Claim {
     NodeKey,
 }
 
-/// Chooses the members, with a note on each identity that differs from the roster.
+/// Chooses the members, with notes on who they are and how they differ from the roster.
 pub(super) fn choose(group: &Group<'_>, request: &Request) -> Result<(Vec<Survivor>, Vec<String>), Refusal> {
     let mut seats = seats(group, request)?;
     let mut notes = Vec::new();
@@ -40,6 +40,14 @@ pub(super) fn choose(group: &Group<'_>, request: &Request) -> Result<(Vec<Surviv
         return Err(Refusal::AbsentMember { group: group.id, name: name.clone() });
     } else if seats.is_empty() {
         return Err(Refusal::NoMembers(group.id));
+    }
+    let names: Vec<&str> = seats.iter().map(|(_, seat)| seat.validator.name.as_str()).collect();
+    notes.push(format!("Members: {}.", names.join(" ")));
+    let listed = group.survey.reference.roster.validators.iter().map(Validator::from);
+    let unseated = listed.filter(|it| seats.iter().all(|(_, seat)| seat.place != it.place));
+    let removed: Vec<String> = unseated.map(|it| it.name).collect();
+    if group.id == GroupId::ROOT && !removed.is_empty() {
+        notes.push(format!("Removed from the network: {}.", removed.join(" ")));
     }
     notes.extend(seats.iter().filter_map(|(claim, seat)| describe(*claim, &seat.validator)));
     Ok((seats.into_iter().map(|(_, seat)| seat).collect(), notes))
@@ -154,6 +162,40 @@ fn check_replacements(group: &Group<'_>, request: &Request) -> Result<(), Refusa
     Ok(())
 }
 
+/// Refuses to plan without a member that has no report, although it is connected to a node that has one.
+pub(super) fn require_reports(group: &Group<'_>) -> Result<(), Refusal> {
+    let reports = group.survey.reports;
+    let is_omitted = |node: NodeId| {
+        let mut peers = reports.iter().flat_map(|report| &report.validators);
+        reports.iter().all(|report| report.node != node)
+            && peers.any(|peer| peer.connected && peer.validator.node == node)
+    };
+    let members = group.survey.reference.validators.iter().filter(|it| it.groups.contains(&group.id));
+    let omitted = members.filter(|it| is_omitted(it.validator.node));
+    match omitted.map(|it| it.validator.name.as_str()).collect::<Vec<_>>().as_slice() {
+        [] => Ok(()),
+        names => Err(Refusal::Incomplete(format!(
+            "--rpc omits members that are still connected ({})",
+            names.join(", ")
+        ))),
+    }
+}
+
+/// Fails if a replacement has not taken effect, once no group is left to recover.
+pub(super) fn require_replaced(reference: &Report, request: &Request) -> Result<(), Refusal> {
+    let is_listed = |new: &GenesisValidator| {
+        let mut listed = reference.roster.validators.iter().map(Validator::from);
+        listed.any(|it| it.name == new.name && it.key == new.key && it.node == new.node)
+    };
+    request.replacements.iter().find(|new| !is_listed(new)).map_or(Ok(()), |new| {
+        Err(Refusal::Invalid(format!(
+            "every group has a quorum, so no recovery replaces {}: use `witan validator replace`, or `witan \
+             validator add` if it was removed",
+            new.name
+        )))
+    })
+}
+
 fn describe(claim: Claim, GenesisValidator { name, key, node }: &GenesisValidator) -> Option<String> {
     let key = Hash(key.0);
     let unlisted = "which the ledger does not list. Confirm it with its owner.";
@@ -171,3 +213,6 @@ fn describe(claim: Claim, GenesisValidator { name, key, node }: &GenesisValidato
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

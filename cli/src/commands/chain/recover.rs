@@ -27,7 +27,7 @@ node has sealed are lost. With --all, --members and --epoch apply to the root gr
 #[derive(clap::Args, Debug)]
 pub(super) struct Args {
     /// Recover every group without a quorum, the root group first; run it again to resume
-    #[arg(long, conflicts_with = "engine")]
+    #[arg(long, conflicts_with_all = ["engine", "group"])]
     all: bool,
     /// New members [default: the validators that respond and host the group]
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
@@ -68,7 +68,9 @@ fn read_replacement((name, path): &(String, PathBuf)) -> Result<GenesisValidator
 }
 
 pub(super) async fn run(args: Args, group: GroupId, context: &Context) -> Result<(), CliError> {
+    let nodes = Nodes::find(context)?;
     let request = Request {
+        may_omit_nodes: !nodes.is_local(),
         members: args.members.clone(),
         engine: args.engine,
         epoch: args.epoch.map(Epoch),
@@ -77,7 +79,7 @@ pub(super) async fn run(args: Args, group: GroupId, context: &Context) -> Result
         force: args.options.force,
         ..Request::default()
     };
-    let session = Session { args, request, nodes: Nodes::find(context)?, context };
+    let session = Session { args, request, nodes, context };
     if session.args.all {
         return all::run(&session).await;
     }
