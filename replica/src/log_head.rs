@@ -36,12 +36,21 @@ pub(crate) struct Lineage {
     pub(crate) highest: Epoch,
     /// Whether the epoch of the head's recovery is known to have a sealed block.
     pub(crate) is_recovery_sealed: bool,
+    /// The unused ID that a founder offered during screening. It is also the stored ID until screening passes.
+    pub(crate) reserved: Option<LogId>,
 }
 
 impl Lineage {
     fn unknown(id: LogId, epoch: Epoch) -> Lineage {
         let since = if id == LogId::GENESIS { Epoch(1) } else { epoch };
-        Lineage { origin: None, founding: None, since, highest: epoch, is_recovery_sealed: false }
+        Lineage {
+            origin: None,
+            founding: None,
+            since,
+            highest: epoch,
+            is_recovery_sealed: false,
+            reserved: None,
+        }
     }
 }
 
@@ -69,6 +78,13 @@ impl LogHead {
         self.lineage.founding
     }
 
+    /// The position that the log has reached without its records. `None` if the head precedes the first record, so that
+    /// any signing marker shows a loss.
+    pub fn position(&self) -> Option<Seq> {
+        let is_blank = self.start == 0 && self.lineage.reserved.is_some() && self.lineage.founding.is_none();
+        (!is_blank).then_some(self.start)
+    }
+
     /// The ID that this log takes if an epoch lists it, which ends its part in all earlier ones, whatever their numbers.
     pub fn successor(&self) -> LogId {
         LogId(sha256(&[b"witan next log", &encode(&(self.id, self.epoch, self.start, self.lineage.origin))]))
@@ -93,7 +109,7 @@ impl BorshDeserialize for LogHead {
 }
 
 impl Wire for LogHead {
-    const MAX_BYTES: usize = 160 + SignedRecovery::MAX_BYTES;
+    const MAX_BYTES: usize = 192 + SignedRecovery::MAX_BYTES;
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, BorshSerialize, BorshDeserialize)]

@@ -286,6 +286,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             self.log.lose();
         }
         self.cross_boundary(step);
+        self.log.reserve(self.pipeline.sealed(), &self.pipeline.context().directory);
         if let Some(stable) = self.pipeline.pass_screening() {
             self.log.confirm();
             self.start_waiting_engine(step, stable);

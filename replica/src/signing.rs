@@ -16,6 +16,7 @@ use witan_consensus::engine::{Engine, Seq};
 use witan_consensus::with_engine;
 use witan_ledger::configuration::{SignedRecovery, Terms};
 use witan_ledger::{Directory, Member};
+use witan_types::action::ACTIONS_PROTOCOL;
 use witan_types::codec::encode;
 use witan_types::{
     EngineKind, Epoch, GroupId, Hash, Header, Height, LogId, NodeId, PublicKey, SecretKey, ValidatorIndex,
@@ -145,6 +146,10 @@ impl SigningLog {
         }
         head.lineage.founding = founding;
         records.list.retain(|(seq, _)| *seq > head.start);
+        let is_unscreened = head.lineage.reserved == Some(head.id);
+        if is_unscreened {
+            (head.id, head.grant) = (LogId::GENESIS, Grant::Granted);
+        }
         let is_founder = keys.iter().any(|key| first.log_of(&key.public()).is_some());
         let mut log = SigningLog {
             group,
@@ -153,7 +158,7 @@ impl SigningLog {
             head,
             is_dirty: false,
             unconfirmed: None,
-            is_assumed: is_empty || is_refounded,
+            is_assumed: is_empty || is_refounded || (is_unscreened && records.list.is_empty()),
             is_foreign: false,
             has_disowned: is_refounded,
             records,
@@ -163,6 +168,8 @@ impl SigningLog {
         };
         if let Some(required) = lost {
             log.newest = log.newest.max(required);
+            // The lost records may have been written under the reserved ID.
+            log.head.lineage.reserved = None;
             log.lose();
         } else if log.is_assumed && !is_founder {
             // The ID is stored at once, because a recovery can list it without an enrolment.
@@ -180,6 +187,7 @@ impl SigningLog {
 
     fn draw(&mut self) {
         (self.head.id, self.head.grant, self.head.start) = (self.next_drawn(), Grant::Drawn, self.newest);
+        self.head.lineage.reserved = None;
         self.entropy = sha256(&[b"witan entropy", &self.entropy]).0;
         (self.records, self.is_assumed, self.is_foreign) = Default::default();
         self.has_disowned = self.newest > 0;
@@ -188,12 +196,23 @@ impl SigningLog {
     fn next_drawn(&self) -> LogId {
         let fresh = sha256(&[b"witan entropy", &self.entropy]).0;
         let entropy = if self.mutant.is(PlantedFault::ReplaysRejoin) { self.node.0.0 } else { fresh };
-        LogId(sha256(&[b"witan log", &entropy, &self.group.0.to_le_bytes()]))
+        let drawn = LogId(sha256(&[b"witan log", &entropy, &self.group.0.to_le_bytes()]));
+        self.head.lineage.reserved.unwrap_or(drawn)
+    }
+
+    /// Stores the ID that a founder offers during screening, because a recovery can list it. A new network has nothing
+    /// to recover, and its logs stay empty so that older releases can still start them.
+    pub(crate) fn reserve(&mut self, sealed: Height, directory: &Directory) {
+        let has_history = || sealed > 0 || directory.roster().protocol >= ACTIONS_PROTOCOL;
+        if self.is_assumed && self.head.lineage.reserved.is_none() && has_history() {
+            (self.head.lineage.reserved, self.is_dirty) = (Some(self.next_drawn()), true);
+        }
     }
 
     /// Confirms an assumed genesis ID: screening has passed in the first epoch, or the group is new to this node.
     pub(crate) fn confirm(&mut self) {
-        self.is_dirty |= std::mem::take(&mut self.is_assumed) && self.head.lineage.founding.is_some();
+        let needs_head = self.head.lineage.founding.is_some() || self.head.lineage.reserved.is_some();
+        self.is_dirty |= std::mem::take(&mut self.is_assumed) && needs_head;
     }
 
     /// The epoch from which on this log has lost no record, if it is known to be a member's.
@@ -273,6 +292,7 @@ impl SigningLog {
             self.draw();
         }
         let (since, lineage) = (self.unbroken_since(), &mut self.head.lineage);
+        lineage.reserved = None;
         lineage.since = since.map_or(epoch, |since| since.min(epoch));
         (lineage.origin, lineage.highest) = (Some(origin), lineage.highest.max(epoch));
         self.head = LogHead { id, grant: Grant::Granted, epoch, start: self.newest, ..self.head.clone() };
@@ -301,7 +321,12 @@ impl SigningLog {
     /// Stores the head if it has changed. Disowned records go in the same write, or later ones would follow a gap.
     pub(crate) fn store_head(&mut self, effects: &mut Effects) {
         if std::mem::take(&mut self.is_dirty) {
-            effects.head = Some(Box::new(self.head.clone()));
+            let mut head = self.head.clone();
+            // Release 0.1.1 would take a stored genesis ID as confirmed.
+            if let Some(reserved) = head.lineage.reserved.filter(|_| self.is_assumed) {
+                (head.id, head.grant) = (reserved, Grant::Drawn);
+            }
+            effects.head = Some(Box::new(head));
             let truncation = Truncation { before: self.head.start, stable: 0 };
             effects.truncate =
                 effects.truncate.max(std::mem::take(&mut self.has_disowned).then_some(truncation));
@@ -355,6 +380,7 @@ impl SigningLog {
     pub(crate) fn request_rejoin(&mut self, effects: &mut Effects) {
         // Another node has taken this seat with a later log, and copies of this log may exist.
         if self.head.grant == Grant::Granted {
+            self.head.lineage.reserved = None;
             self.draw();
         }
         self.request(effects);

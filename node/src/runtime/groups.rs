@@ -44,7 +44,8 @@ impl Opening<'_> {
         if self.directory.hosts(id).contains(&self.node) && !keys.is_empty() {
             signing_records::require_durable_syncs(std::env::consts::OS, self.genesis)?;
         }
-        let newest = records.last().map(|(seq, _)| *seq).max(head.as_ref().map(|head| head.start));
+        let newest =
+            records.last().map(|(seq, _)| *seq).max(head.as_ref().and_then(witan_replica::LogHead::position));
         let lost = if keys.is_empty() { None } else { signing_records::lost(self.home, &store, newest)? };
         // The ledger is always the current shard's, so no marker excuses a loss that it shows.
         let is_witnessed = store.recorded(LOG_EPOCH)? > newest.unwrap_or(0);

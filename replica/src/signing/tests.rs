@@ -95,6 +95,40 @@ fn an_unscreened_member_votes_under_the_id_that_it_offered() {
     }
 }
 
+/// The ID that a founder offered during screening, and its log after a restart.
+fn restarted_founder(passes_screening: bool, lost: Option<Seq>) -> (LogId, SigningLog) {
+    let (mut log, mut effects) = (open(credentials(None, None), &[]), Effects::default());
+    let offered = log.offered_id(Epoch(1)).unwrap();
+    log.reserve(1, &Directory::first(&genesis()));
+    log.store_head(&mut effects);
+    if passes_screening {
+        log.confirm();
+        log.store_head(&mut effects);
+    }
+    let head = LogHead::decode(&effects.head.unwrap().encode()).unwrap();
+    assert_eq!((head.id == LogId::GENESIS, head.position()), (passes_screening, None));
+    (offered, open(Credentials { entropy: [6; 32], ..credentials(Some(head), lost) }, &[]))
+}
+
+#[test]
+fn the_id_that_a_founder_offered_survives_a_restart_but_not_lost_records() {
+    for passes_screening in [false, true] {
+        for lost in [None, Some(3)] {
+            let (offered, mut log) = restarted_founder(passes_screening, lost);
+            assert_eq!(enter(&mut log, &terms(2, offered), 20).is_some(), lost.is_none());
+        }
+    }
+}
+
+#[test]
+fn a_restart_neither_passes_nor_fails_screening() {
+    for passes_screening in [false, true] {
+        let (_, mut log) = restarted_founder(passes_screening, None);
+        assert_eq!(enter(&mut log, &terms(1, LogId::GENESIS), 0), Some(0));
+        assert_eq!(enter(&mut log, &terms(2, LogId::GENESIS), 20).is_some(), passes_screening);
+    }
+}
+
 #[test]
 fn a_newcomer_stores_its_id_before_it_enrols() {
     let keys = vec![SecretKey::from_seed([2; 32])];

@@ -412,7 +412,7 @@ impl Disk {
 
     /// The newest position that the log has reached.
     fn position(&self) -> Option<Seq> {
-        self.log.keys().next_back().copied().max(self.head.as_ref().map(|head| head.start))
+        self.log.keys().next_back().copied().max(self.head.as_ref().and_then(LogHead::position))
     }
 
     /// The ID of the stored log, if there is one.
