@@ -52,6 +52,8 @@ pub(crate) struct Pipeline<S> {
     prefetched: Height,
     /// Whether the operator has paused voting.
     is_paused: bool,
+    /// Whether a crash-fault engine follows nobody.
+    is_leaderless: bool,
     /// Whether a fetched sealed block did not extend this node's sealed tip.
     has_forked: bool,
     /// The last block that a recovery kept, if it discarded blocks that are sealed here.
@@ -84,6 +86,7 @@ impl<S: Store> Pipeline<S> {
             quota: ServeQuota::new(BLOCK_BYTES_PER_SECOND),
             prefetched: 0,
             is_paused: false,
+            is_leaderless: false,
             has_forked: false,
             abandoned: None,
             is_root_abandoned: false,
@@ -189,8 +192,18 @@ impl<S: Store> Pipeline<S> {
         let is_about_to_start = self.screening.blocks_engine() && !self.is_far_behind();
         (self.cx.has_engine || is_about_to_start)
             && !self.is_paused
+            && !self.is_stranded()
             && !self.is_overloaded()
             && self.abandoned().is_none()
+    }
+
+    /// Whether a primary-backup member refuses its view, and no other view can follow. A recovery of the root group may
+    /// have dropped the one that it has promised.
+    fn is_stranded(&self) -> bool {
+        self.cx.has_engine
+            && self.is_leaderless
+            && self.cx.members.view().is_some()
+            && !self.cx.directory.may_fail_over(self.cx.ledger.tip())
     }
 
     /// The reachable voting validators, including this node if it votes.
@@ -430,6 +443,7 @@ impl<S: Store> Pipeline<S> {
 
     /// Records the term and leader of a crash-fault group.
     pub(crate) fn on_leader(&mut self, step: &mut Step, term: u64, leader: Option<ValidatorIndex>) {
+        self.is_leaderless = leader.is_none();
         self.pool.on_leader(&self.cx, step, (term, leader));
     }
 

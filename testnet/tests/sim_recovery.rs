@@ -34,6 +34,12 @@ fn networks_return_from_disasters_under_every_engine() {
     assert!(reports.iter().all(|report| recoveries(report) >= 2));
 }
 
+/// These met a view that the root group lost, a recovery during screening, and shards that retire during an outage.
+#[test]
+fn seeds_that_exposed_rare_faults_stay_clean() {
+    hold_every_promise(sample([170, 315, 741, 312, 403].map(varied)));
+}
+
 #[test]
 fn a_run_with_recoveries_replays_exactly_and_has_no_attackers() {
     let scenario = Scenario::of(2, 4).with_recoveries();

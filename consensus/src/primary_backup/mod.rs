@@ -146,7 +146,7 @@ impl Engine for PrimaryBackup {
     fn status(&self) -> EngineStatus {
         EngineStatus {
             view: self.view.number,
-            leader: (!self.has_resigned).then_some(self.view.primary),
+            leader: self.is_current().then_some(self.view.primary),
             timer_running: self.beat.running().is_some(),
             ..self.log.status()
         }
@@ -159,8 +159,7 @@ impl Engine for PrimaryBackup {
 
     fn suspicion(&self) -> Option<Suspicion> {
         let suspects = self.detector.suspects();
-        let is_current = !self.has_resigned && self.view.number >= self.log.acceptor.promised().view;
-        (is_current && !suspects.is_empty()).then(|| Suspicion {
+        (self.is_current() && !suspects.is_empty()).then(|| Suspicion {
             view: self.view.number,
             suspects,
             has_block: self.has_block(),
@@ -266,6 +265,11 @@ impl PrimaryBackup {
                 .into_iter()
                 .for_each(|view| self.enter(view));
         }
+    }
+
+    /// Whether this member takes part in the view that the host has passed in.
+    fn is_current(&self) -> bool {
+        !self.has_resigned && self.view.number >= self.log.acceptor.promised().view
     }
 
     fn has_block(&self) -> bool {

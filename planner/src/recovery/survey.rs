@@ -199,7 +199,11 @@ impl<'a> Group<'a> {
     /// Whether a quorum of the latest epoch runs its engines.
     fn is_connecting(&self) -> bool {
         let votes = |host: &Host<'a>| {
-            host.replica.standing == Standing::Voting && host.replica.epoch >= self.latest.epoch
+            // It has promised a view that the root group's recovery dropped.
+            let is_stranded = host.replica.failover_frozen && !host.votes();
+            host.replica.standing == Standing::Voting
+                && host.replica.epoch >= self.latest.epoch
+                && !is_stranded
         };
         self.count(votes) >= self.shape().founders()
     }

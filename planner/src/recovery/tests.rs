@@ -399,6 +399,19 @@ fn a_backup_that_may_have_missed_a_lost_view_is_recovered() {
 }
 
 #[test]
+fn a_shard_with_a_member_that_promised_a_lost_view_is_recovered() {
+    let mut network = Network::four();
+    network.latest(ONE).for_each(|it| it.engine = EngineKind::PrimaryBackup);
+    for replica in network.replicas(ONE) {
+        (replica.engine, replica.failover_frozen, replica.has_quorum) =
+            (EngineKind::PrimaryBackup, true, false);
+    }
+    assert!(waits(&network), "the members only have to connect");
+    network.replicas(ONE).for_each(|it| it.voters.retain(|name| name != "n1"));
+    assert_eq!(planned(next(&network)).recovery.group, ONE);
+}
+
+#[test]
 fn a_shard_does_not_seat_a_former_identity_whose_name_is_taken() {
     let validator = GenesisValidator { name: "n2".into(), ..identity(8) };
     let network = Network::four().losing(&[ONE]).pending(&replace(2, identity(9)));
