@@ -55,6 +55,15 @@ impl Timeline {
         self.expired.clear();
     }
 
+    /// Ends a shard that retires during an outage, so that no recovery drops its lost blocks. It keeps those up to `held`,
+    /// and those that other groups have heard of.
+    pub(crate) fn retire(&mut self, group: GroupId, held: Height) {
+        let envelopes = self.blocks.iter().flat_map(|commit| &commit.block.payload.envelopes);
+        let heard = envelopes.filter(|it| it.source() == group).map(|it| it.seal.outcome.height);
+        let last = heard.fold(held, Height::max);
+        self.drop_from(group, last + 1);
+    }
+
     /// Checks that no block has consumed a message or an acknowledgement before a surviving block sent it.
     pub(crate) fn check_causality(&self) -> CheckResult {
         let groups: BTreeSet<GroupId> = self.blocks.iter().map(|commit| commit.outcome.group).collect();

@@ -56,7 +56,7 @@ impl World {
         self.record_result(verdict);
     }
 
-    /// Follows the recoveries that the root group's newest block has imposed.
+    /// Follows the recoveries that the root group's newest block has imposed, and the retirements that replace one.
     pub(crate) fn follow_shard_recoveries(&mut self, commit: &BlockCommit) {
         for (key, _) in &commit.changes {
             if let Some(Record::Recovery(group, epoch)) = Record::of(key)
@@ -64,6 +64,13 @@ impl World {
             {
                 self.branch(imposed.recovery(), imposed.generation);
                 self.check_cut();
+            } else if let Some(Record::Shard(group)) = Record::of(key)
+                && self.directory.is_retired(group)
+                && self.is_recovering()
+            {
+                let held = self.present().into_iter().filter_map(|at| self.status(at, group));
+                let held = held.map(|status| status.tip.height).max().unwrap_or(0);
+                self.recoveries.timeline.retire(group, held);
             }
         }
     }

@@ -53,6 +53,11 @@ impl World {
 
     /// Takes the operators' next step, and returns whether every group runs.
     pub(super) fn operate(&mut self, outage: &mut Outage) -> Result<bool, Failure> {
+        // A leaving shard retires without a quorum, once the others have consumed its farewell.
+        if let Some(plan) = outage.approved.take_if(|plan| self.directory.is_retired(plan.recovery.group)) {
+            self.note(format!("group {} has retired", plan.recovery.group));
+            self.operators.planned = None;
+        }
         if self.operators.planned.as_ref().is_some_and(|change| change.version > self.changes() + 1) {
             self.approve_planned();
             return Ok(false);

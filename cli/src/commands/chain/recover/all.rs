@@ -101,8 +101,11 @@ async fn take(session: &Session<'_>, survey: &Survey, step: Step) -> Result<Opti
     };
     match approved {
         Ok(approved) => governance::complete(nodes, approved, options, context).await.map(Some),
-        // Other operators have completed the step in the meantime.
-        Err(_) if nodes.best(context).await?.view.version > survey.best.view.version => Ok(None),
-        Err(error) => Err(error),
+        Err(error) => {
+            // In the meantime, other operators may have completed the step, or a leaving shard may have retired.
+            let (before, now) = (&survey.best.view, nodes.best(context).await?.view);
+            let is_outdated = now.version > before.version || now.groups.len() < before.groups.len();
+            if is_outdated { Ok(None) } else { Err(error) }
+        }
     }
 }
