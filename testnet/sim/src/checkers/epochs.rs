@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use witan_ledger::configuration::Terms;
 use witan_ledger::snapshot::channel_counts;
 use witan_ledger::{BlockCommit, Directory};
-use witan_types::{Epoch, GroupId, Height, Key, NodeId, Outcome};
+use witan_types::{Epoch, GroupId, Height, Key, NodeId, Outcome, Seal};
 
 /// The epochs of one group, as honest nodes have executed them.
 #[derive(Debug, Default)]
@@ -23,9 +23,8 @@ pub(crate) struct EpochChecker {
     signed: BTreeMap<usize, Epoch>,
     /// The newest epoch whose records each node has lost.
     lost: BTreeMap<usize, Epoch>,
-    /// The nodes that were restored to the first epoch without a signing marker. Only screening protects that epoch, and it
-    /// may miss a signature. Such nodes cannot make a quorum, as the agreement checker verifies.
-    pub(crate) unmarked: BTreeSet<usize>,
+    /// The nodes that may sign in the first epoch again: see `loses_marker`.
+    unmarked: BTreeSet<usize>,
 }
 
 /// The incoming channel from another group.
@@ -186,5 +185,18 @@ impl EpochChecker {
     /// Records that a node has lost all its consensus records.
     pub(crate) fn loses_records(&mut self, node: usize) {
         self.lost.extend(self.signed.get(&node).map(|epoch| (node, *epoch)));
+        self.unmarked.remove(&node);
+    }
+
+    /// Records that a node has also lost its signing marker, and was restored to the block of `seal`. Unless it signed
+    /// that seal, it looks like a founder that starts late from a snapshot. Such nodes are too few for a quorum.
+    pub(crate) fn loses_marker(&mut self, (node, id): (usize, NodeId), seal: &Seal) {
+        let Some(terms) = self.terms(Epoch(1)).filter(|_| seal.outcome.epoch == Epoch(1)) else { return };
+        let index = terms.seats().position(|(member, _)| member.validator.node == id);
+        // Under primary-backup, any seal shows that every founder has signed.
+        if !terms.record.engine.has_views() && seal.signatures.signers.iter().all(|it| Some(it.at()) != index)
+        {
+            self.unmarked.insert(node);
+        }
     }
 }

@@ -165,10 +165,12 @@ impl World {
                 let needs_marker = ledger.is_none() && chain.epochs.signers_since(Epoch(1)).contains(&at);
                 let marker =
                     hosted.disk.marker().filter(|_| keeps == Keeps::Markers).or(needs_marker.then_some(0));
-                let is_first_epoch =
-                    ledger.and_then(|it| it.outcome(it.sealed_tip())).is_some_and(|it| it.epoch == Epoch(1));
-                chain.epochs.unmarked.extend((marker.is_none() && is_first_epoch).then_some(at));
                 chain.epochs.loses_records(at);
+                if let Some(seal) =
+                    ledger.filter(|_| marker.is_none()).and_then(|it| it.seal(it.sealed_tip()))
+                {
+                    chain.epochs.loses_marker((at, self.scenario.node_id(at)), &seal);
+                }
                 hosted.disk.erase(marker);
                 hosted.write_ahead = WriteAhead::new(*group);
             }
