@@ -176,24 +176,27 @@ fn a_node_with_discarded_shard_blocks_withholds_them_and_syncs_anew_once_the_sha
 
 #[test]
 fn a_shard_recovery_that_came_too_late_is_replaced_without_losing_a_block() {
-    let mut hosts = Hosts::upgraded(&[0, 1], 6);
-    hosts.stop(&[4]);
-    let late = hosts.plan(GROUP, 10, &[0, 1]);
-    hosts.machines[4].ledgers = copy(&hosts.machines[0].ledgers);
-    hosts.put();
-    hosts.approve(Action::recover(late.clone(), 1));
-    hosts.start(&[4]);
-    assert_eq!(
-        (hosts.status(0, GROUP).abandoned, hosts.status(4, GROUP).epoch.epoch),
-        (Some(late.height), late.epoch),
-        "{:?}",
-        hosts.status(4, GROUP)
-    );
-    let next = hosts.plan(GROUP, 20, &[0, 1]);
-    assert!(next.height > late.height);
-    hosts.approve(Action::recover(next, 2));
-    hosts.assert_vote(GROUP, 20, &[0, 1]);
-    hosts.assert_follows(4, GROUP);
+    for has_base in [true, false] {
+        let mut hosts = Hosts::upgraded(&[0, 1], 6);
+        hosts.stop(&[4]);
+        let late = hosts.plan(GROUP, 10, &[0, 1]);
+        // These hosts do not gossip, so the follower is a heartbeat behind.
+        assert!(witan_ledger::Store::sealed_tip(&hosts.machines[4].ledgers[&GROUP]) < late.height);
+        if has_base {
+            hosts.machines[4].ledgers = copy(&hosts.machines[0].ledgers);
+        }
+        hosts.put();
+        hosts.approve(Action::recover(late.clone(), 1));
+        hosts.start(&[4]);
+        // All others withhold their blocks, so the follower enters the epoch only if it already has the base.
+        assert_eq!(hosts.status(0, GROUP).abandoned, Some(late.height));
+        assert_eq!(hosts.status(4, GROUP).epoch.epoch == late.epoch, has_base);
+        let next = hosts.plan(GROUP, 20, &[0, 1]);
+        assert!(next.height > late.height);
+        hosts.approve(Action::recover(next, 2));
+        hosts.assert_vote(GROUP, 20, &[0, 1]);
+        hosts.assert_follows(4, GROUP);
+    }
 }
 
 #[test]
