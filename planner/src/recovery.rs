@@ -8,7 +8,7 @@ mod members;
 mod numbers;
 mod survey;
 
-pub use survey::{is_settled, stalled_groups};
+pub use survey::{is_sealing, is_settled, stalled_groups};
 
 use crate::{Refusal, Report};
 use survey::{Group, Host, Survey};

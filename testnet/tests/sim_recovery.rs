@@ -34,10 +34,10 @@ fn networks_return_from_disasters_under_every_engine() {
     assert!(reports.iter().all(|report| recoveries(report) >= 2));
 }
 
-/// These met a view that the root group lost, a recovery during screening, and shards that retire during an outage.
+/// These met a view that the root group lost (170, 829), and a seal that formed after its quorum was gone (103, 203).
 #[test]
 fn seeds_that_exposed_rare_faults_stay_clean() {
-    hold_every_promise(sample([170, 315, 741, 312, 403].map(varied)));
+    hold_every_promise(sample([170, 829, 103, 203].map(varied)));
 }
 
 #[test]

@@ -37,6 +37,16 @@ pub fn is_settled(reports: &[Report]) -> bool {
     Survey::new(reports).is_none_or(|survey| survey.groups().all(is_steady))
 }
 
+/// Whether the base of a recovery may still rise, or has yet to reach every survivor. For a few heartbeats after a quorum
+/// is lost, retransmitted shares can complete a seal. Wait for this only once: some blocks are never sealed.
+pub fn is_sealing(reports: &[Report]) -> bool {
+    let groups = Survey::new(reports).into_iter().flat_map(Survey::groups);
+    groups.filter(|group| group.quorum_witness().is_none()).any(|group| {
+        let replicas = || group.hosts.iter().map(|host| host.replica);
+        replicas().map(|it| it.sealed_height).min() < replicas().map(|it| it.height).max()
+    })
+}
+
 /// The groups of which no node reaches a quorum, in ascending order.
 pub fn stalled_groups(reports: &[Report]) -> Vec<GroupId> {
     let groups = Survey::new(reports).into_iter().flat_map(Survey::groups);

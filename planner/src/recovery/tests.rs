@@ -412,6 +412,19 @@ fn a_shard_with_a_member_that_promised_a_lost_view_is_recovered() {
 }
 
 #[test]
+fn a_stalled_group_is_sealing_until_every_survivor_has_sealed_every_block() {
+    let mut network = Network::four().losing(&[ONE]);
+    network.replica(0, ROOT).height = 11;
+    assert!(!is_sealing(&network.0), "the root group runs");
+    network.replica(0, ONE).height = 11;
+    assert!(is_sealing(&network.0));
+    network.replica(0, ONE).sealed_height = 11;
+    assert!(is_sealing(&network.0), "a power failure could take the only seal");
+    network.replicas(ONE).for_each(|it| (it.height, it.sealed_height) = (11, 11));
+    assert!(!is_sealing(&network.0));
+}
+
+#[test]
 fn a_shard_does_not_seat_a_former_identity_whose_name_is_taken() {
     let validator = GenesisValidator { name: "n2".into(), ..identity(8) };
     let network = Network::four().losing(&[ONE]).pending(&replace(2, identity(9)));

@@ -9,6 +9,7 @@ use crate::commands::identity::Identity;
 use crate::context::Context;
 use crate::error::CliError;
 use std::path::PathBuf;
+use std::time::Instant;
 use survey::Survey;
 use witan_planner::{RecoveryPlan, Refusal, Request, Step};
 use witan_types::genesis::GenesisValidator;
@@ -79,7 +80,7 @@ pub(super) async fn run(args: Args, group: GroupId, context: &Context) -> Result
         force: args.options.force,
         ..Request::default()
     };
-    let session = Session { args, request, nodes, context };
+    let session = Session { args, request, nodes, context, started: Instant::now() };
     if session.args.all {
         return all::run(&session).await;
     }
@@ -94,6 +95,7 @@ struct Session<'a> {
     request: Request,
     nodes: Nodes,
     context: &'a Context,
+    started: Instant,
 }
 
 impl Session<'_> {

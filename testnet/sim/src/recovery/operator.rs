@@ -6,7 +6,9 @@ use crate::faults::SimFault;
 use crate::world::World;
 use witan_ledger::Store as _;
 use witan_ledger::configuration::{Certificate, SignedRecovery, Terms};
-use witan_planner::{RecoveryPlan, Refusal, Report, Request, Step, is_settled, recover_all, recover_group};
+use witan_planner::{
+    RecoveryPlan, Refusal, Report, Request, Step, is_sealing, is_settled, recover_all, recover_group,
+};
 use witan_replica::Event;
 use witan_types::{Account, Action, Change, ChangeKind, EngineKind, GroupId, NEWEST_PROTOCOL, Recovery};
 
@@ -14,6 +16,8 @@ use witan_types::{Account, Action, Change, ChangeKind, EngineKind, GroupId, NEWE
 const REACTION_US: u64 = 1_200_000;
 /// The longest wait for steady reports, as in the CLI; microseconds.
 const SETTLING_US: u64 = 5_000_000;
+/// The wait for the survivors' last seals from the first survey, as in the CLI; microseconds.
+const SEALING_US: u64 = 3_000_000;
 /// The percentage of recoveries that a random fault disturbs once they are approved.
 const DISTURBED_PERCENT: u64 = 25;
 
@@ -26,6 +30,8 @@ pub(super) struct Outage {
     pub(super) has_recovered: bool,
     /// The time of the next survey.
     pub(super) survey_us: u64,
+    /// The end of the wait for seals.
+    pub(super) sealed_us: u64,
     /// The approved recovery, until it has a sealed block.
     pub(super) approved: Option<Box<RecoveryPlan>>,
 }
@@ -47,6 +53,7 @@ impl World {
             is_consistent: false,
             has_recovered: false,
             survey_us: self.now_us + REACTION_US,
+            sealed_us: self.now_us + REACTION_US + SEALING_US,
             approved: None,
         }
     }
@@ -66,7 +73,8 @@ impl World {
             return Ok(false);
         }
         let reports = self.survey();
-        let is_steady = reports.len() == self.present().len() && is_settled(&reports);
+        let awaits_seals = self.now_us < outage.sealed_us && is_sealing(&reports);
+        let is_steady = reports.len() == self.present().len() && is_settled(&reports) && !awaits_seals;
         if !is_steady && self.now_us < outage.survey_us + SETTLING_US {
             return Ok(false);
         }

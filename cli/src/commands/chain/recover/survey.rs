@@ -10,6 +10,8 @@ use witan_types::{Action, GroupId};
 
 /// The longest wait for all nodes to respond, and to agree on each group's voters and quorum.
 const SETTLING_TIME: Duration = Duration::from_secs(5);
+/// The wait for the survivors' last seals, from the start of the command.
+const SEALING_TIME: Duration = Duration::from_secs(3);
 
 pub(super) struct Survey {
     /// The node with the newest configuration.
@@ -34,7 +36,11 @@ impl Survey {
 impl Session<'_> {
     pub(super) async fn survey(&self) -> Result<Survey, CliError> {
         let mut waiting = Waiting::start();
-        let is_steady = |it: &Survey| it.request.silent.is_empty() && witan_planner::is_settled(&it.reports);
+        let is_steady = |it: &Survey| {
+            let awaits_seals =
+                self.started.elapsed() < SEALING_TIME && witan_planner::is_sealing(&it.reports);
+            it.request.silent.is_empty() && witan_planner::is_settled(&it.reports) && !awaits_seals
+        };
         let mut survey = loop {
             // A node does not respond while it rewinds its ledger for the previous step.
             let survey = self.ask().await;
