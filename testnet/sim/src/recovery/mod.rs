@@ -217,7 +217,10 @@ impl World {
                 let disk = self.index_of(&member.validator.node).and_then(|at| self.disk(at, group));
                 disk.is_none_or(|disk| !disk.has_lost(*log))
             });
-            intact.count() < self.survivors_needed(group)
+            // A primary-backup shard cannot fail over before its first block.
+            let needs_all = terms.record.engine.has_views()
+                && self.checkers.get(&group).is_some_and(|chain| chain.agreement.newest() == 0);
+            intact.count() < if needs_all { terms.logs.len() } else { self.survivors_needed(group) }
         })
     }
 
