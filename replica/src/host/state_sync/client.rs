@@ -178,6 +178,10 @@ impl StateSync {
             self.directory = Arc::clone(directory);
             self.groups.retain(|group, _| !directory.is_retired(*group));
             self.groups.values_mut().for_each(|state| state.rules = state.rules.with_epochs(directory));
+            // The root group's head proves its own epoch.
+            if let Some(attempt) = self.attempt.as_mut().filter(|it| it.group != GroupId::ROOT) {
+                attempt.download.learn_epochs(directory);
+            }
             let ended = self.attempt.take_if(|it| directory.is_retired(it.group) && !it.is_installing);
             self.actions.extend(ended.map(|it| SyncAction::Discard(it.group, "the shard is retired")));
         }

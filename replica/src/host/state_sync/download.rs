@@ -4,6 +4,7 @@ use super::message::{SyncRequest, SyncResponse};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_consensus::engine::Tick;
+use witan_ledger::Directory;
 use witan_ledger::snapshot::{
     Head, HeadAssembler, Part, PartId, Position, RootLink, Rules, SnapshotError, SnapshotVerifier,
 };
@@ -98,6 +99,11 @@ impl Download {
     pub(super) fn resuming(self, verifier: SnapshotVerifier) -> Download {
         let height = verifier.header().height;
         Download { heights: (height, height), verifier: Some(verifier), ..self }
+    }
+
+    /// Learns the epochs of a newer directory, one of which may have sealed the head.
+    pub(super) fn learn_epochs(&mut self, directory: &Directory) {
+        self.rules = self.rules.with_epochs(directory);
     }
 
     pub(super) fn height(&self) -> Option<Height> {

@@ -6,12 +6,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::Tick;
+use witan_ledger::records::Record;
 use witan_ledger::snapshot::{Export, Part, PartId, Rules, SnapshotVerifier};
-use witan_ledger::{Directory, Ledger, MemoryStore, Store as _, Value};
+use witan_ledger::{Directory, Entry, EpochRecord, Ledger, MemoryStore, Store as _, Value, Version};
 use witan_types::genesis::{GenesisBalance, GenesisGroup, GenesisValidator, Operators, Parameters};
 use witan_types::{
-    Account, Block, EngineKind, Genesis, GroupId, Hash, Header, Height, NodeId, Payload, PublicKey,
-    QuorumSignatures, Scheme, Seal, SealShare, SecretKey, ValidatorIndex,
+    Account, Block, EngineKind, Epoch, Genesis, GroupId, Hash, Header, Height, NodeId, Payload, PublicKey,
+    QuorumSignatures, Scheme, Seal, SealShare, SecretKey, ValidatorIndex, Wire as _,
 };
 
 const GROUP: GroupId = GroupId(1);
@@ -44,14 +45,14 @@ fn rules_of(group: GroupId) -> Rules {
     Rules::new(&Directory::first(&genesis()), group, 5_000, Scheme::Ed25519).unwrap()
 }
 
-/// A sealed chain that is pruned to `floor`.
-fn store(floor: Height) -> MemoryStore {
+/// A chain that is sealed in `epoch`, and pruned to `floor`.
+fn store(epoch: Epoch, floor: Height) -> MemoryStore {
     let (mut ledger, first) = Ledger::open(MemoryStore::default(), &genesis(), GROUP).unwrap();
     ledger.store_mut().apply(&first.unwrap());
     for height in 1..=TIP {
         let tip = ledger.tip();
         let header = Header { height, parent: tip.id(), time_ms: tip.time_ms + 1_000, ..tip.clone() };
-        let header = Header { payload_root: Payload::default().root(), ..header };
+        let header = Header { epoch, payload_root: Payload::default().root(), ..header };
         let commit = ledger.execute(Arc::new(Block { header, payload: Payload::default() })).commit;
         let share =
             SealShare::sign(commit.outcome.clone(), ValidatorIndex(0), &SecretKey::from_seed([1; 32]));
@@ -77,7 +78,7 @@ struct Peer {
 fn peer(floor: Height, behaviour: impl FnMut(SyncResponse) -> Option<SyncResponse> + 'static) -> Peer {
     Peer {
         server: SnapshotServer::new(1 << 30),
-        store: store(floor),
+        store: store(Epoch(1), floor),
         rules: rules(),
         behaviour: Box::new(behaviour),
         chunks: 0,
@@ -191,6 +192,20 @@ fn a_restart_resumes_without_fetching_the_stored_parts_again() {
         fetched(&network) - before < network.staged.len() - 20,
         "{before} chunks came before the restart"
     );
+}
+
+#[test]
+fn a_download_continues_once_the_root_group_knows_its_epoch() {
+    let (mut directory, epoch) = (Directory::first(&genesis()), Epoch(2));
+    let record = EpochRecord { epoch, ..directory.epochs(GROUP).next().unwrap().clone() };
+    let entry = Entry { value: Value::Record(record.encode()), version: Version(1) };
+    directory.learn(&Record::Epoch(GROUP, epoch).key(), &entry);
+    let ahead = Peer { store: store(epoch, 40), rules: rules().with_epochs(&directory), ..peer(40, Some) };
+    let mut network = Network::new(SyncMode::Auto, vec![ahead]);
+    assert!(!network.run(10, |_| false) && network.staged.is_empty());
+    network.sync.set_directory(&Arc::new(directory));
+    network.run(60, |network| !network.staged.is_empty());
+    assert_eq!((network.staged.len(), network.discards, network.reported.len()), (1, 0, 0));
 }
 
 #[test]
