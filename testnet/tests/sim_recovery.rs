@@ -34,10 +34,11 @@ fn networks_return_from_disasters_under_every_engine() {
     assert!(reports.iter().all(|report| recoveries(report) >= 2));
 }
 
-/// These met a view that the root group lost (170, 829), and a seal that formed after its quorum was gone (103, 203).
+/// These met a view that the root group lost (170, 829), a seal that formed after its quorum was gone (103, 203), and
+/// an envelope of a lost block in a stalled group's inbox (41).
 #[test]
 fn seeds_that_exposed_rare_faults_stay_clean() {
-    hold_every_promise(sample([170, 829, 103, 203].map(varied)));
+    hold_every_promise(sample([41, 170, 829, 103, 203].map(varied)));
 }
 
 #[test]

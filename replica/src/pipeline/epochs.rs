@@ -114,6 +114,9 @@ impl<S: Store> Pipeline<S> {
     pub(crate) fn impose(&mut self, imposed: ImposedEpoch) {
         self.imposed = Some(imposed.recovery().epoch);
         self.cx.ledger.impose_epoch(imposed);
+        // Envelopes that waited through the outage may be of lost blocks, and their source's recovery cannot see them.
+        // The others are retransmitted.
+        self.inbox = Default::default();
     }
 
     /// Starts the epoch of `members` after the tip, which is sealed and durable.

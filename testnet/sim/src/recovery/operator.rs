@@ -219,6 +219,12 @@ impl World {
         self.note(format!("the planner refuses: {refusal:?}"));
         match *refusal {
             Refusal::NeedsUpgrade { .. } if !outage.request.upgrade => outage.request.upgrade = true,
+            // Surviving logs have revived the root group, so no recovery seats the replacement.
+            Refusal::Invalid(ref why)
+                if why.starts_with("every group has a quorum") && !outage.is_consistent =>
+            {
+                outage.request.replacements.clear();
+            }
             Refusal::NoMembers(group) if group != GroupId::ROOT => {
                 let validators = self.directory.roster().validators.iter();
                 let is_present = |node| self.index_of(node).is_some_and(|at| self.present().contains(&at));
