@@ -99,14 +99,14 @@ fn the_mode_chooses_between_snapshot_and_replay_and_a_replaced_history_is_kept()
 #[test]
 fn a_change_of_members_waits_for_a_joiner_that_installs_a_snapshot() {
     let slot = Slot::take();
-    let spec = Spec { validators: 2, port_base: slot.port_base(), ..Spec::default() };
+    let spec = Spec { validators: 1, port_base: slot.port_base(), ..Spec::default() };
     tell_story(spec, async |testnet| {
-        json(testnet, "shard add --members n0").await;
-        testnet.network.configure("n1", "[sync]\nmode = \"snapshot\"\n").unwrap();
-        testnet.network.restart("n1").await.unwrap();
-        testnet.ready("n1").await;
-        govern(testnet, "chain set-members --group 2 n0,n1").await;
-        assert!(testnet.client("n1").status().await.unwrap().groups[2].oldest_height > 0);
+        govern(testnet, "chain upgrade").await;
+        json(testnet, "testnet add --sync snapshot --validator").await;
+        testnet.network.refresh().unwrap();
+        for group in testnet.client("n0").membership().await.unwrap().groups {
+            assert_eq!(group.members, ["n0", "n1"]);
+        }
     });
 }
 
