@@ -398,9 +398,14 @@ fn protocol_6_raises_the_format_in_a_block_and_in_an_installed_snapshot() {
 
         let rules =
             Rules::new(&Directory::first(&genesis()), GroupId::ROOT, LIFETIME_MS, Scheme::Ed25519).unwrap();
-        let export =
-            Export::<Vec<u8>>::build((&source, 2), &rules, Default::default(), 4_000, &mut |_| Ok(()))
-                .unwrap();
+        let export = Export::<Vec<u8>>::build(
+            (&source, 2),
+            &rules.with_epochs(root.directory()),
+            Default::default(),
+            4_000,
+            &mut |_| Ok(()),
+        )
+        .unwrap();
         let mut verifier = SnapshotVerifier::new(rules.clone(), export.head()).unwrap();
         let mut installer = target.begin_install(&rules, export.head().clone()).unwrap();
         for id in export.ids().skip(1) {
