@@ -271,3 +271,20 @@ fn stored_homes_of_protocol_5_open_expire_their_keys_and_replay_from_genesis() {
         assert!(refusal(&testnet, "tx put app/a v").await.contains("no grant"));
     });
 }
+
+/// `fixtures/README.md` lists what the stored network went through.
+#[test]
+fn stored_homes_of_protocol_6_keep_their_generation_and_replay_from_genesis() {
+    from_nothing(EngineKind::HotStuff, async |_| {
+        let slot = Slot::take();
+        let mut testnet = Testnet::unpack("protocol-6");
+        json(&testnet, &format!("testnet up --detach --port-base {}", slot.port_base())).await;
+        crate::moves::shards::old_and_new_nodes_have_the_stored_keys(&mut testnet).await;
+        let version = async || -> u128 {
+            json(&testnet, "state get second --strict").await["version"].as_str().unwrap().parse().unwrap()
+        };
+        let stored = version().await;
+        json(&testnet, "tx put second again").await;
+        assert!(stored >> 96 > 0 && version().await > stored);
+    });
+}
