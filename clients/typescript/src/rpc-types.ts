@@ -368,6 +368,8 @@ export type ConfigurationView = {
   group: GroupId;
   /** The block's height. */
   height: number;
+  /** The same for actions of protocol version 6, which earlier clients cannot decode. */
+  newerActionApprovals?: ApprovalView[];
   /** The operators and their approval threshold. */
   operators: Operators;
   /** The parameters. Each group applies them as soon as it receives them. */
@@ -978,6 +980,8 @@ export type HostedGroup = {
   engine?: EngineKind | null;
   /** The epoch that the replica runs. */
   epoch: Epoch;
+  /** Whether a primary-backup shard cannot fail over, because it has no block since the root group's recovery. */
+  failoverFrozen: boolean;
   /** Whether they make a quorum. */
   hasQuorum: boolean;
   /** The height of the latest executed block. */
