@@ -327,13 +327,16 @@ impl MessageVerifier {
             Message::Engine(bytes) => {
                 let index = *self.validators.get(&from).ok_or(Rejection::NotAValidator)?;
                 let (message, blocks) = (self.engine)(&self.instance, &self.committee, index, &bytes)?;
-                if let Some(needs) =
-                    self.unknown_source(blocks.iter().flat_map(|block| &block.payload.envelopes))
-                {
+                let unknown = self.unknown_source(blocks.iter().flat_map(|block| &block.payload.envelopes));
+                // The root group may learn that epoch only by committing these very blocks.
+                let is_vouched = self.instance.group == GroupId::ROOT && self.trusts(&from);
+                if let Some(needs) = unknown.filter(|_| !is_vouched) {
                     return Ok(self.early(from, self.instance.epoch, Message::Engine(bytes), needs));
                 }
                 let check_block = |block: &Arc<Block>| {
-                    self.check_envelopes(&block.payload.envelopes)?;
+                    if unknown.is_none() {
+                        self.check_envelopes(&block.payload.envelopes)?;
+                    }
                     self.check_transactions(clients, block.payload.transactions())?;
                     Ok(block.id())
                 };

@@ -36,6 +36,8 @@ pub(crate) struct Hosts {
     pub(crate) machines: Vec<Machine>,
     /// Selects the messages that the network loses.
     pub(crate) loses: fn(GroupId, &Message) -> bool,
+    /// The group whose ledger writes are not reported as durable.
+    pub(crate) unsynced: Option<GroupId>,
     elapsed: Duration,
     openings: u64,
 }
@@ -44,11 +46,17 @@ impl Hosts {
     /// Starts a root group of four validators, a shard of the given ones, and a follower. The client is the operator.
     pub(crate) fn running(shard: &[u16]) -> Hosts {
         let operators = Operators { accounts: vec![Account(client().public())], threshold: 1 };
-        let mut genesis = Genesis { operators, ..genesis(4) };
+        let mut genesis = Genesis { operators, permissioned: true, ..genesis(4) };
         genesis.groups[1].members = (shard.len() < 4).then(|| shard.to_vec());
         let machines = (0..5).map(|_| Machine::default()).collect();
-        let mut hosts =
-            Hosts { genesis, machines, loses: |_, _| false, elapsed: Duration::ZERO, openings: 0 };
+        let mut hosts = Hosts {
+            genesis,
+            machines,
+            loses: |_, _| false,
+            unsynced: None,
+            elapsed: Duration::ZERO,
+            openings: 0,
+        };
         hosts.start(&[0, 1, 2, 3, 4]);
         hosts
     }
@@ -196,7 +204,9 @@ impl Hosts {
                 for (seq, write) in writes {
                     self.machines[at].ledgers[&group].write(write);
                     self.step(at, group, Event::Written(seq));
-                    self.step(at, group, Event::LedgerDurable(seq));
+                    if self.unsynced != Some(group) {
+                        self.step(at, group, Event::LedgerDurable(seq));
+                    }
                 }
             }
             Action::Send(nodes, _, bytes) => self.send(at, &nodes, group, &bytes),

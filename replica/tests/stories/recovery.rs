@@ -332,3 +332,25 @@ fn block_sync_passes_a_late_recovery_of_an_older_protocol_that_a_generation_repl
     hosts.restore(&[4], &Backup::new(), &[4]);
     hosts.assert_follows(4, GROUP);
 }
+
+#[test]
+fn the_root_group_survives_a_power_failure_right_after_a_shard_has_changed_epochs() {
+    for engine in [EngineKind::HotStuff, EngineKind::Pbft, EngineKind::Raft, EngineKind::Paxos] {
+        let mut hosts = Hosts::upgraded(&[0, 1, 2, 3], 6);
+        hosts.stop(&[4]);
+        hosts.approve(Action::SetEngine { group: ROOT, engine });
+        let synced = hosts.machines[0].ledgers[&ROOT].copy();
+        hosts.unsynced = Some(ROOT);
+        // The only remaining quorum needs a member that has missed these blocks.
+        hosts.stop(&[3]);
+        hosts.approve(Action::SetEngine { group: GROUP, engine: EngineKind::Pbft });
+        hosts.settle();
+        let reached = hosts.status(0, ROOT).sealed;
+        hosts.stop(&[0, 1, 2]);
+        (0..3).for_each(|at| drop(hosts.machines[at].ledgers.insert(ROOT, synced.copy())));
+        hosts.unsynced = None;
+        hosts.start(&[0, 1, 3]);
+        (0..3).for_each(|_| hosts.settle());
+        assert!(hosts.status(3, ROOT).sealed >= reached, "{engine}");
+    }
+}
