@@ -261,7 +261,9 @@ impl ReplicaReport {
         let channel = |(group, _)| {
             let (sent, sealed_consumed) = channel_counts(sealed_records, group);
             let consumed = channel_counts(|key| store.entry(key), group).1;
-            let acknowledged = acknowledged_count(|key| store.entry(key), group);
+            // A running group consumes these with its next block, which may be the one that approves the recovery.
+            let waiting = status.waiting_acks.get(&group).copied().filter(|_| status.has_quorum);
+            let acknowledged = acknowledged_count(|key| store.entry(key), group).max(waiting.unwrap_or(0));
             (sent > 0 || consumed > 0).then_some(Channel {
                 group,
                 sent,

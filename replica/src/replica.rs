@@ -20,7 +20,7 @@ use crate::peers::HEARTBEAT;
 use crate::pipeline::Pipeline;
 use crate::signing::SigningLog;
 use crate::verify::{Content, MessageVerifier, VerifiedMessage};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
@@ -90,6 +90,8 @@ pub struct GroupStatus {
     /// The last block that a recovery kept, if this ledger has sealed blocks that it discarded. It is 0 for the shards of a
     /// node whose root ledger has some. The replica then neither votes nor serves, and neither may its host.
     pub abandoned: Option<Height>,
+    /// For each group, the sent messages that it has acknowledged in envelopes that wait for a block.
+    pub waiting_acks: BTreeMap<GroupId, u64>,
 }
 
 /// The host's interface to a replica, independent of the engine type.
@@ -431,6 +433,7 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
                 .max(self.log.recovery().map_or(0, |it| it.generation)),
             keys: self.log.public_keys(),
             abandoned: pipeline.abandoned(),
+            waiting_acks: pipeline.waiting_acks(),
         }
     }
 

@@ -11,11 +11,11 @@ use crate::message::Message;
 use crate::propose::Proposer;
 use crate::relay::Outbox;
 use crate::screening::Screening;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use witan_ledger::configuration::ImposedEpoch;
 use witan_ledger::{Directory, Store};
-use witan_types::{Epoch, Height, NodeId, Seal, SealedHeader, View};
+use witan_types::{Epoch, GroupId, Height, NodeId, Seal, SealedHeader, View};
 
 /// A joiner counts as caught up within this many blocks of the group.
 const CAUGHT_UP: u64 = 16;
@@ -100,6 +100,10 @@ impl<S: Store> Pipeline<S> {
 
     pub(crate) fn set_abandoned(&mut self, kept: Option<Height>) {
         self.abandoned = kept;
+    }
+
+    pub(crate) fn waiting_acks(&self) -> BTreeMap<GroupId, u64> {
+        self.inbox.acknowledgements()
     }
 
     pub(crate) fn set_root_abandoned(&mut self, is_abandoned: bool) {

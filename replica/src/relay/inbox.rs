@@ -70,6 +70,14 @@ impl Inbox {
         }
     }
 
+    /// For each source group, the most messages that a waiting envelope acknowledges.
+    pub(crate) fn acknowledgements(&self) -> BTreeMap<GroupId, u64> {
+        let most = |(source, waiting): (&GroupId, &BTreeMap<u64, Waiting>)| {
+            Some((*source, waiting.values().map(|it| it.envelope.contents.consumed).max()?))
+        };
+        self.waiting.iter().filter_map(most).collect()
+    }
+
     /// Removes and returns the groups that have missed an acknowledgement.
     pub(crate) fn take_missed_acks(&mut self) -> BTreeSet<GroupId> {
         std::mem::take(&mut self.missed_acks)

@@ -112,3 +112,14 @@ fn a_block_respects_the_envelope_and_message_limits() {
     let messages: usize = selected.iter().map(|envelope| envelope.contents.messages.len()).sum();
     assert!(selected.len() <= MAX_ENVELOPES && messages <= MAX_BLOCK_MESSAGES);
 }
+
+#[test]
+fn acknowledgements_are_reported_while_they_wait_for_a_block() {
+    let (mut inbox, ledger) = (Inbox::default(), ledger());
+    for (source, first, consumed) in [(2, 0, 3), (2, 1, 5), (3, 0, 1)] {
+        let mut ack = envelope(source, first, 0, 0);
+        Arc::make_mut(&mut ack).contents.consumed = consumed;
+        inbox.insert(ack, &ledger);
+    }
+    assert_eq!(inbox.acknowledgements(), [(GroupId(2), 5), (GroupId(3), 1)].into());
+}
