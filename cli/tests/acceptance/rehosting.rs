@@ -1,19 +1,20 @@
-//! Subscriptions and imports whose slots move to a shard on other nodes.
+//! Subscriptions, imports and transactions whose slots move to a shard on other nodes.
 
-use crate::command::text;
+use crate::command::{run, text};
 use crate::epochs::{govern, json};
-use crate::network::{DEADLINE, Testnet, signal, tell_story};
+use crate::network::{DEADLINE, Testnet, put, signal, tell_story};
 use crate::slots::Slot;
-use crate::wait::{require, until};
+use crate::wait::{require, require_eq, until};
 use nix::sys::signal::Signal;
 use std::io::Write as _;
 use std::time::Duration;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::time::timeout;
 use witan_rpc::subscriptions::{SubscribeState, SubscribeTransactions};
-use witan_rpc::{At, Position, Since, TransactionDetail};
+use witan_rpc::{At, Position, RpcError, Since, TransactionDetail, Wait};
 use witan_testnet::local::Spec;
-use witan_types::{Account, GroupId, SecretKey};
+use witan_testnet::unix_ms;
+use witan_types::{Account, GroupId, SecretKey, Transaction};
 
 /// Shard 1 runs on n0 alone.
 fn on_two_nodes(story: impl AsyncFn(&mut Testnet)) {
@@ -112,5 +113,29 @@ fn pruned_blocks_in_which_a_shard_served_no_slots_are_skipped() {
                 .await
                 .unwrap();
         }
+    });
+}
+
+#[test]
+fn a_transaction_whose_retired_shard_has_no_ledger_left_is_pruned() {
+    on_two_nodes(async |testnet: &mut Testnet| {
+        govern(testnet, "shard add --members n1").await;
+        let unsigned = testnet.unsigned(0, vec![put("key", "old")]);
+        let tx = Transaction { expires_at_ms: unix_ms() + 3_900, ..unsigned }.sign(&testnet.secret(0));
+        testnet.client("n0").submit(&tx, Wait::Sealed, DEADLINE).await.unwrap();
+        govern(testnet, "shard drain 1").await;
+        testnet.network.stop("n0").await.unwrap();
+        let [wiped, whole] = ["n0", "n1"].map(|name| testnet.network.node(name).unwrap().home.clone());
+        let file = testnet.path("backup.snapshot");
+        run(&["snapshot", "create", "--home", text(&whole), "--out", text(&file), "--json"]).await.json();
+        std::fs::remove_dir_all(wiped.join("data/ledger")).unwrap();
+        run(&["snapshot", "restore", text(&file), "--home", text(&wiped), "--json"]).await.json();
+        testnet.network.start("n0").unwrap();
+        testnet.ready("n0").await;
+        until("n1 stops waiting for the shard", async || {
+            let error = testnet.client("n1").submit(&tx, Wait::Committed, DEADLINE).await.unwrap_err();
+            require_eq(error.rpc().map(RpcError::reason), Some("PRUNED"))
+        })
+        .await;
     });
 }

@@ -80,7 +80,9 @@ impl NodeBackend {
     async fn answer(&self, from: NodeId, query: Query) -> Answer {
         let Query { group, what } = query;
         if self.stores.get(&group).is_none() {
-            return Answer::Busy;
+            // A member that has lost a retired shard's ledger never fetches it again.
+            let is_gone = matches!(what, QueryKind::Search(_)) && self.remote.retired().any(|it| it == group);
+            return if is_gone { Answer::Finding(Finding::Pruned(0)) } else { Answer::Busy };
         }
         match what {
             QueryKind::Submit(list) => self.admit_list(from, group, list).await,
