@@ -179,15 +179,15 @@ fn only_allowed_spares_are_recruited() {
         assert_eq!(network.enact(invalid), Err(FailureReason::BadChange));
     }
     network.enact(set_spares(SHARD, true, &[3])).unwrap();
-    network.suspect(6, (2, 1), 0).unwrap();
+    network.suspect(6, (3, 1), 0).unwrap();
     // Past the time of a second invitation.
     (0..600).for_each(|_| drop(network.deliver(0)));
     assert_eq!(network.candidates(), [5, 6, 8]);
-    assert_eq!(network.enrol(7, 2, log(1)), Err(FailureReason::NotPermitted));
+    assert_eq!(network.enrol(7, 3, log(1)), Err(FailureReason::NotPermitted));
     network.restarts_as_it_was();
 
     network.enact(set_spares(SHARD, true, &[])).unwrap();
-    assert_eq!(network.enrol(8, 2, log(1)), Err(FailureReason::NotPermitted), "its invitation is void");
+    assert_eq!(network.enrol(8, 3, log(1)), Err(FailureReason::NotPermitted), "its invitation is void");
     network.enact(set_spares(SHARD, false, &[])).unwrap();
     network.settle();
     assert_eq!(network.candidates(), [5, 6, 7, 8]);
