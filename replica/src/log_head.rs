@@ -85,6 +85,11 @@ impl LogHead {
         (!is_blank).then_some(self.start)
     }
 
+    /// Whether this head was stored during screening, which a restart repeats.
+    pub fn is_unscreened(&self) -> bool {
+        self.lineage.reserved == Some(self.id)
+    }
+
     /// The ID that this log takes if an epoch lists it, which ends its part in all earlier ones, whatever their numbers.
     pub fn successor(&self) -> LogId {
         LogId(sha256(&[b"witan next log", &encode(&(self.id, self.epoch, self.start, self.lineage.origin))]))

@@ -146,7 +146,7 @@ impl SigningLog {
         }
         head.lineage.founding = founding;
         records.list.retain(|(seq, _)| *seq > head.start);
-        let is_unscreened = head.lineage.reserved == Some(head.id);
+        let is_unscreened = head.is_unscreened();
         if is_unscreened {
             (head.id, head.grant) = (LogId::GENESIS, Grant::Granted);
         }

@@ -397,7 +397,9 @@ impl Disk {
         self.stored_logs.extend([head.id, head.successor()]);
         self.marker_epoch = self.marker_epoch.max(Some(head.highest_epoch()));
         self.marker_foundings.extend(head.founding().filter(|it| !self.marker_foundings.contains(it)));
-        (self.head, self.is_erased) = (Some(head), false);
+        // A head stored during screening says nothing yet about the erased log.
+        self.is_erased &= head.is_unscreened();
+        self.head = Some(head);
     }
 
     /// Whether a log with this ID was ever durable here.
