@@ -44,8 +44,10 @@ fn assert_every_kind_happened(reports: &[Report]) {
 #[test]
 fn every_kind_of_epoch_change_is_safe_and_live_under_every_engine() {
     for engine in EngineKind::ALL {
+        // Only about half of the primary-backup runs lose a disk.
+        let seeds = if engine.has_views() { 1..=12 } else { 1..=6 };
         assert_every_kind_happened(&hold_every_promise(
-            (1..=6).map(|seed| epochs(seed).with(engine)).collect(),
+            seeds.map(|seed| epochs(seed).with(engine)).collect(),
         ));
     }
 }
