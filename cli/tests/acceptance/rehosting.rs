@@ -18,10 +18,16 @@ use witan_types::{Account, GroupId, SecretKey, Transaction};
 
 /// Shard 1 runs on n0 alone.
 fn on_two_nodes(story: impl AsyncFn(&mut Testnet)) {
+    with_shards_on(&[0], story);
+}
+
+/// Runs two validators, and a shard on each of `hosts`.
+fn with_shards_on(hosts: &[u16], story: impl AsyncFn(&mut Testnet)) {
     let slot = Slot::take();
     let spec = Spec {
         validators: 2,
-        group_nodes: [(GroupId(1), vec![0])].into(),
+        shards: hosts.len().try_into().unwrap(),
+        group_nodes: (1..).map(GroupId).zip(hosts.iter().map(|host| vec![*host])).collect(),
         max_tx_lifetime: Some(Duration::from_secs(4)),
         port_base: slot.port_base(),
         ..Spec::default()
@@ -118,9 +124,9 @@ fn pruned_blocks_in_which_a_shard_served_no_slots_are_skipped() {
 
 #[test]
 fn a_transaction_whose_retired_shard_has_no_ledger_left_is_pruned() {
-    on_two_nodes(async |testnet: &mut Testnet| {
-        govern(testnet, "shard add --members n1").await;
-        let unsigned = testnet.unsigned(0, vec![put("key", "old")]);
+    // Without a shard of its own, n1 would follow shard 1.
+    with_shards_on(&[0, 1], async |testnet: &mut Testnet| {
+        let unsigned = testnet.unsigned(0, vec![put(&crate::moves::key_in(0..100, "key"), "old")]);
         let tx = Transaction { expires_at_ms: unix_ms() + 3_900, ..unsigned }.sign(&testnet.secret(0));
         testnet.client("n0").submit(&tx, Wait::Sealed, DEADLINE).await.unwrap();
         govern(testnet, "shard drain 1").await;
