@@ -194,13 +194,18 @@ impl RemoteGroups {
 
     /// Returns the connected members, rotated on each call to spread the load.
     fn in_turn(&self, group: GroupId) -> Vec<NodeId> {
-        let connected: BTreeSet<NodeId> = self.network.peers().into_iter().map(|peer| peer.node).collect();
-        let mut nodes = self.topology.directory.get().serving_nodes(group);
-        nodes.retain(|node| connected.contains(node));
+        let mut nodes = self.connected_members(group);
         let turn = self.next_member.fetch_add(1, Ordering::Relaxed);
         if let Some(first) = turn.checked_rem(nodes.len()) {
             nodes.rotate_left(first);
         }
+        nodes
+    }
+
+    fn connected_members(&self, group: GroupId) -> Vec<NodeId> {
+        let connected: BTreeSet<NodeId> = self.network.peers().into_iter().map(|peer| peer.node).collect();
+        let mut nodes = self.topology.directory.get().serving_nodes(group);
+        nodes.retain(|node| connected.contains(node));
         nodes
     }
 
@@ -216,7 +221,9 @@ impl RemoteGroups {
     /// Whether this node is connected to a quorum of a group's members.
     pub(crate) fn reaches_quorum(&self, group: GroupId) -> bool {
         let directory = self.topology.directory.get();
-        directory.group(group).is_some_and(|entry| self.in_turn(group).len() >= entry.committee.quorum())
+        directory
+            .group(group)
+            .is_some_and(|entry| self.connected_members(group).len() >= entry.committee.quorum())
     }
 
     pub(crate) fn unreachable(&self, group: GroupId) -> RpcError {

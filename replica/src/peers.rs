@@ -13,7 +13,7 @@ use witan_types::{Height, NodeId, ValidatorIndex};
 /// The heartbeat interval.
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(1000);
 /// A connected peer counts as unreachable after this long without a heartbeat.
-const SILENCE: Duration = Duration::from_secs(4);
+pub(crate) const SILENCE: Duration = Duration::from_secs(4);
 /// Size limit of the first block response to a peer, small enough for a slow link to deliver before the
 /// timeout.
 const FIRST_RESPONSE_BYTES: usize = 256 * 1024;

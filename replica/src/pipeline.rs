@@ -4,6 +4,7 @@
 //! The pipeline never calls the engine. It returns inputs for it to the replica, so an engine can start and
 //! stop while the ledger and the mempool live on.
 
+mod contact;
 mod epochs;
 
 use crate::batches::{BatchFetcher, Batches};
@@ -20,7 +21,7 @@ use crate::screening::Screening;
 use crate::sync::{BLOCK_BYTES_PER_SECOND, BlockFetcher, ServeQuota, read_blocks};
 use crate::verify::Content;
 use std::sync::Arc;
-use witan_consensus::engine::{Draft, Turn, Verdict};
+use witan_consensus::engine::{Draft, Tick, Turn, Verdict};
 use witan_ledger::{BlockCommit, Executed, Limits, Mempool, Origin, Store};
 use witan_types::{
     Block, BlockId, Envelope, Epoch, Height, IdentifiedTransaction, NodeId, Outcome, SealShare, SealedBlock,
@@ -56,6 +57,8 @@ pub(crate) struct Pipeline<S> {
     is_leaderless: bool,
     /// Whether a fetched sealed block did not extend this node's sealed tip.
     has_forked: bool,
+    /// When a block was last sealed here, or a quorum last reported the same sealed height.
+    confirmed_at: Option<Tick>,
     /// The last block that a recovery kept, if it discarded blocks that are sealed here.
     abandoned: Option<Height>,
     is_root_abandoned: bool,
@@ -88,6 +91,7 @@ impl<S: Store> Pipeline<S> {
             is_paused: false,
             is_leaderless: false,
             has_forked: false,
+            confirmed_at: None,
             abandoned: None,
             is_root_abandoned: false,
             imposed: None,
@@ -383,6 +387,9 @@ impl<S: Store> Pipeline<S> {
     /// Runs once a second: retransmits what may be lost, sends heartbeats, and fetches blocks if this node is
     /// stalled or behind.
     fn on_heartbeat_timer(&mut self, step: &mut Step) {
+        if self.is_level_with_quorum(step.now) {
+            self.confirmed_at = Some(step.now.tick);
+        }
         self.sealing.on_heartbeat();
         if self.block_fetcher.last_progress().1 == self.sealed() {
             self.sealing.retransmit(step);
@@ -563,6 +570,7 @@ impl<S: Store> Pipeline<S> {
             }
             self.outbox.on_sealed(&self.cx.ledger, step, &sealed.seal);
         }
+        self.confirmed_at = Some(step.now.tick);
         self.writes.write_seal(step, sealed);
     }
 

@@ -58,6 +58,9 @@ pub struct GroupStatus {
     /// Whether the group can produce blocks: this node reaches a quorum or, if it is not a validator, a
     /// validator reports reaching one.
     pub has_quorum: bool,
+    /// Whether that quorum also appears to be on this node's chain: in the last few seconds, a block was sealed here or
+    /// the quorum reported the same sealed height.
+    pub is_in_touch: bool,
     /// The highest sealed height that at least one honest validator has, according to heartbeats.
     pub sealed_elsewhere: Height,
     /// Whether a fork was detected: a quorum sealed a chain that conflicts with this node's sealed chain.
@@ -401,8 +404,7 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
     fn status(&self, now: Now) -> GroupStatus {
         let (pipeline, cx) = (&self.pipeline, self.pipeline.context());
         let (voters, quorum) = (pipeline.voters(now), cx.members.deciding_quorum());
-        // A follower may be connected to few validators, so it relies on their reports.
-        let is_reported = cx.members.own_index().is_none() && cx.peers.any_reaches_quorum(now, &cx.members);
+        let has_quorum = (voters.len() >= quorum || pipeline.is_quorum_reported(now)) && !self.is_abandoned();
         let listed = cx.directory.generation(cx.members.instance().group);
         GroupStatus {
             group: cx.members.instance().group,
@@ -413,7 +415,8 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
             consensus: self.engine.as_ref().map(|engine| engine.get().status()),
             mempool_count: pipeline.mempool().len(),
             mempool_bytes: pipeline.mempool().bytes(),
-            has_quorum: (voters.len() >= quorum || is_reported) && !self.is_abandoned(),
+            has_quorum,
+            is_in_touch: has_quorum && pipeline.is_confirmed(now),
             connected_validators: voters,
             quorum,
             sealed_elsewhere: cx.peers.sealed_elsewhere(&cx.members),

@@ -144,6 +144,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             let value =
                 if strict { client.strict_state(&key).await } else { client.state(&key, at, prove).await };
             let value = value.map_err(failed)?;
+            warn_if_out_of_touch(value.out_of_touch, context);
             let epochs = EpochProofs::fetch(client, epochs_of(value.proof.as_ref())).await?;
             show(value, &epochs, args.hex, out.as_deref(), context)
         }
@@ -157,6 +158,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
                 }
             };
             let view = contact.ask(async |node| node.slot(slot, at, prove).await).await?;
+            warn_if_out_of_touch(view.out_of_touch, context);
             let epochs = EpochProofs::fetch(client, epochs_of(view.proof.as_ref())).await?;
             show_slot(view, &epochs, args.hex, out.as_deref(), context)
         }
@@ -164,6 +166,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
             let prefix = text::bytes(&prefix, args.hex).map_err(CliError::Usage)?;
             let order = if reverse { Order::Desc } else { Order::Asc };
             let found = scan(&contact, &prefix, order, limit, args.at.unwrap_or_default()).await?;
+            warn_if_out_of_touch(found.page.out_of_touch, context);
             show_found(found, args.hex, context)
         }
         What::History { key, limit } => {
@@ -181,6 +184,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
                 client.account(account, args.at.unwrap_or_default()).await
             };
             let view = view.map_err(failed)?;
+            warn_if_out_of_touch(view.out_of_touch, context);
             context.output.result(&view, || {
                 let at = place(&view.at);
                 format!("{}\nbalance {}  (version {}, {at})", view.account, view.balance, view.version)
@@ -197,6 +201,15 @@ pub(crate) fn find_account(text: &str, option: &str, context: &Context) -> Resul
         return text.parse().map_err(|error| CliError::Usage(format!("{error}")));
     }
     Ok(Account(signer::find_public(text, option, context)?))
+}
+
+fn warn_if_out_of_touch(is_out_of_touch: bool, context: &Context) {
+    if is_out_of_touch {
+        context.output.warn(
+            "the node is out of touch with a quorum, so this result may be stale, or lost in a recovery. \
+             Read from another node with --rpc.",
+        );
+    }
 }
 
 fn place(at: &ReadPoint) -> String {
@@ -297,6 +310,7 @@ async fn scan(
             .ask(async |node| node.scan_in_order((&range, order), left, Some(cursor.clone()), at).await)
             .await?;
         found.page.items.extend(more.items);
+        found.page.out_of_touch |= more.out_of_touch;
         found.page.next_cursor = more.next_cursor;
         if found.at.last() != Some(&more.at) {
             found.at.push(more.at);

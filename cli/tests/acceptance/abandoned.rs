@@ -1,10 +1,25 @@
 //! A node that returns with blocks which a recovery has discarded.
 
 use crate::command::{run, text};
-use crate::epochs::{govern, json, refusal};
+use crate::epochs::{govern, json, refusal, verify};
 use crate::network::{DEADLINE, Testnet, on_four_validators};
 use crate::wait::{require, until};
 use witan_types::EngineKind;
+
+/// Requires that every kind of plain read answers, with the flag and the warning or with neither.
+async fn assert_flagged(testnet: &Testnet, node: &str, is_flagged: bool) {
+    let client = testnet.client(node);
+    let url = client.url().to_string();
+    for read in ["get key", "get absent", "slot key", "scan", "history key", "account 0"] {
+        let line = format!("state {read} --json --rpc {url}");
+        let said = testnet.run(&line.split(' ').collect::<Vec<_>>()).await;
+        assert_eq!(said.stderr.contains("out of touch"), is_flagged, "{read}: {said:?}");
+        assert_eq!(said.json()["outOfTouch"].as_bool(), is_flagged.then_some(true), "{read}");
+    }
+    let rpc = &testnet.network.node(node).unwrap().rpc;
+    let many = crate::http::call(rpc, "state_getMany", serde_json::json!({"keys": ["0x61"]})).await;
+    assert_eq!(many.body["result"]["outOfTouch"].as_bool(), is_flagged.then_some(true));
+}
 
 #[test]
 fn a_node_left_out_of_a_restore_refuses_reads_until_it_is_restored_too() {
@@ -23,6 +38,14 @@ fn a_node_left_out_of_a_restore_refuses_reads_until_it_is_restored_too() {
         govern(testnet, "chain set-engine --group 0 pbft").await;
         json(testnet, &format!("tx put key lost --wait sealed --rpc {last}")).await;
         testnet.network.kill_all().await.unwrap();
+
+        // Alone, n3 cannot know whether the others have been recovered.
+        testnet.network.start("n3").unwrap();
+        testnet.network.wait_answering(&names[3..], DEADLINE).await.unwrap();
+        assert_flagged(testnet, "n3", true).await;
+        verify(testnet, &format!("state get key --prove --rpc {last}")).await;
+        testnet.network.kill("n3").await.unwrap();
+
         for at in 0..3 {
             std::fs::remove_dir_all(homes[at].join("data")).unwrap();
             restore(at).await;
@@ -51,5 +74,6 @@ fn a_node_left_out_of_a_restore_refuses_reads_until_it_is_restored_too() {
         testnet.network.wait_answering(&names, DEADLINE).await.unwrap();
         testnet.put("n0", "key", "new").await;
         testnet.reads("n3", "key", "new").await;
+        assert_flagged(testnet, "n0", false).await;
     });
 }

@@ -22,6 +22,13 @@ class RequestsTest(WithFakes):
             self.assertEqual([(await client.get("k")).value for _ in range(2)], [7, 7])
             self.assertEqual(len(broken.requests["state_getMany"]), 1)
 
+    async def test_entries_report_a_node_that_is_out_of_touch(self):
+        replies = [{"items": [ITEM], "outOfTouch": True}, {"items": [ITEM]}]
+        client = self.client(await self.node(state_getMany=replies, state_scan=replies))
+        for is_flagged in (True, False):
+            entries = [await client.get("k"), *[entry async for entry in client.scan()]]
+            self.assertEqual([(entry.value, entry.out_of_touch) for entry in entries], [(7, is_flagged)] * 2)
+
     async def test_only_a_retryable_error_is_retried_even_if_a_node_is_dead(self):
         node = await self.node(tx_get=[error(-32033, "SYNCING", True), error(-32030, "NOT_FOUND"), {}])
         with self.assertRaisesRegex(RpcError, "NOT_FOUND"):

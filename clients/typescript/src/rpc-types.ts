@@ -40,6 +40,8 @@ export type AccountView = {
   group: GroupId;
   /** The block's height. */
   height: number;
+  /** Set on a plain read if the node is out of touch with a quorum: the result may be stale, or lost in a recovery. */
+  outOfTouch?: boolean;
   /** The version of the balance's last write; 0 if it was never written. */
   version: Decimal;
 };
@@ -968,6 +970,8 @@ export type HistoryPage = {
   items: HistoryItem[];
   /** The cursor for the next page; null on the last page. */
   nextCursor: string | null;
+  /** Set on a plain read if the node is out of touch with a quorum: the result may be stale, or lost in a recovery. */
+  outOfTouch?: boolean;
 };
 
 /** The facts about a node's replica that a change of membership or a recovery needs. */
@@ -1162,6 +1166,8 @@ export type ManyValues = {
   at: ReadPoint[];
   /** The values, in the order of the requested keys. */
   items: ScanItem[];
+  /** Set on a plain read if the node is out of touch with a quorum: the result may be stale, or lost in a recovery. */
+  outOfTouch?: boolean;
 };
 
 /** The validators and each group's epoch: the result of `chain_getMembership`. */
@@ -1552,6 +1558,8 @@ export type ScanPage = {
   items: ScanItem[];
   /** The cursor for the next page; null on the last page. */
   nextCursor: string | null;
+  /** Set on a plain read if the node is out of touch with a quorum: the result may be stale, or lost in a recovery. */
+  outOfTouch?: boolean;
 };
 
 /** A quorum's signatures on a block's result: the result of `chain_getSeal`. */
@@ -1733,6 +1741,8 @@ export type SlotView = {
   height: number;
   /** Every key in the slot with its value, in ascending order. */
   items: ScanItem[];
+  /** Set on a plain read if the node is out of touch with a quorum: the result may be stale, or lost in a recovery. */
+  outOfTouch?: boolean;
   /** The proof, if requested. */
   proof?: ProofView | null;
   /** The slot. */
@@ -1810,6 +1820,8 @@ export type StateValue = {
   height: number;
   /** The requested key. */
   key: Bytes;
+  /** Set on a plain read if the node is out of touch with a quorum: the result may be stale, or lost in a recovery. */
+  outOfTouch?: boolean;
   /** The proof, if requested. */
   proof?: ProofView | null;
   /** The value's type; null if the key is absent. */

@@ -251,6 +251,28 @@ fn a_node_on_an_abandoned_root_branch_serves_nothing_until_its_ledger_is_replace
 }
 
 #[test]
+fn nodes_that_are_not_told_of_a_recovery_are_out_of_touch_although_they_reach_its_members() {
+    let mut hosts = Hosts::upgraded(&[0, 1], 5);
+    let in_touch = |hosts: &Hosts| [0, 3, 4].map(|at| hosts.status(at, ROOT).is_in_touch);
+    let lead = |hosts: &Hosts| hosts.status(4, ROOT).sealed.cmp(&hosts.status(0, ROOT).sealed);
+    let advance = |hosts: &mut Hosts| hosts.change(ChangeKind::Operators(hosts.genesis.operators.clone()));
+    let backup = copy(&hosts.machines[0].ledgers);
+    (0..4).for_each(|_| advance(&mut hosts));
+    assert_eq!(in_touch(&hosts), [true; 3]);
+    hosts.stop(&[3, 4]);
+    hosts.restore(&[0, 1, 2], &backup, &[0, 1, 2]);
+    hosts.recover_root(0, 66, &[0, 1, 2]);
+    hosts.start(&[3, 4]);
+    assert!(lead(&hosts).is_gt() && hosts.status(4, ROOT).has_quorum);
+    assert_eq!(in_touch(&hosts), [true, false, false]);
+    (0..6).for_each(|_| advance(&mut hosts));
+    assert!(lead(&hosts).is_lt() && hosts.status(4, ROOT).has_quorum);
+    assert_eq!(in_touch(&hosts), [true, false, false]);
+    hosts.restore(&[3, 4], &backup, &[3]);
+    assert_eq!(in_touch(&hosts), [true; 3]);
+}
+
+#[test]
 fn a_block_of_another_recovery_with_the_same_number_and_keys_is_dropped() {
     let (mut hosts, backup) = recovered_twice();
     hosts.loses = |_, message| matches!(message, Message::Recovered { seal: Some(_), .. });

@@ -60,6 +60,10 @@ export function Value({ type, value, most = 400 }) {
 export const Badge = ({ kind = "plain", children, title, testid }) =>
   html`<span class=${`badge ${kind}`} title=${title} data-testid=${testid}>${children}</span>`;
 
+/** The row of `Facts` that warns of a read from a node without a quorum. */
+export const outOfTouchRow = ({ outOfTouch }) =>
+  Boolean(outOfTouch) && ["Warning", "This node is out of touch with a quorum. The value may be stale, or lost in a recovery."];
+
 /** A group, with the colour that it has on every page. */
 export const Group = ({ id }) =>
   html`<span class=${`group g${id % 8}`}><i></i>${id === 0 ? "root" : `group ${id}`}</span>`;

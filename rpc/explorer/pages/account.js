@@ -4,7 +4,7 @@ import { html, useState } from "../vendor/preact.js";
 import { call, calls } from "../lib/api.js";
 import { date, decimal, listed } from "../lib/format.js";
 import { usePoll } from "../lib/store.js";
-import { Asked, BlockRef, Card, Copy, Facts, Failure, Group, Heading, Table, Tx } from "../lib/ui.js";
+import { Asked, BlockRef, Card, Copy, Facts, Failure, Group, Heading, Table, Tx, outOfTouchRow } from "../lib/ui.js";
 import { Outcome } from "./transaction.js";
 
 const LOOK_MS = 3000;
@@ -47,6 +47,7 @@ export function Account({ about: [account] }) {
         <${Facts} rows=${[
           ["Stored in", html`<${Group} id=${balance.group} />`],
           ["As of", html`<${BlockRef} group=${balance.group} height=${balance.height} />`],
+          outOfTouchRow(balance),
         ]} />
       </${Card}>
       <${Card} title="Transactions" side=${html`<span class="faint">signed by or paid to this account, newest first</span>`}>

@@ -7,7 +7,7 @@ import { network } from "../lib/live.js";
 import { Judgement, judge } from "../lib/proof.js";
 import { usePoll, useStore } from "../lib/store.js";
 import { fromHex, toHex } from "../vendor/witan-client.js";
-import { Asked, Badge, BlockRef, Card, Copy, Expiry, Facts, Group, Heading, Table, Value } from "../lib/ui.js";
+import { Asked, Badge, BlockRef, Card, Copy, Expiry, Facts, Group, Heading, Table, Value, outOfTouchRow } from "../lib/ui.js";
 
 const LOOK_MS = 2000;
 const PAGE = 20;
@@ -75,6 +75,7 @@ export function Key({ about: [hex = "0x"] }) {
             ["Group", html`<${Group} id=${entry.group} />`],
             !(place instanceof Error) && ["Slot", html`<span class="num">${place.slot}</span> <span class="faint">of 4,096</span>`],
             ["As of", html`<${BlockRef} group=${entry.group} height=${entry.height} />`],
+            outOfTouchRow(entry),
             Array.isArray(entry.value) && ["Items", plural(entry.value.length, "item")],
           ]} />`}</${Asked}>
       </${Card}>

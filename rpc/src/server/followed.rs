@@ -128,6 +128,11 @@ pub trait Followed: Send + Sync + 'static {
         true
     }
 
+    /// Whether the node is out of touch with the quorum of this shard or of the root group.
+    fn is_out_of_touch(&self, _shard: GroupId) -> bool {
+        false
+    }
+
     /// The shard that owned a key at genesis.
     fn first_owner(&self, _key: &Key) -> GroupId {
         GroupId(1)

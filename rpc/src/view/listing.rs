@@ -112,6 +112,9 @@ pub struct HistoryPage {
     /// Where the read stands. It is the same on every page, until the history continues at a former owner of the key.
     #[serde(flatten)]
     pub at: ReadPoint,
+    /// Set on a plain read if the node is out of touch with a quorum: the result may be stale, or lost in a recovery.
+    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
+    pub out_of_touch: bool,
 }
 
 impl Encoded for HistoryPage {

@@ -32,6 +32,9 @@ pub struct SlotView {
     /// The proof, if requested.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub proof: Option<ProofView>,
+    /// Set on a plain read if the node is out of touch with a quorum: the result may be stale, or lost in a recovery.
+    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
+    pub out_of_touch: bool,
 }
 
 impl Encoded for SlotView {

@@ -235,6 +235,9 @@ pub struct StateValue {
     /// The block time from which the key is absent, if it has a TTL.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub expires_at_ms: Option<u64>,
+    /// Set on a plain read if the node is out of touch with a quorum: the result may be stale, or lost in a recovery.
+    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
+    pub out_of_touch: bool,
 }
 
 impl Encoded for StateValue {
@@ -281,6 +284,9 @@ pub struct ManyValues {
     pub items: Vec<ScanItem>,
     /// The block read in each group.
     pub at: Vec<ReadPoint>,
+    /// Set on a plain read if the node is out of touch with a quorum: the result may be stale, or lost in a recovery.
+    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
+    pub out_of_touch: bool,
 }
 
 impl Encoded for ManyValues {
@@ -300,6 +306,9 @@ pub struct ScanPage {
     /// Where the read stands; the same on every page of a group.
     #[serde(flatten)]
     pub at: ReadPoint,
+    /// Set on a plain read if the node is out of touch with a quorum: the result may be stale, or lost in a recovery.
+    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
+    pub out_of_touch: bool,
 }
 
 impl Encoded for ScanPage {
@@ -327,4 +336,7 @@ pub struct AccountView {
     /// Where the read stands.
     #[serde(flatten)]
     pub at: ReadPoint,
+    /// Set on a plain read if the node is out of touch with a quorum: the result may be stale, or lost in a recovery.
+    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
+    pub out_of_touch: bool,
 }

@@ -1,6 +1,6 @@
 //! `witan state history`: what a key has held.
 
-use super::{place, shorten};
+use super::{place, shorten, warn_if_out_of_touch};
 use crate::commands::contact::Contact;
 use crate::commands::remote::{with_encoding, write_readable};
 use crate::commands::tx::text;
@@ -25,6 +25,7 @@ pub(super) async fn show(
     context: &Context,
 ) -> Result<(), CliError> {
     let mut page = fetch(contact, key, limit, context.output).await?;
+    warn_if_out_of_touch(page.out_of_touch, context);
     let mut table = Table::new(["BLOCK", "TIME", "VALUE"]);
     for item in &page.items {
         let value = item.value.as_ref().map_or("(deleted)".to_owned(), |value| text::show_value(value, hex));
@@ -60,6 +61,7 @@ async fn fetch(contact: &Contact, key: &[u8], limit: usize, output: Output) -> R
             }
         };
         found.items.extend(page.items);
+        found.out_of_touch |= page.out_of_touch;
         found.next_cursor = page.next_cursor;
     }
     // A page has one version at least.

@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
 from ssl import SSLContext
 from typing import Any, Self, TypeVar
 
@@ -36,6 +37,11 @@ _SENT_ONCE = ("admin_", "fault_", "tx_submit", "chain_recover")
 
 T = TypeVar("T")
 S = TypeVar("S")
+
+
+def _entries(result: object, limit: int) -> list[Entry]:
+    entries = [Entry.from_json(item) for item in items(result, "items", limit)]
+    return [replace(entry, out_of_touch=True) for entry in entries] if optional(result, "outOfTouch", bool) else entries
 
 
 class AsyncClient:
@@ -98,7 +104,7 @@ class AsyncClient:
         wanted = [to_bytes(key) for key in keys]
 
         def parse(result: object) -> list[Entry]:
-            entries = [Entry.from_json(item) for item in items(result, "items", MAX_OPS)]
+            entries = _entries(result, MAX_OPS)
             if [entry.key for entry in entries] != wanted:
                 raise MalformedError("the response is for other keys")
             return entries
@@ -145,7 +151,7 @@ class AsyncClient:
             cursor = optional(page, "nextCursor", str)
             if cursor is not None and cursor == params.get("cursor"):
                 raise MalformedError("the scan's cursor did not advance")
-            entries = [Entry.from_json(item) for item in items(page, "items", page_size)]
+            entries = _entries(page, page_size)
             # Otherwise a node could make `delete_prefix` sign the removal of any key.
             if not all(entry.key.startswith(to_bytes(prefix)) for entry in entries):
                 raise MalformedError("the scan returned a key without the prefix")

@@ -53,6 +53,7 @@ class Entry:
 
     Bytes that were put with a TTL have `expires_at_ms`: the block time from which the key is absent.
     If a read in an outcome is `provisional`, that time and `version` are unconfirmed: do not use them in a check.
+    A plain read is `out_of_touch` if no quorum confirms the node's chain: it may be stale, or lost in a recovery.
     """
 
     key: bytes
@@ -61,6 +62,7 @@ class Entry:
     version: int
     expires_at_ms: int | None = None
     provisional: bool = field(default=False, compare=False)
+    out_of_touch: bool = field(default=False, compare=False)
 
     @classmethod
     def from_json(cls, view: object, type_field: str = "type") -> Self:

@@ -193,6 +193,15 @@ impl Followed for NodeBackend {
         self.shared.view(GroupId::ROOT).is_some_and(|root| root.status.has_quorum && !is_syncing(&root))
     }
 
+    fn is_out_of_touch(&self, shard: GroupId) -> bool {
+        let is_in_touch = |group: GroupId| match self.remote.has(group) {
+            true => self.remote.reaches_quorum(group),
+            false => self.shared.view(group).is_some_and(|view| view.status.is_in_touch),
+        };
+        // A retired shard has no quorum, but still serves history.
+        !(is_in_touch(GroupId::ROOT) && (is_in_touch(shard) || self.directory().is_retired(shard)))
+    }
+
     fn first_owner(&self, key: &Key) -> GroupId {
         self.directory().first_slots().owner(key)
     }

@@ -318,7 +318,7 @@ impl NodeBackend {
                 Some(ProofView::of(SLOT_PROOF_FORMAT, portable.encode()))
             }
         };
-        Ok(SlotView { slot, items, at, proof })
+        Ok(SlotView { slot, items, at, proof, out_of_touch: false })
     }
 }
 

@@ -119,7 +119,7 @@ impl NodeBackend {
         }
         let mut hosted = points.values().filter(|point| self.stores.contains_key(&point.group));
         hosted.try_for_each(|point| self.require_retained(point.group, point.height))?;
-        Ok(ManyValues { items, at: points.into_values().collect() })
+        Ok(ManyValues { items, at: points.into_values().collect(), out_of_touch: false })
     }
 
     pub(super) async fn read_account(&self, account: Account, at: At) -> Result<AccountView, RpcError> {
@@ -134,7 +134,7 @@ impl NodeBackend {
             Some(Value::Balance(balance)) => *balance,
             _ => 0,
         };
-        Ok(AccountView { account, balance, version: version_of(entry.as_ref()), at })
+        Ok(AccountView { account, balance, version: version_of(entry.as_ref()), at, out_of_touch: false })
     }
 }
 
@@ -172,6 +172,7 @@ pub(super) fn state_value(key: &Key, entry: Option<&Entry>, at: ReadPoint) -> St
         encoding: None,
         at,
         proof: None,
+        out_of_touch: false,
     }
 }
 

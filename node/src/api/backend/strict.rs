@@ -189,7 +189,7 @@ fn reads_of(found: Found) -> Result<ManyValues, RpcError> {
         encoding,
         expires_at_ms,
     };
-    Ok(ManyValues { items: result.reads.into_iter().map(item).collect(), at: vec![at] })
+    Ok(ManyValues { items: result.reads.into_iter().map(item).collect(), at: vec![at], out_of_touch: false })
 }
 
 fn by_key(read: &ManyValues) -> BTreeMap<&[u8], &ScanItem> {
@@ -199,7 +199,7 @@ fn by_key(read: &ManyValues) -> BTreeMap<&[u8], &ScanItem> {
 /// Extracts one request's keys from a batch's result, in request order.
 fn part_of(values: &BTreeMap<&[u8], &ScanItem>, at: Vec<ReadPoint>, keys: &[Key]) -> ManyValues {
     let items = keys.iter().filter_map(|key| values.get(key.0.as_slice())).map(|item| (*item).clone());
-    ManyValues { items: items.collect(), at }
+    ManyValues { items: items.collect(), at, out_of_touch: false }
 }
 
 /// Sends a result, ignoring clients that have disconnected.

@@ -109,7 +109,8 @@ impl Handle for ListHistory {
             let text = cursor::write_extended(&HistoryCursor { key: hash, from }, owner);
             paging.next(text, history_blocks(from, owner, first))
         });
-        Ok(write_as(view::HistoryPage { items: slice.items, next_cursor, at: slice.at }, self.encoding))
+        let (at, out_of_touch) = (slice.at, service.backend.is_out_of_touch(slice.at.group));
+        Ok(write_as(view::HistoryPage { items: slice.items, next_cursor, at, out_of_touch }, self.encoding))
     }
 }
 

@@ -67,10 +67,24 @@ fn only_strict(at: Option<At>, prove: Option<bool>) -> Result<(), RpcError> {
 
 /// A strict read of one key.
 async fn strict_state(service: &Service, key: Key) -> Result<view::StateValue, RpcError> {
-    let ManyValues { items, at } = service.backend.strict_states(vec![key]).await?;
+    let ManyValues { items, at, .. } = service.backend.strict_states(vec![key]).await?;
     let (item, at) = items.into_iter().next().zip(at.into_iter().next()).ok_or_else(no_answer)?;
     let view::ScanItem { key, value, version, expires_at_ms, encoding } = item;
-    Ok(view::StateValue { key, value, version, expires_at_ms, encoding, at, proof: None })
+    Ok(view::StateValue {
+        key,
+        value,
+        version,
+        expires_at_ms,
+        encoding,
+        at,
+        proof: None,
+        out_of_touch: false,
+    })
+}
+
+/// Whether to flag a read. Never beside a proof: `witan verify` rejects every field that the proof does not cover.
+fn is_out_of_touch(service: &Service, at: view::ReadPoint, prove: bool) -> bool {
+    !prove && service.backend.is_out_of_touch(at.group)
 }
 
 fn no_answer() -> RpcError {
@@ -85,7 +99,9 @@ impl Handle for GetState {
             return Ok(write_as(strict_state(service, key).await?, self.encoding));
         }
         let (at, prove) = (self.at.unwrap_or_default(), self.prove.unwrap_or_default());
-        Ok(write_as(service.backend.state(key, at, prove).await?, self.encoding))
+        let mut value = service.backend.state(key, at, prove).await?;
+        value.out_of_touch = is_out_of_touch(service, value.at, prove);
+        Ok(write_as(value, self.encoding))
     }
 }
 
@@ -106,7 +122,9 @@ impl Handle for GetSlot {
             _ => return Err(RpcError::parameter("slot", "exactly one of slot and key")),
         };
         let (at, prove) = (self.at.unwrap_or_default(), self.prove.unwrap_or_default());
-        Ok(write_as(service.backend.slot(slot, at, prove).await?, self.encoding))
+        let mut contents = service.backend.slot(slot, at, prove).await?;
+        contents.out_of_touch = is_out_of_touch(service, contents.at, prove);
+        Ok(write_as(contents, self.encoding))
     }
 }
 
@@ -125,7 +143,9 @@ impl Handle for GetManyStates {
             }
             return Ok(write_as(service.backend.strict_states(keys).await?, self.encoding));
         }
-        Ok(write_as(service.backend.states(keys, self.at.unwrap_or_default()).await?, self.encoding))
+        let mut values = service.backend.states(keys, self.at.unwrap_or_default()).await?;
+        values.out_of_touch = values.at.iter().any(|at| service.backend.is_out_of_touch(at.group));
+        Ok(write_as(values, self.encoding))
     }
 }
 
@@ -192,7 +212,8 @@ impl Handle for ScanKeys {
                 if is_reverse { cursor::write(&(&next, map)) } else { cursor::write_extended(&next, map) };
             paging.next(text, next.blocks(paging.groups(), map.is_some()))
         });
-        Ok(write_as(view::ScanPage { items: slice.items, next_cursor, at: slice.at }, self.encoding))
+        let (at, out_of_touch) = (slice.at, service.backend.is_out_of_touch(slice.at.group));
+        Ok(write_as(view::ScanPage { items: slice.items, next_cursor, at, out_of_touch }, self.encoding))
     }
 }
 
@@ -266,8 +287,9 @@ impl Handle for GetAccount {
             let view::StateValue { value, version, at, .. } =
                 strict_state(service, Key::balance_of(&account)).await?;
             let balance = if let Some(view::ValueView::Balance(balance)) = value { balance } else { 0 };
-            return Ok(view::AccountView { account, balance, version, at });
+            return Ok(view::AccountView { account, balance, version, at, out_of_touch: false });
         }
-        service.backend.account(account, self.at.unwrap_or_default()).await
+        let view = service.backend.account(account, self.at.unwrap_or_default()).await?;
+        Ok(view::AccountView { out_of_touch: service.backend.is_out_of_touch(view.at.group), ..view })
     }
 }

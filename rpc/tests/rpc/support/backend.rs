@@ -175,7 +175,7 @@ impl Backend for FakeNode {
         let has_length = |key: &&Vec<u8>| key.len() == usize::from(slot);
         let items = self.state.keys().filter(has_length).map(|key| self.item(key)).collect();
         let proof = prove.then(|| ProofView::of(SLOT_PROOF_FORMAT, vec![1]));
-        Ok(SlotView { slot, items, at: self.point(at)?, proof })
+        Ok(SlotView { slot, items, at: self.point(at)?, proof, out_of_touch: false })
     }
 
     async fn proved_transaction(&self, id: TxId) -> Result<TxStatusView, RpcError> {
@@ -254,12 +254,21 @@ impl Backend for FakeNode {
     async fn state(&self, key: Key, at: At, prove: bool) -> Result<StateValue, RpcError> {
         let ScanItem { key, value, version, encoding, .. } = self.item(&key.0);
         let proof = prove.then(|| ProofView::new(vec![1, 2, 3]));
-        Ok(StateValue { key, value, version, encoding, at: self.point(at)?, proof, expires_at_ms: None })
+        Ok(StateValue {
+            key,
+            value,
+            version,
+            encoding,
+            at: self.point(at)?,
+            proof,
+            expires_at_ms: None,
+            out_of_touch: false,
+        })
     }
 
     async fn states(&self, keys: Vec<Key>, at: At) -> Result<ManyValues, RpcError> {
         let items = keys.iter().map(|key| self.item(&key.0)).collect();
-        Ok(ManyValues { items, at: vec![self.point(at)?] })
+        Ok(ManyValues { items, at: vec![self.point(at)?], out_of_touch: false })
     }
 
     async fn epoch_links(&self, from: Epoch) -> Result<EpochLinks, RpcError> {
@@ -393,7 +402,7 @@ impl Backend for FakeNode {
     }
 
     async fn account(&self, account: Account, at: At) -> Result<AccountView, RpcError> {
-        Ok(AccountView { account, balance: u128::MAX, version: 0, at: self.point(at)? })
+        Ok(AccountView { account, balance: u128::MAX, version: 0, at: self.point(at)?, out_of_touch: false })
     }
 
     async fn mempools(&self, group: Option<GroupId>) -> Result<Vec<MempoolView>, RpcError> {

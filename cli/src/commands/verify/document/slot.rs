@@ -29,7 +29,13 @@ pub(super) fn verify(
         encoding: None,
     };
     let point = ReadPoint { group: at.group, height: at.height, block_id: at.block_id };
-    let mut shown = SlotView { slot, items: entries.into_iter().map(item).collect(), at: point, proof: None };
+    let mut shown = SlotView {
+        slot,
+        items: entries.into_iter().map(item).collect(),
+        at: point,
+        proof: None,
+        out_of_touch: false,
+    };
     shown.write_as(proof.encoding);
     compare(document, &object(&shown)?, &["proof", "encoding"])?;
     Ok(Proved::about("slot", &at, statement))

@@ -66,6 +66,7 @@ fn state_as_shown(entry: VerifiedEntry, proof: &ProofView) -> Result<Map<String,
         encoding: None,
         at,
         proof: None,
+        out_of_touch: false,
     };
     shown.write_as(proof.encoding);
     object(&shown)

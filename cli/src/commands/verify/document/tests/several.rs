@@ -116,7 +116,8 @@ fn slot_document_with(first: &[u8]) -> Value {
         expires_at_ms: None,
     };
     let at = ReadPoint { group: GroupId(1), height: 4, block_id: header.header.id() };
-    let mut view = SlotView { slot, items: entries.iter().map(item).collect(), at, proof: None };
+    let mut view =
+        SlotView { slot, items: entries.iter().map(item).collect(), at, proof: None, out_of_touch: false };
     witan_rpc::Encoded::write_as(&mut view, Encoding::Utf8);
     let proof = tree.prove_slot(slot).unwrap();
     let portable = PortableSlotProof { header, slot, entries, proof };
@@ -229,8 +230,16 @@ fn foreign_value() -> Value {
     let proof = tree.prove(&key);
     let portable = PortableStateProof { header, key: key.clone(), entry: Some(held), proof };
     let proof = Some(ProofView::new(portable.encode()));
-    let mut view =
-        StateValue { key: key.0.into(), value, version, encoding: None, at, proof, expires_at_ms: None };
+    let mut view = StateValue {
+        key: key.0.into(),
+        value,
+        version,
+        encoding: None,
+        at,
+        proof,
+        expires_at_ms: None,
+        out_of_touch: false,
+    };
     witan_rpc::Encoded::write_as(&mut view, Encoding::Utf8);
     Value::Object(object(&view).unwrap())
 }

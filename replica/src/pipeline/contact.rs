@@ -1,0 +1,37 @@
+//! Whether a quorum is on this replica's chain. Reaching its members is not enough: after a recovery that this node has
+//! not heard of, they send heartbeats from another branch.
+//!
+//! Heights prove nothing, so the result only labels reads. It must never stop a replica.
+
+use super::Pipeline;
+use crate::event::Now;
+use crate::peers::SILENCE;
+use witan_ledger::Store;
+
+impl<S: Store> Pipeline<S> {
+    /// Whether a quorum agrees with this chain, or did a moment ago. Heartbeats trail the blocks of a busy group.
+    pub(crate) fn is_confirmed(&self, now: Now) -> bool {
+        let is_recent = self.confirmed_at.is_some_and(|at| now.tick.0.saturating_sub(at.0) < SILENCE);
+        !self.has_forked && (is_recent || self.is_level_with_quorum(now))
+    }
+
+    /// Whether a quorum reports this replica's sealed height. A follower that reaches fewer voters needs all of them.
+    pub(super) fn is_level_with_quorum(&self, now: Now) -> bool {
+        let (members, voters) = (&self.cx.members, self.voters(now));
+        let level = members.iter().filter(|(index, node)| {
+            voters.contains(index)
+                && (*node == members.own_node()
+                    || self.cx.peers.heartbeat(node).is_some_and(|it| it.sealed == self.sealed()))
+        });
+        let needed = match self.is_quorum_reported(now) {
+            true => members.deciding_quorum().min(voters.len().max(1)),
+            false => members.deciding_quorum(),
+        };
+        level.count() >= needed
+    }
+
+    /// A follower may be connected to few validators, so it relies on their reports.
+    pub(crate) fn is_quorum_reported(&self, now: Now) -> bool {
+        self.cx.members.own_index().is_none() && self.cx.peers.any_reaches_quorum(now, &self.cx.members)
+    }
+}
