@@ -33,7 +33,7 @@ pub struct Request {
     pub upgrade: bool,
     /// Whether to proceed although nodes are missing or clocks differ.
     pub force: bool,
-    /// Whether the operator has listed the nodes to ask, and may have omitted some.
+    /// Whether to refuse a plan, instead of warning, if the operator's list of nodes omits a connected member.
     pub may_omit_nodes: bool,
     /// The nodes that were asked and did not respond.
     pub silent: Vec<String>,
@@ -190,7 +190,7 @@ fn plan(group: &Group<'_>, request: &Request, shared: Option<u32>) -> Result<Rec
         Some(numbers::generation(group, request, &same.map(|(_, it)| it).collect::<Vec<_>>(), shared)?)
     } else if base::contradicts_pending(group, base) {
         return Err(Refusal::NeedsUpgrade { needed: GENERATIONS_PROTOCOL, current: roster.protocol });
-    } else if engine.protocol() > roster.protocol {
+    } else if group.id == GroupId::ROOT && engine.protocol() > roster.protocol {
         return Err(Refusal::NeedsUpgrade { needed: engine.protocol(), current: roster.protocol });
     } else {
         None
@@ -262,7 +262,11 @@ fn consequences(group: &Group<'_>, generation: Option<u32>) -> Vec<String> {
         );
         if !group.is_witnessed() {
             notes.extend(group.survey.groups().filter(|it| it.quorum_witness().is_some()).map(|it| {
-                format!("Group {} has a quorum and keeps its generation. If it was restored too, its versions can repeat.", it.id)
+                format!(
+                    "Group {} has a quorum and keeps its generation. If its members lost their data, first rebuild \
+                     their homes with `witan snapshot restore`, or its versions can repeat.",
+                    it.id
+                )
             }));
             notes.push(
                 "Too few consensus logs survive to rule out that this epoch number was used before. Rotate all validator \

@@ -90,7 +90,7 @@ pub use log_head::{LogHead, Standing};
 pub use membership::Identity;
 pub use message::Message;
 pub use replica::{Group, GroupStatus, Open, Opened, Replica, open_group, open_group_screened, open_member};
-pub use signing::Credentials;
+pub use signing::{Credentials, founding_of};
 pub use stretch::Stretch;
 pub use verify::{
     MessageVerifier, NoCache, OtherGroup, ReadMessage, Rejection, Sent, SignatureCache, VerifiedMessage,

@@ -82,7 +82,7 @@ impl Credentials {
 }
 
 /// Identifies an added shard among those that have had its number.
-fn founding_of(directory: &Directory, group: GroupId) -> Option<Hash> {
+pub fn founding_of(directory: &Directory, group: GroupId) -> Option<Hash> {
     let (terms, fences) = directory.founding(group)?;
     Some(sha256(&[b"witan founding", &encode(&(terms, fences, directory.generation_of(group, Epoch(1))))]))
 }

@@ -49,7 +49,8 @@ enum Command {
     },
     /// Verify a snapshot, and make it the ledger of a stopped node
     ///
-    /// The switch is atomic, and the previous ledger is kept in data/ledger/replaced. Signing records are not touched.
+    /// The switch is atomic, and the previous ledger is kept in data/ledger/replaced. Signing records are kept. A
+    /// validator without them gives up its vote in the shards that the file lacks, until it rejoins or they are recovered.
     /// When the node starts, it fetches the later blocks from its peers.
     #[command(after_help = "Example:\n  witan snapshot restore backup.snapshot --home /var/lib/witan")]
     Restore {

@@ -4,11 +4,13 @@ use super::Report;
 use super::create::{SnapshotGroup, SnapshotReport};
 use crate::error::NodeError;
 use crate::home::Home;
+use crate::log_keys::LOG_EPOCH;
 use std::path::Path;
 use witan_ledger::Directory;
 use witan_ledger::snapshot::{Head, Part, Rules, SnapshotError, SnapshotVerifier};
+use witan_replica::founding_of;
 use witan_storage::snapshot_file::SnapshotReader;
-use witan_storage::{LedgerStore, Options, StagedLedger};
+use witan_storage::{LedgerStore, Options, StagedLedger, marker};
 use witan_types::{Genesis, GroupId, Height, Scheme};
 
 /// The verified parts of one group in a file.
@@ -161,7 +163,7 @@ pub fn visit_snapshot<E: From<NodeError>>(
 }
 
 /// Atomically replaces a stopped node's ledger with a snapshot. The previous ledger is kept in a subfolder, and the
-/// consensus log and the signing markers are not touched.
+/// consensus log is not touched. A validator without that log gives up its vote in the shards that the file lacks.
 ///
 /// # Errors
 /// [`NodeError::Locked`] if the node is running, [`NodeError::Snapshot`] if the file is invalid, or if the disk fails.
@@ -180,5 +182,30 @@ pub fn restore_snapshot(path: &Path, home: &Home, report: Report<'_>) -> Result<
     };
     let restored =
         read(path, &genesis, |parts| install(parts, &staged.db().ledger(parts.rules.group()), &step))?;
+    let directory = Directory::read(&genesis, &staged.db().ledger(GroupId::ROOT));
+    mark_missing_shards(home, &directory, &restored.groups)?;
     Ok(SnapshotReport { previous_ledger: staged.commit()?, ..restored })
+}
+
+/// Records that a validator without its log may have signed in the shards that a snapshot lacks. Screening has no seal
+/// to search there, so their founders would start the chain over and repeat its versions and positions.
+///
+/// The other shards need no marker: the signers of their last seal fail screening, and the rest are no quorum.
+fn mark_missing_shards(home: &Home, directory: &Directory, held: &[SnapshotGroup]) -> Result<(), NodeError> {
+    let is_marked = |group| marker::has_signed(home.root(), group, LOG_EPOCH);
+    // A validator that was merely down keeps its vote in a shard that is new to it.
+    let has_log = is_marked(GroupId::ROOT)? && home.data_path().join("consensus").exists();
+    if has_log || !home.validator_key_path().exists() {
+        return Ok(());
+    }
+    for shard in directory.shards().filter(|shard| held.iter().all(|it| it.group != *shard)) {
+        if is_marked(shard)? {
+            continue;
+        }
+        if let Some(founding) = founding_of(directory, shard) {
+            marker::mark_founding(home.root(), shard, founding)?;
+        }
+        marker::mark(home.root(), shard, LOG_EPOCH)?;
+    }
+    Ok(())
 }

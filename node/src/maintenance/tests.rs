@@ -4,6 +4,7 @@ use super::fixture::{Chains, GENERATION, ROOT, SHARD};
 use super::*;
 use witan_ledger::export::RecoveryCheck;
 use witan_ledger::snapshot::Part;
+use witan_storage::marker;
 use witan_types::{Action, EngineKind, Epoch, ValidatorIndex, Wire as _};
 
 /// The heights of a new snapshot, which must suffice to recover the network.
@@ -89,6 +90,41 @@ fn an_abandoned_ledger_gives_neither_snapshots_nor_blocks_until_it_is_replaced()
             _ => mark_abandoned(&ledger, group, false),
         }
         create().unwrap();
+    }
+}
+
+#[test]
+fn a_restore_marks_the_shards_that_the_file_lacks_only_for_a_validator_without_its_log() {
+    let (mut chains, [added, starting]) = (started().0, [2, 3].map(GroupId));
+    let add = |group| Action::AddShard { group, engine: EngineKind::Raft, places: vec![ValidatorIndex(0)] };
+    chains.approve(add(added));
+    [added, SHARD, ROOT].repeat(3).into_iter().for_each(|group| chains.block(group));
+    chains.approve(add(starting));
+    let source = chains.home();
+    let (ledgers, _lock) = Ledgers::open(&Home::new(source.path())).unwrap();
+    let out = source.path().join("out");
+    ledgers.create_snapshot(&[ROOT, SHARD], &out, &|_| ()).unwrap();
+    for (has_key, has_marker, has_log, expected) in [
+        (true, false, true, true),
+        (true, true, false, true),
+        (true, true, true, false),
+        (false, false, false, false),
+    ] {
+        let dir = chains.home();
+        let home = Home::new(dir.path());
+        if has_key {
+            std::fs::write(home.validator_key_path(), "").unwrap();
+        }
+        if has_log {
+            std::fs::create_dir(home.data_path().join("consensus")).unwrap();
+        }
+        if has_marker {
+            marker::mark(dir.path(), ROOT, Epoch(1)).unwrap();
+        }
+        restore_snapshot(&out, &home, &|_| ()).unwrap();
+        let marked = [SHARD, added, starting].map(|it| marker::has_signed(dir.path(), it, Epoch(1)).unwrap());
+        assert_eq!(marked, [false, expected, expected]);
+        assert_eq!(marker::foundings(dir.path(), added).unwrap().len(), usize::from(expected));
     }
 }
 
