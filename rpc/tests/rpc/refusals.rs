@@ -365,3 +365,19 @@ async fn a_cursor_continues_after_a_recovery_only_if_its_blocks_are_kept() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_block_cursor_from_a_longer_chain_skips_no_blocks() {
+    let network = devnet().await;
+    for order in ["asc", "desc"] {
+        let mut params = json!({"group": 1, "order": order, "limit": 1});
+        let page = network.result("chain_listBlocks", params.clone()).await;
+        // A cursor ends with the next height.
+        let cursor = page["nextCursor"].as_str().unwrap();
+        let at = |height: u64| json!(format!("{}{:016x}", &cursor[..cursor.len() - 16], height.swap_bytes()));
+        params["cursor"] = at(TIP);
+        assert_eq!(network.result("chain_listBlocks", params.clone()).await["items"][0]["height"], TIP);
+        params["cursor"] = at(TIP + 1);
+        assert_eq!(network.error("chain_listBlocks", params).await["data"]["reason"], "FUTURE_HEIGHT");
+    }
+}

@@ -6,7 +6,7 @@ use crate::methods::{
     CheckPositions, GetBlock, GetConfiguration, GetEpoch, GetEpochLinks, GetGenesis, GetLightBlock,
     GetMembership, GetSeal, ListBlocks, ListSigners, ListWriteRules, MAX_PAGE, Recover,
 };
-use crate::parameter::{At, Order};
+use crate::parameter::{At, Order, TransactionDetail};
 use crate::server::cursor::{self, BlockCursor};
 use crate::server::lineage::{Lineages, last_read};
 use crate::server::paging::Paging;
@@ -46,7 +46,14 @@ impl Handle for ListBlocks {
                 (cursor.from, Some(cursor.next), cursor.blocks())
             }
         };
-        let slice = paging.confirm(blocks, service.backend.blocks(self.group, from, order, limit).await)?;
+        let read = async {
+            // Lists stop at the tip, so a node that is restored or behind would skip the blocks that it lacks.
+            if let Some(next) = paging.cursor.and(from) {
+                service.backend.block(self.group, At::Height(next), TransactionDetail::None).await?;
+            }
+            service.backend.blocks(self.group, from, order, limit).await
+        };
+        let slice = paging.confirm(blocks, read.await)?;
         let ascending = order == Order::Asc;
         let cursor = |next| BlockCursor { group: self.group, from: began, ascending, next };
         let next_cursor = slice.next.map(cursor).map(|next| paging.next(cursor::write(&next), next.blocks()));
