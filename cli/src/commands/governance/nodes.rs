@@ -11,7 +11,7 @@ use witan_rpc::{
     redact_url,
 };
 use witan_testnet::local::Network;
-use witan_types::GroupId;
+use witan_types::{Epoch, GroupId};
 
 /// The time after which a node counts as not running.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -48,10 +48,15 @@ impl Node {
     }
 
     /// Orders nodes by how new their configuration is. A recovery may have discarded higher versions.
-    pub(super) fn progress(&self) -> (bool, Option<u32>, u64) {
+    pub(super) fn progress(&self) -> (bool, Option<(u32, Option<Epoch>)>, u64) {
         let is_kept = self.hosted(GroupId::ROOT).is_none_or(|root| !root.abandoned);
-        (is_kept, self.group(GroupId::ROOT).map(|root| root.generation), self.view.version)
+        (is_kept, self.group(GroupId::ROOT).map(latest_recovery), self.view.version)
     }
+}
+
+/// Orders branches of a chain. Below protocol version 6, a restore starts no generation, but skips epoch numbers.
+fn latest_recovery(group: &GroupMembership) -> (u32, Option<Epoch>) {
+    (group.generation, group.epoch_gaps.iter().flatten().max().copied())
 }
 
 impl Nodes {
@@ -169,5 +174,25 @@ impl Nodes {
         groups
             .filter(|group| !nodes.iter().filter_map(|node| node.hosted(*group)).any(|it| it.has_quorum))
             .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_restored_branch_outranks_the_lost_one_even_without_a_generation() {
+        let rank = |generation: u32, epoch: u64, gaps: &[[u64; 2]]| {
+            let root = json!({
+                "group": 0, "epoch": epoch, "engine": "pbft", "protocol": 5, "members": [], "starting": false,
+                "settled": true, "awaited": [], "generation": generation, "epochGaps": gaps,
+            });
+            latest_recovery(&serde_json::from_value(root).unwrap())
+        };
+        assert!(rank(0, 70, &[[2, 70]]) > rank(0, 90, &[]));
+        assert!(rank(1, 66, &[[2, 66]]) > rank(0, 70, &[[2, 70]]));
+        assert_eq!(rank(0, 71, &[[2, 70]]), rank(0, 70, &[[2, 70]]));
     }
 }
