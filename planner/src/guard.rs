@@ -270,7 +270,7 @@ impl Guard<'_> {
 
     /// Warns of a group without a quorum. That is no refusal, because a change may prepare the group's recovery.
     fn note_stalled(&mut self, group: GroupId, effect: &str) {
-        if self.spare_votes(group).is_none() {
+        if self.spare_votes(group).is_none() || self.needs_recovery(group) {
             self.notes.push(format!(
                 "Group {group} has no quorum, so {effect} until it runs again or is recovered."
             ));
@@ -327,7 +327,9 @@ impl Guard<'_> {
     fn outlook(&self, group: GroupId, member: &Validator) -> Outlook {
         // Seats and enrolments belong to the validator key.
         if let Some(seat) = self.seated(group).find(|it| it.validator.key == member.key) {
-            return match (self.votes(group, seat), seat.validator.node == member.node) {
+            // The recovery will seat any running validator, with or without its log.
+            let votes = self.votes(group, seat) || (seat.votes && self.needs_recovery(group));
+            return match (votes, seat.validator.node == member.node) {
                 (true, true) => Outlook::Votes,
                 (true, false) => Outlook::Restarts,
                 (false, _) => Outlook::Down,
@@ -343,6 +345,20 @@ impl Guard<'_> {
         let is_up =
             self.reference.validators.iter().any(|it| it.validator.node == member.node && it.connected);
         if is_up { Outlook::Votes } else { Outlook::Down }
+    }
+
+    /// Whether a shard has lost so many logs that it would lack a quorum even if all stopped members returned.
+    fn needs_recovery(&self, group: GroupId) -> bool {
+        let Some(latest) = self.reference.group(group).filter(|it| !it.starting) else { return false };
+        let reports = self.others.iter().chain([self.reference]);
+        let replicas: Vec<_> = reports.filter_map(|it| it.replica(group)).collect();
+        let may_vote = |seat: &&ValidatorReport| {
+            !seat.votes || replicas.iter().any(|it| it.voters.contains(&seat.validator.name))
+        };
+        replicas.iter().any(|it| it.epoch == latest.epoch)
+            && replicas.iter().all(|it| !it.has_quorum)
+            && self.seated(group).filter(may_vote).count()
+                < Shape::new(latest.engine, latest.members.clone()).quorum
     }
 
     /// Whether a seated member votes. It may have lost its log of one shard only.

@@ -36,6 +36,8 @@ fn no_plan_relies_on_a_key_that_nobody_runs_with() {
         .await;
         let said = refusal(testnet, &format!("chain recover --all --dry-run --rpc {}", node.url())).await;
         assert!(said.contains("still connected (n1"), "{said}");
+        let single = json(testnet, &format!("chain recover --group 0 --dry-run --rpc {}", node.url())).await;
+        assert!(single["plan"]["notes"].to_string().contains("still connected (n1"), "{single}");
         govern(testnet, "chain recover --all").await;
         testnet.put("n0", "key", "value").await;
     });

@@ -198,3 +198,19 @@ fn a_plan_warns_of_a_group_that_cannot_adopt_it() {
         assert!(check(&network, &action, true).unwrap().notes[0].starts_with("Group 1 has no quorum"));
     }
 }
+
+#[test]
+fn lost_logs_do_not_block_the_changes_that_prepare_a_shards_recovery() {
+    for reports in [4, 1] {
+        let mut network = Network::four().losing(&[ONE]);
+        network.0.truncate(reports);
+        for action in [set_members(ONE, &[0, 1]), add(4), remove(3)] {
+            assert!(check(&network, &action, true).unwrap().notes[0].starts_with("Group 1 has no quorum"));
+        }
+        assert_eq!(halted(&network.without("n1"), &set_members(ONE, &[0, 1])), Some(ONE));
+    }
+    let mut network = Network::four();
+    network.replicas(ONE).for_each(|it| it.voters.truncate(3));
+    network.replica(3, ONE).standing = Standing::Lost;
+    assert_eq!(halted(&network.without("n1"), &set_members(ONE, &[2, 3])), Some(ONE), "n1 may return");
+}

@@ -49,6 +49,11 @@ pub(super) fn choose(group: &Group<'_>, request: &Request) -> Result<(Vec<Surviv
     if group.id == GroupId::ROOT && !removed.is_empty() {
         notes.push(format!("Removed from the network: {}.", removed.join(" ")));
     }
+    if let Some(names) = omitted(group) {
+        notes.push(format!(
+            "Warning: the plan omits members that are still connected ({names}). They may hold later blocks."
+        ));
+    }
     notes.extend(seats.iter().filter_map(|(claim, seat)| describe(*claim, &seat.validator)));
     Ok((seats.into_iter().map(|(_, seat)| seat).collect(), notes))
 }
@@ -162,8 +167,15 @@ fn check_replacements(group: &Group<'_>, request: &Request) -> Result<(), Refusa
     Ok(())
 }
 
-/// Refuses to plan without a member that has no report, although it is connected to a node that has one.
+/// Refuses to plan without the [`omitted`] members.
 pub(super) fn require_reports(group: &Group<'_>) -> Result<(), Refusal> {
+    omitted(group).map_or(Ok(()), |names| {
+        Err(Refusal::Incomplete(format!("--rpc omits members that are still connected ({names})")))
+    })
+}
+
+/// Names the members that have no report, although they are connected to a node that has one.
+fn omitted(group: &Group<'_>) -> Option<String> {
     let reports = group.survey.reports;
     let is_omitted = |node: NodeId| {
         let mut peers = reports.iter().flat_map(|report| &report.validators);
@@ -172,13 +184,8 @@ pub(super) fn require_reports(group: &Group<'_>) -> Result<(), Refusal> {
     };
     let members = group.survey.reference.validators.iter().filter(|it| it.groups.contains(&group.id));
     let omitted = members.filter(|it| is_omitted(it.validator.node));
-    match omitted.map(|it| it.validator.name.as_str()).collect::<Vec<_>>().as_slice() {
-        [] => Ok(()),
-        names => Err(Refusal::Incomplete(format!(
-            "--rpc omits members that are still connected ({})",
-            names.join(", ")
-        ))),
-    }
+    let names: Vec<&str> = omitted.map(|it| it.validator.name.as_str()).collect();
+    (!names.is_empty()).then(|| names.join(", "))
 }
 
 /// Fails if a replacement has not taken effect, once no group is left to recover.

@@ -468,3 +468,11 @@ fn a_shard_without_a_block_gets_a_generation_and_a_warning() {
     let plan = planned(next(&network));
     assert!(plan.generation == Some(NOW) && says(&plan, "restarts empty"));
 }
+
+#[test]
+fn a_shard_can_be_previewed_before_the_upgrade_that_its_engine_needs() {
+    let network = Network::four().losing(&[ONE]).at_protocol(1);
+    let paxos = Request { engine: Some(EngineKind::Paxos), ..request() };
+    assert_eq!(recover_group(&network.0, ONE, &paxos), Err(Refusal::NeedsUpgrade { needed: 4, current: 1 }));
+    assert_eq!(preview(&network.0, ONE, &paxos).unwrap().recovery.engine, EngineKind::Paxos);
+}

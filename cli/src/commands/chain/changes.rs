@@ -7,18 +7,19 @@ use crate::context::Context;
 use crate::error::CliError;
 use std::collections::BTreeSet;
 use witan_rpc::MembershipView;
+use witan_types::action::LEASES_PROTOCOL;
 use witan_types::{Action, EngineKind, GroupId, NEWEST_PROTOCOL};
 
 #[derive(clap::Subcommand, Debug)]
 pub(super) enum What {
-    /// Raise the protocol version to the newest that this release supports
+    /// Raise the protocol version to the newest that the validators support
     #[command(after_help = "Example:\n  witan chain upgrade --from operator.key\n\n\
         If the network has no operators, every validator approves with --from HOME/keys/validator.key.")]
     Upgrade {
         /// Stop at this version, for nodes or clients of an earlier release
-        #[arg(long, value_name = "VERSION", default_value_t = NEWEST_PROTOCOL)]
+        #[arg(long, value_name = "VERSION")]
         #[arg(value_parser = clap::value_parser!(u32).range(1..=i64::from(NEWEST_PROTOCOL)))]
-        to: u32,
+        to: Option<u32>,
         #[command(flatten)]
         options: Options,
     },
@@ -62,7 +63,7 @@ pub(super) enum What {
 pub(super) async fn run(what: What, group: GroupId, context: &Context) -> Result<(), CliError> {
     match what {
         What::Upgrade { to, options } => {
-            governance::run(&options, context, |_| Ok(Action::Upgrade { protocol: to })).await
+            governance::run(&options, context, |view| Ok(upgrade(to, view, context))).await
         }
         What::SetEngine { engine, options } => {
             governance::run(&options, context, |_| Ok(Action::SetEngine { group, engine })).await
@@ -80,5 +81,37 @@ pub(super) async fn run(what: What, group: GroupId, context: &Context) -> Result
         What::Acl(what) => acl::run(what, context).await,
         What::Signers(what) => access::signers(what, context).await,
         What::Followers(what) => access::followers(what, context).await,
+    }
+}
+
+fn upgrade(to: Option<u32>, view: &MembershipView, context: &Context) -> Action {
+    let connected = view.validators.iter().filter(|it| it.connected);
+    let protocol =
+        to.unwrap_or_else(|| default_protocol(view.protocol, connected.map(|it| it.supported_protocol)));
+    if to.is_none() && protocol < NEWEST_PROTOCOL {
+        context.output.note(&format!(
+            "Some validators lack protocol version {NEWEST_PROTOCOL}: install this release there, and run this command again."
+        ));
+    }
+    Action::Upgrade { protocol }
+}
+
+/// The newest version that the validators announce, and at least that of release 0.1.1, the first with this command. The
+/// guard refuses it if a validator is older or announces none.
+fn default_protocol(current: u32, announced: impl Iterator<Item = Option<u32>>) -> u32 {
+    announced.flatten().fold(NEWEST_PROTOCOL, u32::min).max(LEASES_PROTOCOL).max(current)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_plain_upgrade_stops_at_the_version_of_the_oldest_validator() {
+        let beside =
+            |current, other| default_protocol(current, [Some(NEWEST_PROTOCOL + 1), other].into_iter());
+        assert_eq!([1, 5, 6].map(|current| beside(current, Some(5))), [5, 5, 6]);
+        assert_eq!(beside(1, Some(NEWEST_PROTOCOL + 1)), NEWEST_PROTOCOL);
+        assert_eq!((beside(1, Some(1)), beside(5, None)), (5, NEWEST_PROTOCOL), "for the guard to refuse");
     }
 }

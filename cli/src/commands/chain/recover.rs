@@ -12,6 +12,7 @@ use std::path::PathBuf;
 use std::time::Instant;
 use survey::Survey;
 use witan_planner::{RecoveryPlan, Refusal, Request, Step};
+use witan_types::action::GENERATIONS_PROTOCOL;
 use witan_types::genesis::GenesisValidator;
 use witan_types::{Action, EngineKind, Epoch, GroupId, NEWEST_PROTOCOL};
 
@@ -71,7 +72,8 @@ fn read_replacement((name, path): &(String, PathBuf)) -> Result<GenesisValidator
 pub(super) async fn run(args: Args, group: GroupId, context: &Context) -> Result<(), CliError> {
     let nodes = Nodes::find(context)?;
     let request = Request {
-        may_omit_nodes: !nodes.is_local(),
+        // A single group only gets a warning, because existing scripts choose its members by omitting nodes.
+        may_omit_nodes: args.all && !nodes.is_local(),
         members: args.members.clone(),
         engine: args.engine,
         epoch: args.epoch.map(Epoch),
@@ -104,6 +106,19 @@ impl Session<'_> {
         loop {
             let survey = self.survey().await?;
             let step = witan_planner::recover_group(&survey.reports, group, &survey.request);
+            // A local network of an older release cannot start a generation, but can take an earlier version.
+            if let Err(Refusal::NeedsUpgrade { needed, .. }) = step
+                && needed < GENERATIONS_PROTOCOL
+                && group != GroupId::ROOT
+                && self.signs_for_all()
+            {
+                if options.dry_run {
+                    return self.preview(&survey, group);
+                }
+                governance::upgrade(&self.nodes, needed, options.timeout, self.context).await?;
+                self.pause(&mut waiting, "the network is upgrading").await?;
+                continue;
+            }
             match step.map_err(|refusal| self.refused(&refusal))? {
                 _ if options.dry_run => return self.preview(&survey, group),
                 Step::Recover(planned) => {

@@ -3,16 +3,20 @@ use crate::{Refusal, Request, Step, preview, recover_all, recover_group};
 use witan_types::genesis::GenesisValidator;
 
 #[test]
-fn a_connected_member_is_left_out_only_by_force() {
+fn omitting_a_connected_member_gives_a_warning_or_a_refusal() {
     let listed = Request { may_omit_nodes: true, ..request() };
     for group in [ROOT, ONE] {
         let mut network = Network::four().losing(&[group]);
         network.0.truncate(2);
         let refusal = recover_all(&network.0, &listed).unwrap_err();
         assert!(refusal.to_string().contains("still connected (n2, n3)"), "{refusal}");
-        assert_eq!(recover_group(&network.0, group, &listed), Err(refusal));
-        preview(&network.0, group, &Request { force: true, ..listed.clone() }).unwrap();
-        preview(&network.without("n2").without("n3").0, group, &listed).unwrap();
+        let warns = |step: Result<Step, Refusal>| match step {
+            Ok(Step::Recover(plan)) => plan.notes.join(" ").contains("still connected (n2, n3)"),
+            other => panic!("{other:?}"),
+        };
+        assert!(warns(recover_group(&network.0, group, &request())));
+        assert!(warns(recover_all(&network.0, &Request { force: true, ..listed.clone() })));
+        assert!(!warns(recover_all(&network.without("n2").without("n3").0, &listed)));
     }
 }
 
