@@ -38,7 +38,10 @@ export function Judgement({ state, testid = "proof" }) {
   // What was proved before says nothing of what is refused now.
   if (state.error?.reason === "ROOT_RECOVERED") {
     return html`<div class="verdict open" role="status" data-testid=${testid} data-verdict="needs-checkpoint"><strong>not verified</strong>
-      <p>The node reports that the root group was recovered, so genesis no longer proves its blocks. Run <code>witan verify --checkpoint</code> with a new checkpoint from a trusted source.</p></div>`;
+      <p>The node reports that the root group was recovered, and this page verifies only from genesis, which cannot prove the epochs since then.</p>
+      <p>Get a checkpoint from a node that you trust: <code>witan chain epoch --group 0 --rpc URL --out checkpoint.json</code>.
+        Then run <code>witan state get KEY</code> or <code>witan tx status ID</code> with <code>--prove --json</code>, and pipe the result to <code>witan verify - --checkpoint checkpoint.json</code>.</p>
+      <p class="faint">For a transaction from an earlier epoch of its shard, first remove that shard from the checkpoint's <code>retiredEpochs</code>. That trusts all of the shard's past keys.</p></div>`;
   }
   if (state.error !== undefined) {
     if (!isRefusal(state.error)) return html`<${Failure} error=${state.error} testid=${`${testid}-error`} />`;
