@@ -1,6 +1,7 @@
 //! What every command needs to know: where the network is, and how to speak to the user.
 
 mod credentials;
+mod members;
 
 use crate::error::CliError;
 use crate::output::Output;

@@ -81,6 +81,7 @@ fn reason(error: &ClientError) -> String {
 
 /// What all nodes of the local network say, put together.
 async fn whole_network(context: &Context) -> Result<(String, Vec<Answer>), CliError> {
+    context.refresh_members().await;
     let network = context.network()?;
     let groups = groups_of(&network);
     let options = context.client_options()?.timeout(ANSWER_TIMEOUT);

@@ -201,25 +201,34 @@ pub(crate) fn run(command: Command, context: &Context) -> Result<(), CliError> {
         Command::Genesis(args) => genesis::run(args, context),
         Command::Config(args) => config::run(args, context),
         Command::Doctor(args) => block_on(doctor::run(&args, context)),
-        Command::Status(_) => block_on(status::status(context)),
-        Command::Peers(_) => block_on(status::peers(context)),
+        Command::Status(_) => as_client(context, status::status(context)),
+        Command::Peers(_) => as_client(context, status::peers(context)),
         Command::Db(args) => block_on(db::run(args, context)),
         Command::Snapshot(args) => block_on(snapshot::run(args, context)),
-        Command::Tx(args) => block_on(tx::run(args, context)),
-        Command::State(args) => block_on(state::run(args, context)),
-        Command::Lock(args) => block_on(lock::run(args, context)),
-        Command::Shard(args) => block_on(shard::run(args, context)),
-        Command::Chain(args) => block_on(chain::run(args, context)),
+        Command::Tx(args) => as_client(context, tx::run(args, context)),
+        Command::State(args) => as_client(context, state::run(args, context)),
+        Command::Lock(args) => as_client(context, lock::run(args, context)),
+        Command::Shard(args) => as_client(context, shard::run(args, context)),
+        Command::Chain(args) => as_client(context, chain::run(args, context)),
         Command::Validator(args) => block_on(validator::run(args, context)),
         Command::Explain(args) => block_on(explain::run(args, context)),
         Command::Export(args) => export::run(&args, context),
         Command::Verify(args) => verify::run(&args, context),
-        Command::Import(args) => block_on(import::run(args, context)),
+        Command::Import(args) => as_client(context, import::run(args, context)),
         Command::Bench(args) => block_on(bench::run(args, context)),
         Command::Sim(args) => sim::run(&args, context),
         Command::Completions(args) => completions::run(&args, context),
         Command::Man(args) => man::run(&args, context),
     }
+}
+
+/// Runs a command that may choose a node of the local network.
+fn as_client(context: &Context, command: impl Future<Output = Result<(), CliError>>) -> Result<(), CliError> {
+    let command = Box::pin(command);
+    block_on(async {
+        context.refresh_contacts().await;
+        command.await
+    })
 }
 
 /// Runs an asynchronous command: a few requests at a time, so one thread is enough for most.

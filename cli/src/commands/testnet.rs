@@ -115,6 +115,10 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if !matches!(args.what, What::Load(_) | What::Check(_)) {
         context.refuse_rpc()?;
     }
+    // Also before nodes stop, because afterwards no quorum may be left to ask.
+    if !matches!(args.what, What::Keys | What::Logs(_) | What::Run(_) | What::Start(_)) {
+        context.refresh_members().await;
+    }
     match args.what {
         What::Up(args) => up::run(args, context).await,
         What::Down => down(context).await,

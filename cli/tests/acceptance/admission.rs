@@ -4,6 +4,7 @@ use crate::command::{run, text};
 use crate::epochs::{govern, json, refusal};
 use crate::network::{DEADLINE, Testnet, tell_story};
 use crate::slots::Slot;
+use crate::wait::{require_eq, until};
 use witan_testnet::local::Spec;
 
 fn on_permissioned(validators: usize, story: impl AsyncFn(&mut Testnet)) {
@@ -23,11 +24,16 @@ fn a_removed_validator_gets_no_data_until_it_is_listed_as_a_follower() {
         govern(testnet, "chain upgrade").await;
         let rpc = testnet.network.node("n1").unwrap().rpc.clone();
         for operator in [0, 1] {
-            json(testnet, &format!("validator remove n0 --force --from {operator}")).await;
+            json(testnet, &format!("validator remove n0 --force --from {operator} --rpc {rpc}")).await;
         }
+        until("commands avoid the removed node", async || {
+            require_eq(json(testnet, "status").await["name"].clone(), "n1")
+        })
+        .await;
         let allow = format!("chain followers allow {}", testnet.network.node("n0").unwrap().node_id);
         testnet.explains(|text| text.contains(&allow) && !text.contains("partitioned")).await;
         json(testnet, "tx put secret later --wait sealed").await;
+        assert_eq!(json(testnet, "testnet env").await["WITAN_RPC"], rpc);
         json(testnet, "shard add --timeout 30s").await;
         assert_eq!(testnet.text_at("n0", "secret").await, None);
 

@@ -98,10 +98,14 @@ pub(super) fn local_home(context: &Context) -> Result<PathBuf, CliError> {
         let named = nodes.iter().find(|node| node.rpc == url.trim_end_matches('/'));
         return named.map(|node| node.home.clone()).ok_or_else(needs_home);
     }
-    let hosted = async |name: &str| Some(network.client(name).ok()?.status().await.ok()?.groups.len());
-    let counts = crate::commands::block_on(async {
-        Ok(futures::future::join_all(nodes.iter().map(|node| hosted(&node.name))).await)
+    // A removed validator may still run, with ledgers that end at its removal.
+    let rank = async |name: &str| {
+        let status = network.client(name).ok()?.status().await.ok()?;
+        Some((status.groups.len(), status.ready))
+    };
+    let ranks = crate::commands::block_on(async {
+        Ok(futures::future::join_all(nodes.iter().map(|node| rank(&node.name))).await)
     })?;
-    let best = nodes.iter().zip(counts).rev().max_by_key(|(_, count)| *count);
+    let best = nodes.iter().zip(ranks).rev().max_by_key(|(_, rank)| *rank);
     best.map(|(node, _)| node.home.clone()).ok_or_else(needs_home)
 }

@@ -113,7 +113,8 @@ pub(super) fn variables(network: &Network, dir: &Path, name: &str) -> BTreeMap<S
     set("WITAN_CHAIN", description.chain.clone());
     set("WITAN_GENESIS", shown(&network.genesis_path()));
     // Where none runs, its addresses may be another network's by now. Empty ones also replace what the shell had before.
-    let running = description.nodes.iter().find(|node| network.is_running(&node.name));
+    let running = description.nodes.iter().filter(|node| network.is_running(&node.name));
+    let running = running.min_by_key(|node| !node.validator);
     set("WITAN_RPC", running.map(|node| node.rpc.clone()).unwrap_or_default());
     set("WITAN_WS", running.map(|node| node.ws.clone()).unwrap_or_default());
     if let Some(account) = description.accounts.first() {
