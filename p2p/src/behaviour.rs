@@ -211,6 +211,8 @@ fn behaviour(
     let chain = config.chain;
     let about = identify::Config::new(chain_name(chain), keypair.public())
         .with_agent_version(format!("witan/{}", env!("CARGO_PKG_VERSION")))
+        // No peer uses them, and a few hundred exceed the 4 KiB that a receiver accepts.
+        .with_hide_listen_addrs(true)
         .with_cache_size(0);
     let requests = request_response::Config::default()
         .with_request_timeout(REQUEST_TIMEOUT)
@@ -230,7 +232,7 @@ fn behaviour(
         ping: ping::Behaviour::new(
             ping::Config::new().with_interval(PING_INTERVAL).with_timeout(PING_TIMEOUT),
         ),
-        kademlia: ListedOnly::new(None.into(), members),
+        kademlia: ListedOnly::new(Toggle::from(None), members).paced(discovery::MESSAGE_INTERVAL),
     })
 }
 

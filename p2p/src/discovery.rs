@@ -33,6 +33,9 @@ const FRESH_MS: u64 = 3 * RENEWAL_MS;
 const CLOCK_SKEW_MS: u64 = 1_000;
 /// The minimum interval between two puts of one validator that are verified.
 const PUT_INTERVAL: Duration = Duration::from_millis(100);
+/// The interval between two Kademlia messages of a peer that is not a validator. It leaves room for [`MAX_LOOKUPS`] in
+/// each direction per [`LOOKUP_INTERVAL`].
+pub(crate) const MESSAGE_INTERVAL: Duration = Duration::from_millis(40);
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) type Kademlia = kad::Behaviour<MemoryStore>;

@@ -48,6 +48,7 @@ mod listed_only;
 mod listen;
 mod muxer;
 mod network;
+mod pacer;
 mod peers;
 mod resolver;
 mod score;

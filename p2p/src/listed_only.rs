@@ -1,6 +1,7 @@
-//! A wrapper that keeps unlisted peers out of a libp2p behaviour.
+//! A wrapper that keeps unlisted peers out of a libp2p behaviour, and can limit the rate of non-validators.
 
 use crate::behaviour::Members;
+use crate::pacer::Pacer;
 use libp2p::PeerId;
 use libp2p::core::transport::PortUse;
 use libp2p::core::{Endpoint, Multiaddr};
@@ -10,17 +11,24 @@ use libp2p::swarm::{
 };
 use std::ops::{Deref, DerefMut};
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 /// Drops everything that unlisted peers send to `B`. Without its subscriptions and queries, such a peer also receives
 /// nothing. Gossipsub's own blacklist would still publish to it.
-pub(crate) struct ListedOnly<B> {
+pub(crate) struct ListedOnly<B: NetworkBehaviour> {
     inner: B,
     members: Members,
+    pacer: Option<Pacer<THandlerOutEvent<B>>>,
 }
 
-impl<B> ListedOnly<B> {
+impl<B: NetworkBehaviour> ListedOnly<B> {
     pub(crate) fn new(inner: B, members: &Members) -> Self {
-        ListedOnly { inner, members: members.clone() }
+        ListedOnly { inner, members: members.clone(), pacer: None }
+    }
+
+    /// Limits each peer that is not a validator to one message per interval.
+    pub(crate) fn paced(self, interval: Duration) -> Self {
+        ListedOnly { pacer: Some(Pacer::new(interval)), ..self }
     }
 
     /// The caller must disconnect the peers whose listing changes, because they subscribe once per connection.
@@ -29,7 +37,7 @@ impl<B> ListedOnly<B> {
     }
 }
 
-impl<B> Deref for ListedOnly<B> {
+impl<B: NetworkBehaviour> Deref for ListedOnly<B> {
     type Target = B;
 
     fn deref(&self) -> &B {
@@ -37,7 +45,7 @@ impl<B> Deref for ListedOnly<B> {
     }
 }
 
-impl<B> DerefMut for ListedOnly<B> {
+impl<B: NetworkBehaviour> DerefMut for ListedOnly<B> {
     fn deref_mut(&mut self) -> &mut B {
         &mut self.inner
     }
@@ -88,6 +96,9 @@ impl<B: NetworkBehaviour> NetworkBehaviour for ListedOnly<B> {
     }
 
     fn on_swarm_event(&mut self, event: FromSwarm<'_>) {
+        if let (Some(pacer), FromSwarm::ConnectionClosed(closed)) = (&mut self.pacer, &event) {
+            pacer.on_closed(&closed.peer_id, closed.connection_id);
+        }
         self.inner.on_swarm_event(event);
     }
 
@@ -97,12 +108,21 @@ impl<B: NetworkBehaviour> NetworkBehaviour for ListedOnly<B> {
         connection: ConnectionId,
         event: THandlerOutEvent<Self>,
     ) {
-        if self.members.lists(&peer) {
-            self.inner.on_connection_handler_event(peer, connection, event);
+        if !self.members.lists(&peer) {
+            return;
+        }
+        match &mut self.pacer {
+            Some(pacer) if !self.members.validators.contains(&peer) => pacer.push(peer, connection, event),
+            _ => self.inner.on_connection_handler_event(peer, connection, event),
         }
     }
 
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<ToSwarm<Self::ToSwarm, THandlerInEvent<Self>>> {
+        for (peer, connection, event) in self.pacer.as_mut().map(|it| it.poll_due(cx)).unwrap_or_default() {
+            if self.members.lists(&peer) {
+                self.inner.on_connection_handler_event(peer, connection, event);
+            }
+        }
         self.inner.poll(cx)
     }
 }

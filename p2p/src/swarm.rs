@@ -92,6 +92,8 @@ struct Peer {
     sent_away: Option<Instant>,
     /// Whether the end of its connection would be a refusal: this node dialed, and the peer has not identified itself.
     may_refuse: bool,
+    /// Whether it has sent an identify message that could not be read.
+    is_unreadable: bool,
 }
 
 #[derive(Clone, Copy)]

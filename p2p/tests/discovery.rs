@@ -1,8 +1,13 @@
 //! Discovery of validators through a seed.
 
 use crate::harness::{Node, config, id, ids, within};
+use crate::plain_peer::{PLAIN, PingedEvent, dialing, name};
+use futures::StreamExt as _;
+use libp2p::identity::{Keypair, PublicKey};
+use libp2p::swarm::SwarmEvent;
+use libp2p::{StreamProtocol, identify, kad};
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use witan_p2p::{DiscoveryConfig, NetworkConfig, NetworkEvent};
 
 const VALIDATORS: [u8; 4] = [1, 2, 3, 4];
@@ -91,4 +96,51 @@ async fn a_wrong_advertised_address_is_told_from_a_stopped_validator() {
     };
     until("both have been dialed", || verdict(hidden.id) == Some(true) && verdict(id(3)).is_some()).await;
     assert_eq!(verdict(id(3)), Some(false));
+}
+
+fn plain_key() -> PublicKey {
+    Keypair::ed25519_from_bytes([PLAIN; 32]).unwrap().public()
+}
+
+#[tokio::test]
+async fn identify_lists_none_of_the_hosts_addresses() {
+    let node = start(1, None, DiscoveryConfig::default());
+    let mut peer = dialing(&node, identify::Behaviour::new(identify::Config::new(name("node"), plain_key())));
+    loop {
+        if let SwarmEvent::Behaviour(PingedEvent::Inner(identify::Event::Received { info, .. })) =
+            within("identify", peer.select_next_some()).await
+        {
+            return assert!(info.listen_addrs.is_empty(), "{info:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_strangers_lookups_are_all_answered_but_at_most_25_a_second() {
+    let (node, me) = (start(1, None, DiscoveryConfig::default()), plain_key().to_peer_id());
+    let settings = kad::Config::new(StreamProtocol::try_from_owned(name("kad")).unwrap());
+    let mut peer =
+        dialing(&node, kad::Behaviour::with_config(me, kad::store::MemoryStore::new(me), settings));
+    let (started, mut answers) = (Instant::now(), 0);
+    within("25 answers", async {
+        while answers < 25 {
+            match peer.select_next_some().await {
+                SwarmEvent::ConnectionEstablished { peer_id, endpoint, .. } => {
+                    let kademlia = &mut peer.behaviour_mut().inner;
+                    kademlia.add_address(&peer_id, endpoint.get_remote_address().clone());
+                    for _ in 0..25 {
+                        kademlia.get_record(kad::RecordKey::new(id(1).0.as_bytes()));
+                    }
+                }
+                SwarmEvent::Behaviour(PingedEvent::Inner(kad::Event::OutboundQueryProgressed {
+                    result: kad::QueryResult::GetRecord(Ok(kad::GetRecordOk::FoundRecord(_))),
+                    ..
+                })) => answers += 1,
+                _ => {}
+            }
+        }
+    })
+    .await;
+    // A slow machine cannot violate a lower bound.
+    assert!(started.elapsed() >= Duration::from_secs(1), "{:?}", started.elapsed());
 }

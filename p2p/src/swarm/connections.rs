@@ -139,6 +139,7 @@ impl Driver {
             allowance: Allowance::new(self.limits.peer_bytes_per_second, Instant::now()),
             sent_away: None,
             may_refuse: !connection.inbound,
+            is_unreadable: false,
         };
         self.peers.insert(node, peer);
         let seen = peers::Peer {

@@ -11,6 +11,7 @@ use crate::score::Misbehaviour;
 use crate::{GossipToken, MAX_VERSION_CHARS, NetworkEvent, RequestError, ResponseToken, Topic};
 use libp2p::gossipsub::{self, MessageAcceptance, MessageId, PublishError};
 use libp2p::request_response::{self, Message, OutboundFailure};
+use libp2p::swarm::StreamUpgradeError;
 use libp2p::{PeerId, identify, ping};
 use std::io;
 use std::time::Duration;
@@ -207,7 +208,17 @@ impl Driver {
     }
 
     pub(super) fn on_identify(&mut self, event: identify::Event) {
-        let identify::Event::Received { peer_id, info, .. } = event else { return };
+        let (peer_id, info) = match event {
+            identify::Event::Received { peer_id, info, .. } => (peer_id, info),
+            identify::Event::Error {
+                peer_id,
+                error: StreamUpgradeError::Apply(identify::UpgradeError::Codec(error)),
+                ..
+            } => {
+                return self.note_unreadable(&peer_id, &error.into());
+            }
+            _ => return,
+        };
         if let Some(node) = node_of(&peer_id) {
             self.peers.entry(node).and_modify(|peer| peer.may_refuse = false);
             self.shared.handshakes.set(node, None);
@@ -233,6 +244,21 @@ impl Driver {
             (peer.version, peer.protocol) = (version, protocol);
             (peer.state_sync, peer.outcomes) = (state_sync, outcomes);
         });
+    }
+
+    /// Warns once of an oversized or malformed identify message. Strangers that dial in cause no log line.
+    fn note_unreadable(&mut self, id: &PeerId, error: &io::Error) {
+        let Some(node) = node_of(id).filter(|_| error.kind() == io::ErrorKind::InvalidData) else { return };
+        let Some(peer) = self.peers.get_mut(&node).filter(|peer| !peer.is_unreadable) else { return };
+        (peer.is_unreadable, peer.may_refuse) = (true, false);
+        if self.members.validators.contains(id) || peer.connections.iter().any(|it| !it.inbound) {
+            tracing::warn!(
+                %node,
+                %error,
+                "cannot read a peer's identify message, so discovery and state sync skip that peer. If its host has \
+                 hundreds of addresses, upgrade it or set its p2p.listen to one address"
+            );
+        }
     }
 
     /// Notes once that a peer is not of this chain, however often it says so.
