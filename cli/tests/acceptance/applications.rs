@@ -186,6 +186,23 @@ fn a_node_forwards_new_ops_to_a_remote_shard_only_after_the_upgrade() {
     });
 }
 
+/// Account 3 has a grant on `app/`.
+async fn a_wider_grant_is_reported(testnet: &Testnet) {
+    for (line, words) in [
+        ("grant app/in/ 4", r#"the writers of "app/" can also write"#),
+        ("list", r#"(the writers of "app/")"#),
+        ("grant a 5 --dry-run", r#"also covers the protected prefix "app/in/""#),
+        ("revoke app/in/ 3", r#"keeps its grant on "app/""#),
+        ("open app/in/ --dry-run", r#"stays protected by "app/""#),
+        ("grant --help", "wider prefix"),
+    ] {
+        let said =
+            testnet.run(&["chain", "acl"].into_iter().chain(line.split(' ')).collect::<Vec<_>>()).await;
+        assert!(said.stdout.contains(words) || said.stderr.contains(words), "{line}: {said:?}");
+    }
+    json(testnet, "tx put app/in/a v --from 3").await;
+}
+
 /// The ledger's and the replica's tests cover gossip, a Byzantine leader and a Byzantine coordinator.
 #[test]
 fn only_granted_accounts_write_under_a_protected_prefix() {
@@ -206,6 +223,7 @@ fn only_granted_accounts_write_under_a_protected_prefix() {
         assert!(refusal(testnet, "tx delete-prefix app --from 4").await.contains("no grant"));
         json(testnet, "tx put apple v --from 4").await;
         assert!(refusal(testnet, "chain acl revoke app 3").await.contains("nothing to remove"));
+        a_wider_grant_is_reported(testnet).await;
         govern(testnet, "chain acl revoke app/ 3").await;
         assert!(refusal(testnet, "tx put app/a v --from 3").await.contains("no grant"));
         govern(testnet, "chain acl open app/").await;

@@ -16,20 +16,21 @@ Example:
   witan chain acl grant locks/ witan1... --from operator.key
   witan chain acl list
 
-A key under a protected prefix is writable only with a grant on one of its prefixes. Reads stay public.";
+A key under a protected prefix is writable only with a grant on one of its prefixes. A grant on a wider prefix
+also covers every narrower one: a writer of app/ may write under app/locks/. Grants do not limit reads.";
 
 #[derive(clap::Subcommand, Debug)]
 pub(super) enum What {
     /// List the protected prefixes and their writers
     #[command(after_help = "Example:\n  witan chain acl list")]
     List,
-    /// Let an account write under a prefix; the first grant locks out all other accounts
+    /// Let an account write under a prefix and all narrower ones; the first grant protects it, except from writers of a wider prefix
     #[command(after_help = "Example:\n  witan chain acl grant locks/ witan1... --from operator.key")]
     Grant(Grant),
-    /// Withdraw a grant; the prefix stays protected
+    /// Withdraw a grant; the prefix stays protected, and the account's grants on wider and narrower prefixes still apply
     #[command(after_help = "Example:\n  witan chain acl revoke locks/ witan1... --from operator.key")]
     Revoke(Grant),
-    /// Remove the protection of a prefix, with all its grants
+    /// Remove the protection of a prefix, with its grants; wider and narrower prefixes stay protected
     #[command(after_help = "Example:\n  witan chain acl open locks/ --from operator.key")]
     Open(Target),
 }
@@ -73,8 +74,10 @@ pub(super) async fn run(what: What, context: &Context) -> Result<(), CliError> {
         writers: view.writers.iter().map(|writer| writer.0).collect(),
     };
     let before = WriteRules(listed.items.iter().map(rule).collect());
+    let after = before.after(&action).map_err(CliError::failed)?;
+    context.output.warn_all(&overlaps(&after, &action));
     // A mistyped revocation must not look like a success.
-    if before.after(&action).map_err(CliError::failed)? == before && !allowed {
+    if after == before && !allowed {
         let list = context.command("chain acl list");
         return Err(CliError::failed(format!(
             "there is nothing to remove for the prefix {:?}: see `{list}`",
@@ -84,13 +87,54 @@ pub(super) async fn run(what: What, context: &Context) -> Result<(), CliError> {
     governance::run(&target.options, context, |_| Ok(action)).await
 }
 
+fn is_wider(wide: &[u8], narrow: &[u8]) -> bool {
+    wide.len() < narrow.len() && narrow.starts_with(wide)
+}
+
+/// Returns a warning for each other rule that makes an action do more or less than it appears to.
+fn overlaps(rules: &WriteRules, action: &Action) -> Vec<String> {
+    let (Action::AllowWriter { prefix, .. } | Action::OpenPrefix { prefix }) = action else {
+        return Vec::new();
+    };
+    let warning = |rule: &WriteRule| {
+        let [own, other] = [prefix, &rule.prefix].map(|it| format!("\"{}\"", it.escape_ascii()));
+        let (wider, narrower) = (is_wider(&rule.prefix, prefix), is_wider(prefix, &rule.prefix));
+        match action {
+            Action::AllowWriter { allowed: true, account, .. }
+                if wider && rule.writers.iter().any(|it| it != account) =>
+            {
+                Some(format!("the writers of {other} can also write under {own}"))
+            }
+            Action::AllowWriter { allowed: true, account, .. }
+                if narrower && !rule.writers.contains(account) =>
+            {
+                Some(format!("this grant also covers the protected prefix {other}"))
+            }
+            Action::AllowWriter { allowed: false, account, .. }
+                if (wider || narrower) && rule.writers.contains(account) =>
+            {
+                Some(format!("the account keeps its grant on {other}, which overlaps {own}"))
+            }
+            Action::OpenPrefix { .. } if wider => Some(format!("{own} stays protected by {other}")),
+            _ => None,
+        }
+    };
+    rules.0.iter().filter_map(warning).collect()
+}
+
 fn show(mut rules: WriteRuleList, context: &Context) -> Result<(), CliError> {
     let mut table = Table::new(["PREFIX", "WRITER"]);
     for rule in &rules.items {
         let prefix =
             if rule.prefix.is_empty() { "(all keys)".into() } else { text::show(&rule.prefix, false) };
-        let writers = rule.writers.iter().map(|writer| writer.0.to_string());
-        for writer in writers.chain(rule.writers.is_empty().then(|| "(nobody)".into())) {
+        let mut writers: Vec<String> = rule.writers.iter().map(|writer| writer.0.to_string()).collect();
+        let wider =
+            rules.items.iter().filter(|it| is_wider(&it.prefix, &rule.prefix) && !it.writers.is_empty());
+        writers.extend(wider.map(|it| format!("(the writers of \"{}\")", it.prefix.escape_ascii())));
+        if writers.is_empty() {
+            writers.push("(nobody)".into());
+        }
+        for writer in writers {
             table.row([prefix.clone(), writer]);
         }
     }
