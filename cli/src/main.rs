@@ -6,6 +6,7 @@ mod context;
 mod error;
 mod files;
 mod output;
+mod owner;
 #[cfg(test)]
 mod released_surface;
 
@@ -13,6 +14,10 @@ use error::CliError;
 use output::Output;
 use std::ffi::OsString;
 use std::process::ExitCode;
+use std::time::Duration;
+
+/// How long a failed node waits for its error to be written.
+const NODE_ERROR_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A node allocates for every message and every key it touches; this allocator does so cheaply, and uses large buffers
 /// again instead of asking the system for fresh ones.
@@ -31,8 +36,8 @@ fn main() -> ExitCode {
             if is_node {
                 context.output = context.output.of_node();
             }
-            cli.warnings.iter().for_each(|warning| context.output.warn(warning));
-            let result = commands::run(cli.command, &context);
+            context.output.warn_all(&cli.warnings);
+            let result = owner::run(cli.command, cli.home.as_deref(), &context);
             if is_node {
                 exit_node(context.output, result);
             }
@@ -74,6 +79,6 @@ fn exit_node(output: Output, result: Result<(), CliError>) -> ! {
 /// their reader, which may be a pager.
 fn report_without_blocking(output: Output, error: CliError) -> u8 {
     let code = error.exit_code();
-    output::without_blocking(move || output.error(&error));
+    output::without_blocking(NODE_ERROR_TIMEOUT, move || output.error(&error));
     code
 }

@@ -7,6 +7,7 @@ mod abandoned;
 mod blocks;
 mod create;
 mod cut;
+mod destination;
 #[cfg(test)]
 pub(crate) mod fixture;
 mod restore;
@@ -16,10 +17,11 @@ mod tests;
 mod verify;
 
 pub(crate) use abandoned::mark_abandoned;
-pub use blocks::{BlocksReport, write_blocks};
-pub use create::{SnapshotGroup, SnapshotReport, create_snapshot};
+pub use blocks::{BlocksReport, read_blocks, write_blocks};
+pub use create::{SnapshotGroup, SnapshotReport, create_snapshot, spool_snapshot};
+pub use destination::{begin_snapshot_file, require_room_beside};
 pub(crate) use restore::{Parts, install};
-pub use restore::{restore_snapshot, verify_snapshot, visit_snapshot};
+pub use restore::{open_snapshot, restore_snapshot, restore_snapshot_from, verify_snapshot, visit_snapshot};
 pub use stats::{GroupStats, Stats, stats};
 pub use verify::{Damage, VerifiedGroup, VerifyReport, verify};
 
@@ -29,7 +31,7 @@ use crate::home::{DataLock, Home};
 use crate::topology::Live;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use witan_ledger::Directory;
 use witan_ledger::snapshot::{Export, PART_BYTES, Progress, Rules, SnapshotError};
@@ -50,9 +52,11 @@ pub(crate) struct Ledgers {
     /// The directory at genesis.
     first: Arc<Directory>,
     tx_lifetime_ms: u64,
-    /// The free space that temporary files must leave. It is twice the node's limit, so that they never make it stop.
+    /// The free space that temporary files must leave.
     pub(crate) reserve_bytes: u64,
     is_cancelled: Arc<AtomicBool>,
+    /// The request for which this clone works, if the work is useless without it.
+    request: Option<Weak<()>>,
 }
 
 impl Ledgers {
@@ -62,10 +66,17 @@ impl Ledgers {
         directory: Live<Directory>,
         config: &Config,
     ) -> Ledgers {
-        let (tx_lifetime_ms, reserve_bytes) =
-            (genesis.parameters.max_tx_lifetime_ms, config.storage.min_free_bytes.saturating_mul(2));
+        let (tx_lifetime_ms, reserve_bytes) = (genesis.parameters.max_tx_lifetime_ms, reserve_of(config));
         let first = Arc::new(Directory::first(genesis));
-        Ledgers { db, directory, first, tx_lifetime_ms, reserve_bytes, is_cancelled: Arc::default() }
+        Ledgers {
+            db,
+            directory,
+            first,
+            tx_lifetime_ms,
+            reserve_bytes,
+            is_cancelled: Arc::default(),
+            request: None,
+        }
     }
 
     /// Opens a stopped node's ledger, without its consensus log.
@@ -97,7 +108,15 @@ impl Ledgers {
         self.is_cancelled.store(true, Ordering::Relaxed);
     }
 
+    /// Returns a clone whose work ends soon after `request` is dropped.
+    pub(crate) fn for_request(&self, request: Weak<()>) -> Ledgers {
+        Ledgers { request: Some(request), ..self.clone() }
+    }
+
     pub(crate) fn require_running(&self) -> Result<(), SnapshotError> {
+        if self.request.as_ref().is_some_and(|request| request.strong_count() == 0) {
+            return Err(SnapshotError::Aborted("the caller has disconnected".into()));
+        }
         match self.is_cancelled.load(Ordering::Relaxed) {
             true => Err(SnapshotError::Aborted("the node is stopping".into())),
             false => Ok(()),
@@ -141,6 +160,11 @@ impl Ledgers {
             &mut self.progress(rules.group(), report),
         )
     }
+}
+
+/// The free space that maintenance must leave. It is twice the node's limit, so that it never makes the node stop.
+fn reserve_of(config: &Config) -> u64 {
+    config.storage.min_free_bytes.saturating_mul(2)
 }
 
 /// Collects the read failures of a database, which would otherwise end the process.

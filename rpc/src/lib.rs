@@ -39,6 +39,7 @@
 mod admin_client;
 mod any_json;
 pub mod client;
+mod download;
 pub mod encoding;
 pub mod error;
 mod example;
@@ -54,12 +55,13 @@ pub mod text;
 pub mod transaction_json;
 pub mod view;
 
-pub use admin_client::call_admin;
+pub use admin_client::{AdminDownload, call_admin};
 pub use any_json::AnyJson;
 pub use client::{
     Client, ClientError, ClientOptions, Following, Lease, Subscriber, TrustRoots, WriteError, Writer,
     redact_url,
 };
+pub use download::Download;
 pub use encoding::{Blob, Encoding};
 pub use error::{ErrorView, NoSnapshot, NotReady, Rejection, RpcError};
 pub use parameter::{At, Order, Since, TransactionDetail, Wait};

@@ -20,7 +20,7 @@
 //!
 //! # Pruning and snapshots
 //!
-//! [`LedgerStore::prune_step`] deletes a group's history below a floor, and [`LedgerDb::compact`] returns the space.
+//! [`LedgerStore::prune_step`] deletes a group's history below a floor, and [`LedgerDb::reclaim`] returns the space.
 //! [`LedgerStore::begin_install`] replaces one group with a snapshot, and a [`StagedLedger`] replaces all groups at once.
 //! [`snapshot_file`] defines the file format.
 //!
@@ -37,6 +37,7 @@
 //! Start reading at `log.rs` and `ledger.rs`. `keys.rs` defines the key layout, and `formats.rs` the format versions.
 
 mod database;
+pub mod dry_run;
 mod engine_stats;
 mod error;
 mod evidence;
@@ -49,10 +50,12 @@ mod keys;
 mod ledger;
 mod log;
 pub mod marker;
+mod merges;
 mod migration;
 mod options;
 mod original;
 mod pages;
+mod pending_file;
 mod restore;
 mod scratch;
 pub mod snapshot_file;
@@ -77,8 +80,9 @@ pub use options::{
     DEFAULT_CACHE_BYTES, DEFAULT_RESIDENT_KEYS, EXIT_DISK_FAILED, FailureHandler, MAX_OPEN_TABLES, Options,
     start_background_threads,
 };
+pub use pending_file::PendingFile;
 pub use restore::StagedLedger;
-pub use scratch::{ScratchFile, require_space};
+pub use scratch::{ScratchFile, require_space, roomiest_folder};
 pub use usage::Usage;
 
 use formats::Formats;

@@ -36,6 +36,12 @@ impl ScratchFile {
     }
 }
 
+/// Returns `offered` if this process can create temporary files there and it has more free space than `own`, or else `own`.
+pub fn roomiest_folder<'a>(own: &'a Path, offered: Option<&'a Path>) -> &'a Path {
+    let free = |dir: &Path| tempfile::tempfile_in(dir).and_then(|_| fs4::available_space(dir)).unwrap_or(0);
+    offered.filter(|offered| free(offered) > free(own)).unwrap_or(own)
+}
+
 /// Fails unless writing `bytes` in `dir` leaves `min_free_bytes` free.
 ///
 /// # Errors

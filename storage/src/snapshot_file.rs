@@ -7,9 +7,10 @@
 //! The root group's head has a link for every epoch, so only the frame's length field limits it.
 
 use crate::error::StorageError;
-use crate::files::{partial, remove_if_present, rename_durably, sync_parent};
+use crate::files::sync_parent;
+use crate::pending_file::PendingFile;
 use borsh::{BorshDeserialize, BorshSerialize};
-use std::fs::{File, TryLockError};
+use std::fs::File;
 use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 use witan_ledger::snapshot::Part;
@@ -73,7 +74,8 @@ pub enum FileError {
 pub struct SnapshotReader {
     file: BufReader<File>,
     offset: u64,
-    length: u64,
+    /// The length of a regular file. That of a pipe is unknown.
+    length: Option<u64>,
     /// The size limit of the next frame.
     max_bytes: usize,
 }
@@ -84,9 +86,17 @@ impl SnapshotReader {
     /// # Errors
     /// If it does not start like a snapshot.
     pub fn open(path: &Path) -> Result<(SnapshotReader, Manifest), FileError> {
-        let (file, mut tag) = (File::open(path)?, Vec::new());
+        SnapshotReader::new(File::open(path)?)
+    }
+
+    /// Reads the manifest from an open file or pipe.
+    ///
+    /// # Errors
+    /// If it does not start like a snapshot.
+    pub fn new(file: File) -> Result<(SnapshotReader, Manifest), FileError> {
+        let (metadata, mut tag) = (file.metadata()?, Vec::new());
         let mut reader = SnapshotReader {
-            length: file.metadata()?.len(),
+            length: metadata.is_file().then_some(metadata.len()),
             file: BufReader::new(file),
             offset: 0,
             max_bytes: Manifest::MAX_BYTES,
@@ -108,7 +118,7 @@ impl SnapshotReader {
         }
         let manifest: Manifest = reader.frame()?;
         // A damaged length must not make the reader load a file that cannot hold such a frame.
-        let available = usize::try_from(reader.length).unwrap_or(usize::MAX);
+        let available = reader.length.and_then(|length| usize::try_from(length).ok()).unwrap_or(usize::MAX);
         reader.max_bytes = manifest.max_head_bytes().min(available.max(Part::MAX_BYTES));
         Ok((reader, manifest))
     }
@@ -121,18 +131,26 @@ impl SnapshotReader {
         self.frame()
     }
 
-    /// The end of the last frame that was read, and the length of the file.
+    /// The end of the last frame that was read, and the length of the file. For a pipe, both are the former.
     pub fn position(&self) -> (u64, u64) {
-        (self.offset, self.length)
+        (self.offset, self.length.unwrap_or(self.offset))
+    }
+
+    /// Reads to the end of the input, and counts the bytes after the last frame, up to `limit`.
+    ///
+    /// # Errors
+    /// If the system refuses.
+    pub fn count_rest(self, limit: u64) -> Result<u64, FileError> {
+        Ok(io::copy(&mut self.file.take(limit), &mut io::sink())?)
     }
 
     fn frame<T: BorshDeserialize>(&mut self) -> Result<T, FileError> {
-        let header = self.bytes(FRAME_HEADER_BYTES)?;
+        let header = self.bytes(self.offset, FRAME_HEADER_BYTES)?;
         let (length, checksum): (u32, u32) = borsh::from_slice(&header)?;
         if length as usize > std::mem::replace(&mut self.max_bytes, Part::MAX_BYTES) {
             return Err(FileError::Damaged(self.offset));
         }
-        let payload = self.bytes(length.into())?;
+        let payload = self.bytes(self.offset + FRAME_HEADER_BYTES, length.into())?;
         let value =
             (crc32fast::hash(&payload) == checksum).then(|| T::try_from_slice(&payload).ok()).flatten();
         let value = value.ok_or(FileError::Damaged(self.offset))?;
@@ -140,10 +158,10 @@ impl SnapshotReader {
         Ok(value)
     }
 
-    fn bytes(&mut self, count: u64) -> Result<Vec<u8>, FileError> {
+    fn bytes(&mut self, start: u64, count: u64) -> Result<Vec<u8>, FileError> {
         let mut bytes = Vec::new();
         let read = self.file.by_ref().take(count).read_to_end(&mut bytes)?;
-        if read as u64 == count { Ok(bytes) } else { Err(FileError::Truncated(self.length)) }
+        if read as u64 == count { Ok(bytes) } else { Err(FileError::Truncated(start + read as u64)) }
     }
 }
 
@@ -162,7 +180,15 @@ impl SnapshotWriter {
     /// # Errors
     /// If the disk fails.
     pub fn create(path: &Path, manifest: &Manifest) -> Result<SnapshotWriter, StorageError> {
-        let created = File::create(path).and_then(|mut file| file.write_all(TAG).map(|()| file));
+        SnapshotWriter::start(File::create(path), path, manifest)
+    }
+
+    fn start(
+        file: io::Result<File>,
+        path: &Path,
+        manifest: &Manifest,
+    ) -> Result<SnapshotWriter, StorageError> {
+        let created = file.and_then(|mut file| file.write_all(TAG).map(|()| file));
         let file = created.map_err(|error| StorageError::from_io(&error, path))?;
         let mut writer = SnapshotWriter { file, path: path.to_owned(), max_bytes: Manifest::MAX_BYTES };
         writer.frame(manifest).map(|()| SnapshotWriter { max_bytes: manifest.max_head_bytes(), ..writer })
@@ -228,19 +254,22 @@ pub fn write_atomically<E: From<StorageError>>(
     manifest: &Manifest,
     write: impl FnOnce(&mut SnapshotWriter) -> Result<(), E>,
 ) -> Result<u64, E> {
-    let temporary = partial(path);
-    let failed = |error: io::Error| StorageError::from_io(&error, &temporary);
-    // A fixed name lets a retry replace what a crash left, and the lock keeps two writers from sharing it.
-    let lock = File::options().append(true).create(true).open(&temporary).map_err(failed)?;
-    if let Err(TryLockError::WouldBlock) = lock.try_lock() {
-        return Err(failed(io::Error::other("another process is writing this snapshot")).into());
-    }
-    let attempt = || {
-        let mut writer = SnapshotWriter::create(&temporary, manifest)?;
-        write(&mut writer)?;
-        writer.sync()?;
-        let renamed = rename_durably(&temporary, path).and_then(|()| writer.file.stream_position());
-        Ok(renamed.map_err(|error| StorageError::from_io(&error, path))?)
-    };
-    attempt().inspect_err(|_| drop(remove_if_present(&temporary)))
+    let pending = PendingFile::create(path, 0o666)?;
+    write(&mut SnapshotWriter::start(pending.file().try_clone(), path, manifest)?)?;
+    Ok(pending.commit()?)
+}
+
+/// Writes an unnamed temporary file in `dir` through `write`. Returns its length, and the file at its start.
+///
+/// # Errors
+/// If `write` or the disk fails.
+pub fn write_unnamed<E: From<StorageError>>(
+    dir: &Path,
+    manifest: &Manifest,
+    write: impl FnOnce(&mut SnapshotWriter) -> Result<(), E>,
+) -> Result<(u64, File), E> {
+    let mut writer = SnapshotWriter::start(tempfile::tempfile_in(dir), dir, manifest)?;
+    write(&mut writer)?;
+    let length = writer.file.stream_position().and_then(|length| writer.file.rewind().map(|()| length));
+    Ok((length.map_err(|error| writer.error(&error))?, writer.file))
 }

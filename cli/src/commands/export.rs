@@ -33,10 +33,10 @@ pub(crate) struct Args {
     /// Also export each group's blocks and transactions at these heights; either end may be omitted
     #[arg(long, value_name = "FIRST..LAST", value_parser = heights)]
     blocks: Option<RangeInclusive<Height>>,
-    /// Home of a node that hosts all groups; a running node must be able to write to DIR [default: one of the local network]
+    /// Home of a node that hosts all groups [default: one of the local network]
     #[arg(long, env = "WITAN_HOME", hide_env_values = true)]
     home: Option<PathBuf>,
-    /// Read a snapshot file instead of a node; it holds no blocks
+    /// Read a snapshot file or pipe instead of a node; it holds no blocks
     #[arg(long, value_name = "FILE", conflicts_with = "blocks")]
     snapshot: Option<PathBuf>,
     /// Genesis file to trust [default: the node's, or the local network's]

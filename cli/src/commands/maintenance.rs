@@ -1,5 +1,7 @@
 //! Support for the commands that work on the home of a running or a stopped node.
 
+pub(super) mod fetch;
+
 use crate::error::CliError;
 use crate::output::Output;
 use serde::de::DeserializeOwned;
@@ -54,11 +56,23 @@ pub(super) async fn on_node<T: DeserializeOwned>(
     if !matches!(result, Err(NodeError::Locked { .. })) {
         return Ok(result?);
     }
+    let result =
+        wait_for_node(home, output, witan_rpc::call_admin(&home.admin_socket(), method, params)).await?;
+    serde_json::from_value(result)
+        .map_err(|error| CliError::failed(format!("cannot read the node's response: {error}")))
+}
+
+/// Awaits a long request to the admin socket, with notes on stderr.
+async fn wait_for_node<T>(
+    home: &Home,
+    output: Output,
+    call: impl Future<Output = std::io::Result<T>>,
+) -> Result<T, CliError> {
     let (socket, started) = (home.admin_socket(), Instant::now());
-    let mut call = std::pin::pin!(witan_rpc::call_admin(&socket, method, params));
+    let mut call = std::pin::pin!(call);
     let result = loop {
         match tokio::time::timeout(LOG_INTERVAL, &mut call).await {
-            Ok(result) => break result.and_then(|result| Ok(serde_json::from_value(result)?)),
+            Ok(result) => break result,
             Err(_) => output.note(&format!(
                 "The running node has worked on this for {} s. Its log shows the progress.",
                 started.elapsed().as_secs()

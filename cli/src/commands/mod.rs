@@ -31,6 +31,7 @@ pub(crate) mod start;
 pub(crate) mod state;
 pub(crate) mod status;
 pub(crate) mod testnet;
+mod token;
 pub(crate) mod tx;
 pub(crate) mod validator;
 pub(crate) mod verify;
@@ -55,6 +56,9 @@ pub(crate) struct Cli {
     /// One warning for each flag or variable that has no effect.
     #[arg(skip)]
     pub(crate) warnings: Vec<String>,
+    /// The home whose owner runs the command in place of root.
+    #[arg(skip)]
+    pub(crate) home: Option<std::path::PathBuf>,
 }
 
 static LONG_VERSION: LazyLock<String> = LazyLock::new(|| {
@@ -111,6 +115,7 @@ impl Cli {
         if !typed("rpc") && (typed("name") || typed("dir")) {
             cli.global.rpc.clear();
         }
+        cli.home = crate::owner::home_of(&matches, &cli.global.dir.join(&cli.global.name));
         cli.warnings = ignored::flags(&command, &matches);
         cli.warnings.extend(ignored::variables(&command, std::env::vars_os()));
         if let Command::Start(args) = &cli.command {
@@ -153,6 +158,7 @@ pub(crate) enum Command {
     Start(start::Args),
     /// Create, import and export key files, and list a node's public keys
     Keys(keys::Args),
+    Token(token::Args),
     Genesis(genesis::Args),
     Config(config::Args),
     Doctor(doctor::Args),
@@ -198,13 +204,14 @@ pub(crate) fn run(command: Command, context: &Context) -> Result<(), CliError> {
         Command::Init(args) => init::run(&args, context),
         Command::Start(args) => start::run(&args, context.output),
         Command::Keys(args) => keys::run(args, context),
+        Command::Token(args) => block_on(token::run(args, context)),
         Command::Genesis(args) => genesis::run(args, context),
         Command::Config(args) => config::run(args, context),
         Command::Doctor(args) => block_on(doctor::run(&args, context)),
         Command::Status(_) => as_client(context, status::status(context)),
         Command::Peers(_) => as_client(context, status::peers(context)),
         Command::Db(args) => block_on(db::run(args, context)),
-        Command::Snapshot(args) => block_on(snapshot::run(args, context)),
+        Command::Snapshot(args) => snapshot::run(args, context),
         Command::Tx(args) => as_client(context, tx::run(args, context)),
         Command::State(args) => as_client(context, state::run(args, context)),
         Command::Lock(args) => as_client(context, lock::run(args, context)),
@@ -233,12 +240,15 @@ fn as_client(context: &Context, command: impl Future<Output = Result<(), CliErro
 
 /// Runs an asynchronous command: a few requests at a time, so one thread is enough for most.
 fn block_on<T>(command: impl Future<Output = Result<T, CliError>>) -> Result<T, CliError> {
-    let runtime = tokio::runtime::Builder::new_multi_thread()
+    runtime()?.block_on(command)
+}
+
+fn runtime() -> Result<tokio::runtime::Runtime, CliError> {
+    tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .enable_all()
         .build()
-        .map_err(|error| CliError::failed(format!("can't start the runtime: {error}")))?;
-    runtime.block_on(command)
+        .map_err(|error| CliError::failed(format!("can't start the runtime: {error}")))
 }
 
 #[cfg(test)]

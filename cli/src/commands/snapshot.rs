@@ -1,15 +1,16 @@
 //! `witan snapshot`: creation, verification and restoration of snapshot files.
 
+mod create;
 mod network;
 
 use super::genesis;
-use super::maintenance::{HomeArg, on_node, size, with_progress};
+use super::maintenance::{HomeArg, with_progress};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Table;
-use serde_json::json;
-use std::path::{Path, PathBuf};
-use witan_node::maintenance::{Report, SnapshotReport, create_snapshot, restore_snapshot, verify_snapshot};
+use crate::owner;
+use std::path::PathBuf;
+use witan_node::maintenance::{SnapshotReport, open_snapshot, restore_snapshot_from, verify_snapshot};
 
 /// Back up a node's state, verify a backup, and restore it.
 #[derive(clap::Args, Debug)]
@@ -23,22 +24,28 @@ pub(crate) struct Args {
 enum Command {
     /// Write the sealed state of all groups of a running or stopped node to a file
     ///
-    /// The file holds no keys, signing records or old blocks. Its folder needs room for about twice its final size. A
-    /// running node writes the file itself, so it needs access to that folder.
-    #[command(after_help = "Example:\n  witan snapshot create --home /var/lib/witan --out backup.snapshot")]
+    /// The file holds no keys, signing records or old blocks. It is built in temporary files of about twice its size: on the
+    /// node's disk, or in the file's folder (for a pipe, TMPDIR) if the node can write there and finds more room.
+    #[command(
+        after_help = "Example:\n  witan snapshot create --home /var/lib/witan --out backup.snapshot\n  \
+        witan snapshot create --home /var/lib/witan --stdout | gzip > backup.snapshot.gz"
+    )]
     Create {
         #[command(flatten)]
         home: HomeArg,
-        /// File to write; an existing snapshot is replaced once the new one is complete
-        #[arg(long, value_name = "FILE")]
-        out: PathBuf,
+        /// File or named pipe to write; an existing snapshot is replaced once the new one is complete
+        #[arg(long, value_name = "FILE", required = true)]
+        out: Option<PathBuf>,
+        /// Write the snapshot to stdout instead of --out, and the report to stderr
+        #[arg(long, conflicts_with = "out")]
+        stdout: bool,
     },
     /// Check a snapshot against the seals of a network's validators, without a node
     #[command(
         after_help = "Example:\n  witan snapshot verify backup.snapshot --genesis genesis.json --network"
     )]
     Verify {
-        /// Snapshot file
+        /// Snapshot file or pipe; - for stdin
         file: PathBuf,
         /// Genesis file of the network, from a source that you trust
         #[arg(long, value_name = "FILE")]
@@ -54,28 +61,18 @@ enum Command {
     /// When the node starts, it fetches the later blocks from its peers.
     #[command(after_help = "Example:\n  witan snapshot restore backup.snapshot --home /var/lib/witan")]
     Restore {
-        /// Snapshot file
+        /// Snapshot file or pipe; - for stdin
         file: PathBuf,
         #[command(flatten)]
         home: HomeArg,
     },
 }
 
-pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
+pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
     let output = context.output;
     let (report, summary) = match args.command {
-        Command::Create { home, out } => {
-            let (home, path) = (home.home(), absolute(&out)?);
-            let work = |report: Report<'_>| create_snapshot(&home, Path::new(&path), report);
-            let report = on_node(&home, output, work, ("admin_snapshotTo", json!({ "path": path }))).await?;
-            if report.consistent == Some(false) {
-                output.note(
-                    "warning: one group depends on blocks of another that this node does not have yet. The snapshot \
-                     can restore a node, but not the whole network, and sums across groups may be off.",
-                );
-            }
-            let summary = format!("Wrote {} ({}).", out.display(), size(report.bytes));
-            (report, summary)
+        Command::Create { home, out, stdout } => {
+            return create::run(&home.home(), out.as_deref().filter(|_| !stdout), output);
         }
         Command::Verify { file, genesis, network } => {
             let genesis = genesis::read(&genesis, output)?.genesis;
@@ -90,7 +87,11 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
         Command::Restore { file, home } => {
             let home = home.home();
-            let report = with_progress(output, |report| restore_snapshot(&file, &home, report))?;
+            home.require().and_then(|()| home.require_stopped())?;
+            let input = open_snapshot(&file)?;
+            let restore =
+                || Ok(with_progress(output, |report| restore_snapshot_from(input, &file, &home, report))?);
+            let report = owner::within(&home, output, restore)?;
             let kept = report.previous_ledger.as_ref().map(|folder| {
                 format!(
                     "\nThe previous ledger is in {}. Delete it once the node has caught up.",
@@ -102,12 +103,6 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     };
     output.result(&report, || format!("{}\n{summary}", table(&report)));
     Ok(())
-}
-
-/// The path as a running node needs it, whose working directory differs.
-fn absolute(path: &Path) -> Result<String, CliError> {
-    let absolute = std::path::absolute(path).ok().and_then(|path| path.into_os_string().into_string().ok());
-    absolute.ok_or_else(|| CliError::Usage(format!("--out {} is not a valid UTF-8 path", path.display())))
 }
 
 fn table(report: &SnapshotReport) -> Table {

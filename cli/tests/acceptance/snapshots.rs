@@ -1,5 +1,7 @@
 //! Snapshot files and database maintenance, including invalid files, crashes and a full disk.
 
+mod service;
+
 use crate::command::{Said, finish, run, text, witan};
 use crate::network::{DEADLINE, Testnet, binary, tell_story};
 use crate::slots::Slot;

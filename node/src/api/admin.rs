@@ -9,18 +9,19 @@ use crate::os::logging::LOG_FILTER;
 use crate::os::priority;
 use crate::prune::Pruner;
 use crate::runtime::Command;
+use crate::tokens::TokenFiles;
 use jsonrpsee::core::async_trait;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde::Serialize;
 use serde_json::{Value, json};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::{Mutex, oneshot};
 use tracing_subscriber::EnvFilter;
 use witan_p2p::PeerAddress;
-use witan_rpc::RpcError;
-use witan_rpc::server::{AdminBackend, Backend as _};
+use witan_rpc::server::{AdminBackend, AdminFile, Backend as _};
+use witan_rpc::{Download, RpcError};
 use witan_types::{GroupId, Height, NodeId};
 
 /// The node's implementation of [`AdminBackend`].
@@ -29,26 +30,35 @@ pub(crate) struct NodeAdmin {
     pub(crate) config: Config,
     pub(crate) pruner: Arc<Pruner>,
     pub(crate) home: Home,
+    pub(crate) tokens: Arc<TokenFiles>,
     pub(crate) ledgers: Ledgers,
     /// Serializes the methods that read the whole ledger.
     pub(crate) long_task: Arc<Mutex<()>>,
 }
 
 impl NodeAdmin {
-    /// Runs long work on a low-priority thread of its own, and logs its progress.
-    async fn run<T: Serialize>(
+    /// Runs long work whose result is JSON.
+    async fn run<T: Serialize + Send + 'static>(
         &self,
         task: &'static str,
         work: impl FnOnce(&Ledgers, Report<'_>) -> Result<T, NodeError> + Send + 'static,
     ) -> Result<Value, RpcError> {
+        serde_json::to_value(self.in_turn(task, work).await?)
+            .map_err(|error| RpcError::internal(error.to_string()))
+    }
+
+    /// Runs long work on a low-priority thread of its own, and logs its progress.
+    async fn in_turn<T: Send + 'static>(
+        &self,
+        task: &'static str,
+        work: impl FnOnce(&Ledgers, Report<'_>) -> Result<T, NodeError> + Send + 'static,
+    ) -> Result<T, RpcError> {
         let (turn, ledgers) = (Arc::clone(&self.long_task).lock_owned().await, self.ledgers.clone());
         let (done, result) = oneshot::channel();
         let run = move || {
             priority::lower_priority(priority::SIGNATURES);
             tracing::info!("{task} on admin request");
             let result = work(&ledgers, &logged(task)).map_err(|error| error.to_string());
-            let result =
-                result.and_then(|report| serde_json::to_value(report).map_err(|error| error.to_string()));
             drop(turn);
             // The caller may have disconnected.
             drop(done.send(result));
@@ -76,6 +86,15 @@ impl AdminBackend for NodeAdmin {
         self.backend.network.remove_peer(node);
         tracing::warn!(peer = %node, "removed a peer on admin request");
         Ok(())
+    }
+
+    async fn reload_tokens(&self) -> Result<Value, RpcError> {
+        let files = Arc::clone(&self.tokens);
+        let reload =
+            tokio::task::spawn_blocking(move || files.reload_named().map_err(|error| error.to_string()));
+        let names =
+            reload.await.unwrap_or_else(|error| Err(error.to_string())).map_err(RpcError::internal)?;
+        Ok(json!({ "tokens": names }))
     }
 
     async fn set_log_filter(&self, filter: &str) -> Result<(), RpcError> {
@@ -150,6 +169,33 @@ impl AdminBackend for NodeAdmin {
         let path = Some(PathBuf::from(path)).filter(|path| path.is_absolute());
         let path = path.ok_or_else(|| RpcError::parameter("path", "an absolute path"))?;
         self.run("copying blocks", move |ledgers, _| ledgers.write_blocks(group, first..=last, &path)).await
+    }
+
+    async fn download(&self, request: Download) -> Result<AdminFile, RpcError> {
+        match request {
+            Download::Snapshot { scratch } => {
+                // The server drops this future, and so `waiting`, when the caller disconnects.
+                let waiting = Arc::new(());
+                let request = Arc::downgrade(&waiting);
+                let groups: Vec<_> = self.backend.stores.keys().copied().collect();
+                let spooled = self.in_turn("creating a snapshot", move |ledgers, report| {
+                    ledgers.for_request(request).spool_snapshot(
+                        &groups,
+                        scratch.as_deref().map(Path::new),
+                        report,
+                    )
+                });
+                let (report, file) = spooled.await?;
+                Ok(AdminFile::new(json!(report), report.bytes, tokio::fs::File::from_std(file)))
+            }
+            Download::Blocks { group, first, last } => {
+                let read = self
+                    .in_turn("copying blocks", move |ledgers, _| ledgers.read_blocks(group, first..=last));
+                let (report, contents) = read.await?;
+                Ok(AdminFile::new(json!(report), contents.len() as u64, std::io::Cursor::new(contents)))
+            }
+            _ => Err(RpcError::Unsupported { what: "this download".into() }),
+        }
     }
 
     async fn database_stats(&self) -> Result<Value, RpcError> {

@@ -1,14 +1,16 @@
 //! Creation of a snapshot file from one consistent view of the database.
 
 use super::cut::{Cut, Views, settled_views};
+use super::destination::{folder_of, require_replaceable};
 use super::{Failures, Ledgers, Report};
 use crate::error::NodeError;
 use crate::home::Home;
 use serde::{Deserialize, Serialize};
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use witan_ledger::snapshot::{Rules, SnapshotError, SnapshotVerifier};
-use witan_storage::snapshot_file::{FileError, Manifest, SnapshotReader, SnapshotWriter, write_atomically};
-use witan_storage::{LedgerSnapshot, LedgerStore, require_space};
+use witan_storage::snapshot_file::{Manifest, SnapshotWriter, write_atomically, write_unnamed};
+use witan_storage::{LedgerSnapshot, LedgerStore, require_space, roomiest_folder};
 use witan_types::{GroupId, Height};
 
 /// The number of searches for a consistent cut. One below the sealed tips may need history that was just pruned.
@@ -67,7 +69,46 @@ pub fn create_snapshot(home: &Home, out: &Path, report: Report<'_>) -> Result<Sn
     ledgers.create_snapshot(&ledgers.db.groups()?, out, report)
 }
 
+/// Writes a snapshot of a stopped node to an unnamed temporary file: in `scratch` if that is usable and has more room, and
+/// otherwise beside the ledger. The node may start while the file is read.
+///
+/// # Errors
+/// [`NodeError::Locked`] if the node is running, or if its ledger is unusable or the disk is full.
+pub fn spool_snapshot(
+    home: &Home,
+    scratch: Option<&Path>,
+    report: Report<'_>,
+) -> Result<(SnapshotReport, File), NodeError> {
+    let (ledgers, _lock) = Ledgers::open(home)?;
+    ledgers.spool_snapshot(&ledgers.db.groups()?, scratch, report)
+}
+
+/// Appends the groups of a snapshot.
+type Fill<'a> = &'a mut dyn FnMut(&mut SnapshotWriter) -> Result<(), NodeError>;
+/// Makes a new file for one attempt, and returns its length and what the caller needs to read it.
+type Make<'a, T> = &'a dyn Fn(&Manifest, Fill<'_>) -> Result<(u64, T), NodeError>;
+
+/// Where a snapshot is written.
+struct Target<'a, T> {
+    /// Its name in reports and errors.
+    name: &'a Path,
+    /// The folder of the file and of the temporary ones.
+    folder: &'a Path,
+    make: Make<'a, T>,
+}
+
 impl Ledgers {
+    pub(crate) fn spool_snapshot(
+        &self,
+        groups: &[GroupId],
+        scratch: Option<&Path>,
+        report: Report<'_>,
+    ) -> Result<(SnapshotReport, File), NodeError> {
+        let folder = roomiest_folder(self.db.dir(), scratch);
+        let make: Make<'_, File> = &|manifest, fill| write_unnamed(folder, manifest, fill);
+        self.write_snapshot(groups, &Target { name: Path::new("file"), folder, make }, report)
+    }
+
     /// Writes a snapshot, and records its time for `witan doctor`.
     pub(crate) fn create_snapshot(
         &self,
@@ -75,34 +116,23 @@ impl Ledgers {
         out: &Path,
         report: Report<'_>,
     ) -> Result<SnapshotReport, NodeError> {
-        let written = self.write_snapshot(groups, out, report)?;
-        if let Err(error) = std::fs::File::create(self.db.dir().with_file_name(crate::home::SNAPSHOT_MARKER))
-        {
+        require_replaceable(out)?;
+        let make: Make<'_, ()> = &|manifest, fill| Ok((write_atomically(out, manifest, fill)?, ()));
+        let (written, ()) =
+            self.write_snapshot(groups, &Target { name: out, folder: folder_of(out), make }, report)?;
+        if let Err(error) = File::create(self.db.dir().with_file_name(crate::home::SNAPSHOT_MARKER)) {
             tracing::warn!(%error, "cannot record the time of the snapshot");
         }
         Ok(written)
     }
 
-    fn write_snapshot(
+    fn write_snapshot<T>(
         &self,
         groups: &[GroupId],
-        out: &Path,
+        out: &Target<'_, T>,
         report: Report<'_>,
-    ) -> Result<SnapshotReport, NodeError> {
-        let refuse = |why: String| NodeError::CreateSnapshot { path: out.to_owned(), why };
-        if out.exists()
-            && !matches!(
-                SnapshotReader::open(out),
-                Ok(_) | Err(FileError::Truncated(_) | FileError::Damaged(_))
-            )
-            && !is_empty(out)
-        {
-            return Err(refuse("it exists and is not a snapshot; choose another name".into()));
-        }
-        if !folder_of(out).is_dir() {
-            return Err(refuse(format!("the folder {} does not exist", folder_of(out).display())));
-        }
-        self.require_all_kept(groups, out)?;
+    ) -> Result<(SnapshotReport, T), NodeError> {
+        self.require_all_kept(groups, out.name)?;
         let failures = Failures::default();
         let db = failures.watch(&self.db);
         let stores: Vec<LedgerStore> = groups.iter().map(|it| db.ledger(*it)).collect();
@@ -125,18 +155,18 @@ impl Ledgers {
     }
 
     /// Writes a consistent cut if there is one, and otherwise the sealed tips, which still restore a single node.
-    fn write_best_cut(
+    fn write_best_cut<T>(
         &self,
         stores: &[LedgerStore],
-        out: &Path,
+        out: &Target<'_, T>,
         report: Report<'_>,
-    ) -> Result<SnapshotReport, NodeError> {
+    ) -> Result<(SnapshotReport, T), NodeError> {
         let mut attempts = 1;
         loop {
             let views = settled_views(stores, &self.directory.get());
             let tips = Cut::at_tips(&views, &self.first).filter(|cut| cut.heights.values().all(|it| *it > 0));
             let tips = tips.ok_or_else(|| NodeError::CreateSnapshot {
-                path: out.to_owned(),
+                path: out.name.to_owned(),
                 why: "the node does not have a recent sealed block of every group yet".into(),
             })?;
             if let Some(cut) = tips.clone().lowered(&views, &self.first) {
@@ -146,45 +176,46 @@ impl Ledgers {
                 }
             }
             if attempts == MAX_ATTEMPTS {
-                return Ok(SnapshotReport {
-                    consistent: Some(false),
-                    ..self.write(&views, &tips, out, report)?
-                });
+                let (written, file) = self.write(&views, &tips, out, report)?;
+                return Ok((SnapshotReport { consistent: Some(false), ..written }, file));
             }
             attempts += 1;
         }
     }
 
-    fn write(
+    fn write<T>(
         &self,
         views: &Views<'_>,
         cut: &Cut,
-        out: &Path,
+        out: &Target<'_, T>,
         report: Report<'_>,
-    ) -> Result<SnapshotReport, NodeError> {
+    ) -> Result<(SnapshotReport, T), NodeError> {
         let manifest =
             Manifest { chain: cut.directory.chain(), groups: cut.heights.clone().into_iter().collect() };
         let mut groups = Vec::new();
-        let bytes = write_atomically(out, &manifest, |writer| {
+        let (bytes, file) = (out.make)(&manifest, &mut |writer| {
             for (group, view) in views {
                 let Some(height) = cut.heights.get(group) else { continue };
                 let rules = self.rules_in(&cut.directory, *group)?;
                 groups.push(self.write_group(writer, rules, (view, *height), out, report)?);
             }
             // The node may have learned of a recovery meanwhile.
-            self.require_all_kept(cut.heights.keys(), out)
+            self.require_all_kept(cut.heights.keys(), out.name)
         })?;
-        let (path, chain) = (out.to_owned(), manifest.chain.to_string());
-        Ok(SnapshotReport { path, bytes, chain, groups, consistent: Some(true), previous_ledger: None })
+        let (path, chain) = (out.name.to_owned(), manifest.chain.to_string());
+        Ok((
+            SnapshotReport { path, bytes, chain, groups, consistent: Some(true), previous_ledger: None },
+            file,
+        ))
     }
 
     /// Appends one group. Each part is verified first, so that a damaged ledger cannot produce a useless backup.
-    fn write_group(
+    fn write_group<T>(
         &self,
         writer: &mut SnapshotWriter,
         rules: Rules,
         state: (&LedgerSnapshot<'_>, Height),
-        out: &Path,
+        out: &Target<'_, T>,
         report: Report<'_>,
     ) -> Result<SnapshotGroup, NodeError> {
         let group = rules.group();
@@ -193,15 +224,18 @@ impl Ledgers {
                 SnapshotError::Aborted(_) => "",
                 _ => "; run `witan db verify`, and if that finds nothing, try again while the node runs",
             };
-            NodeError::CreateSnapshot { path: out.to_owned(), why: format!("group {group}: {error}{advice}") }
+            NodeError::CreateSnapshot {
+                path: out.name.to_owned(),
+                why: format!("group {group}: {error}{advice}"),
+            }
         };
-        let export = self.export(state, &rules, folder_of(out), report).map_err(refuse)?;
+        let export = self.export(state, &rules, out.folder, report).map_err(refuse)?;
         // A reader knows only genesis, and learns the root group's later epochs from the links.
         let rules = if group == GroupId::ROOT { self.rules_in(&self.first, group)? } else { rules };
         let mut verifier = SnapshotVerifier::new(rules, export.head()).map_err(refuse)?;
         for id in export.ids() {
             self.require_running().map_err(refuse)?;
-            require_space(folder_of(out), 0, self.reserve_bytes)?;
+            require_space(out.folder, 0, self.reserve_bytes)?;
             let part =
                 export.part(id).and_then(|part| part.ok_or(SnapshotError::Unexpected)).map_err(refuse)?;
             writer.append(&part)?;
@@ -215,13 +249,4 @@ impl Ledgers {
             Err(refuse(SnapshotError::Unexpected))
         }
     }
-}
-
-/// Whether a file is empty, like one from `mktemp`.
-fn is_empty(path: &Path) -> bool {
-    path.metadata().is_ok_and(|metadata| metadata.is_file() && metadata.len() == 0)
-}
-
-fn folder_of(path: &Path) -> &Path {
-    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }

@@ -5,13 +5,19 @@ use super::create::{SnapshotGroup, SnapshotReport};
 use crate::error::NodeError;
 use crate::home::Home;
 use crate::log_keys::LOG_EPOCH;
+use std::fs::File;
+use std::io::{self, Seek as _, SeekFrom};
+use std::os::fd::AsFd as _;
 use std::path::Path;
 use witan_ledger::Directory;
 use witan_ledger::snapshot::{Head, Part, Rules, SnapshotError, SnapshotVerifier};
 use witan_replica::founding_of;
-use witan_storage::snapshot_file::SnapshotReader;
+use witan_storage::snapshot_file::{FileError, Manifest, SnapshotReader};
 use witan_storage::{LedgerStore, Options, StagedLedger, marker};
 use witan_types::{Genesis, GroupId, Height, Scheme};
+
+/// The most bytes that are read after the end of a snapshot, since a pipe may never end.
+const MAX_TRAILING_BYTES: u64 = 1024 * 1024;
 
 /// The verified parts of one group in a file.
 #[derive(Debug)]
@@ -88,24 +94,42 @@ pub(crate) fn install(
     Ok(installer.finish(&parts.verifier)?)
 }
 
-/// Reads a whole file, and lets `consume` take the parts of each group.
+/// Opens a file or a pipe. `/dev/stdin` is stdin, and so is `-` unless a file has that name.
+///
+/// # Errors
+/// [`NodeError::Snapshot`] if the system refuses.
+pub fn open_snapshot(path: &Path) -> Result<File, NodeError> {
+    // Opening stdin by name fails for a socket, and for another user's pipe, as under sudo.
+    let is_stdin = path == Path::new("/dev/stdin") || (path == Path::new("-") && !path.exists());
+    let file =
+        if is_stdin { io::stdin().as_fd().try_clone_to_owned().map(File::from) } else { File::open(path) };
+    file.map_err(|error| rejected(path, FileError::Io(error)))
+}
+
+/// Reads and checks the manifest.
+fn begin(file: File, path: &Path, genesis: &Genesis) -> Result<(SnapshotReader, Manifest), NodeError> {
+    let (reader, manifest) = SnapshotReader::new(file).map_err(|error| rejected(path, error))?;
+    let (found, chain) = (manifest.chain, genesis.chain());
+    if found != chain {
+        return Err(rejected(
+            path,
+            format!("it belongs to chain {found}, but the genesis is of chain {chain}"),
+        ));
+    }
+    if manifest.groups.is_empty() || !manifest.groups.is_sorted_by(|one, other| one.0 < other.0) {
+        return Err(rejected(path, "it was altered: its list of groups is empty or out of order"));
+    }
+    Ok((reader, manifest))
+}
+
+/// Reads the rest of a file, and lets `consume` take the parts of each group.
 fn read<E: From<NodeError>>(
+    (mut reader, manifest): (SnapshotReader, Manifest),
     path: &Path,
     genesis: &Genesis,
     mut consume: impl FnMut(&mut Parts<'_>) -> Result<(), E>,
 ) -> Result<SnapshotReport, E> {
-    let (mut reader, manifest) = SnapshotReader::open(path).map_err(|error| rejected(path, error))?;
-    let (mut directory, chain, mut groups) = (Directory::first(genesis), genesis.chain(), Vec::new());
-    if manifest.chain != chain {
-        return Err(rejected(
-            path,
-            format!("it belongs to chain {}, but the genesis is of chain {chain}", manifest.chain),
-        )
-        .into());
-    }
-    if manifest.groups.is_empty() || !manifest.groups.is_sorted_by(|one, other| one.0 < other.0) {
-        return Err(rejected(path, "it was altered: its list of groups is empty or out of order").into());
-    }
+    let (mut directory, chain, mut groups) = (Directory::first(genesis), manifest.chain, Vec::new());
     for (group, height) in manifest.groups {
         let rules = Rules::new(&directory, group, genesis.parameters.max_tx_lifetime_ms, Scheme::Ed25519);
         let rules = rules
@@ -116,11 +140,11 @@ fn read<E: From<NodeError>>(
         directory = parts.directory.take().unwrap_or(directory);
         groups.push(SnapshotGroup::of(&parts.verifier));
     }
-    let (end, bytes) = reader.position();
-    if end != bytes {
-        return Err(
-            rejected(path, format!("it was altered: {} bytes follow its end", bytes.abs_diff(end))).into()
-        );
+    let bytes = reader.position().0;
+    let trailing = reader.count_rest(MAX_TRAILING_BYTES).map_err(|error| rejected(path, error))?;
+    if trailing > 0 {
+        let bound = if trailing == MAX_TRAILING_BYTES { "at least " } else { "" };
+        return Err(rejected(path, format!("it was altered: {bound}{trailing} bytes follow its end")).into());
     }
     let (path, chain) = (path.to_owned(), chain.to_string());
     Ok(SnapshotReport { path, bytes, chain, groups, consistent: None, previous_ledger: None })
@@ -135,7 +159,16 @@ pub fn verify_snapshot(
     genesis: &Genesis,
     report: Report<'_>,
 ) -> Result<SnapshotReport, NodeError> {
-    read(path, genesis, |parts| {
+    verify_file(open_snapshot(path)?, path, genesis, report)
+}
+
+fn verify_file(
+    file: File,
+    path: &Path,
+    genesis: &Genesis,
+    report: Report<'_>,
+) -> Result<SnapshotReport, NodeError> {
+    read(begin(file, path, genesis)?, path, genesis, |parts| {
         while parts.next()?.is_some() {
             report(&parts.progress("verified"));
         }
@@ -152,7 +185,7 @@ pub fn visit_snapshot<E: From<NodeError>>(
     genesis: &Genesis,
     visit: &mut dyn FnMut(GroupId, Part) -> Result<(), E>,
 ) -> Result<SnapshotReport, E> {
-    read(path, genesis, |parts| {
+    read(begin(open_snapshot(path)?, path, genesis)?, path, genesis, |parts| {
         let group = parts.rules.group();
         visit(group, Part::Head(Box::new(parts.head.clone())))?;
         while let Some(part) = parts.next()? {
@@ -169,11 +202,31 @@ pub fn visit_snapshot<E: From<NodeError>>(
 /// [`NodeError::Locked`] if the node is running, [`NodeError::Snapshot`] if the file is invalid, or if the disk fails.
 /// The ledger is then unchanged.
 pub fn restore_snapshot(path: &Path, home: &Home, report: Report<'_>) -> Result<SnapshotReport, NodeError> {
+    home.require_stopped()?;
+    restore_snapshot_from(open_snapshot(path)?, path, home, report)
+}
+
+/// Like [`restore_snapshot`], from an open file or pipe that `path` names.
+///
+/// # Errors
+/// As [`restore_snapshot`].
+pub fn restore_snapshot_from(
+    mut file: File,
+    path: &Path,
+    home: &Home,
+    report: Report<'_>,
+) -> Result<SnapshotReport, NodeError> {
     home.require()?;
     home.require_stopped()?;
     let genesis = home.genesis()?;
-    // A first pass keeps an invalid file from changing anything, even the lock file.
-    verify_snapshot(path, &genesis, report)?;
+    let unreadable = |error| rejected(path, FileError::Io(error));
+    // A first pass keeps an invalid file from changing even the lock file. A pipe has only the second, which verifies too.
+    if file.metadata().map_err(unreadable)?.is_file() {
+        let start = file.stream_position().map_err(unreadable)?;
+        verify_file(file.try_clone().map_err(unreadable)?, path, &genesis, report)?;
+        file.seek(SeekFrom::Start(start)).map_err(unreadable)?;
+    }
+    let input = begin(file, path, &genesis)?;
     let _lock = home.lock()?;
     let staged = StagedLedger::create(&home.data_path(), genesis.chain(), Options::default())?;
     let step = |line: &str| {
@@ -181,7 +234,7 @@ pub fn restore_snapshot(path: &Path, home: &Home, report: Report<'_>) -> Result<
         Ok(())
     };
     let restored =
-        read(path, &genesis, |parts| install(parts, &staged.db().ledger(parts.rules.group()), &step))?;
+        read(input, path, &genesis, |parts| install(parts, &staged.db().ledger(parts.rules.group()), &step))?;
     let directory = Directory::read(&genesis, &staged.db().ledger(GroupId::ROOT));
     mark_missing_shards(home, &directory, &restored.groups)?;
     Ok(SnapshotReport { previous_ledger: staged.commit()?, ..restored })

@@ -2,6 +2,7 @@
 
 use super::fixture::{Chains, GENERATION, ROOT, SHARD};
 use super::*;
+use std::io::{Read as _, Write as _};
 use witan_ledger::export::RecoveryCheck;
 use witan_ledger::snapshot::Part;
 use witan_storage::marker;
@@ -144,4 +145,50 @@ fn a_snapshot_whose_links_exceed_the_size_of_a_part_verifies() {
     };
     visit_snapshot(&out, &chains.genesis, &mut measure).unwrap();
     assert!(largest > Part::MAX_BYTES, "{largest}");
+    let pipe = piped(std::fs::read(out).unwrap());
+    witan_storage::snapshot_file::SnapshotReader::new(pipe).unwrap().0.part().unwrap();
+}
+
+fn piped(bytes: Vec<u8>) -> std::fs::File {
+    let (reader, mut writer) = std::io::pipe().unwrap();
+    std::thread::spawn(move || writer.write_all(&bytes));
+    std::os::fd::OwnedFd::from(reader).into()
+}
+
+#[test]
+fn a_pipe_restores_only_if_it_holds_exactly_a_snapshot() {
+    let (mut chains, [_, shard]) = started();
+    let (source, mut bytes) = (chains.home(), Vec::new());
+    spool_snapshot(&Home::new(source.path()), None, &|_| ()).unwrap().1.read_to_end(&mut bytes).unwrap();
+    chains.put("later");
+    let dir = chains.home();
+    let (home, short) = (Home::new(dir.path()), bytes.len() - 1);
+    let restore = |bytes| restore_snapshot_from(piped(bytes), Path::new("pipe"), &home, &|_| ());
+    let height = || verify(&home, &|_| ()).unwrap().groups[1].height;
+    for (input, reason) in [
+        (bytes[..short].to_vec(), format!("it ends after {short} bytes")),
+        ([bytes.as_slice(), b"xy"].concat(), "2 bytes follow its end".into()),
+    ] {
+        let error = restore(input).unwrap_err();
+        assert!(error.to_string().contains(&reason), "{error}");
+        assert_eq!(height(), shard + 1);
+    }
+    assert_eq!(restore(bytes).unwrap().bytes, short as u64 + 1);
+    assert_eq!(height(), shard);
+}
+
+#[test]
+fn a_node_neither_waits_for_a_named_pipe_nor_works_for_a_caller_who_left() {
+    let dir = started().0.home();
+    let ((ledgers, _lock), fifo) = (Ledgers::open(&Home::new(dir.path())).unwrap(), dir.path().join("fifo"));
+    rustix::fs::mkfifoat(rustix::fs::CWD, &fifo, rustix::fs::Mode::RWXU).unwrap();
+    let error = ledgers.create_snapshot(&[ROOT], &fifo, &|_| ()).unwrap_err();
+    assert!(error.to_string().contains("not a regular file"), "{error}");
+
+    let request = Arc::new(());
+    let ledgers = ledgers.for_request(Arc::downgrade(&request));
+    ledgers.spool_snapshot(&[ROOT], Some(&dir.path().join("invisible")), &|_| ()).unwrap();
+    drop(request);
+    let error = ledgers.spool_snapshot(&[ROOT], None, &|_| ()).unwrap_err();
+    assert!(error.to_string().contains("disconnected"), "{error}");
 }

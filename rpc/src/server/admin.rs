@@ -1,20 +1,27 @@
 //! Methods for who runs the node, on a Unix socket that only its owner can open.
 
+mod transfer;
+
+pub use transfer::AdminFile;
+
 use super::RpcConfig;
 use super::answer::{Answer, Answers, Draft, error_under};
 use super::fault::Fault;
 use super::http::{HttpAnswer, Received, receive, refuse, reply, too_large};
 use super::request::{self, Call, CallId, Message, Request};
+use crate::download::Download;
 use crate::error::RpcError;
 use crate::method::{Arguments, Method};
 use crate::methods::admin::{
     self, AddPeer, BlocksTo, DbStats, DbVerify, DebugBundle, Discover, MakeSnapshot, PauseVoting, Prune,
-    PruneBlocks, Rejoin, RemovePeer, ResumeVoting, SetLogFilter, Shutdown, SnapshotTo, for_every_method,
+    PruneBlocks, Rejoin, ReloadTokens, RemovePeer, ResumeVoting, SetLogFilter, Shutdown, SnapshotTo,
+    for_every_method,
 };
 use crate::openrpc;
 use crate::view::{LogFilter, PeerChange, Stopping, Voting};
-use hyper::StatusCode;
-use hyper::body::Incoming;
+use http_body_util::{Either, Full};
+use hyper::body::{Bytes, Incoming};
+use hyper::{Response, StatusCode};
 use jsonrpsee::core::BoxError;
 use jsonrpsee::server::{HttpRequest, serve_with_graceful_shutdown, stop_channel};
 use serde_json::Value;
@@ -23,8 +30,9 @@ use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::net::UnixListener;
+use transfer::{FileBody, Reader, Transfers};
 use witan_types::NodeId;
 
 /// The most connections at a time: those of people and their scripts.
@@ -76,6 +84,16 @@ pub trait AdminBackend: Send + Sync + 'static {
         Err(RpcError::Unsupported { what: "block files".into() })
     }
 
+    /// Loads the named tokens, and returns their names.
+    async fn reload_tokens(&self) -> Result<Value, RpcError> {
+        Err(RpcError::Unsupported { what: "named tokens".into() })
+    }
+
+    /// Prepares a file for the caller. The future is dropped if the caller disconnects.
+    async fn download(&self, _request: Download) -> Result<AdminFile, RpcError> {
+        Err(RpcError::Unsupported { what: "downloads".into() })
+    }
+
     /// Measures the data directory.
     async fn database_stats(&self) -> Result<Value, RpcError> {
         Err(RpcError::Unsupported { what: "database statistics".into() })
@@ -103,7 +121,7 @@ pub async fn start_admin(path: &Path, backend: Arc<dyn AdminBackend>) -> io::Res
     }
     let listener = UnixListener::bind(path)?;
     std::fs::set_permissions(path, Permissions::from_mode(MODE))?;
-    tokio::spawn(accept(listener, Front { backend }));
+    tokio::spawn(accept(listener, Front { backend, transfers: Arc::default() }));
     Ok(())
 }
 
@@ -124,10 +142,18 @@ async fn accept(listener: UnixListener, front: Front) {
         let front = front.clone();
         let stopped = stop.clone().shutdown();
         tokio::spawn(async move {
-            let answer =
-                tower::service_fn(move |request: HttpRequest<Incoming>| front.clone().answer(request));
-            if let Err(error) = serve_with_graceful_shutdown(socket, answer, stopped).await {
-                tracing::debug!(?address, error, "an admin connection ended early");
+            let reader = Arc::<Reader>::default();
+            let watched = Arc::clone(&reader);
+            let answer = tower::service_fn(move |request: HttpRequest<Incoming>| {
+                front.clone().route(request, Arc::clone(&reader))
+            });
+            tokio::select! {
+                served = serve_with_graceful_shutdown(socket, answer, stopped) => {
+                    if let Err(error) = served {
+                        tracing::debug!(?address, error, "an admin connection ended early");
+                    }
+                }
+                () = watched.stalled() => tracing::warn!("ended a download whose reader had paused"),
             }
             drop(place);
         });
@@ -138,9 +164,30 @@ async fn accept(listener: UnixListener, front: Front) {
 #[derive(Clone)]
 struct Front {
     backend: Arc<dyn AdminBackend>,
+    transfers: Arc<Transfers>,
 }
 
 impl Front {
+    async fn route(
+        self,
+        request: HttpRequest<Incoming>,
+        reader: Arc<Reader>,
+    ) -> Result<Response<Either<Full<Bytes>, FileBody>>, BoxError> {
+        let download = Download::parse(request.uri()).filter(|_| request.method() == hyper::Method::GET);
+        let answer = match download {
+            None => self.answer(request).await,
+            Some(Err(usage)) => refuse(StatusCode::BAD_REQUEST, usage),
+            Some(Ok(download)) => {
+                self.transfers.make_room(Instant::now());
+                match self.backend.download(download).await {
+                    Ok(file) => return Ok(self.transfers.send(file, reader)?.map(Either::Right)),
+                    Err(error) => refuse(StatusCode::INTERNAL_SERVER_ERROR, &error.to_string()),
+                }
+            }
+        };
+        Ok(answer?.map(Either::Left))
+    }
+
     async fn answer(self, request: HttpRequest<Incoming>) -> Result<HttpAnswer, BoxError> {
         if request.method() != hyper::Method::POST {
             return refuse(StatusCode::METHOD_NOT_ALLOWED, "POST / accepts JSON-RPC");
@@ -277,6 +324,12 @@ impl HandleAdmin for DbStats {
 impl HandleAdmin for DbVerify {
     async fn handle(self, backend: &dyn AdminBackend) -> Result<Value, RpcError> {
         backend.verify_database().await
+    }
+}
+
+impl HandleAdmin for ReloadTokens {
+    async fn handle(self, backend: &dyn AdminBackend) -> Result<Value, RpcError> {
+        backend.reload_tokens().await
     }
 }
 

@@ -7,9 +7,12 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
-use witan_rpc::RpcError;
-use witan_rpc::server::{AdminBackend, start_admin};
+use witan_rpc::server::{AdminBackend, AdminFile, start_admin};
+use witan_rpc::{AdminDownload, Download, RpcError};
 use witan_types::NodeId;
+
+/// More than the buffers of a connection hold.
+const FILE_BYTES: u64 = 16 * 1024 * 1024;
 
 /// Notes down what it is asked to do.
 #[derive(Default)]
@@ -42,6 +45,15 @@ impl AdminBackend for Notes {
 
     async fn shut_down(&self) -> Result<(), RpcError> {
         self.note("shut down")
+    }
+
+    async fn download(&self, request: Download) -> Result<AdminFile, RpcError> {
+        match request {
+            Download::Snapshot { .. } => {
+                Ok(AdminFile::new(json!("report"), FILE_BYTES, tokio::io::repeat(7).take(FILE_BYTES)))
+            }
+            _ => Err(RpcError::internal("they are pruned")),
+        }
     }
 
     async fn debug_bundle(&self) -> Result<Value, RpcError> {
@@ -167,4 +179,27 @@ async fn a_socket_that_an_ended_process_left_is_taken_over() {
     start_admin(&path, Arc::new(Notes::default())).await.unwrap();
     assert_eq!(call(&path, "admin_pauseVoting", json!([])).await["result"], json!({"paused": true}));
     drop(folder);
+}
+
+#[tokio::test]
+async fn stalled_downloads_fail_and_never_keep_a_later_one_from_completing() {
+    let (_folder, path, _) = socket().await;
+    let mut downloads = Vec::new();
+    // More than the socket has connections.
+    for _ in 0..20 {
+        downloads
+            .push(AdminDownload::start(&path, &Download::Snapshot { scratch: None }).await.unwrap().unwrap());
+    }
+    let drain = async |download: &mut AdminDownload| {
+        let (mut buffer, mut total) = (vec![0; 65_536], 0);
+        while let count @ 1.. = download.read(&mut buffer).await.ok()? {
+            total += count as u64;
+        }
+        Some(total)
+    };
+    assert_eq!((downloads[19].report(), downloads[19].bytes()), (&json!("report"), FILE_BYTES));
+    assert_eq!(drain(&mut downloads[19]).await, Some(FILE_BYTES));
+    assert_eq!(drain(&mut downloads[0]).await, None);
+    let blocks = Download::Blocks { group: witan_types::GroupId(1), first: 1, last: 1 };
+    assert!(AdminDownload::start(&path, &blocks).await.unwrap_err().to_string().contains("they are pruned"));
 }

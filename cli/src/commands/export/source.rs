@@ -1,17 +1,15 @@
 //! The sources of an export: a node's home, or a snapshot file.
 
-use crate::commands::maintenance::on_node;
+use crate::commands::maintenance::fetch::{self, Fetched};
 use crate::context::Context;
 use crate::error::CliError;
 use crate::output::Output;
-use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use std::fs::File;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use witan_export::Source;
-use witan_node::NodeError;
 use witan_node::home::Home;
-use witan_node::maintenance::{Report, create_snapshot, write_blocks};
+use witan_node::maintenance::{open_snapshot, require_room_beside};
 use witan_types::{GroupId, Height};
 
 pub(super) struct FromNode {
@@ -20,18 +18,15 @@ pub(super) struct FromNode {
 }
 
 impl FromNode {
-    fn ask<T: DeserializeOwned>(
-        &self,
-        work: impl FnOnce(Report<'_>) -> Result<T, NodeError>,
-        call: (&str, Value),
-    ) -> Result<T, String> {
-        let answer = crate::commands::block_on(on_node(&self.home, self.output, work, call));
-        answer.map_err(|error| error.to_string())
+    fn store<T>(&self, fetched: Fetched<T>, out: &Path) -> Result<T, CliError> {
+        if fetched.bytes == 0 {
+            return Ok(fetched.report);
+        }
+        require_room_beside(&self.home, out.parent().unwrap_or(out), fetched.bytes)?;
+        let file = File::create_new(out)
+            .map_err(|error| CliError::failed(format!("cannot write {}: {error}", out.display())))?;
+        fetched.store(&file, out, self.output)
     }
-}
-
-fn text(path: &Path) -> Result<&str, String> {
-    path.to_str().ok_or_else(|| format!("{} is not a valid UTF-8 path", path.display()))
 }
 
 impl Source for FromNode {
@@ -41,8 +36,10 @@ impl Source for FromNode {
     }
 
     fn snapshot(&mut self, out: &Path) -> Result<(), String> {
-        let call = ("admin_snapshotTo", json!({ "path": text(out)? }));
-        self.ask(|report| create_snapshot(&self.home, out, report), call).map(drop)
+        let fetched = fetch::snapshot(&self.home, out.parent(), self.output);
+        fetched.and_then(|fetched| self.store(fetched, out)).map_err(|error| error.to_string())?;
+        fetch::record_snapshot(&self.home, self.output);
+        Ok(())
     }
 
     fn blocks(
@@ -51,13 +48,8 @@ impl Source for FromNode {
         heights: RangeInclusive<Height>,
         out: &Path,
     ) -> Result<Option<Height>, String> {
-        // JSON numbers are exact only up to 2^53.
-        let last = (*heights.end()).min((1 << 53) - 1);
-        let call = (
-            "admin_blocksTo",
-            json!({ "group": group, "first": heights.start(), "last": last, "path": text(out)? }),
-        );
-        self.ask(|_| write_blocks(&self.home, group, heights, out), call).map(|report| report.last)
+        let fetched = fetch::blocks(&self.home, group, heights, out.parent(), self.output);
+        Ok(fetched.and_then(|fetched| self.store(fetched, out)).map_err(|error| error.to_string())?.last)
     }
 }
 
@@ -65,8 +57,11 @@ pub(super) struct FromFile(pub(super) PathBuf);
 
 impl Source for FromFile {
     fn id(&self) -> String {
-        let modified = self.0.metadata().and_then(|metadata| metadata.modified()).ok();
-        format!("{} {modified:?}", self.0.display())
+        match self.0.metadata().ok().filter(std::fs::Metadata::is_file) {
+            Some(file) => format!("{} {:?}", self.0.display(), file.modified().ok()),
+            // A pipe may carry another snapshot each time, so its export never resumes.
+            None => format!("pipe {}", rand::random::<u64>()),
+        }
     }
 
     fn is_immutable(&self) -> bool {
@@ -74,7 +69,9 @@ impl Source for FromFile {
     }
 
     fn snapshot(&mut self, out: &Path) -> Result<(), String> {
-        let copied = std::fs::copy(&self.0, out).and_then(|_| std::fs::File::open(out)?.sync_all());
+        let mut input = open_snapshot(&self.0).map_err(|error| error.to_string())?;
+        let copied = File::create_new(out)
+            .and_then(|mut file| std::io::copy(&mut input, &mut file).and_then(|_| file.sync_all()));
         copied.map_err(|error| format!("cannot copy {}: {error}", self.0.display()))
     }
 

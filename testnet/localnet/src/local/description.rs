@@ -189,5 +189,9 @@ pub(super) fn write_private(path: &Path, text: &str) -> Result<(), LocalError> {
     let mut options = File::options();
     let file =
         folder::unlink(path).and_then(|()| options.write(true).create_new(true).mode(0o600).open(path));
+    if let (Ok(file), Some(Ok(folder))) = (&file, path.parent().map(Path::metadata)) {
+        // Any client command may update the description, also one that root runs. Other users cannot give a file away.
+        std::os::unix::fs::fchown(file, Some(std::os::unix::fs::MetadataExt::uid(&folder)), None).ok();
+    }
     file.and_then(|mut file| file.write_all(text.as_bytes())).map_err(LocalError::file("write", path))
 }

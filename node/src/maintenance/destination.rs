@@ -1,0 +1,64 @@
+//! The file that receives a snapshot, whether the node or its caller writes it.
+
+use super::reserve_of;
+use crate::config::Overrides;
+use crate::error::NodeError;
+use crate::home::Home;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use witan_storage::snapshot_file::{FileError, SnapshotReader};
+use witan_storage::{PendingFile, require_space};
+
+/// Starts the file that will become the snapshot `out`. A snapshot holds every value, so the file is private, unless it
+/// replaces one of the same user, whose group and mode it keeps.
+///
+/// # Errors
+/// If `out` is something other than a snapshot, or cannot be written.
+pub fn begin_snapshot_file(out: &Path) -> Result<PendingFile, NodeError> {
+    require_replaceable(out)?;
+    let pending = PendingFile::create(out, 0o600)?;
+    if let Some(old) = out
+        .symlink_metadata()
+        .ok()
+        .filter(|old| old.is_file() && old.uid() == rustix::process::geteuid().as_raw())
+    {
+        // After a failure the file stays private.
+        let regrouped = std::os::unix::fs::fchown(pending.file(), None, Some(old.gid()));
+        regrouped.and_then(|()| pending.file().set_permissions(old.permissions())).ok();
+    }
+    Ok(pending)
+}
+
+/// Checks that `bytes` more in `folder` cannot fill the disk of a running node.
+///
+/// # Errors
+/// If the folder is on that disk, and too little would stay free.
+pub fn require_room_beside(home: &Home, folder: &Path, bytes: u64) -> Result<(), NodeError> {
+    let device = |path: &Path| path.metadata().ok().map(|it| it.dev());
+    let is_shared =
+        ["ledger", "consensus"].iter().any(|it| device(&home.data_path().join(it)) == device(folder));
+    if is_shared && home.require_stopped().is_err() {
+        require_space(folder, bytes, reserve_of(&home.config(&Overrides::default()).unwrap_or_default()))?;
+    }
+    Ok(())
+}
+
+pub(super) fn require_replaceable(out: &Path) -> Result<(), NodeError> {
+    let why = match out.metadata() {
+        // Opening a named pipe would wait for its other end.
+        Ok(found) if !found.is_file() => "it exists and is not a regular file; choose another name".into(),
+        // An empty file may come from `mktemp`.
+        Ok(found) if found.len() > 0 => match SnapshotReader::open(out) {
+            Ok(_) | Err(FileError::Truncated(_) | FileError::Damaged(_)) => return Ok(()),
+            Err(FileError::Io(error)) => format!("it exists and cannot be read: {error}"),
+            Err(_) => "it exists and is not a snapshot; choose another name".into(),
+        },
+        _ if !folder_of(out).is_dir() => format!("the folder {} does not exist", folder_of(out).display()),
+        _ => return Ok(()),
+    };
+    Err(NodeError::CreateSnapshot { path: out.to_owned(), why })
+}
+
+pub(super) fn folder_of(path: &Path) -> &Path {
+    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}

@@ -1,0 +1,109 @@
+//! A large file that gets its name only when it is complete and durable.
+
+use crate::error::StorageError;
+use crate::files::{partial, rename_durably};
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::path::{Path, PathBuf};
+
+/// A file that is written as `NAME.partial`, and deleted unless it is committed.
+///
+/// The fixed name lets a retry replace what a crash left, and a lock keeps two writers from sharing it.
+#[derive(Debug)]
+pub struct PendingFile {
+    file: File,
+    path: PathBuf,
+}
+
+impl PendingFile {
+    /// Starts a file with the permissions `mode`, less the umask.
+    ///
+    /// # Errors
+    /// If the system refuses, or another process is writing the same file.
+    pub fn create(path: &Path, mode: u32) -> Result<PendingFile, StorageError> {
+        let temporary = partial(path);
+        let create = || {
+            // A leftover is never reused: it may be a link, a pipe or another user's.
+            if let Ok(leftover) = temporary.symlink_metadata() {
+                let _lock =
+                    leftover.is_file().then(|| lock(File::open(&temporary)?, &temporary)).transpose()?;
+                fs::remove_file(&temporary)?;
+            }
+            lock(File::options().write(true).create_new(true).mode(mode).open(&temporary)?, &temporary)
+        };
+        let file = create().map_err(|error| StorageError::from_io(&error, &temporary))?;
+        Ok(PendingFile { file, path: path.to_owned() })
+    }
+
+    /// The open file.
+    pub fn file(&self) -> &File {
+        &self.file
+    }
+
+    /// Makes the file durable under its name, and returns its length.
+    ///
+    /// # Errors
+    /// If the disk fails, or the temporary file was deleted or replaced meanwhile.
+    pub fn commit(self) -> Result<u64, StorageError> {
+        let temporary = partial(&self.path);
+        let commit = || {
+            self.file.sync_all()?;
+            if !is_at(&self.file, &temporary) {
+                return Err(io::Error::other("another process removed the unfinished file"));
+            }
+            rename_durably(&temporary, &self.path)?;
+            Ok(self.file.metadata()?.len())
+        };
+        commit().map_err(|error| StorageError::from_io(&error, &self.path))
+    }
+}
+
+impl Drop for PendingFile {
+    fn drop(&mut self) {
+        let temporary = partial(&self.path);
+        if is_at(&self.file, &temporary) {
+            // The next attempt retries a failed deletion.
+            fs::remove_file(temporary).ok();
+        }
+    }
+}
+
+fn lock(file: File, path: &Path) -> io::Result<File> {
+    if matches!(file.try_lock(), Err(TryLockError::WouldBlock)) || !is_at(&file, path) {
+        return Err(io::Error::other("another process is writing this snapshot"));
+    }
+    Ok(file)
+}
+
+fn is_at(file: &File, path: &Path) -> bool {
+    let both = file.metadata().ok().zip(path.symlink_metadata().ok());
+    both.is_some_and(|(open, named)| (open.dev(), open.ino()) == (named.dev(), named.ino()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::io::Write as _;
+
+    #[test]
+    fn only_a_commit_changes_the_file_and_only_to_what_its_writer_wrote() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("backup");
+        let start = || PendingFile::create(&path, 0o600);
+        fs::write(&path, "old").unwrap();
+        std::os::unix::fs::symlink(&path, partial(&path)).unwrap();
+        start().unwrap().file().write_all(b"dropped").unwrap();
+        assert!(!partial(&path).exists());
+
+        let first = start().unwrap();
+        assert!(start().unwrap_err().to_string().contains("another process is writing"));
+        fs::remove_file(partial(&path)).unwrap();
+        let second = start().unwrap();
+        first.commit().unwrap_err();
+        assert_eq!(fs::read(&path).unwrap(), b"old");
+        second.file().write_all(b"new").unwrap();
+        second.commit().unwrap();
+        assert_eq!(fs::read(&path).unwrap(), b"new");
+    }
+}
