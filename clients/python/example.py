@@ -5,11 +5,12 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 network = json.load(open(".witan/local/testnet.json"))
 account, other = network["accounts"][0], network["accounts"][1]
 key = Ed25519PrivateKey.from_private_bytes(bytes.fromhex(account["secret"][2:]))
+http = urllib.request.build_opener(urllib.request.ProxyHandler({}))  # A local node is not behind http_proxy.
 
 def call(method, **params):
     body = json.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": params}).encode()
     request = urllib.request.Request(network["nodes"][0]["rpc"], body, {"content-type": "application/json"})
-    with urllib.request.urlopen(request, timeout=30) as response:
+    with http.open(request, timeout=30) as response:
         answer = json.load(response)
     if "error" in answer:
         raise SystemExit(f"{method}: {answer['error']['message']}: {answer['error'].get('data')}")

@@ -2,6 +2,7 @@
 
 import json
 import socket
+import sys
 import tempfile
 import threading
 import time
@@ -12,8 +13,11 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
-from support import DEADLINE, WITAN, run, until
+from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import (
+    ExportTraceServiceRequest,
+    ExportTraceServiceResponse,
+)
+from support import DEADLINE, DEPLOY, WITAN, run, until
 
 NODES = {"n0", "n1", "n2", "n3"}
 PHASES = ["2pc.begin", "2pc.prepare", "2pc.decide", "2pc.finish"]
@@ -25,32 +29,38 @@ def attributes(owner):
 
 class Receiver(BaseHTTPRequestHandler):
     def do_POST(self):
+        self.server.paths.append(self.path)
         request = ExportTraceServiceRequest.FromString(self.rfile.read(int(self.headers["content-length"])))
         for batch in request.resource_spans if self.path == "/v1/traces" else []:
             node = attributes(batch.resource)["witan.node.name"]
             self.server.spans += [(node, span) for scope in batch.scope_spans for span in scope.spans]
         self.send_response(200)
-        self.send_header("content-length", "0")
+        self.send_header("content-length", str(len(self.server.answer)))
         self.end_headers()
+        self.wfile.write(self.server.answer)
 
     def log_message(self, *_):
         pass
 
 
 class TracingTest(unittest.TestCase):
-    def start(self, port, one_in):
+    def start(self, port, one_in, **env):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.addCleanup(run, WITAN, "testnet", "down", cwd=self.folder)
-        env = {"WITAN_TRACING__ENDPOINT": f"http://127.0.0.1:{port}", "WITAN_TRACING__SAMPLE_ONE_IN": str(one_in)}
+        env |= {"WITAN_TRACING__ENDPOINT": f"http://127.0.0.1:{port}", "WITAN_TRACING__SAMPLE_ONE_IN": str(one_in)}
         run(WITAN, "testnet", "up", "--detach", "--port-base", "0", "--shards", "2", cwd=self.folder, env=env)
         self.network = json.loads((self.folder / ".witan/local/testnet.json").read_text())
 
-    def start_with_receiver(self, one_in):
-        self.receiver = self.enterContext(ThreadingHTTPServer(("127.0.0.1", 0), Receiver))
-        self.receiver.spans = []
-        threading.Thread(target=self.receiver.serve_forever).start()
-        self.addCleanup(self.receiver.shutdown)
-        self.start(self.receiver.server_port, one_in)
+    def serve(self):
+        server = self.enterContext(ThreadingHTTPServer(("127.0.0.1", 0), Receiver))
+        server.spans, server.paths, server.answer = [], [], b""
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        return server
+
+    def start_with_receiver(self, one_in, **env):
+        self.receiver = self.serve()
+        self.start(self.receiver.server_port, one_in, **env)
 
     def call(self, method, headers=None, **params):
         body = json.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": params}).encode()
@@ -124,6 +134,26 @@ class TracingTest(unittest.TestCase):
         )
         run(WITAN, "testnet", "down", cwd=self.folder)
         self.assertEqual({span.trace_id for _, span in self.receiver.spans}, {tx_id[:16] for tx_id in sampled})
+
+    def test_local_requests_bypass_the_proxy_of_the_environment(self):
+        proxy = self.serve()
+        url = f"http://127.0.0.1:{proxy.server_port}"
+        env = {"http_proxy": url, "all_proxy": url, "no_proxy": ""}
+        env |= {name.upper(): value for name, value in env.items()}
+        self.start_with_receiver(1, **env)
+        run(WITAN, "tx", "put", "key", "value", cwd=self.folder, env=env)
+        run(sys.executable, DEPLOY.parent / "clients/python/example.py", cwd=self.folder, env=env)
+        until("spans arrive", lambda: self.receiver.spans or proxy.paths)
+        self.assertEqual(proxy.paths, [])
+
+    def test_a_partial_rejection_is_logged(self):
+        self.start_with_receiver(1)
+        answer = ExportTraceServiceResponse(partial_success={"rejected_spans": 2, "error_message": "too old"})
+        self.receiver.answer = answer.SerializeToString()
+        self.put(["key"])
+        (log,) = self.folder.glob(".witan/local/n0/*.log")
+        text = until("the rejection is logged", log.read_text, lambda text: "too old" in text)
+        self.assertRegex(text, 'WARN .* rejected some spans spans=2 reason="too old"')
 
     def test_a_collector_that_never_answers_stops_nothing_and_is_logged_once(self):
         silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))

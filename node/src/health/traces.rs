@@ -2,6 +2,7 @@
 //! transaction ID, so nodes contribute to one trace without exchanging any context.
 
 mod blocks;
+mod collector;
 mod export;
 
 pub(crate) use blocks::BlockObserver;

@@ -1,9 +1,10 @@
 //! The OTLP/HTTP exporter.
 
+use super::collector::{Collector, MAX_ERROR_CHARS};
 use crate::config::HttpUrl;
 use crate::error::NodeError;
 use opentelemetry::KeyValue;
-use opentelemetry_otlp::WithExportConfig as _;
+use opentelemetry_otlp::{WithExportConfig as _, WithHttpConfig as _};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::error::OTelSdkResult;
 use opentelemetry_sdk::trace::{BatchConfigBuilder, BatchSpanProcessor, SpanData};
@@ -17,8 +18,6 @@ const MAX_QUEUED_SPANS: usize = 16_384;
 const EXPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// The path that OTLP defines for traces.
 const TRACES_PATH: &str = "/v1/traces";
-/// The length at which a logged error is truncated, since it can quote the collector's response.
-const MAX_ERROR_CHARS: usize = 300;
 
 pub(super) fn start(
     endpoint: &HttpUrl,
@@ -27,7 +26,8 @@ pub(super) fn start(
     chain: ChainId,
 ) -> Result<BatchSpanProcessor, NodeError> {
     let base = endpoint.as_str().trim_end_matches('/').trim_end_matches(TRACES_PATH);
-    let builder = opentelemetry_otlp::SpanExporter::builder().with_http();
+    let collector = Collector::new(endpoint).map_err(|_| NodeError::Tracing)?;
+    let builder = opentelemetry_otlp::SpanExporter::builder().with_http().with_http_client(collector);
     let exporter = builder.with_endpoint(format!("{base}{TRACES_PATH}")).build();
     // The error can quote OTEL_EXPORTER_OTLP_HEADERS, which holds credentials.
     let exporter = Logged { exporter: exporter.map_err(|_| NodeError::Tracing)?, is_failing: false.into() };
