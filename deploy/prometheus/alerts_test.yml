@@ -12,6 +12,7 @@ tests:
   - name: WitanNotReady
     interval: 30s
     input_series:
+      - &up {series: 'up{job="witan"}', values: 1x60}
       - {series: 'witan_ready', values: 1x10 0 0 1x8 0x40}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
@@ -19,6 +20,7 @@ tests:
   - name: WitanNotVoting
     interval: 30s
     input_series:
+      - *up
       - {series: 'witan_voting', values: 1x20 0x40}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
@@ -26,6 +28,7 @@ tests:
   - name: WitanValidatorMissesVotes
     interval: 30s
     input_series:
+      - *up
       - {series: 'witan_missed_votes_total{validator="v3"}', values: 0 0 0 5x17 6+5x40}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
@@ -33,7 +36,9 @@ tests:
   - name: WitanQuorumAtRisk
     interval: 30s
     input_series:
+      - *up
       - {series: 'witan_connected_validators', values: 4x20 3x40}
+      - {series: 'witan_voting', values: 1x60}
       - {series: 'witan_quorum', values: 3x60}
       - {series: 'witan_validators', values: 4x60}
       - {series: 'witan_connected_validators{group="1"}', values: 1x60}
@@ -45,6 +50,7 @@ tests:
   - name: WitanGroupStalled
     interval: 30s
     input_series:
+      - *up
       - {series: 'witan_mempool_transactions', values: 0x20 3x40}
       - {series: 'witan_height', values: 7x60}
     promql_expr_test:
@@ -53,6 +59,7 @@ tests:
   - name: WitanSealingStalled
     interval: 30s
     input_series:
+      - *up
       - {series: 'witan_height', values: 1+1x60}
       - {series: 'witan_sealed_height', values: 0+1x20 20x40}
     promql_expr_test:
@@ -61,6 +68,7 @@ tests:
   - name: WitanEquivocation
     interval: 30s
     input_series:
+      - *up
       - {series: 'witan_accusations_total', values: 0x20 1x40}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
@@ -68,6 +76,7 @@ tests:
   - name: WitanClockSkew
     interval: 30s
     input_series:
+      - *up
       - {series: 'witan_problem{reason="CLOCK_SKEW"}', values: 0x20 1x40}
       - {series: 'witan_problem{reason="SYNCING"}', values: 1x60}
     promql_expr_test:
@@ -76,6 +85,7 @@ tests:
   - name: WitanSlowDisk
     interval: 30s
     input_series:
+      - *up
       - {series: 'witan_fsync_duration_seconds_bucket{le="0.25"}', values: 0+10x20 200x40}
       - {series: 'witan_fsync_duration_seconds_bucket{le="1"}', values: 0+10x60}
       - {series: 'witan_fsync_duration_seconds_bucket{le="+Inf"}', values: 0+10x60}
@@ -85,8 +95,72 @@ tests:
   - name: WitanDiskAlmostFull
     interval: 30s
     input_series:
+      - *up
       - {series: 'witan_disk_free_bytes', values: 100x20 10x40}
       - {series: 'witan_disk_min_free_bytes', values: 1x60}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
       - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanDiskAlmostFull"}', value: 1}]}
+  - name: WitanDiskAlmostFull with a large ledger
+    interval: 30s
+    input_series:
+      - *up
+      - {series: 'witan_disk_free_bytes', values: 100x20 70x40}
+      - {series: 'witan_disk_min_free_bytes', values: 1x60}
+      - {series: 'witan_disk_refuse_below_bytes', values: 40x60}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanDiskAlmostFull"}', value: 1}]}
+  - name: WitanRefusingWrites
+    interval: 30s
+    input_series:
+      - *up
+      - {series: 'witan_refusing_writes', values: 0x20 1x40}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanRefusingWrites"}', value: 1}]}
+  - name: WitanCertificateExpiring
+    interval: 30s
+    input_series:
+      - *up
+      - {series: 'witan_tls_certificate_not_after_seconds', values: 3600x60}
+      - {series: 'witan_tls_certificate_not_before_seconds', values: -7200x60}
+      - {series: 'witan_tls_certificate_not_after_seconds{instance="long"}', values: 1210200x60}
+      - {series: 'witan_tls_certificate_not_before_seconds{instance="long"}', values: -30000000x60}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanCertificateExpiring"}', value: 2}]}
+  - name: WitanCertificateInvalid
+    interval: 30s
+    input_series:
+      - *up
+      - {series: 'witan_tls_certificate_not_after_seconds', values: 900x60}
+      - {series: 'witan_tls_certificate_not_before_seconds', values: 0x60}
+      - {series: 'witan_tls_certificate_not_after_seconds{instance="early"}', values: 9000000x60}
+      - {series: 'witan_tls_certificate_not_before_seconds{instance="early"}', values: 0x20 3600x40}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanCertificateInvalid"}', value: 2}]}
+  - name: WitanReloadFailed
+    interval: 30s
+    input_series:
+      - *up
+      - {series: 'witan_reload_failed{setting="rpc.tls"}', values: 0x18 1 0 1x40}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanReloadFailed"}', value: 1}]}
+  - name: WitanRestarting
+    interval: 30s
+    input_series:
+      - *up
+      - {series: 'process_start_time_seconds{job="witan"}', values: 1x5 2x5 3x8 4+1x40}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanRestarting"}', value: 1}]}
+  - name: WitanNoTargets
+    interval: 30s
+    input_series:
+      - {series: 'up{job="witan"}', values: 1x20 stale}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - {expr: 'count by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: [{labels: '{alertname="WitanNoTargets"}', value: 1}]}

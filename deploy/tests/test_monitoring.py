@@ -16,8 +16,11 @@ from pathlib import Path
 from support import DEADLINE, DEPLOY, WITAN, run, until
 
 RULES = (DEPLOY / "prometheus/alerts.yml").read_text()
+PANELS = json.loads((DEPLOY / "grafana/witan.json").read_text())["panels"]
 ALERTS = set(re.findall(r"alert: (\w+)", RULES))
-# Replaces the rules' minutes, in seconds.
+# Tested only with simulated series.
+UNSTAGED = {"WitanNoTargets", "WitanCertificateExpiring", "WitanCertificateInvalid", "WitanReloadFailed"}
+# Replaces the rules' windows and offsets of under ten minutes, in seconds.
 WINDOW = 5
 # The disk alert then does not depend on this machine's free space.
 SMALL_RESERVE = {"WITAN_STORAGE__MIN_FREE_BYTES": "1000000"}
@@ -49,7 +52,7 @@ class ScrapedNetworkTest(unittest.TestCase):
 
     def start_prometheus(self, pending):
         """An alert fires once its condition has held for `pending` seconds."""
-        rules = re.sub(r"\[\d+m\]", f"[{WINDOW}s]", re.sub(r"for: \w+", f"for: {pending}s", RULES))
+        rules = re.sub(r"\b\dm\b", f"{WINDOW}s", re.sub(r"for: \w+", f"for: {pending}s", RULES))
         (self.folder / "alerts.yml").write_text(rules)
         config = {
             "global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
@@ -90,6 +93,11 @@ class ScrapedNetworkTest(unittest.TestCase):
         self.fail_a_call()
         return self.query(target["expr"].replace("$instance", ".+").replace("$__rate_interval", "10s"))
 
+    def ready_panel(self):
+        (target,) = next(panel["targets"] for panel in PANELS if panel["title"] == "Ready")
+        shown = {series["metric"]["instance"]: series["value"][1] for series in self.plotted(target)}
+        return [shown.get(instance) for instance in self.targets]
+
     def firing(self):
         self.write()
         return {series["metric"]["alertname"] for series in self.query('ALERTS{alertstate="firing"}')}
@@ -120,7 +128,7 @@ class ScrapedNetworkTest(unittest.TestCase):
             self.fail_a_call()
             time.sleep(0.5)
         self.assertEqual(run("promtool", "check", "metrics", input=fetch(f"http://{self.targets[0]}/metrics")), "")
-        for panel in json.loads((DEPLOY / "grafana/witan.json").read_text())["panels"]:
+        for panel in PANELS:
             for target in panel["targets"]:
                 series = until(
                     f"{panel['title']} has data",
@@ -133,6 +141,8 @@ class ScrapedNetworkTest(unittest.TestCase):
         self.start_prometheus(pending=3)
         self.witan("testnet stop n3")
         self.expect("NodeDown", "ValidatorMissesVotes", "QuorumAtRisk")
+        ready = until("the dashboard shows n3 as down", self.ready_panel, lambda shown: shown.count("1") == 3)
+        self.assertEqual(ready, ["1", "1", "1", "-1"])
         suspicion = 'min(witan_peer_suspicion{validator="n3"})'
         until("all peers suspect n3", lambda: self.query(suspicion), lambda series: series[0]["value"][1] == "99")
         self.witan("testnet stop n2")
@@ -162,4 +172,8 @@ class ScrapedNetworkTest(unittest.TestCase):
             request = urllib.request.Request(url, json.dumps(call).encode(), {"Content-Type": "application/json"})
             self.assertIn('"result"', fetch(request))
         self.expect("SealingStalled")
-        self.assertEqual(self.fired, ALERTS)
+        # Its third restart comes last, because that alert outlasts the test.
+        self.witan("testnet stop n3")
+        self.witan("testnet start n3", env=SMALL_RESERVE | {"WITAN_STORAGE__REFUSE_BELOW_BYTES": str(10**15)})
+        self.expect("Restarting", "RefusingWrites")
+        self.assertEqual(self.fired, ALERTS - UNSTAGED)

@@ -15,7 +15,8 @@ use witan_ledger::TransactionOutcome;
 use witan_p2p::Counters;
 use witan_replica::host::state_sync::SyncProgress;
 use witan_replica::{GroupStatus, Notice, Standing};
-use witan_rpc::server::start_metrics;
+use witan_rpc::server::start_metrics_with_probes;
+use witan_rpc::view::Health;
 use witan_types::{GroupId, Header, Height, ValidatorIndex};
 
 /// The interval at which histogram samples are aggregated; until then each sample uses memory.
@@ -24,11 +25,14 @@ const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 const BUCKETS: [f64; 14] =
     [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
 
-/// Installs the metrics recorder and serves it at `address`.
+/// Installs the metrics recorder and serves it, with the health probes, at `address`.
 ///
 /// # Errors
 /// [`NodeError::Metrics`] if a recorder is already installed or the address cannot be bound.
-pub(crate) async fn serve(address: SocketAddr) -> Result<(), NodeError> {
+pub(crate) async fn serve(
+    address: SocketAddr,
+    health: impl Fn() -> Option<Health> + Clone + Send + 'static,
+) -> Result<(), NodeError> {
     let refused = |error: &dyn Display| NodeError::Metrics(format!("{address}: {error}"));
     let figures = PrometheusBuilder::new()
         .set_buckets_for_metric(Matcher::Suffix("_duration_seconds".into()), &BUCKETS)
@@ -37,7 +41,9 @@ pub(crate) async fn serve(address: SocketAddr) -> Result<(), NodeError> {
     help::describe();
     gauge!("witan_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1);
     let shown = figures.clone();
-    start_metrics(address, move || shown.render()).await.map_err(|error| refused(&error))?;
+    start_metrics_with_probes(address, move || shown.render(), health)
+        .await
+        .map_err(|error| refused(&error))?;
     tokio::spawn(async move {
         loop {
             tokio::time::sleep(UPKEEP_INTERVAL).await;
@@ -117,6 +123,9 @@ impl Meter {
         gauge!("witan_connected_validators", "group" => group.clone()).set(connected);
         gauge!("witan_validators", "group" => group.clone()).set(status.epoch.members.len() as f64);
         gauge!("witan_quorum", "group" => group.clone()).set(status.quorum as f64);
+        // Primary-backup needs all members of a view, but a failover can shrink the view to one.
+        let min_quorum = if status.view.is_some() { 1 } else { status.quorum };
+        gauge!("witan_min_quorum", "group" => group.clone()).set(min_quorum as f64);
         gauge!("witan_epoch", "group" => group.clone()).set(status.epoch.epoch.0 as f64);
         gauge!("witan_protocol_version", "group" => group.clone()).set(f64::from(status.protocol));
         if let Some(consensus) = &status.consensus {
@@ -182,6 +191,7 @@ pub(crate) fn retired(group: GroupId) {
         "witan_connected_validators",
         "witan_validators",
         "witan_quorum",
+        "witan_min_quorum",
         "witan_slots",
     ];
     names.into_iter().for_each(|name| gauge!(name, "group" => group.to_string()).set(f64::NAN));

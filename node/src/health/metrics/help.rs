@@ -39,6 +39,7 @@ const GAUGES: &[(&str, &str)] = &[
     ("witan_mempool_bytes", "Size of the mempool"),
     ("witan_validators", "Members of the group"),
     ("witan_quorum", "Votes that the group needs"),
+    ("witan_min_quorum", "Fewest members that keep the group running: the quorum, or 1 under primary-backup"),
     ("witan_connected_validators", "Reachable voting members, including this one"),
     ("witan_epoch", "Current epoch"),
     ("witan_protocol_version", "Protocol version of the current epoch"),
@@ -50,6 +51,15 @@ const GAUGES: &[(&str, &str)] = &[
     ("witan_moves_stuck", "Slot moves, and added or drained shards, that cannot advance"),
     ("witan_move_sent_entries", "Entries sent by the unfinished moves whose source this node hosts"),
     ("witan_build_info", "Always 1"),
+    (
+        "witan_tls_certificate_not_before_seconds",
+        "Unix time from which the served chain is valid; absent without TLS",
+    ),
+    (
+        "witan_tls_certificate_not_after_seconds",
+        "Unix time at which the served chain expires; absent without TLS",
+    ),
+    ("witan_reload_failed", "1 while a certificate or token file is unusable"),
     ("witan_ready", "1 if the node is ready to serve clients"),
     ("witan_voting", "1 if this validator votes in all its groups, else 0; NaN on a follower"),
     (
@@ -60,6 +70,11 @@ const GAUGES: &[(&str, &str)] = &[
     ("witan_peer_suspicion", "Phi of the failure detector; 99 if disconnected, NaN once removed"),
     ("witan_disk_free_bytes", "Free space on the fuller of the data disks"),
     ("witan_disk_min_free_bytes", "Free space below which the node stops"),
+    ("witan_disk_refuse_below_bytes", "Free space below which the node refuses new writes"),
+    (
+        "witan_refusing_writes",
+        "1 while the node refuses new writes because it or a shard is low on disk space",
+    ),
     ("witan_rocksdb_file_bytes", "Size of the ledger's table and blob files"),
     ("witan_rocksdb_memtable_bytes", "Size of the ledger's memtables"),
     ("witan_rocksdb_cache_bytes", "Size of the block cache"),
