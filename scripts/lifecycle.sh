@@ -1,5 +1,5 @@
 #!/bin/sh
-# Prepares a folder with a certificate and the applications, and runs the lifecycle check there. A failure keeps it.
+# Prepares a folder with a CA and the applications, and runs the lifecycle check there. A failure keeps it.
 #
 #   scripts/lifecycle.sh target/debug/lifecycle target/release/witan [--for 30m] [--seed N] [--first ACTION,...]
 set -eu
@@ -41,13 +41,12 @@ cd "$package/test"
 sed 's|"../dist/|"../src/|' lifecycle-application.ts | ../node_modules/.bin/esbuild --loader=ts --bundle --format=esm \
     --platform=node --packages=external --log-level=warning --outfile="$folder/application.mjs"
 cd "$folder"
-openssl ecparam -genkey -name prime256v1 -noout -out key.pem
-chmod 600 key.pem
-openssl req -x509 -key key.pem -out certificate.pem -subj /CN=lifecycle -addext subjectAltName=IP:127.0.0.1
+openssl ecparam -genkey -name prime256v1 -noout -out ca.key
+openssl req -x509 -key ca.key -out ca.pem -subj /CN=lifecycle -addext keyUsage=critical,keyCertSign
 
 # A variable such as WITAN_RPC would send the operator's commands to another network.
 for name in $(env | sed -n 's/^\(WITAN_[A-Z0-9_]*\)=.*/\1/p'); do unset "$name"; done
-export SSL_CERT_FILE="$folder/certificate.pem" NODE_EXTRA_CA_CERTS="$folder/certificate.pem" PATH="$venv/bin:$PATH"
+export SSL_CERT_FILE="$folder/ca.pem" NODE_EXTRA_CA_CERTS="$folder/ca.pem" PATH="$venv/bin:$PATH"
 # Outlives a signal to the process group, while the check stops its nodes.
 trap : INT TERM HUP
 if "$lifecycle" run "$folder/bin/witan" "$folder" "$@"; then

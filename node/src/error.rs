@@ -98,7 +98,7 @@ pub enum NodeError {
     #[error(transparent)]
     Light(#[from] witan_light::LightError),
     /// The peer-to-peer network failed to start.
-    #[error("{0}; choose another p2p.listen, or stop the process that uses the port")]
+    #[error("{0}{remedy}", remedy = network_remedy(.0))]
     Network(#[from] NetworkError),
     /// The JSON-RPC server failed to start.
     #[error(transparent)]
@@ -222,6 +222,22 @@ pub enum NodeError {
     /// The trace exporter failed to start.
     #[error("can't export traces: check tracing.endpoint and the OTEL_EXPORTER_OTLP_* environment variables")]
     Tracing,
+    /// The list of named tokens is unusable.
+    #[error("token list {}: {why}", path.display())]
+    TokenList {
+        /// The file.
+        path: PathBuf,
+        /// The problems.
+        why: String,
+    },
+}
+
+fn network_remedy(error: &NetworkError) -> &'static str {
+    match error {
+        NetworkError::Listen { .. } => "; choose another p2p.listen, or stop the process that uses the port",
+        NetworkError::NoKey(_) => "; correct this node id in p2p.peers or genesis.json",
+        NetworkError::Libp2p(_) => "",
+    }
 }
 
 fn list(groups: &[u32]) -> String {

@@ -3,6 +3,7 @@
 //! ```text
 //! config.toml          node-local settings
 //! genesis.json         the parameters on which all validators agree
+//! tokens.json          the named RPC tokens, if there are any
 //! keys/node.key        the network identity key
 //! keys/validator.key   the consensus signing key; a node without one is a follower
 //! keys/validator-next.key   the key that replaces it, during a rotation
@@ -99,6 +100,11 @@ impl Home {
     /// Returns the path of the genesis file.
     pub fn genesis_path(&self) -> PathBuf {
         self.root.join("genesis.json")
+    }
+
+    /// Returns the path of the list of named RPC tokens.
+    pub fn tokens_path(&self) -> PathBuf {
+        self.root.join("tokens.json")
     }
 
     /// Returns the path of the key directory.
@@ -228,14 +234,17 @@ impl Home {
         let Some(chain) = rpc.tls.0.as_ref().map(|path| self.root.join(path)) else { return Ok(None) };
         let refuse = |why: String| NodeError::Tls { path: chain.clone(), why };
         let certificates = witan_input::Document::read(&chain, MAX_CERTIFICATE_BYTES);
-        let certificates = certificates.map_err(|error| refuse(error.redacted().details()))?;
-        let key = keys::read_secret(
-            &rpc.tls_key.0.as_ref().map_or(chain.clone(), |path| self.root.join(path)),
-            self.access,
-        )?;
+        let certificates =
+            certificates.map_err(|error| refuse(format!("expected a PEM file: {}", error.details())))?;
+        let key_path = match &rpc.tls_key.0 {
+            Some(path) => self.root.join(path),
+            None if certificates.text().contains("PRIVATE KEY") => chain.clone(),
+            None => return Err(refuse("it has no private key: set rpc.tls_key to the key's file".into())),
+        };
+        let key = keys::read_secret(&key_path, self.access)?;
         TlsIdentity::from_pem(certificates.text(), key.text())
             .map(Some)
-            .map_err(|error| refuse(error.to_string()))
+            .map_err(|error| refuse(format!("{error} (key file: {})", key_path.display())))
     }
 
     /// Reads the bearer token from `path`, which is relative to the home unless absolute.

@@ -9,7 +9,7 @@
 //!
 //! | Module | Responsibility |
 //! |---|---|
-//! | `run` | startup, wiring and shutdown |
+//! | `run` | startup, its dry run ([`preflight`]), wiring and shutdown |
 //! | `api` | answers to clients, the owner and peers |
 //! | `ingress` | verification of incoming messages and transactions |
 //! | `remote` | proved reads and forwarded transactions for groups hosted elsewhere |
@@ -19,8 +19,9 @@
 //! | [`prune`] | deletion of old blocks |
 //! | `chaos` | fault injection on devnets |
 //! | `health` | disk latency, progress and metrics |
+//! | `certificate` | validity and renewal of the TLS certificate |
 //! | `os` | clock, signals, thread priorities and logging |
-//! | [`home`], [`genesis_file`], [`keys`], [`config`] | the files of a node |
+//! | [`tokens`], [`home`], [`genesis_file`], [`keys`], [`config`] | the files of a node |
 //!
 //! A program runs a node from a home that `witan init` has made:
 //!
@@ -37,6 +38,7 @@
 //! ```
 
 mod api;
+mod certificate;
 mod chaos;
 pub mod config;
 mod error;
@@ -53,12 +55,14 @@ mod remote;
 mod run;
 mod runtime;
 mod state_sync;
+pub mod tokens;
 mod topology;
 mod wire;
 
 pub use api::epoch_view::epoch_view;
+pub use certificate::CertificateStatus;
 pub use error::NodeError;
-pub use run::run;
+pub use run::{preflight, run};
 pub use witan_consensus::equivocation;
 pub use witan_p2p::is_node_id;
 pub use witan_storage::supported_formats;

@@ -4,6 +4,7 @@ pub(crate) mod clock;
 pub(crate) mod limits;
 pub(crate) mod logging;
 pub(crate) mod priority;
+pub(crate) mod reload;
 pub(crate) mod service;
 pub(crate) mod shortage;
 pub(crate) mod signals;

@@ -2,17 +2,20 @@
 
 mod background;
 mod identity;
+pub mod preflight;
 
 use crate::api::admin::NodeAdmin;
 use crate::api::backend::{
     ExpensiveReads, LockCache, MAX_STRICT_READS, NodeBackend, StrictRead, serve_strict_reads, trials,
 };
 use crate::api::peer_queries;
-use crate::api::{gauges, readiness_log, rejoin};
+use crate::api::{gauges, readiness_log, rejoin, space_watch};
+use crate::certificate;
 use crate::chaos::faults::Faults;
 use crate::chaos::injector::Injector;
 use crate::config::{Config, HostPort, Overrides, Switch};
 use crate::error::NodeError;
+use crate::genesis_file::OPEN_NETWORK;
 use crate::health::disk::DiskWatch;
 use crate::health::metrics::{self, accused};
 use crate::health::traces::{BlockObserver, Tracer};
@@ -25,6 +28,7 @@ use crate::maintenance::Ledgers;
 use crate::os::limits::max_client_connections;
 use crate::os::logging;
 use crate::os::priority::{self, lower_priority};
+use crate::os::reload::keep_loaded;
 use crate::os::service;
 use crate::os::signals::Signals;
 use crate::prune::Pruner;
@@ -38,12 +42,13 @@ use crate::runtime::outbound::Outbound;
 use crate::runtime::shared::Shared;
 use crate::runtime::writers::Writers;
 use crate::state_sync::{Inboxes, Installer};
+use crate::tokens::TokenFiles;
 use crate::topology::{Stores, Topology, possible_groups};
 use background::Background;
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
+use std::sync::{Arc, OnceLock, Weak};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
@@ -51,6 +56,7 @@ use witan_ledger::records::Record;
 use witan_ledger::{Directory, Store as _};
 use witan_p2p::{Network, NetworkConfig, NetworkEvent};
 use witan_replica::host::Host;
+use witan_rpc::server::{TlsIdentity, start_with_tokens};
 use witan_rpc::{FollowingConfig, RpcConfig, RpcServer};
 use witan_storage::{EXIT_DISK_FAILED, MAX_EVIDENCE, Options, Storage, StorageError};
 use witan_types::{Genesis, GroupId, SecretKey};
@@ -104,9 +110,11 @@ fn start_and_serve(
     let validator_keys: Vec<SecretKey> = keys.validator.iter().cloned().chain(next_key).collect();
     let lock = home.lock()?;
     priority::start_storage_threads().map_err(NodeError::Thread)?;
+    log_exposure(&config, &genesis);
     let storage = open_storage(home, &config, &genesis)?;
     let directory = Directory::read(&genesis, &storage.ledger(GroupId::ROOT));
-    if identity::check(&directory, keys.node_id(), &validator_keys, config.node.newcomer)? {
+    let public_keys: Vec<_> = validator_keys.iter().map(SecretKey::public).collect();
+    if identity::check(&directory, keys.node_id(), &public_keys, config.node.newcomer)? {
         storage.require_original()?;
     }
     let validator = (!validator_keys.is_empty()).then(|| keys.node_id());
@@ -120,6 +128,15 @@ fn start_and_serve(
     let node = Starting { home, config, genesis, topology, keys: &keys, validator_keys, signals }
         .start(lock, storage)?;
     node.serve(signals)
+}
+
+fn log_exposure(config: &Config, genesis: &Genesis) {
+    let p2p = config.p2p.listen;
+    match (genesis.permissioned, genesis.devnet && p2p.ip().is_loopback()) {
+        (true, _) => {}
+        (false, true) => tracing::info!(%p2p, "{OPEN_NETWORK}"),
+        (false, false) => tracing::warn!(%p2p, "{OPEN_NETWORK}; see docs/security.md"),
+    }
 }
 
 fn open_storage(home: &Home, config: &Config, genesis: &Genesis) -> Result<Storage, NodeError> {
@@ -174,13 +191,12 @@ struct Running {
 
 impl Starting<'_> {
     fn start(&self, lock: DataLock, storage: Storage) -> Result<Running, NodeError> {
-        let (rpc_config, tls) = (self.rpc_config()?, self.home.tls_identity(&self.config.rpc)?);
+        let (rpc_config, tls) = (self.rpc_config(), self.home.tls_identity(&self.config.rpc)?);
+        let token_files = Arc::new(TokenFiles::open(self.home, &self.config.rpc)?);
         let network_runtime = runtime("network", half_the_cores().min(RUNTIME_THREADS), || {})?;
         let rpc_runtime = runtime("rpc", RUNTIME_THREADS, || lower_priority(priority::USERS))?;
         let (network, events) = network_runtime.block_on(async { self.start_network() })?;
-        if let Some(address) = self.config.metrics.listen.0 {
-            network_runtime.block_on(metrics::serve(address))?;
-        }
+        let probed = self.start_metrics(&network_runtime)?;
         accused(storage.consensus_log().evidence(None, MAX_EVIDENCE)?.len());
         let (commands, inbox) = sync_channel(COMMANDS);
         let shared = Arc::new(self.shared()?);
@@ -215,15 +231,14 @@ impl Starting<'_> {
         let (strict_reads, strict) = tokio::sync::mpsc::channel(MAX_STRICT_READS);
         let queues = ClientQueues { client_verifier, strict_reads };
         let backend = Arc::new(self.backend(&storage, &shared, &peer_verifier, queues, disk)?);
+        probed.get_or_init(|| Arc::downgrade(&backend));
         self.spawn_maintenance(&rpc_runtime, &backend, &storage);
         let remote = Arc::clone(&backend.remote);
         rpc_runtime.spawn(async move { remote.run_forwarding(misrouted).await });
         rpc_runtime.spawn(serve_strict_reads(Arc::clone(&backend), strict));
         rpc_runtime.spawn(peer_queries::serve(Arc::clone(&backend), network.clone(), queries));
-        self.start_admin(&rpc_runtime, &backend, &background.pruner, ledgers);
-        let proxies = self.config.rpc.trusted_proxies.clone();
-        let rpc =
-            rpc_runtime.block_on(witan_rpc::server::start_with_tls(rpc_config, proxies, tls, backend))?;
+        self.start_admin(&rpc_runtime, &backend, &background.pruner, ledgers, &token_files);
+        let rpc = self.start_rpc(&rpc_runtime, rpc_config, tls, token_files, backend)?;
         tracing::info!(
             node = %self.keys.node_id(),
             chain = %self.genesis.chain(),
@@ -242,6 +257,17 @@ impl Starting<'_> {
             rpc_runtime,
             _lock: lock,
         })
+    }
+
+    /// Opens the metrics port. Its probes fail until the returned cell has the backend, which they must not keep alive.
+    fn start_metrics(&self, runtime: &Runtime) -> Result<Arc<OnceLock<Weak<NodeBackend>>>, NodeError> {
+        let probed = Arc::new(OnceLock::<Weak<NodeBackend>>::new());
+        if let Some(address) = self.config.metrics.listen.0 {
+            let backend = Arc::clone(&probed);
+            let health = move || Some(witan_rpc::server::Backend::health(&*backend.get()?.upgrade()?));
+            runtime.block_on(metrics::serve(address, health))?;
+        }
+        Ok(probed)
     }
 
     fn installer(
@@ -318,7 +344,7 @@ impl Starting<'_> {
     }
 
     /// Spawns the periodic tasks: fault expiry, retries of forwarded transactions, readiness logging, metrics,
-    /// and a pending rejoin request.
+    /// disk space, and a pending rejoin request.
     fn spawn_maintenance(&self, runtime: &Runtime, backend: &Arc<NodeBackend>, storage: &Storage) {
         if self.config.metrics.listen.0.is_some() {
             runtime.spawn(gauges::sample(
@@ -334,6 +360,7 @@ impl Starting<'_> {
         let remote = Arc::clone(&backend.remote);
         runtime.spawn(async move { remote.run_retries().await });
         runtime.spawn(rejoin::serve_request(Arc::clone(backend), self.home.rejoin_request_path()));
+        space_watch::start(runtime, backend, storage, self.config);
         runtime.spawn(readiness_log::log_changes(Arc::clone(backend)));
     }
 
@@ -462,8 +489,10 @@ impl Starting<'_> {
         backend: &Arc<NodeBackend>,
         pruner: &Arc<Pruner>,
         ledgers: Ledgers,
+        tokens: &Arc<TokenFiles>,
     ) {
         let admin = NodeAdmin {
+            tokens: Arc::clone(tokens),
             backend: Arc::clone(backend),
             config: self.config.clone(),
             pruner: Arc::clone(pruner),
@@ -477,9 +506,28 @@ impl Starting<'_> {
         }
     }
 
-    fn rpc_config(&self) -> Result<RpcConfig, NodeError> {
+    /// Starts the RPC server, and the reloading of its certificate and tokens.
+    fn start_rpc(
+        &self,
+        runtime: &Runtime,
+        config: RpcConfig,
+        tls: Option<TlsIdentity>,
+        files: Arc<TokenFiles>,
+        backend: Arc<NodeBackend>,
+    ) -> Result<RpcServer, NodeError> {
+        if let Some(served) = tls.clone() {
+            runtime.spawn(certificate::keep_current(self.home.clone(), self.config.rpc.clone(), served));
+        }
+        let (tokens, named) = (files.tokens(), Arc::clone(&files));
+        runtime.spawn(keep_loaded("rpc.auth", move || files.reload_primary()));
+        runtime.spawn(keep_loaded("tokens.json", move || named.reload_named().map(drop)));
+        let proxies = self.config.rpc.trusted_proxies.clone();
+        Ok(runtime.block_on(start_with_tokens(config, proxies, tls, tokens, backend))?)
+    }
+
+    fn rpc_config(&self) -> RpcConfig {
         let rpc = &self.config.rpc;
-        Ok(RpcConfig {
+        RpcConfig {
             listen: rpc.listen,
             hosts: rpc.hosts.clone(),
             devnet: self.genesis.devnet,
@@ -492,9 +540,9 @@ impl Starting<'_> {
             max_pending_bytes: rpc.max_pending_bytes,
             calls_per_second: rpc.requests_per_second,
             limit_loopback: rpc.limit_loopback,
-            token: rpc.auth.0.as_ref().map(|path| self.home.token(path)).transpose()?,
+            token: None,
             following: FollowingConfig::default(),
-        })
+        }
     }
 }
 

@@ -10,7 +10,7 @@ pub(crate) mod event_loop;
 pub(crate) mod groups;
 pub(crate) mod outbound;
 pub(crate) mod shared;
-mod signing_records;
+pub(crate) mod signing_records;
 pub(crate) mod submission;
 mod timers;
 pub(crate) mod writers;

@@ -40,7 +40,7 @@ def make_certificates(folder: Path) -> None:
     key = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
     extensions = "-addext subjectAltName=IP:127.0.0.1,IP:::1 -addext basicConstraints=CA:FALSE"
     for arguments in [
-        "-keyout ca.key -out ca.pem -subj /CN=test-ca",
+        "-keyout ca.key -out ca.pem -subj /CN=test-ca -addext keyUsage=critical,keyCertSign",
         f"-keyout key.pem -out cert.pem -subj /CN=proxy -CA ca.pem -CAkey ca.key {extensions}",
     ]:
         subprocess.run(f"{key} {arguments}".split(), cwd=folder, check=True, capture_output=True)

@@ -89,12 +89,17 @@ impl LedgerDb {
         Instance::inspect(folder, Role::Ledger, &ledger::FAMILIES, formats)
     }
 
-    /// Checks a migrated instance, and drops the groups whose install was interrupted.
-    pub(crate) fn recover(instance: Instance, options: Options) -> Result<LedgerDb, StorageError> {
+    /// Wraps an instance, unless it lacks recent blocks.
+    pub(crate) fn checked(instance: Instance, options: Options) -> Result<LedgerDb, StorageError> {
         ledger::refuse_gaps(&instance)?;
         let on_failure = Arc::clone(&options.on_failure);
         let trees = Arc::new(Trees { files: Mutex::default(), options, floor_lock: Mutex::default() });
-        let db = LedgerDb { instance: Arc::new(instance), trees, on_failure };
+        Ok(LedgerDb { instance: Arc::new(instance), trees, on_failure })
+    }
+
+    /// Checks a migrated instance, and drops the groups whose install was interrupted.
+    pub(crate) fn recover(instance: Instance, options: Options) -> Result<LedgerDb, StorageError> {
+        let db = LedgerDb::checked(instance, options)?;
         for group in ledger::installing(&db.instance)? {
             db.ledger(group).abandon_install()?;
         }

@@ -1,8 +1,10 @@
 //! One RocksDB instance: opened with its checks, its errors turned into ours.
 
 use crate::error::StorageError;
+use crate::files::bytes_under;
 use crate::floors::Floors;
 use crate::formats::{FORMAT_KEY, Formats};
+use crate::merges::{self, MergeLimits};
 use crate::options::{self, Family, Role};
 use crate::torn::{self, TornEnd};
 use rocksdb::{
@@ -24,6 +26,7 @@ pub(crate) struct Instance {
     /// How single keys are read; made once, since most reads take hardly longer than that.
     plain_read: ReadOptions,
     floors: Floors,
+    merge_limits: MergeLimits,
 }
 
 impl Instance {
@@ -60,9 +63,12 @@ impl Instance {
             refuse_headless_data(dir, role)?;
         }
         let floors = Floors::default();
+        // A merge that was postponed for lack of space must not start before it is limited again.
+        let room = fs4::available_space(dir).map_or(u64::MAX, |free| free / 4);
+        let is_tight = role == Role::Ledger && bytes_under(dir) > room;
         let open = || {
             let (database, descriptors) =
-                (options::database(role), options::families(families, cache, &floors));
+                (options::database(role), options::families(families, cache, &floors, is_tight));
             DB::open_cf_descriptors(&database, dir, descriptors).map_err(|error| {
                 name_damaged_log(StorageError::from_rocksdb(&error, dir, role.next_step()), dir)
             })
@@ -71,9 +77,21 @@ impl Instance {
             Err(StorageError::Corrupt { .. }) if role == Role::Consensus => open_without_torn_end(dir, open)?,
             opened => opened?,
         };
-        let instance =
-            Instance { db, dir: dir.to_path_buf(), role, plain_read: ReadOptions::default(), floors };
+        let instance = Instance {
+            db,
+            dir: dir.to_path_buf(),
+            role,
+            plain_read: ReadOptions::default(),
+            floors,
+            merge_limits: MergeLimits::default(),
+        };
         options::gather_values(&instance.db, families).map_err(|error| instance.error(&error))?;
+        if is_tight {
+            merges::limit(&instance, families, room)?;
+            for (name, _) in families {
+                instance.set_options(name, &[("disable_auto_compactions", "false")])?;
+            }
+        }
         if let Some(found) = instance.format()? {
             formats.check(dir, found)?;
         } else {
@@ -82,6 +100,42 @@ impl Instance {
             instance.write(batch, true)?;
         }
         Ok(instance)
+    }
+
+    /// Opens the instance of `chain` in `dir`, if there is one, without locking or changing it.
+    pub(crate) fn open_read_only(
+        dir: &Path,
+        role: Role,
+        families: &[Family],
+        chain: ChainId,
+    ) -> Result<Option<Instance>, StorageError> {
+        if !dir.exists() {
+            return Ok(None);
+        }
+        if !dir.join("CURRENT").exists() {
+            return refuse_headless_data(dir, role).map(|()| None);
+        }
+        let failed = |error| name_damaged_log(StorageError::from_rocksdb(&error, dir, role.next_step()), dir);
+        let (database, floors) = (options::database(role), Floors::default());
+        // Its creation was interrupted, so it is empty.
+        if DB::list_cf(&database, dir).map_err(failed)?.len() < families.len() {
+            return Ok(None);
+        }
+        let cache = Cache::new_lru_cache(options::DEFAULT_CACHE_BYTES);
+        let descriptors = options::families(families, &cache, &floors, true);
+        let db = DB::open_cf_descriptors_read_only(&database, dir, descriptors, false).map_err(failed)?;
+        let instance = Instance {
+            db,
+            dir: dir.to_path_buf(),
+            role,
+            plain_read: ReadOptions::default(),
+            floors,
+            merge_limits: MergeLimits::default(),
+        };
+        if let Some(bytes) = instance.get("default", CHAIN_KEY)? {
+            instance.require_chain(&bytes, chain)?;
+        }
+        Ok(Some(instance))
     }
 
     /// The stored format number; `None` while the instance is being created.
@@ -106,7 +160,11 @@ impl Instance {
             batch.put(CHAIN_KEY, chain.0.as_bytes());
             return self.write(batch, true);
         };
-        let found = ChainId(Hash(bytes.as_ref().try_into().map_err(|_| self.malformed("chain"))?));
+        self.require_chain(&bytes, chain)
+    }
+
+    fn require_chain(&self, stored: &[u8], chain: ChainId) -> Result<(), StorageError> {
+        let found = ChainId(Hash(stored.try_into().map_err(|_| self.malformed("chain"))?));
         if found != chain {
             return Err(StorageError::OtherChain { dir: self.dir.clone(), found, expected: chain });
         }
@@ -115,6 +173,24 @@ impl Instance {
 
     pub(crate) fn floors(&self) -> &Floors {
         &self.floors
+    }
+
+    pub(crate) fn merge_limits(&self) -> &MergeLimits {
+        &self.merge_limits
+    }
+
+    pub(crate) fn set_options(&self, family: &str, options: &[(&str, &str)]) -> Result<(), StorageError> {
+        self.db.set_options_cf(self.family(family), options).map_err(|error| self.error(&error))
+    }
+
+    /// A numeric property of a family, or 0 if RocksDB has none.
+    pub(crate) fn property(&self, family: &str, name: &str) -> u64 {
+        self.db.property_int_value_cf(self.family(family), name).ok().flatten().unwrap_or(0)
+    }
+
+    /// The bytes of a family's current tables, without blob files.
+    pub(crate) fn table_bytes(&self, family: &str) -> u64 {
+        self.property(family, "rocksdb.live-sst-files-size")
     }
 
     pub(crate) fn dir(&self) -> &Path {

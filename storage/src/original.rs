@@ -17,6 +17,13 @@ const FILE: &str = "ORIGINAL";
 /// # Errors
 /// [`StorageError::Copied`], or if the disk fails.
 pub(crate) fn require(folder: &Path) -> Result<(), StorageError> {
+    refuse_copy(folder)?;
+    let path = folder.join(FILE);
+    write_durably(folder, &path, |file| when_made(file).unwrap_or_default())
+        .map_err(|error| StorageError::from_io(&error, &path))
+}
+
+pub(crate) fn refuse_copy(folder: &Path) -> Result<(), StorageError> {
     let path = folder.join(FILE);
     let failed = |error: io::Error| StorageError::from_io(&error, &path);
     let is_copy = match File::open(&path) {
@@ -27,11 +34,7 @@ pub(crate) fn require(folder: &Path) -> Result<(), StorageError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => false,
         Err(error) => return Err(failed(error)),
     };
-    if is_copy {
-        Err(StorageError::Copied { folder: folder.to_owned() })
-    } else {
-        write_durably(folder, &path, |file| when_made(file).unwrap_or_default()).map_err(failed)
-    }
+    if is_copy { Err(StorageError::Copied { folder: folder.to_owned() }) } else { Ok(()) }
 }
 
 /// When a file was made, as far as the file system knows.

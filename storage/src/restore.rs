@@ -86,6 +86,11 @@ pub(crate) fn recover(folder: &Path) -> Result<(), StorageError> {
     recovered.map(drop).map_err(|error| StorageError::from_io(&error, folder))
 }
 
+/// Returns whether [`recover`] has files to move.
+pub(crate) fn is_switching(folder: &Path) -> bool {
+    [COMMITTED, INCOMING].iter().any(|name| folder.join(name).exists())
+}
+
 /// Moves a committed database into place. `step` runs before each change, so that tests can interrupt it.
 fn switch(folder: &Path, step: &mut dyn FnMut() -> io::Result<()>) -> io::Result<Option<PathBuf>> {
     let [committed, incoming, outgoing] = [COMMITTED, INCOMING, OUTGOING].map(|name| folder.join(name));

@@ -42,6 +42,13 @@ pub(crate) fn refuse_damage(dir: &Path, role: Role) -> Result<(), StorageError> 
     Ok(())
 }
 
+/// Returns whether [`TornEnd::cut`] would cut a record.
+pub(crate) fn has_torn_end(dir: &Path) -> Result<bool, StorageError> {
+    let Some(log) = logs(dir)?.pop() else { return Ok(false) };
+    let bytes = fs::read(&log).map_err(|error| StorageError::from_io(&error, &log))?;
+    Ok(matches!(scan::end_of(&bytes), End::Torn(_)))
+}
+
 /// A torn record that was cut off a log.
 #[derive(Debug)]
 pub(crate) struct TornEnd {

@@ -3,16 +3,18 @@
 use super::{none, sources};
 
 /// The top-level modules of `node/src`, lowest first.
-const NODE_LAYERS: [&str; 19] = [
+const NODE_LAYERS: &[&str] = &[
     "config",
     "error",
     "keys",
     "genesis_file",
     "home",
+    "tokens",
     "wire",
     "log_keys",
     "topology",
     "os",
+    "certificate",
     "health",
     "chaos",
     "prune",
@@ -55,7 +57,7 @@ const REPLICA_LAYERS: &[&str] = &[
 
 #[test]
 fn node_modules_use_only_lower_layers() {
-    check_layers("node/src/", &NODE_LAYERS);
+    check_layers("node/src/", NODE_LAYERS);
 }
 
 #[test]

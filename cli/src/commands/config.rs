@@ -1,5 +1,7 @@
 //! `witan config`: checks, shows, explains and edits a node's settings.
 
+mod check;
+
 use crate::commands::maintenance::HomeArg;
 use crate::commands::start::setting;
 use crate::context::Context;
@@ -31,9 +33,11 @@ pub(crate) struct Args {
 
 #[derive(clap::Subcommand, Debug)]
 enum What {
-    /// Report every problem of the configuration
-    #[command(after_help = "Example:\n  witan config check --home /var/lib/witan")]
-    Check(HomeArg),
+    /// Report every problem that would stop the next start
+    #[command(after_help = "Example:\n  witan config check --home /var/lib/witan\n\n\
+        It checks the settings, the files that they name, the keys, the ports and the data. It changes nothing,\n\
+        and the node may be running. Run it with the node's user and environment.")]
+    Check(check::Args),
     /// Print the settings in effect
     #[command(after_help = "Example:\n  witan config show --changed --home /var/lib/witan")]
     Show {
@@ -68,13 +72,7 @@ enum What {
 /// All problems of the configuration.
 pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
     match args.what {
-        What::Check(home) => {
-            let path = home.home().config_path();
-            load(&home.home())?;
-            context
-                .output
-                .result(&json!({ "valid": true, "file": path }), || format!("{} is valid.", path.display()));
-        }
+        What::Check(args) => check::run(args, context)?,
         What::Show { changed, home } => {
             let mut settings = load(&home.home())?.settings();
             settings.retain(|info| !changed || info.value != info.default);
@@ -94,7 +92,7 @@ pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
                 (home.config_path(), settings.iter().map(|(key, _)| key.as_str()).collect::<Vec<_>>());
             context.output.result(&json!({ "file": path, "keys": keys }), || {
                 format!(
-                    "Set {} in {}. Restart the node to apply the change.",
+                    "Set {} in {}. Run `witan config check`, then restart the node to apply the change.",
                     keys.join(", "),
                     path.display()
                 )
@@ -104,7 +102,7 @@ pub(crate) fn run(args: Args, context: &Context) -> Result<(), CliError> {
     Ok(())
 }
 
-fn require_home(home: &Home) -> Result<(), CliError> {
+pub(super) fn require_home(home: &Home) -> Result<(), CliError> {
     if home.config_path().is_symlink() || home.config_path().exists() || home.node_key_path().exists() {
         return Ok(());
     }

@@ -2,6 +2,7 @@
 
 mod machine;
 mod network;
+mod startup;
 
 use crate::commands::maintenance::HomeArg;
 use crate::context::Context;
@@ -14,7 +15,7 @@ use witan_node::home::Home;
 use witan_node::keys::{self, Access};
 use witan_types::Genesis;
 
-/// Check a node's home and machine: clock, disk, limits, ports, permissions and peers.
+/// Check a node's home and machine: clock, disk, limits, ports, permissions, certificate and peers.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "Example:\n  witan doctor --home /var/lib/witan\n\n\
     Run it as the node's user. The exit code is 1 if a check fails.")]
@@ -55,20 +56,24 @@ pub(crate) async fn run(args: &Args, context: &Context) -> Result<(), CliError> 
         (GenesisFile::read(&home.genesis_path()), loaded.as_ref().cloned().unwrap_or_default());
     let chain = genesis.as_ref().ok().map(|file| &file.genesis);
     let running = network::ask_node(&home).await;
+    let dry_run = startup::DryRun::new(home.clone(), config.clone()).await?;
     let findings = [
         ("configuration", judge(loaded.as_ref().map(|_| "valid".into()))),
         ("genesis", judge(genesis.as_ref().map(|file| format!("chain {}", file.genesis.chain())))),
         ("keys", check_keys(&home, &config, chain)),
         ("clock", machine::clock(chain, running.as_ref())),
-        ("disk space", machine::disk_space(&home, &config)),
+        ("disk space", machine::disk_space(&home, &config, running.as_ref())),
         ("fsync", machine::fsync(&home)),
         ("open files", machine::open_files()),
         ("CPU", machine::cpu()),
-        ("ports", network::ports(&config, network::is_running(&home))),
+        ("ports", dry_run.ports(network::is_running(&home))),
         ("RPC exposure", network::exposure(&home, &config)),
+        ("P2P exposure", network::p2p_exposure(&config, chain)),
         ("peers", network::peers(&home, &config, chain).await),
         ("node", network::health(running.as_ref(), network::is_running(&home))),
         ("backup", check_backup(&home, &config)),
+        ("certificate", startup::certificate(&home, &config)),
+        ("next start", dry_run.others()),
     ];
     let checks = findings.map(|(name, (verdict, detail))| Check { name, verdict, detail });
     let is_ok = checks.iter().all(|check| check.verdict != Verdict::Failed);

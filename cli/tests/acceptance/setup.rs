@@ -1,11 +1,12 @@
 //! The commands that prepare a node, with good and bad input. `deploy/tests` runs them on several hosts.
 
 use crate::command::{Said, finish, witan};
-use crate::network::{Testnet, on_four_validators};
+use crate::network::{DEADLINE, Testnet, on_four_validators};
 use crate::wait::{require, until};
 use serde_json::{Value, json};
 use std::os::unix::fs::PermissionsExt as _;
 use tempfile::TempDir;
+use tokio::io::{AsyncBufReadExt as _, BufReader};
 use witan_types::EngineKind;
 
 struct Folder(TempDir);
@@ -64,6 +65,36 @@ async fn a_genesis_is_built_from_identities_and_mistakes_change_nothing() {
 }
 
 #[tokio::test]
+async fn genesis_check_doctor_and_the_log_warn_of_an_open_network() {
+    const OPEN: &str = "not permissioned";
+    for (flag, is_open) in [("", true), (" --permissioned", false)] {
+        let folder = Folder::new();
+        let listen = "--set p2p.listen=127.0.0.1:0 --set rpc.listen=127.0.0.1:0 --set metrics.listen=off";
+        folder.json(&format!("init --home v0 --plain {listen}")).await;
+        folder.json(&format!("genesis new acme{flag}")).await;
+        folder.json("genesis add-validator v0/identity.json").await;
+        folder.json("init --home v0 --chain genesis.json").await;
+        let report = folder.json("genesis check").await;
+        assert_eq!(report["warnings"].to_string().contains(OPEN), is_open, "{report}");
+
+        // The exit code also depends on the checks of this machine.
+        let report: Value =
+            serde_json::from_str(&folder.run("doctor --home v0 --json").await.stdout).unwrap();
+        let check = report["checks"].as_array().unwrap().iter().find(|it| it["name"] == "P2P exposure");
+        assert_eq!(check.unwrap()["verdict"], if is_open { "warning" } else { "ok" }, "{report}");
+
+        let mut node = witan(&["start", "--home", "v0"]).current_dir(folder.0.path()).spawn().unwrap();
+        let (mut stderr, mut log) = (BufReader::new(node.stderr.take().unwrap()), String::new());
+        while !log.contains(r#""started""#) {
+            let read = tokio::time::timeout(DEADLINE, stderr.read_line(&mut log)).await;
+            assert!(matches!(read, Ok(Ok(1..))), "{log}");
+        }
+        node.kill().await.unwrap();
+        assert_eq!(log.lines().any(|line| line.contains("WARN") && line.contains(OPEN)), is_open, "{log}");
+    }
+}
+
+#[tokio::test]
 async fn settings_are_validated_before_they_are_written() {
     let (folder, file) = (Folder::new(), "home/config.toml");
     folder.json("init --home home --plain").await;
@@ -101,6 +132,7 @@ async fn keys_are_exchanged_in_the_format_of_rfc_8410() {
     assert_eq!(folder.0.path().join("seed").metadata().unwrap().permissions().mode() & 0o777, 0o600);
     assert_eq!(folder.json("keys import seed --out b.key --plain").await["public"], public);
     folder.refuses("keys export a.key --out b.key", "exists", "b.key").await;
+    folder.refuses("keys import typo.pem --out c.key --plain", "No such file", "b.key").await;
     folder.write("cut.pem", &pem.replace("VhC", ""));
     let said = folder.run("keys import cut.pem --out c.key --plain").await;
     assert!(said.code == Some(1) && !said.stderr.contains(&body[20..40]), "{said:?}");
@@ -118,7 +150,11 @@ async fn doctor_reports_every_failed_check() {
     let report = folder.run("doctor --home home --json").await.json_after(1);
     let checks = report["checks"].as_array().unwrap().iter();
     let failed: Vec<&Value> = checks.filter(|it| it["verdict"] == "failed").map(|it| &it["name"]).collect();
-    assert_eq!(json!(failed), json!(["genesis", "keys", "disk space", "ports", "RPC exposure"]), "{report}");
+    assert_eq!(
+        json!(failed),
+        json!(["genesis", "keys", "disk space", "ports", "RPC exposure", "certificate"]),
+        "{report}"
+    );
 }
 
 #[test]

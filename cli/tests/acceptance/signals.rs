@@ -19,7 +19,7 @@ use tokio::process::{Child, Command};
 use witan_testnet::local::Spec;
 
 /// Runs a story on the home of a single validator that is not running.
-fn with_home(story: impl AsyncFn(&Testnet, &Path)) {
+pub(crate) fn with_home(story: impl AsyncFn(&Testnet, &Path)) {
     let slot = Slot::take();
     let spec = Spec { validators: 1, port_base: slot.port_base(), ..Spec::default() };
     crate::network::runtime().block_on(async {
@@ -59,11 +59,12 @@ fn a_node_whose_log_is_not_read_commits_and_stops_in_order() {
 }
 
 #[test]
-fn a_node_starts_although_its_warning_is_not_read() {
+fn a_node_starts_although_its_warnings_are_not_read() {
     with_home(async |testnet, home| {
         let (output, _unread) = full_output();
         let mut start =
             witan(&["start", "--home", text(home), "--set", "log.level=warn", "--log-level", "info"]);
+        start.envs((0..500).map(|number| (format!("WITAN_UNKNOWN_{number}"), "1")));
         let mut node = start.stderr(output).spawn().unwrap();
         commits(testnet).await;
         signal(node.id().unwrap(), Signal::SIGTERM);

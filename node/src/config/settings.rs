@@ -1,6 +1,8 @@
 //! The list of all settings, from which the structs, defaults, keys and commented configuration file are generated.
 
-use super::setting::{Follow, HostPort, HttpUrl, LogFormat, LogLevel, Optional, Setting, Switch, SyncMode};
+use super::setting::{
+    Automatic, Follow, HostPort, HttpUrl, LogFormat, LogLevel, Optional, Setting, Switch, SyncMode,
+};
 use ipnet::IpNet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -168,11 +170,12 @@ settings! {
         /// Reverse proxies whose forwarded client address is trusted for rate limits: IP addresses or networks,
         /// such as "10.0.0.0/8".
         trusted_proxies: Vec<IpNet> = Vec::new();
-        /// A file with the bearer token that every call must present, relative to the node's home unless the
-        /// path is absolute. "off" disables authentication.
+        /// A file with the bearer token that grants every call, relative to the node's home unless the
+        /// path is absolute. With "off", calls need no token until `witan token add` is used.
+        /// Tokens do not protect the P2P port: see docs/security.md.
         auth: Optional<PathBuf> = Optional(None);
         /// A PEM file with the certificate chain for HTTPS and WSS, relative to the node's home unless the path is
-        /// absolute. "off" serves plain HTTP.
+        /// absolute. The node reloads it when it changes. "off" serves plain HTTP.
         tls: Optional<PathBuf> = Optional(None);
         /// The PEM file with its private key. With "off", the key is read from the file of rpc.tls.
         tls_key: Optional<PathBuf> = Optional(None);
@@ -207,6 +210,9 @@ settings! {
         resident_keys: u32 = witan_storage::DEFAULT_RESIDENT_KEYS;
         /// The node stops when free disk space falls below this many bytes, before a write can be lost.
         min_free_bytes: u64 = 256 * 1024 * 1024;
+        /// The node refuses new writes when free disk space falls below this many bytes; 0 never does. "auto" is
+        /// min_free_bytes, as much again up to 256 MiB, and 5% of the ledger's size.
+        refuse_below_bytes: Automatic<u64> = Automatic(None);
         /// Prune each group's ledger to this many sealed blocks. With "off" here and in keep_for, nothing is pruned.
         keep_blocks: Optional<u64> = Optional(None);
         /// Prune blocks older than this, such as "30d". If both limits are set, a block stays while either covers it.

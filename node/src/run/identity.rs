@@ -3,7 +3,7 @@
 use crate::error::NodeError;
 use witan_ledger::Directory;
 use witan_ledger::directory::Validator;
-use witan_types::{NodeId, SecretKey};
+use witan_types::{NodeId, PublicKey};
 
 /// Returns whether the node may sign as a validator. A newcomer's ledger may predate its keys, so it is never refused.
 ///
@@ -12,10 +12,10 @@ use witan_types::{NodeId, SecretKey};
 pub(super) fn check(
     directory: &Directory,
     node: NodeId,
-    keys: &[SecretKey],
+    keys: &[PublicKey],
     is_newcomer: bool,
 ) -> Result<bool, NodeError> {
-    let has_key = |entry: &&Validator| keys.iter().any(|key| key.public() == entry.key);
+    let has_key = |entry: &&Validator| keys.contains(&entry.key);
     let validators = || directory.validators().iter();
     if is_newcomer || validators().filter(has_key).any(|entry| entry.node == node) {
         return Ok(!keys.is_empty());

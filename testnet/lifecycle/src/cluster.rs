@@ -1,6 +1,6 @@
 //! The network under test: five validators in different shards, and a follower. All prune and serve TLS.
 
-use crate::Fallible;
+use crate::{Fallible, certificates};
 use futures::future::join_all;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -94,13 +94,20 @@ impl Cluster {
     }
 
     pub(crate) async fn launch(&self) -> Fallible {
+        certificates::install(self).await?;
         for name in self.network()?.node_names() {
             self.commission(&name).await?;
             self.publish(&name)?;
         }
         self.settle().await?;
         self.witan("chain upgrade").await?;
+        self.set_ample_budget().await?;
         self.witan(&format!("chain signers quota {THROTTLED_ACCOUNT} 2")).await
+    }
+
+    /// Sets a budget that meters every application and refuses none.
+    pub(crate) async fn set_ample_budget(&self) -> Fallible {
+        self.witan("chain signers budget 256MiB").await
     }
 
     /// Reads the network's files anew, because commands change them.
@@ -120,7 +127,7 @@ impl Cluster {
             (node.rpc, node.ws) = (node.rpc.replace("http:", "https:"), node.ws.replace("ws:", "wss:"));
         }
         std::fs::write(path, serde_json::to_string_pretty(&description)?)?;
-        let tls = "rpc.tls=../../certificate.pem rpc.tls_key=../../key.pem";
+        let tls = certificates::SETTINGS;
         let history = if FULL_NODES.contains(&name) {
             "node.follow=all storage.keep_for=30s"
         } else {

@@ -2,11 +2,11 @@
 
 mod recoveries;
 
-use crate::Fallible;
 use crate::cluster::{Cluster, FULL_NODES, Layout, MAX_TX_LIFETIME};
 use crate::nemesis::Nemesis;
 use crate::run::{Deck, Run, pick};
 use crate::workload::Workloads;
+use crate::{Fallible, certificates};
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use std::collections::BTreeMap;
@@ -31,16 +31,18 @@ pub(crate) enum Action {
     DrainShard,
     RotateValidatorKey,
     RotateNodeKey,
+    RenewCertificate,
     ReplaceValidator,
     RestoreSnapshot,
     LoseDisk,
     LoadBurst,
+    ExhaustBudget,
     LoseShard,
     LoseQuorum,
     LoseNetwork,
 }
 
-pub(crate) const ACTIONS: [Action; 14] = [
+pub(crate) const ACTIONS: [Action; 16] = [
     Action::SwapEngine,
     Action::SetMembers,
     Action::AddShard,
@@ -48,10 +50,12 @@ pub(crate) const ACTIONS: [Action; 14] = [
     Action::DrainShard,
     Action::RotateValidatorKey,
     Action::RotateNodeKey,
+    Action::RenewCertificate,
     Action::ReplaceValidator,
     Action::RestoreSnapshot,
     Action::LoseDisk,
     Action::LoadBurst,
+    Action::ExhaustBudget,
     Action::LoseShard,
     Action::LoseQuorum,
     Action::LoseNetwork,
@@ -103,12 +107,14 @@ impl<'a> Operator<'a> {
             Action::DrainShard => self.drain(&layout).await,
             Action::RotateValidatorKey => self.rotate_validator_key(validator).await,
             Action::RotateNodeKey => self.rotate_node_key(validator).await,
+            Action::RenewCertificate => certificates::renew(self.cluster).await,
             Action::ReplaceValidator => self.replace(validator).await,
             Action::RestoreSnapshot => self.restore().await,
             Action::LoseDisk => self.lose_disk(validator).await,
             Action::LoseShard => Box::pin(self.lose_shard(&layout, validator)).await,
             Action::LoseQuorum => Box::pin(self.lose_quorum(&layout, shard)).await,
             Action::LoseNetwork => Box::pin(self.lose_network(&layout, validator)).await,
+            Action::ExhaustBudget => self.exhaust_budget(&layout).await,
             Action::LoadBurst => {
                 // It verifies its own commits. By the final check they are pruned.
                 let line = "testnet load --tps 20 --for 3s --acknowledged load.jsonl";
@@ -171,6 +177,16 @@ impl<'a> Operator<'a> {
         let line = format!("chain set-members --group {shard} {} --force", members.join(","));
         // The members prove nothing, because a primary-backup shard replaces failed ones by itself.
         self.govern(line, EPOCH_CHANGE, |now| now.members.version > layout.members.version).await
+    }
+
+    /// Lowers the open budget far below the applications' needs, for the length of a second fault.
+    async fn exhaust_budget(&mut self, layout: &Layout) -> Fallible<String> {
+        let is_done = |now: &Layout| now.members.version > layout.members.version;
+        let line = self.govern("chain signers budget 4KiB".into(), EPOCH_CHANGE, is_done).await?;
+        self.nemesis.strike(EPOCH_CHANGE).await?;
+        self.cluster.settle().await?;
+        self.cluster.set_ample_budget().await?;
+        Ok(line)
     }
 
     async fn move_slots(&mut self, layout: &Layout) -> Fallible<String> {

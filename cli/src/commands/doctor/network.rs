@@ -1,12 +1,12 @@
-//! Checks of the node's ports, its exposure and its peers.
+//! Checks of the node's health, its exposure and its peers.
 
 use super::{Finding, Verdict};
 use futures::future::join_all;
-use std::net::TcpListener;
 use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use witan_node::config::Config;
+use witan_node::genesis_file::OPEN_NETWORK;
 use witan_node::home::Home;
 use witan_rpc::Health;
 use witan_types::Genesis;
@@ -37,30 +37,13 @@ pub(super) fn health(health: Option<&Health>, is_running: bool) -> Finding {
     }
 }
 
-pub(super) fn ports(config: &Config, is_running: bool) -> Finding {
-    if is_running {
-        return (Verdict::Ok, "held by the running node".into());
-    }
-    let addresses = [
-        ("p2p", Some(config.p2p.listen)),
-        ("rpc", Some(config.rpc.listen)),
-        ("metrics", config.metrics.listen.0),
-    ];
-    let problem = |(section, address)| {
-        let address: std::net::SocketAddr = Option::as_ref(&address).copied()?;
-        TcpListener::bind(address).err().map(|error| format!("{section}.listen = {address}: {error}"))
-    };
-    let problems: Vec<String> = addresses.into_iter().filter_map(problem).collect();
-    if problems.is_empty() { (Verdict::Ok, "free".into()) } else { (Verdict::Failed, problems.join("\n")) }
-}
-
 pub(super) fn exposure(home: &Home, config: &Config) -> Finding {
     let (rpc, home) = (&config.rpc, home.with_access(witan_node::keys::Access::of(config)));
-    let token = rpc.auth.0.as_ref().map(|path| home.token(path)).transpose();
-    if let Err(error) = token.and_then(|_| home.tls_identity(rpc)) {
-        return (Verdict::Failed, error.to_string());
-    }
-    match (rpc.auth.0.is_some(), rpc.tls.0.is_some()) {
+    let needs_token = match home.tls_identity(rpc).and_then(|_| witan_node::tokens::check(&home, rpc)) {
+        Ok(needs_token) => needs_token,
+        Err(error) => return (Verdict::Failed, error.to_string()),
+    };
+    match (needs_token, rpc.tls.0.is_some()) {
         _ if rpc.listen.ip().is_loopback() => (Verdict::Ok, "loopback only".into()),
         (true, true) => (Verdict::Ok, "TLS and a token".into()),
         (true, false) => {
@@ -69,6 +52,23 @@ pub(super) fn exposure(home: &Home, config: &Config) -> Finding {
         (false, _) => {
             (Verdict::Warning, format!("anyone who reaches {} may call it: set rpc.auth", rpc.listen))
         }
+    }
+}
+
+/// Never fails, since an open network is a valid choice. Listening on loopback does not close the other nodes' ports.
+pub(super) fn p2p_exposure(config: &Config, genesis: Option<&Genesis>) -> Finding {
+    match genesis {
+        None => (Verdict::Warning, "unknown without a valid genesis file".into()),
+        Some(genesis) if genesis.permissioned => {
+            (Verdict::Ok, "permissioned: only listed nodes are served, and each can read all data".into())
+        }
+        Some(genesis) if genesis.devnet && config.p2p.listen.ip().is_loopback() => {
+            (Verdict::Ok, "an open devnet on loopback: any local user can read and write".into())
+        }
+        Some(_) => (
+            Verdict::Warning,
+            format!("{OPEN_NETWORK}\nfor privacy, firewall that port on every node: see docs/security.md"),
+        ),
     }
 }
 

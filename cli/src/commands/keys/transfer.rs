@@ -57,8 +57,7 @@ fn parse(text: &str) -> Option<SecretKey> {
 }
 
 pub(super) fn import(args: &Import, context: &Context) -> Result<(), CliError> {
-    let document =
-        Document::read_or_stdin(&args.file, MAX_BYTES).map_err(|error| CliError::failed(error.redacted()))?;
+    let document = Document::read_or_stdin(&args.file, MAX_BYTES).map_err(CliError::failed)?;
     let secret = parse(document.text()).ok_or_else(|| {
         CliError::failed(format!(
             "{} holds neither 64 hex digits nor an unencrypted Ed25519 private key in PEM format",

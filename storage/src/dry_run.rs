@@ -1,0 +1,56 @@
+//! The checks that opening a data directory makes, without locking or changing it.
+
+use crate::database::{self, LedgerDb};
+use crate::error::StorageError;
+use crate::instance::Instance;
+use crate::ledger::{self, LedgerStore};
+use crate::options::{Options, Role};
+use crate::{formats, log, original, restore, torn};
+use std::path::Path;
+use witan_types::{ChainId, GroupId};
+
+/// Checks the consensus log of a stopped node.
+///
+/// # Errors
+/// As [`Storage::open`](crate::Storage::open), or if it belongs to another chain.
+pub fn check_log(dir: &Path, chain: ChainId) -> Result<(), StorageError> {
+    let folder = dir.join("consensus");
+    Instance::inspect(&folder, Role::Consensus, &log::FAMILIES, &formats::CONSENSUS)?;
+    match Instance::open_read_only(&folder, Role::Consensus, &log::FAMILIES, chain) {
+        // A start cuts the torn record off.
+        Err(StorageError::Corrupt { .. }) if torn::has_torn_end(&folder)? => Ok(()),
+        opened => opened.map(drop),
+    }
+}
+
+/// Checks that the consensus log is not a copy.
+///
+/// # Errors
+/// As [`Storage::require_original`](crate::Storage::require_original).
+pub fn check_original(dir: &Path) -> Result<(), StorageError> {
+    original::refuse_copy(&dir.join("consensus"))
+}
+
+/// Returns whether the next start will complete an interrupted restore. Until then the ledger cannot be checked.
+pub fn is_restoring(dir: &Path) -> bool {
+    restore::is_switching(&dir.join(database::FOLDER))
+}
+
+/// Checks the ledger, and returns the root group for reading its entries, unless a start would find that group empty.
+///
+/// # Errors
+/// As [`LedgerDb::open`]. A running node can cause a transient error by deleting a file during the check.
+pub fn check_ledger(
+    dir: &Path,
+    chain: ChainId,
+    options: Options,
+) -> Result<Option<LedgerStore>, StorageError> {
+    let folder = dir.join(database::FOLDER);
+    Instance::inspect(&folder, Role::Ledger, &ledger::FAMILIES, &formats::LEDGER)?;
+    let Some(instance) = Instance::open_read_only(&folder, Role::Ledger, &ledger::FAMILIES, chain)? else {
+        return Ok(None);
+    };
+    let is_complete = !ledger::installing(&instance)?.contains(&GroupId::ROOT);
+    let db = LedgerDb::checked(instance, options)?;
+    Ok(is_complete.then(|| db.ledger(GroupId::ROOT)))
+}
