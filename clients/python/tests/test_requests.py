@@ -75,6 +75,36 @@ class RequestsTest(WithFakes):
             with self.assertRaisesRegex(TransportError, "redirect"):
                 await request("consensus_subscribe")
 
+    async def test_a_refusal_over_http_shows_its_reason(self):
+        for status, reason, is_final in [
+            (403, "this Host is not allowed; add it to rpc.hosts", True),
+            (403, "blocked by a gateway", False),
+            (404, "the available paths are", False),
+        ]:
+
+            async def refuse(_, status=status, reason=reason):
+                return web.json_response({"error": f"{reason} {TOKEN}\n"}, status=status)
+
+            url = await self.serve(refuse)
+            client = self.client(url, token=TOKEN, retry_for=0)
+            for request, method in ((client.call, "tx_get"), (client.subscribe, "consensus_subscribe")):
+                with self.assertRaisesRegex(TransportError, f"{status}: '{reason} <token>.n'$") as caught:
+                    await request(method)
+                self.assertEqual([caught.exception.sent, caught.exception.retryable], [not is_final] * 2)
+            if is_final:
+                with self.assertRaisesRegex(TransportError, reason) as caught:
+                    await self.client(self.dead_url(), url, retry_for=0).call("tx_get")
+                self.assertTrue(caught.exception.retryable)
+
+    async def test_a_refused_handshake_shows_the_nodes_error(self):
+        async def busy(_):
+            response = error(-32040, "RATE_LIMITED", True)(None)
+            response.set_status(429)
+            return response
+
+        with self.assertRaisesRegex(RpcError, "RATE_LIMITED"):
+            await self.client(await self.serve(busy), retry_for=0).subscribe("consensus_subscribe")
+
     async def test_errors_never_show_the_token(self):
         async def echo(request):
             return error(-32603, request.headers["Authorization"])(None)

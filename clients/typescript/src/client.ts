@@ -1,7 +1,7 @@
 // The typed client of one node, over HTTP.
 
 import { joined, shown, utf8 } from "./bytes.js";
-import { TransportError, WitanError, isObject } from "./errors.js";
+import { HostRefusal, HttpRefusal, TransportError, WitanError, isObject } from "./errors.js";
 import { rejectUnknownFields } from "./fields.js";
 import type { Methods } from "./rpc-types.js";
 import {
@@ -32,7 +32,7 @@ export type BatchResult<C> = C extends { method: infer M extends MethodName } ? 
 export interface ClientOptions {
   /** The platform's `fetch`, or another one. */
   fetch?: typeof globalThis.fetch;
-  /** The bearer token of a node whose `rpc.auth` asks for one. */
+  /** The bearer token, for a node that requires one. */
   token?: string;
   /** How long an answer may take, in milliseconds; 15,000 if absent. A `tx_submit` that waits gets its wait on top. */
   timeoutMs?: number;
@@ -55,6 +55,9 @@ const DEFAULT_TIMEOUT_MS = 15_000;
 const DEFAULT_WAIT_MS = 10_000;
 /** The most bytes that an answer may have; a node's own limit is 10 MiB by default. */
 const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
+const MAX_REASON_CHARACTERS = 1024;
+/** How long a failed WebSocket handshake waits for its explanation. */
+const DIAGNOSIS_TIMEOUT_MS = 2_000;
 
 /** A client of one node. It trusts what the node says: what needs no trust is judged by a `Verifier`. */
 export class WitanClient {
@@ -138,7 +141,30 @@ export class WitanClient {
       const open = webSocket ?? platformWebSocket;
       this.#socket = new SubscriptionSocket(open(address.href, token), address.href, timeoutMs ?? DEFAULT_TIMEOUT_MS);
     }
-    return this.#socket.subscribe(name, params);
+    const socket = this.#socket;
+    try {
+      return await socket.subscribe(name, params);
+    } catch (error) {
+      throw (socket.handshakeFailed && (await this.#diagnose())) || error;
+    }
+  }
+
+  /** A WebSocket hides the response to its handshake, but a node refuses a call for the same reasons. */
+  async #diagnose(): Promise<TransportError | undefined> {
+    const timeoutMs = Math.min(this.#options.timeoutMs ?? DEFAULT_TIMEOUT_MS, DIAGNOSIS_TIMEOUT_MS);
+    const cause = await this.call("node_version", {}, { timeoutMs }).catch((error: unknown) => error);
+    if (cause instanceof WitanError && ["UNAUTHORIZED", "RATE_LIMITED"].includes(cause.reason)) {
+      return new TransportError(`${this.url}: the connection failed: ${cause.message}`, { cause });
+    }
+    return cause instanceof HttpRefusal ? cause : undefined;
+  }
+
+  #refusal(status: number, reason: string): HttpRefusal {
+    const { token } = this.#options;
+    const text = (token ? reason.replaceAll(token, "<token>") : reason).slice(0, MAX_REASON_CHARACTERS);
+    const message = `${this.url}: HTTP status ${status}: ${JSON.stringify(text)}`;
+    // A proxy's 403 may come after forwarding the request.
+    return status === 403 && reason.includes("rpc.hosts") ? new HostRefusal(message) : new HttpRefusal(message);
   }
 
   #timeout(method: MethodName, params: unknown): number {
@@ -166,7 +192,11 @@ export class WitanClient {
         body: JSON.stringify(document),
         signal: abort.signal,
       });
-      return readAnswer(await readBounded(response), response.status);
+      const answer = readAnswer(await readBounded(response), response.status);
+      if (isObject(answer) && !("id" in answer) && typeof answer["error"] === "string") {
+        throw this.#refusal(response.status, answer["error"]);
+      }
+      return answer;
     } catch (error) {
       throw error instanceof TransportError
         ? error

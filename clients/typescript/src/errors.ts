@@ -39,6 +39,12 @@ export class TransportError extends Error {
   override name = "TransportError";
 }
 
+/** @internal An HTTP error that states its reason outside JSON-RPC. */
+export class HttpRefusal extends TransportError {}
+
+/** @internal The node does not serve this host name or origin. It read nothing, and would refuse a retry too. */
+export class HostRefusal extends HttpRefusal {}
+
 export function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }

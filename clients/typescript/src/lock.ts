@@ -2,7 +2,7 @@
 
 import { type Bytes, textBytes, toHex } from "./bytes.js";
 import { CLIENT_OPTIONS, type ClientOptions } from "./client.js";
-import { TransportError, WitanError } from "./errors.js";
+import { HostRefusal, TransportError, WitanError } from "./errors.js";
 import { rejectUnknownFields } from "./fields.js";
 import type { Lease } from "./lease.js";
 import { type Attempt, ClockSkewError, acquire, isExpired } from "./lock-attempt.js";
@@ -112,5 +112,6 @@ function isTransient(error: unknown): boolean {
     // A transaction expires during a long outage. If it is refused as expired at once, the local clock is wrong.
     return isTransient(error.cause) || isExpired(error);
   }
+  if (error instanceof HostRefusal) return false;
   return error instanceof TransportError || (error instanceof WitanError && error.retryable);
 }

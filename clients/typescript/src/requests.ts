@@ -2,7 +2,7 @@
 
 import { fromHex } from "./bytes.js";
 import type { CallOptions, WitanClient } from "./client.js";
-import { TransportError, WitanError } from "./errors.js";
+import { HostRefusal, TransportError, WitanError } from "./errors.js";
 import type { ScanItem } from "./rpc-types.js";
 import type { Entry } from "./wire.js";
 
@@ -29,8 +29,14 @@ export async function fromAnyNode<T>(clients: WitanClient[], request: (client: W
     }
     // A dead node must not delay an error on which the others agree.
     const answers = errors.filter((error) => !(error instanceof TransportError));
-    const mayPass = answers.length === 0 || answers.some((error) => error instanceof WitanError && error.retryable);
-    if (!mayPass || performance.now() >= deadline) throw answers[0] ?? errors[0];
+    const refusals = errors.filter((error) => error instanceof HostRefusal);
+    const isOutage = answers.length === 0 && refusals.length < errors.length;
+    const mayPass = isOutage || answers.some((error) => error instanceof WitanError && error.retryable);
+    if (!mayPass || performance.now() >= deadline) {
+      // The refusal says more, but callers must still wait for the nodes that are down.
+      if (isOutage && refusals[0]) throw new TransportError(refusals[0].message, { cause: refusals[0] });
+      throw answers[0] ?? errors[0];
+    }
     await backOff(round);
   }
 }

@@ -2,7 +2,7 @@
 
 import { type Answer, CLIENT_OPTIONS, type ClientOptions, WitanClient } from "./client.js";
 import { ERROR_CODES } from "./rpc-types.js";
-import { TransportError, WitanError } from "./errors.js";
+import { HostRefusal, TransportError, WitanError } from "./errors.js";
 import { rejectUnknownFields } from "./fields.js";
 import type { Signed } from "./transaction.js";
 
@@ -30,7 +30,7 @@ const REFUSED_BY_ALL = ["EXPIRED", "BAD_SIGNATURE"];
 /** How long the other nodes are still asked when one refused so what another may have taken. */
 const AFTER_REFUSAL_MS = 30_000;
 /** Who answers so took nothing. Not so `NotReady`: a node that stops says that of what it took, too. */
-const NOT_TAKEN: number[] = [ERROR_CODES.MempoolFull, ERROR_CODES.RateLimited, ERROR_CODES.Unauthorized];
+const NOT_TAKEN: number[] = [ERROR_CODES.MempoolFull, ERROR_CODES.RateLimited];
 
 /** Whether a node refuses the transaction, or tells that it can't happen any more. */
 function isRefusal({ code, data }: WitanError): boolean {
@@ -48,6 +48,7 @@ function isFinal({ reason, data }: WitanError): boolean {
  *
  * Throws a `WitanError` if no node took it in this call, or if it can't happen any more. Throws a `TransportError` if the time is
  * over and it may still commit: whoever signs it anew then may pay twice, and whoever submits the same bytes again does not.
+ * If every node refuses its host name, the `TransportError` comes at once.
  */
 export async function submit(
   nodes: readonly (string | WitanClient)[],
@@ -61,7 +62,7 @@ export async function submit(
   let until = deadlineMs === undefined ? Math.max(signed.expiresAtMs, Date.now()) + AFTER_EXPIRY_MS : Date.now() + deadlineMs;
   let last: Error = new TypeError("there is no node to submit to");
   let mayBeTaken = false;
-  // The nodes that would repeat an answer that leaves the outcome open.
+  // The nodes that would repeat an answer that leaves the outcome open, or that refuse their host name or the token.
   const exhausted = new Set<WitanClient>();
   for (let round = 0; clients.length > 0; round++) {
     let pause = Math.min(FIRST_PAUSE_MS * 2 ** round, LONGEST_PAUSE_MS);
@@ -73,7 +74,10 @@ export async function submit(
       try {
         return await client.call("tx_submit", { tx: signed.tx, wait, timeoutMs: Math.min(waitMs, left), encoding });
       } catch (error) {
-        if (error instanceof TransportError) {
+        if (error instanceof HostRefusal) {
+          exhausted.add(client);
+          if (clients.every((other) => exhausted.has(other))) throw mayBeTaken ? undecided(signed, error) : error;
+        } else if (error instanceof TransportError) {
           mayBeTaken = true;
         } else if (!(error instanceof WitanError)) {
           throw error;
@@ -81,6 +85,10 @@ export async function submit(
           mayBeTaken = true;
           exhausted.add(client);
           if (clients.every((other) => exhausted.has(other))) throw undecided(signed, error);
+        } else if (error.code === ERROR_CODES.Unauthorized) {
+          // Each node has its own tokens.
+          exhausted.add(client);
+          if (clients.every((other) => exhausted.has(other))) throw mayBeTaken ? undecided(signed, error) : error;
         } else if (!isRefusal(error)) {
           mayBeTaken ||= !NOT_TAKEN.includes(error.code);
           pause = Math.max(pause, Math.min(Number(error.data["retryAfterMs"] ?? 0), LONGEST_PAUSE_MS));

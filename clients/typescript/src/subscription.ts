@@ -282,6 +282,7 @@ function quietTimer(then: () => void, afterMs: number): ReturnType<typeof setTim
 /** @internal One WebSocket with its subscriptions. */
 export class SubscriptionSocket {
   isClosed = false;
+  handshakeFailed = false;
   readonly #socket: WebSocketLike;
   readonly #url: string;
   readonly #timeoutMs: number;
@@ -297,7 +298,10 @@ export class SubscriptionSocket {
   constructor(socket: WebSocketLike, url: string, timeoutMs: number) {
     [this.#socket, this.#url, this.#timeoutMs] = [socket, url, timeoutMs];
     socket.addEventListener("message", ({ data }) => this.#receive(data));
-    socket.addEventListener("error", () => this.#lose("the connection failed"));
+    socket.addEventListener("error", () => {
+      this.handshakeFailed ||= this.#pending.has(0);
+      this.#lose("the connection failed");
+    });
     socket.addEventListener("close", () => this.#lose("the connection was closed"));
     this.#opened = new Promise((resolve, reject) => {
       this.#pending.set(0, { answer: () => resolve(), refuse: reject });

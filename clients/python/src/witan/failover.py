@@ -65,13 +65,22 @@ class Cluster:
                     self._current = self.nodes.index(node)
                 return result
             if not retry.allows(errors):
-                raise max(errors, key=_is_answer)
+                raise _most_relevant(errors)
             await back_off(next(rounds), max(map(_retry_after, errors)))
 
 
 def _is_answer(error: WitanError) -> bool:
     """False if the node was unreachable, or only named the nodes that host the group."""
     return "nodes" not in error.data if isinstance(error, RpcError) else not isinstance(error, TransportError)
+
+
+def _most_relevant(errors: Sequence[WitanError]) -> WitanError:
+    """Prefers an answer. An outage stays retryable, but also shows why other nodes are unusable."""
+    first = max(errors, key=_is_answer)
+    failures = [error for error in errors if isinstance(error, TransportError)]
+    if _is_answer(first) or len({error.retryable for error in failures}) < 2:
+        return first
+    return TransportError("; ".join(map(str, failures)), sent=any(error.sent for error in failures))
 
 
 def _retry_after(error: WitanError) -> float:

@@ -133,21 +133,36 @@ class Node:
         if response.status // 100 == 3:
             response.close()
             raise TransportError(f"{self.url}: redirects are not followed", retryable=False)
+        if aiohttp.hdrs.UPGRADE in request.headers and response.status != HTTPStatus.SWITCHING_PROTOCOLS:
+            # aiohttp would discard the body, which holds the reason.
+            async with response:
+                self.result_of(await self._read(response))
         return response
 
     async def _post(self, request: str) -> Any:
         headers = {"Content-Type": "application/json"}
         async with self._open_session().post(self.url, data=request, headers=headers) as response:
-            body = bytearray()
-            async for chunk in response.content.iter_any():
-                body += chunk
-                if len(body) > MAX_RESPONSE_BYTES:
-                    raise MalformedError(f"{self.url}: the response exceeds {MAX_RESPONSE_BYTES} bytes")
+            return await self._read(response)
+
+    async def _read(self, response: aiohttp.ClientResponse) -> dict[str, Any]:
+        body = bytearray()
+        async for chunk in response.content.iter_any():
+            body += chunk
+            if len(body) > MAX_RESPONSE_BYTES:
+                raise MalformedError(f"{self.url}: the response exceeds {MAX_RESPONSE_BYTES} bytes")
         document = _json_object(body)
         if "jsonrpc" not in document:
-            # Usually the error page of a proxy whose node is down.
-            raise TransportError(f"{self.url}: HTTP status {response.status} without a JSON-RPC response")
+            raise self._refusal(response.status, document.get("error"))
         return document
+
+    def _refusal(self, status: int, reason: object) -> TransportError:
+        if not isinstance(reason, str):
+            # Usually the error page of a proxy whose node is down.
+            return TransportError(f"{self.url}: HTTP status {status} without a JSON-RPC response")
+        # A node checks the host name before it reads the request. A proxy's 403 may come after forwarding it.
+        wrong_host = status == HTTPStatus.FORBIDDEN and "rpc.hosts" in reason
+        message = f"{self.url}: HTTP status {status}: {self._redact(reason)!r}"
+        return TransportError(message, sent=not wrong_host, retryable=not wrong_host)
 
 
 class Stream:
