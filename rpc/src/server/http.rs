@@ -8,14 +8,15 @@ use super::headers;
 use super::hosts;
 use super::limits::busy;
 use super::outflow::Outflow;
+use super::probes::Probe;
 use super::proxies::Proxies;
 use super::shares::Share;
 use super::source::Source;
+use super::tokens::Session;
 use super::trace_context;
 use super::websocket;
 use crate::error::{ErrorView, RpcError};
 use crate::explorer::{self, Asset};
-use crate::view::Health;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{
@@ -37,6 +38,9 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// A body above its limit is read to its end up to this many times the limit, so that its sender is there to hear
 /// the answer; beyond, the connection is cut.
 const DRAIN_FACTOR: usize = 16;
+
+/// The paths that need no token, besides the explorer's files.
+const PUBLIC_PATHS: [&str; 4] = ["/livez", "/readyz", "/readyz/voting", "/openrpc.json"];
 
 /// What is answered over HTTP.
 pub(super) type HttpAnswer = Response<Full<Bytes>>;
@@ -61,6 +65,7 @@ pub(super) struct Front {
 /// The client of one request. A proxy sends the requests of different clients over one connection.
 pub(super) struct Requester {
     pub(super) source: Source,
+    pub(super) session: Session,
     /// A forwarded client's charge for the proxy's connection.
     _connection: Option<Share>,
 }
@@ -88,37 +93,37 @@ impl Front {
 
     /// Answers what may ask.
     async fn serve(self: Arc<Self>, request: Request<Incoming>) -> Result<HttpAnswer, BoxError> {
-        let config = &self.caller.service.config;
         let target = without_extra_slashes(request.uri().path());
         let path = target.trim_end_matches('/');
-        let is_call = matches!(path, "" | "/ws");
-        if is_call && config.token.as_ref().is_some_and(|token| !token.is_shown(request.headers())) {
-            return unauthorized();
-        }
         if let Some(asset) = explorer::asset(target) {
             return match *request.method() {
                 Method::GET | Method::HEAD => page(asset, request.headers()),
                 _ => not_allowed(path),
             };
         }
+        let session = self.caller.session.of_request(request.headers());
+        if !PUBLIC_PATHS.contains(&path) && session.grant().is_err() {
+            return unauthorized();
+        }
+        if let Some(probe) = Probe::at(path) {
+            return match *request.method() {
+                Method::GET | Method::HEAD => probe.answer(self.caller.service.health()),
+                _ => not_allowed(path),
+            };
+        }
         match (request.method(), path) {
-            (&Method::POST, "") => match self.requester(request.headers()) {
+            (&Method::POST, "") => match self.requester(request.headers(), session) {
                 Ok(requester) => self.call(&requester, request).await,
                 Err(error) => answered(StatusCode::TOO_MANY_REQUESTS, Answer::error(error)),
             },
             (&Method::GET, "" | "/ws") if ws::is_upgrade_request(&request) => {
-                match self.requester(request.headers()) {
+                match self.requester(request.headers(), session) {
                     Ok(requester) => websocket::upgrade(self, requester, request),
                     Err(error) => answered(StatusCode::TOO_MANY_REQUESTS, Answer::error(error)),
                 }
             }
-            (&Method::GET | &Method::HEAD, "/livez") => self.live(),
-            (&Method::GET | &Method::HEAD, "/readyz") => ready(self.caller.service.health()),
-            (&Method::GET | &Method::HEAD, "/readyz/voting") => {
-                ready(require_vote(self.caller.service.health()))
-            }
             (&Method::GET | &Method::HEAD, "/openrpc.json") => written(StatusCode::OK, self.openrpc.clone()),
-            (_, "" | "/ws" | "/livez" | "/readyz" | "/readyz/voting" | "/openrpc.json") => not_allowed(path),
+            (_, "" | "/ws" | "/openrpc.json") => not_allowed(path),
             _ => refuse(
                 StatusCode::NOT_FOUND,
                 "the available paths are / (JSON-RPC by POST), /ws (WebSocket), /ui (the explorer), /livez, \
@@ -127,25 +132,18 @@ impl Front {
         }
     }
 
-    fn requester(&self, headers: &HeaderMap) -> Result<Requester, RpcError> {
+    fn requester(&self, headers: &HeaderMap, session: Session) -> Result<Requester, RpcError> {
         let client = self.proxies.client(self.peer, headers);
         let connection = client.map(|client| self.proxies.occupy(client)).transpose().map_err(busy)?;
-        Ok(Requester { source: client.unwrap_or(self.caller.source), _connection: connection })
+        Ok(Requester { source: client.unwrap_or(self.caller.source), session, _connection: connection })
     }
 
-    fn live(&self) -> Result<HttpAnswer, BoxError> {
-        let live = self.caller.service.health().live;
-        respond(if live { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }, &json!({ "live": live }))
+    pub(super) fn caller_of(&self, requester: &Requester) -> Caller {
+        Caller { source: requester.source, session: requester.session.clone(), ..self.caller.clone() }
     }
 
     async fn call(&self, requester: &Requester, request: Request<Incoming>) -> Result<HttpAnswer, BoxError> {
-        let forwarded;
-        let caller = if requester.source == self.caller.source {
-            &self.caller
-        } else {
-            forwarded = Caller { source: requester.source, ..self.caller.clone() };
-            &forwarded
-        };
+        let caller = self.caller_of(requester);
         let limit = caller.service.config.max_body_bytes as usize;
         let traceparent = trace_context::read(request.headers());
         match receive(request, limit).await? {
@@ -164,32 +162,6 @@ fn without_extra_slashes(mut path: &str) -> &str {
         path = shorter;
     }
     path
-}
-
-/// The answer to a readiness probe: `node_health` without `live`.
-fn ready(health: Health) -> Result<HttpAnswer, BoxError> {
-    let status = if health.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    let mut body = serde_json::to_value(health)?;
-    if let Some(fields) = body.as_object_mut() {
-        fields.remove("live");
-    }
-    respond(status, &body)
-}
-
-/// Health as `/readyz/voting` judges it: a node that does not vote is not ready.
-fn require_vote(mut health: Health) -> Health {
-    const NOT_VOTING: &str = "NOT_VOTING";
-    if health.voting == Some(true) {
-        return health;
-    }
-    health.ready = false;
-    health.reasons.push(NOT_VOTING.into());
-    let causes = health.warnings.extract_if(.., |warning| warning.reason == NOT_VOTING);
-    health.details.extend(causes.map(|cause| format!("{} {}", cause.text, cause.fix)));
-    if health.voting.is_none() {
-        health.details.push("This node is not a validator. Probe /readyz instead.".into());
-    }
-    health
 }
 
 /// What came by POST.
@@ -300,7 +272,7 @@ pub(super) fn refuse(status: StatusCode, why: &str) -> Result<HttpAnswer, BoxErr
     respond(status, &json!({ "error": why }))
 }
 
-fn respond(status: StatusCode, body: &impl Serialize) -> Result<HttpAnswer, BoxError> {
+pub(super) fn respond(status: StatusCode, body: &impl Serialize) -> Result<HttpAnswer, BoxError> {
     written(status, Bytes::from(serde_json::to_vec(body)?))
 }
 

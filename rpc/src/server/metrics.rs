@@ -1,26 +1,28 @@
-//! The Prometheus endpoint, and the RPC server's own metrics.
+//! The metrics port, and the RPC server's own metrics.
 
-use super::http::HttpAnswer;
+use super::http::{HttpAnswer, refuse};
 use super::listen::bind;
+use super::probes::Probe;
+use crate::view::Health;
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{Request, Response};
+use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
-use std::convert::Infallible;
+use jsonrpsee::core::BoxError;
+use std::collections::VecDeque;
 use std::future::ready;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
-use tokio::sync::Semaphore;
+use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-/// The most connections at a time; others wait to be accepted.
-const MAX_CONNECTIONS: usize = 16;
+/// The most connections at a time. One more closes the oldest, so that idle connections cannot keep a probe out.
+const MAX_CONNECTIONS: usize = 32;
 /// How long one may last: it gets one answer.
 const MAX_TIME: Duration = Duration::from_secs(10);
 /// How long to wait after the system refused a connection (out of file descriptors, say).
@@ -34,15 +36,48 @@ pub async fn start_metrics<F>(address: SocketAddr, figures: F) -> io::Result<Soc
 where
     F: Fn() -> String + Clone + Send + 'static,
 {
+    listen(address, move |_: &str| Ok(page(figures())))
+}
+
+/// Like [`start_metrics`], but answers `/livez`, `/readyz` and `/readyz/voting` from `health`, outside the connection limit of
+/// RPC clients. All three fail while `health` returns `None`.
+///
+/// # Errors
+/// If the address can't be listened on.
+pub async fn start_metrics_with_probes<F, H>(
+    address: SocketAddr,
+    figures: F,
+    health: H,
+) -> io::Result<SocketAddr>
+where
+    F: Fn() -> String + Clone + Send + 'static,
+    H: Fn() -> Option<Health> + Clone + Send + 'static,
+{
+    listen(address, move |path: &str| {
+        let Some(probe) = Probe::at(path) else { return Ok(page(figures())) };
+        let Some(health) = health() else {
+            return refuse(StatusCode::SERVICE_UNAVAILABLE, "the node is starting or stopping");
+        };
+        probe.answer(health)
+    })
+}
+
+fn listen<R>(address: SocketAddr, route: R) -> io::Result<SocketAddr>
+where
+    R: Fn(&str) -> Result<HttpAnswer, BoxError> + Clone + Send + 'static,
+{
     let listener = bind(address)?;
     let address = listener.local_addr()?;
-    tokio::spawn(accept(listener, figures));
+    tokio::spawn(accept(listener, route));
     Ok(address)
 }
 
-async fn accept<F: Fn() -> String + Clone + Send + 'static>(listener: TcpListener, figures: F) {
-    let room = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-    while let Ok(place) = Arc::clone(&room).acquire_owned().await {
+async fn accept<R>(listener: TcpListener, route: R)
+where
+    R: Fn(&str) -> Result<HttpAnswer, BoxError> + Clone + Send + 'static,
+{
+    let mut open: VecDeque<JoinHandle<()>> = VecDeque::new();
+    loop {
         let socket = match listener.accept().await {
             Ok((socket, _)) => socket,
             Err(error) => {
@@ -51,16 +86,27 @@ async fn accept<F: Fn() -> String + Clone + Send + 'static>(listener: TcpListene
                 continue;
             }
         };
-        let figures = figures.clone();
-        let answer = service_fn(move |_: Request<Incoming>| ready(Ok::<_, Infallible>(page(figures()))));
+        open.retain(|connection| !connection.is_finished());
+        if open.len() >= MAX_CONNECTIONS
+            && let Some(oldest) = open.pop_front()
+        {
+            oldest.abort();
+            // Its socket stays open until the task has ended.
+            if oldest.await.is_err() {
+                tracing::debug!("a metrics connection above the limit was closed");
+            }
+        }
+        let route = route.clone();
+        let answer = service_fn(move |request: Request<Incoming>| {
+            ready(route(request.uri().path()).map_err(io::Error::other))
+        });
         let connection =
             http1::Builder::new().keep_alive(false).serve_connection(TokioIo::new(socket), answer);
-        tokio::spawn(async move {
+        open.push_back(tokio::spawn(async move {
             if !matches!(timeout(MAX_TIME, connection).await, Ok(Ok(()))) {
                 tracing::debug!("a metrics connection ended early");
             }
-            drop(place);
-        });
+        }));
     }
 }
 

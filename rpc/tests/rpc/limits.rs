@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use witan_rpc::encoding::write_hex;
-use witan_rpc::server::start_metrics;
+use witan_rpc::server::{start_metrics, start_metrics_with_probes};
 use witan_rpc::*;
 use witan_types::Wire as _;
 
@@ -137,6 +137,25 @@ async fn figures_are_there_beside_connections_that_ask_for_nothing() {
     let answer = get(address, "/metrics").await;
     assert_eq!((answer.status, answer.body.as_str()), (200, "up 1\n"));
     assert!(answer.head.contains("text/plain"), "Prometheus asks for the type: {}", answer.head);
+}
+
+#[tokio::test]
+async fn the_metrics_port_answers_each_probe_by_the_nodes_health() {
+    let health = |live, ready, voting| Some(view::Health { live, ready, voting, ..view::Health::default() });
+    for (health, statuses) in [
+        (None, [503, 503, 503]),
+        (health(false, false, Some(true)), [503, 503, 503]),
+        (health(true, false, Some(true)), [200, 503, 503]),
+        (health(true, true, Some(false)), [200, 200, 503]),
+        (health(true, true, Some(true)), [200, 200, 200]),
+    ] {
+        let (any, figures) = ("127.0.0.1:0".parse().unwrap(), || "up 1\n".to_owned());
+        let address = start_metrics_with_probes(any, figures, move || health.clone()).await.unwrap();
+        for (path, status) in ["/livez", "/readyz/", "/readyz/voting?verbose"].into_iter().zip(statuses) {
+            assert_eq!(get(address, path).await.status, status, "{path} of {statuses:?}");
+        }
+        assert_eq!(get(address, "/metrics").await.body, "up 1\n");
+    }
 }
 
 #[tokio::test]
