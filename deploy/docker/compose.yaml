@@ -10,7 +10,8 @@ x-validator: &validator
   tmpfs: [/tmp]
   cap_drop: [ALL]
   volumes: ["homes:/var/lib/witan"]
-  environment:
+  environment: &environment
+    WITAN_RPC__HOSTS: v0,v1,v2,v3
     WITAN_RPC__LISTEN: 0.0.0.0:27001
     WITAN_RPC: http://127.0.0.1:27001
   healthcheck:
@@ -28,17 +29,17 @@ services:
     volumes: ["homes:/var/lib/witan", "./setup.sh:/setup.sh:ro"]
   v0:
     <<: *validator
-    command: [start, --home, /var/lib/witan/v0]
+    environment: {<<: *environment, WITAN_HOME: /var/lib/witan/v0}
     ports: ["127.0.0.1:27001:27001"]
   v1:
     <<: *validator
-    command: [start, --home, /var/lib/witan/v1]
+    environment: {<<: *environment, WITAN_HOME: /var/lib/witan/v1}
   v2:
     <<: *validator
-    command: [start, --home, /var/lib/witan/v2]
+    environment: {<<: *environment, WITAN_HOME: /var/lib/witan/v2}
   v3:
     <<: *validator
-    command: [start, --home, /var/lib/witan/v3]
+    environment: {<<: *environment, WITAN_HOME: /var/lib/witan/v3}
 
 volumes:
   homes:

@@ -39,6 +39,11 @@ spec:
   replicas: 4
   # No pod is ready before a quorum runs.
   podManagementPolicy: Parallel
+  # A rolling update ignores the disruption budget, and would stop a validator while another is down. Run rollout.sh.
+  updateStrategy:
+    type: OnDelete
+    # Clears the default of an existing StatefulSet, which is invalid with OnDelete.
+    rollingUpdate: null
   selector:
     matchLabels: {app: witan}
   template:
@@ -88,16 +93,21 @@ spec:
           securityContext: *restricted
           args:
             - start
-            - --home=/var/lib/witan/home
-            - --password-file=/secret/password
-            - --rpc-listen=0.0.0.0:27001
-            - --metrics-listen=0.0.0.0:27002
-            - --set=rpc.hosts=witan-rpc
-            - --set=p2p.advertise=$(POD).witan:27000
+            - --set=rpc.hosts=witan-rpc,witan-rpc.$(NAMESPACE),witan-rpc.$(NAMESPACE).svc,witan-rpc.$(NAMESPACE).svc.cluster.local,$(POD).witan,$(POD).witan.$(NAMESPACE),$(POD).witan.$(NAMESPACE).svc,$(POD).witan.$(NAMESPACE).svc.cluster.local
+          # Variables, unlike flags, also apply to the commands of `kubectl exec`.
           env:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+            - {name: WITAN_HOME, value: /var/lib/witan/home}
+            - {name: WITAN_KEY_PASSWORD_FILE, value: /secret/password}
+            - {name: WITAN_RPC, value: "http://127.0.0.1:27001"}
+            - {name: WITAN_RPC__LISTEN, value: "0.0.0.0:27001"}
+            - {name: WITAN_METRICS__LISTEN, value: "0.0.0.0:27002"}
+            - {name: WITAN_P2P__ADVERTISE, value: "$(POD).witan:27000"}
             - name: WITAN_P2P__PEERS
               valueFrom:
                 configMapKeyRef: {name: witan, key: seed}
@@ -105,18 +115,20 @@ spec:
             - {name: p2p, containerPort: 27000}
             - {name: rpc, containerPort: 27001}
             - {name: metrics, containerPort: 27002}
-          # Allows an hour for a storage migration, which resumes if it is interrupted.
+          # The probes avoid the RPC port, whose connections clients can use up.
+          # This one allows an hour for a storage migration, which resumes if it is interrupted.
           startupProbe:
-            httpGet: {path: /livez, port: rpc}
+            httpGet: {path: /livez, port: metrics}
             periodSeconds: 5
             failureThreshold: 720
           livenessProbe:
-            httpGet: {path: /livez, port: rpc}
+            httpGet: {path: /livez, port: metrics}
             timeoutSeconds: 5
             failureThreshold: 12
-          # A rolling update then waits for each validator's vote.
+          # The disruption budget then counts only validators that vote.
           readinessProbe:
-            httpGet: {path: /readyz/voting, port: rpc}
+            httpGet: {path: /readyz/voting, port: metrics}
+            periodSeconds: 2
             timeoutSeconds: 5
           resources:
             requests: {cpu: "1", memory: 1Gi}
@@ -124,7 +136,10 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/witan}
             - {name: keys, mountPath: /secret/password, subPath: password}
+            - {name: tmp, mountPath: /tmp}
       volumes:
+        - name: tmp
+          emptyDir: {}
         - name: keys
           secret: {secretName: witan-keys, defaultMode: 288}
         - name: config
