@@ -7,8 +7,8 @@ use std::io::{ErrorKind, IsTerminal as _, Write as _};
 use std::sync::{Arc, OnceLock, mpsc};
 use std::time::Duration;
 
-/// How long a node waits for a message outside its log to be written.
-const NODE_WRITE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a node waits for its warnings to be written before it goes on starting.
+const NODE_WARNING_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Why the first result that could not be written was not. Commands print in many places, and none of them can do more
 /// about it than end with an error.
@@ -24,8 +24,8 @@ pub(crate) struct Output {
     is_node: bool,
 }
 
-/// Runs `print` on another thread, and waits for at most [`NODE_WRITE_TIMEOUT`].
-pub(crate) fn without_blocking(print: impl Fn() + Send + Sync + 'static) {
+/// Runs `print` on another thread, and waits for at most `timeout`.
+pub(crate) fn without_blocking(timeout: Duration, print: impl Fn() + Send + Sync + 'static) {
     let ((done, finished), print) = (mpsc::channel::<()>(), Arc::new(print));
     let shared = Arc::clone(&print);
     let spawned = std::thread::Builder::new().spawn(move || {
@@ -33,7 +33,7 @@ pub(crate) fn without_blocking(print: impl Fn() + Send + Sync + 'static) {
         drop(done);
     });
     match spawned {
-        Ok(_) => finished.recv_timeout(NODE_WRITE_TIMEOUT).unwrap_or_default(),
+        Ok(_) => finished.recv_timeout(timeout).unwrap_or_default(),
         // The lack of threads may be the very error to report.
         Err(_) => print(),
     }
@@ -71,8 +71,21 @@ impl Output {
 
     /// Prints a warning on stderr.
     pub(crate) fn warn(self, warning: impl fmt::Display) {
-        let text = format!("warning: {warning}");
-        if self.is_node { without_blocking(move || self.note(&text)) } else { self.note(&text) }
+        self.warn_all(&[warning]);
+    }
+
+    /// Prints warnings on stderr together, so that a full pipe delays a node only once.
+    pub(crate) fn warn_all(self, warnings: &[impl fmt::Display]) {
+        if warnings.is_empty() {
+            return;
+        }
+        let text =
+            warnings.iter().map(|warning| format!("warning: {warning}")).collect::<Vec<_>>().join("\n");
+        if self.is_node {
+            without_blocking(NODE_WARNING_TIMEOUT, move || self.note(&text))
+        } else {
+            self.note(&text)
+        }
     }
 
     /// Whether stdout carries one JSON document.
