@@ -4,7 +4,7 @@ set -eu
 
 [ ! -e v3/genesis.json ] || exit 0
 witan keys new --out operator.key --plain
-witan genesis new trial
+witan genesis new trial --permissioned
 for name in v0 v1 v2 v3; do
     witan init --home $name --plain --set node.name=$name --set p2p.advertise=$name:27000
     witan genesis add-validator $name/identity.json

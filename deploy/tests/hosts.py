@@ -52,9 +52,9 @@ class Host:
     def shell(self, script):
         return run(*self.enter, "sh", "-eu", "-c", script, env={"PATH": f"{PACKAGE}/usr/bin:{os.environ['PATH']}"})
 
-    def follow(self, step):
+    def follow(self, step, exports=""):
         followed.add(step)
-        output = self.shell(BLOCKS[step])
+        output = self.shell(exports + BLOCKS[step])
         print(f"--- {self.name}: {step}\n{output}", flush=True)
         return output
 
@@ -96,6 +96,21 @@ def create(validators, admin):
         assert "private and encrypted" in checks and "TLS and a token" in checks
 
 
+def check_closed(admin, exports):
+    """An unlisted account cannot write with the token, and an unlisted node cannot follow with the genesis file."""
+    admin.shell("witan keys new --out stranger.key --plain")
+    write = exports + "witan tx put greeting spam --from stranger.key || true"
+    until("an unlisted signer is refused", lambda: admin.shell(write), lambda said: "only listed signers" in said)
+    admin.shell("witan init --home stranger --plain --set node.newcomer=true --set p2p.peers=$(cat seed.txt)")
+    admin.shell("cp genesis.json stranger/")
+    node = subprocess.Popen([*admin.enter, PACKAGE / "usr/bin/witan", "start", "--home", "stranger"], env=ENVIRONMENT)
+    local = "--rpc http://127.0.0.1:27001 || true"
+    until("the node is refused", lambda: admin.shell(f"witan explain {local}"), lambda said: "refused by" in said)
+    assert not re.search("hello|spam", admin.shell(f"witan state get greeting {local}"))
+    node.kill()
+    node.wait()
+
+
 def main():
     assert os.getpid() == 1, "not in a namespace of its own"
     run("ip", "link", "add", "switch", "up", "type", "bridge")
@@ -110,6 +125,8 @@ def main():
     assert "hello" in admin.follow("use the network")
     plain = admin.shell(exports + "witan status --rpc http://v1.example:27001 || echo refused")
     assert plain.endswith("refused\n"), plain
+    admin.follow("restrict signers", exports)
+    check_closed(admin, exports)
 
     # Without the seed, every quorum needs the validator that moves.
     validators[0].kill()

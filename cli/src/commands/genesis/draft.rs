@@ -10,13 +10,13 @@ use crate::files;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use witan_input::Document;
-use witan_node::genesis_file::MAX_GENESIS_BYTES;
+use witan_node::genesis_file::{MAX_GENESIS_BYTES, OPEN_NETWORK};
 use witan_types::genesis::{GenesisBalance, GenesisError, GenesisGroup, MAX_GROUPS, Parameters};
 use witan_types::{EngineKind, Genesis, GroupId, Operators};
 
 const EXAMPLE: &str = "\
 Example:
-  witan genesis new acme --shards 2
+  witan genesis new acme --shards 2 --permissioned
   witan genesis add-validator v0.json v1.json v2.json v3.json
   witan genesis add-account witan1... --balance 1000000 --operator
   witan genesis check genesis.json
@@ -76,7 +76,7 @@ struct New {
     /// Number of shards, besides the root group
     #[arg(long, short, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..MAX_GROUPS as i64))]
     shards: u32,
-    /// Admit only validators and listed followers
+    /// Admit only validators and listed followers; otherwise anyone can copy all data over P2P. Cannot be changed later
     #[arg(long)]
     permissioned: bool,
     /// Set a consensus parameter, such as blockTimeMs=100; repeatable
@@ -246,6 +246,7 @@ fn warnings(genesis: &Genesis) -> Vec<String> {
         "no fault tolerance (groups: {}): BFT engines need 4 members to survive one failure, and Raft 3",
         fragile.join(", ")
     );
+    let open = format!("{OPEN_NETWORK}. To close it, set \"permissioned\": true before the chain starts");
     let all = [
         (genesis.operators.is_empty(), "no operators: every change will need the keys of all validators"),
         (!fragile.is_empty(), tolerance.as_str()),
@@ -254,6 +255,7 @@ fn warnings(genesis: &Genesis) -> Vec<String> {
             "several validators share a name, by which commands select them",
         ),
         (genesis.devnet, "devnet is true: any client may inject faults"),
+        (!genesis.permissioned, open.as_str()),
     ];
     all.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned()).collect()
 }
