@@ -9,12 +9,13 @@ ACCEPTANCE := WITAN_TEST_BINARY="$(abspath $(WITAN))" $(CARGO) test --locked --w
 CAMPAIGN := $(CARGO) test --locked --workspace --test sim
 # Selecting an example enables the features of the tests, so that their build of the dependencies is reused.
 SAME_FEATURES := --example hello
-# The release that `test-upgrade`, `api-check` and `bench` start from.
+# The release that `test-upgrade`, `test-deb`, `api-check` and `bench` start from.
 FROM ?= 0.1.1
 
 .PHONY: build dist testnet check test test-full lint unit clients web-test web-soak test-upgrade test-install api-check
 .PHONY: install sim-epochs soak soak-quiet scenarios fuzz bank clean-testnet import-debian bench-etcd bench-snapshots bench-epochs
 .PHONY: sim-failover sim-moves sim-recovery bench-moves bench-export bench test-engines retest lifecycle
+.PHONY: test-deb test-rollout
 
 ## Builds target/release/witan.
 build: install
@@ -79,6 +80,14 @@ lifecycle: build
 ## Checks `cargo package` and `cargo install --git` on the last commit. Compiles everything twice, and RocksDB the slow way.
 test-install: install
 	sh scripts/test-install.sh "$(CARGO_TARGET_DIR)"
+
+## Installs the Debian package of release FROM under systemd in a debootstrap root, upgrades it and removes it. Needs root or sudo.
+test-deb: build
+	old=$$(python3 scripts/released.py "$(CARGO_TARGET_DIR)" --release $(FROM)) && sh deploy/tests/debian.sh $(FROM) "$$old" "$(WITAN)"
+
+## Rolls out the Kubernetes manifest on a private control plane. Needs etcd, kube-apiserver, kube-controller-manager and kubectl.
+test-rollout:
+	WITAN="$(WITAN)" unshare --map-root-user --net --pid --mount-proc --kill-child python3 -B deploy/tests/rollout.py
 
 ## Compares the public Rust API with release FROM. Installs cargo-semver-checks into the build folder once.
 api-check: install

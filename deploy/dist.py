@@ -14,10 +14,13 @@ import tempfile
 from pathlib import Path
 
 DEPLOY = Path(__file__).resolve().parent
+NEEDRESTART = DEPLOY / "needrestart/witan.conf"
+NEEDRESTART_CONFFILE = "etc/needrestart/conf.d/witan.conf"
 FILES = {
     "lib/systemd/system/witan.service": DEPLOY / "systemd/witan.service",
     "share/witan/alerts.yml": DEPLOY / "prometheus/alerts.yml",
     "share/witan/grafana.json": DEPLOY / "grafana/witan.json",
+    "share/witan/needrestart.conf": NEEDRESTART,
     "share/doc/witan/LICENSE-APACHE": DEPLOY.parent / "LICENSE-APACHE",
     "share/doc/witan/copyright": DEPLOY.parent / "LICENSE-MIT",
 }
@@ -82,6 +85,8 @@ def build_deb(prefix: Path, version: str, work: Path, out: Path) -> Path:
         libraries=libraries(root / "usr/bin/witan", work),
     )
     write(root / "DEBIAN/control", control.encode())
+    write(root / NEEDRESTART_CONFFILE, NEEDRESTART.read_bytes())
+    write(root / "DEBIAN/conffiles", f"/{NEEDRESTART_CONFFILE}\n".encode())
     for script in (DEPLOY / "debian").iterdir():
         write(root / "DEBIAN" / script.name, script.read_bytes(), 0o755)
     package = out / f"witan_{version}_{architecture}.deb"
