@@ -1,6 +1,7 @@
 //! Execution: what a block does to state. A function of the state before and the block alone, so every
 //! node comes to the same result.
 
+mod charges;
 mod checks;
 mod keys;
 mod overlay;
@@ -282,13 +283,17 @@ impl Executor<'_> {
         let place = self.state.place(transaction);
         let is_user = place != Place::Elsewhere && self.state.me != GroupId::ROOT;
         if is_user && self.state.moves.pauses(transaction, None) {
+            if self.check_budget(transaction).is_ok() {
+                self.charge_inclusion(transaction, id);
+            }
             return self.defer(id, Stopped::Moving);
         }
         // Only a faulty former owner of its first key fails to pass on its ID.
         if is_user && self.state.slots.has_moved() && self.state.participant.get(&id).is_some() {
             return self.result.skipped.push(id);
         }
-        match self.state.access.check(transaction, self.now_ms, 0) {
+        let (protocol, within_budget) = (self.state.epoch.terms.protocol, self.check_budget(transaction));
+        match self.state.access.check(transaction, self.now_ms, 0, protocol).and(within_budget) {
             Err(_) if is_user && self.is_full() => self.defer(id, Stopped::Full),
             Err(reason) if is_user => {
                 self.state.locks.drop_claim(&id);
@@ -297,9 +302,13 @@ impl Executor<'_> {
             _ => {
                 self.execute_at(place, signed, id);
                 if is_user && self.result.deferred.len() == deferred {
-                    self.state.access.charge(transaction, self.now_ms, &mut self.state.records);
+                    self.state.access.charge(transaction, self.now_ms, protocol, &mut self.state.records);
                 }
             }
+        }
+        // Charges stop at the overdraft limit, or one block of a faulty leader could lock users out for days.
+        if is_user && within_budget.is_ok() {
+            self.charge_inclusion(transaction, id);
         }
     }
 
@@ -451,7 +460,9 @@ impl Executor<'_> {
         if !self.state.has_room_to_expire(transaction, part) {
             return Err(Stop::Failed(FailureReason::Overflow));
         }
-        self.run_ops(transaction, part, room)
+        let reads = self.run_ops(transaction, part, room)?;
+        self.charge_copies(transaction, part, &reads);
+        Ok(reads)
     }
 
     /// The ops in order, without the checks.

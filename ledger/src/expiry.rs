@@ -4,6 +4,9 @@
 //! its own keys. An entry that a prepared transaction has locked stays until the decision, and other transactions wait for
 //! that. The rules are in docs/protocol.md, "Expiring keys".
 
+#[cfg(test)]
+mod tests;
+
 use crate::execute::{Executor, Part, keys};
 use crate::group_state::GroupState;
 use crate::records::{Record, Records};
@@ -13,13 +16,19 @@ use crate::value::Entry;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use witan_types::action::BUDGET_PROTOCOL;
 use witan_types::transaction::MAX_KEY_BYTES;
 use witan_types::{Key, Op, Transaction, Wire, sha256};
 
 /// The maximum number of expired keys that a block sweeps. Each costs about as much as two puts.
 pub const MAX_SWEPT_KEYS: usize = 512;
-/// A shard that starts a block with this many expiring keys creates no more, because their index is in memory.
+/// A shard that starts a block with this many expiring keys creates no more, because their index is in memory. Only
+/// protected prefixes have a reserve.
 pub const MAX_EXPIRING_KEYS: usize = 1 << 20;
+/// Further expiring keys that all protected prefixes share.
+const SHARED_RESERVE: usize = 1 << 18;
+/// The expiring keys that a protected prefix can always have, whatever the writers of other prefixes do.
+const PREFIX_RESERVE: usize = 1 << 10;
 
 /// The value of [`Record::Expiry`]. It spares a restart the scan of all entries.
 #[derive(BorshSerialize, BorshDeserialize)]
@@ -67,6 +76,13 @@ impl ExpiryIndex {
                 None => records.delete(record_of(key)),
             }
         }
+    }
+
+    /// Whether a protected prefix may gain keys above [`MAX_EXPIRING_KEYS`].
+    fn has_reserve(&self, prefix: &[u8]) -> bool {
+        let from_prefix = self.by_key.range(Arc::new(Key(prefix.to_vec()))..);
+        self.by_key.len() < MAX_EXPIRING_KEYS + SHARED_RESERVE
+            || from_prefix.take_while(|(key, _)| key.0.starts_with(prefix)).nth(PREFIX_RESERVE - 1).is_none()
     }
 
     fn set(&mut self, key: &Key, expiry: Option<u64>) {
@@ -118,8 +134,18 @@ impl GroupState {
     /// Whether the index has room for the expiring keys that a part creates.
     pub(crate) fn has_room_to_expire(&self, transaction: &Transaction, part: Part) -> bool {
         let known = &self.expiries.by_key;
-        let creates = |op: &Op| matches!(op, Op::PutExpiring { key, .. } if self.is_in(part, key) && !known.contains_key(key));
-        known.len() < MAX_EXPIRING_KEYS || !transaction.ops.iter().any(creates)
+        if known.len() < MAX_EXPIRING_KEYS {
+            return true;
+        }
+        let created = transaction.ops.iter().filter_map(|op| match op {
+            Op::PutExpiring { key, .. } if self.is_in(part, key) && !known.contains_key(key) => Some(key),
+            _ => None,
+        });
+        let prefixes: BTreeSet<_> = created.map(|key| self.access.write_rules.prefix_of(key)).collect();
+        let has_reserves = self.epoch.terms.protocol >= BUDGET_PROTOCOL;
+        prefixes
+            .into_iter()
+            .all(|prefix| has_reserves && prefix.is_some_and(|it| self.expiries.has_reserve(it)))
     }
 }
 

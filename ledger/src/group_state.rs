@@ -162,6 +162,7 @@ impl GroupState {
             Record::Shards => self.configuration.set_others(decode::<ShardList>(bytes)?.0),
             Record::Signer(account) => drop(self.access.signers.insert(account, decode(bytes)?)),
             Record::Restricted => self.access.is_restricted = true,
+            Record::OpenBudget => self.access.budget = Some(decode(bytes)?),
             Record::WriteRules => self.access.write_rules = decode(bytes)?,
             Record::Expiry(_) => self.expiries.restore(&decode(bytes)?),
             Record::SlotMap => drop(decode::<SlotMapRecord>(bytes)?),

@@ -1,6 +1,7 @@
 //! One group's ledger: executes decided blocks in order over what the store holds, and answers reads, blocks that are
 //! not flushed yet included.
 
+mod budget;
 mod cross_group;
 mod epochs;
 mod latest;
@@ -281,6 +282,11 @@ impl<S: Store> Ledger<S> {
     #[must_use]
     pub fn planted(mut self, fault: PlantedFault) -> Ledger<S> {
         self.state.planted = Planted::one(fault);
+        if fault == PlantedFault::RestartRefillsBudget
+            && let Some(budget) = &mut self.state.access.budget
+        {
+            *budget = configuration::OpenBudget::new(budget.bytes_per_minute());
+        }
         self
     }
 

@@ -44,6 +44,7 @@ const VIEW: u8 = b'U';
 const WRITE_RULES: u8 = b'X';
 const GENERATION: u8 = b'J';
 const SPARES: u8 = b'Q';
+const OPEN_BUDGET: u8 = b'a';
 // Before the transactions, whose locks are restored by their routes.
 const ROUTE: u8 = b'b';
 // After the transfers, and like `ENDED`.
@@ -128,6 +129,8 @@ pub enum Record {
     Generation,
     /// In the root group, the validators that a primary-backup shard may recruit.
     Spares(GroupId),
+    /// The token bucket of unlisted signers, while a budget is set.
+    OpenBudget,
 }
 
 impl Record {
@@ -165,6 +168,7 @@ impl Record {
             Record::Expiry(hash) => [&[0, EXPIRY][..], hash.as_bytes()].concat(),
             Record::Generation => vec![0, GENERATION],
             Record::Spares(group) => of_group(SPARES, group),
+            Record::OpenBudget => vec![0, OPEN_BUDGET],
             Record::Shards => vec![0, SHARDS],
             Record::Rebalancer => vec![0, REBALANCER],
             Record::Markers => vec![0, MARKERS],
@@ -219,6 +223,7 @@ impl Record {
             EXPIRY => rest.try_into().ok().map(|bytes| Record::Expiry(Hash(bytes))),
             GENERATION if rest.is_empty() => Some(Record::Generation),
             SPARES => group().map(Record::Spares),
+            OPEN_BUDGET if rest.is_empty() => Some(Record::OpenBudget),
             SHARDS if rest.is_empty() => Some(Record::Shards),
             REBALANCER if rest.is_empty() => Some(Record::Rebalancer),
             MARKERS if rest.is_empty() => Some(Record::Markers),

@@ -161,6 +161,8 @@ fn protocol_6() -> Vec<String> {
         line("action-set-spares", &Action::SetSpares { group, limited: true, places: vec![place] }),
         line("signed-recovery", &SignedRecovery { certificate, generation }),
         line("imposed-epoch", &ImposedEpoch { record, generation }),
+        line("action-set-open-budget", &Action::SetOpenBudget { bytes_per_minute: 1 << 20 }),
+        line("open-budget", &witan_ledger::configuration::OpenBudget::new(1 << 20).charged(3, 5)),
     ]
 }
 

@@ -22,7 +22,7 @@ use crate::context::{Context, Step};
 use crate::event::{Class, Outgoing, Recipient, Timer};
 use crate::faults::PlantedFault;
 use crate::message::{MAX_BATCHES_ASKED, Message, chunks};
-use crate::pool::{Offer, Pool};
+use crate::pool::{Offer, Pool, must_go_inline};
 use crate::verify::VerifiedBatch;
 use buffer::Buffer;
 use bypass::Bypass;
@@ -114,7 +114,7 @@ impl Batches {
         self.buffer.take(step.now);
         let latest = cx.latest_expiry(step.now);
         for tx in self.store.retire_all() {
-            pool.offer(&cx.ledger, latest, Origin::Local, &tx);
+            pool.offer(cx, latest, Origin::Local, &tx);
         }
         pool.on_epoch(cx, step);
     }
@@ -199,13 +199,16 @@ impl Batches {
         let is_live = name.until_ms > cx.ledger.tip().time_ms && name.until_ms <= latest;
         // A member with an older release could not decode the block that names it.
         let is_premature = transactions.iter().any(|tx| cx.ledger.lacks_protocol(&tx.transaction).is_some());
-        if !makes_batches(cx) || !is_live || is_premature || !self.store.accepts(author, &name) {
+        // A leader that has only the certificate could not keep it within the open budget.
+        let is_metered = transactions.iter().any(|tx| must_go_inline(cx, tx));
+        if !makes_batches(cx) || !is_live || is_premature || is_metered || !self.store.accepts(author, &name)
+        {
             return false;
         }
         for tx in &transactions {
             // A transaction already in the mempool stays eligible inline, so an author cannot censor it by
             // withholding the batch.
-            if pool.offer(&cx.ledger, latest, Origin::Peer(from), tx) == Offer::Added {
+            if pool.offer(cx, latest, Origin::Peer(from), tx) == Offer::Added {
                 pool.set_batched(&tx.id(), true);
             }
         }

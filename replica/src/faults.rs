@@ -26,6 +26,10 @@ pub enum PlantedFault {
     EnrolsBeforeDurable,
     /// A restored validator keeps the log ID of the restored epoch, and matches its records to epochs by number alone.
     KeepsOldLog,
+    /// Transactions under the open budget travel in batches, which leaders include unchecked.
+    BatchesBypassBudget,
+    /// Leaders propose every admitted transaction, whatever the open budget holds.
+    ProposalsIgnoreBudget,
 }
 
 /// The enabled mutant, if any. Zero-sized outside tests and without the `planted-faults` feature.

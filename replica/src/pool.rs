@@ -1,11 +1,15 @@
 //! Pending transactions: admission to the mempool, forwarding to validators, and retry after a deferral.
 
 mod forward;
+mod low_space;
+mod metering;
 mod parking;
 
 use crate::context::{Context, Step};
-use crate::event::{Admission, Recipient, Source, Ticket};
+use crate::event::{Admission, LowSpace, Recipient, Source, Ticket};
+use crate::faults::PlantedFault;
 use forward::Forwarder;
+use metering::{Allowance, Metering, meter};
 use parking::UnlockedKeys;
 use std::collections::BTreeSet;
 use witan_ledger::absence::Subject;
@@ -21,8 +25,10 @@ pub(crate) struct Pool {
     sizes: EntrySizes,
     forwarder: Forwarder,
     unlocked: UnlockedKeys,
+    metering: Metering,
     /// The newest protocol version that the root group's members support.
     upgradable: u32,
+    low_space: LowSpace,
 }
 
 /// The result of offering a transaction to the mempool.
@@ -47,10 +53,32 @@ pub(crate) struct PoolChanges {
     pub(crate) misrouted: Vec<IdentifiedTransaction>,
 }
 
+/// Whether a transaction must stay out of batches, because a leader cannot include a part of one.
+pub(crate) fn must_go_inline<S: Store>(cx: &Context<S>, tx: &IdentifiedTransaction) -> bool {
+    meter(cx, tx).is_some() && !cx.mutant.is(PlantedFault::BatchesBypassBudget)
+}
+
 impl Pool {
     pub(crate) fn new(limits: Limits) -> Pool {
-        let (sizes, forwarder, unlocked) = Default::default();
-        Pool { mempool: Mempool::new(limits), sizes, forwarder, unlocked, upgradable: FIRST_PROTOCOL }
+        let (sizes, forwarder, unlocked, metering) = Default::default();
+        Pool {
+            mempool: Mempool::new(limits),
+            sizes,
+            forwarder,
+            unlocked,
+            metering,
+            upgradable: FIRST_PROTOCOL,
+            low_space: LowSpace::default(),
+        }
+    }
+
+    pub(crate) fn set_low_space(&mut self, space: LowSpace) {
+        self.low_space = space;
+    }
+
+    /// Whether a transaction that is new to the group is refused for lack of disk space.
+    fn lacks_space<S: Store>(&self, cx: &Context<S>, origin: Origin, tx: &IdentifiedTransaction) -> bool {
+        low_space::refuses(&self.low_space, cx, origin, tx) && !self.mempool.contains(&tx.id())
     }
 
     pub(crate) fn set_upgradable(&mut self, protocol: u32) {
@@ -60,11 +88,12 @@ impl Pool {
     /// The reason for which the network's configuration keeps a transaction out.
     fn barrier<S: Store>(
         &self,
-        ledger: &Ledger<S>,
+        cx: &Context<S>,
         latest: u64,
+        origin: Origin,
         tx: &IdentifiedTransaction,
     ) -> Option<Admission> {
-        let transaction = &tx.transaction;
+        let (ledger, transaction) = (&cx.ledger, &tx.transaction);
         // Older releases would ban the peer that forwards it.
         let unsupported = match transaction.action() {
             Some(Action::Upgrade { protocol }) if ACTIONS_PROTOCOL.max(*protocol) > self.upgradable => {
@@ -73,7 +102,12 @@ impl Pool {
             _ => ledger.lacks_protocol(transaction),
         };
         let now_ms = latest.saturating_sub(ledger.parameters().max_tx_lifetime_ms);
+        // A member that holds what the leader refused would time out waiting for a block.
+        let is_from_member = || matches!(origin, Origin::Peer(node) if cx.members.contains(&node));
+        let is_over_budget =
+            meter(cx, tx).is_some_and(|it| !is_from_member() && self.metering.is_exhausted(cx, it, now_ms));
         match ledger.permits(transaction, now_ms, || self.mempool.count_of(&transaction.signer)) {
+            Ok(()) if is_over_budget => Some(Admission::QuotaExceeded),
             Ok(()) => unsupported.map(Admission::NeedsProtocol),
             Err(FailureReason::QuotaExceeded) => Some(Admission::QuotaExceeded),
             Err(_) => Some(Admission::NotPermitted),
@@ -97,6 +131,11 @@ impl Pool {
         (&mut self.mempool, &mut self.sizes)
     }
 
+    /// What unlisted signers may use of a block at `time_ms` and its unexecuted ancestors.
+    pub(crate) fn allowance<S: Store>(&self, cx: &Context<S>, time_ms: u64) -> Allowance {
+        self.metering.allowance(cx, time_ms)
+    }
+
     /// Sets whether a transaction travels in a batch, which withholds it from inline proposal.
     pub(crate) fn set_batched(&mut self, id: &TxId, is_batched: bool) {
         self.mempool.set_batched(id, is_batched);
@@ -106,12 +145,12 @@ impl Pool {
     /// store only for the sizes of the values that its gets return.
     pub(crate) fn offer<S: Store>(
         &mut self,
-        ledger: &Ledger<S>,
+        cx: &Context<S>,
         latest: u64,
         origin: Origin,
         tx: &IdentifiedTransaction,
     ) -> Offer {
-        let expires = tx.transaction.expires_at_ms;
+        let (ledger, expires) = (&cx.ledger, tx.transaction.expires_at_ms);
         Offer::Skipped(if ledger.is_seen(tx) {
             Admission::Started
         } else if self.mempool.contains(&tx.id()) {
@@ -120,11 +159,14 @@ impl Pool {
             Admission::Expired
         } else if expires > latest {
             Admission::ExpiryTooFar(latest)
-        } else if let Some(barred) = self.barrier(ledger, latest, tx) {
+        } else if let Some(barred) = self.barrier(cx, latest, origin, tx) {
             barred
         } else if let Some(cost) = self.sizes.estimate(ledger, tx) {
             match self.mempool.admit(tx.clone(), origin, cost) {
-                Ok(()) => return Offer::Added,
+                Ok(()) => {
+                    self.metering.on_added(cx, &mut self.mempool, tx);
+                    return Offer::Added;
+                }
                 Err(Refusal::Duplicate) => Admission::Pending,
                 Err(Refusal::Full) => Admission::MempoolFull,
                 Err(Refusal::SignerFull) => Admission::SignerFull,
@@ -145,7 +187,11 @@ impl Pool {
         let (mut admissions, mut added) = (Vec::with_capacity(list.len()), Vec::new());
         let latest = cx.latest_expiry(step.now);
         for (origin, tx) in list {
-            let offer = self.offer(&cx.ledger, latest, origin, &tx);
+            if self.lacks_space(cx, origin, &tx) {
+                admissions.push(Admission::LowSpace);
+                continue;
+            }
+            let offer = self.offer(cx, latest, origin, &tx);
             self.forwarder.adopt(step.now, tx.id(), &offer);
             admissions.push(match offer {
                 Offer::Added => {
@@ -176,8 +222,16 @@ impl Pool {
         mut list: Vec<IdentifiedTransaction>,
     ) -> Vec<IdentifiedTransaction> {
         let latest = cx.latest_expiry(step.now);
+        // A member passes gossip on without admitting it.
+        if matches!(source, Source::Gossip(_)) || !cx.members.contains(&source.node()) {
+            list.retain(|tx| !self.lacks_space(cx, Origin::Peer(source.node()), tx));
+        }
         list.retain(|tx| {
-            let offer = self.offer(&cx.ledger, latest, Origin::Peer(source.node()), tx);
+            // Members would each admit different ones. The sender also asks one of them, which passes it on.
+            if matches!(source, Source::Gossip(_)) && meter(cx, tx).is_some() {
+                return false;
+            }
+            let offer = self.offer(cx, latest, Origin::Peer(source.node()), tx);
             if matches!(source, Source::Request(..)) {
                 self.forwarder.adopt(step.now, tx.id(), &offer);
             }
@@ -242,7 +296,8 @@ impl Pool {
         let expiring = self.mempool.expiring(time_ms).map(Subject::from);
         let (expired, dropped): (Vec<_>, _) = expiring.partition(|it| it.expires_everywhere(&cx.ledger));
         let expired = expired.iter().map(|it| it.id).collect();
-        self.mempool.expire(time_ms).iter().for_each(|id| self.forwarder.forget(id));
+        self.mempool.expire(time_ms).iter().for_each(|id| self.remove(id));
+        self.metering.on_executed(cx, &mut self.mempool, executed);
         PoolChanges { expired, dropped, expensive_bytes, has_unparked, misrouted }
     }
 
@@ -273,6 +328,7 @@ impl Pool {
 
     fn remove(&mut self, id: &TxId) {
         self.mempool.remove(id);
+        self.metering.forget(id);
         self.forwarder.forget(id);
     }
 

@@ -136,7 +136,7 @@ impl Proposer {
         for (digest, origin) in oversized {
             let latest = cx.latest_expiry(now);
             for tx in sources.batches.dissolve(&digest) {
-                sources.pool.offer(&cx.ledger, latest, origin, &tx);
+                sources.pool.offer(cx, latest, origin, &tx);
                 sources.pool.set_batched(&tx.id(), false);
             }
             self.scan_from = 0;

@@ -34,14 +34,16 @@ pub enum Rejection {
     ForbiddenKey,
     /// The network admits only listed signers, and this one is not listed.
     NotPermitted,
-    /// Its signer has used up its quota for this minute.
+    /// Its signer has used up its quota for this minute, or unlisted signers their budget.
     QuotaExceeded,
     /// It needs a protocol version that the network does not run, or that its validators do not support.
     NeedsProtocol,
+    /// The node, or a shard that it uses, is low on disk space.
+    LowDisk,
 }
 
 impl Rejection {
-    const ALL: [Rejection; 10] = [
+    const ALL: [Rejection; 11] = [
         Rejection::BadSignature,
         Rejection::WrongChain,
         Rejection::Expired,
@@ -52,6 +54,7 @@ impl Rejection {
         Rejection::NotPermitted,
         Rejection::QuotaExceeded,
         Rejection::NeedsProtocol,
+        Rejection::LowDisk,
     ];
 
     /// The name users meet.
@@ -67,6 +70,7 @@ impl Rejection {
             Rejection::NotPermitted => "NOT_PERMITTED",
             Rejection::QuotaExceeded => "QUOTA_EXCEEDED",
             Rejection::NeedsProtocol => "NEEDS_PROTOCOL",
+            Rejection::LowDisk => "LOW_DISK",
         }
     }
 
@@ -92,7 +96,10 @@ impl Rejection {
                 "ask the operators to run `witan chain signers allow` or `witan chain acl grant` for this account"
             }
             Rejection::QuotaExceeded => {
-                "submit it again in the next minute, or ask the operators for a higher quota"
+                "submit it again in the next minute, or ask the operators for a higher quota or budget"
+            }
+            Rejection::LowDisk => {
+                "submit it again once the operators have freed disk space; `witan explain` names the nodes"
             }
             Rejection::NeedsProtocol => {
                 "install the newer release on every validator, then run `witan chain upgrade`"
@@ -293,6 +300,12 @@ pub enum RpcError {
         /// The group.
         group: GroupId,
     },
+    /// The token is valid, but its scopes or prefixes do not allow the request.
+    #[error("access denied: {detail}")]
+    Forbidden {
+        /// What the request needs.
+        detail: String,
+    },
 }
 
 impl RpcError {
@@ -345,6 +358,7 @@ impl RpcError {
             RpcError::BadParameter { .. }
             | RpcError::MempoolFull { .. }
             | RpcError::RateLimited { .. }
+            | RpcError::Forbidden { .. }
             | RpcError::Unauthorized => true,
             _ => false,
         }
@@ -377,7 +391,8 @@ impl RpcError {
             RpcError::RateLimited { .. } => -32040,
             RpcError::TooManySubscriptions { .. } => -32006,
             RpcError::WebSocketOnly { .. } => -32042,
-            RpcError::Unauthorized => -32041,
+            // Released clients know that a submission with this code had no effect.
+            RpcError::Unauthorized | RpcError::Forbidden { .. } => -32041,
             RpcError::Unsupported { .. } => -32043,
             RpcError::Internal { .. } => -32603,
         }
@@ -401,6 +416,7 @@ impl RpcError {
             RpcError::TooManySubscriptions { .. } => "TOO_MANY_SUBSCRIPTIONS",
             RpcError::WebSocketOnly { .. } => "WEBSOCKET_ONLY",
             RpcError::Unauthorized => "UNAUTHORIZED",
+            RpcError::Forbidden { .. } => "FORBIDDEN",
             RpcError::Unsupported { .. } => "UNSUPPORTED",
             RpcError::Internal { .. } => "INTERNAL",
         }
@@ -425,6 +441,7 @@ impl RpcError {
             | RpcError::Abandoned { .. }
             | RpcError::WebSocketOnly { .. }
             | RpcError::Unauthorized
+            | RpcError::Forbidden { .. }
             | RpcError::Unsupported { .. }
             | RpcError::Internal { .. } => false,
         }
@@ -465,7 +482,10 @@ impl RpcError {
             RpcError::TooManySubscriptions { .. } => "unsubscribe from one, or open another connection",
             RpcError::WebSocketOnly { .. } => "connect over WebSocket (ws://.../ws) and call it there",
             RpcError::Unauthorized => {
-                "send the header Authorization: Bearer <token> with the node's rpc.auth token"
+                "send the header Authorization: Bearer <token> with the node's rpc.auth token or a named token"
+            }
+            RpcError::Forbidden { .. } => {
+                "`witan token list` on the node shows each token's scopes and prefixes"
             }
             RpcError::Unsupported { .. } => {
                 "nothing is ever removed: copy data/ledger of a stopped node instead, and never data/consensus, of which an old copy \
@@ -487,6 +507,7 @@ impl RpcError {
             }
             RpcError::Rejected { detail, .. }
             | RpcError::NotReady { detail, .. }
+            | RpcError::Forbidden { detail }
             | RpcError::Internal { detail } => {
                 json!({ "detail": detail })
             }

@@ -27,6 +27,8 @@ pub const FAILOVER_PROTOCOL: u32 = 4;
 pub const LEASES_PROTOCOL: u32 = 5;
 /// The protocol version that introduced recovery generations and limits on spares.
 pub const GENERATIONS_PROTOCOL: u32 = 6;
+/// The protocol version that introduced the open budget and the reserve of expiring keys.
+pub const BUDGET_PROTOCOL: u32 = 6;
 /// The maximum number of slot ranges in one action: one for each slot.
 pub const MAX_ACTION_RANGES: usize = 4096;
 /// The maximum number of accounts in one action.
@@ -250,6 +252,11 @@ pub enum Action {
         #[borsh(deserialize_with = "bounded::<MAX_VALIDATORS, _, _>")]
         places: Vec<ValidatorIndex>,
     },
+    /// Limits the bytes that all accounts outside the allowed signers may together add to each shard.
+    SetOpenBudget {
+        /// Bytes per shard and minute of block time, up to 2^40, or 0 for no limit.
+        bytes_per_minute: u64,
+    },
 }
 
 impl Action {
@@ -286,6 +293,7 @@ impl Action {
             Action::Suspect { .. } => FAILOVER_PROTOCOL,
             Action::AllowWriter { .. } | Action::OpenPrefix { .. } => LEASES_PROTOCOL,
             Action::StartGeneration { .. } | Action::SetSpares { .. } => GENERATIONS_PROTOCOL,
+            Action::SetOpenBudget { .. } => BUDGET_PROTOCOL,
             _ => ACTIONS_PROTOCOL,
         }
     }

@@ -91,6 +91,7 @@ class EncodingTest(unittest.TestCase):
             ("value-expiring", VALUE, ("expiring", {"bytes": b"a", "expires_at_ms": 8})),
             ("outcome-check-failed", wire.RESULT, ("checkFailed", {"check": 3, "aborted": True})),
             ("action-allow-writer", ACTION, ("allowWriter", grant)),
+            ("action-set-open-budget", ACTION, ("setOpenBudget", {"bytesPerMinute": 1 << 20})),
             ("action-open-prefix", ACTION, ("openPrefix", {"prefix": b"app/"})),
         ]:
             self.assertEqual(codec.write(value).hex(), vectors[name], name)

@@ -147,6 +147,7 @@ export const action = choice("type", {
   openPrefix: { prefix: key },
   startGeneration: { recovery, generation: u32 },
   setSpares: { group: u32, limited: bool, places: list(u16, MAX_VALIDATORS) },
+  setOpenBudget: { bytesPerMinute: u64 },
 });
 export const change = struct({
   version: u64,

@@ -30,6 +30,7 @@ test("the actions on slots, shards and views match ledger/vectors.txt", () => {
     "action-rebalance": { type: "rebalance", mapVersion: 7n, ranges },
     "action-set-paxos": { type: "setEngine", group: 4, engine: "paxos" },
     "action-set-primary-backup": { type: "setEngine", group: 4, engine: "primary-backup" },
+    "action-set-open-budget": { type: "setOpenBudget", bytesPerMinute: 1n << 20n },
     "action-suspect": { type: "suspect", group: 4, epoch: 7n, view: 2n, suspects: [1], hasBlock: true },
   };
   for (const [name, action] of Object.entries(actions)) {

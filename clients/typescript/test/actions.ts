@@ -48,4 +48,5 @@ export const ACTIONS: [Action, string][] = [
     `15 01000000 0000000000000100 02 0900000000000000 ${BB} 01000000 0300 ${VALIDATOR} ${CC} 00000010`,
   ],
   [{ type: "setSpares", group: 4, limited: true, places: [3] }, "16 04000000 01 01000000 0300"],
+  [{ type: "setOpenBudget", bytesPerMinute: 1n << 20n }, "17 0000100000000000"],
 ];

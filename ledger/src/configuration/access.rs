@@ -1,11 +1,12 @@
-//! Allowed signers and their quotas. The root group decides them, and every shard enforces its own copy.
+//! Allowed signers, their quotas and the open budget. The root group decides them, and every shard enforces its own copy.
 
-use super::WriteRules;
+use super::{Meter, OpenBudget, WriteRules};
 use crate::records::{Record, Records};
 use crate::two_phase::only_reads;
 use crate::value::FailureReason;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::collections::BTreeMap;
+use witan_types::action::BUDGET_PROTOCOL;
 use witan_types::{Account, Action, Transaction, Wire};
 
 /// The maximum number of accounts that are allowed or have a quota.
@@ -27,7 +28,20 @@ impl Wire for SignerRecord {
     const MAX_BYTES: usize = 1 + 4 + 8 + 4;
 }
 
+fn is_plain_read(transaction: &Transaction) -> bool {
+    transaction.checks.is_empty() && only_reads(transaction)
+}
+
 impl SignerRecord {
+    /// Whether a transaction needs no permission, because it may be a strict read, which a node signs with its own key.
+    fn exempts(&self, transaction: &Transaction, protocol: u32) -> bool {
+        if protocol < BUDGET_PROTOCOL {
+            only_reads(transaction)
+        } else {
+            self.per_minute == 0 && is_plain_read(transaction)
+        }
+    }
+
     fn used_at(&self, now_ms: u64) -> u32 {
         if self.used.0 == now_ms / MINUTE_MS { self.used.1 } else { 0 }
     }
@@ -46,16 +60,18 @@ pub(crate) struct Access {
     pub(crate) is_restricted: bool,
     pub(crate) signers: BTreeMap<Account, SignerRecord>,
     pub(crate) write_rules: WriteRules,
+    pub(crate) budget: Option<OpenBudget>,
 }
 
 impl Access {
-    /// Whether an action changes signers, quotas or write permissions.
+    /// Whether an action changes signers, quotas, the open budget or write permissions.
     pub(crate) fn concerns(action: &Action) -> bool {
         matches!(
             action,
             Action::RestrictSigners { .. }
                 | Action::AllowSigners { .. }
                 | Action::SetQuota { .. }
+                | Action::SetOpenBudget { .. }
                 | Action::AllowWriter { .. }
                 | Action::OpenPrefix { .. }
         )
@@ -93,8 +109,36 @@ impl Access {
                     self.set_write_rules(rules, records);
                 }
             }
+            // The root group repeats the rate after each epoch change, which must not refill the bucket.
+            &Action::SetOpenBudget { bytes_per_minute } if self.budget_action().as_ref() != Some(action) => {
+                self.set_budget((bytes_per_minute > 0).then(|| OpenBudget::new(bytes_per_minute)), records);
+            }
             _ => {}
         }
+    }
+
+    pub(crate) fn set_budget(&mut self, budget: Option<OpenBudget>, records: &mut Records) {
+        match &budget {
+            Some(budget) => records.put(Record::OpenBudget, budget),
+            None => records.delete(Record::OpenBudget),
+        }
+        self.budget = budget;
+    }
+
+    /// The action that sets the current budget, if there is one.
+    pub(crate) fn budget_action(&self) -> Option<Action> {
+        self.budget.map(|it| Action::SetOpenBudget { bytes_per_minute: it.bytes_per_minute() })
+    }
+
+    /// The limit for a transaction, unless its signer is allowed.
+    pub(crate) fn meter(&self, transaction: &Transaction) -> Option<Meter> {
+        let is_allowed = self.signers.get(&transaction.signer).is_some_and(|it| it.allowed);
+        (!is_allowed).then(|| if is_plain_read(transaction) { Meter::Reads } else { Meter::Budget })
+    }
+
+    /// The open budget, if a transaction counts against it.
+    pub(crate) fn budget_for(&self, transaction: &Transaction) -> Option<OpenBudget> {
+        self.budget.filter(|_| self.meter(transaction) == Some(Meter::Budget))
     }
 
     pub(crate) fn set_write_rules(&mut self, rules: WriteRules, records: &mut Records) {
@@ -131,13 +175,13 @@ impl Access {
         }
     }
 
-    /// Checks a transaction whose signer has `pending` others ahead of it. Read-only transactions always pass, because
-    /// nodes sign strict reads with their own keys.
+    /// Checks a transaction whose signer has `pending` others ahead of it.
     pub(crate) fn check(
         &self,
         transaction: &Transaction,
         now_ms: u64,
         pending: usize,
+        protocol: u32,
     ) -> Result<(), FailureReason> {
         let record = self.signers.get(&transaction.signer).copied().unwrap_or_default();
         let left = record.per_minute.saturating_sub(record.used_at(now_ms)) as usize;
@@ -148,13 +192,19 @@ impl Access {
         } else {
             return self.check_writes(transaction);
         };
-        if only_reads(transaction) { Ok(()) } else { Err(reason) }
+        if record.exempts(transaction, protocol) { Ok(()) } else { Err(reason) }
     }
 
     /// Counts an executed transaction against its signer's quota.
-    pub(crate) fn charge(&mut self, transaction: &Transaction, now_ms: u64, records: &mut Records) {
-        let has_quota = self.signers.get(&transaction.signer).is_some_and(|record| record.per_minute > 0);
-        if has_quota && !only_reads(transaction) {
+    pub(crate) fn charge(
+        &mut self,
+        transaction: &Transaction,
+        now_ms: u64,
+        protocol: u32,
+        records: &mut Records,
+    ) {
+        let record = self.signers.get(&transaction.signer);
+        if record.is_some_and(|it| it.per_minute > 0 && !it.exempts(transaction, protocol)) {
             let count =
                 |it: &mut SignerRecord| it.used = (now_ms / MINUTE_MS, it.used_at(now_ms).saturating_add(1));
             self.update(transaction.signer, records, count);

@@ -1,7 +1,9 @@
 //! What a stored ledger tells users of the configuration. Read from flushed records alone, on any thread. A record that
 //! can't be read is told as absent: no ledger opens over one.
 
-use super::{Configuration, EpochRecord, OwnGeneration, ParametersRecord, SignerRecord, WriteRules};
+use super::{
+    Configuration, EpochRecord, OpenBudget, OwnGeneration, ParametersRecord, SignerRecord, WriteRules,
+};
 use crate::directory::Directory;
 use crate::records::Record;
 use crate::shards::{ShardRecord, ShardStage};
@@ -48,6 +50,11 @@ pub fn generation(store: &dyn Store) -> u32 {
 /// Whether only allowed accounts may sign.
 pub fn is_restricted(store: &dyn Store) -> bool {
     store.entry(&Record::Restricted.key()).is_some()
+}
+
+/// The open budget in bytes per minute, if one is set.
+pub fn open_budget(store: &dyn Store) -> Option<u64> {
+    read(store, Record::OpenBudget).as_ref().map(OpenBudget::bytes_per_minute)
 }
 
 /// The protected prefixes.

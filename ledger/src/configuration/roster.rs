@@ -1,6 +1,7 @@
 //! The roster: the validators, engines and protocol version that operators want. The root group moves each group toward
 //! it one epoch at a time, so a later change can always replace a plan that has not taken effect.
 
+use super::open_budget::MAX_BYTES_PER_MINUTE;
 use super::{EpochRecord, Member, ValidatorRecord};
 use borsh::{BorshDeserialize, BorshSerialize};
 use witan_types::action::{ACTIONS_PROTOCOL, GENERATIONS_PROTOCOL};
@@ -113,7 +114,11 @@ impl Roster {
             Action::SetSpares { group, limited, places } => self.check_spares(*group, *limited, places)?,
             Action::AllowFollower { node, allowed } => next.allow_follower(*node, *allowed)?,
             Action::AddShard { group, engine, places } => next.add_shard(*group, *engine, places)?,
+            Action::SetOpenBudget { bytes_per_minute } if *bytes_per_minute > MAX_BYTES_PER_MINUTE => {
+                return Err(format!("a budget is at most {MAX_BYTES_PER_MINUTE} bytes a minute"));
+            }
             Action::RestrictSigners { .. }
+            | Action::SetOpenBudget { .. }
             | Action::AllowSigners { .. }
             | Action::SetQuota { .. }
             | Action::AllowWriter { .. }

@@ -35,6 +35,11 @@ impl WriteRules {
         transaction.ops.iter().filter_map(Op::written_key).find(|key| !self.permits(&transaction.signer, key))
     }
 
+    /// The longest protected prefix of a key.
+    pub(crate) fn prefix_of(&self, key: &Key) -> Option<&[u8]> {
+        self.0.iter().map(|rule| rule.prefix.as_slice()).rfind(|prefix| key.0.starts_with(prefix))
+    }
+
     fn permits(&self, account: &Account, key: &Key) -> bool {
         let mut rules = self.0.iter().filter(|rule| key.0.starts_with(&rule.prefix)).peekable();
         rules.peek().is_none() || rules.any(|rule| rule.writers.binary_search(account).is_ok())

@@ -63,7 +63,20 @@ impl GroupState {
     /// Handles the first block of a group's epoch.
     pub(crate) fn on_opened(&mut self, group: GroupId, epoch: Epoch, base: (Height, BlockId)) {
         if self.me == GroupId::ROOT {
+            let is_news =
+                self.directory.record(group).is_some_and(|it| !it.is_open && it.terms.epoch() == epoch);
             Arc::make_mut(&mut self.directory).open_epoch(group, epoch, base, &mut self.records);
+            // A shard ignores a budget that arrives before its own upgrade.
+            if is_news && self.configuration.others().contains(&group) {
+                self.send_budget(group);
+            }
+        }
+    }
+
+    /// In the root group: tells a shard the open budget, if one is set.
+    pub(crate) fn send_budget(&mut self, group: GroupId) {
+        if let Some(action) = self.access.budget_action() {
+            self.channels.send(group, Message::Access(action).encode(), false);
         }
     }
 

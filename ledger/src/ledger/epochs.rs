@@ -95,11 +95,12 @@ impl<S: Store> Ledger<S> {
         if is_first_upgrade && !self.state.authority().accounts.contains(&transaction.signer) {
             return Err(FailureReason::NotPermitted);
         }
-        if !access.is_restricted && access.signers.is_empty() {
+        let is_open = !access.is_restricted && access.budget.is_none();
+        if is_open && access.signers.is_empty() {
             return access.check_writes(transaction);
         }
         if self.state.me != GroupId::ROOT {
-            return access.check(transaction, now_ms, pending());
+            return access.check(transaction, now_ms, pending(), self.state.epoch.terms.protocol);
         }
         let is_validator =
             || self.state.directory.validators().iter().any(|it| it.key == transaction.signer.0);
@@ -107,7 +108,8 @@ impl<S: Store> Ledger<S> {
             self.state.directory.rebalancer().is_some_and(|it| it.account == transaction.signer);
         let is_known =
             self.state.authority().accounts.contains(&transaction.signer) || is_rebalancer || is_validator();
-        if is_known || !access.is_restricted { Ok(()) } else { Err(FailureReason::NotPermitted) }
+        // The approvals of others always fail, but would still fill blocks.
+        if is_known || is_open { Ok(()) } else { Err(FailureReason::NotPermitted) }
     }
 
     /// The protocol version that a transaction needs, if the epoch runs an older one. An upgrade needs none, but

@@ -1,6 +1,7 @@
 //! Moves among ledgers alone. Blocks are made one at a time and envelopes are carried by hand, so no seal is signed.
 
 mod absence;
+mod budget;
 mod cuts;
 mod generations;
 mod leases;

@@ -133,6 +133,7 @@ impl GroupState {
         {
             self.channels.send(group, message.encode(), false);
         }
+        self.send_budget(group);
         if !self.access.write_rules.0.is_empty() {
             self.send_shard_message(group, ShardMessage::WriteRules(self.access.write_rules.clone()));
         }

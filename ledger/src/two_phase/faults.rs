@@ -47,6 +47,10 @@ pub enum PlantedFault {
     LockedKeyExpires,
     /// Versions ignore the generation of a recovery.
     GenerationIgnored,
+    /// Failed transactions are not charged to the open budget.
+    FreeFailures,
+    /// Opening a ledger refills the open budget.
+    RestartRefillsBudget,
 }
 
 /// The mistake planted, if any. Without the feature `planted-faults` there is no room for one.

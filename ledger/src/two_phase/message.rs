@@ -81,7 +81,6 @@ impl Message {
             {
                 transaction.transaction.protocol()
             }
-            // Only a faulty group sends this, since no such action changes permissions.
             Message::Access(action) if action.protocol() >= GENERATIONS_PROTOCOL => action.protocol(),
             Message::Vote { answer: Answer::Yes { reads }, .. } if reads.iter().any(expires) => {
                 LEASES_PROTOCOL

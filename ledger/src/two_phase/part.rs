@@ -27,6 +27,7 @@ impl Executor<'_> {
         holder: Holder,
         since_ms: u64,
     ) -> Result<Vec<Read>, NotLocked> {
+        self.charge_attempt(transaction, holder.attempt).map_err(NotLocked::Failed)?;
         self.state.access.check_writes(transaction).map_err(NotLocked::Failed)?;
         self.evict_expired(transaction).map_err(NotLocked::Conflict)?;
         let overflow = || NotLocked::Failed(FailureReason::Overflow);

@@ -1,12 +1,13 @@
 //! Transactions that bypass batches.
 //!
 //! A leader includes or omits a batch as a whole, so transactions that it must schedule individually travel
-//! inline: expensive ones, and, while this node's batches have a backlog, those of signers with nothing else
-//! pending.
+//! inline: expensive ones, those under the open budget, and, while this node's batches have a backlog, those of
+//! signers with nothing else pending.
 
 use super::BatchStore;
 use crate::context::Context;
 use crate::membership::Membership;
+use crate::pool::must_go_inline;
 use std::collections::BTreeSet;
 use witan_ledger::cost::batch_capacity;
 use witan_ledger::{Mempool, Store};
@@ -41,6 +42,7 @@ impl Bypass {
         let mut signers = if has_backlog { overtaking_signers(mempool, &list) } else { BTreeSet::new() };
         // Further batches from such a signer would overtake its held transactions and keep them held.
         signers.extend(self.held.iter().map(|tx| tx.transaction.signer));
+        signers.extend(list.iter().filter(|tx| must_go_inline(cx, tx)).map(|tx| tx.transaction.signer));
         let bypasses = |signer: &Account| mempool.has_expensive(signer) || signers.contains(signer);
         let (bypassing, rest): (Vec<_>, Vec<_>) =
             list.into_iter().partition(|tx| bypasses(&tx.transaction.signer));

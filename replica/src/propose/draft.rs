@@ -6,6 +6,8 @@ use super::undecided::UndecidedBlocks;
 use crate::batches::BatchEntry;
 use crate::context::Context;
 use crate::event::Now;
+use crate::faults::PlantedFault;
+use crate::pool::must_go_inline;
 use std::collections::VecDeque;
 use witan_consensus::engine::{Draft, Turn};
 use witan_ledger::cost::{Budget, Fit};
@@ -47,19 +49,32 @@ pub(super) fn draft<S: Store>(
     let time_ms = clock::propose_time(turn.parent_time_ms, cx.clock_ms(now));
     // The clock that admitted a transaction may be ahead of the block's timestamp.
     let expiries = time_ms..=time_ms.saturating_add(cx.ledger.parameters().max_tx_lifetime_ms);
+    let allowance = pool.allowance(cx, time_ms);
     let (store, included, (mempool, sizes)) = (batches.store(), undecided.batches(), pool.for_selection());
     let fits = |name: &BatchName| expiries.contains(&name.until_ms) && !included.contains(&name.digest);
-    let ready = store.ready_round_robin(MAX_NAMED_BATCHES, fits).into();
-    let mut selection = Selection { ready, selected: Vec::new(), oversized: Vec::new() };
+    // A batch may have been certified before the open budget applied to it.
+    let has_limits = cx.ledger.open_read_rate().is_some();
+    let is_metered =
+        |entry: &&BatchEntry| has_limits && entry.transactions().iter().any(|tx| must_go_inline(cx, tx));
+    let (oversized, ready): (Vec<_>, Vec<_>) =
+        store.ready_round_robin(MAX_NAMED_BATCHES, fits).into_iter().partition(is_metered);
+    let mut selection = Selection { ready: ready.into(), selected: Vec::new(), oversized };
     let mut budget = Budget::new(&cx.ledger, sizes);
     for block in turn.ancestors.iter().chain(batches.decided()) {
         let batched = block.payload.named().filter_map(|held| store.transactions(&held.name.digest));
-        batched.flatten().chain(block.payload.transactions()).for_each(|tx| budget.note_writes(tx));
+        for tx in batched.flatten().chain(block.payload.transactions()) {
+            budget.note_writes(tx);
+            if block.header.height > cx.ledger.tip().height {
+                allowance.take(cx, tx);
+            }
+        }
     }
     // Reserve half of the block for inline transactions, if any are pending, however many batches are ready.
     selection.fill(&mut budget, if mempool.has_unparked() { 2 } else { 1 });
     let exclude = |tx: &IdentifiedTransaction| {
-        !expiries.contains(&tx.transaction.expires_at_ms) || undecided.contains_inline(&tx.id())
+        !expiries.contains(&tx.transaction.expires_at_ms)
+            || undecided.contains_inline(&tx.id())
+            || !(allowance.take(cx, tx) || cx.mutant.is(PlantedFault::ProposalsIgnoreBudget))
     };
     let expensive = !throttle.is_active(mempool, undecided, time_ms);
     let inline = mempool.select(&mut budget, &Wanted { exclude: &exclude, expensive });

@@ -6,12 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Seq, Tick};
+use witan_consensus::hotstuff::HotStuff;
 use witan_ledger::{Directory, Store as _};
 use witan_replica::host::{Action, Host, LogWrite};
 use witan_replica::message::split_epoch;
 use witan_replica::{
     Credentials, Event, GroupStatus, Identity, LogHead, MIN_BATCH_BYTES, Message, MessageVerifier, NoCache,
-    Now, Open, Source, Timer, VerifiedMessage, open_member,
+    Now, Open, PlantedFault, Replica, Source, Timer, VerifiedMessage,
 };
 use witan_types::{Account, Genesis, GroupId, Height, NodeId, Operators, Scheme, Wire as _, sha256};
 
@@ -38,6 +39,8 @@ pub(crate) struct Hosts {
     pub(crate) loses: fn(GroupId, &Message) -> bool,
     /// The group whose ledger writes are not reported as durable.
     pub(crate) unsynced: Option<GroupId>,
+    /// The mutant of the replicas that open from now on.
+    pub(crate) mutant: Option<PlantedFault>,
     elapsed: Duration,
     openings: u64,
 }
@@ -54,6 +57,7 @@ impl Hosts {
             machines,
             loses: |_, _| false,
             unsynced: None,
+            mutant: None,
             elapsed: Duration::ZERO,
             openings: 0,
         };
@@ -129,9 +133,10 @@ impl Hosts {
             entropy: sha256(&[&self.openings.to_le_bytes()]).0,
             directory: Arc::clone(host.directory()),
         };
-        let (replica, verifier, effects) = open_member(open, credentials, now).unwrap();
+        let (replica, verifier, effects) =
+            Replica::<HotStuff, Disk>::open_mutant(open, credentials, now, self.mutant).unwrap();
         machine.verifiers.insert(group, verifier);
-        host.add_group(now, group, replica, effects);
+        host.add_group(now, group, Box::new(replica), effects);
         host.step(now, group, Event::Upgradable(witan_types::NEWEST_PROTOCOL));
         for peer in 0..self.machines.len() {
             if peer != at && self.machines[peer].host.is_some() {
@@ -244,6 +249,9 @@ impl Hosts {
             (log.records, log.stable) = (log.records.split_off(&truncation.before), truncation.stable);
         }
         newest.into_iter().for_each(|seq| self.step(at, group, Event::Durable(seq)));
+        if let Some((number, _)) = write.batches.last() {
+            self.step(at, group, Event::BatchesDurable(*number));
+        }
     }
 }
 

@@ -7,6 +7,7 @@
 )]
 
 mod batches;
+mod budget;
 mod catching_up;
 mod cluster;
 mod crossing;
@@ -16,6 +17,7 @@ mod fairness;
 mod hosts;
 mod intake;
 mod leaders;
+mod low_space;
 mod parameters;
 mod permissions;
 mod proposing;

@@ -23,7 +23,7 @@ fn copy(ledgers: &Backup) -> Backup {
 }
 
 impl Hosts {
-    fn upgraded(shard: &[u16], protocol: u32) -> Hosts {
+    pub(crate) fn upgraded(shard: &[u16], protocol: u32) -> Hosts {
         let mut hosts = Hosts::running(shard);
         hosts.approve(Action::Upgrade { protocol });
         hosts
@@ -38,7 +38,7 @@ impl Hosts {
         self.submit(GROUP, put(&self.genesis, 0, self.now().wall_ms + 30_000));
     }
 
-    fn approve(&mut self, action: Action) {
+    pub(crate) fn approve(&mut self, action: Action) {
         self.change(ChangeKind::Action(action));
     }
 

@@ -48,6 +48,10 @@ export function describeAction(action, validators) {
       return action.perMinute === 0
         ? `Remove the quota of ${action.account}`
         : `Limit ${action.account} to ${plural(action.perMinute, "transaction")} per shard and minute`;
+    case "setOpenBudget":
+      return action.bytesPerMinute === 0
+        ? "Remove the budget of unlisted signers"
+        : `Limit unlisted signers to ${plural(action.bytesPerMinute, "byte")} per shard and minute`;
     case "allowFollower":
       return `${action.allowed ? "Admit" : "Remove"} follower ${short(action.node)}`;
     case "enrol":

@@ -206,6 +206,9 @@ pub struct ChannelView {
 pub struct SignerPage {
     /// Whether only allowed accounts may sign transactions.
     pub restricted: bool,
+    /// The bytes per shard and minute that all accounts share which are not allowed. Absent if there is no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub open_budget: Option<u64>,
     /// The accounts, in ascending order of their keys.
     pub items: Vec<SignerView>,
     /// The cursor of the next page, if there is one.

@@ -12,7 +12,7 @@ use witan_types::{Account, Action, Hash, NodeId};
 
 #[derive(clap::Subcommand, Debug)]
 pub(super) enum Signers {
-    /// List the allowed accounts and the quotas
+    /// List the allowed accounts, the quotas and the budget
     #[command(after_help = "Example:\n  witan chain signers list")]
     List,
     /// Admit transactions only from allowed accounts
@@ -37,6 +37,31 @@ pub(super) enum Signers {
         #[command(flatten)]
         options: Options,
     },
+    /// Limit the bytes that all unlisted signers together add per shard and minute
+    #[command(after_help = "Example:\n  witan chain signers budget 10MiB --from operator.key")]
+    Budget {
+        /// Bytes, or a whole number of kB, MB, GB, KiB, MiB or GiB; 0 removes the limit
+        #[arg(value_parser = parse_size)]
+        size: u64,
+        #[command(flatten)]
+        options: Options,
+    },
+}
+
+fn parse_size(text: &str) -> Result<u64, String> {
+    let units = [
+        ("KiB", 1 << 10),
+        ("MiB", 1 << 20),
+        ("GiB", 1 << 30),
+        ("kB", 1_000),
+        ("MB", 1_000_000),
+        ("GB", 1_000_000_000),
+        ("B", 1),
+    ];
+    let split = units.into_iter().find_map(|(unit, bytes)| Some((text.strip_suffix(unit)?, bytes)));
+    let (number, unit) = split.unwrap_or((text, 1));
+    let bytes = number.trim_end().parse::<u64>().ok().and_then(|number| number.checked_mul(unit));
+    bytes.ok_or_else(|| "expected a size such as 65536, 500kB or 10MiB".into())
 }
 
 #[derive(clap::Args, Debug)]
@@ -87,6 +112,7 @@ pub(super) async fn signers(what: Signers, context: &Context) -> Result<(), CliE
         Signers::Open(options) => (Action::RestrictSigners { restricted: false }, options),
         Signers::Allow(accounts) => accounts.action(true, context)?,
         Signers::Revoke(accounts) => accounts.action(false, context)?,
+        Signers::Budget { size, options } => (Action::SetOpenBudget { bytes_per_minute: size }, options),
         Signers::Quota { account, per_minute, options } => {
             (Action::SetQuota { account: find_account(&account, "account ", context)?, per_minute }, options)
         }
@@ -108,6 +134,10 @@ async fn list_signers(context: &Context) -> Result<(), CliError> {
 
 fn describe_signers(page: &SignerPage) -> String {
     let rule = if page.restricted { "Only allowed accounts may sign." } else { "Any account may sign." };
+    let rule = match page.open_budget {
+        Some(bytes) => format!("{rule} Unlisted signers share {bytes} bytes per shard and minute."),
+        None => rule.into(),
+    };
     if page.items.is_empty() {
         return format!("{rule} No account is listed.");
     }
@@ -133,4 +163,17 @@ pub(super) async fn followers(what: Followers, context: &Context) -> Result<(), 
         }
     };
     governance::run(&options, context, |_| Ok(Action::AllowFollower { node: NodeId(node), allowed })).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::parse_size;
+
+    #[test]
+    fn a_size_is_a_whole_number_with_an_unambiguous_unit() {
+        assert_eq!(["0", "7B", "2 kB", "10MiB"].map(parse_size), [0, 7, 2_000, 10 << 20].map(Ok));
+        for text in ["", "MiB", "-1", "0.1B", "10M", "10Mb", "99999999999GiB"] {
+            assert!(parse_size(text).is_err(), "{text}");
+        }
+    }
 }

@@ -63,6 +63,7 @@ impl Plan {
             Action::RestrictSigners { restricted } => restricted != view.restricted_signers,
             Action::AllowSigners { .. }
             | Action::SetQuota { .. }
+            | Action::SetOpenBudget { .. }
             | Action::AllowWriter { .. }
             | Action::OpenPrefix { .. }
             | Action::Recover { .. }
@@ -159,6 +160,10 @@ pub(in crate::commands) fn describe_action(action: &Action, validators: &[Valida
         Action::AllowSigners { accounts, allowed } => {
             let accounts: Vec<String> = accounts.iter().map(ToString::to_string).collect();
             format!("{} signers {}", if *allowed { "allow" } else { "revoke" }, accounts.join(" "))
+        }
+        Action::SetOpenBudget { bytes_per_minute: 0 } => "remove the budget of unlisted signers".into(),
+        Action::SetOpenBudget { bytes_per_minute } => {
+            format!("limit unlisted signers to {bytes_per_minute} bytes per shard and minute")
         }
         Action::SetQuota { account, per_minute: 0 } => format!("remove the quota of {account}"),
         Action::SetQuota { account, per_minute } => {

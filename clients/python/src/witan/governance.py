@@ -57,5 +57,6 @@ ACTION = Choice(
     openPrefix=Fields(prefix=Blob(MAX_KEY_BYTES)),
     startGeneration=Fields(recovery=_RECOVERY, generation=U32),
     setSpares=Fields(group=U32, limited=BOOL, places=PLACES),
+    setOpenBudget=Fields(bytesPerMinute=U64),
 )
 CHANGE = Choice(parameters=PARAMETERS, operators=OPERATORS, action=ACTION)

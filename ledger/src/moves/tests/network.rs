@@ -6,7 +6,7 @@ use crate::ledger::{Executed, Ledger};
 use crate::memory_store::MemoryStore;
 use crate::moves::{MoveMessage, MoveStage, Role, Sender};
 use crate::store::{BlockCommit, Store as _};
-use crate::two_phase::Message;
+use crate::two_phase::{Message, PlantedFault};
 use crate::value::{Entry, TransactionOutcome};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -187,6 +187,14 @@ impl Network {
         };
         self.ledgers = GROUPS.zip(stores).map(open).collect();
         (self.sent, self.held) = (sent.clone(), BTreeMap::new());
+    }
+
+    /// Reopens the groups of genesis from their stores.
+    pub(super) fn restart(&mut self, mutant: Option<PlantedFault>) {
+        let backup = self.backup();
+        self.restore(&backup);
+        self.ledgers =
+            self.ledgers.drain(..).map(|it| mutant.into_iter().fold(it, Ledger::planted)).collect();
     }
 
     pub(super) fn sign_recovery(&self, recovery: Recovery, generation: u32) -> SignedRecovery {

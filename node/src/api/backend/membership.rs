@@ -163,7 +163,12 @@ impl NodeBackend {
             allowed: record.allowed,
             per_minute: Some(record.per_minute).filter(|limit| *limit > 0),
         });
-        Ok(SignerPage { restricted: reading::is_restricted(root), items: items.collect(), next_cursor })
+        Ok(SignerPage {
+            restricted: reading::is_restricted(root),
+            open_budget: reading::open_budget(root),
+            items: items.collect(),
+            next_cursor,
+        })
     }
 
     pub(super) fn read_write_rules(&self) -> Result<WriteRuleList, RpcError> {

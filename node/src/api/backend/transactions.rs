@@ -51,9 +51,25 @@ fn awaiting_state() -> RpcError {
     RpcError::NotReady { reason: NotReady::Syncing, detail: detail.into() }
 }
 
+fn quota_exceeded(root: &witan_storage::LedgerStore) -> RpcError {
+    let detail = if configuration::open_budget(root).is_some() {
+        "unlisted signers have used up the shard's budget, or the signer its quota for this minute"
+    } else if configuration::is_restricted(root) {
+        "the signer has used up its quota for this minute, or unlisted nodes their limit on strict reads"
+    } else {
+        "the signer has used up its quota for this minute"
+    };
+    RpcError::rejected(Rejection::QuotaExceeded, detail)
+}
+
 fn not_permitted(root: &witan_storage::LedgerStore) -> RpcError {
     let has_rules = !configuration::write_rules(root).0.is_empty();
+    let has_budget = configuration::open_budget(root).is_some();
     let detail = match (has_rules, configuration::is_restricted(root)) {
+        (false, false) if has_budget => "only operators may approve changes",
+        (true, false) if has_budget => {
+            "the signer has no grant for a protected key, or approves a change and is not an operator"
+        }
         (false, _) => "this network admits only listed signers",
         (true, false) => "the signer has no grant for a protected key that the transaction writes",
         (true, true) => "the signer is not listed, or has no grant for a protected key",
@@ -296,7 +312,7 @@ impl NodeBackend {
     }
 
     fn route(&self, pooled: IdentifiedTransaction) -> Result<Routed, RpcError> {
-        // Groups admit every read-only transaction, because nodes sign strict reads with their own keys.
+        // Groups admit gets from any signer, because nodes sign strict reads with their own keys.
         let transaction = &pooled.transaction;
         if transaction.signer.0 != self.reader.public()
             && transaction.ops.iter().all(|op| matches!(op, Op::Get { .. }))
@@ -358,10 +374,14 @@ impl NodeBackend {
             // The shard and this node's root group are on different sides of a move.
             Admission::Elsewhere => Err(slot_moving()),
             Admission::NotPermitted => Err(self.unless_behind(not_permitted(self.store(GroupId::ROOT)?))),
-            Admission::QuotaExceeded => Err(RpcError::rejected(
-                Rejection::QuotaExceeded,
-                "the signer has used up its quota for this minute",
-            )),
+            Admission::QuotaExceeded => Err(quota_exceeded(self.store(GroupId::ROOT)?)),
+            Admission::LowSpace => {
+                let who = if self.disk.space().is_low { "this node" } else { "a shard that it uses" };
+                let detail = format!(
+                    "{who} is low on disk space, and admits only governance, and deletes and renewals of existing keys"
+                );
+                Err(RpcError::rejected(Rejection::LowDisk, detail))
+            }
             Admission::NeedsProtocol(version) => Err(self.unless_behind(needs_protocol(version))),
             Admission::MempoolFull | Admission::SignerFull => {
                 Err(RpcError::MempoolFull { retry_after_ms: RETRY_AFTER_MS })

@@ -305,7 +305,12 @@ impl Backend for FakeNode {
 
     async fn signers(&self, _: Option<Account>, limit: usize) -> Result<SignerPage, RpcError> {
         let item = SignerView { account: Account(secret().public()), allowed: true, per_minute: None };
-        Ok(SignerPage { restricted: true, items: vec![item; limit.min(2)], next_cursor: None })
+        Ok(SignerPage {
+            restricted: true,
+            open_budget: None,
+            items: vec![item; limit.min(2)],
+            next_cursor: None,
+        })
     }
 
     async fn moves(&self) -> Result<witan_rpc::MoveList, RpcError> {
