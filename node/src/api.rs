@@ -7,3 +7,4 @@ pub(crate) mod gauges;
 pub(crate) mod peer_queries;
 pub(crate) mod readiness_log;
 pub(crate) mod rejoin;
+pub(crate) mod space_watch;

@@ -14,7 +14,9 @@ mod settings;
 pub use document::SettingInfo;
 pub use environment::{is_setting_variable, similar_variable};
 pub use problems::{ConfigError, Problem};
-pub use setting::{Follow, HostPort, HttpUrl, LogFormat, LogLevel, Optional, Setting, Switch, SyncMode};
+pub use setting::{
+    Automatic, Follow, HostPort, HttpUrl, LogFormat, LogLevel, Optional, Setting, Switch, SyncMode,
+};
 pub use settings::{Config, Log, Mempool, Metrics, Node, P2p, Rpc, Storage, Syncing, Tracing};
 
 use std::collections::BTreeMap;
@@ -108,6 +110,13 @@ impl Config {
     /// Checks value ranges and the constraints between settings, and returns every violation.
     pub fn check(&self) -> Vec<Problem> {
         problems::check(self, &BTreeMap::new())
+    }
+
+    /// The free space below which a node with a ledger of this size refuses writes. The default leaves room for pruning.
+    pub fn refuse_below_bytes(&self, ledger_bytes: u64) -> u64 {
+        let minimum = self.storage.min_free_bytes;
+        let room = minimum.min(256 * 1024 * 1024) + ledger_bytes / 20;
+        self.storage.refuse_below_bytes.0.unwrap_or(minimum.saturating_add(room))
     }
 
     /// The history that the node is to keep.

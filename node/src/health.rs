@@ -1,6 +1,7 @@
-//! Measurements of the node: disk latency, block progress, Prometheus metrics and traces.
+//! Measurements of the node: disk latency and space, block progress, Prometheus metrics and traces.
 
 pub(crate) mod disk;
 pub(crate) mod metrics;
 pub(crate) mod progress;
+pub(crate) mod space;
 pub(crate) mod traces;

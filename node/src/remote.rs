@@ -254,6 +254,14 @@ impl RemoteGroups {
         }
     }
 
+    /// Asks a validator whether it is low on disk space.
+    pub(crate) async fn is_low_on_space(&self, node: NodeId) -> Option<bool> {
+        match self.ask(node, GroupId::ROOT, QueryKind::Space).await? {
+            Answer::LowSpace(is_low) => Some(is_low),
+            _ => None,
+        }
+    }
+
     /// Stores transactions in the outbox and forwards them to members in turn. They stay there for retries unless they
     /// are reported as refused. Those that expire too far in the future are rejected without being stored.
     pub(crate) async fn submit(&self, group: GroupId, list: Vec<IdentifiedTransaction>) -> Vec<Forwarded> {

@@ -4,6 +4,7 @@ use crate::log_head::LogHead;
 use crate::message::Message;
 use crate::verify::{MessageVerifier, VerifiedMessage};
 use borsh::{BorshDeserialize, BorshSerialize};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use witan_consensus::engine::{Evidence, Seq, Tick};
@@ -129,6 +130,17 @@ pub enum Event {
     EpochSealed(Epoch),
     /// This node has lost its log of the root group, so a shard that it has just opened empty may not be new.
     RootLogLost,
+    /// Sets where new writes are refused for lack of disk space.
+    LowSpace(LowSpace),
+}
+
+/// The disks that are nearly full.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct LowSpace {
+    /// Whether this node's own disk is.
+    pub is_local: bool,
+    /// The shards that would halt if their members with such a disk stopped.
+    pub groups: BTreeSet<GroupId>,
 }
 
 /// A member's report to the root group that other members of its primary-backup shard have failed.
@@ -168,6 +180,8 @@ pub enum Admission {
     QuotaExceeded,
     /// The transaction needs this protocol version, which the network does not run or its members do not support.
     NeedsProtocol(u32),
+    /// This node, or a shard that the transaction uses, is low on disk space. Releases up to 0.1.1 cannot decode it.
+    LowSpace,
 }
 
 /// The priority class of a message.

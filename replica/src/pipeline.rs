@@ -10,7 +10,7 @@ mod epochs;
 use crate::batches::{BatchFetcher, Batches};
 use crate::commit::{Sealing, WriteQueue};
 use crate::context::{Context, Step};
-use crate::event::{Admission, Class, Now, Recipient, Source, Ticket, Timer, WriteSeq};
+use crate::event::{Admission, Class, LowSpace, Now, Recipient, Source, Ticket, Timer, WriteSeq};
 use crate::faults::PlantedFault;
 use crate::message::{Heartbeat, MAX_BLOCKS, Message};
 use crate::peers::HEARTBEAT;
@@ -138,6 +138,10 @@ impl<S: Store> Pipeline<S> {
 
     pub(crate) fn set_upgradable(&mut self, protocol: u32) {
         self.pool.set_upgradable(protocol);
+    }
+
+    pub(crate) fn set_low_space(&mut self, space: LowSpace) {
+        self.pool.set_low_space(space);
     }
 
     pub(crate) fn on_engine_started(&mut self) {

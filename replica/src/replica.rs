@@ -197,6 +197,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             Event::HoldBlockSync(is_held) => self.pipeline.hold_block_sync(is_held),
             Event::Directory(directory) => self.set_directory(step, directory),
             Event::Upgradable(protocol) => self.pipeline.set_upgradable(protocol),
+            Event::LowSpace(space) => self.pipeline.set_low_space(space),
             Event::Rejoin => self.on_rejoin(step),
             Event::Recover(certificate) => self.on_certificate((*certificate).into()),
             Event::RecoverSigned(recovery) => self.on_certificate(*recovery),

@@ -2,6 +2,7 @@
 
 use crate::database::LedgerDb;
 use crate::ledger::FAMILIES;
+use crate::merges;
 
 /// The load of the ledger's database. Reading it does no I/O.
 #[derive(Clone, Copy, Debug)]
@@ -29,11 +30,12 @@ impl LedgerDb {
         };
         let is_set = |property| db.property_int_value(property).ok().flatten().is_some_and(|value| value > 0);
         EngineStats {
-            file_bytes: FAMILIES.iter().map(|family| self.family_bytes(family.0)).sum(),
+            file_bytes: self.file_bytes(),
             memtable_bytes: each("rocksdb.size-all-mem-tables").sum(),
             // The families share one cache.
             cache_bytes: each("rocksdb.block-cache-usage").max().unwrap_or(0),
-            pending_compaction_bytes: each("rocksdb.estimate-pending-compaction-bytes").sum(),
+            pending_compaction_bytes: each("rocksdb.estimate-pending-compaction-bytes").sum::<u64>()
+                + merges::pending_bytes(&self.instance, &FAMILIES),
             is_throttling: is_set("rocksdb.is-write-stopped") || is_set("rocksdb.actual-delayed-write-rate"),
         }
     }

@@ -19,21 +19,25 @@ impl Floors {
         self.0.write().unwrap_or_else(PoisonError::into_inner).insert(group, floor);
     }
 
-    /// Installs the filter if `family` is one of the two indexes.
-    pub(crate) fn add_filter(&self, family: &str, options: &mut rocksdb::Options) {
-        let height_of: fn(&[u8], &[u8]) -> Option<Height> = match family {
-            TRANSACTIONS => |_, value| value.first_chunk().copied().map(Height::from_be_bytes),
-            ACCOUNTS => |key, _| keys::decode_listed(key),
-            _ => return,
+    /// Whether compaction drops this entry of `family`.
+    pub(crate) fn drops(&self, family: &str, key: &[u8], value: &[u8]) -> bool {
+        let height = match family {
+            TRANSACTIONS => value.first_chunk().copied().map(Height::from_be_bytes),
+            ACCOUNTS => keys::decode_listed(key),
+            _ => return false,
         };
-        let floors = self.clone();
-        options.set_compaction_filter("floor", move |_level, key: &[u8], value: &[u8]| {
-            let floors = floors.0.read().unwrap_or_else(PoisonError::into_inner);
-            let floor = key.first_chunk().and_then(|group| floors.get(&GroupId(u32::from_be_bytes(*group))));
-            match (height_of(key, value), floor) {
-                (Some(height), Some(floor)) if height < *floor => Decision::Remove,
-                _ => Decision::Keep,
-            }
-        });
+        let floors = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let floor = keys::decode_group(key).and_then(|group| floors.get(&group));
+        height.zip(floor).is_some_and(|(height, floor)| height < *floor)
+    }
+
+    /// Installs the filter if `family` is one of the two indexes.
+    pub(crate) fn add_filter(&self, family: &'static str, options: &mut rocksdb::Options) {
+        if [TRANSACTIONS, ACCOUNTS].contains(&family) {
+            let floors = self.clone();
+            options.set_compaction_filter("floor", move |_level, key: &[u8], value: &[u8]| {
+                if floors.drops(family, key, value) { Decision::Remove } else { Decision::Keep }
+            });
+        }
     }
 }

@@ -29,6 +29,11 @@ pub(crate) fn group_start(group: GroupId) -> Vec<u8> {
     join(group, &[])
 }
 
+/// The group in whose range a key lies.
+pub(crate) fn decode_group(bytes: &[u8]) -> Option<GroupId> {
+    bytes.first_chunk().map(|group| GroupId(u32::from_be_bytes(*group)))
+}
+
 /// The first key past a group's range; `None` for the last group there can be.
 pub(crate) fn group_end(group: GroupId) -> Option<Vec<u8>> {
     group.0.checked_add(1).map(|next| group_start(GroupId(next)))

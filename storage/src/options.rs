@@ -50,6 +50,8 @@ const BLOOM_BITS_PER_KEY: f64 = 10.0;
 const DATA_BLOCK_BYTES: usize = 8 * 1024;
 /// Smaller values stay with their keys.
 const MIN_APART_BYTES: u64 = 256;
+/// The maximum size of a blob file. Pruning needs room for the live values of one.
+const BLOB_FILE_BYTES: u64 = 32 * 1024 * 1024;
 /// So many files are merged.
 const MERGED_FILES: i32 = 8;
 /// Of entries at random places so many files may stand side by side: a read may look at each.
@@ -59,9 +61,9 @@ const LEAST_MERGED: i32 = 4;
 /// and an older one joins them that is at most so many percent larger than they are together.
 const LARGER_BY_PERCENT: i32 = 50;
 /// Writes wait a little once merging is so many files behind: a minute under full load.
-const SLOW_AT_FILES: i32 = 64;
+pub(crate) const SLOW_AT_FILES: i32 = 64;
 /// And until it has caught up once it is so many behind.
-const STOP_AT_FILES: i32 = 96;
+pub(crate) const STOP_AT_FILES: i32 = 96;
 /// Written to disk steadily, so that a flush does not stall the log's syncs.
 const BYTES_PER_SYNC: u64 = 1024 * 1024;
 /// What a file that is written buffers. RocksDB would let this grow to a megabyte for each new file, and fresh memory costs more than the
@@ -133,7 +135,30 @@ pub(crate) enum Shape {
     Small,
 }
 
+/// The settings of universal compaction that apply while the disk has room.
+#[derive(Clone, Copy)]
+pub(crate) struct Merging {
+    /// The number of sorted runs at which merging starts.
+    pub(crate) trigger: usize,
+    pub(crate) min_width: usize,
+    pub(crate) size_ratio: i32,
+}
+
 impl Shape {
+    /// `None` for leveled compaction.
+    pub(crate) fn merging(self) -> Option<Merging> {
+        match self {
+            // The width and the ratio are RocksDB's defaults.
+            Shape::Sequence => Some(Merging { trigger: MERGED_FILES as usize, min_width: 2, size_ratio: 1 }),
+            Shape::State | Shape::Lookup | Shape::Order => Some(Merging {
+                trigger: MERGED_RANDOM_FILES as usize,
+                min_width: LEAST_MERGED as usize,
+                size_ratio: LARGER_BY_PERCENT,
+            }),
+            Shape::Log | Shape::Small => None,
+        }
+    }
+
     fn buffer_bytes(self) -> usize {
         match self {
             Shape::Log => LOG_BUFFER_BYTES,
@@ -183,7 +208,11 @@ impl Role {
 /// damaged record: synced votes, so that a validator could contradict itself. The ledger's end is not synced with every write, and
 /// a loss of power may leave its pages in any order: it recovers to a point in time, and what is above is executed again or fetched.
 pub(crate) fn database(role: Role) -> rocksdb::Options {
-    let mut options = rocksdb::Options::default();
+    let mut options = match role {
+        Role::Consensus => rocksdb::Options::default(),
+        // A compaction would reserve space by the size of its input, even if pruning has left nothing of it.
+        Role::Ledger => with_option("allow_fallocate=false"),
+    };
     options.create_if_missing(true);
     options.create_missing_column_families(true);
     options.set_wal_recovery_mode(match role {
@@ -208,9 +237,15 @@ pub(crate) fn database(role: Role) -> rocksdb::Options {
 }
 
 /// The column families of an instance with their options. RocksDB wants its `default` among them.
-pub(crate) fn families(families: &[Family], cache: &Cache, floors: &Floors) -> Vec<ColumnFamilyDescriptor> {
+pub(crate) fn families(
+    families: &[Family],
+    cache: &Cache,
+    floors: &Floors,
+    holds_merges: bool,
+) -> Vec<ColumnFamilyDescriptor> {
     let descriptor = |(name, shape): &Family| {
         let mut options = family(*shape, cache);
+        options.set_disable_auto_compactions(holds_merges);
         floors.add_filter(name, &mut options);
         ColumnFamilyDescriptor::new(*name, options)
     };
@@ -309,6 +344,7 @@ fn with_option(option: &str) -> rocksdb::Options {
 fn keep_values_apart(options: &mut rocksdb::Options, cache: &Cache) {
     options.set_enable_blob_files(true);
     options.set_min_blob_size(MIN_APART_BYTES);
+    options.set_blob_file_size(BLOB_FILE_BYTES);
     options.set_blob_cache(cache);
 }
 

@@ -1,10 +1,22 @@
 //! Compaction, which returns the space of pruned data.
+//!
+//! A compaction frees its input only after it has written what is still live. Each one therefore starts only if that
+//! fits, and the space that it returns makes room for the next.
+
+mod blobs;
+mod live;
 
 use crate::error::StorageError;
-use crate::scratch::require_space;
-use crate::{LedgerDb, Storage, ledger, log};
+use crate::options::Shape;
+use crate::{LedgerDb, Storage, ledger, log, merges};
 use rocksdb::{BottommostLevelCompaction, CompactOptions};
 use std::fs;
+
+/// Left free by a compaction, for concurrent writes and errors of estimation.
+const MARGIN_BYTES: u64 = 4 * 1024 * 1024;
+
+/// Measures the bytes that a compaction may write now.
+type Room<'a> = &'a dyn Fn() -> Result<u64, StorageError>;
 
 impl Storage {
     /// Flushes and compacts the consensus log, which frees its write-ahead log and its deleted records.
@@ -31,30 +43,91 @@ impl LedgerDb {
         Ok(files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len())).sum())
     }
 
-    /// Rewrites the ledger without its pruned data, and returns when the space is free. One column family at a time
-    /// needs temporary space for its live data, beyond the `min_free_bytes` that must stay free.
+    /// The bytes of the table and blob files. Reading it does no I/O.
+    pub fn file_bytes(&self) -> u64 {
+        ledger::FAMILIES.iter().map(|family| self.family_bytes(family.0)).sum()
+    }
+
+    /// The free bytes of the ledger's disk beyond `min_free_bytes`.
     ///
     /// # Errors
-    /// [`StorageError::Full`] if that space is not available, or if the disk fails. No data is lost.
+    /// If the system cannot tell.
+    pub fn room(&self, min_free_bytes: u64) -> Result<u64, StorageError> {
+        let free =
+            fs4::available_space(self.dir()).map_err(|error| StorageError::from_io(&error, self.dir()))?;
+        Ok(free.saturating_sub(min_free_bytes))
+    }
+
+    /// Postpones the background compactions that would write more than `room` bytes. Call it as the room changes.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn limit_compactions(&self, room: u64) -> Result<(), StorageError> {
+        merges::limit(&self.instance, &ledger::FAMILIES, room)
+    }
+
+    /// Like [`LedgerDb::reclaim`], but a part that is left is an error.
+    ///
+    /// # Errors
+    /// [`StorageError::Full`] in that case, or if the disk fails. No data is lost.
     pub fn compact(&self, min_free_bytes: u64) -> Result<(), StorageError> {
-        let (db, mut options) = (self.instance.db(), CompactOptions::default());
+        let reason =
+            format!("a part of the ledger cannot be compacted while {min_free_bytes} bytes stay free");
+        self.reclaim(min_free_bytes)?
+            .then_some(())
+            .ok_or(StorageError::Full { path: self.dir().into(), reason })
+    }
+
+    /// Rewrites the ledger without its pruned data, while `min_free_bytes` stay free. Returns false if a part was left,
+    /// because its live data does not fit.
+    ///
+    /// # Errors
+    /// If the disk fails. No data is lost.
+    pub fn reclaim(&self, min_free_bytes: u64) -> Result<bool, StorageError> {
+        self.reclaim_within(&|| self.room(min_free_bytes.saturating_add(MARGIN_BYTES)))
+    }
+
+    fn reclaim_within(&self, room: Room<'_>) -> Result<bool, StorageError> {
+        let (db, mut left) = (self.instance.db(), ledger::FAMILIES.to_vec());
+        // This frees the write-ahead log, and lets the estimates see all data.
+        for (name, _) in &left {
+            db.flush_cf(self.instance.family(name)).map_err(|error| self.instance.error(&error))?;
+        }
+        let pruned_at = db.latest_sequence_number();
+        // Blob files return the most space for the least room.
+        left.sort_by_key(|(name, shape)| (*shape != Shape::Sequence, self.instance.table_bytes(name)));
+        loop {
+            let before = left.len();
+            for family @ (name, _) in std::mem::take(&mut left) {
+                let fits = self.live_tables_fit(family, pruned_at, room)?;
+                if fits {
+                    self.compact_family(name);
+                }
+                if !(fits && self.collect_blobs(name, room)?) {
+                    left.push(family);
+                }
+            }
+            if left.len() == before {
+                break;
+            }
+        }
+        // The library does not return a compaction's error, but after an I/O error the database refuses writes.
+        self.instance.write(rocksdb::WriteBatch::new(), true)?;
+        Ok(left.is_empty())
+    }
+
+    /// Rewrites a family's tables, and deletes the blob files that have no live value.
+    fn compact_family(&self, name: &str) {
+        let mut options = CompactOptions::default();
         options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
         // Background compactions continue, so that writes do not stall.
         options.set_exclusive_manual_compaction(false);
-        for (name, _) in ledger::FAMILIES {
-            let family = self.instance.family(name);
-            // The size before compaction is the only upper bound on the live data that is known.
-            require_space(self.dir(), self.family_bytes(name), min_free_bytes)?;
-            // A file of large values mixes groups, so one idle group's blocks would otherwise keep all of it.
-            let collect = |is_on| {
-                [("enable_blob_garbage_collection", is_on), ("blob_garbage_collection_age_cutoff", "1.0")]
-            };
-            db.set_options_cf(family, &collect("true")).map_err(|error| self.instance.error(&error))?;
-            db.compact_range_cf_opt(family, None::<&[u8]>, None::<&[u8]>, &options);
-            db.set_options_cf(family, &collect("false")).map_err(|error| self.instance.error(&error))?;
-        }
-        // The library does not return a compaction's error, but after an I/O error the database refuses writes.
-        self.instance.write(rocksdb::WriteBatch::new(), true)
+        self.instance.db().compact_range_cf_opt(
+            self.instance.family(name),
+            None::<&[u8]>,
+            None::<&[u8]>,
+            &options,
+        );
     }
 
     /// Aborts the ledger's compactions and starts no more, so that shutdown does not wait for them.
@@ -62,3 +135,6 @@ impl LedgerDb {
         self.instance.db().cancel_all_background_work(false);
     }
 }
+
+#[cfg(test)]
+mod tests;

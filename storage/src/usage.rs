@@ -71,8 +71,7 @@ impl LedgerDb {
 
     /// The bytes of a family's table and blob files.
     pub(crate) fn family_bytes(&self, family: &str) -> u64 {
-        let (db, family) = (self.instance.db(), self.instance.family(family));
-        let size = |property| db.property_int_value_cf(family, property).ok().flatten().unwrap_or(0);
+        let size = |property| self.instance.property(family, property);
         size("rocksdb.total-sst-files-size").saturating_add(size("rocksdb.total-blob-file-size"))
     }
 

@@ -35,6 +35,7 @@ enum Command {
     /// Delete old blocks of a running or stopped node, and free their disk space
     ///
     /// Current values stay, however old they are. To prune continuously, set storage.keep_blocks or storage.keep_for.
+    /// Needs about 128 MiB plus 5% of the ledger's size free; on a running node, beyond storage.min_free_bytes.
     #[command(after_help = "Example:\n  witan db prune --keep-blocks 100000 --home /var/lib/witan")]
     Prune {
         /// Number of sealed blocks to keep in each group; more are kept if the node needs them
@@ -126,8 +127,8 @@ async fn prune(home: &Home, keep_blocks: u64, output: Output) -> Result<(), CliE
                     .map(|cell| cell.to_string()),
             );
         }
-        format!(
-            "{table}Ledger size: {} before, {} after.",
+let rest = if report.needs_space { "\nA part was not compacted for lack of room. Keep fewer blocks or free some space, and prune again." } else { "" };
+format!("{table}Ledger size: {} before, {} after.{rest}",
             size(report.bytes_before),
             size(report.bytes_after)
         )

@@ -27,6 +27,7 @@ pub(crate) async fn sample(backend: Arc<NodeBackend>, storage: Storage, min_free
         sampler.health(&backend);
         sampler.peers(&backend);
         moves(&backend);
+        refusal(&backend);
         disk(&storage, min_free_bytes);
         process.collect();
         tokio::time::sleep(SAMPLE_INTERVAL).await;
@@ -79,6 +80,12 @@ fn moves(backend: &NodeBackend) {
         gauge!("witan_slots", "group" => group.to_string())
             .set(directory.slots().slots_of(group).iter().count() as f64);
     }
+}
+
+fn refusal(backend: &NodeBackend) {
+    let space = backend.disk.space();
+    gauge!("witan_disk_refuse_below_bytes").set(space.threshold as f64);
+    gauge!("witan_refusing_writes").set(u8::from(space.is_low || !space.groups.is_empty()));
 }
 
 fn disk(storage: &Storage, min_free_bytes: u64) {

@@ -92,6 +92,7 @@ impl NodeBackend {
             QueryKind::Part { coordinator, id, decision } => self.part_of(group, coordinator, &id, decision),
             QueryKind::State { keys, at, at_least } => self.prove_state(group, &keys, at, at_least),
             QueryKind::Search(search) => self.answer_search(group, &search).await,
+            QueryKind::Space => Answer::LowSpace(self.disk.space().is_low),
             QueryKind::Stamps(id, reads) => {
                 let stamps = self.expensive.run(|| Ok(self.final_stamps(group, &id, &reads))).await;
                 stamps.map_or(Answer::Busy, Answer::Stamps)
@@ -128,6 +129,7 @@ impl NodeBackend {
         // Released nodes pass `Expired` on to their clients without a search.
         let confirm = |(admission, tx)| match admission {
             Admission::Expired if !self.never_ran(Subject::from(tx)) => Admission::Elsewhere,
+            Admission::LowSpace if !self.remote.serves_evidence(from) => Admission::MempoolFull,
             other => other,
         };
         match self.admit_to(Origin::Peer(from), group, good.clone()).await {

@@ -205,6 +205,26 @@ impl<T: Setting> Setting for Optional<T> {
     }
 }
 
+/// A setting that the node derives if it is "auto".
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Automatic<T>(pub Option<T>);
+
+impl<T: Setting> Setting for Automatic<T> {
+    fn read(value: &toml::Value) -> Result<Automatic<T>, String> {
+        let value = (value.as_str() != Some("auto")).then(|| T::read(value)).transpose();
+        value.map(Automatic).map_err(|expected| format!("{expected}, or \"auto\""))
+    }
+
+    fn read_text(text: &str) -> Result<Automatic<T>, String> {
+        let value = (text != "auto").then(|| T::read_text(text)).transpose();
+        value.map(Automatic).map_err(|expected| format!("{expected}, or \"auto\""))
+    }
+
+    fn show(&self) -> String {
+        self.0.as_ref().map_or_else(|| quoted("auto"), Setting::show)
+    }
+}
+
 /// Lists: arrays in TOML, comma-separated in text.
 impl<T: Setting> Setting for Vec<T> {
     fn read(value: &toml::Value) -> Result<Vec<T>, String> {

@@ -1,5 +1,6 @@
-//! Fsync latency tracking for the consensus log, and injected disk faults.
+//! Fsync latency tracking for the consensus log, the latest disk space, and injected disk faults.
 
+use super::space::Space;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -21,6 +22,7 @@ pub(crate) struct DiskWatch {
     /// Injected fault: fsyncs fail.
     fails: AtomicBool,
     syncs: Mutex<Syncs>,
+    space: Mutex<Space>,
 }
 
 #[derive(Debug, Default)]
@@ -103,6 +105,10 @@ impl DiskWatch {
             last: took.last().copied().unwrap_or_default(),
             under_way: syncs.under_way.map(|since| now.saturating_duration_since(since)),
         }
+    }
+
+    pub(crate) fn space(&self) -> MutexGuard<'_, Space> {
+        self.space.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn lock(&self) -> MutexGuard<'_, Syncs> {

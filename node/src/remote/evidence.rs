@@ -9,8 +9,8 @@ use witan_ledger::absence::{Finding, Findings, Search};
 use witan_types::{GroupId, Key, NodeId, TxId};
 
 impl RemoteGroups {
-    /// Whether a peer understands `Search` and `Stamps`. Older releases penalize them.
-    fn serves_evidence(&self, node: NodeId) -> bool {
+    /// Whether a peer understands `Search`, `Stamps` and the messages about disk space. Older releases penalize them.
+    pub(crate) fn serves_evidence(&self, node: NodeId) -> bool {
         self.network.peers().iter().any(|peer| peer.node == node && peer.outcomes)
     }
 

@@ -59,6 +59,8 @@ pub(crate) enum QueryKind {
     Search(Search),
     /// Asks for the final stamps of a committed transaction's reads, given those in its receipt.
     Stamps(TxId, #[borsh(deserialize_with = "bounded::<MAX_OPS, _, _>")] Vec<(Key, Stamp)>),
+    /// Asks whether the node is low on disk space.
+    Space,
 }
 
 /// The parts of an entry that depend on the block that wrote it.
@@ -101,6 +103,8 @@ pub(crate) enum Answer {
     Finding(Finding),
     /// The final stamp of each read that the member can confirm, in request order.
     Stamps(#[borsh(deserialize_with = "bounded::<MAX_OPS, _, _>")] Vec<Option<Stamp>>),
+    /// Whether the node is low on disk space.
+    LowSpace(bool),
 }
 
 /// A transaction's status at a member of its coordinator.

@@ -92,6 +92,7 @@ impl Outbox {
             | Admission::ExpiryTooFar(_)
             | Admission::NotPermitted
             | Admission::QuotaExceeded
+            | Admission::LowSpace
             | Admission::NeedsProtocol(_) => waiting.due = now.saturating_add(RETRY_DELAY),
         }
     }

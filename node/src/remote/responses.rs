@@ -93,6 +93,7 @@ mod tests {
             NotPermitted,
             QuotaExceeded,
             NeedsProtocol(9),
+            LowSpace,
         ];
         let any: Vec<_> = holding.iter().cloned().chain(refusals.map(Some)).collect();
         for number in 0..any.len().pow(4) {

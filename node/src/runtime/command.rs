@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use witan_ledger::configuration::SignedRecovery;
 use witan_p2p::{LinkRoom, ResponseToken};
+use witan_replica::event::LowSpace;
 use witan_replica::{Event, Source, VerifiedMessage, WriteSeq};
 use witan_storage::StorageError;
 use witan_types::{GroupId, NodeId, TxId};
@@ -51,6 +52,8 @@ pub(crate) enum Command {
     Close(GroupId, Barrier),
     /// Adds the new replica of a closed group, or the first of a group that this node joins.
     Open(GroupId, Box<OpenGroup>),
+    /// The disks that are nearly full have changed.
+    LowSpace(LowSpace),
     /// The disk failed.
     DiskFailed(StorageError),
     /// Starts a graceful shutdown. Every group is notified first, and its final messages are still sent.

@@ -21,6 +21,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 use witan_consensus::engine::Tick;
 use witan_p2p::{Misbehaviour, ResponseToken};
+use witan_replica::event::LowSpace;
 use witan_replica::host::{Action, Host, LogWrite};
 use witan_replica::{Admission, Effects, Event, FailureReport, Group, GroupStatus, Now, Origin, Standing};
 use witan_storage::StorageError;
@@ -68,6 +69,8 @@ pub(crate) struct EventLoop {
     unsupported: Option<u32>,
     /// The protocol version that the root group was last told it may admit.
     upgradable: u32,
+    /// The latest report, for a replica that opens later.
+    low_space: LowSpace,
 }
 
 impl EventLoop {
@@ -97,6 +100,7 @@ impl EventLoop {
             misrouted: None,
             unsupported: None,
             upgradable: witan_types::FIRST_PROTOCOL,
+            low_space: LowSpace::default(),
         }
     }
 
@@ -146,6 +150,7 @@ impl EventLoop {
             self.step(id, Event::Directory(Arc::clone(self.host.directory())));
         }
         self.step(id, Event::PauseVoting(self.shared.is_voting_paused()));
+        self.step(id, Event::LowSpace(self.low_space.clone()));
         self.peers.clone().into_iter().for_each(|node| self.step(id, Event::PeerUp(node)));
         self.publish();
         self.adopter.iter().for_each(|adopter| adopter.on_opened(id));
@@ -296,6 +301,10 @@ impl EventLoop {
                 }
             }
             Command::PauseVoting(paused) => host.step_all(now, || Event::PauseVoting(paused)),
+            Command::LowSpace(space) => {
+                host.step_all(now, || Event::LowSpace(space.clone()));
+                self.low_space = space;
+            }
             Command::CpuPressure { waited } => host.on_cpu_pressure(now.tick, waited),
             Command::Written(group, seq) => host.step(now, group, Event::Written(seq)),
             Command::LedgerDurable(writes) => {

@@ -37,13 +37,32 @@ fn data_folder(home: &Home) -> std::path::PathBuf {
     Some(home.data_path()).filter(|path| path.exists()).unwrap_or_else(|| home.root().to_owned())
 }
 
-pub(super) fn disk_space(home: &Home, config: &Config) -> Finding {
+pub(super) fn disk_space(home: &Home, config: &Config, health: Option<&Health>) -> Finding {
     let required = config.storage.min_free_bytes;
-    match fs4::available_space(data_folder(home)) {
+    let mut warnings = health.iter().flat_map(|health| &health.warnings);
+    if let Some(low) = warnings.find(|warning| warning.reason == "LOW_DISK") {
+        let verdict = if low.group.is_none() { Verdict::Failed } else { Verdict::Warning };
+        return (verdict, format!("{} {}", low.text, low.fix));
+    }
+    // Each may be a link to another disk, or a mount point.
+    let [ledger, log] = ["ledger", "consensus"].map(|name| home.data_path().join(name));
+    let files = std::fs::read_dir(&ledger).into_iter().flatten().flatten();
+    let threshold =
+        config.refuse_below_bytes(files.filter_map(|file| Some(file.metadata().ok()?.len())).sum());
+    let free = |folder| fs4::available_space(folder).or_else(|_| fs4::available_space(data_folder(home)));
+    match free(&ledger).and_then(|bytes| Ok(bytes.min(free(&log)?))) {
         Err(error) => (Verdict::Failed, error.to_string()),
         Ok(free) if free < required => (
             Verdict::Failed,
             format!("{} free, below storage.min_free_bytes ({})", size(free), size(required)),
+        ),
+        Ok(free) if free < threshold && health.is_none() => (
+            Verdict::Failed,
+            format!("{} free, below storage.refuse_below_bytes ({})", size(free), size(threshold)),
+        ),
+        Ok(_) if (1..=required).contains(&threshold) => (
+            Verdict::Warning,
+            "storage.refuse_below_bytes has no effect unless it exceeds storage.min_free_bytes".into(),
         ),
         Ok(free) if free < LOW_SPACE_BYTES => (Verdict::Warning, format!("only {} free", size(free))),
         Ok(free) => (Verdict::Ok, format!("{} free", size(free))),

@@ -149,6 +149,9 @@ async fn submit(client: &Client, transactions: &[&[u8]]) -> Result<Vec<Answer>, 
         Ok(items) => {
             Err(format!("the node returned {} results for {} transactions", items.len(), transactions.len()))
         }
+        Err(error @ ClientError::Rpc(RpcError::Forbidden { .. })) => {
+            Ok(vec![refusal(error); transactions.len()])
+        }
         Err(error) if error.rpc().is_some_and(RpcError::retryable) => {
             Ok(vec![refusal(error); transactions.len()])
         }
@@ -161,7 +164,9 @@ fn obstacle(error: &RpcError) -> Option<String> {
     let advice = match error {
         RpcError::Pruned { .. } => "use a node with more history",
         RpcError::Rejected { reason: Rejection::ExpiryTooFar, .. } => "check this machine's clock",
-        RpcError::NotReady { .. } => return Some(error.to_string()),
+        RpcError::NotReady { .. } | RpcError::Rejected { reason: Rejection::LowDisk, .. } => {
+            return Some(error.to_string());
+        }
         _ => return None,
     };
     Some(format!("{error}; {advice}, or start over with --again"))
@@ -180,13 +185,15 @@ fn refusal(error: ClientError) -> Answer {
                 Answer::Refused(reason.name().to_owned())
             }
             // A node with another clock may hold it, and would execute it after a replacement.
-            Rejection::ExpiryTooFar | Rejection::QuotaExceeded => Answer::Later(NOT_READY_MS),
+            Rejection::ExpiryTooFar | Rejection::QuotaExceeded | Rejection::LowDisk => {
+                Answer::Later(NOT_READY_MS)
+            }
             Rejection::BadSignature
             | Rejection::WrongChain
             | Rejection::NotPermitted
             | Rejection::NeedsProtocol => Answer::Hopeless(text),
         },
-        ClientError::Rpc(RpcError::Unauthorized) => Answer::Hopeless(text),
+        ClientError::Rpc(RpcError::Unauthorized | RpcError::Forbidden { .. }) => Answer::Hopeless(text),
         ClientError::Rpc(_)
         | ClientError::Other(_)
         | ClientError::Transport { .. }
@@ -218,6 +225,7 @@ mod tests {
         assert_eq!(answer(RpcError::rejected(Rejection::ExpiryTooFar, "")), Answer::Later(NOT_READY_MS));
         assert!(obstacle(&RpcError::Pruned { oldest_height: 9 }).is_some());
         assert!(obstacle(&RpcError::rejected(Rejection::ExpiryTooFar, "")).is_some());
+        assert!(obstacle(&RpcError::rejected(Rejection::LowDisk, "")).is_some());
         assert_eq!(obstacle(&RpcError::rejected(Rejection::QuotaExceeded, "")), None);
     }
 }

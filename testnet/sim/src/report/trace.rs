@@ -178,6 +178,7 @@ impl Trace {
             Admission::NotPermitted => (8, 0),
             Admission::QuotaExceeded => (9, 0),
             Admission::NeedsProtocol(version) => (10, u64::from(*version)),
+            Admission::LowSpace => (11, 0),
         };
         self.number(code);
         self.number(number);

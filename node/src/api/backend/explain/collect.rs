@@ -73,6 +73,7 @@ impl NodeBackend {
         let now = Instant::now();
         let groups: Vec<GroupSituation> =
             views.iter().map(|view| self.group_situation(view, &connected, &refused, now)).collect();
+        let space = self.disk.space().clone();
         Situation {
             node: self.own_name(),
             node_id: self.node.to_string(),
@@ -98,6 +99,7 @@ impl NodeBackend {
             max_drift_ms: self.genesis.parameters.max_drift_ms,
             max_tx_lifetime_ms: self.genesis.parameters.max_tx_lifetime_ms,
             disk: self.disk.figures(now),
+            space,
             locks: Vec::new(),
             stuck_moves: Vec::new(),
             age: Age::default(),

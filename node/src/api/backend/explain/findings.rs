@@ -43,6 +43,7 @@ pub(super) fn diagnose(situation: &Situation) -> Vec<Found> {
     node::clock(situation, &mut found);
     node::block_time(situation, &mut found);
     node::syncing(situation, &mut found);
+    node::space(situation, &mut found);
     node::mempool(situation, &mut found);
     node::disk(situation, &mut found);
     network::accused(situation, &mut found);

@@ -1,6 +1,7 @@
 //! The input facts of a diagnosis.
 
 use crate::health::disk::DiskFigures;
+use crate::health::space::Space;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use witan_replica::host::state_sync::SyncProgress;
@@ -51,6 +52,7 @@ pub(super) struct Situation {
     /// The maximum distance from block time to a transaction's expiry.
     pub(super) max_tx_lifetime_ms: u64,
     pub(super) disk: DiskFigures,
+    pub(super) space: Space,
     /// The locks of cross-shard transactions, oldest first.
     pub(super) locks: Vec<Lock>,
     /// The validators with equivocation evidence on this node, each listed once.

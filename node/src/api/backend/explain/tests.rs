@@ -336,6 +336,23 @@ fn future_block_time_is_reported_unless_clock_skew_explains_it() {
 }
 
 #[test]
+fn low_disk_space_is_reported_and_the_node_stays_ready() {
+    let (mut own, mut shard) = (well(), well());
+    own.space.measure(100_000_000, 160_000_000);
+    shard.space.groups.insert(GroupId(1), vec!["n1".into(), "n2".into()]);
+    check([
+        (
+            own,
+            true,
+            &["LOW_DISK"],
+            "n0 refuses new writes: its free disk space fell below storage.refuse_below_bytes (160 MB). It has \
+             100 MB, and needs 170 MB to resume.",
+        ),
+        (shard, true, &["LOW_DISK"], "Group 1 refuses new writes because disk space is low on n1 and n2."),
+    ]);
+}
+
+#[test]
 fn a_slow_disk_is_reported_and_the_node_stays_ready() {
     let disk = |syncs, ms, under_way: Option<u64>| {
         let took = Duration::from_millis(ms);

@@ -231,6 +231,29 @@ pub(super) fn mempool(situation: &Situation, found: &mut Vec<Found>) {
     }
 }
 
+/// Reports refused writes. The node stays ready, because it still serves reads and deletes.
+pub(super) fn space(situation: &Situation, found: &mut Vec<Found>) {
+    let (me, space) = (situation.node.as_str(), &situation.space);
+    let fix = |who: &str| {
+        format!("Enlarge the disk or run `witan db prune` on {who}. Writes resume without a restart.")
+    };
+    if space.is_low {
+        let [free, threshold, resume] =
+            [space.free_bytes, space.threshold, space.resume_bytes()].map(|bytes| bytes.div_ceil(1_000_000));
+        let text = format!(
+            "{me} refuses new writes: its free disk space fell below storage.refuse_below_bytes \
+             ({threshold} MB). It has {free} MB, and needs {resume} MB to resume."
+        );
+        found.push(info("LOW_DISK", None, &[me], text, fix(me)));
+    }
+    for (group, names) in &space.groups {
+        let names: Vec<&str> = names.iter().map(String::as_str).collect();
+        let text =
+            format!("Group {group} refuses new writes because disk space is low on {}.", listed(&names));
+        found.push(info("LOW_DISK", Some(*group), &names, text, fix(&listed(&names))));
+    }
+}
+
 /// Reports slow fsyncs of the consensus log, which delay votes but lose no data.
 pub(super) fn disk(situation: &Situation, found: &mut Vec<Found>) {
     let (me, disk) = (situation.node.as_str(), situation.disk);

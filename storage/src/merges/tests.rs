@@ -1,0 +1,58 @@
+use super::*;
+use crate::ledger::{FAMILIES, HISTORY};
+use crate::{LedgerDb, Options};
+use witan_types::{ChainId, Hash};
+
+const RUN_BYTES: usize = 100_000;
+
+fn open(dir: &tempfile::TempDir) -> LedgerDb {
+    LedgerDb::open(dir.path(), ChainId(Hash::ZERO), Options::default()).unwrap()
+}
+
+/// Waits for the merges that are due, and returns the runs.
+fn settle(instance: &Instance) -> Vec<u64> {
+    instance.db().wait_for_compact(&rocksdb::WaitForCompactOptions::default()).unwrap();
+    sorted_runs(&instance.db().live_files().unwrap(), HISTORY)
+}
+
+fn add_run(instance: &Instance, key: u8, bytes: usize) -> Vec<u64> {
+    instance.db().put_cf(instance.family(HISTORY), [key], vec![key; bytes]).unwrap();
+    instance.db().flush_cf(instance.family(HISTORY)).unwrap();
+    settle(instance)
+}
+
+#[test]
+fn a_backlog_of_universal_compaction_is_reported() {
+    let dir = tempfile::tempdir().unwrap();
+    let db = open(&dir);
+    db.instance.set_options(HISTORY, &[("disable_auto_compactions", "true")]).unwrap();
+    (0..20).for_each(|key| drop(add_run(&db.instance, key, RUN_BYTES)));
+    assert_eq!(db.instance.property(HISTORY, "rocksdb.estimate-pending-compaction-bytes"), 0);
+    assert_eq!(db.engine_stats().pending_compaction_bytes / RUN_BYTES as u64, 5);
+    db.instance.set_options(HISTORY, &[("disable_auto_compactions", "false")]).unwrap();
+    settle(&db.instance);
+    assert_eq!(db.engine_stats().pending_compaction_bytes, 0);
+}
+
+#[test]
+fn only_small_runs_are_merged_until_there_is_room() {
+    let dir = tempfile::tempdir().unwrap();
+    let instance = open(&dir).instance;
+    (0..15).for_each(|key| drop(add_run(&instance, key, RUN_BYTES)));
+    let large = settle(&instance);
+    for key in 15..40 {
+        limit(&instance, &FAMILIES, 10 * RUN_BYTES as u64).unwrap();
+        let runs = add_run(&instance, key, 100);
+        assert!(runs.ends_with(&large) && runs.len() < large.len() + WIDTH, "{runs:?}");
+    }
+    limit(&instance, &FAMILIES, u64::MAX).unwrap();
+    assert!(settle(&instance).len() < large.len());
+}
+
+#[test]
+fn frozen_runs_stall_no_writes_while_they_are_merged_later() {
+    let limited = Limit::default().next(&[10; 100], 50);
+    let lifted = limited.next(&[10; 100], 5_000);
+    assert_eq!(lifted, Limit { frozen: None, excused: 100 });
+    assert_eq!(lifted.next(&[1_000], 5_000), Limit::default());
+}

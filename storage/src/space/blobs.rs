@@ -1,0 +1,70 @@
+//! Garbage collection of blob files, a few at a time.
+//!
+//! A blob file mixes groups, so one idle group's blocks would otherwise keep all of it.
+
+use super::Room;
+use crate::LedgerDb;
+use crate::error::StorageError;
+
+/// A file is worth rewriting if it has at least one byte of garbage for this many live ones.
+const LIVE_PER_GARBAGE: u64 = 16;
+
+struct BlobFile {
+    number: u64,
+    live_bytes: u64,
+    garbage_bytes: u64,
+}
+
+impl BlobFile {
+    /// Parses a line of the property `rocksdb.sstables`, the only place where the library shows single blob files.
+    fn parse(line: &str) -> Option<BlobFile> {
+        let field = |name| line.split_once(name)?.1.split_whitespace().next()?.parse::<u64>().ok();
+        let garbage_bytes = field("garbage_blob_bytes:")?;
+        let live_bytes = field("total_blob_bytes:")?.saturating_sub(garbage_bytes);
+        Some(BlobFile { number: field("blob_file_number:")?, live_bytes, garbage_bytes })
+    }
+}
+
+impl LedgerDb {
+    /// A family's blob files, oldest first.
+    fn blob_files(&self, family: &str) -> Result<Vec<BlobFile>, StorageError> {
+        let text = self.instance.db().property_value_cf(self.instance.family(family), "rocksdb.sstables");
+        let text = text.map_err(|error| self.instance.error(&error))?.unwrap_or_default();
+        Ok(text.lines().filter_map(BlobFile::parse).collect())
+    }
+
+    /// Moves the live values out of a compacted family's blob files with garbage. Returns false if the room ran out.
+    pub(super) fn collect_blobs(&self, family: &str, room: Room<'_>) -> Result<bool, StorageError> {
+        let mut files = self.blob_files(family)?;
+        let last = files.iter().rfind(|file| file.garbage_bytes > file.live_bytes / LIVE_PER_GARBAGE);
+        let Some(last) = last.map(|file| file.number) else { return Ok(true) };
+        while let Some(oldest) = files.first().map(|file| file.number).filter(|oldest| *oldest <= last) {
+            let (room, mut bytes) = (room()?, self.instance.table_bytes(family));
+            let fitting = files.iter().take_while(|file| {
+                bytes += file.live_bytes;
+                file.number <= last && bytes <= room
+            });
+            let count = fitting.count();
+            if count == 0 {
+                return Ok(false);
+            }
+            // RocksDB collects this fraction of the files, oldest first, and rounds their number down.
+            let cutoff = ((count as f64 + 0.01) / files.len() as f64).min(1.0).to_string();
+            let collect = |is_on| {
+                [
+                    ("enable_blob_garbage_collection", is_on),
+                    ("blob_garbage_collection_age_cutoff", cutoff.as_str()),
+                ]
+            };
+            self.instance.set_options(family, &collect("true"))?;
+            self.compact_family(family);
+            self.instance.set_options(family, &collect("false"))?;
+            files = self.blob_files(family)?;
+            // The compaction failed, or shutdown cancelled it.
+            if files.first().is_some_and(|file| file.number == oldest) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
