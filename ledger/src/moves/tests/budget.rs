@@ -144,6 +144,7 @@ fn shards_that_are_added_or_upgrade_late_get_the_budget() {
     network.govern(Action::Upgrade { protocol: BUDGET_PROTOCOL });
     network.set_budget(RATE);
     network.cut.clear();
+    network.until_settled();
     network.govern(Action::AddShard {
         group: GroupId(4),
         engine: EngineKind::Pbft,
