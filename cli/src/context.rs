@@ -34,7 +34,7 @@ pub(crate) struct Global {
     /// Whether `rpc` stands on the command line: `witan testnet env` leaves a node in WITAN_RPC that nobody chose
     #[arg(skip)]
     pub(crate) rpc_is_typed: bool,
-    /// File with the bearer token, for nodes that set rpc.auth
+    /// File with the bearer token, for nodes that require one
     #[arg(long, global = true, value_name = "FILE", env = "WITAN_RPC_TOKEN_FILE", hide_env_values = true)]
     #[arg(help_heading = CONNECTION)]
     pub(crate) rpc_token: Option<PathBuf>,

@@ -233,9 +233,13 @@ impl Home {
     pub fn tls_identity(&self, rpc: &crate::config::Rpc) -> Result<Option<TlsIdentity>, NodeError> {
         let Some(chain) = rpc.tls.0.as_ref().map(|path| self.root.join(path)) else { return Ok(None) };
         let refuse = |why: String| NodeError::Tls { path: chain.clone(), why };
-        let certificates = witan_input::Document::read(&chain, MAX_CERTIFICATE_BYTES);
-        let certificates =
-            certificates.map_err(|error| refuse(format!("expected a PEM file: {}", error.details())))?;
+        let certificates = witan_input::Document::read(&chain, MAX_CERTIFICATE_BYTES).map_err(|error| {
+            // Only a decoding error has a position.
+            refuse(match error.problems.iter().any(|problem| problem.position.is_some()) {
+                true => "it is not text: convert a DER or PKCS #12 file to PEM".into(),
+                false => error.details(),
+            })
+        })?;
         let key_path = match &rpc.tls_key.0 {
             Some(path) => self.root.join(path),
             None if certificates.text().contains("PRIVATE KEY") => chain.clone(),

@@ -132,7 +132,7 @@ function TokenForm() {
   };
   return html`<div class="veil"><form class="card token" onSubmit=${give} data-testid="token-form">
     <header><h2>This node requires a token</h2></header>
-    <p>Enter the bearer token from the node's rpc.auth file. It is stored only in this browser tab, and sent only to this node.</p>
+    <p>Enter a bearer token with the read scope; most pages need one without prefixes. It is stored only in this browser tab, and sent only to this node.</p>
     <label>Token <input type="password" autocomplete="off" value=${text} onInput=${(event) => setText(event.target.value)} autofocus data-testid="token" /></label>
     <button type="submit" class="main">Continue</button>
   </form></div>`;

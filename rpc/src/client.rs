@@ -113,7 +113,7 @@ impl ClientError {
     pub fn hint(&self) -> &str {
         match self {
             ClientError::Rpc(RpcError::Unauthorized) => {
-                "pass the token from the node's rpc.auth file (--rpc-token FILE), or put a proxy's \
+                "pass a token from `witan token add` or rpc.auth (--rpc-token FILE), or put a proxy's \
                  user:password@ in the URL"
             }
             ClientError::Rpc(error) => error.hint(),

@@ -163,7 +163,7 @@ const OF_SUBSCRIPTIONS: [&str; 2] = ["TooManySubscriptions", "WebSocketOnly"];
 const OF_ENDS: [&str; 3] = ["BadParameter", "RateLimited", "WebSocketOnly"];
 
 /// The errors any method may answer, by the names under `components`.
-const ERRORS: [&str; 15] = [
+const ERRORS: [&str; 16] = [
     "BadParameter",
     "Rejected",
     "MempoolFull",
@@ -178,6 +178,7 @@ const ERRORS: [&str; 15] = [
     "Abandoned",
     "RateLimited",
     "Unauthorized",
+    "Forbidden",
     "Internal",
 ];
 
@@ -198,6 +199,7 @@ fn errors() -> Value {
         RpcError::Abandoned { group: GroupId(1) },
         RpcError::RateLimited { retry_after_ms: 5 },
         RpcError::Unauthorized,
+        RpcError::Forbidden { detail: "a proof needs a token without prefixes".into() },
         RpcError::internal("the disk is full"),
     ];
     let of_subscriptions = [

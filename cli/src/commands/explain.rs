@@ -9,7 +9,7 @@ use futures::future::join_all;
 use merge::{Answer, GroupFacts};
 use std::time::Duration;
 use tokio::task::JoinSet;
-use witan_rpc::{Client, ClientError, ClientOptions, Explanation, NodeStatus, redact_url};
+use witan_rpc::{Client, ClientError, ClientOptions, Explanation, NodeStatus, RpcError, redact_url};
 use witan_testnet::local::{GroupEntry, Network};
 use witan_types::{Committee, GroupId, PublicKey};
 
@@ -31,7 +31,7 @@ pub(crate) struct Args {}
 /// Asks and prints.
 ///
 /// # Errors
-/// If there is no such network, or none of the nodes named answers.
+/// If there is no such network, one of its nodes refuses the token, or none of the nodes named answers.
 pub(crate) async fn run(_: Args, context: &Context) -> Result<(), CliError> {
     let named = context.wanted_rpcs();
     let (summary, answers) = match named.is_empty() {
@@ -90,18 +90,24 @@ async fn whole_network(context: &Context) -> Result<(String, Vec<Answer>), CliEr
         let (url, runs) = (node.rpc.clone(), network.is_running(&node.name));
         let (name, options, error) = (node.name.clone(), options.clone(), network.error_of(&node.name));
         asking.spawn(async move {
-            let said = if runs { ask(&url, &options).await } else { None };
-            (place, Answer::new(name, runs, said, error))
+            let said = if runs { ask(&url, &options).await } else { Ok(None) };
+            let said = said.map_err(|refusal| format!("{name}: {}", reason(&refusal)));
+            (place, said.map(|said| Answer::new(name, runs, said, error)))
         });
     }
     let mut answers = asking.join_all().await;
     answers.sort_by_key(|(place, _)| *place);
-    let answers: Vec<Answer> = answers.into_iter().map(|(_, answer)| answer).collect();
+    let answers: Result<Vec<Answer>, String> = answers.into_iter().map(|(_, answer)| answer).collect();
+    let answers = answers.map_err(CliError::failed)?;
     Ok((merge::summary(network.folder(), &groups, &answers), answers))
 }
 
-async fn ask(url: &str, options: &ClientOptions) -> Option<Explanation> {
-    Client::with_options(url, options).ok()?.explain().await.ok()
+/// `None` if the node does not respond. A refused token is an error, since it says nothing about the node's health.
+async fn ask(url: &str, options: &ClientOptions) -> Result<Option<Explanation>, ClientError> {
+    match Client::with_options(url, options)?.explain().await {
+        Err(error @ ClientError::Rpc(RpcError::Unauthorized | RpcError::Forbidden { .. })) => Err(error),
+        answer => Ok(answer.ok()),
+    }
 }
 
 /// Who votes in each group, and how many of them a block needs.

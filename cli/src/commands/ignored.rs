@@ -14,7 +14,7 @@ const SUBMITTING: &[&str] = &["check", "expires", "wait", "dry-run"];
 /// Commands, subcommands included, with the inherited flags that they do not use.
 const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
     (&["start", "init", "keys", "db", "snapshot", "sim", "completions", "man"], &[RPC, "dir", "name"]),
-    (&["genesis", "config", "doctor"], &[RPC, "dir", "name"]),
+    (&["genesis", "config", "doctor", "token"], &[RPC, "dir", "name"]),
     (&["verify", "bench"], &[RPC]),
     (&["bench", "testnet run"], &["name"]),
     (&["export"], &["rpc-*"]),

@@ -192,6 +192,10 @@ export type Action = {
   /** The allowed validators, in ascending order. Empty unless `limited`. */
   places: ValidatorIndex[];
   type: "setSpares";
+} | {
+  /** Bytes per shard and minute of block time, up to 2^40, or 0 for no limit. */
+  bytesPerMinute: number;
+  type: "setOpenBudget";
 };
 
 /** A change that has approvals but has not taken effect. */
@@ -1661,6 +1665,8 @@ export type SignerPage = {
   items: SignerView[];
   /** The cursor of the next page, if there is one. */
   nextCursor: string | null;
+  /** The bytes per shard and minute that all accounts share which are not allowed. Absent if there is no limit. */
+  openBudget?: number | null;
   /** Whether only allowed accounts may sign transactions. */
   restricted: boolean;
 };
@@ -2739,6 +2745,7 @@ export const ERROR_CODES = {
   Abandoned: -32035,
   BadParameter: -32602,
   CursorInvalid: -32034,
+  Forbidden: -32041,
   FutureHeight: -32032,
   Internal: -32603,
   MempoolFull: -32022,

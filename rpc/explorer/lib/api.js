@@ -7,7 +7,6 @@ import { store } from "./store.js";
 export const NODE = location.origin + new URL("../../", import.meta.url).pathname;
 
 const TOKEN = "witan-token";
-const UNAUTHORIZED = -32041;
 /** The most calls of one batch: what a node takes by default. */
 const MAX_BATCH = 100;
 
@@ -41,7 +40,7 @@ export function unlock(given) {
 export const canSubscribe = () => token === undefined;
 
 const judged = (error) => {
-  if (error instanceof WitanError && error.code === UNAUTHORIZED) locked.set(true);
+  if (error instanceof WitanError && error.reason === "UNAUTHORIZED") locked.set(true);
   return error;
 };
 

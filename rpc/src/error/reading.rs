@@ -64,6 +64,7 @@ impl RpcError {
                     .unwrap_or(Self::CONNECTION),
                 max: usize::try_from(number("max")).unwrap_or_default(),
             },
+            -32041 if text("reason") == Some("FORBIDDEN") => RpcError::Forbidden { detail: owned("detail") },
             -32041 => RpcError::Unauthorized,
             -32043 => RpcError::Unsupported { what: owned("what") },
             -32042 => RpcError::WebSocketOnly { method: owned("method") },

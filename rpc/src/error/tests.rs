@@ -21,6 +21,7 @@ fn one_of_each() -> Vec<RpcError> {
         RpcError::TooManySubscriptions { of: RpcError::ADDRESS, max: 256 },
         RpcError::WebSocketOnly { method: "state_subscribe".into() },
         RpcError::Abandoned { group: GroupId(2) },
+        RpcError::Forbidden { detail: "why".into() },
     ];
     errors.extend(Rejection::ALL.map(|reason| RpcError::rejected(reason, "why")));
     errors.extend(NoSnapshot::ALL.map(|reason| RpcError::ReadAborted { reason }));

@@ -25,6 +25,9 @@ methods! {
         filter "filter": String,
     } -> view::LogFilter, "filter: the active filter.", {"filter": "witan=debug"};
 
+    /// Loads the named tokens from tokens.json now. The node also does so every second.
+    "admin_reloadTokens" ReloadTokens {} -> Value, "tokens: the names of the tokens in force.", {};
+
     /// Stops sending votes, proposals and seal shares. The node still follows the chain, stores blocks and serves
     /// requests.
     "admin_pauseVoting" PauseVoting {} -> view::Voting, "paused: true.", {};

@@ -34,13 +34,14 @@ impl Token {
         }
     }
 
-    /// Whether a request shows it.
-    pub(super) fn is_shown(&self, headers: &HeaderMap) -> bool {
-        let shown = headers.get(AUTHORIZATION).map(|value| value.as_bytes());
-        let Some((scheme, token)) = shown.and_then(|shown| shown.split_at_checked("Bearer ".len())) else {
-            return false;
-        };
-        scheme.eq_ignore_ascii_case(b"Bearer ") && hash(token.trim_ascii()) == self.0
+    /// The hash by which a server recognizes it. It can be stored if the token is random.
+    pub fn digest(&self) -> Hash {
+        self.0
+    }
+
+    pub(super) fn of_request(headers: &HeaderMap) -> Option<Token> {
+        let (scheme, token) = headers.get(AUTHORIZATION)?.as_bytes().split_at_checked("Bearer ".len())?;
+        scheme.eq_ignore_ascii_case(b"Bearer ").then(|| Token(hash(token.trim_ascii())))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::answer::{Answer, Answers, Draft, NO_ID, error_under};
 use super::fault::Fault;
-use super::handlers::Service;
+use super::handlers::{Origin, Service};
 use super::limits::{Limits, busy};
 use super::metrics::record_call;
 use super::outflow::Outflow;
@@ -10,6 +10,7 @@ use super::request::{self, Call, CallId, Message, Request};
 use super::shares::{Full, Share};
 use super::source::Source;
 use super::subscriptions::started_by;
+use super::tokens::Session;
 use crate::error::{ErrorView, RpcError};
 use crate::method::Arguments;
 use crate::subscription::ENDED;
@@ -36,6 +37,7 @@ pub(super) struct Caller {
     pub(super) subscriptions: Methods,
     pub(super) limits: Arc<Limits>,
     pub(super) source: Source,
+    pub(super) session: Session,
     pub(super) connection: ConnectionId,
     /// Where subscriptions tell; none where they can't.
     pub(super) told: Option<Told>,
@@ -53,6 +55,7 @@ pub(super) struct Told {
 /// Who asked for a subscription.
 #[derive(Clone)]
 pub(super) struct Asked {
+    pub(super) session: Session,
     pub(super) source: Source,
     pub(super) outflow: Arc<Outflow>,
 }
@@ -129,10 +132,14 @@ impl Caller {
                 return Some(draft.error(error));
             }
         };
+        let origin = match self.session.grant() {
+            Ok(grant) => Origin { source: self.source, grant },
+            Err(error) => return Some(draft.error(error)),
+        };
         let params = call.params.map(|params| params.get());
         if let Some((name, answer)) = self.service.methods.get_key_value(&*call.method) {
             let (started, is_error) = (Instant::now(), draft.error_test());
-            let text = answer(&self.service, self.source, params, draft).await;
+            let text = answer(&self.service, origin, params, draft).await;
             record_call(name, started.elapsed(), is_error(&text));
             return Some(text);
         }
@@ -172,7 +179,11 @@ impl Caller {
             return Some(draft.error(RpcError::TooManySubscriptions { of: RpcError::CONNECTION, max }));
         };
         let mut extensions = Extensions::new();
-        extensions.insert(Asked { source: self.source, outflow: Arc::clone(&told.outflow) });
+        extensions.insert(Asked {
+            session: self.session.clone(),
+            source: self.source,
+            outflow: Arc::clone(&told.outflow),
+        });
         let state = SubscriptionState {
             conn_id: self.connection,
             id_provider: &RandomStringIdProvider::new(SUBSCRIPTION_ID_CHARS),

@@ -7,9 +7,11 @@ mod listing;
 mod state;
 mod transaction;
 
-pub(super) use state::read_prefix;
+pub(super) use state::{read_key, read_prefix};
 
 use super::answer::Draft;
+use super::grant::Grant;
+use super::rules::{Rule, authorize};
 use super::shares::Shares;
 use super::source::Source;
 use super::{Backend, RpcConfig};
@@ -47,8 +49,14 @@ pub(super) struct Service {
     health: Mutex<Option<(Instant, view::Health)>>,
 }
 
+/// The address and the rights of a call's client.
+pub(super) struct Origin {
+    pub(super) source: Source,
+    pub(super) grant: Arc<Grant>,
+}
+
 /// Answers calls of one method: reads its parameters at once, and ends the draft when it has a result.
-pub(super) type Answers = fn(&Arc<Service>, Source, Option<&str>, Draft) -> BoxFuture<'static, String>;
+pub(super) type Answers = fn(&Arc<Service>, Origin, Option<&str>, Draft) -> BoxFuture<'static, String>;
 
 /// A method that the server can answer.
 trait Handle: Method {
@@ -62,7 +70,7 @@ trait HandleFrom: Method {
     fn handle_from(
         self,
         service: &Service,
-        source: Source,
+        origin: Origin,
     ) -> impl Future<Output = Result<Self::Answer, RpcError>> + Send;
 }
 
@@ -70,7 +78,7 @@ impl<M: Handle> HandleFrom for M {
     fn handle_from(
         self,
         service: &Service,
-        _: Source,
+        _: Origin,
     ) -> impl Future<Output = Result<Self::Answer, RpcError>> + Send {
         self.handle(service)
     }
@@ -122,17 +130,18 @@ fn table() -> HashMap<&'static str, Answers> {
     table
 }
 
-fn answer<M: HandleFrom + Send + 'static>(
+fn answer<M: HandleFrom + Rule + Send + 'static>(
     service: &Arc<Service>,
-    source: Source,
+    origin: Origin,
     params: Option<&str>,
     draft: Draft,
 ) -> BoxFuture<'static, String> {
     let request = Arguments::split(params, M::NAMES).and_then(|arguments| M::read(&arguments));
+    let request = request.and_then(|request| authorize(&request, &origin.grant).map(|()| request));
     let service = Arc::clone(service);
     Box::pin(async move {
         let said = match request {
-            Ok(request) => request.handle_from(&service, source).await,
+            Ok(request) => request.handle_from(&service, origin).await,
             Err(error) => Err(error),
         };
         draft.end(said)

@@ -9,6 +9,7 @@ use super::proxies::Proxies;
 use super::shares::{Share, Shares};
 use super::source::Source;
 use super::tls::TlsIdentity;
+use super::tokens::{Session, Tokens};
 use super::{Backend, RpcConfig, RpcStartError, subscriptions};
 use hyper::body::Bytes;
 use hyper::server::conn::http1;
@@ -93,12 +94,30 @@ pub async fn start_with_tls(
     tls: Option<TlsIdentity>,
     backend: Arc<dyn Backend>,
 ) -> Result<RpcServer, RpcStartError> {
+    start_with_tokens(config, trusted_proxies, tls, Tokens::default(), backend).await
+}
+
+/// Starts the server like [`start_with_tls`], with tokens that can change while it runs. A token in `config` becomes
+/// the primary one.
+///
+/// # Errors
+/// As [`start`].
+pub async fn start_with_tokens(
+    mut config: RpcConfig,
+    trusted_proxies: Vec<IpNet>,
+    tls: Option<TlsIdentity>,
+    tokens: Tokens,
+    backend: Arc<dyn Backend>,
+) -> Result<RpcServer, RpcStartError> {
+    if let Some(token) = config.token.take() {
+        tokens.set_primary(token);
+    }
     let address = config.listen;
     let refuse = |source| RpcStartError::Listen { address, source };
     let listener = bind(address).map_err(refuse)?;
     let local_addr = listener.local_addr().map_err(refuse)?;
     let (stop, handle) = stop_channel();
-    let acceptor = Acceptor { tls, ..Acceptor::new(config, trusted_proxies, backend, stop)? };
+    let acceptor = Acceptor { tls, ..Acceptor::new(config, trusted_proxies, tokens, backend, stop)? };
     let accepting = tokio::spawn(acceptor.run(listener));
     Ok(RpcServer { local_addr, handle, accepting })
 }
@@ -120,6 +139,7 @@ struct Acceptor {
     subscriptions: Methods,
     limits: Arc<Limits>,
     proxies: Arc<Proxies>,
+    tokens: Tokens,
     openrpc: Bytes,
     /// Connections that there may be; each holds one to its end.
     room: Arc<Shares>,
@@ -135,6 +155,7 @@ impl Acceptor {
     fn new(
         config: RpcConfig,
         trusted_proxies: Vec<IpNet>,
+        tokens: Tokens,
         backend: Arc<dyn Backend>,
         stop: StopHandle,
     ) -> Result<Acceptor, RpcStartError> {
@@ -145,7 +166,19 @@ impl Acceptor {
         let subscriptions = subscriptions::table(&service)?;
         let openrpc = Bytes::from(service.openrpc.to_string());
         let (open, taken) = (TaskTracker::new(), AtomicUsize::new(0));
-        Ok(Acceptor { service, subscriptions, limits, proxies, openrpc, room, open, taken, stop, tls: None })
+        Ok(Acceptor {
+            tokens,
+            service,
+            subscriptions,
+            limits,
+            proxies,
+            openrpc,
+            room,
+            open,
+            taken,
+            stop,
+            tls: None,
+        })
     }
 
     async fn run(self, listener: TcpListener) {
@@ -203,6 +236,7 @@ impl Acceptor {
             source: Source::of(peer),
             connection: ConnectionId(self.taken.fetch_add(1, Ordering::Relaxed)),
             told: None,
+            session: Session::anonymous(self.tokens.clone()),
         };
         Front {
             caller,

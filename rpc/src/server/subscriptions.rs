@@ -11,7 +11,9 @@ mod transaction;
 use super::dispatch::Asked;
 use super::handlers::Service;
 use super::outflow::Outflow;
+use super::rules::{Rule, authorize};
 use super::shares::{Full, Share};
+use super::tokens::Session;
 use crate::error::RpcError;
 use crate::method::{Arguments, Method as _};
 use crate::subscription::Subscription;
@@ -53,7 +55,7 @@ enum End {
 }
 
 /// A subscription that the server can open.
-trait Open: Subscription {
+trait Open: Subscription + Rule {
     /// Judges its parameters. `progress` asks for progress notifications.
     ///
     /// # Errors
@@ -125,6 +127,7 @@ pub(super) fn started_by(name: &str) -> &'static str {
 /// What a subscription holds while it runs.
 struct Opened {
     job: Job,
+    session: Session,
     outflow: Arc<Outflow>,
     /// Of the connection and of the node.
     places: [Share; 2],
@@ -147,13 +150,14 @@ async fn open<S: Open>(
     let arguments = Arguments::split(params.as_str(), &names)?;
     let (request, progress) = (S::read(&arguments)?, arguments.take::<Option<bool>>(PROGRESS)? == Some(true));
     let asked = extensions.get::<Asked>().cloned();
-    let Asked { source, outflow } =
+    let Asked { session, source, outflow } =
         asked.ok_or_else(|| RpcError::internal("the subscription request has no connection context"))?;
+    authorize(&request, session.grant()?.as_ref())?;
     let of_connection =
         outflow.places.take(source, 1).map_err(|full| too_many(full, RpcError::CONNECTION))?;
     let of_node = service.places.take(source, 1).map_err(|full| too_many(full, RpcError::NODE))?;
     let places = [of_connection, of_node];
-    Ok(Opened { job: request.open(service, progress).await?, outflow, places })
+    Ok(Opened { job: request.open(service, progress).await?, session, outflow, places })
 }
 
 /// One subscription from its request to its end.
@@ -166,7 +170,7 @@ async fn serve<S: Open>(
     let opened = open::<S>(&params, &service, extensions).await;
     // They may be long, and a subscription lives long.
     drop(params);
-    let Opened { mut job, outflow, places } = match opened {
+    let Opened { mut job, session, outflow, places } = match opened {
         Ok(opened) => opened,
         Err(error) => {
             pending.reject(error).await;
@@ -174,11 +178,11 @@ async fn serve<S: Open>(
         }
     };
     let Ok(sink) = pending.accept().await else { return ().into_response() };
-    let mut outlet = Outlet::new(sink, Arc::clone(&outflow), &service);
+    let mut outlet = Outlet::new(sink, Arc::clone(&outflow), session.clone(), &service);
     // A job advances its position as soon as a notification is queued, so it can be cancelled at any await.
     let end = tokio::select! {
         end = job.run(&mut outlet) => end,
-        () = outflow.evicted() => End::Lagged,
+        () = outflow.evicted() => session.grant().map_or_else(End::Failed, |_| End::Lagged),
     };
     outlet.end_turn();
     drop(places);

@@ -71,22 +71,26 @@ async fn serve(front: &Front, requester: &Requester, upgraded: Upgraded) -> io::
         subscriptions: BoundedSubscriptions::new(places),
     };
     let unsent = Arc::new(Unsent::default());
-    let caller = Caller { told: Some(told), source: requester.source, ..front.caller.clone() };
+    let caller = Caller { told: Some(told), ..front.caller_of(requester) };
     let reading = Reading::new(caller, replies, Arc::clone(&unsent), Arc::clone(&front.outflow), silence);
     let writing = Writing::new(&mut output, queued_replies, queued_news, unsent, Arc::clone(&front.outflow));
     let mut writing = Box::pin(writing.run(silence / PINGS_PER_SILENCE));
     // One task for both halves: most answers leave in the same turn that read their call.
     let ending = tokio::select! {
         biased;
+        () = requester.session.changed() => {
+            if requester.session.grant().is_ok() { Ending::TokenChanged } else { Ending::TokenRevoked }
+        }
         ending = reading.run(&mut input, front.stop.clone().shutdown()) => ending?,
         // The writer ends first only on an error.
         written = &mut writing => return written.map(drop).map_err(io::Error::other),
     };
     tracing::debug!(?ending, "a WebSocket connection is closing");
-    let (deadline, is_silent) = (Instant::now() + CLOSE_TIME, matches!(ending, Ending::Silent));
+    let deadline = Instant::now() + CLOSE_TIME;
+    let ends_subscriptions = matches!(ending, Ending::Silent | Ending::TokenRevoked);
     let last_messages = async move {
         let writing = writing.await?;
-        if !is_silent {
+        if !ends_subscriptions {
             return Ok(());
         }
         front.outflow.evict();

@@ -26,4 +26,5 @@ mod socket;
 mod subscriber;
 mod subscriptions;
 mod support;
+mod tokens;
 mod websocket;

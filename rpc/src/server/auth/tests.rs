@@ -7,7 +7,7 @@ fn shows(header: Option<&str>) -> bool {
     if let Some(header) = header {
         headers.insert(AUTHORIZATION, header.parse().unwrap());
     }
-    Token::parse(SECRET).unwrap().is_shown(&headers)
+    Token::of_request(&headers) == Some(Token::parse(SECRET).unwrap())
 }
 
 #[test]
@@ -34,6 +34,12 @@ fn a_file_holds_one_token_of_sufficient_length() {
         assert_eq!(Token::parse(wrong), Err(TokenError), "{wrong:?}");
     }
     assert_eq!(Token::parse(&"x".repeat(MAX_CHARACTERS + 1)), Err(TokenError));
+}
+
+#[test]
+fn the_digest_that_homes_store_never_changes() {
+    let stored = "0x3da6200076e5ba53046d15535c2d0fe0693e3dcf24ff591fcb9bfad1662fb6bf";
+    assert_eq!(Token::parse(SECRET).unwrap().digest().to_string(), stored);
 }
 
 #[test]

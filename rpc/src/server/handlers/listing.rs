@@ -125,7 +125,7 @@ impl Handle for ListEvidence {
 }
 
 impl SimulateTransaction {
-    fn trial(&self) -> Result<Trial, RpcError> {
+    pub(in crate::server) fn trial(&self) -> Result<Trial, RpcError> {
         let encoding = self.encoding.unwrap_or_default();
         match (&self.tx, &self.unsigned) {
             (Some(tx), None) => read_signed(tx, "tx", encoding).map(Trial::Signed),

@@ -40,7 +40,7 @@ pub(in crate::server) fn read_prefix(
     Ok(bytes)
 }
 
-pub(super) fn read_key(name: &str, text: &str, encoding: Encoding) -> Result<Key, RpcError> {
+pub(in crate::server) fn read_key(name: &str, text: &str, encoding: Encoding) -> Result<Key, RpcError> {
     let bytes = read_prefix(name, text, encoding)?;
     if bytes.is_empty() {
         return Err(RpcError::parameter_got(name, format!("a key of 1 to {MAX_KEY_BYTES} bytes"), "none"));
@@ -150,7 +150,7 @@ impl Handle for GetManyStates {
 }
 
 impl ScanKeys {
-    fn range(&self) -> Result<ScanRange, RpcError> {
+    pub(in crate::server) fn range(&self) -> Result<ScanRange, RpcError> {
         let encoding = self.encoding.unwrap_or_default();
         let read = |name, text: &Option<String>| {
             text.as_ref().map(|text| read_prefix(name, text, encoding)).transpose()

@@ -1,6 +1,6 @@
 //! Transactions: decoded and judged by form here, by meaning in the backend.
 
-use super::{Handle, HandleFrom, Service, Source, write_as};
+use super::{Handle, HandleFrom, Origin, Service, write_as};
 use crate::encoding::Encoding;
 use crate::error::RpcError;
 use crate::methods::{
@@ -48,22 +48,23 @@ impl Handle for PrepareTransaction {
 }
 
 impl HandleFrom for SubmitTransaction {
-    async fn handle_from(self, service: &Service, source: Source) -> Result<view::TxStatusView, RpcError> {
+    async fn handle_from(self, service: &Service, origin: Origin) -> Result<view::TxStatusView, RpcError> {
         let timeout_ms = self.timeout_ms.unwrap_or(DEFAULT_WAIT_MS);
         if timeout_ms > MAX_WAIT_MS {
             return Err(RpcError::parameter_got("timeoutMs", format!("at most {MAX_WAIT_MS}"), timeout_ms));
         }
         let signed = read_signed(&self.tx, "tx", self.encoding.unwrap_or_default())?;
+        origin.grant.require_transaction(&signed.transaction)?;
         let (wait, timeout) = (self.wait.unwrap_or_default(), Duration::from_millis(timeout_ms));
         Ok(write_as(
-            service.backend.submit_from(source.address(), signed, wait, timeout).await?,
+            service.backend.submit_from(origin.source.address(), signed, wait, timeout).await?,
             self.encoding,
         ))
     }
 }
 
 impl HandleFrom for SubmitBatch {
-    async fn handle_from(self, service: &Service, source: Source) -> Result<view::BatchAnswer, RpcError> {
+    async fn handle_from(self, service: &Service, origin: Origin) -> Result<view::BatchAnswer, RpcError> {
         let limit = service.config.max_batch;
         if self.txs.len() > limit as usize {
             return Err(RpcError::parameter_got(
@@ -75,8 +76,11 @@ impl HandleFrom for SubmitBatch {
         let encoding = self.encoding.unwrap_or_default();
         let mut right = Vec::with_capacity(self.txs.len());
         let mut wrong = Vec::with_capacity(self.txs.len());
+        let allowed = |signed: SignedTransaction| {
+            origin.grant.require_transaction(&signed.transaction).map(|()| signed)
+        };
         for (place, input) in self.txs.iter().enumerate() {
-            match read_signed(input, "txs", encoding) {
+            match read_signed(input, "txs", encoding).and_then(allowed) {
                 Ok(signed) => {
                     right.push(signed);
                     wrong.push(None);
@@ -84,7 +88,7 @@ impl HandleFrom for SubmitBatch {
                 Err(error) => wrong.push(Some(at_place(error, place))),
             }
         }
-        let mut answers = service.backend.submit_batch_from(source.address(), right).await.into_iter();
+        let mut answers = service.backend.submit_batch_from(origin.source.address(), right).await.into_iter();
         let missing = || Err(RpcError::internal("the backend returned fewer results than transactions"));
         let answer = |wrong: Option<RpcError>| match wrong {
             Some(error) => Err(error),
@@ -112,13 +116,14 @@ fn item(answer: Result<view::TxStatusView, RpcError>) -> BatchItem {
     }
 }
 
-impl Handle for GetTransaction {
-    async fn handle(self, service: &Service) -> Result<view::TxStatusView, RpcError> {
+impl HandleFrom for GetTransaction {
+    async fn handle_from(self, service: &Service, origin: Origin) -> Result<view::TxStatusView, RpcError> {
         let (id, backend) = (self.tx_id.0, &service.backend);
         let status = match self.prove {
             Some(true) => backend.proved_transaction(id).await?,
             Some(false) | None => backend.transaction(id).await?,
         };
+        origin.grant.require_status(&status)?;
         Ok(write_as(status, self.encoding))
     }
 }

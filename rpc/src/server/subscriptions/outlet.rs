@@ -2,8 +2,10 @@
 
 use super::End;
 use crate::error::{ErrorView, RpcError};
+use crate::server::grant::Grant;
 use crate::server::handlers::Service;
 use crate::server::outflow::Outflow;
+use crate::server::tokens::Session;
 use crate::subscriptions::progress::Interruption;
 use crate::view::{Bookmark, Last, Notification, Told};
 use jsonrpsee::server::SubscriptionSink;
@@ -22,6 +24,7 @@ const FRAME_BYTES: usize = 256;
 pub(super) struct Outlet {
     sink: SubscriptionSink,
     outflow: Arc<Outflow>,
+    session: Session,
     /// The number of the newest notification.
     seq: u64,
     /// Its turn among the subscriptions of its connection.
@@ -33,17 +36,28 @@ pub(super) struct Outlet {
 }
 
 impl Outlet {
-    pub(super) fn new(sink: SubscriptionSink, outflow: Arc<Outflow>, service: &Service) -> Outlet {
+    pub(super) fn new(
+        sink: SubscriptionSink,
+        outflow: Arc<Outflow>,
+        session: Session,
+        service: &Service,
+    ) -> Outlet {
         let max_bytes = (service.config.max_response_bytes as usize).saturating_sub(FRAME_BYTES);
         Outlet {
             sink,
             outflow,
+            session,
             seq: 0,
             turn: None,
             large: None,
             stall: service.config.following.stall,
             max_bytes,
         }
+    }
+
+    /// The reader's current rights. Fails once its token is revoked.
+    pub(super) fn grant(&self) -> Result<Arc<Grant>, End> {
+        self.session.grant().map_err(End::Failed)
     }
 
     /// Whether nobody reads any more.
@@ -80,6 +94,7 @@ impl Outlet {
     /// # Errors
     /// Why there is none, or why they can't be sent.
     pub(super) async fn send<T: Serialize>(&mut self, news: &T) -> Result<(), End> {
+        self.grant()?;
         let json = self.write(Told::News(news))?;
         let bytes = json.get().len();
         if bytes > LARGE_BYTES {

@@ -66,6 +66,7 @@ impl Waiting {
         let mut asked = Instant::now();
         let mut newest = self.ask().await?;
         loop {
+            outlet.grant()?.require_status(&newest).map_err(End::Failed)?;
             let news = TransactionNews::Status(newest.clone());
             outlet.begin_turn().await?;
             outlet.send(&write_as(news, self.encoding)).await?;

@@ -15,6 +15,9 @@ pub(super) enum Ending {
     Stopping,
     /// The client showed no sign of life.
     Silent,
+    TokenRevoked,
+    /// Its subscriptions were authorized under other scopes or prefixes.
+    TokenChanged,
     ProtocolViolation,
     InvalidUtf8,
     TooLarge,
@@ -53,6 +56,8 @@ impl Ending {
             Ending::ClosedByClient(frame) => return frame,
             Ending::Stopping => (CloseCode::Away, "the node is stopping"),
             Ending::Silent => (CloseCode::Policy, "pings were not answered in time"),
+            Ending::TokenRevoked => (CloseCode::Policy, "a valid bearer token is required"),
+            Ending::TokenChanged => (CloseCode::Policy, "the token's scopes or prefixes have changed"),
             Ending::ProtocolViolation => (CloseCode::Protocol, "a frame violates RFC 6455"),
             Ending::InvalidUtf8 => (CloseCode::Invalid, "text is not UTF-8"),
             Ending::TooLarge => (CloseCode::Size, "a message exceeds rpc.max_body_bytes"),
