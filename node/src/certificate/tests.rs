@@ -78,6 +78,13 @@ fn only_a_valid_certificate_replaces_a_valid_one() {
 }
 
 #[test]
+fn a_binary_certificate_is_not_blamed_on_its_text_encoding() {
+    let (folder, mut renewal) = serving_first();
+    fs::write(folder.path().join("cert.pem"), [0x30, 0x82, 0x01, 0x2c]).unwrap();
+    assert_refused(&mut renewal, NOW, "convert a DER");
+}
+
+#[test]
 fn a_forgotten_key_setting_is_not_blamed_on_the_certificates_mode() {
     let (folder, mut renewal) = serving_first();
     write(&folder, FIRST.split_once("-----BEGIN PRIVATE").unwrap().0, FIRST);

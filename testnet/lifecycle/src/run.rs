@@ -28,7 +28,7 @@ const WARM_UP: Duration = Duration::from_secs(45);
 pub(crate) struct Options {
     /// The node binary, as an absolute path
     witan: PathBuf,
-    /// The folder with the certificate and the applications, as an absolute path
+    /// The folder with the CA and the applications, as an absolute path
     folder: PathBuf,
     /// The least duration, up to 2h; a run also lasts until it has covered everything
     #[arg(long = "for", default_value = "0s", value_parser = humantime::parse_duration)]
