@@ -86,8 +86,8 @@ impl Instance {
             merge_limits: MergeLimits::default(),
         };
         options::gather_values(&instance.db, families).map_err(|error| instance.error(&error))?;
+        merges::limit(&instance, families, if is_tight { room } else { u64::MAX })?;
         if is_tight {
-            merges::limit(&instance, families, room)?;
             for (name, _) in families {
                 instance.set_options(name, &[("disable_auto_compactions", "false")])?;
             }

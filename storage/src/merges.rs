@@ -70,6 +70,10 @@ fn sorted_runs(files: &[LiveFile], family: &str) -> Vec<u64> {
     runs.map(|run| run.iter().map(|file| file.size as u64).sum()).collect()
 }
 
+fn level_zero_files(instance: &Instance, family: &str) -> usize {
+    usize::try_from(instance.property(family, "rocksdb.num-files-at-level0")).unwrap_or(0)
+}
+
 /// The bytes that universal compaction must rewrite to bring every family down to its usual number of runs. RocksDB
 /// estimates this only for leveled compaction.
 pub(crate) fn pending_bytes(instance: &Instance, families: &[Family]) -> u64 {
@@ -86,12 +90,15 @@ pub(crate) fn pending_bytes(instance: &Instance, families: &[Family]) -> u64 {
 pub(crate) fn limit(instance: &Instance, families: &[Family], room: u64) -> Result<(), StorageError> {
     let mut limits = instance.merge_limits().0.lock().unwrap_or_else(PoisonError::into_inner);
     for (name, usual) in families.iter().filter_map(|(name, shape)| Some((*name, shape.merging()?))) {
+        // An earlier process may have left frozen runs.
+        let inherited = if limits.contains_key(name) { 0 } else { level_zero_files(instance, name) };
         let old = limits.entry(name).or_default();
-        if *old == Limit::default() && instance.table_bytes(name) <= room {
+        if *old == Limit::default() && inherited <= SETTLED_RUNS && instance.table_bytes(name) <= room {
             continue;
         }
         let files = instance.db().live_files().map_err(|error| instance.error(&error))?;
-        let new = old.next(&sorted_runs(&files, name), room);
+        let new =
+            Limit { excused: old.excused.max(inherited), ..*old }.next(&sorted_runs(&files, name), room);
         if new != *old {
             let options = new.options(usual);
             instance.set_options(name, &options.each_ref().map(|(key, value)| (*key, value.as_str())))?;

@@ -246,6 +246,10 @@ pub(crate) fn families(
     let descriptor = |(name, shape): &Family| {
         let mut options = family(*shape, cache);
         options.set_disable_auto_compactions(holds_merges);
+        // Pruning copies values here, and later steps replace many of them. Blob files return that space a few at a time.
+        if *name == crate::ledger::HISTORY {
+            keep_values_apart(&mut options, cache);
+        }
         floors.add_filter(name, &mut options);
         ColumnFamilyDescriptor::new(*name, options)
     };

@@ -122,8 +122,14 @@ fn a_network_that_fills_its_disks_refuses_writes_and_resumes_after_pruning() {
         for node in &nodes {
             let refusal = write(testnet, node, "old", "refused").await.unwrap_err();
             assert_eq!(refusal.rules_out_commit(), node != "n4", "{node}: {refusal}");
-            let health = testnet.client(node).health().await.unwrap();
-            assert!(health.ready && health.warnings.iter().any(|it| it.reason == "LOW_DISK"), "{health:?}");
+            until("the node reports the refusal", async || {
+                let health = testnet.client(node).health().await.unwrap();
+                require(
+                    health.ready && health.warnings.iter().any(|it| it.reason == "LOW_DISK"),
+                    (node, &health),
+                )
+            })
+            .await;
             testnet.client(node).strict_state(b"old").await.unwrap();
         }
         let doctor = run(&["doctor", "--home", text(&small[0])]).await;

@@ -50,6 +50,17 @@ fn only_small_runs_are_merged_until_there_is_room() {
 }
 
 #[test]
+fn runs_from_before_a_restart_stall_no_writes() {
+    let dir = tempfile::tempdir().unwrap();
+    let instance = open(&dir).instance;
+    instance.set_options(HISTORY, &[("disable_auto_compactions", "true")]).unwrap();
+    (0..40).for_each(|key| drop(add_run(&instance, key, 100)));
+    instance.merge_limits().0.lock().unwrap().clear();
+    limit(&instance, &FAMILIES, u64::MAX).unwrap();
+    assert_eq!(instance.merge_limits().0.lock().unwrap()[HISTORY], Limit { frozen: None, excused: 40 });
+}
+
+#[test]
 fn frozen_runs_stall_no_writes_while_they_are_merged_later() {
     let limited = Limit::default().next(&[10; 100], 50);
     let lifted = limited.next(&[10; 100], 5_000);
