@@ -16,7 +16,10 @@ fn settle(instance: &Instance) -> Vec<u64> {
 }
 
 fn add_run(instance: &Instance, key: u8, bytes: usize) -> Vec<u64> {
-    instance.db().put_cf(instance.family(HISTORY), [key], vec![key; bytes]).unwrap();
+    // One large value would go to a blob file.
+    for (index, value) in (u32::from(key) << 16..).zip(vec![key; bytes].chunks(250)) {
+        instance.db().put_cf(instance.family(HISTORY), index.to_be_bytes(), value).unwrap();
+    }
     instance.db().flush_cf(instance.family(HISTORY)).unwrap();
     settle(instance)
 }
