@@ -277,4 +277,6 @@ fn groups_in_an_endless_exchange_are_each_stepped_once_per_iteration() {
         looping.deliver_envelopes();
         assert_eq!(heard.each_ref().map(count), expected);
     }
+    // RocksDB aborts the process if a thread closes it during exit.
+    looping.writers.finish();
 }
