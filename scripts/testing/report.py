@@ -6,6 +6,9 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 SLOWEST_TESTS = 10
+# CI services keep only the end of a long log, so the summary repeats the start of each failure.
+CAUSE_LINES = 6
+CAUSE_WIDTH = 200
 
 
 @dataclass(frozen=True)
@@ -13,6 +16,7 @@ class Case:
     name: str
     seconds: float
     passed: bool
+    cause: str = ""
 
 
 @dataclass(frozen=True)
@@ -23,6 +27,12 @@ class Step:
     seconds: float
     passed: bool
     cases: list[Case] = field(default_factory=list)
+
+
+def _cause(case: ElementTree.Element) -> str:
+    texts = [it.text or it.get("message") or it.get("type", "") for it in case if it.tag in ("failure", "error")]
+    lines = [line[:CAUSE_WIDTH] for text in texts for line in text.splitlines() if line.strip()]
+    return "\n".join(lines[:CAUSE_LINES])
 
 
 def read_junit(path: Path) -> list[Case]:
@@ -36,6 +46,7 @@ def read_junit(path: Path) -> list[Case]:
             f"{case.get('classname')} {case.get('name')}",
             float(case.get("time", 0)),
             case.find("failure") is None and case.find("error") is None,
+            _cause(case),
         )
         for case in tree.iter("testcase")
         if case.find("skipped") is None
@@ -64,7 +75,9 @@ class Report:
         for step in self._steps:
             note = "" if step.passed else "  FAILED"
             lines.append(f"{step.seconds:>7.0f}  {len(step.cases) or '':>5}  {step.name}{note}")
-        lines += ["", *(f"FAILED {case.name}" for case in failed)]
+        lines.append("")
+        for case in failed:
+            lines += [f"FAILED {case.name}", *(f"    {line}" for line in case.cause.splitlines())]
         if cases:
             lines.append(f"{len(cases) - len(failed)} passed, {len(failed)} failed")
         minutes, seconds = divmod(round(time.monotonic() - self._started), 60)

@@ -7,7 +7,7 @@ from threading import Event
 
 import process
 from failures import Failures, Job
-from report import Case, Step, read_junit
+from report import Case, Report, Step, read_junit
 from run import Runner
 from selection import CONFIG, Selection
 
@@ -29,8 +29,10 @@ commands = { stages = [[["bad", "absent"], ["unprepared"]], [["good"]]] }
 TESTS = ["net::sim fast", "net::sim slow", "net::sim slowest", "new fast"]
 JUNIT = """<testsuites><testsuite>
 <testcase classname="net" name="passes" time="1.5"/>
-<testcase classname="net" name="fails" time="2"><failure/></testcase>
-<testcase classname="net" name="crashes" time="3"><error/></testcase>
+<testcase classname="net" name="fails" time="2"><failure>left: 1
+
+right: 2</failure></testcase>
+<testcase classname="net" name="crashes" time="3"><error type="SIGABRT"/></testcase>
 <testcase classname="net" name="skipped"><skipped/></testcase>
 </testsuite></testsuites>"""
 
@@ -84,6 +86,13 @@ class RunTest(unittest.TestCase):
         failures.record(rerun, Step("unit", 1, True))
         self.assertEqual(failures.open(), [])
         self.assertIn("long\tunit\tseed 7\tnet fails\n", (self.folder / "failures.log").read_text())
+
+    def test_the_summary_shows_the_cause_of_each_failure(self):
+        (self.folder / "unit.xml").write_text(JUNIT)
+        report = Report()
+        report.add(Step("unit", 1, False, read_junit(self.folder / "unit.xml")))
+        expected = "FAILED net crashes\n    SIGABRT\nFAILED net fails\n    left: 1\n    right: 2\n"
+        self.assertIn(expected, report.summary("short"))
 
     def test_a_command_fails_at_its_deadline(self):
         log = self.folder / "slow.log"
