@@ -358,7 +358,7 @@ test("expiries, bounds, failed checks and write rules are shown and proved", asy
   const prefix = new TextEncoder().encode("app/");
   for (const [action, words] of [
     [{ type: "allowWriter", prefix, account: signer.address, allowed: true }, `Let ${signer.address} write the keys under “app/”`],
-    [{ type: "setOpenBudget", bytesPerMinute: 500 }, "Limit unlisted signers to 500 bytes per shard and minute"],
+    [{ type: "setOpenBudget", bytesPerMinute: 500n }, "Limit unlisted signers to 500 bytes per shard and minute"],
     [{ type: "openPrefix", prefix }, "Remove the write rule for the keys under “app/”"],
   ]) {
     const { version } = await node.call("chain_getConfiguration");
