@@ -2,8 +2,11 @@
 
 use super::Ledger;
 use crate::configuration::{Meter, OpenBudget};
+use crate::execute::MAX_READ_BYTES;
 use crate::store::Store;
+use crate::two_phase::Place;
 use witan_types::action::BUDGET_PROTOCOL;
+use witan_types::transaction::MAX_VALUE_BYTES;
 use witan_types::{GroupId, Transaction};
 
 /// The rate of [`Meter::Reads`] while signers are restricted and no budget is set.
@@ -22,6 +25,14 @@ impl<S: Store> Ledger<S> {
             && state.me != GroupId::ROOT
             && state.epoch.terms.protocol >= BUDGET_PROTOCOL;
         self.open_budget().map(|it| it.bytes_per_minute()).or(is_restricted.then_some(RESTRICTED_READ_BYTES))
+    }
+
+    /// The bytes to set aside for a plain read whose values arrive in later blocks, because it spans shards.
+    pub fn read_reserve(&self, transaction: &Transaction) -> usize {
+        match self.place(transaction) {
+            Place::Across(_) => MAX_READ_BYTES.min(transaction.ops.len() * MAX_VALUE_BYTES),
+            Place::Here | Place::Elsewhere => 0,
+        }
     }
 
     /// The limit that a transaction counts against, if any.

@@ -7,14 +7,16 @@ use crate::context::Context;
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use witan_ledger::configuration::{Meter, OpenBudget};
-use witan_ledger::execute::MAX_READ_BYTES;
 use witan_ledger::mempool::Parked;
-use witan_ledger::{Executed, FailureReason, Mempool, Store};
+use witan_ledger::two_phase::Message;
+use witan_ledger::{Executed, Mempool, Store};
 use witan_types::codec::encoded_length;
-use witan_types::{Hash, IdentifiedTransaction, NodeId, TxId};
+use witan_types::{Hash, IdentifiedTransaction, NodeId, TxId, Wire as _};
 
 /// Parked transactions are retried at multiples of this block time, so that all members expect the same blocks.
 const RETRY_MS: u64 = 500;
+/// How long after a read has aborted its votes are still charged, in block time.
+const LATE_VOTE_MS: u64 = 60_000;
 
 /// The limit that a transaction counts against. The strict reads of validators and listed followers have none.
 pub(crate) fn meter<S: Store>(cx: &Context<S>, tx: &IdentifiedTransaction) -> Option<Meter> {
@@ -36,8 +38,17 @@ pub(super) struct Metering {
     parked_until_ms: BTreeMap<Meter, u64>,
     /// The bucket of `Meter::Reads`. It follows the executed blocks, so members agree on it until one restarts.
     reads: Option<OpenBudget>,
-    /// The metered reads that await a receipt. The coordinator's table bounds them.
-    running_reads: BTreeSet<TxId>,
+    /// The metered reads for which votes may arrive. The coordinator's table and the bucket bound them.
+    crossing: BTreeMap<TxId, CrossingRead>,
+}
+
+/// A metered read that has asked other shards for their values.
+#[derive(Debug)]
+struct CrossingRead {
+    base_charge: usize,
+    /// Withheld from proposals while it runs, or a whole flood would start before its first value is charged.
+    reserve: usize,
+    last_running_ms: u64,
 }
 
 impl Metering {
@@ -49,6 +60,15 @@ impl Metering {
                 Some(self.reads.filter(|it| it.bytes_per_minute() == rate).unwrap_or(OpenBudget::new(rate)))
             }
         }
+    }
+
+    /// What a bucket holds for proposals.
+    fn unreserved<S: Store>(&self, cx: &Context<S>, meter: Meter, now_ms: u64) -> Option<OpenBudget> {
+        let reserved = match meter {
+            Meter::Budget => 0,
+            Meter::Reads => self.crossing.values().map(|read| read.reserve).sum(),
+        };
+        Some(self.bucket(cx, meter)?.charged(reserved, now_ms))
     }
 
     /// Whether the pending transactions use up a bucket.
@@ -89,7 +109,7 @@ impl Metering {
         self.reads = self.bucket(cx, Meter::Reads).map(|it| it.charged(read_bytes, tip.time_ms));
         let until_ms = (tip.time_ms - tip.time_ms % RETRY_MS).saturating_add(RETRY_MS);
         for limit in [Meter::Budget, Meter::Reads] {
-            if self.bucket(cx, limit).is_some_and(|it| it.is_empty(tip.time_ms)) {
+            if self.unreserved(cx, limit, tip.time_ms).is_some_and(|it| it.is_empty(tip.time_ms)) {
                 let metered = mempool.since(0).filter(|(_, tx)| meter(cx, tx) == Some(limit));
                 for id in metered.map(|(_, tx)| tx.id()).collect::<Vec<_>>() {
                     mempool.park(&id, Parked::Backoff(until_ms), tip.height);
@@ -100,26 +120,48 @@ impl Metering {
     }
 
     fn read_bytes<S: Store>(&mut self, cx: &Context<S>, executed: &Executed) -> usize {
-        let (commit, mut bytes) = (&executed.commit, 0);
-        for tx in commit.block.payload.transactions().filter(|tx| meter(cx, tx) == Some(Meter::Reads)) {
-            bytes += OpenBudget::base_charge(&tx.transaction);
-            self.running_reads.insert(tx.id());
-        }
-        for receipt in commit.receipts.iter().filter(|it| self.running_reads.contains(&it.id)) {
-            bytes += encoded_length(&receipt.outcome);
-            // It returns nothing, but the votes carried its values.
-            if receipt.outcome.reason() == Some(FailureReason::ReadTooLarge.name()) {
-                bytes += MAX_READ_BYTES * receipt.participants.len();
+        let (payload, now_ms) = (&executed.commit.block.payload, cx.ledger.tip().time_ms);
+        let is_running = |id: &TxId| cx.ledger.coordinator_record(id).is_some();
+        let (mut bytes, mut included) = (0, BTreeSet::new());
+        for tx in payload.transactions().filter(|tx| meter(cx, tx) == Some(Meter::Reads)) {
+            let base_charge = OpenBudget::base_charge(&tx.transaction);
+            bytes += base_charge;
+            included.insert(tx.id());
+            if is_running(&tx.id()) {
+                let reserve = cx.ledger.read_reserve(&tx.transaction);
+                self.crossing.insert(tx.id(), CrossingRead { base_charge, reserve, last_running_ms: now_ms });
             }
         }
-        self.running_reads.retain(|id| cx.ledger.coordinator_record(id).is_some());
+        // Each attempt stores a prepare and a vote, even if the read returns nothing in the end.
+        for message in payload.envelopes.iter().flat_map(|envelope| &envelope.contents.messages) {
+            if !self.crossing.is_empty()
+                && let Ok(Message::Vote { id, .. }) = Message::decode(message)
+                && let Some(read) = self.crossing.get(&id)
+            {
+                bytes += read.base_charge + message.len();
+            }
+        }
+        for receipt in &executed.commit.receipts {
+            let is_applied = receipt.outcome.reason().is_none();
+            if (is_applied && self.crossing.remove(&receipt.id).is_some()) || included.contains(&receipt.id) {
+                bytes += encoded_length(&receipt.outcome);
+            }
+        }
+        self.crossing.retain(|id, read| {
+            if is_running(id) {
+                read.last_running_ms = now_ms;
+            } else {
+                read.reserve = 0;
+            }
+            now_ms.saturating_sub(read.last_running_ms) < LATE_VOTE_MS
+        });
         bytes
     }
 
     pub(super) fn allowance<S: Store>(&self, cx: &Context<S>, time_ms: u64) -> Allowance {
         let buckets = [Meter::Budget, Meter::Reads]
             .into_iter()
-            .filter_map(|it| Some((it, Cell::new(self.bucket(cx, it)?))));
+            .filter_map(|it| Some((it, Cell::new(self.unreserved(cx, it, time_ms)?))));
         Allowance { buckets: buckets.collect(), time_ms }
     }
 }
@@ -133,10 +175,14 @@ pub(crate) struct Allowance {
 impl Allowance {
     /// Charges a transaction, and returns whether the block may include it.
     pub(crate) fn take<S: Store>(&self, cx: &Context<S>, tx: &IdentifiedTransaction) -> bool {
-        let Some(bucket) = meter(cx, tx).and_then(|it| self.buckets.get(&it)) else { return true };
+        let Some((limit, bucket)) = meter(cx, tx).and_then(|it| self.buckets.get_key_value(&it)) else {
+            return true;
+        };
         let has_room = !bucket.get().is_empty(self.time_ms);
         if has_room {
-            bucket.set(bucket.get().charged(OpenBudget::base_charge(&tx.transaction), self.time_ms));
+            let reserve = if *limit == Meter::Reads { cx.ledger.read_reserve(&tx.transaction) } else { 0 };
+            bucket
+                .set(bucket.get().charged(OpenBudget::base_charge(&tx.transaction) + reserve, self.time_ms));
         }
         has_room
     }

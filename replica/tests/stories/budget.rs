@@ -4,11 +4,12 @@ use crate::cluster::{GROUP, client, put};
 use crate::hosts::Hosts;
 use witan_ledger::Store as _;
 use witan_ledger::configuration::OpenBudget;
+use witan_ledger::slots::slot_of;
 use witan_replica::{Admission, Event, Message, Origin, PlantedFault, Source};
-use witan_types::action::BUDGET_PROTOCOL;
+use witan_types::action::{BUDGET_PROTOCOL, SlotAssignment};
 use witan_types::{
-    Account, Action, EngineKind, Hash, IdentifiedTransaction, NodeId, Op, Scheme, SecretKey, Transaction,
-    sha256,
+    Account, Action, EngineKind, GroupId, Hash, IdentifiedTransaction, NodeId, Op, Scheme, SecretKey,
+    Transaction, ValidatorIndex, sha256,
 };
 
 const RATE: usize = 30_000;
@@ -134,6 +135,30 @@ fn a_flood_of_reads_pays_for_its_values_and_spares_writers_and_listed_nodes() {
     assert!(hosts.stored().abs_diff(RATE) < LARGEST, "{}", hosts.stored());
     assert!(!hosts.commits(&fresh_key("reader"), read()));
     assert!(hosts.commits(&follower, read()) && hosts.commits(&fresh_key("writer"), write()));
+}
+
+#[test]
+fn a_flood_of_cross_shard_reads_pays_for_its_votes_before_more_start() {
+    const VALUE: usize = 20_000;
+    let (mut hosts, other, slot) = (Hosts::budgeted(), GroupId(2), slot_of(&"far".into()));
+    assert!(hosts.commits(&client(), Op::Put { key: "far".into(), value: vec![0; VALUE] }));
+    let places = (0..4).map(ValidatorIndex).collect();
+    hosts.approve(Action::AddShard { group: other, engine: EngineKind::HotStuff, places });
+    hosts.approve(Action::MoveSlots { ranges: vec![SlotAssignment { first: slot, last: slot, to: other }] });
+    let reads = (0..20).map(|number| {
+        let (key, ops) = (fresh_key(&number.to_string()), vec![read(), Op::Get { key: "far".into() }]);
+        Transaction { ops, ..hosts.signed_by(&key, read()).transaction.clone() }.sign(&key).into()
+    });
+    assert_eq!(hosts.offer(0, reads.collect()), vec![Admission::Pending; 20]);
+    // A vote and a receipt each hold the value, which leaves a debt of about 23 seconds.
+    for expected in [1, 1, 2] {
+        hosts.settle();
+        let disk = &hosts.machines[0].ledgers[&GROUP];
+        let blocks: Vec<_> = (1..).map_while(|height| disk.block(height)).collect();
+        let messages =
+            blocks.iter().flat_map(|it| &it.payload.envelopes).flat_map(|it| &it.contents.messages);
+        assert_eq!(messages.filter(|it| it.len() > VALUE).count(), expected);
+    }
 }
 
 #[test]
