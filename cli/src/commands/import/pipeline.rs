@@ -7,6 +7,7 @@ use super::records::{Line, Rejection};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::time::Duration;
+use witan_ledger::FailureReason;
 use witan_rpc::Bookmark;
 use witan_types::{Account, ChainId, SecretKey, SignedTransaction, Transaction, TxId, Wire as _};
 
@@ -363,6 +364,10 @@ impl<'a, F: FnMut() -> io::Result<Option<Line>>> Import<'a, F> {
                 Ok(())
             }
             Fate::Committed => self.committed(id),
+            // The records are not at fault: other signers can use up the budget after their admission.
+            Fate::Failed(reason) if reason == FailureReason::QuotaExceeded.name() => {
+                self.sign_again(id, now_ms)
+            }
             Fate::Failed(reason) => self.refused(id, &reason),
             Fate::Expired => self.sign_again(id, now_ms),
         }

@@ -35,6 +35,8 @@ struct FakeNetwork {
     calls_left: usize,
     /// The number of transactions that a recovery keeps.
     kept: u64,
+    /// This many of the first transactions exceed the budget.
+    over_budget: usize,
 }
 
 impl FakeNetwork {
@@ -50,6 +52,7 @@ impl FakeNetwork {
             most_waiting: 0,
             calls_left: usize::MAX,
             kept: u64::MAX,
+            over_budget: 0,
         }
     }
 
@@ -99,6 +102,10 @@ impl FakeNetwork {
     }
 
     fn execute(&mut self, id: TxId, signed: &SignedTransaction) {
+        if self.executed.len() < self.over_budget {
+            self.executed.insert(id, Err("QUOTA_EXCEEDED".into()));
+            return;
+        }
         let puts: Vec<_> = signed
             .transaction
             .ops
@@ -289,6 +296,14 @@ fn a_finished_import_sends_nothing_when_it_is_run_again() {
     let again = import(&lines, &journal, &mut network).unwrap();
     assert_eq!((again.loaded, again.loaded_before, again.transactions), (200, 200, 0));
     assert_eq!(network.executed.len(), executed);
+}
+
+#[test]
+fn a_record_that_fails_for_the_budget_is_sent_again() {
+    let (folder, lines) = (tempfile::tempdir().unwrap(), [record(1, "k", 10)]);
+    let mut network = FakeNetwork { over_budget: 3, ..FakeNetwork::new(1, Troubles::default()) };
+    let counts = import(&lines, &folder.path().join("journal"), &mut network).unwrap();
+    assert_complete(&lines, &counts, &network);
 }
 
 #[test]
