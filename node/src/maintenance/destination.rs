@@ -4,27 +4,39 @@ use super::reserve_of;
 use crate::config::Overrides;
 use crate::error::NodeError;
 use crate::home::Home;
-use std::os::unix::fs::MetadataExt as _;
+use std::fs::Metadata;
+use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::Path;
 use witan_storage::snapshot_file::{FileError, SnapshotReader};
-use witan_storage::{PendingFile, require_space};
+use witan_storage::{PendingFile, StorageError, require_space};
 
-/// Starts the file that will become the snapshot `out`. A snapshot holds every value, so the file is private, unless it
-/// replaces one of the same user, whose group and mode it keeps.
+/// Starts the file that will become the snapshot `out`. A snapshot holds every value, so a new file gets no wider mode than
+/// the ledger's files. One that replaces a file of the caller or of the node's user keeps its owner, group and mode.
 ///
 /// # Errors
 /// If `out` is something other than a snapshot, or cannot be written.
-pub fn begin_snapshot_file(out: &Path) -> Result<PendingFile, NodeError> {
+pub fn begin_snapshot_file(home: &Home, out: &Path) -> Result<PendingFile, NodeError> {
     require_replaceable(out)?;
-    let pending = PendingFile::create(out, 0o600)?;
-    if let Some(old) = out
-        .symlink_metadata()
-        .ok()
-        .filter(|old| old.is_file() && old.uid() == rustix::process::geteuid().as_raw())
+    // Each start rewrites this file, so it shows the node's user and umask.
+    let ledger = home.data_path().join("ledger/CURRENT").metadata().ok();
+    let (caller, user) = (rustix::process::geteuid().as_raw(), ledger.as_ref().map(Metadata::uid));
+    let is_trusted = |old: &Metadata| old.is_file() && (old.uid() == caller || Some(old.uid()) == user);
+    let old = out.symlink_metadata().ok().filter(is_trusted);
+    let shared = ledger.as_ref().filter(|_| old.is_none()).map_or(0, |it| it.mode() & 0o044);
+    let pending = PendingFile::create(out, 0o600 | shared).map_err(|error| match error {
+        // Its advice is about the data directory.
+        StorageError::Io { path, reason } => NodeError::CreateSnapshot { path, why: reason },
+        other => other.into(),
+    })?;
+    // Only root can give a file away. After a failure it stays the caller's.
+    let hand_over = |like: &Metadata| fchown(pending.file(), Some(like.uid()), Some(like.gid()));
+    if let Some(old) = old {
+        hand_over(&old).and_then(|()| pending.file().set_permissions(old.permissions())).ok();
+    } else if let Some(ledger) = ledger.filter(|it| it.uid() != caller)
+        && folder_of(out).metadata().is_ok_and(|folder| folder.uid() == ledger.uid())
     {
-        // After a failure the file stays private.
-        let regrouped = std::os::unix::fs::fchown(pending.file(), None, Some(old.gid()));
-        regrouped.and_then(|()| pending.file().set_permissions(old.permissions())).ok();
+        // A private file of root, even an unfinished one, would block that user's next backup.
+        hand_over(&ledger).ok();
     }
     Ok(pending)
 }

@@ -11,6 +11,7 @@ use std::fs::File;
 use std::io::{self, Cursor, Read, Write as _};
 use std::ops::RangeInclusive;
 use std::path::Path;
+use std::time::SystemTime;
 use tokio::runtime::Runtime;
 use witan_node::home::Home;
 use witan_node::maintenance::{BlocksReport, SnapshotReport, read_blocks, spool_snapshot};
@@ -65,7 +66,11 @@ pub(crate) fn blocks(
 
 /// Records for `witan doctor` that a snapshot has reached its destination.
 pub(crate) fn record_snapshot(home: &Home, output: Output) {
-    let touch = || File::create(home.snapshot_marker_path()).map_err(CliError::failed);
+    let touch = || {
+        // Truncating it would destroy a snapshot that was given this name.
+        let marker = File::options().append(true).create(true).open(home.snapshot_marker_path());
+        marker.and_then(|file| file.set_modified(SystemTime::now())).map_err(CliError::failed)
+    };
     if let Err(error) = owner::within(home, output, touch) {
         output.warn(format!("cannot record the time of the snapshot for `witan doctor`: {error}"));
     }

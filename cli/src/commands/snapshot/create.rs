@@ -4,10 +4,10 @@ use crate::commands::maintenance::{fetch, size};
 use crate::error::CliError;
 use crate::output::Output;
 use serde_json::json;
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io::{self, IsTerminal as _};
-use std::os::fd::AsFd as _;
-use std::os::unix::fs::FileTypeExt as _;
+use std::os::fd::AsFd;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
 use witan_node::NodeError;
 use witan_node::home::Home;
@@ -26,6 +26,9 @@ pub(super) fn run(home: &Home, out: Option<&Path>, output: Output) -> Result<(),
     let path = std::path::absolute(out).map_err(|error| unwritable(out, &error))?;
     let is_pipe = out.metadata().is_ok_and(|it| it.file_type().is_fifo());
     let is_descriptor = out.is_symlink() && DESCRIPTORS.iter().any(|it| path.starts_with(it));
+    if (is_pipe || is_descriptor) && out.metadata().is_ok_and(|it| leads_to(io::stdout(), &it)) {
+        return to_stdout(home, output);
+    }
     let report = if is_pipe || is_descriptor {
         to_stream(home, File::options().append(true).open(out), &path, output)?
     } else {
@@ -62,26 +65,50 @@ fn to_stream(
             "a snapshot is binary: redirect it to a file or a pipe, or pass --out FILE".into(),
         ));
     }
+    let target = stream.metadata().map_err(|error| unwritable(path, &error))?;
+    let is_null = File::open("/dev/null").is_ok_and(|null| leads_to(null, &target));
+    if !is_null && leads_to(io::stderr(), &target) {
+        return Err(CliError::Usage(
+            "stderr goes to the same place as the snapshot and would corrupt it: redirect it elsewhere"
+                .into(),
+        ));
+    }
+    if target.is_file() && target.len() > 0 {
+        return Err(CliError::Usage(
+            "a snapshot cannot be appended to other data: redirect it with >, or pass --out FILE".into(),
+        ));
+    }
     // The default temporary folder is not offered, since it is often in memory.
     let scratch = std::env::var_os("TMPDIR").and_then(|folder| std::path::absolute(folder).ok());
     let fetched = fetch::snapshot(home, scratch.as_deref(), output)?;
-    if stream.metadata().is_ok_and(|it| it.is_file()) {
+    if target.is_file() {
         require_room_beside(home, path, fetched.bytes)?;
     }
-    Ok(finish(home, fetched.store(&stream, path, output)?, path, output))
+    let report = fetched.store(&stream, path, output)?;
+    if is_null {
+        output.warn("the snapshot went to /dev/null, so there is no backup");
+    } else {
+        fetch::record_snapshot(home, output);
+    }
+    Ok(finish(report, path, output))
+}
+
+fn leads_to(stream: impl AsFd, target: &Metadata) -> bool {
+    let found = stream.as_fd().try_clone_to_owned().and_then(|it| File::from(it).metadata());
+    found.is_ok_and(|it| (it.dev(), it.ino()) == (target.dev(), target.ino()))
 }
 
 fn to_file(home: &Home, path: &Path, output: Output) -> Result<SnapshotReport, CliError> {
-    let (pending, folder) = (begin_snapshot_file(path)?, path.parent().unwrap_or(path));
+    let (pending, folder) = (begin_snapshot_file(home, path)?, path.parent().unwrap_or(path));
     let fetched = fetch::snapshot(home, Some(folder), output)?;
     require_room_beside(home, folder, fetched.bytes)?;
     let report = fetched.store(pending.file(), path, output)?;
     pending.commit().map_err(NodeError::from)?;
-    Ok(finish(home, report, path, output))
+    fetch::record_snapshot(home, output);
+    Ok(finish(report, path, output))
 }
 
-fn finish(home: &Home, report: SnapshotReport, path: &Path, output: Output) -> SnapshotReport {
-    fetch::record_snapshot(home, output);
+fn finish(report: SnapshotReport, path: &Path, output: Output) -> SnapshotReport {
     if report.consistent == Some(false) {
         output.warn(
             "one group depends on blocks of another that this node does not have yet. The snapshot can restore a \

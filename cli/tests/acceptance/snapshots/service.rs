@@ -62,6 +62,32 @@ fn snapshots_pass_through_pipes_and_a_stalled_reader_blocks_nothing() {
     });
 }
 
+#[test]
+fn a_snapshot_that_reports_success_is_where_the_caller_asked_and_verifies() {
+    let slot = Slot::take();
+    tell_story(Spec { validators: 1, ..spec(&slot) }, async |testnet| {
+        write(testnet, "n0", "kept").await;
+        testnet.agreement(&testnet.names()).await;
+        let commands = r#"
+            create() { "$W" snapshot create --home "$H" "$@"; }
+            # Like /var/tmp under PrivateTmp, this path names another folder in the node's process.
+            mkdir caller; cd caller; here=$(test -d /proc/self/cwd && echo /proc/self/cwd || echo .)
+            create --out "$here/backup"
+            "$W" snapshot verify backup --genesis "$G"
+            create --out /dev/fd/3 3>&1 | "$W" snapshot verify - --genesis "$G"
+            create --out "$H/data/LAST-SNAPSHOT"; test -s "$H/data/LAST-SNAPSHOT"
+            rm "$H/data/LAST-SNAPSHOT"
+            "$W" snapshot create --home "$H" --stdout > mixed 2>&1 && exit 1
+            grep 'stderr goes to the same place' mixed
+            create --stdout >> backup && exit 1
+            "$W" snapshot verify backup --genesis "$G"
+            create --stdout > /dev/null 2>&1
+            test ! -e "$H/data/LAST-SNAPSHOT"
+        "#;
+        script(testnet, commands).await;
+    });
+}
+
 /// Without root, the home stays the caller's, and the same commands must work.
 #[test]
 fn commands_leave_a_home_to_its_owner_and_a_backup_to_the_caller() {
@@ -74,6 +100,13 @@ fn commands_leave_a_home_to_its_owner_and_a_backup_to_the_caller() {
             chmod 755 .; cp -R "$H" node; cp "$G" chain.json; chmod 644 chain.json; mkdir -m 700 new private
             owner=$(chown -R 65534:65534 node new && echo 65534 || id -u)
             owned() { "$W" "$@"; test -z "$(find node new ! -user "$owner")"; }
+            umask 022; chmod 644 node/data/ledger/CURRENT
+            owned snapshot create --home node --out node/backup
+            test -n "$(find node/backup -perm 644)"
+            mv node/backup earlier; chmod 640 earlier
+            owned snapshot create --home node --out earlier
+            test -n "$(find earlier -perm 640 -user "$owner")"
+            chmod 600 node/data/ledger/CURRENT
             owned snapshot create --home node --out private/backup
             owned export --home node --out private/export --blocks ..
             test -z "$(find private ! -user "$(id -u)")"
