@@ -40,6 +40,30 @@ class RulesTest(unittest.TestCase):
         self.assertEqual(set(re.findall(r"\| `(Witan\w+)`", manual)), ALERTS)
 
 
+class EndedSeriesTest(unittest.TestCase):
+    def test_a_drained_shard_and_a_removed_validator_leave_no_stale_gauges(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+        def witan(line):
+            run(WITAN, *line.split(), cwd=folder)
+
+        def gauges(node, group):
+            """Returns the names of a group's gauges that are above zero."""
+            page = fetch(f"http://127.0.0.1:{node['ports'][2]}/metrics")
+            positive = re.findall(rf'(\w+){{group="{group}"}} [1-9]', page)
+            return {name for name in positive if f"# TYPE {name} gauge" in page}
+
+        self.addCleanup(witan, "testnet down")
+        witan("testnet up --detach --port-base 0 --nodes 5 --shards 2 --group-nodes 1=n0+n1+n2+n3")
+        host, *_, other = json.loads((folder / ".witan/local/testnet.json").read_text())["nodes"]
+        until("the slots are reported", lambda: gauges(other, 1), {"witan_slots"}.issubset)
+        witan("shard drain 1")
+        until("the shard's gauges end", lambda: gauges(host, 1) | gauges(other, 1), lambda names: not names)
+        until("the view is reported", lambda: gauges(other, 0), {"witan_view"}.issubset)
+        witan("validator remove n4")
+        until("the view ends", lambda: gauges(other, 0), {"witan_view"}.isdisjoint)
+
+
 class ScrapedNetworkTest(unittest.TestCase):
     def setUp(self):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))

@@ -8,7 +8,7 @@ use std::time::Duration;
 use witan_p2p::MAX_SUSPICION;
 use witan_rpc::server::Backend as _;
 use witan_storage::Storage;
-use witan_types::NodeId;
+use witan_types::{GroupId, NodeId};
 
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -17,6 +17,7 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 struct Sampler {
     problems: BTreeSet<String>,
     validators: BTreeSet<String>,
+    shards: BTreeSet<GroupId>,
 }
 
 /// Samples for the node's lifetime.
@@ -26,6 +27,7 @@ pub(crate) async fn sample(backend: Arc<NodeBackend>, storage: Storage, min_free
     loop {
         sampler.health(&backend);
         sampler.peers(&backend);
+        sampler.slots(&backend);
         moves(&backend);
         refusal(&backend);
         disk(&storage, min_free_bytes);
@@ -66,6 +68,18 @@ impl Sampler {
             gauge!("witan_peer_suspicion", "validator" => name).set(f64::NAN);
         }
     }
+
+    fn slots(&mut self, backend: &NodeBackend) {
+        let directory = backend.stores.topology.directory.get();
+        let former = std::mem::replace(&mut self.shards, directory.shards().collect());
+        for group in &self.shards {
+            gauge!("witan_slots", "group" => group.to_string())
+                .set(directory.slots().slots_of(*group).iter().count() as f64);
+        }
+        for group in former.difference(&self.shards) {
+            gauge!("witan_slots", "group" => group.to_string()).set(f64::NAN);
+        }
+    }
 }
 
 fn moves(backend: &NodeBackend) {
@@ -76,10 +90,6 @@ fn moves(backend: &NodeBackend) {
     gauge!("witan_moves_stuck").set(obstacles.flatten().count() as f64);
     gauge!("witan_move_sent_entries")
         .set(list.items.iter().filter_map(|it| it.sent_entries).sum::<u64>() as f64);
-    for group in directory.shards() {
-        gauge!("witan_slots", "group" => group.to_string())
-            .set(directory.slots().slots_of(group).iter().count() as f64);
-    }
 }
 
 fn refusal(backend: &NodeBackend) {

@@ -7,7 +7,7 @@ mod help;
 use crate::error::NodeError;
 use metrics::{counter, gauge, histogram};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
@@ -24,6 +24,8 @@ const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 /// The upper bounds of the histograms' buckets, in seconds.
 const BUCKETS: [f64; 14] =
     [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
+/// The gauges that only a group's members have.
+const ENGINE_GAUGES: [&str; 2] = ["witan_view", "witan_consecutive_timeouts"];
 
 /// Installs the metrics recorder and serves it, with the health probes, at `address`.
 ///
@@ -59,6 +61,8 @@ pub(crate) struct Meter {
     last_block: BTreeMap<GroupId, Instant>,
     /// The sealed height at the previous sample.
     sealed: BTreeMap<GroupId, Height>,
+    /// The groups in which this node ran an engine at the previous sample.
+    engines: BTreeSet<GroupId>,
 }
 
 impl Meter {
@@ -132,6 +136,9 @@ impl Meter {
             gauge!("witan_view", "group" => group.clone()).set(consensus.view as f64);
             gauge!("witan_consecutive_timeouts", "group" => group)
                 .set(f64::from(consensus.consecutive_timeouts));
+            self.engines.insert(status.group);
+        } else if self.engines.remove(&status.group) {
+            end_series(status.group, &ENGINE_GAUGES);
         }
     }
 
@@ -181,7 +188,7 @@ pub(crate) fn state_sync(group: GroupId, progress: Option<&SyncProgress>) {
     }
 }
 
-/// Ends the series of a retired shard. The exporter cannot remove them, and their last values could keep an alert firing.
+/// Ends the series of a retired shard.
 pub(crate) fn retired(group: GroupId) {
     let names = [
         "witan_height",
@@ -192,7 +199,31 @@ pub(crate) fn retired(group: GroupId) {
         "witan_validators",
         "witan_quorum",
         "witan_min_quorum",
-        "witan_slots",
+        "witan_epoch",
+        "witan_protocol_version",
     ];
-    names.into_iter().for_each(|name| gauge!(name, "group" => group.to_string()).set(f64::NAN));
+    end_series(group, &names);
+    end_series(group, &ENGINE_GAUGES);
+    state_sync(group, None);
+}
+
+/// The exporter cannot remove a series, and its last value could keep an alert firing.
+fn end_series(group: GroupId, names: &[&'static str]) {
+    names.iter().for_each(|&name| gauge!(name, "group" => group.to_string()).set(f64::NAN));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_shard_that_retires_during_a_state_sync_stops_reporting_it() {
+        let recorder = PrometheusBuilder::new().build_recorder();
+        metrics::with_local_recorder(&recorder, || {
+            gauge!("witan_state_sync_active", "group" => "1").set(1);
+            retired(GroupId(1));
+        });
+        let page = recorder.handle().render();
+        assert!(page.contains(r#"witan_state_sync_active{group="1"} 0"#), "{page}");
+    }
 }
