@@ -44,10 +44,15 @@ groups:
         annotations:
           summary: "Validator {{ $labels.validator }} misses votes"
           description: Contact its owner, or check the network.
-      # Followers, whose witan_voting is NaN, need not reach every member. Nodes before 0.1.2 lack witan_min_quorum.
+      # Followers, whose witan_voting is NaN, need not reach every member.
+      # Nodes before 0.1.2 lack witan_min_quorum, so a newer node tells whether their group can shrink to one member.
       - alert: WitanQuorumAtRisk
         expr: >-
-          witan_connected_validators == (witan_min_quorum or witan_quorum)
+          witan_connected_validators == (
+            witan_min_quorum
+            or (clamp_max(witan_quorum, 1) and on (job, group) witan_min_quorum == 1)
+            or witan_quorum
+          )
           and witan_connected_validators < witan_validators
           and ignoring (group) witan_voting >= 0
         for: 2m

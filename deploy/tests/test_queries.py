@@ -28,6 +28,7 @@ BUSY = {
 FROZEN = BUSY | {"witan_height": 8, "witan_sealed_height": 7}
 FOLLOWER = BUSY | {"witan_voting": "NaN", "witan_connected_validators": 3}
 PRIMARY = BUSY | {"witan_min_quorum": 1, "witan_validators": 3, "witan_quorum": 2, "witan_connected_validators": 2}
+OLD_BACKUP = {name: value for name, value in PRIMARY.items() if name != "witan_min_quorum"}
 NODE_METRICS = {"up", "witan_ready", "witan_voting", "process_start_time_seconds"}
 RETIRED = BUSY | dict.fromkeys(BUSY.keys() - NODE_METRICS, "NaN")
 DEAD = dict.fromkeys(BUSY, "stale") | {"up": 0}
@@ -107,6 +108,11 @@ def test_rare_scrapes_are_not_mistaken_for_a_stall(tmp_path):
     expect(tmp_path, scraped(BUSY, steady(240)), 'count_over_time(ALERTS{alertstate="firing"}[1h])', "alertname", {})
 
 
+def test_an_older_member_of_a_primary_backup_shard_raises_no_alert(tmp_path):
+    series = scraped(PRIMARY, steady(60)) + scraped(OLD_BACKUP, steady(60), "v1")
+    expect(tmp_path, series, "ALERTS", "alertname", {})
+
+
 @pytest.mark.parametrize(
     ("title", "nodes", "label", "shown"),
     [
@@ -115,6 +121,7 @@ def test_rare_scrapes_are_not_mistaken_for_a_stall(tmp_path):
         ("Spare votes", [BUSY, FOLLOWER], "group", {1: 1}),
         ("Spare votes", [BUSY | {"witan_connected_validators": 3}, DEAD], "group", {1: 0}),
         ("Spare votes", [PRIMARY], "group", {1: 1}),
+        ("Spare votes", [PRIMARY, OLD_BACKUP], "group", {1: 1}),
         ("Spare votes", [DEAD], "group", {}),
         ("Spare votes", [RETIRED], "group", {}),
     ],
