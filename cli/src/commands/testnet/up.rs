@@ -159,9 +159,25 @@ impl Args {
         given.into_iter().filter(|(_, given)| *given).map(|(option, _)| option).collect()
     }
 
+    /// Refuses options that describe the network neither as it is nor as it was created.
+    fn require_match(&self, network: &Network, name: &str) -> Result<(), CliError> {
+        let fits = |it: Description| self.unknown_member(&it).is_none() && self.contradictions(&it).is_none();
+        let current = network.description();
+        if at_genesis(network).is_some_and(fits) {
+            Ok(())
+        } else if let Some(unknown) = self.unknown_member(current) {
+            Err(CliError::Usage(unknown))
+        } else if let Some(existing) = self.contradictions(current) {
+            Err(CliError::failed(format!(
+                "network {name:?} already exists with {existing}: replace it with --reset, or create another with --name"
+            )))
+        } else {
+            Ok(())
+        }
+    }
+
     /// What the existing network can't become.
-    fn contradictions(&self, network: &Network) -> Option<String> {
-        let description = network.description();
+    fn contradictions(&self, description: &Description) -> Option<String> {
         let validators = description.nodes.iter().filter(|node| node.validator).count();
         let wanted = |group: GroupId| {
             let named = self.group_engines.iter().rev().find(|(named, _)| *named == group);
@@ -214,12 +230,29 @@ impl Args {
     }
 }
 
+/// A network's description with the validators and groups of its genesis.
+fn at_genesis(network: &Network) -> Option<Description> {
+    let (genesis, mut description) = (network.genesis().ok()?, network.description().clone());
+    for node in &mut description.nodes {
+        node.validator = genesis.validators.iter().any(|it| it.name == node.name);
+    }
+    let entries = genesis.groups.iter().map(|group| GroupEntry {
+        id: group.id.0,
+        engine: group.engine,
+        faults: group.engine.faults(),
+        validators: genesis.members(group.id).into_iter().map(|it| it.name.clone()).collect(),
+    });
+    description.groups = entries.collect();
+    Some(description)
+}
+
 /// Brings the network up.
 ///
 /// # Errors
 /// If it can't be made or started, or a node has no block in time.
 pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let mut network = prepare(&args, context).await?;
+    let token = context.rpc_token()?;
+    let mut network = prepare(&args, context).await?.with_token(token.as_deref());
     let was_running = network.node_names().iter().any(|name| network.is_running(name));
     let interrupted = interrupted()?;
     tokio::pin!(interrupted);
@@ -271,15 +304,7 @@ async fn prepare(args: &Args, context: &Context) -> Result<Network, CliError> {
         return Ok(Network::create(&spec)?);
     }
     let mut network = Network::open(&spec.dir, &spec.name)?;
-    if let Some(unknown) = args.unknown_member(network.description()) {
-        return Err(CliError::Usage(unknown));
-    }
-    if let Some(existing) = args.contradictions(&network) {
-        let name = &spec.name;
-        return Err(CliError::failed(format!(
-            "network {name:?} already exists with {existing}: replace it with --reset, or create another with --name"
-        )));
-    }
+    args.require_match(&network, &spec.name)?;
     let mut ignored = args.for_new_networks();
     if let Some(base) = args.port_base
         && network.move_off_taken_ports(base)?
@@ -328,7 +353,7 @@ mod tests {
     }
 
     fn contradicts(network: &Network, line: &str) -> bool {
-        Line::try_parse_from(line.split(' ')).unwrap().args.contradictions(network).is_some()
+        Line::try_parse_from(line.split(' ')).unwrap().args.require_match(network, "test").is_err()
     }
 
     #[test]
@@ -347,7 +372,10 @@ mod tests {
         assert!(contradicts(&network, "up --group-nodes 1=n0+n1"));
         let told = |line: &str| {
             let args = Line::try_parse_from(line.split(' ')).unwrap().args;
-            (args.contradictions(&network).unwrap_or_default(), args.unknown_member(network.description()))
+            (
+                args.contradictions(network.description()).unwrap_or_default(),
+                args.unknown_member(network.description()),
+            )
         };
         let (exists, unknown) = told("up --group-nodes 1=n0+n1");
         assert!(exists.ends_with("group 1 consists of n0+n1+n2+n3") && unknown.is_none(), "{exists}");
