@@ -164,7 +164,10 @@ impl Rules {
         // An epoch's record stays open until the recovery that ends it has a block.
         let bounded_epoch = |record: &EpochRecord| {
             let cut = || directory.cut_by(group, record.epoch).map(|it| (it.height, it.block_id));
-            (record.epoch, EpochRecord { closed: record.closed.or_else(cut), ..record.clone() })
+            (
+                record.epoch,
+                EpochRecord { closed: directory.epoch_end(record, |_| None).or_else(cut), ..record.clone() },
+            )
         };
         Some(Rules {
             chain: directory.chain(),
@@ -198,14 +201,24 @@ impl Rules {
     /// # Errors
     /// If it is another group's, or the seal is invalid.
     pub fn verify_seal(&self, sealed: &SealedHeader) -> Result<(), SnapshotError> {
+        let Header { epoch, height, .. } = sealed.header;
+        if self.epochs.get(&epoch).and_then(|it| it.closed).is_some_and(|(last, _)| height > last) {
+            return Err(SnapshotError::Foreign(height));
+        }
+        self.verify_ancestor(sealed)
+    }
+
+    /// Verifies the seal of a block that parent IDs link to a verified later block. That shows it to be on the chain,
+    /// even if its epoch's record states [too early an end](Directory::effective_recovery).
+    ///
+    /// # Errors
+    /// If it is another group's, or the seal is invalid.
+    pub fn verify_ancestor(&self, sealed: &SealedHeader) -> Result<(), SnapshotError> {
         let Header { chain, group, epoch, height, .. } = sealed.header;
         if (chain, group) != (self.chain, self.group) {
             return Err(SnapshotError::Foreign(height));
         }
         let record = self.epochs.get(&epoch).ok_or(SnapshotError::UnknownEpoch(height))?;
-        if record.closed.is_some_and(|(last, _)| height > last) {
-            return Err(SnapshotError::Foreign(height));
-        }
         let is_valid =
             sealed.is_consistent() && sealed.seal.verify(&record.committee().under(self.scheme)).is_ok();
         if is_valid { Ok(()) } else { Err(SnapshotError::Seal(height)) }

@@ -104,6 +104,12 @@ pub(crate) fn slot_moving() -> RpcError {
     }
 }
 
+/// The error of a node on a lost branch.
+pub(crate) fn discarded(group: GroupId) -> RpcError {
+    let detail = format!("this node holds blocks of group {group} that a recovery discarded");
+    RpcError::NotReady { reason: NotReady::Syncing, detail }
+}
+
 /// Fails for the marker of a proof that verifiers would refuse, because its slot is moving.
 pub(crate) fn require_serving(marker: Option<SlotMarker>) -> Result<(), RpcError> {
     marker.filter(|marker| marker.state == SlotState::Serving).map(drop).ok_or_else(slot_moving)
@@ -192,7 +198,7 @@ impl RemoteGroups {
         }
     }
 
-    /// Returns the connected members, rotated on each call to spread the load.
+    /// Returns the connected members on this node's branch, rotated on each call to spread the load.
     fn in_turn(&self, group: GroupId) -> Vec<NodeId> {
         let mut nodes = self.connected_members(group);
         let turn = self.next_member.fetch_add(1, Ordering::Relaxed);
@@ -205,7 +211,7 @@ impl RemoteGroups {
     fn connected_members(&self, group: GroupId) -> Vec<NodeId> {
         let connected: BTreeSet<NodeId> = self.network.peers().into_iter().map(|peer| peer.node).collect();
         let mut nodes = self.topology.directory.get().serving_nodes(group);
-        nodes.retain(|node| connected.contains(node));
+        nodes.retain(|node| connected.contains(node) && self.topology.counts(group, *node));
         nodes
     }
 
@@ -227,6 +233,9 @@ impl RemoteGroups {
     }
 
     pub(crate) fn unreachable(&self, group: GroupId) -> RpcError {
+        if self.topology.is_abandoned(GroupId::ROOT) {
+            return discarded(GroupId::ROOT);
+        }
         let names = self.names(group).join(", ");
         let detail = format!("no member of group {group} is responding; its members are {names}");
         RpcError::NotReady { reason: NotReady::NoQuorum, detail }
@@ -432,7 +441,8 @@ impl RemoteGroups {
             && self.verifier().verify_receipt(proved).is_ok();
         if proves {
             self.is_sealed(group, header.height);
-        } else {
+        } else if self.topology.directory.get().effective_recovery(group, header.epoch, |_| None).is_none() {
+            // Otherwise the verifier may know too early an end of the epoch, and the member may be honest.
             self.report_forgery(node, group, [header.epoch]);
         }
         proves

@@ -6,13 +6,14 @@
 
 mod contact;
 mod epochs;
+mod sync;
 
 use crate::batches::{BatchFetcher, Batches};
 use crate::commit::{Sealing, WriteQueue};
 use crate::context::{Context, Step};
 use crate::event::{Admission, Class, LowSpace, Now, Recipient, Source, Ticket, Timer, WriteSeq};
 use crate::faults::PlantedFault;
-use crate::message::{Heartbeat, MAX_BLOCKS, Message};
+use crate::message::{MAX_BLOCKS, Message};
 use crate::peers::HEARTBEAT;
 use crate::pool::Pool;
 use crate::propose::{BlockValidator, Progress, Proposer, Sources};
@@ -24,8 +25,8 @@ use std::sync::Arc;
 use witan_consensus::engine::{Draft, Tick, Turn, Verdict};
 use witan_ledger::{BlockCommit, Executed, Limits, Mempool, Origin, Store};
 use witan_types::{
-    Block, BlockId, Envelope, Epoch, Height, IdentifiedTransaction, NodeId, Outcome, SealShare, SealedBlock,
-    SealedHeader, ValidatorIndex,
+    Block, BlockId, Envelope, Epoch, Height, IdentifiedTransaction, NodeId, Outcome, SealShare, SealedHeader,
+    ValidatorIndex,
 };
 
 /// Backpressure: with this many decided blocks waiting for the disk, the node suspends consensus. Otherwise
@@ -275,8 +276,16 @@ impl<S: Store> Pipeline<S> {
                     self.execute_decided(step);
                 }
             }
+            Content::OtherEpoch(header) => {
+                self.block_fetcher.on_header(&header);
+                self.on_blocks(step, source.node(), Vec::new());
+            }
             Content::Plain(message) => return self.on_plain_message(step, source.node(), *message),
-            Content::Engine(..) | Content::Recovery(..) | Content::Early(_) | Content::Ignored => {}
+            Content::Engine(..)
+            | Content::Recovery(..)
+            | Content::Branch(_)
+            | Content::Early(_)
+            | Content::Ignored => {}
         }
         None
     }
@@ -325,6 +334,7 @@ impl<S: Store> Pipeline<S> {
             | Message::Accepted
             | Message::Recovery(_)
             | Message::Recovered { .. }
+            | Message::Branch(_)
             | Message::Engine(_)
             | Message::Batch(_)
             | Message::Transactions(_) => {}
@@ -608,141 +618,6 @@ impl<S: Store> Pipeline<S> {
             self.screening.on_stable(newest.header.height);
         }
         stable
-    }
-}
-
-/// Heartbeats and block sync.
-impl<S: Store> Pipeline<S> {
-    fn heartbeat(&self, now: Now) -> Heartbeat {
-        let kept = self.abandoned().unwrap_or(Height::MAX);
-        let (executed, sealed) = (self.cx.ledger.tip().height.min(kept), self.sealed().min(kept));
-        Heartbeat {
-            wall_ms: now.wall_ms,
-            executed,
-            sealed,
-            votes: self.votes(),
-            reaches_quorum: self.reaches_quorum(now),
-        }
-    }
-
-    /// Sends a heartbeat: one-way between validators, and otherwise as a request if the peer may have a replica. A silent
-    /// member is asked too, because it sends none to a validator that a later epoch has removed.
-    fn send_heartbeat(&self, step: &mut Step, node: NodeId) {
-        let (message, members) = (Message::Heartbeat(self.heartbeat(step.now)), &self.cx.members);
-        match (members.own_index().is_some(), members.contains(&node)) {
-            (true, true) if !self.cx.peers.is_reachable(step.now, &node) && self.is_cut_off(step.now) => {
-                step.effects.requests.push((node, message));
-            }
-            (true, true) => step.send(Recipient::Node(node), Class::Sync, &message),
-            _ if members.is_outsider(&node) => {}
-            (false, _) => step.effects.requests.push((node, message)),
-            // The members may have been replaced in an epoch that this node has not reached.
-            (true, false) if self.is_cut_off(step.now) => step.effects.requests.push((node, message)),
-            _ => {}
-        }
-    }
-
-    /// Returns the sender if it is a member that is ahead while nothing was executed here since the last
-    /// heartbeat: consensus messages may be lost. Fetching sealed blocks may not close the gap, because
-    /// sealing them may need this node's share.
-    fn on_heartbeat(
-        &mut self,
-        step: &mut Step,
-        from: NodeId,
-        heartbeat: Heartbeat,
-    ) -> Option<ValidatorIndex> {
-        self.cx.peers.on_heartbeat(step.now, from, heartbeat);
-        let member = self.cx.members.index_of(&from);
-        if member.is_some() && from != self.cx.members.own_node() {
-            self.screening.report(from, heartbeat.sealed);
-        }
-        self.fetch_if_needed(step);
-        let tip = self.cx.ledger.tip().height;
-        member.filter(|_| heartbeat.executed > tip && self.block_fetcher.last_progress().0 == tip)
-    }
-
-    fn fetch(&mut self, step: &mut Step) {
-        let is_complete = (self.has_ended() && self.sealed() == self.cx.ledger.tip().height)
-            || self.sealing.is_dropped(self.sealed().saturating_add(1));
-        if !self.writes.is_full() && !is_complete {
-            self.block_fetcher.request(&self.cx, step, self.sealing.sealed());
-        }
-    }
-
-    /// Fetches blocks if the engine asked for them, or if this node has no engine to decide them.
-    fn fetch_if_needed(&mut self, step: &mut Step) {
-        if !self.cx.has_engine || self.block_fetcher.target() > self.sealed() {
-            self.fetch(step);
-        }
-    }
-
-    /// Fetches more blocks without waiting for a heartbeat.
-    fn continue_fetching(&mut self, step: &mut Step) {
-        if self.is_far_behind() {
-            self.fetch(step);
-        }
-        self.fetch_if_needed(step);
-    }
-
-    /// Executes fetched blocks, whose seals are already verified, and compares each result with its seal.
-    ///
-    /// # Panics
-    /// If a local result differs from the sealed one, because continuing would spread the damage.
-    fn on_blocks(&mut self, step: &mut Step, from: NodeId, blocks: Vec<SealedBlock>) {
-        if !self.block_fetcher.is_waiting_for(&from) {
-            return;
-        }
-        let (was_empty, before) = (blocks.is_empty(), self.sealed());
-        for sealed in blocks {
-            if sealed.block.header.height > self.sealed() && !self.apply_sealed(step, sealed) {
-                break;
-            }
-        }
-        self.execute_decided(step);
-        self.seal_ready(step);
-        let was_useful = self.sealed() > before;
-        self.block_fetcher.on_response(&from, was_empty, was_useful);
-        if was_useful {
-            self.continue_fetching(step);
-        }
-    }
-
-    /// Applies a sealed block, or only its seal if the block is already executed. Returns false if it is not
-    /// the next block of this chain.
-    fn apply_sealed(&mut self, step: &mut Step, SealedBlock { block, seal }: SealedBlock) -> bool {
-        if block.header.height != self.sealed().saturating_add(1) {
-            return false;
-        }
-        // Two recoveries from one snapshot can share their number and keys, so a valid seal may be of the other branch.
-        let base = self.cx.members.base().height;
-        let may_be_foreign = self.imposed == Some(block.header.epoch) && self.sealed() == base;
-        if block.header.height == self.cx.ledger.tip().height.saturating_add(1) {
-            if self.has_ended() {
-                return false;
-            }
-            if block.header.parent != self.cx.ledger.tip_outcome().block_id {
-                self.has_forked = true;
-                return false;
-            }
-            self.batches.mark_executed(&self.cx, &block, &block);
-            self.prefetch(&block);
-            let executed = self.cx.ledger.execute(Arc::new(block));
-            if may_be_foreign && executed.commit.outcome != seal.outcome {
-                step.effects.rewind = Some(base);
-                self.halt_at(base);
-                return false;
-            }
-            self.on_executed(step, executed);
-        } else if may_be_foreign
-            && self
-                .cx
-                .ledger
-                .outcome(block.header.height)
-                .is_some_and(|own| own.block_id != seal.outcome.block_id)
-        {
-            return false;
-        }
-        self.sealing.accept(seal).map(|sealed| self.write_seal(step, sealed)).is_some()
     }
 }
 

@@ -6,6 +6,7 @@ mod together;
 
 pub use together::{Sent, verify_together};
 
+use crate::branch::Branch;
 use crate::deferred::Early;
 use crate::message::{Message, split_epoch};
 use std::any::Any;
@@ -16,7 +17,7 @@ use witan_consensus::engine::{Engine, Instance, Rejected, Verified};
 use witan_ledger::Directory;
 use witan_ledger::configuration::SignedRecovery;
 use witan_types::{
-    BatchName, Block, BlockId, CodecError, Committee, Envelope, Epoch, GroupId, Holders,
+    BatchName, Block, BlockId, CodecError, Committee, Envelope, Epoch, GroupId, Header, Holders,
     IdentifiedTransaction, NodeId, Outcome, Scheme, Seal, SealedBlock, SealedHeader, Signature, Signed,
     TransactionError, ValidatorIndex, Wire,
 };
@@ -82,6 +83,8 @@ pub struct VerifiedMessage {
 }
 
 pub(crate) enum Content {
+    /// A peer's unproved statement.
+    Branch(Branch),
     /// An engine's `Verified<E::Message>` and the IDs of its blocks. Each payload matches its header, and its
     /// transactions have a valid format, chain ID and (unless the sender is trusted) signature.
     Engine(Box<dyn Any + Send>, Vec<BlockId>),
@@ -91,6 +94,8 @@ pub(crate) enum Content {
     Batch(VerifiedBatch),
     /// A recovery of the root group, perhaps with a verified seal of its epoch. Only the replica knows the operators.
     Recovery(Box<SignedRecovery>, Option<Box<Seal>>),
+    /// The first header of a response with another epoch's blocks. It is not verified.
+    OtherEpoch(Box<Header>),
     /// Any other message, unchanged.
     Plain(Box<Message>),
     /// A validator's message that needs an epoch which the verifier does not know. It is not verified.
@@ -154,7 +159,10 @@ impl fmt::Debug for VerifiedMessage {
             Content::Batch(batch) => write!(f, "a batch of {} transactions", batch.transactions.len()),
             Content::Plain(message) => message.fmt(f),
             Content::Recovery(..) => f.write_str("a recovery"),
-            Content::Early(_) | Content::Ignored => f.write_str("a message of another epoch"),
+            Content::Branch(_) => f.write_str("a branch"),
+            Content::OtherEpoch(_) | Content::Early(_) | Content::Ignored => {
+                f.write_str("a message of another epoch")
+            }
         }
     }
 }
@@ -373,6 +381,7 @@ impl MessageVerifier {
                 Content::Plain(Box::new(Message::Envelope(envelope)))
             }
             Message::Recovery(certificate) => self.verify_recovery(Box::new((*certificate).into()), None)?,
+            Message::Branch(branch) => Content::Branch(branch),
             Message::Recovered { recovery, seal } => self.verify_recovery(recovery, seal)?,
             other => {
                 self.check_seals(from, &other)?;
@@ -445,6 +454,7 @@ impl MessageVerifier {
             | Message::Batches(_)
             | Message::Recovery(_)
             | Message::Recovered { .. }
+            | Message::Branch(_)
             | Message::BlocksRequest { .. } => true,
         };
         if valid { Ok(()) } else { Err(Rejection::Seal) }

@@ -1,12 +1,12 @@
 //! The recoveries of each group: the rules for the next one, the blocks that they dropped, and their generations.
 
 use super::Directory;
-use crate::configuration::{ImposedEpoch, RecoveryRecord};
+use crate::configuration::{EpochRecord, ImposedEpoch, RecoveryRecord};
 use std::ops::Bound;
 use std::sync::Arc;
 use witan_types::action::GENERATIONS_PROTOCOL;
 use witan_types::generation::{self, MAX_RECOVERY_EPOCH};
-use witan_types::{Epoch, GroupId, Header, Height, Outcome, Recovery};
+use witan_types::{BlockId, Epoch, GroupId, Header, Height, Outcome, Recovery};
 
 /// The epoch numbers that a recovery of the root group may skip before protocol version 6. An imposed epoch of that
 /// group leaves no trace in the state unless it gets a block.
@@ -65,6 +65,48 @@ impl Directory {
         // Without a generation, the epoch before is closed in advance. But only an epoch with a block ends regularly.
         let next = self.epoch(group, Epoch(epoch.0.checked_add(1)?))?;
         (!self.recoveries.contains_key(&(group, next.epoch))).then_some(true)
+    }
+
+    /// The recovery from which a shard's chain continues after `epoch`, if several without a generation follow it in a row.
+    /// The epoch's record then states the first one's base as its end, even if that recovery was replaced.
+    ///
+    /// The root group's state does not show which of them got blocks. `base_epoch` supplies the epoch of a recovery's base
+    /// block. If it does not know one that matters, that recovery is the error.
+    pub fn effective_recovery(
+        &self,
+        id: GroupId,
+        epoch: Epoch,
+        base_epoch: impl Fn(&Recovery) -> Option<Epoch>,
+    ) -> Option<Result<&Recovery, &Recovery>> {
+        let later = self.epochs_from(id, Epoch(epoch.0.checked_add(1)?));
+        let series: Vec<&Recovered> = later.map_while(|it| self.recoveries.get(&(id, it.epoch))).collect();
+        if id == GroupId::ROOT || series.get(1)?.generation > 0 {
+            return None;
+        }
+        let mut effective = series.last()?.recovery();
+        for earlier in series.iter().rev().map(|it| it.recovery()) {
+            if earlier.height < effective.height {
+                match base_epoch(effective) {
+                    None => return Some(Err(effective)),
+                    Some(found) if found == earlier.epoch => effective = earlier,
+                    Some(_) => {}
+                }
+            }
+        }
+        Some(Ok(effective))
+    }
+
+    /// The last block of a closed epoch: the base of its [effective recovery](Directory::effective_recovery) if that is
+    /// known, and otherwise the one on record.
+    pub fn epoch_end(
+        &self,
+        record: &EpochRecord,
+        base_epoch: impl Fn(&Recovery) -> Option<Epoch>,
+    ) -> Option<(Height, BlockId)> {
+        record.closed.map(|stated| match self.effective_recovery(record.group, record.epoch, base_epoch) {
+            Some(Ok(recovery)) => (recovery.height, recovery.block_id),
+            _ => stated,
+        })
     }
 
     /// The recovery after whose base no block of this epoch counts.

@@ -137,9 +137,11 @@ impl Segment {
         let segment = bytes.strip_prefix(TAG).and_then(|bytes| Segment::decode(bytes).ok());
         let segment = segment.filter(|it| !it.blocks.is_empty()).ok_or(SegmentError::Malformed)?;
         let mut parent = None;
-        for (SealedBlock { block, seal }, receipts) in segment.blocks() {
+        for (count, (SealedBlock { block, seal }, receipts)) in (1..).zip(segment.blocks()) {
             let height = block.header.height;
-            rules.verify_seal(&SealedHeader { header: block.header.clone(), seal: seal.clone() })?;
+            let verify =
+                if count == segment.blocks.len() { Rules::verify_seal } else { Rules::verify_ancestor };
+            verify(rules, &SealedHeader { header: block.header.clone(), seal: seal.clone() })?;
             if !block.is_whole() {
                 return Err(SnapshotError::Contents("transactions", height).into());
             } else if Receipt::root_of(receipts) != seal.outcome.receipts_root {

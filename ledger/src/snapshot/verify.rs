@@ -6,7 +6,7 @@ use super::{
 use crate::value::Receipt;
 use std::collections::BTreeSet;
 use std::ops::Range;
-use witan_types::{Hash, Header, Height, SealedHeader};
+use witan_types::{BlockId, Hash, Header, Height, SealedHeader};
 
 /// Verifies the parts of one snapshot, trusting only the [`Rules`].
 #[derive(Clone, Debug)]
@@ -20,6 +20,8 @@ pub struct SnapshotVerifier {
     gaps: Vec<Range<Position>>,
     /// Every required past block from this height up is verified.
     cursor: Height,
+    /// The parent of the oldest verified block.
+    parent: BlockId,
     /// The oldest of the consecutive blocks with receipts, once they are complete.
     oldest_receipts: Option<Height>,
     /// The heights whose seals the verified state refers to.
@@ -45,6 +47,7 @@ impl SnapshotVerifier {
             keys: 0,
             gaps: vec![Subtree::ROOT.positions()],
             cursor: block.header.height.saturating_add(1),
+            parent: block.header.parent,
             oldest_receipts: None,
             pinned: always_pinned(rules.group).into_iter().collect(),
             rules,
@@ -93,7 +96,11 @@ impl SnapshotVerifier {
             if Some(height) != self.next_height() {
                 continue;
             }
-            self.rules.verify_seal(&block.sealed)?;
+            if block.sealed.header.id() == self.parent {
+                self.rules.verify_ancestor(&block.sealed)?;
+            } else {
+                self.rules.verify_seal(&block.sealed)?;
+            }
             if self.oldest_receipts.is_some() {
                 block.receipts.clear();
             } else if Receipt::root_of(&block.receipts) != block.sealed.seal.outcome.receipts_root {
@@ -101,7 +108,7 @@ impl SnapshotVerifier {
             } else if self.rules.is_enough_history(&self.header, &block.sealed.header) {
                 self.oldest_receipts = Some(height);
             }
-            self.cursor = height;
+            (self.cursor, self.parent) = (height, block.sealed.header.parent);
             accepted.push(block);
         }
         Ok(accepted)

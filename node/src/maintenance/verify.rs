@@ -140,7 +140,7 @@ impl Ledgers {
         let is_pruned = |height| height < self.db.ledger(rules.group()).oldest_receipts();
         for height in pinned_heights(view, rules.group()).range(..oldest) {
             let sealed = view.block_header(*height).zip(view.seal(*height));
-            if sealed.is_none_or(|(header, seal)| !is_sound(rules, &SealedHeader { header, seal })) {
+            if sealed.is_none_or(|(header, seal)| !is_sound(view, rules, &SealedHeader { header, seal })) {
                 found.push(format!(
                     "the seal of block {height}, which the state refers to, is missing or invalid"
                 ));
@@ -215,7 +215,7 @@ fn check_block(
     if (1..=view.sealed_tip()).contains(&height) {
         let sealed =
             SealedHeader { header: header.clone(), seal: view.seal(height).ok_or("its seal is missing")? };
-        require(is_sound(rules, &sealed), "its seal is invalid")?;
+        require(is_sound(view, rules, &sealed), "its seal is invalid")?;
         require(
             *outcome.get_or_insert(sealed.seal.outcome.clone()) == sealed.seal.outcome,
             "its result differs from its seal",
@@ -244,8 +244,10 @@ fn check_block(
 }
 
 /// Whether a seal is valid. A shard may be in an epoch that the root group's ledger has not reached, which is no damage.
-fn is_sound(rules: &Rules, sealed: &SealedHeader) -> bool {
-    match rules.verify_seal(sealed) {
+fn is_sound(view: &LedgerSnapshot<'_>, rules: &Rules, sealed: &SealedHeader) -> bool {
+    let verify =
+        if sealed.header.height < view.sealed_tip() { Rules::verify_ancestor } else { Rules::verify_seal };
+    match verify(rules, sealed) {
         Err(SnapshotError::UnknownEpoch(_)) => rules.group() != GroupId::ROOT && sealed.is_consistent(),
         verdict => verdict.is_ok(),
     }

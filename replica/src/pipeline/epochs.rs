@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use witan_ledger::configuration::ImposedEpoch;
 use witan_ledger::{Directory, Store};
-use witan_types::{Epoch, GroupId, Height, NodeId, Seal, SealedHeader, View};
+use witan_types::{Epoch, GroupId, Height, NodeId, Recovery, Seal, SealedHeader, View};
 
 /// A joiner counts as caught up within this many blocks of the group.
 const CAUGHT_UP: u64 = 16;
@@ -113,6 +113,22 @@ impl<S: Store> Pipeline<S> {
     /// Whether nothing was executed or sealed between the last two heartbeats, or since.
     pub(crate) fn is_stalled(&self) -> bool {
         self.block_fetcher.is_stalled() && self.block_fetcher.last_progress().1 == self.sealed()
+    }
+
+    /// Whether a shard's recovery without a generation was replaced by another one before it got a block. The error is
+    /// the recovery whose base block has to be fetched to tell.
+    pub(crate) fn is_replaced(&self, recovery: &Recovery) -> Result<bool, &Recovery> {
+        let before = Epoch(recovery.epoch.0.saturating_sub(1));
+        let base_epoch = |it: &Recovery| self.block_fetcher.epoch_of(&it.block_id);
+        let effective = self.cx.directory.effective_recovery(recovery.group, before, base_epoch);
+        Ok(effective.transpose()?.is_some_and(|it| it.epoch != recovery.epoch))
+    }
+
+    /// Has block sync fetch what [`Pipeline::is_replaced`] lacks, once it has reached the base of the `due` recovery.
+    pub(crate) fn resolve_recovery(&mut self, due: Option<&Recovery>) {
+        let later = due.filter(|it| it.height == self.sealed()).and_then(|it| self.is_replaced(it).err());
+        let block = later.map(|it| (it.height, it.block_id));
+        self.block_fetcher.seek(block);
     }
 
     pub(crate) fn impose(&mut self, imposed: ImposedEpoch) {

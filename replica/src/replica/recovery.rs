@@ -16,7 +16,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
                 let listed = cx.directory.recoveries(shard, cx.members.instance().epoch);
                 listed
                     .map(|record| &record.certificate.recovery)
-                    .filter(|it| !self.came_too_late(it))
+                    .filter(|it| !self.came_too_late(it) && self.pipeline.is_replaced(it) != Ok(true))
                     .collect()
             }
         }
@@ -29,14 +29,16 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         before.and_then(|record| record.closed).is_some_and(|(last, _)| last > recovery.height)
     }
 
-    /// Whether the running epoch was imposed, has no sealed block, and has been replaced.
+    /// Whether the running epoch was imposed, has no sealed block, and may have been replaced.
     fn has_entered_in_vain(&self) -> bool {
         let cx = self.pipeline.context();
         let (group, epoch) = (cx.members.instance().group, cx.members.instance().epoch);
         let mut listed = cx.directory.recoveries(group, Epoch(0)).map(|it| &it.certificate.recovery);
         self.is_entered_certificate_replaced()
-            || listed
-                .any(|it| (it.epoch, it.height) == (epoch, self.pipeline.sealed()) && self.came_too_late(it))
+            || listed.any(|it| {
+                (it.epoch, it.height) == (epoch, self.pipeline.sealed())
+                    && (self.came_too_late(it) || self.pipeline.is_replaced(it) != Ok(false))
+            })
     }
 
     /// Whether a pending recovery discards a block that is sealed here.
@@ -80,9 +82,9 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     pub(super) fn recover(&mut self, step: &mut Step) -> bool {
         let (pending, sealed) = (self.pending_recoveries(), self.pipeline.sealed());
         let last = pending.last().copied();
-        if let Some(base) =
-            last.filter(|it| self.contradicts(it)).map(|it| it.height).or(self.boundary.missed)
-        {
+        // A pending recovery may keep a branch that an earlier one had left.
+        let lost = self.boundary.missed.or(self.branches.lost.filter(|_| last.is_none()));
+        if let Some(base) = last.filter(|it| self.contradicts(it)).map(|it| it.height).or(lost) {
             self.halt(sealed);
             self.pipeline.set_abandoned(Some(base));
             self.discard_shard(step, base);
@@ -93,7 +95,8 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let doubted = pending.iter().find(|it| is_undecided && self.contradicts(it)).map(|it| it.height);
         let possible = pending.into_iter().filter(|it| !self.contradicts(it));
         let due = possible.reduce(|due, later| if later.height <= due.height { later } else { due }).cloned();
-        self.pipeline.set_abandoned(doubted);
+        self.pipeline.set_abandoned(doubted.or(self.branches.lost));
+        self.pipeline.resolve_recovery(due.as_ref());
         let Some(due) = due else {
             // A recovery of the root group has dropped the block that ordered this one.
             if self.pipeline.is_halted() {
@@ -116,7 +119,10 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             self.rewind(step, due.height);
         } else if sealed < due.height && self.has_entered_in_vain() {
             self.rewind(step, sealed);
-        } else if self.boundary.stable == due.height && self.is_final(due) {
+        } else if self.boundary.stable == due.height
+            && self.is_final(due)
+            && self.pipeline.is_replaced(due).is_ok()
+        {
             let imposed = match due.group {
                 GroupId::ROOT => self.certify(due),
                 shard => cx.directory.imposed(shard, due.epoch),

@@ -4,7 +4,8 @@ use crate::context::{Context, Step};
 use crate::event::Now;
 use crate::message::Message;
 use crate::retry::Requests;
-use witan_types::{Height, NodeId};
+use std::collections::BTreeMap;
+use witan_types::{BlockId, Epoch, Header, Height, NodeId};
 
 #[derive(Debug, Default)]
 pub(crate) struct BlockFetcher {
@@ -16,6 +17,10 @@ pub(crate) struct BlockFetcher {
     last_progress: (Height, Height),
     is_stalled: bool,
     is_held: bool,
+    /// The base block of a later recovery, whose epoch decides how the chain continues from the tip.
+    sought: Option<(Height, BlockId)>,
+    /// The epochs of the sought blocks that have arrived: at most one for each recovery.
+    epochs: BTreeMap<BlockId, Epoch>,
 }
 
 impl BlockFetcher {
@@ -46,6 +51,25 @@ impl BlockFetcher {
 
     pub(crate) fn target(&self) -> Height {
         self.target
+    }
+
+    pub(crate) fn seek(&mut self, block: Option<(Height, BlockId)>) {
+        self.sought = block;
+    }
+
+    pub(crate) fn sought_height(&self) -> Option<Height> {
+        self.sought.map(|(height, _)| height)
+    }
+
+    /// Records the epoch of the sought block. Its ID authenticates the header.
+    pub(crate) fn on_header(&mut self, header: &Header) {
+        if let Some((_, id)) = self.sought.take_if(|(_, id)| *id == header.id()) {
+            self.epochs.insert(id, header.epoch);
+        }
+    }
+
+    pub(crate) fn epoch_of(&self, block: &BlockId) -> Option<Epoch> {
+        self.epochs.get(block).copied()
     }
 
     /// Requests the blocks above `sealed` from one peer that may have them.

@@ -61,11 +61,14 @@ impl MessageVerifier {
             }
             message if message.is_epoch_bound() && epoch < own => Content::Ignored,
             Message::SealedHeader(sealed) if is_elsewhen(&sealed.header) => Content::Ignored,
-            // A response never spans epochs. An empty one ends the request.
+            // A response never spans epochs.
             Message::Blocks(blocks)
                 if blocks.first().is_some_and(|first| is_elsewhen(&first.block.header)) =>
             {
-                Content::Plain(Box::new(Message::Blocks(Vec::new())))
+                blocks
+                    .into_iter()
+                    .next()
+                    .map_or(Content::Ignored, |it| Content::OtherEpoch(Box::new(it.block.header)))
             }
             message => self.verify_message(clients, from, message)?,
         };
@@ -82,7 +85,8 @@ impl MessageVerifier {
             return Err(Rejection::Seal);
         }
         let Some(seal) = seal else { return Ok(Content::Recovery(signed, None)) };
-        if signed.generation <= self.directory.as_ref().map_or(0, |it| it.generation(GroupId::ROOT)) {
+        let own = self.directory.as_ref().map_or(0, |it| it.generation(GroupId::ROOT));
+        if own > 0 && signed.generation <= own {
             return Ok(Content::Ignored);
         }
         let (recovery, outcome) = (&signed.certificate.recovery, &seal.outcome);

@@ -18,7 +18,7 @@ const VALIDATORS: &[usize] = &[0, 1, 2, 3];
 
 type Backup = BTreeMap<GroupId, Disk>;
 
-fn copy(ledgers: &Backup) -> Backup {
+pub(crate) fn copy(ledgers: &Backup) -> Backup {
     ledgers.iter().map(|(group, disk)| (*group, disk.copy())).collect()
 }
 
@@ -34,7 +34,7 @@ impl Hosts {
         self.settle();
     }
 
-    fn put(&mut self) {
+    pub(crate) fn put(&mut self) {
         self.submit(GROUP, put(&self.genesis, 0, self.now().wall_ms + 30_000));
     }
 
@@ -42,7 +42,7 @@ impl Hosts {
         self.change(ChangeKind::Action(action));
     }
 
-    fn change(&mut self, kind: ChangeKind) {
+    pub(crate) fn change(&mut self, kind: ChangeKind) {
         let current =
             |hosts: &Hosts| reading::configuration(&hosts.machines[0].ledgers[&ROOT]).unwrap().version;
         let version = current(self) + 1;
@@ -53,7 +53,7 @@ impl Hosts {
     }
 
     /// Plans a recovery from the ledger of the first member.
-    fn plan(&self, group: GroupId, epoch: u64, members: &[usize]) -> Recovery {
+    pub(crate) fn plan(&self, group: GroupId, epoch: u64, members: &[usize]) -> Recovery {
         let Outcome { height, block_id, .. } = self.status(members[0], group).outcome;
         let survivor = |at: &usize| Survivor {
             place: ValidatorIndex(*at as u16),
@@ -72,7 +72,7 @@ impl Hosts {
         Box::new(signed)
     }
 
-    fn recover_root(&mut self, generation: u32, epoch: u64, members: &[usize]) {
+    pub(crate) fn recover_root(&mut self, generation: u32, epoch: u64, members: &[usize]) {
         let signed = self.sign(self.plan(ROOT, epoch, members), generation, &client());
         self.with_host(0, |host, _| host.group(ROOT).unwrap().check_signed_recovery(&signed).unwrap());
         self.step(0, ROOT, Event::RecoverSigned(signed));
@@ -80,7 +80,7 @@ impl Hosts {
         self.assert_vote(ROOT, epoch, members);
     }
 
-    fn restore(&mut self, nodes: &[usize], backup: &Backup, without_log: &[usize]) {
+    pub(crate) fn restore(&mut self, nodes: &[usize], backup: &Backup, without_log: &[usize]) {
         self.stop(nodes);
         nodes.iter().for_each(|at| self.machines[*at].ledgers = copy(backup));
         without_log.iter().for_each(|at| self.machines[*at].logs.clear());
@@ -96,13 +96,13 @@ impl Hosts {
     }
 
     #[track_caller]
-    fn assert_follows(&self, at: usize, group: GroupId) {
+    pub(crate) fn assert_follows(&self, at: usize, group: GroupId) {
         let (own, reference) = (self.status(at, group), &self.machines[0].ledgers[&group]);
         assert_eq!((own.abandoned, own.tip.epoch), (None, self.status(0, group).tip.epoch));
         assert_eq!(witan_ledger::Store::outcome(reference, own.tip.height), Some(own.outcome));
     }
 
-    fn serves_blocks(&mut self, at: usize, group: GroupId) -> bool {
+    pub(crate) fn serves_blocks(&mut self, at: usize, group: GroupId) -> bool {
         let request = self.verify(0, at, group, &Message::BlocksRequest { from: 1 }.bytes()).unwrap();
         let (now, host) = (self.now(), self.machines[at].host.as_mut().unwrap());
         host.on_request(now, node(0), (0, 0), request);
@@ -251,28 +251,6 @@ fn a_node_on_an_abandoned_root_branch_serves_nothing_until_its_ledger_is_replace
 }
 
 #[test]
-fn nodes_that_are_not_told_of_a_recovery_are_out_of_touch_although_they_reach_its_members() {
-    let mut hosts = Hosts::upgraded(&[0, 1], 5);
-    let in_touch = |hosts: &Hosts| [0, 3, 4].map(|at| hosts.status(at, ROOT).is_in_touch);
-    let lead = |hosts: &Hosts| hosts.status(4, ROOT).sealed.cmp(&hosts.status(0, ROOT).sealed);
-    let advance = |hosts: &mut Hosts| hosts.change(ChangeKind::Operators(hosts.genesis.operators.clone()));
-    let backup = copy(&hosts.machines[0].ledgers);
-    (0..4).for_each(|_| advance(&mut hosts));
-    assert_eq!(in_touch(&hosts), [true; 3]);
-    hosts.stop(&[3, 4]);
-    hosts.restore(&[0, 1, 2], &backup, &[0, 1, 2]);
-    hosts.recover_root(0, 66, &[0, 1, 2]);
-    hosts.start(&[3, 4]);
-    assert!(lead(&hosts).is_gt() && hosts.status(4, ROOT).has_quorum);
-    assert_eq!(in_touch(&hosts), [true, false, false]);
-    (0..6).for_each(|_| advance(&mut hosts));
-    assert!(lead(&hosts).is_lt() && hosts.status(4, ROOT).has_quorum);
-    assert_eq!(in_touch(&hosts), [true, false, false]);
-    hosts.restore(&[3, 4], &backup, &[3]);
-    assert_eq!(in_touch(&hosts), [true; 3]);
-}
-
-#[test]
 fn a_block_of_another_recovery_with_the_same_number_and_keys_is_dropped() {
     let (mut hosts, backup) = recovered_twice();
     hosts.loses = |_, message| matches!(message, Message::Recovered { seal: Some(_), .. });
@@ -353,6 +331,34 @@ fn block_sync_passes_a_late_recovery_of_an_older_protocol_that_a_generation_repl
     hosts.assert_vote(GROUP, 1 << 20, &[0, 1]);
     hosts.restore(&[4], &Backup::new(), &[4]);
     hosts.assert_follows(4, GROUP);
+}
+
+#[test]
+fn block_sync_finds_out_which_recoveries_of_an_older_protocol_were_replaced() {
+    for are_late in [&[true, false][..], &[false, false], &[false, true, false]] {
+        let mut hosts = Hosts::upgraded(&[0, 1], 5);
+        for (epoch, is_late) in (3..).zip(are_late) {
+            let recovery = hosts.plan(GROUP, epoch, &[0, 1]);
+            if *is_late {
+                // The follower stays at the base, so it enters the epoch.
+                hosts.stop(&[4]);
+                hosts.machines[4].ledgers = copy(&hosts.machines[0].ledgers);
+                hosts.put();
+            }
+            hosts.approve(Action::recover(recovery, 0));
+            if *is_late {
+                hosts.start(&[4]);
+                assert!(!hosts.serves_blocks(0, GROUP));
+            } else {
+                hosts.assert_vote(GROUP, epoch, &[0, 1]);
+            }
+        }
+        (0..2).for_each(|_| hosts.settle());
+        hosts.assert_follows(4, GROUP);
+        hosts.restore(&[4], &Backup::new(), &[4]);
+        (0..2).for_each(|_| hosts.settle());
+        hosts.assert_follows(4, GROUP);
+    }
 }
 
 #[test]

@@ -48,4 +48,18 @@ fn a_snapshot_verifies_from_genesis_across_recoveries_with_and_without_generatio
     let (restored, _) =
         Ledger::open(MemoryStore::from_snapshot(parts(&export), &verifier), &genesis, group).unwrap();
     assert_eq!((restored.generation(), restored.directory()), (9, ledger.directory()));
+
+    // A replaced recovery can leave too early an end on record. The blocks above it count only as ancestors.
+    let (mut early, mut head) = (rules(ledger.directory()), export.head().clone());
+    early.epochs.get_mut(&Epoch(68)).unwrap().closed.as_mut().unwrap().0 = 2;
+    head.links.clear();
+    let above = SealedHeader {
+        header: ledger.store().block_header(3).unwrap(),
+        seal: ledger.store().seal(3).unwrap(),
+    };
+    assert_eq!(early.verify_seal(&above), Err(SnapshotError::Foreign(3)));
+    let mut verifier = SnapshotVerifier::new(early, &head).unwrap();
+    for part in parts(&export).into_iter().filter(|part| matches!(part, Part::History(_))) {
+        verifier.accept(part).unwrap();
+    }
 }

@@ -137,7 +137,10 @@ impl NodeBackend {
                 Some(epoch) => configuration::epoch(store, group, epoch),
                 None => configuration::latest_epoch(store, &self.directory(), group),
             };
-            let mut view = epoch_view(self.chain, &found.ok_or_else(missing)?, at, None);
+            let record = found.ok_or_else(missing)?;
+            let mut view = epoch_view(self.chain, &record, at, None);
+            (view.last_height, view.last_block_id) =
+                self.directory().epoch_end(&record, |it| self.base_epoch(it)).unzip();
             view.drained = configuration::is_retired(store, group, view.at.height);
             if group == GroupId::ROOT {
                 view.retired_epochs = Some(self.expensive.run(|| Ok(retired_before(store, &view))).await?);

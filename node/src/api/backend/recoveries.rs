@@ -3,10 +3,16 @@
 use super::NodeBackend;
 use witan_ledger::{Directory, Store as _};
 use witan_rpc::server::Lineage;
-use witan_rpc::{Generation, NotReady, RpcError, TxStatusView};
+use witan_rpc::{Generation, RpcError, TxStatusView};
 use witan_types::{Epoch, GroupId, Height, Recovery};
 
 impl NodeBackend {
+    /// The epoch of the block that a recovery follows, if this node holds it.
+    pub(super) fn base_epoch(&self, recovery: &Recovery) -> Option<Epoch> {
+        let outcome = self.stores.get(&recovery.group)?.outcome(recovery.height)?;
+        (outcome.block_id == recovery.block_id).then_some(outcome.epoch)
+    }
+
     /// Withholds an outcome from a discarded block.
     pub(super) fn if_kept(&self, status: TxStatusView) -> Result<TxStatusView, RpcError> {
         status.group.zip(status.height).map_or(Ok(()), |(group, height)| self.require_kept(group, height))?;
@@ -26,11 +32,11 @@ impl NodeBackend {
         Ok(())
     }
 
-    /// Fails if this node has sealed blocks of the group that a recovery discarded.
+    /// Fails if this node has sealed blocks of the group, or of the root group, that a recovery discarded.
     pub(super) fn require_served(&self, group: GroupId) -> Result<(), RpcError> {
-        if self.stores.topology.is_abandoned(group) && self.stores.contains_key(&group) {
-            let detail = format!("this node holds blocks of group {group} that a recovery discarded");
-            return Err(RpcError::NotReady { reason: NotReady::Syncing, detail });
+        let group = if self.stores.contains_key(&group) { group } else { GroupId::ROOT };
+        if self.stores.topology.is_abandoned(group) {
+            return Err(crate::remote::discarded(group));
         }
         Ok(())
     }
