@@ -108,6 +108,7 @@ impl Network {
             node: identity(number).node,
             keys: Some(vec![identity(number).key]),
             now_ms: Some(request().now_ms),
+            root_recoveries: Some(Vec::new()),
             version: 2,
             roster: roster.clone(),
             validators: roster.validators.iter().map(entry).collect(),

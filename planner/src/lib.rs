@@ -13,7 +13,8 @@ mod report;
 
 pub use guard::{GroupChange, Review, Shape, cancel_replacement, review};
 pub use recovery::{
-    RecoveryPlan, Request, Step, is_sealing, is_settled, preview, recover_all, recover_group, stalled_groups,
+    Assumption, RecoveryPlan, Request, Step, Uptake, assumptions, is_sealing, is_settled, preview,
+    recover_all, recover_group, stalled_groups,
 };
 pub use refusal::Refusal;
 pub use report::{Channel, GroupReport, Local, ReplicaReport, Report, Standing, ValidatorReport};

@@ -4,10 +4,12 @@
 //! arrive at the same plan.
 
 mod base;
+mod branches;
 mod members;
 mod numbers;
 mod survey;
 
+pub use branches::{Assumption, Uptake, assumptions};
 pub use survey::{is_sealing, is_settled, stalled_groups};
 
 use crate::{Refusal, Report};

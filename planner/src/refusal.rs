@@ -217,3 +217,9 @@ pub enum Refusal {
         now: u32,
     },
 }
+
+impl Refusal {
+    pub(crate) fn diverged(group: GroupId, one: &str, other: &str) -> Refusal {
+        Refusal::Diverged { group, nodes: format!("{one} and {other}") }
+    }
+}

@@ -6,11 +6,12 @@ use witan_ledger::directory::Validator;
 use witan_ledger::snapshot::{acknowledged_count, channel_counts};
 use witan_ledger::{Directory, Entry, Member, Store};
 use witan_replica::GroupStatus;
+use witan_types::codec::encode;
 use witan_types::{
-    BlockId, EngineKind, Epoch, GroupId, Height, Key, LogId, NEWEST_PROTOCOL, NodeId, PublicKey,
+    BlockId, EngineKind, Epoch, GroupId, Hash, Height, Key, LogId, NEWEST_PROTOCOL, NodeId, PublicKey, sha256,
 };
 
-/// One node's report. Releases before protocol version 6 omit the keys and the clock.
+/// One node's report. Releases before protocol version 6 omit the keys, the clock and the recoveries.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Report {
     /// The node's name or URL, for messages.
@@ -21,6 +22,8 @@ pub struct Report {
     pub keys: Option<Vec<PublicKey>>,
     /// Its clock, in Unix milliseconds.
     pub now_ms: Option<u64>,
+    /// The base height and hash of each recovery in its sealed chain of the root group, oldest first.
+    pub root_recoveries: Option<Vec<(Height, Hash)>>,
     /// The configuration version.
     pub version: u64,
     /// The validators, engines and protocol version that operators want.
@@ -184,6 +187,10 @@ impl Report {
                     .or((it.node == node).then_some(NEWEST_PROTOCOL)),
             }
         };
+        let sealed = replicas.get(&GroupId::ROOT).map_or(0, |it| it.sealed_height);
+        let recoveries = directory.recoveries(GroupId::ROOT, Epoch(0)).map(|it| &it.certificate.recovery);
+        let recoveries =
+            recoveries.filter(|it| it.height < sealed).map(|it| (it.height, sha256(&[&encode(it)])));
         let groups = directory
             .groups()
             .filter_map(|(group, _)| GroupReport::new(directory, group, replicas.remove(&group)));
@@ -192,6 +199,7 @@ impl Report {
             node,
             keys: Some(root.keys.clone()),
             now_ms: Some(now_ms.max(root.tip.time_ms)),
+            root_recoveries: Some(recoveries.collect()),
             version,
             roster: directory.roster().clone(),
             validators: directory.validators().iter().map(validator).collect(),

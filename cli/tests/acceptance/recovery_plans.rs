@@ -1,12 +1,14 @@
 //! Plans that depend on the keys that real nodes hold, and their approval by separate operators.
 
-use crate::command::{run, text};
+use crate::command::{finish, run, text};
 use crate::epochs::{govern, json, refusal};
 use crate::network::{DEADLINE, Testnet, on_four_validators, tell_story};
 use crate::slots::Slot;
 use crate::wait::{require_eq, until};
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::unix::pipe;
 use witan_testnet::local::Spec;
-use witan_types::{EngineKind, Hash, SecretKey};
+use witan_types::{EngineKind, GroupId, Hash, SecretKey};
 
 #[test]
 fn no_plan_relies_on_a_key_that_nobody_runs_with() {
@@ -92,5 +94,61 @@ fn separate_operators_recover_every_group_and_replace_a_lost_validator() {
         let export = format!("export --blocks .. --out {}", text(&testnet.path("export")));
         let said = refusal(testnet, &export).await;
         assert!(said.contains("is pruned") && !said.contains("internal error"), "{said}");
+    });
+}
+
+#[test]
+fn a_block_that_is_sealed_after_the_plan_is_reported_and_withheld_until_another_plan_keeps_it() {
+    let slot = Slot::take();
+    let spec = Spec {
+        group_nodes: [(GroupId(1), vec![0, 1])].into(),
+        port_base: slot.port_base(),
+        ..Spec::default()
+    };
+    tell_story(spec, async |testnet: &mut Testnet| {
+        govern(testnet, "chain upgrade").await;
+        testnet.network.stop("n1").await.unwrap();
+        let node = testnet.client("n0");
+        until("the quorum is lost", async || {
+            require_eq(
+                node.membership().await?.groups[1].hosted.as_ref().map(|it| it.has_quorum),
+                Some(false),
+            )
+        })
+        .await;
+        let (line, key) =
+            (format!("chain recover --group 1 --rpc {}", node.url()), testnet.path("operator.key"));
+        json(testnet, &format!("{line} --from 0")).await;
+
+        // The command reads its key after it has made the plan, so a pipe holds it there.
+        assert!(std::process::Command::new("mkfifo").arg("-m600").arg(&key).status().unwrap().success());
+        let words: Vec<&str> = line.split(' ').chain(["--from", text(&key)]).collect();
+        let second = testnet.command(&words).spawn().unwrap();
+        let mut pipe =
+            until("the plan is made", async || Ok(pipe::OpenOptions::new().open_sender(&key)?)).await;
+        testnet.network.start("n1").unwrap();
+        testnet.ready("n1").await;
+        testnet.ready("n0").await;
+        json(testnet, "tx put key late --wait sealed").await;
+        // Any further read gets a regular file.
+        std::fs::remove_file(&key).unwrap();
+        let seed: Hash = testnet.network.description().accounts[1].secret.parse().unwrap();
+        witan_node::keys::write_plain(&key, &SecretKey::from_seed(seed.0)).unwrap();
+        pipe.write_all(&std::fs::read(&key).unwrap()).await.unwrap();
+        drop(pipe);
+
+        let said = finish(second).await;
+        assert!(said.code == Some(1) && said.stderr.contains("sealed after it was planned"), "{said:?}");
+        for name in ["n0", "n1"] {
+            until("the shard has stopped", async || {
+                let shard = testnet.client(name).membership().await?.groups.remove(1).hosted;
+                require_eq(shard.map(|it| (it.abandoned, it.has_quorum)), Some((true, false)))
+            })
+            .await;
+        }
+        let said = refusal(testnet, &format!("state get key --rpc {}", node.url())).await;
+        assert!(said.contains("a recovery discarded"), "{said}");
+        govern(testnet, "chain recover --group 1").await;
+        testnet.reads("n0", "key", "late").await;
     });
 }

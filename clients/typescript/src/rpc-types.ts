@@ -1198,6 +1198,10 @@ export type MembershipView = {
   protocol: number;
   /** Whether only allowed accounts may sign transactions. */
   restrictedSigners: boolean;
+  /**
+   * The recoveries in its sealed chain of the root group, oldest first. Releases before protocol version 6 omit this.
+   */
+  rootRecoveries?: RootRecovery[] | null;
   /** The encoded roster: the validators, engines and members that operators want. */
   roster: HexBytes;
   /** The validators, including those that are joining or leaving. */
@@ -1532,6 +1536,14 @@ export type RetiredEpochs = {
   group: GroupId;
   /** The last of these epochs. */
   through: Epoch;
+};
+
+/** A recovery of the root group. */
+export type RootRecovery = {
+  /** The hash of its plan, which differs even between recoveries from one snapshot. */
+  hash: Hash;
+  /** The height of the last block that it kept. */
+  height: number;
 };
 
 /** One key with its value, in a list. */
@@ -2358,7 +2370,10 @@ export interface Methods {
       group?: GroupId;
       /** The page size, at most 1000. Default: 100. */
       limit?: number;
-      /** The nextCursor of the previous page. It pins the latest block of each group. */
+      /**
+       * The nextCursor of the previous page. It pins the latest block of each group. Without `group`, it fails with
+       * CURSOR_INVALID once the node hosts other groups, such as an added shard.
+       */
       cursor?: string;
     };
     result: TransactionPage;

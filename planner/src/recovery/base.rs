@@ -9,8 +9,7 @@ pub(super) fn find<'a>(group: &Group<'a>) -> Result<Host<'a>, Refusal> {
     let rank = |host: &&Host<'a>| (host.replica.sealed_height, std::cmp::Reverse(host.replica.height));
     let base = *group.hosts.iter().max_by_key(rank).ok_or(Refusal::NoHost(group.id))?;
     if let Some(other) = group.hosts.iter().find(|other| diverges(base.replica, other.replica)) {
-        let nodes = format!("{} and {}", base.report.name, other.report.name);
-        return Err(Refusal::Diverged { group: group.id, nodes });
+        return Err(Refusal::diverged(group.id, &base.report.name, &other.report.name));
     }
     for other in group.survey.groups().filter(|other| other.id != group.id) {
         let own = base.replica.channels.iter().find(|it| it.group == other.id);

@@ -1,6 +1,6 @@
 //! The state of each group, according to all reports together.
 
-use super::Request;
+use super::{Request, branches};
 use crate::{GroupReport, Refusal, ReplicaReport, Report, Shape, Standing};
 use witan_types::GroupId;
 use witan_types::action::GENERATIONS_PROTOCOL;
@@ -53,18 +53,14 @@ pub fn stalled_groups(reports: &[Report]) -> Vec<GroupId> {
     groups.filter(|group| group.quorum_witness().is_none()).map(|group| group.id).collect()
 }
 
-fn is_abandoned(report: &Report) -> bool {
-    report.replica(GroupId::ROOT).is_some_and(|root| root.abandoned)
-}
-
 impl<'a> Survey<'a> {
-    fn new(reports: &'a [Report]) -> Option<Survey<'a>> {
+    pub(super) fn new(reports: &'a [Report]) -> Option<Survey<'a>> {
         let rank = |report: &&Report| {
             let root = report.replica(GroupId::ROOT);
             let progress = root.map(|it| (it.sealed_height, std::cmp::Reverse(it.height)));
             // A node that missed a recovery may have a longer chain.
             (
-                !is_abandoned(report),
+                !branches::is_abandoned(report, reports),
                 report.group(GroupId::ROOT).map(|it| it.generation),
                 progress,
                 report.node,
@@ -76,6 +72,7 @@ impl<'a> Survey<'a> {
     /// Refuses to plan without a node that may hold a higher seal, or without a view of every group.
     pub(super) fn complete(reports: &'a [Report], request: &Request) -> Result<Survey<'a>, Refusal> {
         let survey = Survey::new(reports).ok_or(Refusal::NoHost(GroupId::ROOT))?;
+        branches::require_one(survey)?;
         let gap = match request.silent.as_slice() {
             [] => {
                 let unseen = survey.groups().find(|group| group.hosts.is_empty());
@@ -98,6 +95,7 @@ impl<'a> Survey<'a> {
             .iter()
             .filter_map(|report| Some(Host { report, replica: report.replica(id)? }))
             .collect();
+        let is_abandoned = |report: &Report| branches::is_abandoned(report, self.reports);
         hosts.retain(|host| !is_abandoned(host.report) || is_abandoned(self.reference));
         // Until a recovery has a block, another can replace it and keep what it would have discarded.
         let is_final = !latest.starting
@@ -164,7 +162,11 @@ impl<'a> Group<'a> {
     /// Whether the root group has a new epoch or configuration that is not sealed. Either may start epochs of shards.
     pub(super) fn is_changing(&self) -> bool {
         let reference = self.survey.reference;
-        let mut running = self.hosts.iter().filter(|host| host.replica.has_quorum);
+        // Just after a recovery, a node can execute blocks before heartbeats show it the quorum.
+        let mut running = self
+            .hosts
+            .iter()
+            .filter(|host| host.replica.has_quorum || host.replica.epoch == self.latest.epoch);
         self.latest.starting
             || self.latest.protocol < reference.roster.protocol
             || running
@@ -198,7 +200,9 @@ impl<'a> Group<'a> {
         let tip = kept.max_by_key(|replica| replica.sealed_height);
         let follows_base = tip.is_some_and(|tip| tip.sealed_height == base || tip.epoch == self.latest.epoch);
         let ready = self.count(|host| {
-            let has_heard = host.report.group(self.id).is_some_and(|it| it.epoch >= self.latest.epoch);
+            // A node publishes its directory before its replicas' status.
+            let has_heard = host.report.group(self.id).is_some_and(|it| it.epoch >= self.latest.epoch)
+                && host.replica.highest_generation >= self.latest.generation;
             reference.is_named(host.report.node, &self.latest.members)
                 && !host.replica.abandoned
                 && (host.replica.standing.has_log() || !has_heard)

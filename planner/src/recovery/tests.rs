@@ -136,6 +136,64 @@ fn a_longer_chain_that_missed_a_recovery_is_never_the_base() {
     }
 }
 
+/// Three nodes have a recovery from block 5. The fourth has these recoveries, the same epoch number and a longer chain.
+fn forked(group: GroupId, recoveries: Option<Vec<(u64, Hash)>>) -> Network {
+    let mut network = Network::four().losing(&[group]).at_protocol(5);
+    network.0.iter_mut().for_each(|it| it.root_recoveries = Some(vec![(5, Hash([1; 32]))]));
+    network.0[3].root_recoveries = recoveries;
+    seal(&mut network, 3, ROOT, 50);
+    seal(&mut network, 3, ONE, 50);
+    network
+}
+
+#[test]
+fn a_recovered_branch_wins_without_a_generation_or_an_epoch_gap() {
+    for group in [ROOT, ONE] {
+        let mut network = forked(group, Some(vec![]));
+        let plan = planned(next(&network));
+        assert!(plan.recovery.height == 10 && says(&plan, "n3 is left out"), "{plan:?}");
+        assert_eq!(assumptions(&network.0, group), []);
+        seal(&mut network, 3, ROOT, 5);
+        assert_eq!(seated(&planned(next(&network))).len(), 4, "it only lags");
+    }
+}
+
+#[test]
+fn only_a_generation_decides_between_two_recovered_branches() {
+    for group in [ROOT, ONE] {
+        let mut network = forked(group, Some(vec![(5, Hash([2; 32]))]));
+        assert_eq!(next(&network), Err(Refusal::diverged(ROOT, "n3", "n0")));
+        network.latest(ROOT).take(3).for_each(|it| it.generation = 1);
+        assert_eq!(planned(next(&network)).recovery.height, 10);
+    }
+}
+
+#[test]
+fn the_longest_chain_of_an_older_release_must_contain_the_others() {
+    let found = assumptions(&forked(ONE, None).0, ONE);
+    let blocks: Vec<_> = found.iter().map(|it| (it.node.as_str(), it.group, it.height)).collect();
+    assert_eq!(blocks, [[("n3", ROOT, 10); 3], [("n3", ONE, 10); 3]].concat());
+}
+
+#[test]
+fn only_a_seal_of_an_earlier_epoch_overtakes_a_plan() {
+    let mut network = halved();
+    let recovery = planned(next(&network)).recovery;
+    for (height, epoch, sealed_epoch, expected) in [
+        (10, 2, Some(2), Uptake::Pending),
+        (10, 3, Some(2), Uptake::Entered),
+        (11, 3, Some(3), Uptake::Entered),
+        (11, 3, None, Uptake::Entered),
+        (11, 2, None, Uptake::Overtaken(11)),
+        (11, 3, Some(2), Uptake::Overtaken(11)),
+    ] {
+        let replica = network.replica(0, ROOT);
+        (replica.sealed_height, replica.epoch, replica.sealed_epoch) =
+            (height, Epoch(epoch), sealed_epoch.map(Epoch));
+        assert_eq!(Uptake::of(&network.0[0], &recovery), Some(expected));
+    }
+}
+
 #[test]
 fn the_epoch_exceeds_every_log_head_and_marker() {
     let mut network = halved();
@@ -475,4 +533,24 @@ fn a_shard_can_be_previewed_before_the_upgrade_that_its_engine_needs() {
     let paxos = Request { engine: Some(EngineKind::Paxos), ..request() };
     assert_eq!(recover_group(&network.0, ONE, &paxos), Err(Refusal::NeedsUpgrade { needed: 4, current: 1 }));
     assert_eq!(preview(&network.0, ONE, &paxos).unwrap().recovery.engine, EngineKind::Paxos);
+}
+
+#[test]
+fn an_enacted_recovery_is_not_planned_again_from_a_report_that_lacks_it() {
+    let mut network = Network::four().losing(&[ONE]);
+    network.0[0].version += 1;
+    (network.replica(0, ROOT).height, network.replica(0, ROOT).has_quorum) = (11, false);
+    assert!(waits(&network));
+}
+
+#[test]
+fn an_enacted_recovery_is_not_replaced_before_the_replicas_know_it() {
+    let mut network = Network::four().losing(&[ONE]);
+    for latest in network.latest(ONE) {
+        (latest.epoch, latest.generation, latest.starting, latest.recovered_at) =
+            (Epoch(3), 7, true, Some(10));
+    }
+    assert!(waits(&network));
+    network.replicas(ONE).for_each(|it| it.highest_generation = 7);
+    planned(next(&network));
 }

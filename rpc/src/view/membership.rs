@@ -41,6 +41,9 @@ pub struct MembershipView {
     /// The later of its clock and the root group's block time, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub now_ms: Option<u64>,
+    /// The recoveries in its sealed chain of the root group, oldest first. Releases before protocol version 6 omit this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub root_recoveries: Option<Vec<RootRecovery>>,
     /// Where the read stands in the root group.
     #[serde(flatten)]
     pub at: ReadPoint,
@@ -76,6 +79,17 @@ pub enum ValidatorState {
     Joining,
     /// Operators have removed or replaced it, and some group still runs with it.
     Leaving,
+}
+
+/// A recovery of the root group.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, JsonSchema)]
+pub struct RootRecovery {
+    /// The height of the last block that it kept.
+    pub height: Height,
+    /// The hash of its plan, which differs even between recoveries from one snapshot.
+    #[serde(with = "text")]
+    #[schemars(with = "Hash")]
+    pub hash: Hash,
 }
 
 /// A group's latest epoch, and what operators want it to become.

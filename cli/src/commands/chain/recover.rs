@@ -1,6 +1,7 @@
 //! `witan chain recover`: restarts groups that have lost their quorum for good, by the steps that the planner names.
 
 mod all;
+mod base;
 mod certificate;
 mod survey;
 
@@ -113,17 +114,17 @@ impl Session<'_> {
                 && self.signs_for_all()
             {
                 if options.dry_run {
-                    return self.preview(&survey, group);
+                    return self.preview(&survey, group).await;
                 }
                 governance::upgrade(&self.nodes, needed, options.timeout, self.context).await?;
                 self.pause(&mut waiting, "the network is upgrading").await?;
                 continue;
             }
             match step.map_err(|refusal| self.refused(&refusal))? {
-                _ if options.dry_run => return self.preview(&survey, group),
+                _ if options.dry_run => return self.preview(&survey, group).await,
                 Step::Recover(planned) => {
                     let approved = self.approve(&survey, *planned).await?;
-                    return governance::complete(&self.nodes, approved, options, self.context).await;
+                    return self.complete(&survey, approved).await;
                 }
                 Step::Upgrade => {
                     if let Some(report) = self.upgrade().await?.filter(|it| it.status == Status::Pending) {
@@ -164,17 +165,18 @@ impl Session<'_> {
         Ok(())
     }
 
-    fn show(&self, survey: &Survey, planned: &RecoveryPlan) -> Result<Plan, CliError> {
+    async fn show(&self, survey: &Survey, planned: &RecoveryPlan) -> Result<Plan, CliError> {
         let mut plan = Plan::new(survey.basis(planned), &[], planned.action.clone(), true)?;
-        plan.notes = [planned.notes.clone(), plan.notes].concat();
+        let warnings = survey.compare_chains(planned.recovery.group).await?;
+        plan.notes = [planned.notes.clone(), warnings, plan.notes].concat();
         plan.print(self.context);
         Ok(plan)
     }
 
-    fn preview(&self, survey: &Survey, group: GroupId) -> Result<Report, CliError> {
+    async fn preview(&self, survey: &Survey, group: GroupId) -> Result<Report, CliError> {
         let planned =
             witan_planner::preview(&survey.reports, group, &survey.request).map_err(CliError::failed)?;
-        Ok(Report::new(Status::Planned, self.show(survey, &planned)?))
+        Ok(Report::new(Status::Planned, self.show(survey, &planned).await?))
     }
 
     async fn approve(
@@ -182,12 +184,25 @@ impl Session<'_> {
         survey: &Survey,
         planned: RecoveryPlan,
     ) -> Result<(Report, Option<Goal>), CliError> {
-        let plan = self.show(survey, &planned)?;
+        let plan = self.show(survey, &planned).await?;
         if planned.recovery.group == GroupId::ROOT {
             self.certify(survey, plan, &planned).await
         } else {
             governance::approve(&self.nodes, &survey.best, plan, &self.args.options, self.context).await
         }
+    }
+
+    async fn complete(
+        &self,
+        survey: &Survey,
+        (report, goal): (Report, Option<Goal>),
+    ) -> Result<Report, CliError> {
+        if let Some((recovery, _)) =
+            report.plan.action.recovery().filter(|_| report.status == Status::Approved)
+        {
+            self.detect_late_seals(survey, recovery).await?;
+        }
+        governance::complete(&self.nodes, (report, goal), &self.args.options, self.context).await
     }
 
     /// Approves the upgrade that a shard's recovery needs. A local network does that without a report, like other commands.

@@ -5,6 +5,7 @@ use crate::context::Context;
 use crate::error::CliError;
 use futures::future::join_all;
 use std::collections::BTreeSet;
+use std::sync::Once;
 use std::time::Duration;
 use witan_rpc::{
     Client, ClientError, GroupMembership, HostedGroup, MembershipView, NotReady, RpcError, Standing,
@@ -48,15 +49,33 @@ impl Node {
     }
 
     /// Orders nodes by how new their configuration is. A recovery may have discarded higher versions.
-    pub(super) fn progress(&self) -> (bool, Option<(u32, Option<Epoch>)>, u64) {
+    pub(super) fn progress(&self) -> (bool, Option<(u32, Option<Epoch>)>, usize, u64) {
         let is_kept = self.hosted(GroupId::ROOT).is_none_or(|root| !root.abandoned);
-        (is_kept, self.group(GroupId::ROOT).map(latest_recovery), self.view.version)
+        let recoveries = self.view.root_recoveries.as_ref().map_or(0, Vec::len);
+        (is_kept, self.group(GroupId::ROOT).map(latest_recovery), recoveries, self.view.version)
     }
 }
 
 /// Orders branches of a chain. Below protocol version 6, a restore starts no generation, but skips epoch numbers.
 fn latest_recovery(group: &GroupMembership) -> (u32, Option<Epoch>) {
     (group.generation, group.epoch_gaps.iter().flatten().max().copied())
+}
+
+/// Keeps an operator from treating a healthy node as lost. If all nodes refuse, the command fails instead.
+fn warn_of_refusals(answers: &[Result<Node, ClientError>], context: &Context) {
+    static WARNING: Once = Once::new();
+    let refusals =
+        answers.iter().filter(|it| matches!(it, Err(ClientError::Rpc(RpcError::Unauthorized)))).count();
+    let others: Vec<&str> = answers.iter().flatten().map(|node| node.name.as_str()).collect();
+    if refusals > 0 && !others.is_empty() {
+        WARNING.call_once(|| {
+            context.output.warn(format!(
+                "this command sees only {}: the token is missing or unknown on {refusals} of the running nodes. Pass \
+                 --rpc-token with one that all nodes accept",
+                others.join(", ")
+            ));
+        });
+    }
 }
 
 impl Nodes {
@@ -161,6 +180,7 @@ impl Nodes {
             (node.progress(), standing, node.view.at.height)
         };
         let mut answers = self.ask().await;
+        warn_of_refusals(&answers, context);
         answers.sort_by_key(|answer| answer.as_ref().ok().map(rank));
         let silent = || format!("no node responds: run `{}`", context.command("explain"));
         let best = answers.pop().ok_or_else(|| CliError::failed(silent()))?.map_err(failed)?;

@@ -23,6 +23,10 @@ impl Node {
             node: view.node_id,
             keys: view.keys.as_ref().map(|keys| keys.iter().map(|key| PublicKey(key.0.0)).collect()),
             now_ms: view.now_ms,
+            root_recoveries: view
+                .root_recoveries
+                .as_ref()
+                .map(|list| list.iter().map(|it| (it.height, it.hash)).collect()),
             version: view.version,
             roster,
             validators: view.validators.iter().cloned().map(validator).collect(),

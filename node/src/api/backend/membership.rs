@@ -11,8 +11,9 @@ use witan_replica::GroupStatus;
 use witan_rpc::RpcError;
 use witan_rpc::parameter::IdText;
 use witan_rpc::view::{
-    ChannelView, GroupMembership, HexBytes, HostedGroup, MembershipView, RecoveryAccepted, SignerPage,
-    SignerView, Standing, TextAccount, ValidatorEntry, ValidatorState, WriteRuleList, WriteRuleView,
+    ChannelView, GroupMembership, HexBytes, HostedGroup, MembershipView, RecoveryAccepted, RootRecovery,
+    SignerPage, SignerView, Standing, TextAccount, ValidatorEntry, ValidatorState, WriteRuleList,
+    WriteRuleView,
 };
 use witan_types::genesis::GenesisValidator;
 use witan_types::{Account, GroupId, Hash, Operators, PublicKey, Wire as _};
@@ -142,6 +143,9 @@ impl NodeBackend {
             node_id: report.node,
             keys: report.keys.map(|keys| keys.iter().map(|key| IdText(Hash(key.0))).collect()),
             now_ms: report.now_ms,
+            root_recoveries: report
+                .root_recoveries
+                .map(|list| list.into_iter().map(|(height, hash)| RootRecovery { height, hash }).collect()),
             at,
         })
     }

@@ -282,6 +282,7 @@ impl Backend for FakeNode {
 
     async fn membership(&self) -> Result<MembershipView, RpcError> {
         Ok(MembershipView {
+            root_recoveries: None,
             version: 1,
             protocol: 1,
             authority: Operators { accounts: vec![Account(secret().public())], threshold: 1 },

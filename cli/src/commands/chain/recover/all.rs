@@ -1,7 +1,7 @@
 //! `witan chain recover --all`. It stores no progress: the nodes' reports say what is left.
 
 use super::{Session, Survey};
-use crate::commands::governance::{self, Report, Status, Waiting};
+use crate::commands::governance::{Report, Status, Waiting};
 use crate::error::CliError;
 use serde::Serialize;
 use witan_planner::{Step, recover_all, stalled_groups};
@@ -94,13 +94,13 @@ async fn take(session: &Session<'_>, survey: &Survey, step: Step) -> Result<Opti
     let (nodes, options, context) = (&session.nodes, &session.args.options, session.context);
     let approved = match step {
         Step::Recover(planned) if options.dry_run => {
-            return Ok(Some(Report::new(Status::Planned, session.show(survey, &planned)?)));
+            return Ok(Some(Report::new(Status::Planned, session.show(survey, &planned).await?)));
         }
         Step::Recover(planned) => session.approve(survey, *planned).await,
         _ => return session.upgrade().await,
     };
     match approved {
-        Ok(approved) => governance::complete(nodes, approved, options, context).await.map(Some),
+        Ok(approved) => session.complete(survey, approved).await.map(Some),
         Err(error) => {
             // In the meantime, other operators may have completed the step, or a leaving shard may have retired.
             let (before, now) = (&survey.best.view, nodes.best(context).await?.view);
