@@ -16,7 +16,7 @@ mod stats;
 mod tests;
 mod verify;
 
-pub(crate) use abandoned::mark_abandoned;
+pub(crate) use abandoned::{is_marked_abandoned, mark_abandoned};
 pub use blocks::{BlocksReport, read_blocks, write_blocks};
 pub use create::{SnapshotGroup, SnapshotReport, create_snapshot, spool_snapshot};
 pub use destination::{begin_snapshot_file, require_room_beside};
@@ -106,6 +106,11 @@ impl Ledgers {
     /// Makes all work on this database and its clones end soon.
     pub(crate) fn cancel(&self) {
         self.is_cancelled.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns a clone with a smaller reserve, so that a node that refuses writes can still be backed up and verified.
+    pub(crate) fn for_operator(&self) -> Ledgers {
+        Ledgers { reserve_bytes: self.reserve_bytes / 4 * 3, ..self.clone() }
     }
 
     /// Returns a clone whose work ends soon after `request` is dropped.

@@ -5,7 +5,7 @@
 
 use crate::error::StorageError;
 use crate::instance::Instance;
-use crate::options::{self, Family};
+use crate::options::{self, Family, Shape};
 use rocksdb::LiveFile;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -42,7 +42,7 @@ impl Limit {
         Limit { frozen: Some(frozen), excused: frozen }
     }
 
-    fn options(self, usual: options::Merging) -> [(&'static str, String); 5] {
+    fn options(self, shape: Shape, usual: options::Merging) -> [(&'static str, String); 5] {
         // With any size ratio accepted, RocksDB picks the newest runs, as soon as there are enough above the frozen ones.
         let (trigger, ratio, widths, amplification) = match self.frozen {
             Some(frozen) => (frozen + WIDTH, i32::MAX, (WIDTH, WIDTH), UNREACHED_PERCENT),
@@ -58,7 +58,10 @@ impl Limit {
             ("level0_slowdown_writes_trigger", (options::SLOW_AT_FILES as usize + self.excused).to_string()),
             ("level0_stop_writes_trigger", (options::STOP_AT_FILES as usize + self.excused).to_string()),
             // Limited merges may never leave level 0, and pruning frees blob files more cheaply than tables.
-            ("blob_file_starting_level", u8::from(self.frozen.is_none()).to_string()),
+            (
+                "blob_file_starting_level",
+                u8::from(shape == Shape::Sequence && self.frozen.is_none()).to_string(),
+            ),
         ]
     }
 }
@@ -89,7 +92,9 @@ pub(crate) fn pending_bytes(instance: &Instance, families: &[Family]) -> u64 {
 /// Limits the merges that start from now on to `room` bytes.
 pub(crate) fn limit(instance: &Instance, families: &[Family], room: u64) -> Result<(), StorageError> {
     let mut limits = instance.merge_limits().0.lock().unwrap_or_else(PoisonError::into_inner);
-    for (name, usual) in families.iter().filter_map(|(name, shape)| Some((*name, shape.merging()?))) {
+    for (name, shape, usual) in
+        families.iter().filter_map(|(name, shape)| Some((*name, *shape, shape.merging()?)))
+    {
         // An earlier process may have left frozen runs.
         let inherited = if limits.contains_key(name) { 0 } else { level_zero_files(instance, name) };
         let old = limits.entry(name).or_default();
@@ -100,7 +105,7 @@ pub(crate) fn limit(instance: &Instance, families: &[Family], room: u64) -> Resu
         let new =
             Limit { excused: old.excused.max(inherited), ..*old }.next(&sorted_runs(&files, name), room);
         if new != *old {
-            let options = new.options(usual);
+            let options = new.options(shape, usual);
             instance.set_options(name, &options.each_ref().map(|(key, value)| (*key, value.as_str())))?;
             *old = new;
         }

@@ -49,7 +49,7 @@ const BACKGROUND_JOBS: i32 = 4;
 const BLOOM_BITS_PER_KEY: f64 = 10.0;
 const DATA_BLOCK_BYTES: usize = 8 * 1024;
 /// Smaller values stay with their keys.
-const MIN_APART_BYTES: u64 = 256;
+pub(crate) const MIN_APART_BYTES: u64 = 256;
 /// The maximum size of a blob file. Pruning needs room for the live values of one.
 const BLOB_FILE_BYTES: u64 = 32 * 1024 * 1024;
 /// So many files are merged.

@@ -12,7 +12,7 @@ use crate::{LedgerDb, Storage, ledger, log, merges};
 use rocksdb::{BottommostLevelCompaction, CompactOptions};
 use std::fs;
 
-/// Left free by a compaction, for concurrent writes and errors of estimation.
+/// Left free by a compaction, for errors of estimation.
 const MARGIN_BYTES: u64 = 4 * 1024 * 1024;
 
 /// Measures the bytes that a compaction may write now.
@@ -84,7 +84,9 @@ impl LedgerDb {
     /// # Errors
     /// If the disk fails. No data is lost.
     pub fn reclaim(&self, min_free_bytes: u64) -> Result<bool, StorageError> {
-        self.reclaim_within(&|| self.room(min_free_bytes.saturating_add(MARGIN_BYTES)))
+        // A running node stops at its minimum, and the blocks that arrive meanwhile grow with the compaction's size.
+        let usable = |room: u64| if min_free_bytes > 0 { room / 4 * 3 } else { room };
+        self.reclaim_within(&|| self.room(min_free_bytes.saturating_add(MARGIN_BYTES)).map(usable))
     }
 
     fn reclaim_within(&self, room: Room<'_>) -> Result<bool, StorageError> {

@@ -6,6 +6,7 @@ use crate::files::bytes_under;
 use crate::ledger::{
     ACCOUNTS, BLOCKS, CHANGES, HEADERS, HISTORY, OUTCOMES, RECEIPTS, SEALS, STATE, TRANSACTIONS,
 };
+use crate::options::MIN_APART_BYTES;
 use crate::{keys, pages, restore};
 use std::collections::BTreeMap;
 use witan_ledger::Store as _;
@@ -20,7 +21,7 @@ const KINDS: [(&str, &[&str]); 6] = [
     ("seals", &[HEADERS, OUTCOMES, SEALS]),
     ("indexes", &[TRANSACTIONS, ACCOUNTS]),
 ];
-/// The maximum number of heights sampled to estimate a group's share of a family that is ordered by height.
+/// The maximum number of heights or entries sampled to estimate a group's share of blob files.
 const SAMPLES: u64 = 512;
 
 /// The bytes of the files in the ledger's folder.
@@ -32,6 +33,21 @@ pub struct Usage {
     pub replaced: u64,
     /// Everything in the folder, including the write-ahead log and metadata.
     pub total: u64,
+}
+
+/// Adds `bytes` to the groups' totals, in proportion to their positive weights.
+fn share_out(
+    totals: &mut BTreeMap<GroupId, u64>,
+    bytes: u64,
+    weight: impl Fn(GroupId) -> Result<u128, StorageError>,
+) -> Result<(), StorageError> {
+    let weights = totals.keys().copied().map(weight).collect::<Result<Vec<_>, _>>()?;
+    let (mut left, mut weight_left) = (bytes, weights.iter().sum::<u128>());
+    for (total, weight) in totals.values_mut().zip(weights) {
+        let share = u64::try_from(u128::from(left) * weight / weight_left).unwrap_or(left);
+        (*total, left, weight_left) = (*total + share, left - share, weight_left - weight);
+    }
+    Ok(())
 }
 
 impl LedgerDb {
@@ -48,13 +64,13 @@ impl LedgerDb {
                     .db()
                     .flush_cf(self.instance.family(family))
                     .map_err(|error| self.instance.error(&error))?;
-                let weights =
-                    groups.iter().map(|group| self.weight(family, *group)).collect::<Result<Vec<_>, _>>()?;
-                let (mut left, mut weight_left) = (self.family_bytes(family), weights.iter().sum::<u128>());
-                for (total, weight) in bytes.values_mut().zip(weights) {
-                    let share = u64::try_from(u128::from(left) * weight / weight_left).unwrap_or(left);
-                    (*total, left, weight_left) = (*total + share, left - share, weight_left - weight);
+                let mut rest = self.family_bytes(family);
+                if *family == HISTORY {
+                    let blobs = self.instance.property(HISTORY, "rocksdb.total-blob-file-size").min(rest);
+                    share_out(&mut bytes, blobs, |group| self.history_blob_weight(group))?;
+                    rest -= blobs;
                 }
+                share_out(&mut bytes, rest, |group| self.weight(family, group))?;
             }
             kinds.push((kind, bytes));
         }
@@ -75,8 +91,25 @@ impl LedgerDb {
         size("rocksdb.total-sst-files-size").saturating_add(size("rocksdb.total-blob-file-size"))
     }
 
+    /// Estimates a group's bytes in the history's blob files from its first entries.
+    fn history_blob_weight(&self, group: GroupId) -> Result<u128, StorageError> {
+        let ((start, end), tables) = (keys::group_range(group), self.weight(HISTORY, group)?);
+        let (mut apart, mut inline, mut iterator) = (1, 1, self.instance.iterate(HISTORY, Some(end)));
+        iterator.seek(start);
+        for _ in 0..SAMPLES {
+            let Some((key, value)) = iterator.item() else {
+                return self.instance.finish(&iterator).map(|()| apart);
+            };
+            let large = if value.len() as u64 >= MIN_APART_BYTES { value.len() } else { 0 };
+            apart += large as u128;
+            inline += (key.len() + value.len() - large) as u128;
+            iterator.next();
+        }
+        Ok(apart * tables.max(inline) / inline)
+    }
+
     /// A positive number proportional to a group's bytes in a family. RocksDB's estimate omits blob files, so the
-    /// families that have them are sampled.
+    /// families that are ordered by height are sampled.
     fn weight(&self, family: &str, group: GroupId) -> Result<u128, StorageError> {
         let (start, end) = keys::group_range(group);
         if ![BLOCKS, CHANGES, RECEIPTS].contains(&family) {

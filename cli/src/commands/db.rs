@@ -127,8 +127,14 @@ async fn prune(home: &Home, keep_blocks: u64, output: Output) -> Result<(), CliE
                     .map(|cell| cell.to_string()),
             );
         }
-let rest = if report.needs_space { "\nA part was not compacted for lack of room. Keep fewer blocks or free some space, and prune again." } else { "" };
-format!("{table}Ledger size: {} before, {} after.{rest}",
+        let rest = if report.needs_space {
+            "\nA part was not compacted for lack of room. Keep fewer blocks or free some space, \
+             and prune again."
+        } else {
+            ""
+        };
+        format!(
+            "{table}Ledger size: {} before, {} after.{rest}",
             size(report.bytes_before),
             size(report.bytes_after)
         )

@@ -100,6 +100,7 @@ fn a_network_that_fills_its_disks_refuses_writes_and_resumes_after_pruning() {
             mount(home, "size=400m");
             succeed(&["config", "set", &format!("storage.min_free_bytes={}", 112 * MIB)], home).await;
         }
+        succeed(&["config", "set", "node.follow="], &home(testnet, "n4")).await;
         let follower = testnet.network.add_follower().unwrap();
         testnet.network.start_all().unwrap();
         testnet.network.wait_ready(DEADLINE).await.unwrap();
@@ -134,6 +135,7 @@ fn a_network_that_fills_its_disks_refuses_writes_and_resumes_after_pruning() {
         }
         let doctor = run(&["doctor", "--home", text(&small[0])]).await;
         assert!(doctor.stdout.contains("storage.refuse_below_bytes"), "{doctor:?}");
+        assert_eq!(succeed(&["db", "verify"], &small[0]).await["ok"], true);
         commit(testnet, &follower, vec![Op::Delete { key: "lock".into() }]).await;
         let account = testnet.unsigned(1, Vec::new()).signer.to_string();
         testnet.run(&["chain", "signers", "allow", &account, "--json"]).await.json();

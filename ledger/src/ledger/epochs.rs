@@ -8,7 +8,7 @@ use crate::store::Store;
 use crate::value::FailureReason;
 use std::sync::Arc;
 use witan_types::action::ACTIONS_PROTOCOL;
-use witan_types::{Action, Envelope, GroupId, Header, Transaction};
+use witan_types::{Account, Action, Envelope, GroupId, Header, Transaction};
 
 impl<S: Store> Ledger<S> {
     /// The terms of the latest block's epoch, and the block before that epoch's first.
@@ -102,14 +102,16 @@ impl<S: Store> Ledger<S> {
         if self.state.me != GroupId::ROOT {
             return access.check(transaction, now_ms, pending(), self.state.epoch.terms.protocol);
         }
-        let is_validator =
-            || self.state.directory.validators().iter().any(|it| it.key == transaction.signer.0);
-        let is_rebalancer =
-            self.state.directory.rebalancer().is_some_and(|it| it.account == transaction.signer);
-        let is_known =
-            self.state.authority().accounts.contains(&transaction.signer) || is_rebalancer || is_validator();
         // The approvals of others always fail, but would still fill blocks.
-        if is_known || is_open { Ok(()) } else { Err(FailureReason::NotPermitted) }
+        if is_open || self.governs(transaction.signer) { Ok(()) } else { Err(FailureReason::NotPermitted) }
+    }
+
+    /// Whether an account is an operator, a validator or the rebalancer. Only the root group's ledger can tell.
+    pub fn governs(&self, account: Account) -> bool {
+        let directory = &self.state.directory;
+        self.state.authority().accounts.contains(&account)
+            || directory.rebalancer().is_some_and(|it| it.account == account)
+            || directory.validators().iter().any(|it| it.key == account.0)
     }
 
     /// The protocol version that a transaction needs, if the epoch runs an older one. An upgrade needs none, but

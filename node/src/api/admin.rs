@@ -53,7 +53,7 @@ impl NodeAdmin {
         task: &'static str,
         work: impl FnOnce(&Ledgers, Report<'_>) -> Result<T, NodeError> + Send + 'static,
     ) -> Result<T, RpcError> {
-        let (turn, ledgers) = (Arc::clone(&self.long_task).lock_owned().await, self.ledgers.clone());
+        let (turn, ledgers) = (Arc::clone(&self.long_task).lock_owned().await, self.ledgers.for_operator());
         let (done, result) = oneshot::channel();
         let run = move || {
             priority::lower_priority(priority::SIGNATURES);

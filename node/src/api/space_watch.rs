@@ -4,6 +4,7 @@ use crate::api::backend::NodeBackend;
 use crate::config::Config;
 use crate::runtime::Command;
 use futures::future::join_all;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Runtime;
@@ -87,15 +88,22 @@ async fn poll_validators(backend: Arc<NodeBackend>) {
     loop {
         sleep(POLL_INTERVAL).await;
         let (directory, peers) = (backend.stores.topology.directory.get(), backend.network.peers());
-        let mut polls = Vec::new();
+        let (mut polls, mut absent) = (Vec::new(), BTreeSet::new());
+        // A follower need not be connected to every validator.
+        let is_validator = directory.validators().iter().any(|it| it.node == backend.node);
         for node in directory.validators().iter().map(|it| it.node).filter(|node| *node != backend.node) {
+            let peer = peers.iter().find(|peer| peer.node == node);
+            if is_validator && peer.is_none() {
+                absent.insert(node);
+            }
             // Older releases penalize the query.
-            let understands = peers.iter().any(|peer| peer.node == node && peer.outcomes);
+            let understands = peer.is_some_and(|peer| peer.outcomes);
             polls.push(async move {
                 let is_low = if understands { backend.remote.is_low_on_space(node).await } else { None };
                 backend.disk.space().report(node, is_low);
             });
         }
+        backend.disk.space().absent = absent;
         join_all(polls).await;
     }
 }

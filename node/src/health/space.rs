@@ -1,9 +1,9 @@
 //! Decides from free space and the validators' reports where new writes are refused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use witan_ledger::Directory;
 use witan_replica::event::LowSpace;
-use witan_types::{Committee, FaultModel, GroupId, NodeId};
+use witan_types::{FaultModel, GroupId, NodeId};
 
 /// Writes resume once the free space exceeds the threshold by this fraction of it, so that the refusal does not flap.
 const RESUME_DIVISOR: u64 = 16;
@@ -17,6 +17,8 @@ pub(crate) struct Space {
     pub(crate) is_low: bool,
     /// The groups that refuse writes, with the names of their members that are low.
     pub(crate) groups: BTreeMap<GroupId, Vec<String>>,
+    /// The validators that this validator is not connected to.
+    pub(crate) absent: BTreeSet<NodeId>,
     /// The nodes that last reported low space, and whether each still responds.
     reports: BTreeMap<NodeId, bool>,
 }
@@ -45,25 +47,39 @@ impl Space {
     pub(crate) fn judge(&mut self, me: NodeId, directory: &Directory) -> LowSpace {
         self.report(me, Some(self.is_low));
         self.reports.retain(|node, _| directory.validators().iter().any(|it| it.node == *node));
-        self.groups.clear();
-        for group in directory.shards().filter(|_| !self.reports.is_empty()) {
-            let serving = directory.serving_nodes(group);
-            if directory.group(group).is_some_and(|entry| self.endangers(&entry.committee, &serving)) {
-                let is_low = |node: &NodeId| serving.contains(node) && self.reports.contains_key(node);
-                let low = directory.validators().iter().filter(|it| is_low(&it.node));
-                self.groups.insert(group, low.map(|it| it.name.clone()).collect());
-            }
+        let low_members = |group| {
+            let serving = directory.serving_nodes(group).into_iter();
+            (group, serving.filter(|node| self.reports.contains_key(node)).collect::<BTreeSet<_>>())
+        };
+        let shards = directory.shards().filter(|_| !self.reports.is_empty()).map(low_members);
+        let (mut refusing, others): (Vec<_>, Vec<_>) = shards
+            .filter(|(_, low)| !low.is_empty())
+            .partition(|(group, low)| self.endangers(directory, *group, low));
+        // The root group may need the members that each of these shards could spare.
+        if self.endangers(
+            directory,
+            GroupId::ROOT,
+            &others.iter().flat_map(|(_, low)| low).copied().collect(),
+        ) {
+            refusing.extend(others);
         }
+        let named = |(group, low): (GroupId, BTreeSet<NodeId>)| {
+            let validators = directory.validators().iter().filter(|it| low.contains(&it.node));
+            (group, validators.map(|it| it.name.clone()).collect())
+        };
+        self.groups = refusing.into_iter().map(named).collect();
         LowSpace { is_local: self.is_low, groups: self.groups.keys().copied().collect() }
     }
 
-    /// Whether a group would halt if its members that are low stopped. Under BFT they then include an honest one.
-    fn endangers(&self, committee: &Committee, serving: &[NodeId]) -> bool {
-        let low: Vec<bool> = serving.iter().filter_map(|node| self.reports.get(node).copied()).collect();
+    /// Whether a group would halt if these members stopped. Faulty ones gain nothing by lying, since they could stop.
+    fn endangers(&self, directory: &Directory, group: GroupId, low: &BTreeSet<NodeId>) -> bool {
+        let is_current = low.iter().any(|node| self.reports.get(node) == Some(&true));
+        let Some(entry) = directory.group(group).filter(|_| is_current) else { return false };
+        let (committee, serving) = (&entry.committee, directory.serving_nodes(group));
         // Every member of a primary-backup view must store each block.
         let needed =
             if committee.faults() == FaultModel::Failover { serving.len() } else { committee.quorum() };
-        low.contains(&true) && serving.len() - low.len() < needed
+        serving.iter().filter(|node| !low.contains(node) && !self.absent.contains(node)).count() < needed
     }
 }
 

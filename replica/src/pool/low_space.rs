@@ -7,7 +7,8 @@ use crate::context::Context;
 use crate::event::LowSpace;
 use witan_ledger::execute::groups_of;
 use witan_ledger::{Origin, Store};
-use witan_types::{Check, IdentifiedTransaction, Key, NodeId, Op, Transaction};
+use witan_types::action::SlotAssignment;
+use witan_types::{Action, Check, IdentifiedTransaction, Key, NodeId, Op, Transaction};
 
 /// The maximum bytes of values in the checks of a delete or renewal, since its block stores them.
 const MAX_CHECKED_BYTES: usize = 4 * 1024;
@@ -25,13 +26,32 @@ pub(super) fn refuses<S: Store>(
         Origin::Peer(node) => (node, false),
         Origin::Local | Origin::Client(_) => (cx.members.own_node(), space.is_local),
     };
+    if (!is_low && space.groups.is_empty())
+        || cx.ledger.is_seen(tx)
+        || transaction.expires_at_ms <= cx.ledger.tip().time_ms
+    {
+        return false;
+    }
+    // Every node stores the root group, and a move writes the slots' data to its target.
+    if transaction.approves().is_some() {
+        return !cx.ledger.governs(transaction.signer)
+            || moved_slots(transaction).iter().any(|range| space.groups.contains(&range.to));
+    }
     let mut groups = groups_of(transaction, |key| cx.directory.slots().owner(key));
-    (is_low || (!space.groups.is_empty() && groups.any(|group| space.groups.contains(&group))))
-        && !cx.ledger.is_seen(tx)
-        && transaction.expires_at_ms > cx.ledger.tip().time_ms
-        && transaction.approves().is_none()
+    (is_low || groups.any(|group| space.groups.contains(&group)))
         && !is_strict_read(transaction, sender)
         && !deletes_or_renews(cx, transaction)
+}
+
+fn moved_slots(transaction: &Transaction) -> &[SlotAssignment] {
+    match transaction.action() {
+        Some(
+            Action::MoveSlots { ranges }
+            | Action::DrainShard { ranges, .. }
+            | Action::Rebalance { ranges, .. },
+        ) => ranges,
+        _ => &[],
+    }
 }
 
 /// Nodes sign strict reads with their network identity.

@@ -1,12 +1,16 @@
 //! Admission while disks are nearly full.
 
-use crate::cluster::{Cluster, GROUP, client, genesis, node};
+use crate::cluster::{Cluster, GROUP, client, genesis, node, put};
+use crate::hosts::Hosts;
 use std::time::Duration;
 use witan_ledger::{first_owner, slot_of};
 use witan_replica::event::LowSpace;
-use witan_replica::{Admission, Event, Message, Source, Ticket};
+use witan_replica::{Admission, Event, Message, Origin, Source, Ticket};
+use witan_types::action::{MOVES_PROTOCOL, SlotAssignment};
 use witan_types::genesis::GenesisGroup;
-use witan_types::{Check, EngineKind, GroupId, Key, Op, Transaction};
+use witan_types::{
+    Account, Action, Change, ChangeKind, Check, EngineKind, GroupId, Key, Op, SecretKey, Transaction,
+};
 
 fn low(is_local: bool, groups: &[GroupId]) -> Event {
     Event::LowSpace(LowSpace { is_local, groups: groups.iter().copied().collect() })
@@ -90,4 +94,27 @@ fn a_coordinator_refuses_writes_to_a_participant_that_is_low() {
     assert_eq!(submit(&mut cluster, vec![], vec![add(&here)]), Admission::Pending);
     let deletes = [here, there].map(|key| Op::Delete { key });
     assert_eq!(submit(&mut cluster, vec![], deletes.into()), Admission::Pending);
+}
+
+#[test]
+fn an_approval_passes_unless_it_is_a_strangers_or_moves_slots_to_a_shard_that_is_low() {
+    let (mut hosts, stranger) =
+        (Hosts::upgraded(&[0, 1, 2, 3], MOVES_PROTOCOL), SecretKey::from_seed([231; 32]));
+    for (salt, (space, signer, to, admitted)) in (0..).zip([
+        (low(false, &[]), &stranger, 2, 1),
+        (low(true, &[]), &stranger, 2, 0),
+        (low(false, &[GROUP]), &stranger, 2, 0),
+        (low(true, &[GROUP]), &client(), 2, 1),
+        (low(false, &[GROUP]), &client(), 1, 0),
+    ]) {
+        hosts.step(0, GroupId::ROOT, space);
+        let ranges = vec![SlotAssignment { first: 0, last: 0, to: GroupId(to) }];
+        let change = Change { version: 9, kind: ChangeKind::Action(Action::MoveSlots { ranges }) };
+        let blank = put(&hosts.genesis, salt, hosts.now().wall_ms + 30_000).transaction;
+        let tx = Transaction { signer: Account(signer.public()), ops: vec![Op::Approve { change }], ..blank };
+        let (list, before) =
+            (vec![(Origin::Local, tx.sign(signer).into())], hosts.status(0, GroupId::ROOT).mempool_count);
+        hosts.with_host(0, |host, now| drop(host.submit(now, GroupId::ROOT, list)));
+        assert_eq!(hosts.status(0, GroupId::ROOT).mempool_count - before, admitted, "case {salt}");
+    }
 }

@@ -70,3 +70,14 @@ fn frozen_runs_stall_no_writes_while_they_are_merged_later() {
     assert_eq!(lifted, Limit { frozen: None, excused: 100 });
     assert_eq!(lifted.next(&[1_000], 5_000), Limit::default());
 }
+
+#[test]
+fn large_values_of_the_history_stay_out_of_tables_after_a_limit() {
+    let dir = tempfile::tempdir().unwrap();
+    let instance = open(&dir).instance;
+    add_run(&instance, 0, 100);
+    limit(&instance, &FAMILIES, 0).unwrap();
+    limit(&instance, &FAMILIES, u64::MAX).unwrap();
+    instance.db().put_cf(instance.family(HISTORY), b"large", vec![0; RUN_BYTES]).unwrap();
+    assert!(add_run(&instance, 1, 100).iter().sum::<u64>() < RUN_BYTES as u64);
+}

@@ -1,5 +1,5 @@
 use super::*;
-use crate::ledger::{BLOCKS, STATE, TRANSACTIONS};
+use crate::ledger::{BLOCKS, HISTORY, STATE, TRANSACTIONS};
 use crate::{Options, keys};
 use std::ops::Range;
 use witan_types::{ChainId, GroupId, Hash};
@@ -78,4 +78,22 @@ fn data_that_a_snapshot_sees_counts_as_live() {
     assert!(!reclaim(&db, 15));
     drop(snapshot);
     assert!(reclaim(&db, 15));
+}
+
+#[test]
+fn the_historys_blob_files_count_for_the_group_with_the_large_values() {
+    let dir = tempfile::tempdir().unwrap();
+    let db = open(&dir);
+    for group in [1_u32, 2] {
+        db.instance.db().put([&b"tip"[..], &group.to_be_bytes()].concat(), [0; 8]).unwrap();
+    }
+    for height in 0..5_000 {
+        db.instance
+            .db()
+            .put_cf(db.instance.family(HISTORY), keys::at_height(GroupId(2), height), [0; 8])
+            .unwrap();
+    }
+    write(&db, HISTORY, 1, 0..100);
+    let (_, bytes) = db.usage().unwrap().kinds.into_iter().find(|(kind, _)| *kind == "history").unwrap();
+    assert!(bytes[&GroupId(1)] >= 100 * VALUE && bytes[&GroupId(2)] < 20 * VALUE, "{bytes:?}");
 }

@@ -13,7 +13,7 @@ use cache::Cached;
 use findings::Found;
 use situation::{GroupSituation, Lock, Situation};
 use std::time::Duration;
-use witan_rpc::view::{ExplainedGroup, Explanation, Health};
+use witan_rpc::view::{ExplainedGroup, Explanation, Finding, Health};
 use words::{listed, seconds};
 
 /// The maximum number of findings in the summary; the list of findings is complete.
@@ -48,6 +48,16 @@ fn health(situation: &Situation) -> Health {
     let (info, found): (Vec<Found>, Vec<Found>) =
         findings::diagnose(situation).into_iter().partition(|found| found.ready);
     let info = info.into_iter().map(|found| found.finding);
+    // This node also refuses writes for its peers' lack of space.
+    let is_own = |it: &Finding| it.nodes == [situation.node.as_str()] || it.reason == "LOW_DISK";
+    let mut warnings: Vec<_> = info.filter(is_own).collect();
+    // Health needs no token, so it must not name keys or transactions.
+    for warning in warnings.iter_mut().filter(|warning| warning.reason == "LOCKED_KEY") {
+        warning.text =
+            "A transaction keeps keys locked while it waits for another group; node_explain names them."
+                .into();
+    }
+    warnings.dedup();
     let mut reasons: Vec<String> = Vec::new();
     for Found { finding, .. } in &found {
         if !reasons.contains(&finding.reason) {
@@ -62,7 +72,7 @@ fn health(situation: &Situation) -> Health {
         details,
         voting: situation.is_voting(),
         clock_rejects_transactions: findings::expires_everything(situation).map(|_| true),
-        warnings: info.filter(|finding| finding.nodes == [situation.node.as_str()]).collect(),
+        warnings,
     }
 }
 

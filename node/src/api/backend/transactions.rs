@@ -378,7 +378,8 @@ impl NodeBackend {
             Admission::LowSpace => {
                 let who = if self.disk.space().is_low { "this node" } else { "a shard that it uses" };
                 let detail = format!(
-                    "{who} is low on disk space, and admits only governance, and deletes and renewals of existing keys"
+                    "{who} is low on disk space. It admits only deletes and renewals of existing keys, and \
+                     operators' changes that move no slots to it"
                 );
                 Err(RpcError::rejected(Rejection::LowDisk, detail))
             }

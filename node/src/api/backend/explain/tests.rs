@@ -338,8 +338,9 @@ fn future_block_time_is_reported_unless_clock_skew_explains_it() {
 #[test]
 fn low_disk_space_is_reported_and_the_node_stays_ready() {
     let (mut own, mut shard) = (well(), well());
-    own.space.measure(100_000_000, 160_000_000);
+    own.space.measure(100_900_000, 160_000_000);
     shard.space.groups.insert(GroupId(1), vec!["n1".into(), "n2".into()]);
+    assert_eq!([&own, &shard].map(|situation| health(situation).warnings.len()), [1, 1]);
     check([
         (
             own,

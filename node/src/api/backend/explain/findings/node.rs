@@ -194,7 +194,7 @@ pub(super) fn syncing(situation: &Situation, found: &mut Vec<Found>) {
             group.sealed,
             group.sealed_elsewhere,
             group.group,
-            listed(&sources)
+            if sources.is_empty() { "its peers".to_owned() } else { listed(&sources) }
         );
         let fix = match group.seal_rate.filter(|speed| *speed > 0) {
             Some(speed) => format!(
@@ -238,8 +238,9 @@ pub(super) fn space(situation: &Situation, found: &mut Vec<Found>) {
         format!("Enlarge the disk or run `witan db prune` on {who}. Writes resume without a restart.")
     };
     if space.is_low {
-        let [free, threshold, resume] =
-            [space.free_bytes, space.threshold, space.resume_bytes()].map(|bytes| bytes.div_ceil(1_000_000));
+        let free = space.free_bytes / 1_000_000;
+        let [threshold, resume] =
+            [space.threshold, space.resume_bytes()].map(|bytes| bytes.div_ceil(1_000_000));
         let text = format!(
             "{me} refuses new writes: its free disk space fell below storage.refuse_below_bytes \
              ({threshold} MB). It has {free} MB, and needs {resume} MB to resume."
