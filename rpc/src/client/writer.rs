@@ -133,7 +133,7 @@ impl Writer {
         self.current.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Makes an idempotent request, and moves on to the next node after a transient error.
+    /// Makes an idempotent request, and moves on to the next node after a transient error or one that is specific to a node.
     pub(super) async fn ask<T, F>(&self, mut request: impl FnMut(Client) -> F) -> Result<T, ClientError>
     where
         F: Future<Output = Result<T, ClientError>>,
@@ -149,9 +149,10 @@ impl Writer {
                 Ok(Err(error)) => error,
                 Err(_) => node.http.connector.endpoint.error("the request timed out".to_owned()),
             };
-            let has_other_host =
-                matches!(error.rpc(), Some(RpcError::NotHosted { .. } | RpcError::Pruned { .. }))
-                    && asked < self.nodes.len();
+            let has_other_host = matches!(
+                error.rpc(),
+                Some(RpcError::NotHosted { .. } | RpcError::Pruned { .. } | RpcError::Unauthorized)
+            ) && asked < self.nodes.len();
             if !(is_transient(&error) || has_other_host) || Instant::now() >= deadline {
                 return Err(error);
             }
@@ -183,11 +184,19 @@ impl Writer {
         let transaction =
             Transaction { chain: self.chain, signer, salt: rand::random(), expires_at_ms, checks, ops };
         transaction.check_form().map_err(|error| ClientError::Rpc(error.into()))?;
-        let (signed, mut attempts) = (&transaction.sign(&self.key), 0_u32);
-        let submit = |node: Client| {
-            attempts += 1;
-            async move { node.submit(signed, wait, self.node_timeout).await }
+        let (signed, attempts) = (&transaction.sign(&self.key), &AtomicUsize::new(0));
+        // A node that refuses the token has not seen the transaction.
+        let counts = |error: &ClientError| error.rpc() != Some(&RpcError::Unauthorized);
+        let submit = |node: Client| async move {
+            attempts.fetch_add(1, Ordering::Relaxed);
+            let result = node.submit(signed, wait, self.node_timeout).await;
+            if result.as_ref().is_err_and(|error| !counts(error)) {
+                attempts.fetch_sub(1, Ordering::Relaxed);
+            }
+            result
         };
+        let is_only_attempt =
+            |last: &ClientError| attempts.load(Ordering::Relaxed) == usize::from(counts(last));
         match self.ask(submit).await {
             Ok(status) if status.status == TransactionState::Committed => Ok(status),
             Ok(status) if status.status.is_final() => Err(WriteError::NotApplied(status.into())),
@@ -196,7 +205,7 @@ impl Writer {
                 Err(WriteError::Unknown(tx_id, ClientError::Rpc(RpcError::WaitTimeout { tx_id, status })))
             }
             // A later refusal says nothing of what an earlier attempt did.
-            Err(error) if attempts == 1 && error.rpc().is_some_and(RpcError::rules_out_commit) => {
+            Err(error) if is_only_attempt(&error) && error.rpc().is_some_and(RpcError::rules_out_commit) => {
                 Err(error.into())
             }
             Err(error) => Err(WriteError::Unknown(signed.id(), error)),
