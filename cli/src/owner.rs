@@ -52,7 +52,7 @@ fn home_of_key(key: &Path) -> Option<PathBuf> {
 
 /// If root runs this thread and `home` is another user's, makes it that user for good, with the threads and processes
 /// that it starts. Returns that user's ID.
-fn assume(home: &Path, output: Output) -> Result<Option<u32>, CliError> {
+fn assume(home: &Path, is_check: bool, output: Output) -> Result<Option<u32>, CliError> {
     static WARNING: std::sync::Once = std::sync::Once::new();
     let Some(owner) = Owner::of(home).filter(|_| rustix::process::geteuid().is_root()) else {
         return Ok(None);
@@ -66,7 +66,10 @@ fn assume(home: &Path, output: Output) -> Result<Option<u32>, CliError> {
                  `chown -R {uid}:{gid} {shown}`"
             ));
         });
-        return Ok(None);
+        // Root passes every test of permissions, so its check would say nothing about that user's start.
+        if !is_check || runs_as_root(&Home::new(home)) {
+            return Ok(None);
+        }
     }
     owner.switch(home).map(|()| Some(uid)).map_err(|error| {
         CliError::failed(format!(
@@ -91,7 +94,9 @@ fn limit_reading(home: &Path) -> io::Result<()> {
 /// Runs a whole command, as the owner of `home` if there is one.
 pub(crate) fn run(command: Command, home: Option<&Path>, context: &Context) -> Result<(), CliError> {
     let Some(home) = home else { return commands::run(command, context) };
-    let user = assume(home, context.output)?;
+    let is_check =
+        matches!(&command, Command::Config(args) if args.is_check()) || matches!(command, Command::Doctor(_));
+    let user = assume(home, is_check, context.output)?;
     #[cfg(target_os = "linux")]
     if user.is_some() && matches!(command, Command::Config(_) | Command::Doctor(_)) {
         limit_reading(home).map_err(CliError::failed)?;
@@ -107,7 +112,7 @@ pub(crate) fn within<T: Send>(
 ) -> Result<T, CliError> {
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().spawn_scoped(scope, || {
-            let user = assume(home.root(), output)?;
+            let user = assume(home.root(), false, output)?;
             work().map_err(|error| explain(error, user))
         });
         let thread = thread.map_err(|error| CliError::failed(format!("cannot start a thread: {error}")))?;
@@ -123,6 +128,10 @@ fn explain(error: CliError, user: Option<u32>) -> CliError {
         }
         None => error,
     }
+}
+
+fn runs_as_root(home: &Home) -> bool {
+    home.require_stopped().is_err() && home.admin_socket().metadata().is_ok_and(|it| it.uid() == 0)
 }
 
 fn has_data_of_root(home: &Path) -> bool {

@@ -114,21 +114,14 @@ struct Renewal {
 
 impl Renewal {
     fn new(home: Home, rpc: Rpc, served: TlsIdentity) -> Renewal {
-        Renewal {
-            is_from_pipe: has_special_file(&home, &rpc),
-            home,
-            rpc,
-            served,
-            candidate: None,
-            logged: None,
-        }
+        Renewal { is_from_pipe: home.has_tls_pipe(&rpc), home, rpc, served, candidate: None, logged: None }
     }
 
     fn reload(&mut self, now: u64) -> Result<(), NodeError> {
         let Some(path) = self.rpc.tls.0.as_ref().filter(|_| !self.is_from_pipe) else { return Ok(()) };
         let refuse = |why: String| NodeError::Tls { path: self.home.root().join(path), why };
         let previous = self.candidate.take();
-        if has_special_file(&self.home, &self.rpc) {
+        if self.home.has_tls_pipe(&self.rpc) {
             return Err(refuse("the certificate or its key is not a regular file".into()));
         }
         let Some(found) = self.home.tls_identity(&self.rpc)?.filter(|found| *found != self.served) else {
@@ -165,11 +158,6 @@ impl Renewal {
             tracing::warn!("rpc.tls: {status}");
         }
     }
-}
-
-fn has_special_file(home: &Home, rpc: &Rpc) -> bool {
-    let mut paths = rpc.tls.0.iter().chain(&rpc.tls_key.0);
-    paths.any(|path| home.root().join(path).metadata().is_ok_and(|metadata| !metadata.is_file()))
 }
 
 #[cfg(test)]

@@ -226,6 +226,15 @@ impl Home {
         exists(&path)?.then(|| keys::load_with(&path, password, self.access)).transpose()
     }
 
+    /// Returns whether the certificate or its key can be read only once, and opening it may block.
+    pub fn has_tls_pipe(&self, rpc: &crate::config::Rpc) -> bool {
+        rpc.tls.0.iter().chain(&rpc.tls_key.0).any(|path| self.is_stream(path))
+    }
+
+    pub(crate) fn is_stream(&self, path: &Path) -> bool {
+        self.root.join(path).metadata().is_ok_and(|file| !file.is_file() && !file.is_dir())
+    }
+
     /// Reads the RPC server's certificate and key, if the configuration names them.
     ///
     /// # Errors
@@ -240,6 +249,9 @@ impl Home {
                 false => error.details(),
             })
         })?;
+        if !certificates.text().contains("CERTIFICATE-----") {
+            return Err(refuse("found no certificate in PEM format".into()));
+        }
         let key_path = match &rpc.tls_key.0 {
             Some(path) => self.root.join(path),
             None if certificates.text().contains("PRIVATE KEY") => chain.clone(),

@@ -7,24 +7,44 @@ pub use list::{NamedToken, TokenList};
 use crate::config::Rpc;
 use crate::error::NodeError;
 use crate::home::Home;
-use std::path::{Path, PathBuf};
+use std::fs::File;
+use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 use witan_rpc::server::Tokens;
+
+/// An empty file in the data directory. It keeps a node closed after the loss of its list.
+const MARKER: &str = "TOKENS-REQUIRED";
+
+pub(crate) const LIST_IS_MISSING: &str = "tokens.json is missing, so no named token is valid, and calls still need a \
+    token: restore the file or run `witan token add`. To stop using named tokens, delete data/TOKENS-REQUIRED and restart";
 
 /// Validates a home's token files, and returns whether its node requires a token. A pipe is left for the node to read.
 ///
 /// # Errors
 /// If a file is unusable.
 pub fn check(home: &Home, rpc: &Rpc) -> Result<bool, NodeError> {
-    if let Some(path) = rpc.auth.0.as_ref().filter(|path| !is_stream(home, path)) {
+    if let Some(path) = rpc.auth.0.as_ref().filter(|path| !home.is_stream(path)) {
         home.token(path)?;
     }
-    Ok(TokenList::read(home)?.is_some() || rpc.auth.0.is_some())
+    Ok(TokenList::read(home)?.is_some() || rpc.auth.0.is_some() || has_marker(home))
 }
 
-/// Whether a file can be read only once, and opening it may block.
-fn is_stream(home: &Home, path: &Path) -> bool {
-    home.root().join(path).metadata().is_ok_and(|file| !file.is_file() && !file.is_dir())
+pub(crate) fn is_list_missing(home: &Home) -> bool {
+    home.data_path().join(MARKER).exists() && matches!(TokenList::read(home), Ok(None))
+}
+
+fn has_marker(home: &Home) -> bool {
+    home.data_path().join(MARKER).try_exists().unwrap_or(true)
+}
+
+fn write_marker(home: &Home) -> Result<(), NodeError> {
+    if has_marker(home) {
+        return Ok(());
+    }
+    let path = home.data_path().join(MARKER);
+    File::create(&path)
+        .and_then(|_| File::open(home.data_path())?.sync_all())
+        .map_err(NodeError::file("create", &path))
 }
 
 /// Keeps a server's tokens equal to the files. While a file is unusable, its last valid content applies.
@@ -33,18 +53,19 @@ pub(crate) struct TokenFiles {
     /// `rpc.auth`, unless it is a pipe.
     primary: Option<PathBuf>,
     tokens: Tokens,
-    /// Whether a list is in force. Locked during a reload, so that a slower one cannot undo a revocation.
-    had_list: Mutex<bool>,
+    /// Whether the node has ever had a list. Locked during a reload, so that a slower one cannot undo a revocation.
+    is_closed: Mutex<bool>,
 }
 
 impl TokenFiles {
     pub(crate) fn open(home: &Home, rpc: &Rpc) -> Result<TokenFiles, NodeError> {
         let tokens = Tokens::default();
-        let primary = rpc.auth.0.clone().filter(|path| !is_stream(home, path));
+        let primary = rpc.auth.0.clone().filter(|path| !home.is_stream(path));
         if let Some(path) = &rpc.auth.0 {
             tokens.set_primary(home.token(path)?);
         }
-        let files = TokenFiles { home: home.clone(), primary, tokens, had_list: Mutex::new(false) };
+        let files =
+            TokenFiles { home: home.clone(), primary, tokens, is_closed: Mutex::new(has_marker(home)) };
         files.reload_named()?;
         Ok(files)
     }
@@ -54,7 +75,7 @@ impl TokenFiles {
     }
 
     pub(crate) fn reload_primary(&self) -> Result<(), NodeError> {
-        if let Some(path) = self.primary.as_ref().filter(|path| !is_stream(&self.home, path))
+        if let Some(path) = self.primary.as_ref().filter(|path| !self.home.is_stream(path))
             && self.tokens.set_primary(self.home.token(path)?)
         {
             tracing::info!("loaded a new rpc.auth token");
@@ -64,32 +85,31 @@ impl TokenFiles {
 
     /// Returns the names of the tokens in force.
     pub(crate) fn reload_named(&self) -> Result<Vec<String>, NodeError> {
-        let mut had_list = self.had_list.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut is_closed = self.is_closed.lock().unwrap_or_else(PoisonError::into_inner);
         let list = match TokenList::read(&self.home) {
-            Ok(None) if !*had_list => return Ok(Vec::new()),
-            // Deleting the file revokes its tokens, but never opens a running node.
+            Ok(Some(list)) => list,
             Ok(None) => {
-                *had_list = false;
-                self.tokens.set_named([]);
-                tracing::warn!(
-                    "tokens.json was deleted, so its tokens are revoked; without rpc.auth, RPC is open after a restart"
-                );
+                if *is_closed && self.tokens.set_named([]) {
+                    tracing::warn!("{LIST_IS_MISSING}");
+                }
                 return Ok(Vec::new());
             }
-            Ok(Some(list)) => list,
             Err(error) => {
                 // Even an unusable file shows that the operator wants the node closed.
-                if !*had_list && self.home.tokens_path().symlink_metadata().is_ok() {
+                if !*is_closed && self.home.tokens_path().symlink_metadata().is_ok() {
+                    *is_closed = true;
                     self.tokens.set_named([]);
+                    write_marker(&self.home)?;
                 }
                 return Err(error);
             }
         };
-        *had_list = true;
+        *is_closed = true;
         let names: Vec<String> = list.tokens().iter().map(|token| token.name.clone()).collect();
         if self.tokens.set_named(list.grants()) {
             tracing::info!(count = names.len(), names = %names.join(","), "loaded the named RPC tokens");
         }
+        write_marker(&self.home)?;
         Ok(names)
     }
 }

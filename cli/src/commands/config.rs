@@ -31,6 +31,12 @@ pub(crate) struct Args {
     what: What,
 }
 
+impl Args {
+    pub(crate) fn is_check(&self) -> bool {
+        matches!(self.what, What::Check(_))
+    }
+}
+
 #[derive(clap::Subcommand, Debug)]
 enum What {
     /// Report every problem that would stop the next start

@@ -14,7 +14,7 @@ use std::io::ErrorKind;
 use std::time::Duration;
 use witan_node::config::Overrides;
 use witan_node::home::Home;
-use witan_node::tokens::{NamedToken, TokenList};
+use witan_node::tokens::{self, NamedToken, TokenList};
 use witan_rpc::Encoding;
 use witan_rpc::server::{Scope, Token};
 
@@ -128,8 +128,9 @@ async fn add(args: &Add, output: Output) -> Result<(), CliError> {
     let parsed = Token::parse(&secret).map_err(CliError::failed)?;
     let token =
         NamedToken::new(&args.token, &parsed, args.scope.iter().copied().collect(), prefixes.as_deref());
-    let was_open = !home.tokens_path().exists()
-        && home.config(&Overrides::default()).is_ok_and(|config| config.rpc.auth.0.is_none());
+    let was_open = home
+        .config(&Overrides::default())
+        .is_ok_and(|config| matches!(tokens::check(&home, &config.rpc), Ok(false)));
     edit(&home, |list| {
         list.push(token.clone());
         Ok(())

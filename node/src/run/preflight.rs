@@ -107,6 +107,13 @@ impl DryRun<'_> {
 
     fn rpc(&mut self) {
         self.require(Topic::Rpc, crate::tokens::check(self.home, &self.config.rpc));
+        if crate::tokens::is_list_missing(self.home) {
+            self.warn(Topic::Other, crate::tokens::LIST_IS_MISSING);
+        }
+        if self.home.has_tls_pipe(&self.config.rpc) {
+            self.warn(Topic::Rpc, "rpc.tls was not checked: a pipe can be read only once");
+            return;
+        }
         let identity = self.require(Topic::Rpc, self.home.tls_identity(&self.config.rpc)).flatten();
         let status = identity.as_ref().map(CertificateStatus::of);
         if let Some(status) = status.filter(CertificateStatus::needs_attention) {

@@ -2,6 +2,7 @@ use super::*;
 use crate::config::Config;
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
 use witan_rpc::server::{Grant, Scope, Token};
 
 const SECRET: &str = "a-secret-of-many-characters";
@@ -9,6 +10,7 @@ const SECRET: &str = "a-secret-of-many-characters";
 fn home() -> (tempfile::TempDir, Home) {
     let folder = tempfile::tempdir().unwrap();
     let home = Home::new(folder.path());
+    std::fs::create_dir(home.data_path()).unwrap();
     (folder, home)
 }
 
@@ -85,4 +87,16 @@ fn a_reload_keeps_the_last_valid_list_and_never_opens_the_node() {
     assert!(files.reload_named().is_err() && is_in_force(&valid));
     std::fs::remove_file(home.tokens_path()).unwrap();
     assert!(files.reload_named().unwrap().is_empty() && is_in_force(&TokenList::default()));
+}
+
+#[test]
+fn a_node_that_has_lost_its_list_starts_closed_until_its_marker_is_deleted() {
+    let ((_folder, home), rpc) = (home(), Config::default().rpc);
+    let starts_closed = || !TokenFiles::open(&home, &rpc).unwrap().tokens().set_named([]);
+    write(&home.tokens_path(), &list(b"a/").render().unwrap());
+    TokenFiles::open(&home, &rpc).unwrap();
+    std::fs::remove_file(home.tokens_path()).unwrap();
+    assert!(starts_closed() && check(&home, &rpc).unwrap() && is_list_missing(&home));
+    std::fs::remove_file(home.data_path().join(MARKER)).unwrap();
+    assert!(!starts_closed() && !check(&home, &rpc).unwrap() && !is_list_missing(&home));
 }

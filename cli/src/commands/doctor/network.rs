@@ -39,7 +39,8 @@ pub(super) fn health(health: Option<&Health>, is_running: bool) -> Finding {
 
 pub(super) fn exposure(home: &Home, config: &Config) -> Finding {
     let (rpc, home) = (&config.rpc, home.with_access(witan_node::keys::Access::of(config)));
-    let needs_token = match home.tls_identity(rpc).and_then(|_| witan_node::tokens::check(&home, rpc)) {
+    let identity = if home.has_tls_pipe(rpc) { Ok(None) } else { home.tls_identity(rpc) };
+    let needs_token = match identity.and_then(|_| witan_node::tokens::check(&home, rpc)) {
         Ok(needs_token) => needs_token,
         Err(error) => return (Verdict::Failed, error.to_string()),
     };

@@ -9,6 +9,9 @@ use witan_node::keys::{Access, PasswordSource};
 use witan_node::preflight::{self, Topic};
 
 pub(super) fn certificate(home: &Home, config: &Config) -> Finding {
+    if home.has_tls_pipe(&config.rpc) {
+        return (Verdict::Warning, "not checked: a pipe can be read only once".into());
+    }
     let status = match home.with_access(Access::of(config)).tls_identity(&config.rpc) {
         Ok(Some(identity)) => CertificateStatus::of(&identity),
         Ok(None) => return (Verdict::Ok, "rpc.tls is off".into()),

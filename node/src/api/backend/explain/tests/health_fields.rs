@@ -54,3 +54,11 @@ fn block_time_a_whole_lifetime_ahead_makes_the_node_unready() {
     let own_clock_behind = health(&ahead(600_000, &[600_000; 3]));
     assert_eq!((own_clock_behind.ready, own_clock_behind.clock_rejects_transactions), (false, None));
 }
+
+#[test]
+fn health_names_no_locked_key_and_no_transaction() {
+    let health = health(&Situation { locks: vec![lock(2)], ..well() });
+    assert_eq!(warnings(&health), ["LOCKED_KEY"]);
+    let public = serde_json::to_string(&health).unwrap();
+    assert!(!public.contains("account") && !public.contains("0x5678"), "{public}");
+}
