@@ -19,7 +19,8 @@ const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
     (&["bench", "testnet run"], &["name"]),
     (&["export"], &["rpc-*"]),
     // These refuse `--rpc` itself.
-    (&["testnet"], &["rpc-*"]),
+    (&["testnet"], &["rpc-ca"]),
+    (&["testnet keys", "testnet logs", "testnet run"], &["rpc-token"]),
     (&["testnet fault heal", "testnet fault list", "testnet fault resume"], &["for", "dry-run"]),
     (&["tx watch", "tx list"], SUBMITTING),
     (&["tx status"], &["from", "check", "expires", "dry-run"]),
@@ -29,7 +30,7 @@ const UNUSED_FLAGS: &[(&[&str], &[&str])] = &[
     (&["chain config", "chain evidence", "chain upgrade", "chain signers", "chain followers"], &["group"]),
     (&["chain acl"], &["group"]),
     (&["tx delete-prefix"], &["expires", "wait"]),
-    (&["validator rejoin"], &[RPC, "dir", "name"]),
+    (&["validator rejoin"], &["rpc", "rpc-ca", "dir", "name"]),
 ];
 /// Commands, subcommands included, with the inherited flags that they reject with an error.
 const REFUSED_FLAGS: &[(&[&str], &[&str])] = &[(&["testnet"], &["rpc"]), (&["state history"], &["at"])];

@@ -1,5 +1,6 @@
 //! `witan testnet`: a network of real processes on this machine.
 
+mod access;
 mod check;
 mod fault;
 mod live;
@@ -147,7 +148,7 @@ pub(crate) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
 }
 
 async fn status(context: &Context) -> Result<(), CliError> {
-    let network = context.network()?;
+    let network = context.network()?.with_token(context.rpc_token()?.as_deref());
     let reports = network.status().await;
     context.output.result(&reports, || report::status(&reports, network.description(), context.output));
     Ok(())
@@ -251,6 +252,7 @@ async fn change(names: &[String], context: &Context, change: Change) -> Result<(
         }
     }
     if !matches!(change, Change::Stop) {
+        network = network.with_token(context.rpc_token()?.as_deref());
         network.wait_answering(names, ANSWER_TIMEOUT).await?;
         fault::rejoin(&network, names, context).await?;
     }

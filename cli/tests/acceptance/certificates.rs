@@ -7,7 +7,7 @@ use crate::signals::with_home;
 use crate::wait::{require, until};
 use nix::sys::signal::Signal;
 use std::fs;
-use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::os::unix::fs::{PermissionsExt as _, chown, symlink};
 use std::path::Path;
 use witan_rpc::{Client, ClientOptions, TrustRoots};
 
@@ -77,5 +77,53 @@ fn config_check_works_beside_a_running_node() {
             assert!(said.code == Some(1) && said.stderr.contains(cause), "{cause}: {said:?}");
         }
         assert!(!said.stderr.contains("p2p.listen"), "{said:?}");
+    });
+}
+
+#[test]
+fn a_local_node_with_tls_is_seen_to_start() {
+    with_home(async |testnet, home| {
+        mount(home, "1", FIRST);
+        run(&["config", "set", "rpc.tls=tls/server.pem", "--home", text(home), "--json"]).await.json();
+        let started = testnet.run(&["testnet", "start", "n0", "--json"]).await;
+        testnet.run(&["testnet", "down", "--json"]).await.json();
+        started.json();
+    });
+}
+
+#[test]
+fn checks_name_an_empty_certificate_and_leave_a_pipe_unread() {
+    with_home(async |_, home| {
+        fs::write(home.join("empty"), "").unwrap();
+        assert!(std::process::Command::new("mkfifo").arg(home.join("pipe")).status().unwrap().success());
+        for (setting, cause) in [("rpc.tls=empty", "no certificate"), ("rpc.tls=pipe", "read only once")] {
+            run(&["config", "set", setting, "--home", text(home), "--json"]).await.json();
+            let said = run(&["config", "check", "--home", text(home)]).await;
+            assert!(said.stderr.contains(cause), "{said:?}");
+            let said = run(&["doctor", "--home", text(home)]).await;
+            assert!(said.stdout.contains(cause), "{said:?}");
+        }
+    });
+}
+
+/// Root gives away the home except for its lock. Any other caller keeps the home, and cannot write the lock either.
+#[test]
+fn checks_fail_on_a_lock_that_the_homes_user_cannot_write() {
+    with_home(async |testnet, home| {
+        for folder in [testnet.path(".").as_path(), testnet.network.folder()] {
+            fs::set_permissions(folder, fs::Permissions::from_mode(0o755)).unwrap();
+        }
+        fs::create_dir_all(home.join("data")).unwrap();
+        for path in
+            [".", "config.toml", "genesis.json", "data", "keys", "keys/node.key", "keys/validator.key"]
+        {
+            chown(home.join(path), Some(65534), None).ok();
+        }
+        fs::write(home.join("data/LOCK"), "").unwrap();
+        fs::set_permissions(home.join("data/LOCK"), fs::Permissions::from_mode(0o400)).unwrap();
+        let said = run(&["config", "check", "--home", text(home)]).await;
+        assert!(said.code == Some(1) && said.stderr.contains("LOCK: Permission denied"), "{said:?}");
+        let said = run(&["doctor", "--home", text(home)]).await;
+        assert!(said.code == Some(1) && said.stdout.contains("LOCK: Permission denied"), "{said:?}");
     });
 }

@@ -42,7 +42,9 @@ fn a_prefix_token_works_inside_its_prefix_until_it_is_revoked() {
         let signed = testnet.signed(vec![put("shop/a", "1"), put("shop/b", "2")]);
         let status = client.submit(&signed, Wait::Applied, DEADLINE).await.unwrap();
         assert_eq!(client.submit(&signed, Wait::Applied, DEADLINE).await.unwrap().height, status.height);
-        let writer = Writer::connect(vec![client.clone()], testnet.secret(0)).await.unwrap();
+        // A node that does not know the token is skipped.
+        let writer =
+            Writer::connect(vec![testnet.client("n0"), client.clone()], testnet.secret(0)).await.unwrap();
         writer.update(&["shop/a"], |_| vec![put("shop/a", "3")]).await.unwrap();
         assert!(matches!(writer.send(vec![], vec![put("bank/pin", "")]).await, Err(WriteError::Refused(_))));
 
@@ -58,14 +60,18 @@ fn a_prefix_token_works_inside_its_prefix_until_it_is_revoked() {
             assert!(said.code == Some(1) && said.stderr.contains("outside the token's prefixes"), "{said:?}");
             assert!(!said.stderr.contains("may still commit"), "{said:?}");
         }
-        let said = as_shop(testnet, "explain").await;
-        assert!(said.code == Some(1) && said.stderr.contains("access denied"), "{said:?}");
+        for line in ["explain", "testnet check --no-write", "testnet load --for 1s", "testnet status --watch"]
+        {
+            let said = as_shop(testnet, line).await;
+            assert!(said.code == Some(1) && said.stderr.contains("access denied"), "{line}: {said:?}");
+        }
 
         let mut follower = command(testnet, "chain blocks --follow --group 1 --from 0").spawn().unwrap();
         let mut lines = BufReader::new(follower.stdout.take().unwrap()).lines();
         assert!(tokio::time::timeout(DEADLINE, lines.next_line()).await.unwrap().unwrap().is_some());
         run(&["token", "revoke", "shop", "--home", home, "--json"]).await.json();
         assert_eq!(client.version().await.unwrap_err().rpc(), Some(&RpcError::Unauthorized));
+        assert!(matches!(writer.send(vec![], vec![put("shop/a", "")]).await, Err(WriteError::Refused(_))));
         let ended = finish(follower).await;
         assert!(ended.code == Some(1) && ended.stderr.contains("bearer token"), "{ended:?}");
     });
@@ -91,6 +97,45 @@ fn a_new_token_in_rpc_auth_replaces_the_old_one_without_a_restart() {
             .await
             .unwrap();
         assert_eq!(old.version().await.unwrap_err().rpc(), Some(&RpcError::Unauthorized));
+    });
+}
+
+#[test]
+fn local_commands_manage_a_node_that_requires_a_token() {
+    on_one_node(async |testnet| {
+        let home = &testnet.network.node("n0").unwrap().home;
+        let added = token(home, &["add", "shop"]).await.json();
+        std::fs::write(testnet.path("shop.token"), added["secret"].as_str().unwrap()).unwrap();
+        until("the status shows the node", async || {
+            let said = testnet.run(&["testnet", "status"]).await;
+            satisfying(said, |said| said.stdout.contains("1 of 1 nodes ready"))
+        })
+        .await;
+        for words in [["testnet", "fault", "list"], ["testnet", "check", "--no-write"]] {
+            let said = testnet.run(&words).await;
+            assert!(said.code == Some(1) && said.stderr.contains("--rpc-token"), "{said:?}");
+        }
+        as_shop(testnet, "testnet fault clock n0 --ahead 10ms --json").await.json();
+        // A new node has no tokens.
+        testnet.run(&["testnet", "add", "--json"]).await.json();
+        testnet.network.refresh().unwrap();
+        testnet.ready("n1").await;
+        let said = testnet.run(&["validator", "list"]).await;
+        assert!(said.stderr.contains("sees only n1"), "{said:?}");
+    });
+}
+
+#[test]
+fn a_node_stays_closed_after_the_loss_of_its_tokens() {
+    on_one_node(async |testnet| {
+        let home = testnet.network.node("n0").unwrap().home.clone();
+        token(&home, &["add", "shop"]).await.json();
+        std::fs::remove_file(home.join("tokens.json")).unwrap();
+        testnet.run(&["testnet", "restart", "n0", "--json"]).await.json();
+        testnet.network.refresh().unwrap();
+        assert_eq!(testnet.client("n0").version().await.unwrap_err().rpc(), Some(&RpcError::Unauthorized));
+        let said = run(&["config", "check", "--home", text(&home)]).await;
+        assert!(said.stderr.contains("tokens.json is missing"), "{said:?}");
     });
 }
 

@@ -96,13 +96,9 @@ pub(super) fn local_home(context: &Context) -> Result<PathBuf, CliError> {
         return named.map(|node| node.home.clone()).ok_or_else(needs_home);
     }
     // A removed validator may still run, with ledgers that end at its removal.
-    let rank = async |name: &str| {
-        let status = network.client(name).ok()?.status().await.ok()?;
-        Some((status.groups.len(), status.ready))
-    };
-    let ranks = crate::commands::block_on(async {
-        Ok(futures::future::join_all(nodes.iter().map(|node| rank(&node.name))).await)
-    })?;
+    let reports = crate::commands::block_on(async { Ok(network.status().await) })?;
+    let ranks =
+        reports.into_iter().map(|report| report.status.map(|status| (status.groups.len(), status.ready)));
     let best = nodes.iter().zip(ranks).rev().max_by_key(|(_, rank)| *rank);
     best.map(|(node, _)| node.home.clone()).ok_or_else(needs_home)
 }

@@ -49,8 +49,8 @@ fn help_shows_only_the_connection_flags_that_a_command_uses() {
     for (path, flags) in [
         ("state get", &CONNECTION_FLAGS[..]),
         ("testnet load", &CONNECTION_FLAGS),
-        ("testnet up", local),
-        ("testnet fault kill", local),
+        ("testnet logs", local),
+        ("testnet fault kill", &["--rpc-token", "--dir", "--name"]),
         ("verify", local),
         ("bench", &["--dir"]),
         ("start", &[]),

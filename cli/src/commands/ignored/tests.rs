@@ -19,7 +19,7 @@ fn an_unused_flag_gets_a_warning_with_the_flag_that_was_meant() {
         ("start --rpc 127.0.0.1:9001", listen),
         ("--rpc 127.0.0.1:9001 start", listen),
         ("init --dir node", "--dir has no effect on `witan init`: did you mean --home?"),
-        ("testnet up --rpc-token file", "--rpc-token has no effect on `witan testnet up`"),
+        ("testnet logs --rpc-token file", "--rpc-token has no effect on `witan testnet logs`"),
         ("testnet run file --name two", "--name has no effect on `witan testnet run`"),
         ("testnet fault heal --dry-run", "--dry-run has no effect on `witan testnet fault heal`"),
         ("state watch --at 5", "--at has no effect on `witan state watch`"),

@@ -1,5 +1,6 @@
 //! `witan testnet check`: the simulator's promises, asked of a live network through public RPC.
 
+use super::access::{self, Need};
 use super::nodes::{self, Whole};
 use crate::commands::tx::text;
 use crate::context::Context;
@@ -48,10 +49,12 @@ pub(super) struct Args {
 /// # Errors
 /// If nothing can be judged; a promise that does not hold is only an exit code.
 pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let Whole { genesis, nodes, stopped, acknowledged } = nodes::find(context, args.genesis.as_deref())?;
+    let Whole { genesis, nodes: named, stopped, acknowledged } =
+        nodes::find(context, args.genesis.as_deref())?;
+    access::require(&named, if args.no_write { Need::Read } else { Need::ReadAndSubmit }, context).await?;
     let client = context.client_options()?;
     let node = |node: &nodes::NamedNode| Node::with_options(&node.name, &node.rpc, &client);
-    let nodes: Vec<Node> = nodes.iter().map(node).collect::<Result<_, _>>().map_err(CliError::failed)?;
+    let nodes: Vec<Node> = named.iter().map(node).collect::<Result<_, _>>().map_err(CliError::failed)?;
     let absent = stopped.into_iter().map(|name| (name, "it is not running".to_owned())).collect();
     let options = Options {
         from: args.from,
@@ -67,7 +70,11 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
         }
     };
     let subject = Subject { genesis, nodes, absent };
-    let report = check::run(&subject, &options, &mut tell).await.map_err(CliError::failed)?;
+    let report = check::run(&subject, &options, &mut tell).await;
+    if matches!(report, Err(check::CheckError::NobodyAnswers { .. })) {
+        access::require_all(&named, Need::Read, context).await?;
+    }
+    let report = report.map_err(CliError::failed)?;
     output.result(&report, || summary(&report, output));
     match report.outcome {
         Outcome::Kept => Ok(()),

@@ -5,6 +5,7 @@ mod ask;
 #[cfg(test)]
 mod tests;
 
+use super::access::{self, Need};
 use super::up::interrupted;
 use crate::context::Context;
 use crate::error::CliError;
@@ -72,7 +73,8 @@ enum What {
 /// # Errors
 /// What it could not do, or a verdict that is not what theory expects.
 pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
-    let mut stage = Stage::open(context.network()?).map_err(failed)?;
+    let need = if matches!(args.what, What::List) { Need::Read } else { Need::ReadAndSubmit };
+    let mut stage = Stage::open(access::network(need, context).await?).map_err(failed)?;
     match args.what {
         What::Ask(ask) => {
             let fault = ask.fault(&stage.network().node_names()).map_err(CliError::Usage)?;

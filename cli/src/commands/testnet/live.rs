@@ -41,17 +41,18 @@ impl Pace {
         };
         let elapsed = self.at.elapsed();
         let transactions = match self.height.map(|before| height.saturating_sub(before)) {
-            None | Some(0) => 0.0,
-            Some(blocks) => transactions(report, shard, height, blocks).await,
+            None | Some(0) => Some(0.0),
+            Some(blocks) => transactions(network, report, shard, height, blocks).await,
         };
         (self.height, self.at) = (Some(height), Instant::now());
-        let per_second = transactions / elapsed.as_secs_f64().max(0.001);
+        let per_second = transactions
+            .map_or_else(|| "-".into(), |count| format!("{:.0}", count / elapsed.as_secs_f64().max(0.001)));
         let group = report.status.iter().flat_map(|status| &status.groups).find(|group| group.group == shard);
         let leader = group.and_then(|group| network.description().leader(group));
         let leader = leader.unwrap_or("-");
         let sealed = group.map_or(0, |group| group.sealed_height);
         format!(
-            "height {height}  sealed {sealed}  {per_second:.0} tx/s  leader {leader}  {nodes}  Ctrl-C stops them"
+            "height {height}  sealed {sealed}  {per_second} tx/s  leader {leader}  {nodes}  Ctrl-C stops them"
         )
     }
 }

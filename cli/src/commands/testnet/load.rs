@@ -1,5 +1,6 @@
 //! `witan testnet load`: so many transactions a second for a while, and whether everything that was acknowledged is still there.
 
+use super::access::{self, Need};
 use super::nodes::{self, Whole};
 use crate::commands::tx::text;
 use crate::context::Context;
@@ -103,6 +104,7 @@ pub(super) async fn run(args: Args, context: &Context) -> Result<(), CliError> {
     if whole.nodes.is_empty() {
         return Err(context.none_runs());
     }
+    access::require(&whole.nodes, Need::ReadAndSubmit, context).await?;
     let output = context.output;
     output.note(&format!(
         "{} tx/s for {:.0} s to {}, {}% cross-shard, seed {}",

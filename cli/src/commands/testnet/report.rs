@@ -70,11 +70,20 @@ fn engines(reports: &[NodeReport]) -> String {
     labels.join(", ")
 }
 
+/// The state of a node that reports no status.
+pub(super) fn without_status(report: &NodeReport) -> &'static str {
+    match report.pid {
+        None => "stopped",
+        Some(_) if report.needs_token => "needs --rpc-token",
+        Some(_) => "not responding",
+    }
+}
+
 fn status_rows(report: &NodeReport, description: &Description) -> Vec<[String; 10]> {
     let dash = || "-".to_owned();
     let pid = report.pid.map_or_else(dash, |pid| pid.to_string());
     let Some(status) = report.status.as_ref().filter(|status| !status.groups.is_empty()) else {
-        let state = if report.pid.is_some() { "not responding" } else { "stopped" };
+        let state = without_status(report);
         let [height, sealed, view, leader, peers, mempool, group] = std::array::from_fn(|_| dash());
         let state = state.to_owned();
         return vec![[report.name.clone(), pid, group, height, sealed, view, leader, peers, mempool, state]];

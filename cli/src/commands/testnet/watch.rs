@@ -5,6 +5,7 @@ mod frame;
 pub(super) mod look;
 mod terminal;
 
+use super::access::{self, Need};
 use super::report;
 use super::up::interrupted;
 use crate::context::Context;
@@ -21,9 +22,9 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// Shows the network until the user leaves.
 ///
 /// # Errors
-/// If there is no such network.
+/// If there is no such network, or a node refuses the token.
 pub(super) async fn run(context: &Context) -> Result<(), CliError> {
-    let network = context.network()?;
+    let network = access::network(Need::Read, context).await?;
     let mut interrupted = std::pin::pin!(interrupted()?);
     if !context.output.is_live() {
         return tokio::select! {

@@ -34,7 +34,7 @@ pub struct Probe {
 pub(super) async fn shards_of(network: &Network) -> Option<Vec<witan_rpc::ShardView>> {
     let running = network.description().nodes.iter().filter(|node| network.is_running(&node.name));
     let clients: Vec<Client> =
-        running.filter_map(|node| Client::with_timeout(&node.rpc, RESPONSE_TIMEOUT).ok()).collect();
+        running.filter_map(|node| network.client_at(&node.rpc, RESPONSE_TIMEOUT).ok()).collect();
     let answers: FuturesUnordered<_> = clients.iter().map(Client::shards).collect();
     answers.filter_map(|answer| std::future::ready(answer.ok())).next().await
 }
@@ -85,13 +85,13 @@ impl Probe {
         let urls: Vec<String> = running.chain(twins).map(|node| node.rpc.clone()).collect();
         for key in self.keys.values() {
             let signed = self.put(key.clone());
-            for url in urls.clone() {
+            for url in &urls {
                 if self.in_flight.len() >= MAX_IN_FLIGHT {
                     return;
                 }
-                let signed = signed.clone();
+                let (signed, client) = (signed.clone(), network.client_at(url, RESPONSE_TIMEOUT));
                 self.in_flight.spawn(async move {
-                    if let Ok(client) = Client::with_timeout(&url, RESPONSE_TIMEOUT) {
+                    if let Ok(client) = client {
                         // Failures are expected: the node may be partitioned or down.
                         client.submit(&signed, Wait::Accepted, RESPONSE_TIMEOUT).await.ok();
                     }

@@ -439,7 +439,7 @@ impl Stage {
 
     fn client(&self, name: &str) -> Result<Client, StageError> {
         let url = &self.network.node_or_twin(name)?.rpc;
-        Client::with_timeout(url, RESPONSE_TIMEOUT).map_err(|error| self.refused(name, &error))
+        self.network.client_at(url, RESPONSE_TIMEOUT).map_err(|error| self.refused(name, &error))
     }
 
     fn refused(&self, node: &str, error: &ClientError) -> StageError {

@@ -67,7 +67,7 @@ impl Watch {
                 let from = *read;
                 // A short timeout keeps a paused node from blocking the monitor.
                 if let Ok(Ok(client)) =
-                    network.node_or_twin(node).map(|node| Client::with_timeout(&node.rpc, READ_TIMEOUT))
+                    network.node_or_twin(node).map(|node| network.client_at(&node.rpc, READ_TIMEOUT))
                 {
                     self.read_chain(&client, node, *group, from, *height).await;
                 }

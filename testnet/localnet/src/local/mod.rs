@@ -35,6 +35,7 @@ pub use process::STOP_TIMEOUT;
 pub use ready::NodeReport;
 
 use std::path::{Path, PathBuf};
+use witan_rpc::ClientOptions;
 use witan_types::Genesis;
 
 /// The default parent directory of network folders.
@@ -74,7 +75,12 @@ pub struct Network {
     /// Extra environment variables for started nodes, added to the inherited ones.
     environment: Vec<(String, String)>,
     description: Description,
+    client_options: ClientOptions,
 }
+
+// The released type has these traits, and the trait objects in the options' TLS configuration would remove them.
+impl std::panic::UnwindSafe for Network {}
+impl std::panic::RefUnwindSafe for Network {}
 
 impl Network {
     /// Whether a network with this name exists.
@@ -116,7 +122,13 @@ impl Network {
         let folder = spec.dir.join(&spec.name);
         let description = generate::write(spec, plan, &folder)?;
         let (folder, binary) = (absolute(&folder)?, this_binary()?);
-        Ok(Network { folder, binary, environment: Vec::new(), description })
+        Ok(Network {
+            folder,
+            binary,
+            environment: Vec::new(),
+            description,
+            client_options: ClientOptions::default(),
+        })
     }
 
     /// Opens an existing network.
@@ -130,12 +142,24 @@ impl Network {
         }
         let folder = absolute(&folder)?;
         let description = Description::read(&folder)?;
-        Ok(Network { folder, binary: this_binary()?, environment: Vec::new(), description })
+        Ok(Network {
+            folder,
+            binary: this_binary()?,
+            environment: Vec::new(),
+            description,
+            client_options: ClientOptions::default(),
+        })
     }
 
     /// Sets the `witan` binary used to start nodes. The default is the current executable.
     pub fn with_binary(mut self, binary: impl Into<PathBuf>) -> Network {
         self.binary = binary.into();
+        self
+    }
+
+    /// Sets the bearer token of all calls to the nodes.
+    pub fn with_token(mut self, token: Option<&str>) -> Network {
+        self.client_options = self.client_options.token(token);
         self
     }
 

@@ -9,7 +9,9 @@ use serde::Serialize;
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 use std::time::{Duration, Instant};
-use witan_rpc::{Client, NodeStatus};
+use tokio::net::TcpStream;
+use witan_input::Document;
+use witan_rpc::{Client, ClientError, NodeStatus, RpcError};
 use witan_types::{GroupId, Height};
 
 /// The polling interval while waiting for a node.
@@ -18,6 +20,7 @@ const POLL: Duration = Duration::from_millis(50);
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// The number of bytes shown from the end of a log.
 const TAIL_BYTES: u64 = 2_000;
+const MAX_CONFIG_BYTES: u64 = 1024 * 1024;
 
 /// A node's process state and reported status.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -31,6 +34,9 @@ pub struct NodeReport {
     pub pid: Option<u32>,
     /// The reported status; `None` if the node did not respond.
     pub status: Option<NodeStatus>,
+    /// Whether its RPC port refused the network's token, or its absence.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub needs_token: bool,
 }
 
 impl NodeReport {
@@ -52,9 +58,16 @@ impl Network {
     /// # Errors
     /// Fails if the node is unknown.
     pub fn client(&self, name: &str) -> Result<Client, LocalError> {
-        let refuse =
-            |error: witan_rpc::ClientError| LocalError::Process { node: name.into(), why: error.to_string() };
-        Client::new(&self.node_or_twin(name)?.rpc).map_err(refuse)
+        let refuse = |error: ClientError| LocalError::Process { node: name.into(), why: error.to_string() };
+        Client::with_options(&self.node_or_twin(name)?.rpc, &self.client_options).map_err(refuse)
+    }
+
+    /// Returns a client for the node at `url`, with the network's token.
+    ///
+    /// # Errors
+    /// Fails if the URL or the token is malformed.
+    pub fn client_at(&self, url: &str, timeout: Duration) -> Result<Client, ClientError> {
+        Client::with_options(url, &self.client_options.clone().timeout(timeout))
     }
 
     pub(crate) fn node_or_twin(&self, name: &str) -> Result<&NodeEntry, LocalError> {
@@ -76,11 +89,18 @@ impl Network {
 
     async fn report(&self, node: &NodeEntry) -> NodeReport {
         let pid = Process::running(node).map(|process| process.pid);
-        let status = match (pid, Client::with_timeout(&node.rpc, STATUS_TIMEOUT)) {
-            (Some(_), Ok(client)) => client.status().await.ok(),
+        let answer = match (pid, self.client_at(&node.rpc, STATUS_TIMEOUT)) {
+            (Some(_), Ok(client)) => Some(client.status().await),
             _ => None,
         };
-        NodeReport { name: node.name.clone(), rpc: node.rpc.clone(), pid, status }
+        let needs_token = matches!(answer, Some(Err(ClientError::Rpc(RpcError::Unauthorized))));
+        let status = match answer.transpose() {
+            Ok(status) => status,
+            Err(_) => {
+                tokio::time::timeout(STATUS_TIMEOUT, protected_status(node, needs_token)).await.ok().flatten()
+            }
+        };
+        NodeReport { name: node.name.clone(), rpc: node.rpc.clone(), pid, status, needs_token }
     }
 
     /// Waits until every node has committed a block in every group that it hosts.
@@ -104,7 +124,7 @@ impl Network {
     /// # Errors
     /// Fails if a named node is unknown, exits or does not respond within `timeout`.
     pub async fn wait_answering(&self, names: &[String], timeout: Duration) -> Result<(), LocalError> {
-        self.wait(names, timeout, |report| report.status.is_some()).await
+        self.wait(names, timeout, |report| report.status.is_some() || report.needs_token).await
     }
 
     async fn wait(
@@ -136,8 +156,23 @@ impl Network {
     }
 }
 
+/// Asks the admin socket if the RPC port is up, but requires a token or TLS.
+async fn protected_status(node: &NodeEntry, needs_token: bool) -> Option<NodeStatus> {
+    if !needs_token {
+        let config = Document::read(&node.home.join("config.toml"), MAX_CONFIG_BYTES).ok()?;
+        let config: toml::Table = config.text().parse().ok()?;
+        config.get("rpc")?.get("tls")?.as_str().filter(|path| *path != "off")?;
+        // The admin socket opens before the port.
+        TcpStream::connect(node.rpc.strip_prefix("http://")?).await.ok()?;
+    }
+    let socket = node.home.join("data/admin.sock");
+    let mut bundle = witan_rpc::call_admin(&socket, "admin_debugBundle", serde_json::json!({})).await.ok()?;
+    serde_json::from_value(bundle.get_mut("status")?.take()).ok()
+}
+
 fn describe_unready(report: &NodeReport) -> String {
     match &report.status {
+        None if report.needs_token => format!("{} needs a valid --rpc-token", report.name),
         None => format!("{} does not respond", report.name),
         Some(status) if status.reasons.is_empty() => format!("{} has not committed a block", report.name),
         Some(status) => format!("{} has not committed a block ({})", report.name, status.reasons.join(", ")),

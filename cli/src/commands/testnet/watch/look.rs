@@ -1,5 +1,6 @@
 //! What the dashboard shows: asked of every node once a second, with what changed since the last look.
 
+use super::super::report::without_status;
 use serde::Serialize;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
@@ -90,8 +91,8 @@ impl Observer {
         let mut groups = Vec::new();
         for entry in &description.groups {
             let group = GroupId(entry.id);
-            let (leading, consensus) = leading(&reports, group).await;
-            let pace = self.pace_of(group, leading).await;
+            let (leading, consensus) = leading(network, &reports, group).await;
+            let pace = self.pace_of(network, group, leading).await;
             let status = leading.map(|(_, status)| status);
             let leader = status.and_then(|status| description.leader(status));
             let sealed = each(&reports, group).map(|(_, status)| status.sealed_height).max();
@@ -111,20 +112,25 @@ impl Observer {
         if self.pace.len() > KEPT {
             self.pace.pop_front();
         }
-        let nodes = futures::future::join_all(reports.iter().map(node)).await;
-        let explanation = explanation(&reports).await;
+        let nodes = futures::future::join_all(reports.iter().map(|report| node(network, report))).await;
+        let explanation = explanation(network, &reports).await;
         let pace = self.pace.iter().copied().collect();
         Look { network: description.name.clone(), groups, nodes, explanation, pace }
     }
 
     /// Blocks and transactions a second of a group since the last look.
-    async fn pace_of(&mut self, group: GroupId, leading: Option<(&NodeReport, &GroupStatus)>) -> (f64, f64) {
+    async fn pace_of(
+        &mut self,
+        network: &Network,
+        group: GroupId,
+        leading: Option<(&NodeReport, &GroupStatus)>,
+    ) -> (f64, f64) {
         let Some((report, status)) = leading else { return (0.0, 0.0) };
         let now = Instant::now();
         let Some((height, at)) = self.before.insert(group, (status.height, now)) else { return (0.0, 0.0) };
         let seconds = now.duration_since(at).as_secs_f64().max(0.001);
         let blocks = status.height.saturating_sub(height);
-        let transactions = transactions(report, group, status.height, blocks).await;
+        let transactions = transactions(network, report, group, status.height, blocks).await.unwrap_or(0.0);
         #[expect(clippy::cast_precision_loss, reason = "a rate for people")]
         let blocks = blocks as f64;
         (blocks / seconds, transactions / seconds)
@@ -140,44 +146,45 @@ fn each(reports: &[NodeReport], group: GroupId) -> impl Iterator<Item = (&NodeRe
 }
 
 /// The node that is furthest in a group, and what it says of its engine.
-async fn leading(
-    reports: &[NodeReport],
+async fn leading<'a>(
+    network: &Network,
+    reports: &'a [NodeReport],
     group: GroupId,
-) -> (Option<(&NodeReport, &GroupStatus)>, Option<ConsensusStatusView>) {
+) -> (Option<(&'a NodeReport, &'a GroupStatus)>, Option<ConsensusStatusView>) {
     let leading = each(reports, group).max_by_key(|(_, status)| (status.height, status.view));
-    let consensus = match leading.and_then(|(report, _)| client(report)) {
+    let consensus = match leading.and_then(|(report, _)| client(network, report)) {
         Some(client) => client.consensus(group).await.ok(),
         None => None,
     };
     (leading, consensus)
 }
 
-fn client(report: &NodeReport) -> Option<Client> {
-    Client::with_timeout(&report.rpc, ANSWER_WITHIN).ok()
+fn client(network: &Network, report: &NodeReport) -> Option<Client> {
+    network.client_at(&report.rpc, ANSWER_WITHIN).ok()
 }
 
 /// How many transactions the last `blocks` blocks up to `height` hold; where there are many, as the newest suggest.
 #[expect(clippy::cast_precision_loss, reason = "a rate for people")]
 pub(in super::super) async fn transactions(
+    network: &Network,
     report: &NodeReport,
     group: GroupId,
     height: Height,
     blocks: u64,
-) -> f64 {
+) -> Option<f64> {
     let limit = u32::try_from(blocks.min(MAX_BLOCKS)).unwrap_or(1);
     if limit == 0 {
-        return 0.0;
+        return Some(0.0);
     }
-    let Some(client) = client(report) else { return 0.0 };
-    let Ok(page) = client.blocks(group, Some(height), Order::Desc, limit, None).await else { return 0.0 };
+    let page = client(network, report)?.blocks(group, Some(height), Order::Desc, limit, None).await.ok()?;
     let counted: usize = page.items.iter().map(|block| block.tx_count).sum();
-    counted as f64 * blocks as f64 / (page.items.len() as f64).max(1.0)
+    Some(counted as f64 * blocks as f64 / (page.items.len() as f64).max(1.0))
 }
 
-async fn node(report: &NodeReport) -> NodeLook {
+async fn node(network: &Network, report: &NodeReport) -> NodeLook {
     let name = report.name.clone();
     let Some(status) = &report.status else {
-        let state = if report.pid.is_some() { "not responding" } else { "stopped" };
+        let state = without_status(report);
         let heights = BTreeMap::new();
         return NodeLook {
             name,
@@ -189,7 +196,7 @@ async fn node(report: &NodeReport) -> NodeLook {
             faults: None,
         };
     };
-    let faults = match client(report).filter(|_| status.devnet) {
+    let faults = match client(network, report).filter(|_| status.devnet) {
         Some(client) => client.faults().await.ok().map(|faults| faults.len()),
         None => None,
     };
@@ -205,8 +212,8 @@ async fn node(report: &NodeReport) -> NodeLook {
 }
 
 /// What the first node says that answers and is not ready, in a sentence.
-async fn explanation(reports: &[NodeReport]) -> Option<String> {
+async fn explanation(network: &Network, reports: &[NodeReport]) -> Option<String> {
     let waiting = reports.iter().find(|report| report.status.as_ref().is_some_and(|status| !status.ready))?;
-    let explanation = client(waiting)?.explain().await.ok()?;
+    let explanation = client(network, waiting)?.explain().await.ok()?;
     Some(first_sentence(&explanation.summary).to_owned())
 }

@@ -1,0 +1,79 @@
+//! Checks the token in advance, for commands that would mistake a refusal for a fault of the network.
+
+use super::nodes::NamedNode;
+use crate::context::Context;
+use crate::error::CliError;
+use futures::future::join_all;
+use std::time::Duration;
+use witan_node::config::Overrides;
+use witan_node::home::Home;
+use witan_rpc::{Client, ClientError, RpcError};
+use witan_testnet::local::{Network, NodeEntry};
+
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What a command does, on any key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Need {
+    Read,
+    ReadAndSubmit,
+}
+
+/// Returns the local network with the token, unless a running node refuses it.
+pub(super) async fn network(need: Need, context: &Context) -> Result<Network, CliError> {
+    let network = context.network()?.with_token(context.rpc_token()?.as_deref());
+    // Open nodes are not asked, because a paused one would delay the command.
+    let nodes =
+        network.description().nodes.iter().filter(|node| network.is_running(&node.name) && !is_open(node));
+    let nodes: Vec<_> =
+        nodes.map(|node| NamedNode { name: node.name.clone(), rpc: node.rpc.clone() }).collect();
+    require_all(&nodes, need, context).await.map(|()| network)
+}
+
+/// Fails if any node refuses the token, or its absence.
+pub(super) async fn require_all(nodes: &[NamedNode], need: Need, context: &Context) -> Result<(), CliError> {
+    refusals(nodes, need, context).await?.first().map_or(Ok(()), |(name, error)| Err(explain(name, error)))
+}
+
+/// Fails if the token is too narrow on a node. A node that does not know it refuses every call, which the command reports.
+pub(super) async fn require(nodes: &[NamedNode], need: Need, context: &Context) -> Result<(), CliError> {
+    if context.rpc_token()?.is_none() {
+        return Ok(());
+    }
+    let refusals = refusals(nodes, need, context).await?;
+    let narrow = refusals.iter().find(|(_, error)| error.rpc() != Some(&RpcError::Unauthorized));
+    narrow.map_or(Ok(()), |(name, error)| Err(explain(name, error)))
+}
+
+fn is_open(node: &NodeEntry) -> bool {
+    let home = Home::new(&node.home);
+    let config = home.config(&Overrides::default());
+    matches!(config.and_then(|config| witan_node::tokens::check(&home, &config.rpc)), Ok(false))
+}
+
+async fn refusals(
+    nodes: &[NamedNode],
+    need: Need,
+    context: &Context,
+) -> Result<Vec<(String, ClientError)>, CliError> {
+    let options = context.client_options()?.timeout(TIMEOUT);
+    let ask = async |node: &NamedNode| {
+        let error = probe(&Client::with_options(&node.rpc, &options).ok()?, need).await.err()?;
+        matches!(error.rpc()?, RpcError::Unauthorized | RpcError::Forbidden { .. })
+            .then(|| (node.name.clone(), error))
+    };
+    Ok(join_all(nodes.iter().map(ask)).await.into_iter().flatten().collect())
+}
+
+/// Makes calls that have no effect, and that a narrower token may not make.
+async fn probe(client: &Client, need: Need) -> Result<(), ClientError> {
+    client.net_info().await?;
+    if need == Need::ReadAndSubmit {
+        client.submit_batch(Vec::new()).await?;
+    }
+    Ok(())
+}
+
+fn explain(name: &str, error: &ClientError) -> CliError {
+    CliError::failed(format!("{name}: {error}; {}", error.hint()))
+}
