@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError, RwLock};
 use witan_ledger::Directory;
+use witan_replica::Discounted;
 use witan_storage::LedgerStore;
-use witan_types::GroupId;
 use witan_types::genesis::MAX_GROUP_IDS;
+use witan_types::{GroupId, NodeId};
 
 /// Every ID that a group may have. Peers can learn of a new shard before this node does.
 pub(crate) fn possible_groups() -> impl Iterator<Item = GroupId> {
@@ -53,6 +54,8 @@ pub(crate) struct Topology {
     pub(crate) opening: Live<BTreeSet<GroupId>>,
     /// The hosted groups that must not be served, because a recovery has or may have discarded their blocks.
     pub(crate) abandoned: Live<BTreeSet<GroupId>>,
+    /// The peers that are not known to be on this node's branch.
+    pub(crate) discounted: Live<Discounted>,
 }
 
 impl Topology {
@@ -63,20 +66,27 @@ impl Topology {
             hosted: hosted.into(),
             opening: Live::default(),
             abandoned: Live::default(),
+            discounted: Live::default(),
         }
     }
 
+    /// The root group answers for all shards, since remote and retired ones have no replica here.
     pub(crate) fn is_abandoned(&self, group: GroupId) -> bool {
-        self.abandoned.get().contains(&group)
+        self.abandoned.get().iter().any(|it| [GroupId::ROOT, group].contains(it))
     }
 
     pub(crate) fn set_abandoned(&self, group: GroupId, is_abandoned: bool) {
-        if self.is_abandoned(group) != is_abandoned {
+        if self.abandoned.get().contains(&group) != is_abandoned {
             self.abandoned.update(|groups| {
                 groups.remove(&group);
                 groups.extend(is_abandoned.then_some(group));
             });
         }
+    }
+
+    /// Whether a peer may answer for a remote group.
+    pub(crate) fn counts(&self, group: GroupId, node: NodeId) -> bool {
+        !self.is_abandoned(GroupId::ROOT) && !self.discounted.get().contains(group, node)
     }
 
     pub(crate) fn hosts(&self, group: GroupId) -> bool {

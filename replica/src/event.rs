@@ -1,5 +1,6 @@
 //! Inputs ([`Event`]) and outputs ([`Effects`]) of a replica's step function.
 
+use crate::branch::Discounted;
 use crate::log_head::LogHead;
 use crate::message::Message;
 use crate::verify::{MessageVerifier, VerifiedMessage};
@@ -132,6 +133,13 @@ pub enum Event {
     RootLogLost,
     /// Sets where new writes are refused for lack of disk space.
     LowSpace(LowSpace),
+    /// For the root group: the newest protocol version that a peer supports, or `None` until it has identified itself.
+    /// The first report precedes [`Event::PeerUp`]. Without any, the peer counts whatever its branch.
+    PeerProtocol(NodeId, Option<u32>),
+    /// For a shard: the peers that the root group's replica on this node discounts.
+    Discount(Arc<Discounted>),
+    /// For the root group: its ledger was abandoned when this node last ran.
+    WasAbandoned,
 }
 
 /// The disks that are nearly full.

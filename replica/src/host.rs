@@ -15,6 +15,7 @@ pub use ledger_sync::{LedgerSync, SYNC_WITHIN};
 pub use retention::{PrunePlan, Retention, pinned_heights};
 pub use witnesses::LogWitnesses;
 
+use crate::branch::Discounted;
 use crate::event::{
     Admission, Class, Effects, Event, FailureReport, LedgerWrite, Notice, Now, Outgoing, Recipient, Relay,
     Source, Ticket, Timer, Truncation, WriteSeq,
@@ -102,6 +103,8 @@ pub struct Host<R> {
     announced: Height,
     /// The last [`Event::RootAbandoned`] that all shards have received.
     is_root_abandoned: bool,
+    /// The last [`Event::Discount`] that all shards have received.
+    discounted: Arc<Discounted>,
     /// A directory whose epochs are announced once the root group is sealed up to this height.
     unsealed: Option<(Height, Arc<Directory>)>,
     /// Whether a newer directory or a new replica waits for the announcement after that.
@@ -124,6 +127,7 @@ impl<R> Host<R> {
             rerouting,
             announced: 0,
             is_root_abandoned: false,
+            discounted: Arc::default(),
             unsealed: None,
             has_new_epochs: false,
             actions,
@@ -137,6 +141,9 @@ impl<R> Host<R> {
         self.queue(now, id, effects, None);
         if self.is_root_abandoned && id != GroupId::ROOT {
             self.step(now, id, Event::RootAbandoned(true));
+        }
+        if *self.discounted != Discounted::default() && id != GroupId::ROOT {
+            self.step(now, id, Event::Discount(Arc::clone(&self.discounted)));
         }
         if self.has_all_records(id) {
             self.step(now, id, Event::NeverSigned);
@@ -394,6 +401,10 @@ impl<R> Host<R> {
             let is_abandoned = self.group(id).is_some_and(|root| root.is_abandoned());
             if std::mem::replace(&mut self.is_root_abandoned, is_abandoned) != is_abandoned {
                 self.step_shards(now, || Event::RootAbandoned(is_abandoned));
+            }
+            let discounted = self.group(id).map(Group::discounted).unwrap_or_default();
+            if std::mem::replace(&mut self.discounted, Arc::clone(&discounted)) != discounted {
+                self.step_shards(now, || Event::Discount(Arc::clone(&discounted)));
             }
         }
         if is_root_write {

@@ -56,6 +56,7 @@
 
 pub mod attack;
 mod batches;
+mod branch;
 mod commit;
 mod context;
 mod deferred;
@@ -81,6 +82,7 @@ pub mod verify;
 
 pub use batches::MIN_BATCH_BYTES;
 pub use batches::decode_stored_batch;
+pub use branch::{Branch, Discounted};
 pub use event::{
     Admission, Class, Effects, Event, FailureReport, LedgerWrite, Notice, Now, Outgoing, Recipient, Relay,
     Source, Ticket, Timer, Truncation, WriteSeq,

@@ -1,5 +1,6 @@
 //! Wire messages between the replicas of a group.
 
+use crate::branch::Branch;
 use borsh::{BorshDeserialize, BorshSerialize};
 use std::sync::Arc;
 use witan_ledger::configuration::{Certificate, SignedRecovery};
@@ -100,13 +101,15 @@ pub enum Message {
     Batches(#[borsh(deserialize_with = "bounded::<MAX_BATCHES_ASKED, _, _>")] Vec<BatchContents>),
     /// A recovery of the root group, for a peer whose chain ends at its last kept block.
     Recovery(Box<Certificate>),
-    /// A recovery of the root group that starts a generation, and so protocol version 6.
+    /// A recovery of the root group for a peer that supports protocol version 6.
     Recovered {
         /// The recovery.
         recovery: Box<SignedRecovery>,
         /// A seal of its epoch. Without one, only a peer whose chain ends at the last kept block accepts it.
         seal: Option<Box<Seal>>,
     },
+    /// The sender's branch, for a peer that supports protocol version 6. As a request, it asks for the receiver's.
+    Branch(Branch),
 }
 
 /// The transactions of one batch, bounded like a batch inside a block.

@@ -4,7 +4,7 @@
 use crate::event::Now;
 use crate::membership::Membership;
 use crate::message::{BLOCKS_BYTES, Heartbeat};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use witan_consensus::engine::Tick;
 use witan_ledger::clock;
@@ -54,30 +54,34 @@ impl Peer {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Peers(BTreeMap<NodeId, Peer>);
+pub(crate) struct Peers {
+    table: BTreeMap<NodeId, Peer>,
+    /// The peers that are not known to be on this node's branch. It may lag, so it still asks them for blocks.
+    discounted: BTreeSet<NodeId>,
+}
 
 impl Peers {
     /// Records a new connection. Returns false if the table is full.
     pub(crate) fn connect(&mut self, now: Now, node: NodeId, is_member: bool) -> bool {
-        if self.0.len() >= MAX_PEERS {
-            self.0.retain(|_, peer| peer.connected);
+        if self.table.len() >= MAX_PEERS {
+            self.table.retain(|_, peer| peer.connected);
         }
-        let fits = self.0.len() < MAX_PEERS || is_member;
+        let fits = self.table.len() < MAX_PEERS || is_member;
         if fits {
-            self.0.insert(node, Peer::new(now));
+            self.table.insert(node, Peer::new(now));
         }
         fits
     }
 
     pub(crate) fn disconnect(&mut self, node: &NodeId) {
-        if let Some(peer) = self.0.get_mut(node) {
+        if let Some(peer) = self.table.get_mut(node) {
             peer.connected = false;
         }
     }
 
     pub(crate) fn on_heartbeat(&mut self, now: Now, node: NodeId, heartbeat: Heartbeat) {
-        if self.0.len() < MAX_PEERS || self.0.contains_key(&node) {
-            self.0.entry(node).or_insert_with(|| Peer::new(now)).heartbeat = Some((heartbeat, now.tick));
+        if self.table.len() < MAX_PEERS || self.table.contains_key(&node) {
+            self.table.entry(node).or_insert_with(|| Peer::new(now)).heartbeat = Some((heartbeat, now.tick));
         }
     }
 
@@ -92,26 +96,34 @@ impl Peers {
         last.sealed < sealed
     }
 
+    pub(crate) fn discount(&mut self, nodes: BTreeSet<NodeId>) {
+        self.discounted = nodes;
+    }
+
+    pub(crate) fn counts(&self, node: &NodeId) -> bool {
+        !self.discounted.contains(node)
+    }
+
     pub(crate) fn set_floor(&mut self, node: &NodeId, floor: Height) {
-        self.0.entry(*node).and_modify(|peer| peer.floor = floor);
+        self.table.entry(*node).and_modify(|peer| peer.floor = floor);
     }
 
     /// Whether the peer has reported that it no longer has the block at `height`.
     pub(crate) fn has_pruned(&self, node: &NodeId, height: Height) -> bool {
-        self.0.get(node).is_some_and(|peer| height < peer.floor)
+        self.table.get(node).is_some_and(|peer| height < peer.floor)
     }
 
     pub(crate) fn heartbeat(&self, node: &NodeId) -> Option<Heartbeat> {
-        Some(self.0.get(node)?.heartbeat?.0)
+        Some(self.table.get(node)?.heartbeat?.0)
     }
 
     pub(crate) fn connected(&self) -> impl Iterator<Item = NodeId> {
-        self.0.iter().filter(|(_, peer)| peer.connected).map(|(node, _)| *node)
+        self.table.iter().filter(|(_, peer)| peer.connected).map(|(node, _)| *node)
     }
 
     /// Whether the node is connected and not silent.
     pub(crate) fn is_reachable(&self, now: Now, node: &NodeId) -> bool {
-        self.0.get(node).is_some_and(|peer| {
+        self.table.get(node).is_some_and(|peer| {
             let last = peer.heartbeat.map_or(peer.since, |(_, at)| at.max(peer.since));
             peer.connected && now.tick.0.saturating_sub(last.0) < SILENCE
         })
@@ -122,7 +134,11 @@ impl Peers {
     pub(crate) fn voters(&self, now: Now, members: &Membership, self_votes: bool) -> Vec<ValidatorIndex> {
         let votes = |node: &NodeId| match *node == members.own_node() {
             true => self_votes,
-            false => self.is_reachable(now, node) && self.heartbeat(node).is_none_or(|last| last.votes),
+            false => {
+                self.counts(node)
+                    && self.is_reachable(now, node)
+                    && self.heartbeat(node).is_none_or(|last| last.votes)
+            }
         };
         members
             .iter()
@@ -133,14 +149,21 @@ impl Peers {
 
     /// Whether a reachable member reports that it reaches a quorum.
     pub(crate) fn any_reaches_quorum(&self, now: Now, members: &Membership) -> bool {
-        let mut reachable = members.nodes().iter().filter(|node| self.is_reachable(now, node));
+        let mut reachable =
+            members.nodes().iter().filter(|node| self.counts(node) && self.is_reachable(now, node));
         reachable.any(|node| self.heartbeat(node).is_some_and(|last| last.reaches_quorum))
     }
 
     /// The highest sealed height that at least one honest member has, according to the connected members.
     pub(crate) fn sealed_elsewhere(&self, members: &Membership) -> Height {
-        let peers = members.nodes().iter().filter_map(|node| self.0.get(node)).filter(|peer| peer.connected);
-        let mut claims: Vec<Height> = peers.filter_map(|peer| Some(peer.heartbeat?.0.sealed)).collect();
+        let last = |node: &NodeId| Some(self.table.get(node).filter(|peer| peer.connected)?.heartbeat?.0);
+        let voters =
+            members.nodes().iter().filter(|node| self.counts(node) && last(node).is_some_and(|it| it.votes));
+        // While a quorum votes on this branch, another branch's height is no sign of lag.
+        let is_live =
+            voters.count() + usize::from(members.own_index().is_some()) >= members.deciding_quorum();
+        let peers = members.nodes().iter().filter(|node| !is_live || self.counts(node));
+        let mut claims: Vec<Height> = peers.filter_map(|node| Some(last(node)?.sealed)).collect();
         claims.sort_unstable_by(|one, other| other.cmp(one));
         claims.get(members.committee().max_doubted()).copied().unwrap_or(0)
     }
@@ -148,7 +171,7 @@ impl Peers {
     /// The median of the validators' estimated wall clocks and this node's own.
     pub(crate) fn median_clock(&self, now: Now, validators: &[NodeId]) -> u64 {
         let mut clocks: Vec<u64> =
-            validators.iter().filter_map(|node| self.0.get(node)?.clock_ms(now)).collect();
+            validators.iter().filter_map(|node| self.table.get(node)?.clock_ms(now)).collect();
         clocks.push(now.wall_ms);
         clock::median(&clocks).unwrap_or(now.wall_ms)
     }
@@ -156,7 +179,7 @@ impl Peers {
     /// The clock offsets of the other reachable members from this node, in milliseconds.
     pub(crate) fn clock_offsets_ms(&self, now: Now, members: &Membership) -> Vec<(ValidatorIndex, i64)> {
         let offset = |(index, node): (ValidatorIndex, NodeId)| {
-            let ahead = i128::from(self.0.get(&node)?.clock_ms(now)?) - i128::from(now.wall_ms);
+            let ahead = i128::from(self.table.get(&node)?.clock_ms(now)?) - i128::from(now.wall_ms);
             Some((index, i64::try_from(ahead).unwrap_or(if ahead < 0 { i64::MIN } else { i64::MAX })))
         };
         let others = members.iter().filter(|(_, node)| *node != members.own_node());
@@ -166,7 +189,7 @@ impl Peers {
     /// Adapts and returns the size limit of a peer's block response. A response that is too large for the
     /// link times out, so a repeated request halves the limit and any other request raises it by a quarter.
     pub(crate) fn response_limit(&mut self, node: &NodeId, from: Height) -> usize {
-        let Some(peer) = self.0.get_mut(node) else { return FIRST_RESPONSE_BYTES };
+        let Some(peer) = self.table.get_mut(node) else { return FIRST_RESPONSE_BYTES };
         let (last, bytes) = peer.fetched;
         let bytes = if last == from { bytes / 2 } else { bytes + bytes / 4 };
         peer.fetched = (from, bytes.clamp(MIN_RESPONSE_BYTES, BLOCKS_BYTES));

@@ -1,5 +1,6 @@
 //! The replica's step function, which connects an engine to the pipeline.
 
+mod branches;
 mod certificates;
 mod epochs;
 mod open;
@@ -9,6 +10,7 @@ mod views;
 pub(crate) use open::open_member_with;
 pub use open::{Open, Opened, open_group, open_group_screened, open_member};
 
+use crate::branch::Discounted;
 use crate::context::Step;
 use crate::deferred::Deferred;
 use crate::engine::{EngineInput as Input, EngineOutputs, Running, Startup};
@@ -95,6 +97,10 @@ pub struct GroupStatus {
     pub abandoned: Option<Height>,
     /// For each group, the sent messages that it has acknowledged in envelopes that wait for a block.
     pub waiting_acks: BTreeMap<GroupId, u64>,
+    /// Whether the root group's members have passed a recovery that this ledger lacks.
+    pub lacks_recovery: bool,
+    /// The time of the first block after the root group's latest recovery, unless it is pruned.
+    pub recovered_at_ms: Option<u64>,
 }
 
 /// The host's interface to a replica, independent of the engine type.
@@ -132,6 +138,10 @@ pub trait Group: Send + Debug {
     fn is_abandoned(&self) -> bool {
         false
     }
+    /// The peers that count toward no quorum. The root group's replica knows them for all groups, hosted or not.
+    fn discounted(&self) -> Arc<Discounted> {
+        Arc::default()
+    }
     /// The epoch from which on this member's consensus log has lost no record, if that is known.
     fn log_unbroken_since(&self) -> Option<Epoch> {
         None
@@ -153,6 +163,7 @@ pub struct Replica<E: Engine, S: Store> {
     boundary: epochs::Boundary,
     views: views::Views,
     certificates: certificates::Certificates,
+    branches: branches::Branches,
 }
 
 impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
@@ -185,9 +196,13 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             }
             Event::PeerDown(node) => {
                 self.pipeline.on_peer_down(step, &node);
+                self.forget_branch(&node);
                 self.forget_announcements(&node);
                 self.drive(step, self.pipeline.context().members.index_of(&node).map(Input::Disconnected));
             }
+            Event::PeerProtocol(node, protocol) => self.on_peer_protocol(step, node, protocol),
+            Event::Discount(discounted) => self.set_discounted(discounted),
+            Event::WasAbandoned => self.branches.lost = self.pipeline.abandoned().or(Some(0)),
             Event::RootSealed(height) => self.views.root_sealed = height,
             Event::RequestFailed(node) => self.pipeline.on_request_failed(step, &node),
             Event::Envelope(envelope) => self.pipeline.on_envelope(envelope),
@@ -219,10 +234,15 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             return self.pipeline.on_request_failed(step, &source.node());
         }
         if let Source::Request(node, ticket) = source {
-            step.effects.replies.push((ticket, self.pipeline.respond(step.now, node, &message.content)));
+            let response = match &message.content {
+                Content::Branch(_) => Message::Branch(self.branches.own.clone()),
+                request => self.pipeline.respond(step.now, node, request),
+            };
+            step.effects.replies.push((ticket, response));
         }
         let is_stale = message.epoch != self.pipeline.context().members.instance().epoch;
         match message.content {
+            Content::Branch(branch) => self.on_branch(step, source.node(), branch),
             Content::Early(early) => self.defer(*early),
             Content::Recovery(recovery, seal) => {
                 self.on_peer_certificate(step, source.node(), *recovery, seal.as_deref())
@@ -253,6 +273,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             Timer::Heartbeat => {
                 self.pipeline.on_timer(step, &timer);
                 self.enrol(step);
+                self.compare_branches(step);
                 self.offer_certificates(step);
             }
             Timer::Revalidate => {
@@ -302,6 +323,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         self.run_engine(step);
         self.report_suspects(step);
         self.publish_directory(step);
+        self.update_branch(step);
         self.store_head(step);
         if self.pipeline.abandoned().is_some() {
             let Effects { send, relays, gossip, enrolment, report, .. } = &mut step.effects;
@@ -438,6 +460,8 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
             keys: self.log.public_keys(),
             abandoned: pipeline.abandoned(),
             waiting_acks: pipeline.waiting_acks(),
+            lacks_recovery: self.members_left_at().is_some(),
+            recovered_at_ms: self.branches.recovered_at_ms,
         }
     }
 
@@ -467,6 +491,10 @@ impl<E: Engine + Send, S: Store + Send> Group for Replica<E, S> {
 
     fn is_abandoned(&self) -> bool {
         self.pipeline.abandoned().is_some()
+    }
+
+    fn discounted(&self) -> Arc<Discounted> {
+        Arc::clone(&self.branches.discounted)
     }
 
     fn log_unbroken_since(&self) -> Option<Epoch> {

@@ -31,6 +31,7 @@ const NODE_LAYERS: &[&str] = &[
 const REPLICA_LAYERS: &[&str] = &[
     "faults",
     "retry",
+    "branch",
     "message",
     "membership",
     "deferred",

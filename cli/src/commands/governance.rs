@@ -60,7 +60,7 @@ pub(super) enum Status {
     Pending,
     /// It has enough approvals, and groups are adopting it.
     Approved,
-    /// Every running node has applied it.
+    /// Every running node has applied it, except those on a lost branch.
     InForce,
 }
 
@@ -74,11 +74,14 @@ pub(super) struct Report {
     pub(super) approvals: usize,
     /// The joiners that groups still wait for.
     pub(super) awaited: Vec<String>,
+    /// The running nodes that cannot apply it, because a recovery discarded their blocks.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) abandoned: Vec<String>,
 }
 
 impl Report {
     pub(super) fn new(status: Status, plan: Plan) -> Report {
-        Report { status, plan, approvals: 0, awaited: Vec::new() }
+        Report { status, plan, approvals: 0, awaited: Vec::new(), abandoned: Vec::new() }
     }
 
     /// Prints the outcome. People have already seen the plan.
@@ -114,6 +117,11 @@ impl Report {
                 "Approved as configuration version {version}. The members change once {} has started and caught up. \
                  `{list}` shows the progress.",
                 self.awaited.join(", ")
+            ),
+            Status::InForce if !self.abandoned.is_empty() => format!(
+                "In force as configuration version {version}, except on {}, whose blocks a recovery discarded. Restore a \
+                 new snapshot there.",
+                self.abandoned.join(", ")
             ),
             Status::InForce => format!("In force on every running node: configuration version {version}."),
         }
@@ -280,10 +288,11 @@ pub(super) async fn complete(
     context: &Context,
 ) -> Result<Report, CliError> {
     if let Some(mut goal) = goal.filter(|_| nodes.is_local()) {
-        report.awaited = progress::wait(nodes, &goal, options.timeout, context).await?;
+        (report.awaited, report.abandoned) = progress::wait(nodes, &goal, options.timeout, context).await?;
         // A group may have lacked its quorum only because a member was starting.
         while !goal.skipped.is_empty() && goal.resume(&nodes.stalled_groups().await) {
-            report.awaited = progress::wait(nodes, &goal, options.timeout, context).await?;
+            (report.awaited, report.abandoned) =
+                progress::wait(nodes, &goal, options.timeout, context).await?;
         }
         if report.awaited.is_empty() && goal.skipped.is_empty() {
             report.status = Status::InForce;

@@ -43,6 +43,7 @@ fn a_node_left_out_of_a_restore_refuses_reads_until_it_is_restored_too() {
         testnet.network.start("n3").unwrap();
         testnet.network.wait_answering(&names[3..], DEADLINE).await.unwrap();
         assert_flagged(testnet, "n3", true).await;
+        assert!(!testnet.status("n3").await.ready);
         verify(testnet, &format!("state get key --prove --rpc {last}")).await;
         testnet.network.kill("n3").await.unwrap();
 
@@ -64,6 +65,9 @@ fn a_node_left_out_of_a_restore_refuses_reads_until_it_is_restored_too() {
         let said = refusal(testnet, &format!("state get key --rpc {last}")).await;
         assert!(said.contains("discarded"), "{said}");
 
+        let report = json(testnet, "chain set-engine --group 1 paxos").await;
+        assert_eq!(report["abandoned"], serde_json::json!(["n3"]));
+
         let node = testnet.status("n3").await.node_id;
         testnet.network.stop("n3").await.unwrap();
         let backup = run(&["snapshot", "create", "--home", text(&homes[3]), "--out", text(&file)]).await;
@@ -75,5 +79,68 @@ fn a_node_left_out_of_a_restore_refuses_reads_until_it_is_restored_too() {
         testnet.put("n0", "key", "new").await;
         testnet.reads("n3", "key", "new").await;
         assert_flagged(testnet, "n0", false).await;
+    });
+}
+
+async fn until_flagged(testnet: &Testnet, read: &str, is_flagged: bool) {
+    until("the flag follows the quorum", async || {
+        let said = testnet.run(&read.split(' ').collect::<Vec<_>>()).await;
+        require(said.code == Some(0) && said.stderr.contains("out of touch") == is_flagged, (read, &said))
+    })
+    .await;
+}
+
+#[test]
+fn remote_and_retired_shards_are_flagged_and_then_refused_after_a_recovery_without_a_generation() {
+    on_four_validators(EngineKind::Raft, async |testnet: &mut Testnet| {
+        let (file, names) = (testnet.path("backup.snapshot"), testnet.names());
+        let homes: Vec<_> =
+            testnet.network.description().nodes.iter().map(|node| node.home.clone()).collect();
+        let url = testnet.client("n3").url().to_string();
+        let [remote, block] =
+            ["state get key", "chain block --group 1"].map(|read| format!("{read} --rpc {url}"));
+        let retired = format!("state history key --rpc {}", testnet.client("n0").url());
+        govern(testnet, "chain upgrade --to 5").await;
+        run(&["snapshot", "create", "--home", text(&homes[0]), "--out", text(&file), "--json"]).await.json();
+        // The drain waits for this transaction to expire.
+        json(testnet, "tx put key lost --wait sealed --expires 15s").await;
+        govern(testnet, "shard add --engine raft --members n0,n1 --force").await;
+        govern(testnet, "shard drain 1 --force").await;
+        until_flagged(testnet, &remote, false).await;
+        until_flagged(testnet, &retired, false).await;
+        testnet.network.kill("n1").await.unwrap();
+        until_flagged(testnet, &remote, true).await;
+        // The only version is in the retired shard, but the new owner may have a later one.
+        until_flagged(testnet, &retired, true).await;
+
+        testnet.network.kill_all().await.unwrap();
+        for (home, name) in homes.iter().zip(&names).take(3) {
+            std::fs::remove_dir_all(home.join("data")).unwrap();
+            run(&["snapshot", "restore", text(&file), "--home", text(home), "--json"]).await.json();
+            testnet.network.start(name).unwrap();
+        }
+        testnet.network.wait_answering(&names[..3], DEADLINE).await.unwrap();
+        // With `--from`, the command leaves the protocol version alone.
+        let line = format!("chain recover --group 0 --certificate {}", text(&testnet.path("recovery.json")));
+        json(testnet, &format!("{line} --from 0")).await;
+        govern(testnet, &format!("{line} --from 1")).await;
+        assert_eq!(testnet.client("n0").membership().await.unwrap().protocol, 5);
+
+        // The second time, n3 is alone and has to remember.
+        for _ in 0..2 {
+            testnet.network.start("n3").unwrap();
+            testnet.network.wait_answering(&names[3..], DEADLINE).await.unwrap();
+            until("n3 knows of the recovery", async || {
+                let root = testnet.client("n3").membership().await.unwrap().groups.remove(0).hosted;
+                require(root.as_ref().is_some_and(|it| it.abandoned), &root)
+            })
+            .await;
+            assert!(!testnet.status("n3").await.ready);
+            for read in [&remote, &block] {
+                let said = refusal(testnet, read).await;
+                assert!(said.contains("discarded"), "{read}: {said}");
+            }
+            testnet.network.kill_all().await.unwrap();
+        }
     });
 }

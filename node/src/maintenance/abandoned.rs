@@ -12,6 +12,10 @@ fn mark_path(ledger: &Path, group: GroupId) -> PathBuf {
     ledger.join(format!("abandoned-{group}"))
 }
 
+pub(crate) fn is_marked_abandoned(ledger: &Path, group: GroupId) -> bool {
+    mark_path(ledger, group).exists()
+}
+
 /// Sets or clears a group's mark in the folder `ledger`.
 pub(crate) fn mark_abandoned(ledger: &Path, group: GroupId, is_abandoned: bool) {
     let path = mark_path(ledger, group);
@@ -28,7 +32,7 @@ pub(crate) fn mark_abandoned(ledger: &Path, group: GroupId, is_abandoned: bool) 
 impl Ledgers {
     /// Fails if a group is marked, or the root group, which then hides the recoveries of shards.
     pub(super) fn require_kept(&self, group: GroupId) -> Result<(), String> {
-        match [GroupId::ROOT, group].into_iter().find(|it| mark_path(self.db.dir(), *it).exists()) {
+        match [GroupId::ROOT, group].into_iter().find(|it| is_marked_abandoned(self.db.dir(), *it)) {
             Some(group) => Err(format!(
                 "this node holds blocks of group {group} that a recovery discarded; use another node"
             )),

@@ -397,3 +397,21 @@ fn a_recovery_without_a_block_already_rules_out_the_blocks_that_it_drops() {
     assert!(matches!(dropped, Err(None)));
     reads_true(&stage.read(Some(5)).unwrap(), 5);
 }
+
+#[test]
+fn members_on_another_branch_are_neither_counted_nor_asked() {
+    let stage = Stage::new([honest; 4]);
+    let (remote, topology) = (&stage.elsewhere, &stage.elsewhere.topology);
+    for (group, count, expected) in [
+        (GROUP, 1, (true, true)),
+        (GROUP, 2, (false, true)),
+        (GroupId::ROOT, 4, (false, false)),
+        (GroupId(1), 4, (true, true)),
+    ] {
+        let members = genesis().validators.into_iter().take(count);
+        topology.discounted.set(members.map(|it| (group, it.node)).collect::<witan_replica::Discounted>());
+        assert_eq!((remote.reaches_quorum(GROUP), stage.read(None).is_ok()), expected);
+    }
+    topology.set_abandoned(GroupId::ROOT, true);
+    assert!(stage.read(None).unwrap_err().to_string().contains("discarded"));
+}

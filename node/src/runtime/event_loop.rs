@@ -14,7 +14,8 @@ use super::writers::{Barrier, Durable, LedgerJob, LogJob, Writers};
 use crate::error::NodeError;
 use crate::health::metrics::{self, Meter};
 use crate::health::traces::BlockObserver;
-use std::collections::{BTreeSet, VecDeque};
+use crate::maintenance::is_marked_abandoned;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
@@ -37,6 +38,10 @@ const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
 const SHUTDOWN_GRACE: Duration = Duration::from_millis(500);
 /// The maximum sleep, which bounds the interval between liveness heartbeats.
 const MAX_SLEEP: Duration = Duration::from_millis(500);
+/// The maximum sleep while a peer has yet to identify itself.
+const IDENTIFY_INTERVAL: Duration = Duration::from_millis(10);
+/// The time after which such a peer is taken for an old release.
+const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The event loop's state and output handles.
 pub(crate) struct EventLoop {
@@ -57,6 +62,10 @@ pub(crate) struct EventLoop {
     envelopes: VecDeque<(GroupId, Arc<Envelope>)>,
     /// The connected peers, for a replica that opens later.
     peers: BTreeSet<NodeId>,
+    /// Those whose release the root group has not been told, and since when.
+    unidentified: BTreeMap<NodeId, Instant>,
+    /// When their releases were last looked up.
+    identified: Instant,
     /// The groups whose ledger is being replaced.
     closed: BTreeSet<GroupId>,
     /// The shutdown deadline, once a stop is requested.
@@ -94,6 +103,8 @@ impl EventLoop {
             measured: Duration::ZERO,
             envelopes: VecDeque::new(),
             peers: BTreeSet::new(),
+            unidentified: BTreeMap::new(),
+            identified: Instant::now(),
             closed: BTreeSet::new(),
             deadline: None,
             adopter: None,
@@ -128,6 +139,10 @@ impl EventLoop {
     /// Adds a group and applies the effects of opening it.
     pub(crate) fn add_group(&mut self, id: GroupId, group: Box<dyn Group>, effects: Effects) {
         self.host.add_group(self.now(), id, group, effects);
+        if id == GroupId::ROOT && self.adopter.as_ref().is_some_and(|it| is_marked_abandoned(&it.ledger, id))
+        {
+            self.step(id, Event::WasAbandoned);
+        }
         self.perform_actions();
         self.publish();
     }
@@ -146,7 +161,9 @@ impl EventLoop {
         self.closed.remove(&id);
         self.changed = true;
         self.host.add_group(self.now(), id, group, effects);
-        if id != GroupId::ROOT {
+        if id == GroupId::ROOT {
+            self.peers.clone().into_iter().for_each(|node| self.await_release(node));
+        } else {
             self.step(id, Event::Directory(Arc::clone(self.host.directory())));
         }
         self.step(id, Event::PauseVoting(self.shared.is_voting_paused()));
@@ -170,6 +187,27 @@ impl EventLoop {
             self.adopter.iter_mut().for_each(|adopter| adopter.on_retired(id, serves_history));
             self.shared.retire(id, serves_history);
             metrics::retired(id);
+        }
+    }
+
+    /// Keeps a peer from counting until its release, and so its branch, is known.
+    fn await_release(&mut self, node: NodeId) {
+        self.unidentified.insert(node, Instant::now());
+        self.step(GroupId::ROOT, Event::PeerProtocol(node, None));
+    }
+
+    fn report_releases(&mut self) {
+        if self.unidentified.is_empty() || self.identified.elapsed() < IDENTIFY_INTERVAL {
+            return;
+        }
+        self.identified = Instant::now();
+        for peer in self.outbound.network().peers() {
+            let Some(since) = self.unidentified.get(&peer.node) else { continue };
+            let assumed = (since.elapsed() >= IDENTIFY_TIMEOUT).then_some(witan_types::FIRST_PROTOCOL);
+            if let Some(protocol) = peer.protocol.or(assumed) {
+                self.unidentified.remove(&peer.node);
+                self.step(GroupId::ROOT, Event::PeerProtocol(peer.node, Some(protocol)));
+            }
         }
     }
 
@@ -201,7 +239,8 @@ impl EventLoop {
     /// Runs one iteration: queued events, timers, local envelopes, then status publication.
     fn iterate(&mut self, commands: &Receiver<Command>) -> ControlFlow<Result<(), StorageError>> {
         let left = self.deadline.map_or(MAX_SLEEP, |end| end.saturating_duration_since(Instant::now()));
-        let longest = if self.envelopes.is_empty() { MAX_SLEEP } else { Duration::ZERO };
+        let idle = if self.unidentified.is_empty() { MAX_SLEEP } else { IDENTIFY_INTERVAL };
+        let longest = if self.envelopes.is_empty() { idle } else { Duration::ZERO };
         let sleep = self.timers.until_next(self.started.elapsed()).min(longest).min(left);
         match commands.recv_timeout(sleep) {
             Ok(command) => self.handle(command)?,
@@ -215,6 +254,7 @@ impl EventLoop {
                 break;
             }
         }
+        self.report_releases();
         self.fire_timers();
         self.deliver_envelopes();
         self.host.update_stretch(self.now());
@@ -273,10 +313,12 @@ impl EventLoop {
             Command::RequestFailed(id) => host.on_request_failed(now, id),
             Command::PeerUp(node) => {
                 self.peers.insert(node);
-                host.step_all(now, || Event::PeerUp(node));
+                self.await_release(node);
+                self.host.step_all(self.now(), || Event::PeerUp(node));
             }
             Command::PeerDown(node) => {
                 self.peers.remove(&node);
+                self.unidentified.remove(&node);
                 host.step_all(now, || Event::PeerDown(node));
             }
             Command::Step(group, event) => host.step(now, group, *event),
@@ -428,6 +470,12 @@ impl EventLoop {
         self.shared.beat();
         let now = self.now();
         let Tick(elapsed) = now.tick;
+        if let Some((adopter, root)) = self.adopter.as_ref().zip(self.host.group(GroupId::ROOT))
+            && adopter.topology.discounted.get() != root.discounted()
+        {
+            adopter.topology.discounted.set(root.discounted());
+            self.changed = true;
+        }
         if !self.changed && elapsed.saturating_sub(self.published) < PUBLISH_INTERVAL {
             return;
         }

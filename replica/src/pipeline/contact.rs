@@ -1,14 +1,19 @@
-//! Whether a quorum is on this replica's chain. Reaching its members is not enough: after a recovery that this node has
-//! not heard of, they send heartbeats from another branch.
+//! Whether a quorum is on this replica's chain. Members on another branch are discounted, but old releases state none,
+//! and this replica may have stopped following its own.
 //!
 //! Heights prove nothing, so the result only labels reads. It must never stop a replica.
 
 use super::Pipeline;
+use crate::branch::Discounted;
 use crate::event::Now;
 use crate::peers::SILENCE;
 use witan_ledger::Store;
 
 impl<S: Store> Pipeline<S> {
+    pub(crate) fn discount(&mut self, discounted: &Discounted) {
+        self.cx.peers.discount(discounted.nodes(self.cx.members.instance().group));
+    }
+
     /// Whether a quorum agrees with this chain, or did a moment ago. Heartbeats trail the blocks of a busy group.
     pub(crate) fn is_confirmed(&self, now: Now) -> bool {
         let is_recent = self.confirmed_at.is_some_and(|at| now.tick.0.saturating_sub(at.0) < SILENCE);

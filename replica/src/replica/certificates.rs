@@ -1,6 +1,7 @@
 //! The certificates that recover the root group: which of them a replica accepts, and to whom it passes them on.
 
 use super::Replica;
+use crate::branch::Fork;
 use crate::context::Step;
 use crate::message::Message;
 use std::collections::BTreeMap;
@@ -8,6 +9,9 @@ use witan_consensus::engine::Engine;
 use witan_ledger::Store;
 use witan_ledger::configuration::{Authority, ImposedEpoch, SignedRecovery, reading};
 use witan_types::{Epoch, GroupId, Hash, NodeId, Recovery, Seal, Wire as _, sha256};
+
+/// The most heartbeats between announcements to a peer that stays on another branch.
+const REMIND_AFTER: u32 = 8;
 
 /// What a replica knows beside the latest certificate, which is in the log's head.
 #[derive(Debug, Default)]
@@ -20,6 +24,16 @@ pub(super) struct Certificates {
     told: BTreeMap<NodeId, (Epoch, u32)>,
     /// For each connected member: the hashes of the last two recoveries that it announced. A round has at most two.
     heard: BTreeMap<NodeId, [Hash; 2]>,
+}
+
+impl Certificates {
+    pub(super) fn entered(&self) -> Option<Fork> {
+        self.entered.as_ref().map(fork)
+    }
+}
+
+fn fork(signed: &SignedRecovery) -> Fork {
+    Fork::of(&signed.certificate.recovery, signed.generation)
 }
 
 /// The order of recoveries. Epoch numbers alone can repeat after a restore.
@@ -65,7 +79,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         let signed = self.pending_certificates().filter(|it| it.certificate.recovery == *due).last()?.clone();
         let imposed = self.pipeline.context().ledger.certify_recovery(&signed).ok();
         if imposed.is_some() {
-            self.certificates.entered = Some(signed);
+            (self.certificates.entered, self.branches.lost) = (Some(signed), None);
         } else if self.log.recovery() == Some(&signed) {
             self.log.set_recovery(None, false);
         }
@@ -123,10 +137,17 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         signed: SignedRecovery,
         seal: Option<&Seal>,
     ) {
+        if let Some(seal) = seal.filter(|_| signed.generation == 0) {
+            return self.on_unordered_recovery(step, &signed, seal);
+        }
         if rank(&signed) <= self.reached() || (self.is_accepted(&signed) && self.log.is_recovery_sealed()) {
             return;
         }
-        let is_sealed = seal.is_some_and(|seal| self.is_of_other_branch(step, seal))
+        let is_later = self.branches.forks.last().is_none_or(|own| {
+            own.generation > 0 || self.follows(&signed, own) || self.have_members_passed(&fork(&signed))
+        });
+        let is_sealed = is_later
+            && seal.is_some_and(|seal| self.is_of_other_branch(step, seal))
             && (self.is_approved(&signed) || self.tally_announcement(from, &signed));
         let recovery = &signed.certificate.recovery;
         let later = self.latest_certificate().filter(|latest| rank(latest) > rank(&signed));
@@ -145,6 +166,26 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             }
             None => self.on_certificate(signed),
         }
+    }
+
+    /// Handles the announcement of a recovery without a generation, whose epoch number does not show how recent it is.
+    fn on_unordered_recovery(&mut self, step: &Step, signed: &SignedRecovery, seal: &Seal) {
+        let own = self.certificates.entered().or(self.branches.forks.last().copied());
+        if self.contradicts(&signed.certificate.recovery)
+            && own.is_none_or(|own| self.follows(signed, &own))
+            && self.pipeline.voters(step.now).len() < self.pipeline.context().members.deciding_quorum()
+            && self.is_of_other_branch(step, seal)
+            && self.is_approved(signed)
+        {
+            self.branches.lost = Some(signed.certificate.recovery.height);
+        }
+    }
+
+    /// Whether a recovery came after this chain's `own`, because it keeps one of the later blocks.
+    fn follows(&self, signed: &SignedRecovery, own: &Fork) -> bool {
+        let Recovery { height, block_id, .. } = signed.certificate.recovery;
+        height > own.base
+            && self.pipeline.context().ledger.outcome(height).is_some_and(|it| it.block_id == block_id)
     }
 
     /// Whether `seal` shows that a recovery took effect. A certificate alone must not stop a network that regained its
@@ -196,11 +237,16 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
         for signed in listed.chain(unlisted.cloned()) {
             let base = signed.certificate.recovery.height;
             let is_at_base = |node: &NodeId| cx.peers.heartbeat(node).is_some_and(|it| it.sealed == base);
-            let message = match signed.generation {
+            let generation = signed.generation;
+            let message = match generation {
                 0 => Message::Recovery(Box::new(signed.certificate)),
                 _ => Message::Recovered { recovery: Box::new(signed), seal: None },
             };
-            let peers = cx.peers.connected().filter(is_at_base);
+            let peers = cx
+                .peers
+                .connected()
+                .filter(is_at_base)
+                .filter(|node| generation == 0 || self.branches.understands(node, generation));
             step.effects.requests.extend(peers.map(|node| (node, message.clone())));
         }
         for node in cx.peers.connected().collect::<Vec<_>>() {
@@ -209,7 +255,6 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
     }
 
     /// Tells a peer of the latest recovery, and of the last one below its sealed height, with exponential backoff.
-    /// Heartbeats do not show whether it is on an abandoned branch.
     pub(super) fn announce_recovery(&mut self, step: &mut Step, node: NodeId) {
         let cx = self.pipeline.context();
         if cx.members.instance().group != GroupId::ROOT || self.pipeline.abandoned().is_some() {
@@ -220,21 +265,25 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             listed.filter(|recovery| recovery.height < self.boundary.stable)
         };
         let Some(latest) = sealed().last().map(|recovery| recovery.epoch) else { return };
+        if !self.branches.understands(&node, cx.directory.generation(GroupId::ROOT)) {
+            return;
+        }
         let theirs = cx.peers.heartbeat(&node).map_or(0, |it| it.sealed);
         let passed = sealed().filter(|it| it.height < theirs).last().map(|it| it.epoch);
         let told = self.certificates.told.entry(node).or_insert((latest, 0));
         *told = (latest, if told.0 == latest { told.1.saturating_add(1) } else { 1 });
-        if told.1.is_power_of_two() {
+        if told.1.is_power_of_two()
+            || (told.1.is_multiple_of(REMIND_AFTER) && self.branches.is_unaware(&node))
+        {
             let epochs = std::iter::once(latest).chain(passed.filter(|epoch| *epoch != latest));
             step.effects.requests.extend(epochs.filter_map(|epoch| Some((node, self.announcement(epoch)?))));
         }
     }
 
-    /// A recovery with the last seal of its epoch, which pruning keeps. Without a generation, peers may not know the
-    /// message, and could not tell which of two branches is the later one.
+    /// A recovery with the last seal of its epoch, which pruning keeps.
     fn announcement(&self, epoch: Epoch) -> Option<Message> {
         let cx = self.pipeline.context();
-        let imposed = cx.directory.imposed(GroupId::ROOT, epoch).filter(|it| it.generation > 0)?;
+        let imposed = cx.directory.imposed(GroupId::ROOT, epoch)?;
         let (closed, stable) =
             (cx.directory.epoch(GroupId::ROOT, epoch)?.record.closed, self.boundary.stable);
         let seal = cx.ledger.store().seal(closed.map_or(stable, |(last, _)| last.min(stable)))?;

@@ -125,6 +125,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             MessageVerifier::of(&cx.members, &cx.directory, verify_function::<E>(cx.members.entry().engine));
         step.effects.verifier = Some(Box::new(self.verifier.clone()));
         self.boundary.has_news = true;
+        self.branches.invalidate();
     }
 
     pub(super) fn store_head(&mut self, step: &mut Step) {

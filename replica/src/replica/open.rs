@@ -217,6 +217,7 @@ impl<E: Engine + Send, S: Store + Send> Replica<E, S> {
             deferred: Deferred::default(),
             views: Default::default(),
             certificates: Default::default(),
+            branches: Default::default(),
             boundary: Boundary {
                 stable: sealed,
                 seed,

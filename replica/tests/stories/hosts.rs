@@ -41,6 +41,8 @@ pub(crate) struct Hosts {
     pub(crate) unsynced: Option<GroupId>,
     /// The mutant of the replicas that open from now on.
     pub(crate) mutant: Option<PlantedFault>,
+    /// The node that announces protocol version 5.
+    pub(crate) old: Option<usize>,
     elapsed: Duration,
     openings: u64,
 }
@@ -58,6 +60,7 @@ impl Hosts {
             loses: |_, _| false,
             unsynced: None,
             mutant: None,
+            old: None,
             elapsed: Duration::ZERO,
             openings: 0,
         };
@@ -76,6 +79,7 @@ impl Hosts {
     /// Starts nodes from their disks, and lets them settle.
     pub(crate) fn start(&mut self, nodes: &[usize]) {
         for &at in nodes {
+            (0..self.machines.len()).for_each(|other| self.identify(other, at));
             self.tell_all(|| Event::PeerUp(node(at)));
             let root = self.machines[at].ledgers.entry(GroupId::ROOT).or_default();
             let directory = Arc::new(Directory::read(&self.genesis, root));
@@ -102,6 +106,13 @@ impl Hosts {
 
     pub(crate) fn step(&mut self, at: usize, group: GroupId, event: Event) {
         self.with_host(at, |host, now| host.step(now, group, event));
+    }
+
+    fn identify(&mut self, at: usize, peer: usize) {
+        let protocol = if self.old == Some(peer) { 5 } else { witan_types::NEWEST_PROTOCOL };
+        if self.old != Some(at) {
+            self.step(at, GroupId::ROOT, Event::PeerProtocol(node(peer), Some(protocol)));
+        }
     }
 
     fn tell_all(&mut self, event: impl Fn() -> Event) {
@@ -140,6 +151,9 @@ impl Hosts {
         host.step(now, group, Event::Upgradable(witan_types::NEWEST_PROTOCOL));
         for peer in 0..self.machines.len() {
             if peer != at && self.machines[peer].host.is_some() {
+                if group == GroupId::ROOT {
+                    self.identify(at, peer);
+                }
                 self.step(at, group, Event::PeerUp(node(peer)));
             }
         }
@@ -187,7 +201,9 @@ impl Hosts {
         group: GroupId,
         bytes: &[u8],
     ) -> Option<VerifiedMessage> {
-        if (self.loses)(group, &Message::decode(split_epoch(bytes).1).unwrap()) {
+        let message = Message::decode(split_epoch(bytes).1).unwrap();
+        assert!(self.old != Some(to) || !matches!(message, Message::Branch(_) | Message::Recovered { .. }));
+        if (self.loses)(group, &message) {
             return None;
         }
         Some(self.machines[to].verifiers.get(&group)?.verify(&NoCache, node(from), bytes).unwrap())

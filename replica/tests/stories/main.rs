@@ -7,6 +7,7 @@
 )]
 
 mod batches;
+mod branches;
 mod budget;
 mod catching_up;
 mod cluster;

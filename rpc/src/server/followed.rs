@@ -133,6 +133,11 @@ pub trait Followed: Send + Sync + 'static {
         false
     }
 
+    /// The shard that owns a key now, if slots can move.
+    fn owner(&self, _key: &Key) -> Option<GroupId> {
+        None
+    }
+
     /// The shard that owned a key at genesis.
     fn first_owner(&self, _key: &Key) -> GroupId {
         GroupId(1)

@@ -173,6 +173,7 @@ impl World {
         }
         if link.is_some() && known != link {
             self.trace.event(self.now_us, at, TraceEvent::PeerUp(peer));
+            self.identify(at, GroupId::ROOT, id);
             self.with_host(at, |host, now| host.step_all(now, || Event::PeerUp(id)));
         }
     }

@@ -5,7 +5,10 @@ use crate::context::Context;
 use crate::error::CliError;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
-use witan_rpc::{GroupMembership, HostedGroup, MembershipView, Standing, ValidatorState};
+use witan_rpc::parameter::At;
+use witan_rpc::{
+    ClientError, GroupMembership, HostedGroup, MembershipView, RpcError, Standing, ValidatorState,
+};
 use witan_types::{Epoch, GroupId, Height};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -122,7 +125,33 @@ fn can_enrol(node: &Node) -> bool {
     has_key && !node.hosted(GroupId::ROOT).is_some_and(is_paused)
 }
 
-/// Waits for a goal and records the new members in `testnet.json`. Returns the awaited joiners that cannot enrol.
+fn has_quorum(node: &Node) -> bool {
+    node.hosted(GroupId::ROOT).is_some_and(|root| root.has_quorum)
+}
+
+/// Whether a node is on a branch that a recovery discarded, which it cannot know while it is cut off. Its heights and
+/// versions then mean nothing. `None` if the blocks cannot be compared yet.
+async fn is_lost(node: &Node, best: &Node) -> Option<bool> {
+    let is_abandoned = node.hosted(GroupId::ROOT).is_some_and(|root| root.abandoned);
+    if is_abandoned || has_quorum(node) || !has_quorum(best) {
+        return Some(is_abandoned);
+    }
+    // Unsealed blocks do not count, because the node drops them by itself.
+    let sealed = |node: &Node| node.hosted(GroupId::ROOT).map_or(0, |root| root.sealed_height);
+    let at = At::Height(sealed(node).min(sealed(best)));
+    let id = async |node: &Node| {
+        node.client.block(GroupId::ROOT, at, Default::default()).await.map(|it| it.block_id)
+    };
+    match (id(node).await, id(best).await) {
+        (Ok(own), Ok(kept)) => Some(own != kept),
+        // It is so far behind that it meets no goal.
+        (_, Err(ClientError::Rpc(RpcError::Pruned { .. }))) => Some(false),
+        _ => None,
+    }
+}
+
+/// Waits for a goal and records the new members in `testnet.json`. Returns the awaited joiners that cannot enrol, and
+/// the nodes on a lost branch.
 ///
 /// # Errors
 /// If the goal is not reached in time.
@@ -131,17 +160,26 @@ pub(super) async fn wait(
     goal: &Goal,
     timeout: Duration,
     context: &Context,
-) -> Result<Vec<String>, CliError> {
+) -> Result<(Vec<String>, Vec<String>), CliError> {
     let mut waiting = Waiting::start();
     loop {
         let (running, is_incomplete) = nodes.all_so_far().await;
-        let best = running.iter().max_by_key(|node| (node.progress(), node.view.at.height));
+        let best = running.iter().max_by_key(|node| (has_quorum(node), node.progress(), node.view.at.height));
         let best = best.ok_or_else(|| context.none_runs())?;
         let newest = &best.view;
-        let mut admitted = running.iter().filter(|node| best.admits(node)).peekable();
+        let (mut lost, mut unknown) = (Vec::new(), None);
+        for node in &running {
+            match is_lost(node, best).await {
+                Some(true) => lost.push(node.name.clone()),
+                None if best.admits(node) => unknown = Some(format!("{} has no quorum", node.name)),
+                _ => {}
+            }
+        }
+        let mut admitted =
+            running.iter().filter(|node| best.admits(node) && !lost.contains(&node.name)).peekable();
         let obstacle = match admitted.peek() {
             _ if is_incomplete => Some("a node is starting or installing a snapshot".to_owned()),
-            Some(_) => admitted.find_map(|node| goal.obstacle(node, &running)),
+            Some(_) => admitted.find_map(|node| goal.obstacle(node, &running)).or(unknown),
             // A recovery may replace every node key that the ledger lists.
             None => goal.obstacle(best, &running),
         };
@@ -153,7 +191,7 @@ pub(super) async fn wait(
             let groups =
                 newest.groups.iter().filter(|it| goal.awaits_joiners && goal.groups.contains(&it.group));
             let awaited: BTreeSet<&String> = groups.flat_map(|it| &it.awaited).collect();
-            return Ok(awaited.into_iter().cloned().collect());
+            return Ok((awaited.into_iter().cloned().collect(), lost));
         };
         if is_late {
             return Err(CliError::failed(format!(

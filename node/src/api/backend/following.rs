@@ -202,6 +202,10 @@ impl Followed for NodeBackend {
         !(is_in_touch(GroupId::ROOT) && (is_in_touch(shard) || self.directory().is_retired(shard)))
     }
 
+    fn owner(&self, key: &Key) -> Option<GroupId> {
+        Some(self.group_of(key))
+    }
+
     fn first_owner(&self, key: &Key) -> GroupId {
         self.directory().first_slots().owner(key)
     }

@@ -18,6 +18,8 @@ pub(crate) struct RootReach {
     is_cut_off: bool,
     /// The time of the latest block, in days since 1970.
     day: u64,
+    /// The time of the latest recovery, for one that has no generation to tell it.
+    recovered_at_ms: Option<u64>,
 }
 
 impl RootReach {
@@ -27,6 +29,7 @@ impl RootReach {
             // `has_quorum` would let one member's false report keep a follower from its sources.
             is_cut_off: root.connected_validators.len() < root.quorum,
             day: root.tip.time_ms / DAY_MS,
+            recovered_at_ms: root.recovered_at_ms,
         }
     }
 }
@@ -61,18 +64,22 @@ impl Admission {
         let listed = directory.admitted().map(usable);
         let is_unlisted = |node: &NodeId| listed.as_ref().is_some_and(|listed| !listed.contains(node));
         let asked = configured.iter().copied().filter(|_| root.is_cut_off);
-        let sources = asked.chain(left_out(directory, root.day)).filter(is_unlisted).collect();
+        let sources = asked.chain(left_out(directory, root)).filter(is_unlisted).collect();
         Admission { validators, listed, sources }
     }
 }
 
 /// The validators that recent recoveries removed. One that returns serves its abandoned blocks until it is told.
-fn left_out(directory: &Directory, day: u64) -> Vec<NodeId> {
+fn left_out(directory: &Directory, root: &RootReach) -> Vec<NodeId> {
     let mut nodes = Vec::new();
     for record in directory.recoveries(GroupId::ROOT, Epoch(0)) {
         let recovery = &record.certificate.recovery;
-        let started = directory.generation_of(GroupId::ROOT, recovery.epoch);
-        if started > 0 && day <= generation::start_ms(started) / DAY_MS + NOTICE_DAYS {
+        let is_latest = directory.recoveries(GroupId::ROOT, recovery.epoch).next().is_none();
+        let started_ms = match directory.generation_of(GroupId::ROOT, recovery.epoch) {
+            0 => root.recovered_at_ms.filter(|_| is_latest),
+            started => Some(generation::start_ms(started)),
+        };
+        if started_ms.is_some_and(|started_ms| root.day <= started_ms / DAY_MS + NOTICE_DAYS) {
             let before = directory.epochs(GroupId::ROOT).rfind(|it| it.epoch < recovery.epoch);
             nodes.extend(before.into_iter().flat_map(|it| &it.members).map(|it| it.validator.node));
         }
@@ -101,7 +108,7 @@ mod tests {
     #[test]
     fn an_unlisted_peer_is_never_served_and_is_a_source_only_without_a_quorum() {
         for (is_cut_off, sources) in [(false, vec![]), (true, vec![unlisted()])] {
-            let admission = admission(true, &RootReach { members: Vec::new(), is_cut_off, day: 0 });
+            let admission = admission(true, &RootReach { is_cut_off, ..RootReach::default() });
             assert_eq!(admission.sources, sources);
             assert!(!admission.listed.unwrap().contains(&unlisted()));
         }
@@ -110,8 +117,10 @@ mod tests {
     #[test]
     fn the_members_of_an_imposed_epoch_are_validators_before_its_first_block() {
         for permissioned in [false, true] {
-            let admission =
-                admission(permissioned, &RootReach { members: vec![unlisted()], is_cut_off: true, day: 0 });
+            let admission = admission(
+                permissioned,
+                &RootReach { members: vec![unlisted()], is_cut_off: true, ..RootReach::default() },
+            );
             assert!(admission.validators.contains(&unlisted()) && admission.sources.is_empty());
             assert_eq!(admission.listed, permissioned.then_some(admission.validators));
         }

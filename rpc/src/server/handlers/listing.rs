@@ -102,6 +102,7 @@ impl Handle for ListHistory {
             }
         };
         let first = service.backend.first_owner(&key);
+        let current = service.backend.owner(&key).filter(|_| from.is_none());
         let blocks = from.map(|(from, owner)| history_blocks(from, owner, first)).unwrap_or_default();
         let (slice, owner) =
             paging.confirm(blocks, service.backend.history_by_owner(key, from, limit).await)?;
@@ -109,7 +110,9 @@ impl Handle for ListHistory {
             let text = cursor::write_extended(&HistoryCursor { key: hash, from }, owner);
             paging.next(text, history_blocks(from, owner, first))
         });
-        let (at, out_of_touch) = (slice.at, service.backend.is_out_of_touch(slice.at.group));
+        // A first page from a former owner also says that the current one has no later version.
+        let mut read = current.into_iter().chain([slice.at.group]);
+        let (at, out_of_touch) = (slice.at, read.any(|group| service.backend.is_out_of_touch(group)));
         Ok(write_as(view::HistoryPage { items: slice.items, next_cursor, at, out_of_touch }, self.encoding))
     }
 }

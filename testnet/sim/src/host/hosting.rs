@@ -63,7 +63,17 @@ impl World {
     /// Opens a replica on a node that already has peers.
     pub(super) fn reopen(&mut self, at: usize, group: GroupId) {
         self.open(at, group);
-        self.connected_peers(at).into_iter().for_each(|peer| self.step(at, group, Event::PeerUp(peer)));
+        for peer in self.connected_peers(at) {
+            self.identify(at, group, peer);
+            self.step(at, group, Event::PeerUp(peer));
+        }
+    }
+
+    /// Lets a root replica compare branches with a peer, in the scenarios in which they can differ.
+    pub(crate) fn identify(&mut self, at: usize, group: GroupId, peer: witan_types::NodeId) {
+        if group == GroupId::ROOT && self.scenario.recovers() {
+            self.step(at, group, Event::PeerProtocol(peer, Some(witan_types::NEWEST_PROTOCOL)));
+        }
     }
 
     /// Closes a replica to drop its blocks above `kept`, or all of them.

@@ -96,6 +96,7 @@ impl World {
             }
             self.open(at, group);
             for peer in peers.iter().filter_map(|peer| self.ids.get(*peer).copied()).collect::<Vec<_>>() {
+                self.identify(at, group, peer);
                 self.step(at, group, Event::PeerUp(peer));
             }
         }

@@ -193,7 +193,8 @@ impl NodeBackend {
             quorum_reported: status.has_quorum && reached.len() < status.quorum,
             is_outdated: !status.has_quorum
                 && status.abandoned.is_none()
-                && membership::is_superseded(&self.directory(), &status.epoch.record, connected),
+                && (self.shared.view(GroupId::ROOT).is_some_and(|root| root.status.lacks_recovery)
+                    || membership::is_superseded(&self.directory(), &status.epoch.record, connected)),
             height: status.tip.height,
             ahead_ms: status.tip.time_ms.saturating_sub(self.shared.clock.wall_ms()),
             sealed: status.sealed,
@@ -251,7 +252,7 @@ impl NodeBackend {
                     let connected = connected.contains(&entry.node);
                     Member {
                         name: entry.name.clone(),
-                        reached: connected,
+                        reached: connected && self.stores.topology.counts(group, entry.node),
                         connected,
                         heard: connected,
                         is_me: false,
