@@ -61,9 +61,10 @@ groups:
           summary: "One more failure halts group {{ $labels.group }}"
           description: Run witan explain to find the missing validators.
       # idelta needs two scrapes, so a sample is never compared only with itself.
+      # Only members have a view. A follower can hold transactions that they refuse, and for which they make no block.
       - alert: WitanGroupStalled
         expr: >-
-          witan_mempool_transactions > 0
+          witan_mempool_transactions > 0 and witan_view >= 0
           and witan_height == witan_height offset 1m and idelta(witan_height[5m]) == 0
           unless witan_state_sync_active == 1
         for: 2m

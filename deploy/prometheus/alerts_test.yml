@@ -52,6 +52,7 @@ tests:
     input_series:
       - *up
       - {series: 'witan_mempool_transactions', values: 0x20 3x40}
+      - {series: 'witan_view', values: 7x60}
       - {series: 'witan_height', values: 7x60}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}

@@ -21,12 +21,13 @@ BUSY = {
     "witan_height": lambda time: time + 1,
     "witan_sealed_height": lambda time: time,
     "witan_mempool_transactions": 5,
+    "witan_view": 0,
     "witan_validators": 4,
     "witan_connected_validators": 4,
     "witan_quorum": 3,
 }
 FROZEN = BUSY | {"witan_height": 8, "witan_sealed_height": 7}
-FOLLOWER = BUSY | {"witan_voting": "NaN", "witan_connected_validators": 3}
+FOLLOWER = BUSY | {"witan_voting": "NaN", "witan_view": "NaN", "witan_connected_validators": 3}
 PRIMARY = BUSY | {"witan_min_quorum": 1, "witan_validators": 3, "witan_quorum": 2, "witan_connected_validators": 2}
 OLD_BACKUP = {name: value for name, value in PRIMARY.items() if name != "witan_min_quorum"}
 NODE_METRICS = {"up", "witan_ready", "witan_voting", "process_start_time_seconds"}
@@ -38,6 +39,7 @@ SCENARIOS = {
     "busy": (BUSY, []),
     "idle": (FROZEN | {"witan_sealed_height": 8, "witan_mempool_transactions": 0}, []),
     "follower": (FOLLOWER, []),
+    "follower over the budget": (FOLLOWER | {"witan_height": 8, "witan_sealed_height": 8}, []),
     "retired": (RETIRED, []),
     "state sync": (FROZEN | {"witan_state_sync_active": 1}, []),
     "one backup left": (PRIMARY, []),
