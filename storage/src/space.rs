@@ -14,6 +14,8 @@ use std::fs;
 
 /// Left free by a compaction, for errors of estimation.
 const MARGIN_BYTES: u64 = 4 * 1024 * 1024;
+/// Bounds a wait for background jobs, of which a busy ledger always has some.
+const DELETION_WAIT_MICROS: u64 = 5_000_000;
 
 /// Measures the bytes that a compaction may write now.
 type Room<'a> = &'a dyn Fn() -> Result<u64, StorageError>;
@@ -98,7 +100,8 @@ impl LedgerDb {
         let pruned_at = db.latest_sequence_number();
         // Blob files return the most space for the least room.
         left.sort_by_key(|(name, shape)| (*shape != Shape::Sequence, self.instance.table_bytes(name)));
-        loop {
+        self.await_deletions();
+        while !left.is_empty() {
             let before = left.len();
             for family @ (name, _) in std::mem::take(&mut left) {
                 let fits = self.live_tables_fit(family, pruned_at, room)?;
@@ -109,6 +112,7 @@ impl LedgerDb {
                     left.push(family);
                 }
             }
+            self.await_deletions();
             if left.len() == before {
                 break;
             }
@@ -116,6 +120,14 @@ impl LedgerDb {
         // The library does not return a compaction's error, but after an I/O error the database refuses writes.
         self.instance.write(rocksdb::WriteBatch::new(), true)?;
         Ok(left.is_empty())
+    }
+
+    /// Waits for the background jobs, which delete their input files only after they have reported completion.
+    fn await_deletions(&self) {
+        let mut options = rocksdb::WaitForCompactOptions::default();
+        options.set_timeout(DELETION_WAIT_MICROS);
+        // After a timeout the room is only underestimated, and the next write reports a disk error.
+        self.instance.db().wait_for_compact(&options).ok();
     }
 
     /// Rewrites a family's tables, and deletes the blob files that have no live value.
