@@ -7,6 +7,7 @@
 #[cfg(test)]
 mod tests;
 
+use crate::configuration::WriteRules;
 use crate::execute::{Executor, Part, keys};
 use crate::group_state::GroupState;
 use crate::records::{Record, Records};
@@ -79,10 +80,26 @@ impl ExpiryIndex {
     }
 
     /// Whether a protected prefix may gain keys above [`MAX_EXPIRING_KEYS`].
-    fn has_reserve(&self, prefix: &[u8]) -> bool {
-        let from_prefix = self.by_key.range(Arc::new(Key(prefix.to_vec()))..);
-        self.by_key.len() < MAX_EXPIRING_KEYS + SHARED_RESERVE
-            || from_prefix.take_while(|(key, _)| key.0.starts_with(prefix)).nth(PREFIX_RESERVE - 1).is_none()
+    fn has_reserve(&self, prefix: &[u8], rules: &WriteRules) -> bool {
+        if self.by_key.len() < MAX_EXPIRING_KEYS + SHARED_RESERVE {
+            return true;
+        }
+        // Sorts after every key with this prefix, and before all later ones.
+        let end_of = |prefix: &[u8]| Key([prefix, &[u8::MAX; MAX_KEY_BYTES + 1]].concat());
+        // A nested prefix has its own writers and reserve, so its range is skipped.
+        let (mut ranges, mut from) = (Vec::new(), Key(prefix.to_vec()));
+        for nested in rules.0.iter().map(|rule| rule.prefix.as_slice()) {
+            if nested.starts_with(prefix) && nested > from.0.as_slice() {
+                ranges.push((from, Key(nested.to_vec())));
+                from = end_of(nested);
+            }
+        }
+        ranges.push((from, end_of(prefix)));
+        let mut own = ranges
+            .into_iter()
+            .filter(|(from, to)| from < to)
+            .flat_map(|(from, to)| self.by_key.range::<Key, _>(from..to));
+        own.nth(PREFIX_RESERVE - 1).is_none()
     }
 
     fn set(&mut self, key: &Key, expiry: Option<u64>) {
@@ -143,9 +160,9 @@ impl GroupState {
         });
         let prefixes: BTreeSet<_> = created.map(|key| self.access.write_rules.prefix_of(key)).collect();
         let has_reserves = self.epoch.terms.protocol >= BUDGET_PROTOCOL;
-        prefixes
-            .into_iter()
-            .all(|prefix| has_reserves && prefix.is_some_and(|it| self.expiries.has_reserve(it)))
+        prefixes.into_iter().all(|prefix| {
+            has_reserves && prefix.is_some_and(|it| self.expiries.has_reserve(it, &self.access.write_rules))
+        })
     }
 }
 

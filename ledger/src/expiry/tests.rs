@@ -10,7 +10,7 @@ fn fill(state: &mut GroupState, prefix: &str, count: usize) {
 #[test]
 fn other_writers_cannot_use_up_the_expiring_keys_of_a_protected_prefix() {
     let mut state = GroupState::first(&genesis(), GroupId(1), Scheme::StandIn);
-    for prefix in ["app/", "app/locks/"] {
+    for prefix in [&b"app/"[..], b"app/jobs/", b"app/jobs/a", b"app/locks/", b"app/\xff"] {
         let grant = Action::AllowWriter { prefix: prefix.into(), account: account(1), allowed: true };
         state.access.apply(&grant, &mut state.records);
     }
@@ -24,9 +24,12 @@ fn other_writers_cannot_use_up_the_expiring_keys_of_a_protected_prefix() {
     state.epoch.terms.protocol = BUDGET_PROTOCOL - 1;
     assert_eq!(room(&state), [false; 3]);
     state.epoch.terms.protocol = BUDGET_PROTOCOL;
-    fill(&mut state, "app/a", SHARED_RESERVE - 1);
+    fill(&mut state, "app/jobs/b", SHARED_RESERVE - 1);
     assert_eq!(room(&state), [false, true, true]);
     fill(&mut state, "app/locks/a", PREFIX_RESERVE - 1);
+    fill(&mut state, "app/a", PREFIX_RESERVE - 1);
+    assert_eq!(room(&state), [false, true, true]);
+    fill(&mut state, "app/z", 1);
     assert_eq!(room(&state), [false, false, true]);
     fill(&mut state, "app/locks/b", 1);
     assert_eq!(room(&state), [false; 3]);
